@@ -205,6 +205,9 @@ fn a_cluster_without_a_quorum_is_waited_for() {
         let err = String::from_utf8_lossy(&output.stderr).into_owned();
         assert!(err.ends_with("; 1 of 1 groups are still to come: run it again\n"), "{err}");
     }
+    // The push that was given up still waits there, and may land once there is a quorum.
+    a.stop();
+    a.start(&addresses, 2);
     std::thread::scope(|scope| {
         let url = a.url();
         let data = &data;
