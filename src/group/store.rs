@@ -50,6 +50,11 @@ impl GroupStore {
         }
     }
 
+    /// As [`View::digest`], without taking a view.
+    pub fn digest(&self) -> u128 {
+        self.totals.digest.to_u128()
+    }
+
     /// Applies one log entry and tells what became of each of its mutations. Total: the outcomes and
     /// the state after it follow from the state before it and the entry, and from nothing else.
     ///

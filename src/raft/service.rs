@@ -92,7 +92,7 @@ impl Service {
             running.incarnations.admits(route.from, route.incarnation);
         }
         let metrics = running.metrics();
-        let (view, last_applied) = running.machine.view_at();
+        let (applied_index, digest) = running.machine.digest();
         let (newest, contradicts) = compared(&running, asked);
         v1::IdentifyResponse {
             cluster_id: running.identity.cluster.to_vec().into(),
@@ -106,8 +106,10 @@ impl Service {
             term: metrics.current_term,
             last_log_index: running.last_index(),
             durable_index: running.durable_index(),
-            applied_index: last_applied.index().unwrap_or(0),
-            digest: view.digest().to_be_bytes().to_vec().into(),
+            applied_index,
+            digest,
+            agrees: running.machine.agrees(asked.applied_index, &asked.digest),
+            agrees_with: running.watch.agreeing().into_iter().collect(),
             known_index: running.known_index(route.from),
             disk_short: !running.disk_space.is_roomy(),
             ready: self.replica.health().ready.iter().all(|check| check.ok),
@@ -118,6 +120,7 @@ impl Service {
             cannot_follow: running.cannot_follow().unwrap_or_default(),
             disk_full: running.disk_space.check().is_err(),
             uncommitted_ms: convert::millis(running.stall.lasts()),
+            commits_slowly: running.stall.is_slow(),
             ..lobby.about()
         }
     }

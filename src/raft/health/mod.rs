@@ -52,9 +52,9 @@ fn facts(running: &Running, failure: Option<&str>, lobby: &Lobby) -> Facts {
         "" => "this replica is not a member of its cluster yet".to_owned(),
         why => format!("this replica is not a member of its cluster yet: {why}"),
     });
-    let uncommitted = match metrics.current_leader.filter(|_| !leads) {
-        Some(leader) => running.watch.uncommitted_at(leader),
-        None => running.stall.lasts(),
+    let (uncommitted, is_slow) = match metrics.current_leader.filter(|_| !leads) {
+        Some(leader) => running.watch.stall_at(leader),
+        None => (running.stall.lasts(), running.stall.is_slow()),
     };
     let stopped = metrics.running_state.as_ref().err().map(ToString::to_string);
     Facts {
@@ -66,6 +66,8 @@ fn facts(running: &Running, failure: Option<&str>, lobby: &Lobby) -> Facts {
         leader: metrics.current_leader,
         silence: running.leaderless_for().unwrap_or_else(|| running.begun.elapsed()),
         uncommitted,
+        is_slow,
+        differing: running.watch.differing(),
         behind: running.staleness().filter(|_| !leads),
         room: room(running, &running.disk_space, &metrics),
         way_out: lobby.way_out.clone(),

@@ -51,7 +51,8 @@ pub(in crate::raft) fn of(
     leaves: Option<&'static str>,
     lobby: &Lobby,
 ) -> Health {
-    let found = diagnose(&facts(running, failure.as_deref(), lobby), LEADERLESS_MAX);
+    let facts = facts(running, failure.as_deref(), lobby);
+    let found = diagnose(&facts, LEADERLESS_MAX);
     let told = |troubles: &[Trouble]| {
         found.iter().find(|f| troubles.contains(&f.trouble)).map(Finding::to_string)
     };
@@ -63,11 +64,14 @@ pub(in crate::raft) fn of(
         // Scrapes and deletes go on here, and somebody has to take them.
         None => Ok(told(&[Trouble::NoRoom]).unwrap_or_else(|| "enough space".to_owned())),
     };
+    // Of two sides that disagree, that of the leader serves.
+    let is_apart = facts.leader.is_none_or(|leader| facts.differing.contains(&leader));
+    let apart = told(&[Trouble::Disagrees]).filter(|_| is_apart);
     let mut ready = vec![
         check("raft", healthy.clone().map(|()| "running".to_owned())),
         check("member", member(running, told(&[Trouble::Removed, Trouble::NoCluster]))),
         check("leader", leader(running, &found)),
-        check("caught-up", caught_up(running)),
+        check("caught-up", apart.map_or_else(|| caught_up(running), Err)),
         check("disk", disk),
     ];
     if let Some(why) = leaves {

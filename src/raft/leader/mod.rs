@@ -9,5 +9,6 @@ pub(super) mod candidacy;
 pub(super) mod contact;
 pub(super) mod format;
 pub(super) mod heartbeat;
+pub(super) mod latency;
 pub(super) mod stall;
 pub(super) mod view;

@@ -1,4 +1,4 @@
-//! For how long a leader has committed nothing although something waits.
+//! For how long a leader has committed nothing although something waits, and whether commits are slow.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -10,6 +10,8 @@ use tokio::time::{Instant, MissedTickBehavior};
 use crate::raft::state::store::Raft;
 use crate::raft::types::Metrics;
 
+use super::latency::Latency;
+
 const INTERVAL: Duration = Duration::from_millis(250);
 
 /// What was committed when something began to wait, and when that was.
@@ -19,12 +21,13 @@ type Waiting = Option<(u64, Instant)>;
 #[derive(Debug, Clone, Default)]
 pub(in crate::raft) struct Stall {
     waiting: Arc<Mutex<Waiting>>,
+    latency: Arc<Mutex<Latency>>,
 }
 
 impl Stall {
     /// Starts to look.
     pub(in crate::raft) fn start(&self, raft: Raft) -> AbortHandle {
-        let waiting = Arc::clone(&self.waiting);
+        let Stall { waiting, latency } = self.clone();
         let looking = async move {
             let mut ticks = tokio::time::interval(INTERVAL);
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -33,9 +36,21 @@ impl Stall {
                 let metrics = raft.metrics().borrow_watched().clone();
                 let mut waiting = waiting.lock().unwrap_or_else(PoisonError::into_inner);
                 *waiting = next(*waiting, &metrics, Instant::now());
+                let mut latency = latency.lock().unwrap_or_else(PoisonError::into_inner);
+                match (metrics.local_committed, metrics.last_log_index) {
+                    (Some(committed), Some(last)) if metrics.state.is_leader() => {
+                        latency.look(committed.index, last, Instant::now());
+                    }
+                    _ => *latency = Latency::default(),
+                }
             }
         };
         tokio::spawn(looking).abort_handle()
+    }
+
+    /// Whether one commit after the other takes long.
+    pub(in crate::raft) fn is_slow(&self) -> bool {
+        self.latency.lock().unwrap_or_else(PoisonError::into_inner).is_slow(Instant::now())
     }
 
     /// How long ago something was committed last, if more waits for it.

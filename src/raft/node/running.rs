@@ -126,7 +126,7 @@ impl Running {
 
         let disk_space = Arc::new(DiskSpace::new(limits.disk_free_bytes));
         let leader = LeaderView::new(raft.clone(), me, Arc::clone(&peers));
-        let watch = Arc::new(Watch::start(raft.clone(), me, &peers, &folder));
+        let watch = Arc::new(Watch::start(raft.clone(), me, &peers, &folder, &machine));
         let proposer = Proposer::start(Committer {
             raft: raft.clone(),
             leader: leader.clone(),

@@ -64,6 +64,10 @@ pub(in crate::raft) struct Seen {
     pub(in crate::raft) contradicts: bool,
     /// The incarnation that ran on its disk last; 0: none did, or it does not say.
     pub(in crate::raft) lives: u64,
+    /// The members that had its state at the same log index.
+    pub(in crate::raft) agrees_with: BTreeSet<u64>,
+    /// Those that had another one; known only of whoever looks.
+    pub(in crate::raft) differs_from: BTreeSet<u64>,
 }
 
 impl Seen {
@@ -93,6 +97,8 @@ impl Seen {
             committed: None,
             contradicts: false,
             lives: 0,
+            agrees_with: BTreeSet::new(),
+            differs_from: BTreeSet::new(),
         }
     }
 
@@ -168,6 +174,7 @@ pub(in crate::raft) async fn look(transport: &dyn Transport, join: &[String], me
             sees: me.sees.iter().copied().collect(),
             committed: me.committed.map(|sample| convert::log_id_to_pb(&sample.id)),
             committed_crc: me.committed.map_or(0, |sample| sample.crc),
+            ..v1::IdentifyRequest::default()
         };
         let answer = peer.identify(call, request).await;
         (address, answer.and_then(seen_from_pb))
@@ -279,6 +286,8 @@ fn seen_from_pb(pb: v1::IdentifyResponse) -> Result<Seen, CallError> {
         committed: sample_from_pb(pb.committed.as_ref(), pb.committed_crc),
         contradicts: pb.contradicts,
         lives: pb.lives,
+        agrees_with: pb.agrees_with.into_iter().collect(),
+        differs_from: BTreeSet::new(),
     })
 }
 

@@ -1,6 +1,6 @@
 //! Asks every member now and then how it is: what the status tells, also without a leader.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -12,6 +12,7 @@ use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::pb::v1;
 use crate::raft::runtime::blocking::aside;
+use crate::raft::state::machine::Machine;
 use crate::raft::state::store::Raft;
 use crate::raft::transport::{CallError, Lane};
 use crate::raft::types::Member;
@@ -60,10 +61,12 @@ impl Watch {
         me: u64,
         peers: &Arc<Peers>,
         folder: &Arc<Folder>,
+        machine: &Arc<Machine>,
     ) -> Watch {
         let told = Arc::new(Mutex::default());
         let (peers, folder) = (Arc::clone(peers), Arc::clone(folder));
-        let watcher = Watcher { raft, me, peers, folder, told: Arc::clone(&told) };
+        let machine = Arc::clone(machine);
+        let watcher = Watcher { raft, me, peers, folder, machine, told: Arc::clone(&told) };
         let task = tokio::spawn(watcher.run()).abort_handle();
         Watch { told, task }
     }
@@ -92,10 +95,29 @@ impl Watch {
         lock(&self.told).get(&node)?.hindered_since
     }
 
-    /// For how long a leader has committed nothing although something waits.
-    pub(in crate::raft) fn uncommitted_at(&self, leader: u64) -> Duration {
-        let waits = self.report(leader).map_or(0, |told| told.uncommitted_ms);
-        Duration::from_millis(waits.into())
+    /// For how long a leader has committed nothing although something waits, and whether its commits are slow.
+    pub(in crate::raft) fn stall_at(&self, leader: u64) -> (Duration, bool) {
+        let told = self.report(leader).unwrap_or_default();
+        (Duration::from_millis(told.uncommitted_ms.into()), told.commits_slowly)
+    }
+
+    /// The members that had the state of this replica at the same index, a moment ago.
+    pub(in crate::raft) fn agreeing(&self) -> BTreeSet<u64> {
+        self.compared(true)
+    }
+
+    /// Those that had another one.
+    pub(in crate::raft) fn differing(&self) -> BTreeSet<u64> {
+        self.compared(false)
+    }
+
+    fn compared(&self, agrees: bool) -> BTreeSet<u64> {
+        let fits = |report: &Report| {
+            report.answer.agrees == Some(agrees) && report.at.elapsed() < REACHABLE_FOR
+        };
+        let told = lock(&self.told);
+        let found = told.iter().filter(|(_, told)| told.last.as_ref().is_some_and(fits));
+        found.map(|(node, _)| *node).collect()
     }
 
     /// Whether a member has too little room on its disk for pushes.
@@ -136,6 +158,7 @@ struct Watcher {
     me: u64,
     peers: Arc<Peers>,
     folder: Arc<Folder>,
+    machine: Arc<Machine>,
     told: Arc<Mutex<BTreeMap<u64, Told>>>,
 }
 
@@ -154,7 +177,8 @@ impl Watcher {
                 // Raft has not told yet, or there is nobody; what is kept stays.
                 continue;
             }
-            let asking = members.iter().map(|(id, member)| ask(&self.peers, *id, member));
+            let asking =
+                members.iter().map(|(id, member)| ask(&self.peers, &self.machine, *id, member));
             let answers = join_all(asking).await;
             self.note(&members, answers, committed, &known);
             if round % KEEP_ROUNDS == 0 {
@@ -218,8 +242,15 @@ impl Watcher {
     }
 }
 
-async fn ask(peers: &Peers, id: u64, member: &Member) -> Result<v1::IdentifyResponse, CallError> {
-    let (call, request) = (peers.call(id, TIMEOUT), v1::IdentifyRequest::default());
+/// In the answer, `agrees` is what either of the two knows: the one that is ahead does.
+async fn ask(
+    peers: &Peers,
+    machine: &Machine,
+    id: u64,
+    member: &Member,
+) -> Result<v1::IdentifyResponse, CallError> {
+    let (call, (applied_index, digest)) = (peers.call(id, TIMEOUT), machine.digest());
+    let request = v1::IdentifyRequest { applied_index, digest, ..v1::IdentifyRequest::default() };
     let asked = peers.ask_node(id, &member.address, Lane::Control, |peer| {
         let answer = peer.identify(call, request);
         async move {
@@ -231,7 +262,10 @@ async fn ask(peers: &Peers, id: u64, member: &Member) -> Result<v1::IdentifyResp
         }
         .boxed()
     });
-    asked.await
+    let answer = asked.await?;
+    let agrees = machine.agrees(answer.applied_index, &answer.digest).or(answer.agrees);
+    let agrees = agrees.filter(|_| *answer.cluster_id == call.route.cluster);
+    Ok(v1::IdentifyResponse { agrees, ..answer })
 }
 
 fn note(told: &mut Told, answer: Result<v1::IdentifyResponse, CallError>, committed: u64) {

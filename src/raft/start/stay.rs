@@ -85,7 +85,9 @@ async fn look_on(starting: &Starting, cluster: &ClusterOptions, mut was_member: 
         me.incarnation_met = running.incarnations.of(me.node);
         let is_replaced =
             me.incarnation_met > me.incarnation || running.watch.is_replaced(me.incarnation);
-        let is_due = doubts || tick.is_multiple_of(LOOK_EVERY) || is_replaced;
+        me.differs_from = running.watch.differing();
+        let is_doubted = doubts || is_replaced || !me.differs_from.is_empty();
+        let is_due = is_doubted || tick.is_multiple_of(LOOK_EVERY);
         let is_silent = running.leaderless_for().is_none_or(|silence| silence > SILENT_FOR);
         if !is_due && !is_silent {
             continue;

@@ -15,6 +15,7 @@ use crate::raft::types::{Entry, Reply, StoredMembership};
 use crate::telemetry;
 use crate::trials::{self, Bug, Place};
 
+use super::digests::Digests;
 use super::last_applied::LastApplied;
 
 /// The state machine: the groups, and up to where the log has been applied to them.
@@ -32,13 +33,22 @@ pub(in crate::raft) struct Machine {
 struct State {
     store: GroupStore,
     last_applied: LastApplied,
-    /// The last index that is a multiple of [`CHECKPOINT_EVERY`], and the digest as of there.
-    checkpoint: Option<(u64, u128)>,
+    digests: Digests,
 }
 
-/// Every so many log entries the digest is noted, so that replicas which never stand at the same
-/// index when they are asked can be compared all the same.
-const CHECKPOINT_EVERY: u64 = 128;
+impl State {
+    fn new(store: GroupStore, last_applied: LastApplied) -> State {
+        let mut state = State { store, last_applied, digests: Digests::default() };
+        state.note_digest();
+        state
+    }
+
+    fn note_digest(&mut self) {
+        if let Some(index) = self.last_applied.index() {
+            self.digests.note(index, self.store.digest());
+        }
+    }
+}
 
 /// Bytes of a log entry from which on other tasks do not wait while it is applied.
 const LARGE: usize = 256 << 10;
@@ -58,7 +68,7 @@ impl Machine {
         let (applied, _) = watch::channel(last_applied.index());
         let view = store.view();
         let machine = Machine {
-            state: Mutex::new(State { store, last_applied, checkpoint: None }),
+            state: Mutex::new(State::new(store, last_applied)),
             applied,
             newest_format: AtomicU32::new(0),
             has_hash_key: AtomicBool::new(false),
@@ -122,9 +132,7 @@ impl Machine {
             }
             outcomes
         });
-        if index.is_multiple_of(CHECKPOINT_EVERY) {
-            state.checkpoint = Some((index, state.store.view().digest()));
-        }
+        state.note_digest();
         drop(state);
         trials::at(Place::ApplyAfter)?;
         self.applied.send_replace(Some(index));
@@ -160,7 +168,21 @@ impl Machine {
     /// An index that all replicas have passed or will, and the digest as of there; `None` until the
     /// first since the start.
     pub(in crate::raft) fn checkpoint(&self) -> Option<(u64, u128)> {
-        self.lock().checkpoint
+        self.lock().digests.checkpoint()
+    }
+
+    /// Up to where the log is applied, and the digest as of there, as they are told to peers.
+    pub(in crate::raft) fn digest(&self) -> (u64, Bytes) {
+        let state = self.lock();
+        let digest = Bytes::copy_from_slice(&state.store.digest().to_be_bytes());
+        (state.last_applied.index().unwrap_or(0), digest)
+    }
+
+    /// Whether the state here had a peer's digest at its index; `None`: that is not known.
+    pub(in crate::raft) fn agrees(&self, index: u64, digest: &[u8]) -> Option<bool> {
+        // Who has applied nothing says 0, too.
+        let here = self.lock().digests.at(index).filter(|_| index > 0)?;
+        Some(here == u128::from_be_bytes(digest.try_into().ok()?))
     }
 
     /// An immutable picture of the state; taking it holds up applying for an instant only.
@@ -191,7 +213,7 @@ impl Machine {
     pub(in crate::raft) fn replace(&self, store: GroupStore, last_applied: LastApplied) {
         let index = last_applied.index();
         self.note_format(&store.view());
-        *self.lock() = State { store, last_applied, checkpoint: None };
+        *self.lock() = State::new(store, last_applied);
         self.applied.send_replace(index);
     }
 }

@@ -1,6 +1,7 @@
 //! Replicas within one process, alone and over links that are cut: stories of what may go wrong.
 
 mod cluster;
+mod disagreement;
 mod disk;
 mod formats;
 mod leader;

@@ -168,6 +168,8 @@ impl Refusal {
 pub(crate) enum Trouble {
     /// Its state is old.
     Behind,
+    /// Another member has another state at the same log index.
+    Disagrees,
     /// Its own disk has too little room for pushes.
     DiskFull,
     /// Its process cannot go on.
@@ -186,11 +188,14 @@ pub(crate) enum Trouble {
     NoRoom,
     /// Its cluster has removed it.
     Removed,
+    /// One commit after the other takes long.
+    Slow,
 }
 
 impl Trouble {
-    pub(super) const ALL: [Trouble; 10] = [
+    pub(super) const ALL: [Trouble; 12] = [
         Trouble::Behind,
+        Trouble::Disagrees,
         Trouble::DiskFull,
         Trouble::Failed,
         Trouble::LeaderUnreachable,
@@ -200,12 +205,14 @@ impl Trouble {
         Trouble::NoQuorum,
         Trouble::NoRoom,
         Trouble::Removed,
+        Trouble::Slow,
     ];
 
     /// The value of the label `reason`, wherever it is shown.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Trouble::Behind => "behind",
+            Trouble::Disagrees => "disagrees",
             Trouble::DiskFull => "disk_full",
             Trouble::Failed => "failed",
             Trouble::LeaderUnreachable => "leader_unreachable",
@@ -215,12 +222,20 @@ impl Trouble {
             Trouble::NoQuorum => "no_quorum",
             Trouble::NoRoom => "no_room",
             Trouble::Removed => "removed",
+            Trouble::Slow => "slow",
         }
     }
 
     /// Whether no push is accepted at the replica that says so.
     pub(crate) fn is_critical(self) -> bool {
-        !matches!(self, Trouble::Behind | Trouble::DiskFull | Trouble::MemberDown)
+        !matches!(
+            self,
+            Trouble::Behind
+                | Trouble::Disagrees
+                | Trouble::DiskFull
+                | Trouble::MemberDown
+                | Trouble::Slow
+        )
     }
 
     pub(crate) fn severity(self) -> &'static str {

@@ -173,6 +173,11 @@ static TABLE: &[Row] = &[
         "Requests and connections refused by a limit or for lack of service, by reason.",
         refused,
     ),
+    gauge(
+        "quorumgate_replicas_disagree",
+        "Whether another member has another state than this replica at the same log index.",
+        |s| one_gauge(Some(f64::from(u8::from(s.state.troubles.contains(&Trouble::Disagrees))))),
+    ),
     histogram(
         "quorumgate_scrape_duration_seconds",
         "Time in seconds to answer a scrape of the pushed metrics.",

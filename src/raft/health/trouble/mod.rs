@@ -1,9 +1,11 @@
 //! What is wrong with a replica's place in its cluster, and what to do about it. Pure.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
 use crate::clock::UnixNanos;
+use crate::raft::leader::latency::SLOW;
 use crate::telemetry::Trouble;
 
 use super::members::MemberStatus;
@@ -67,6 +69,10 @@ pub(super) struct Facts {
     pub(super) silence: Duration,
     /// For how long nothing was committed although something waits.
     pub(super) uncommitted: Duration,
+    /// Whether one commit after the other takes long.
+    pub(super) is_slow: bool,
+    /// The members that have another state at the same log index.
+    pub(super) differing: BTreeSet<u64>,
     /// How far its state is behind; `None`: it cannot tell.
     pub(super) behind: Option<Duration>,
     pub(super) room: Room,
@@ -117,10 +123,35 @@ pub(super) fn diagnose(facts: &Facts, patience: Duration) -> Vec<Finding> {
         let text = format!("this replica is {} s behind the leader", behind.as_secs());
         found.push(Finding::new(Trouble::Behind, text, BEHIND_REMEDY));
     }
+    found.extend(disagreement(facts));
     if !found.iter().any(|finding| finding.trouble.is_critical()) {
         found.extend(missing(facts));
+        found.extend(facts.is_slow.then(slow));
     }
     found
+}
+
+fn slow() -> Finding {
+    Finding::new(
+        Trouble::Slow,
+        format!(
+            "pushes wait more than {} ms for a quorum, and clients may give up",
+            SLOW.as_millis()
+        ),
+        "see how busy the disks of the voters are, and the network between them",
+    )
+}
+
+fn disagreement(facts: &Facts) -> Option<Finding> {
+    let differing = facts.members.iter().filter(|member| facts.differing.contains(&member.id));
+    let names = differing.map(|member| member.name.as_str()).collect::<Vec<_>>().join(" and ");
+    let remedy = "who differs from a quorum joins anew by itself; if this lasts, start the members that \
+                  are away, or see `quorumgate ctl digest` and move the folders of those that differ from \
+                  the leader away, one at a time";
+    (!names.is_empty()).then(|| {
+        let text = format!("this replica has another state than {names} at the same log index");
+        Finding::new(Trouble::Disagrees, text, remedy)
+    })
 }
 
 fn voters(facts: &Facts) -> impl Iterator<Item = &MemberStatus> {

@@ -47,6 +47,8 @@ fn of(members: [MemberStatus; 3]) -> Facts {
         leader: Some(1),
         silence: Duration::ZERO,
         uncommitted: Duration::ZERO,
+        is_slow: false,
+        differing: BTreeSet::new(),
         behind: Some(Duration::ZERO),
         room: Room::Enough,
         way_out: String::new(),
@@ -66,6 +68,13 @@ fn check(facts: &Facts, reason: &str, parts: &[&str]) {
     for part in parts {
         assert!(text.contains(part), "{part} is not in: {text}");
     }
+}
+
+#[test]
+fn slow_commits_and_other_states_need_attention() {
+    let whole = || of([1, 2, 3].map(member));
+    check(&Facts { is_slow: true, ..whole() }, "slow", &["more than 500 ms", "disks"]);
+    check(&Facts { differing: [2, 3].into(), ..whole() }, "disagrees", &["than gate-2 and gate-3"]);
 }
 
 #[test]

@@ -5,6 +5,7 @@
 
 pub(super) mod case;
 mod newcomer;
+mod outvoted;
 mod rivals;
 pub(super) mod trust;
 mod twins;
@@ -62,6 +63,9 @@ fn runs_on(
     if lonely_for > LONELY_MAX && membership.get_node(&me.node).is_none() {
         let text = "nobody is there of the cluster that was to be joined";
         return Verdict::StandBack(text.to_owned());
+    }
+    if let Some(why) = outvoted::outvoted(me, membership, round) {
+        return Verdict::Distrust(why);
     }
     let contradicting = trust::contradicting(me.node, me.cluster, membership, round);
     if let Some(other) = contradicting.or_else(|| trust::contradicting_leader(me.cluster, round)) {

@@ -22,6 +22,7 @@ mod operator;
 pub(in crate::raft) mod random;
 mod removing;
 mod runtime;
+mod slow;
 mod story;
 #[cfg(feature = "trials")]
 mod trials;

@@ -103,7 +103,12 @@ fn differ(a: &Replica, b: &Replica) -> Option<String> {
     };
     let (mine, theirs) = (Sample::newest(&a.log).unwrap(), Sample::newest(&b.log).unwrap());
     let differ = contradicts(mine, &b.log) || contradicts(theirs, &a.log);
-    differ.then(|| CONTRADICTION.to_owned())
+    if differ {
+        return Some(CONTRADICTION.to_owned());
+    }
+    let ((mine, here), (theirs, there)) = (a.machine.view_at(), b.machine.view_at());
+    let differ = here.index() == there.index() && mine.digest() != theirs.digest();
+    differ.then(|| "with other states at one index".to_owned())
 }
 
 /// Whether all that are ready belong together, and everybody else says what to do.
