@@ -110,6 +110,7 @@ impl Service {
             digest,
             agrees: running.machine.agrees(asked.applied_index, &asked.digest),
             agrees_with: running.watch.agreeing().into_iter().collect(),
+            differs_from: running.watch.differing().into_iter().collect(),
             known_index: running.known_index(route.from),
             disk_short: !running.disk_space.is_roomy(),
             ready: self.replica.health().ready.iter().all(|check| check.ok),

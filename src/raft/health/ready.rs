@@ -65,8 +65,8 @@ pub(in crate::raft) fn of(
         None => Ok(told(&[Trouble::NoRoom]).unwrap_or_else(|| "enough space".to_owned())),
     };
     // Of two sides that disagree, that of the leader serves.
-    let is_apart = facts.leader.is_none_or(|leader| facts.differing.contains(&leader));
-    let apart = told(&[Trouble::Disagrees]).filter(|_| is_apart);
+    let is_like = |node| node == running.identity.node || running.watch.agreeing().contains(&node);
+    let apart = told(&[Trouble::Disagrees]).filter(|_| !facts.leader.is_some_and(is_like));
     let mut ready = vec![
         check("raft", healthy.clone().map(|()| "running".to_owned())),
         check("member", member(running, told(&[Trouble::Removed, Trouble::NoCluster]))),

@@ -66,7 +66,7 @@ pub(in crate::raft) struct Seen {
     pub(in crate::raft) lives: u64,
     /// The members that had its state at the same log index.
     pub(in crate::raft) agrees_with: BTreeSet<u64>,
-    /// Those that had another one; known only of whoever looks.
+    /// Those that had another one.
     pub(in crate::raft) differs_from: BTreeSet<u64>,
 }
 
@@ -287,7 +287,7 @@ fn seen_from_pb(pb: v1::IdentifyResponse) -> Result<Seen, CallError> {
         contradicts: pb.contradicts,
         lives: pb.lives,
         agrees_with: pb.agrees_with.into_iter().collect(),
-        differs_from: BTreeSet::new(),
+        differs_from: pb.differs_from.into_iter().collect(),
     })
 }
 

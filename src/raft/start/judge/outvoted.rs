@@ -10,7 +10,10 @@ use crate::raft::types::Membership;
 
 /// Why this replica must not go on: most voters differ from it, and agree with each other.
 pub(super) fn outvoted(me: &Seen, membership: &Membership, round: &Round) -> Option<String> {
-    let differs = |node: &u64| me.differs_from.contains(node);
+    // The entry that it lacks may be the one that says where a member is, so that only that one compares.
+    let says_so =
+        |node: &u64| round.seen.get(node).is_some_and(|s| s.differs_from.contains(&me.node));
+    let differs = |node: &u64| me.differs_from.contains(node) || says_so(node);
     let has_quorum = |other: &&Seen| {
         // An old copy of a disk may take itself for all of the cluster.
         let voters: BTreeSet<u64> =
@@ -20,7 +23,7 @@ pub(super) fn outvoted(me: &Seen, membership: &Membership, round: &Round) -> Opt
         voters.iter().filter(|node| is_with_it(node) && differs(node)).count() * 2 > voters.len()
     };
     let others = round.seen.values().filter(|seen| seen.cluster == me.cluster);
-    let other = others.filter(|seen| differs(&seen.node)).find(has_quorum)?;
+    let other = others.filter(|seen| me.differs_from.contains(&seen.node)).find(has_quorum)?;
     Some(format!(
         "{} and a quorum with it have another state than this replica at the same log index",
         other.member.name
@@ -51,7 +54,11 @@ mod tests {
         };
         let gives_way = |me: &u64| {
             let all = others(*me).map(|node| (node, seen(node))).collect();
-            outvoted(&seen(*me), &membership, &Round { seen: all, ..Round::default() }).is_some()
+            let (mut me, round) = (seen(*me), Round { seen: all, ..Round::default() });
+            let gives_way = outvoted(&me, &membership, &round).is_some();
+            me.differs_from.pop_first();
+            assert_eq!(outvoted(&me, &membership, &round).is_some(), gives_way, "by hearsay");
+            gives_way
         };
         states.keys().copied().filter(gives_way).collect()
     }
