@@ -65,6 +65,8 @@ pub struct Limits {
     pub shutdown_timeout: Duration,
     /// `--limits.disk-free-bytes`: free disk space below which pushes are answered 507.
     pub disk_free_bytes: u64,
+    /// `--limits.usage-jobs`: jobs that the replica's own metrics tell of, the largest by bytes.
+    pub usage_jobs: usize,
 }
 
 impl Default for Limits {
@@ -90,6 +92,7 @@ impl Default for Limits {
             request_timeout: Duration::from_secs(10),
             shutdown_timeout: Duration::from_secs(20),
             disk_free_bytes: 64 * MIB as u64,
+            usage_jobs: 20,
         }
     }
 }
@@ -151,6 +154,10 @@ pub const CLOCK_BEHIND_MAX: Duration = Duration::from_mins(1);
 pub const LOG_QUEUE_BYTES_MAX: usize = MIB;
 /// Reasons listed in one refusal; the rest is counted.
 pub const REFUSAL_REASONS_MAX: usize = 100;
+/// Bytes that a group keeps of why its last push failed: less than an empty group counts as.
+pub const FAILURE_REASON_BYTES_MAX: usize = 512;
+/// Bytes of a job's name in the replica's own metrics.
+pub const USAGE_NAME_BYTES_MAX: usize = 256;
 
 // Of the HTTP edge. No operator has a reason to move these, so they are not flags.
 

@@ -352,6 +352,11 @@ pub(super) static FLAGS: &[Flag] = &[
         slot: |s| Slot::Bytes((&mut s.limits.state_bytes).into(), ANY),
     },
     Flag {
+        name: "limits.usage-jobs",
+        help: "Jobs that the replica's own metrics tell of, the largest by bytes; 0 for none.",
+        slot: |s| Slot::Count((&mut s.limits.usage_jobs).into(), 0..=100_000),
+    },
+    Flag {
         name: "limits.concurrent-requests",
         help: "Requests served at once, of those that bring a body and of the others each; one more \
                waits for its turn, and is answered 503 after --limits.request-timeout.",

@@ -17,6 +17,7 @@ use crate::group::time_families::{time_family, time_help};
 use crate::group::times::{
     GroupTimes, PUSH_FAILURE_TIME, PUSH_TIME, TIME_FAMILIES, is_time_family,
 };
+use crate::group::usage::kept_reason;
 
 /// A failure is this much later than the success it follows, even within one batch: more than the
 /// resolution of the doubles that show the times, so that an alert sees which was later.
@@ -105,6 +106,7 @@ impl GroupStore {
             let succeeded = group.times.succeeded.unwrap_or_default();
             let after = succeeded.0.saturating_add(FAILURE_AFTER_SUCCESS_NANOS);
             group.times.failed = Some(terms.at.max(UnixNanos(after)));
+            group.failure = Some(kept_reason(&reason));
             let hasher = self.hashes.group(key);
             self.store_group(group, &hasher, changed_times);
         } else if key.is_exposable()
@@ -113,7 +115,8 @@ impl GroupStore {
         {
             let times = GroupTimes { created: terms.at, succeeded: None, failed: Some(terms.at) };
             let hasher = self.hashes.group(key);
-            let group = self.new_group(key, &hasher, times);
+            let mut group = self.new_group(key, &hasher, times);
+            group.failure = Some(kept_reason(&reason));
             self.store_group(group, &hasher, &[PUSH_FAILURE_TIME, PUSH_TIME]);
         }
         Outcome::Rejected(reason)
@@ -180,6 +183,7 @@ impl GroupStore {
             key,
             families: Vec::new(),
             times,
+            failure: None,
             slot,
             mark: hasher.mark,
             digest: Digest::default(),

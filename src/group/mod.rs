@@ -50,6 +50,7 @@ mod store;
 mod stored;
 mod time_families;
 mod times;
+mod usage;
 mod view;
 
 #[cfg(test)]
@@ -72,4 +73,5 @@ pub use sanitize::{PushRules, is_showable, prepare_push};
 pub use store::GroupStore;
 pub use stored::{Group, StoredFamily};
 pub use times::{PUSH_FAILURE_TIME, PUSH_TIME};
+pub use usage::JobUsage;
 pub use view::View;

@@ -47,7 +47,8 @@ impl GroupStore {
     pub fn adopt(&mut self, Rekeyed(store): Rekeyed) {
         // What is persisted has no hashes in it, so the same items are to be written as before.
         let dirty = std::mem::take(&mut self.dirty);
-        *self = GroupStore { dirty, ..store };
+        let jobs = std::mem::take(&mut self.jobs);
+        *self = GroupStore { jobs, dirty, ..store };
     }
 }
 
@@ -62,5 +63,9 @@ fn loaded(group: &Group) -> Loaded {
         };
         (family.name.as_ref().to_owned(), loaded)
     };
-    Loaded { times: Some(group.times), families: own.map(family).collect() }
+    Loaded {
+        times: Some(group.times),
+        failure: group.failure.clone(),
+        families: own.map(family).collect(),
+    }
 }

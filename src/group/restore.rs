@@ -21,6 +21,7 @@ use crate::group::store::GroupStore;
 use crate::group::stored::{Group, Member, StoredFamily};
 use crate::group::time_families::{time_family, time_help};
 use crate::group::times::{GroupTimes, PUSH_FAILURE_TIME, PUSH_TIME, is_time_family};
+use crate::group::usage::JobUsage;
 use crate::trials::{self, Bug};
 
 /// Why items do not add up to a state.
@@ -80,6 +81,7 @@ pub struct Restore {
 #[derive(Debug, Default)]
 pub(crate) struct Loaded {
     pub(crate) times: Option<GroupTimes>,
+    pub(crate) failure: Option<Arc<str>>,
     pub(crate) families: BTreeMap<String, LoadedFamily>,
 }
 
@@ -236,7 +238,8 @@ impl Builder {
         let digest = times.digest(&hasher);
         self.totals.groups += 1;
         self.totals.digest = self.totals.digest.plus(digest);
-        self.groups.push(Arc::new(Group { key, families, times, slot, mark: hasher.mark, digest }));
+        let (failure, mark) = (loaded.failure, hasher.mark);
+        self.groups.push(Arc::new(Group { key, families, times, failure, slot, mark, digest }));
         Ok(())
     }
 
@@ -308,6 +311,7 @@ impl Builder {
             families: Families::from_sorted(&self.hashes, by_name),
             hashes: self.hashes,
             next_slot: self.groups.len() as u64,
+            jobs: JobUsage::of_all(&self.groups),
             groups: Chunked::from_sorted(self.groups),
             index: self.index,
             recent: self.recent,

@@ -14,6 +14,7 @@ use crate::group::mutation::{Batch, Outcome, RequestId, Terms};
 use crate::group::recent::{Recent, RecentIndex, remembered};
 use crate::group::stored::Group;
 use crate::group::times::as_read;
+use crate::group::usage::JobUsage;
 use crate::group::view::View;
 use crate::trials::{self, Bug};
 
@@ -22,6 +23,7 @@ use crate::trials::{self, Bug};
 pub struct GroupStore {
     pub(crate) hashes: Hashes,
     pub(crate) groups: Chunked<Arc<Group>>,
+    pub(crate) jobs: Chunked<JobUsage>,
     pub(crate) families: Families,
     pub(crate) index: SeriesIndex,
     pub(crate) recent: Recent,
@@ -41,6 +43,7 @@ impl GroupStore {
         GroupStore {
             hashes,
             groups: Chunked::default(),
+            jobs: Chunked::default(),
             families: Families::default(),
             index: SeriesIndex::default(),
             recent: Recent::default(),
@@ -83,7 +86,9 @@ impl GroupStore {
                 outcomes.push(known);
                 continue;
             }
+            let before = self.totals;
             let outcome = self.change(terms, &mutation.change);
+            self.book(&mutation.change, &outcome, &before);
             if let Some(outcome) = remembered(&outcome) {
                 self.recent.note(&self.hashes, mutation.id, index);
                 requests.push((mutation.id, outcome));
@@ -100,6 +105,7 @@ impl GroupStore {
     pub fn view(&self) -> View {
         View::new(
             self.groups.clone(),
+            self.jobs.clone(),
             self.families.clone(),
             self.recent.by_index().clone(),
             self.totals,

@@ -131,6 +131,8 @@ pub struct Group {
     /// Sorted by name; the two families of push times are among them.
     pub(crate) families: Vec<Arc<StoredFamily>>,
     pub(crate) times: GroupTimes,
+    /// Why the last failed push failed. Known to this process only.
+    pub(crate) failure: Option<Arc<str>>,
     /// Names this group in the series index of this process, and nowhere else.
     pub(crate) slot: u64,
     /// The mark of the key.
@@ -168,6 +170,21 @@ impl Group {
     /// When the last failed push was applied.
     pub fn push_failure_time(&self) -> Option<UnixNanos> {
         self.times.failed
+    }
+
+    /// Why the last failed push failed, if that was after the state was loaded.
+    pub fn failure_reason(&self) -> Option<&str> {
+        self.failure.as_deref()
+    }
+
+    /// Number of series, those of push times included.
+    pub fn series(&self) -> u64 {
+        self.families().map(|family| u64::from(family.series)).sum()
+    }
+
+    /// Its share of [`crate::group::View::state_bytes`].
+    pub fn bytes(&self) -> u64 {
+        self.families().map(StoredFamily::state_bytes).sum()
     }
 
     pub(crate) fn family(&self, name: &str) -> Option<&Arc<StoredFamily>> {

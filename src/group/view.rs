@@ -14,6 +14,7 @@ use crate::group::key::GroupingKey;
 use crate::group::recent::RecentIndex;
 use crate::group::stored::Group;
 use crate::group::times::is_time_family;
+use crate::group::usage::JobUsage;
 use crate::trials::{self, Bug};
 
 /// The state as it was after some log entry. Copies share everything; writers never wait for those
@@ -21,6 +22,7 @@ use crate::trials::{self, Bug};
 #[derive(Debug, Clone)]
 pub struct View {
     groups: Chunked<Arc<Group>>,
+    jobs: Chunked<JobUsage>,
     families: Families,
     recent: Chunked<Arc<RecentIndex>>,
     totals: Totals,
@@ -29,11 +31,12 @@ pub struct View {
 impl View {
     pub(crate) fn new(
         groups: Chunked<Arc<Group>>,
+        jobs: Chunked<JobUsage>,
         families: Families,
         recent: Chunked<Arc<RecentIndex>>,
         totals: Totals,
     ) -> Self {
-        View { groups, families, recent, totals }
+        View { groups, jobs, families, recent, totals }
     }
 
     /// All groups in order.
@@ -44,6 +47,16 @@ impl View {
     /// The group with this key.
     pub fn group(&self, key: &GroupingKey) -> Option<&Group> {
         self.groups.get(key).map(|group| &**group)
+    }
+
+    /// What each job costs, in the order of their names.
+    pub fn jobs(&self) -> impl Iterator<Item = &JobUsage> {
+        self.jobs.iter()
+    }
+
+    /// Number of jobs.
+    pub fn job_count(&self) -> u64 {
+        self.jobs.len() as u64
     }
 
     /// Number of groups.

@@ -19,7 +19,9 @@ use super::answer::reply::{self, Reply};
 use super::budget::Budget;
 use super::connection::InProgress;
 use super::edge::{Call, Edge};
-use super::handlers::{admin, api_v1, cluster, delete, lifecycle, push, scrape, status_page};
+use super::handlers::{
+    admin, api_v1, cluster, delete, lifecycle, push, scrape, status_page, usage,
+};
 use super::observe;
 use super::options::Options;
 use super::request::body::{BodyReader, RequestBody};
@@ -159,6 +161,7 @@ async fn dispatch(
         Route::Pprof => Ok(lifecycle::pprof()),
         Route::ApiStatus => Ok(api_v1::status(&edge.options)),
         Route::ApiMetrics => api_v1::metrics(edge, call).await,
+        Route::ApiUsage => usage::usage(edge, call).await,
         Route::ApiCluster => Ok(cluster::status(edge)),
         Route::ApiSnapshot => admin::snapshot(edge, call).await,
         Route::ApiMember(verb) => cluster::change(edge, call, *verb).await,

@@ -49,6 +49,7 @@ fn handler(route: &Route) -> Option<Handler> {
         | Route::QuitHelp
         | Route::Pprof
         | Route::ApiCluster
+        | Route::ApiUsage
         | Route::ApiSnapshot
         | Route::ApiMember(_) => None,
     }

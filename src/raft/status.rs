@@ -137,6 +137,8 @@ pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
         staleness: running.staleness(),
         groups: view.group_count(),
         series: view.series_count(),
+        // The edge adds as many as its flag says.
+        jobs: [].into(),
         families: view.family_count(),
         state_bytes: view.state_bytes(),
         cache_bytes: view.cache_bytes(),

@@ -41,3 +41,4 @@ mod takeover;
 mod tidy;
 #[cfg(feature = "trials")]
 mod trials;
+mod usage;

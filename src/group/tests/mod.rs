@@ -9,6 +9,7 @@ mod properties;
 mod push;
 mod recent;
 mod released;
+mod usage;
 
 use std::io::Read;
 use std::sync::Arc;

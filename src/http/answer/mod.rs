@@ -5,4 +5,5 @@ pub(super) mod error;
 pub(super) mod gojson;
 pub(super) mod metric_json;
 pub(super) mod native;
+pub(super) mod ranking;
 pub(super) mod reply;

@@ -8,3 +8,4 @@ pub(super) mod lifecycle;
 pub(super) mod push;
 pub(super) mod scrape;
 pub(super) mod status_page;
+pub(super) mod usage;

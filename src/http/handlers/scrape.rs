@@ -5,6 +5,7 @@ use http::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue};
 use http::request::Parts;
 use tokio::time::Instant;
 
+use super::usage::gauges;
 use crate::group::{Exposition, GroupStore, View, Wish};
 use crate::http::answer::error::ApiError;
 use crate::http::answer::reply::{self, Reply};
@@ -30,7 +31,7 @@ pub(crate) async fn scrape(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiErro
     let reading = edge.read(call).await?;
     edge.metrics.observe_read_index(started.elapsed());
     let own = if edge.options.inline_self_metrics {
-        let mut own = edge.metrics.gather(&edge.replica.gauges());
+        let mut own = edge.metrics.gather(&gauges(edge).await?);
         // Through a load balancer, they would else be another replica's at each scrape.
         if edge.replica.has_peers() {
             add_label(&mut own, "replica", &edge.replica.name());
@@ -57,7 +58,7 @@ fn add_label(families: &mut [MetricFamily], name: &str, value: &str) {
 
 /// The metrics of this process. Needs no quorum, since it is asked for in trouble.
 pub(crate) async fn own_metrics(edge: &Edge, request: &Parts) -> Result<Reply, ApiError> {
-    let own = edge.metrics.gather(&edge.replica.gauges());
+    let own = edge.metrics.gather(&gauges(edge).await?);
     let no_groups = GroupStore::new([0; 16]).view();
     exposed(edge, Wanted::by(&request.headers), no_groups, own, false).await
 }

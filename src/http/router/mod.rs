@@ -48,6 +48,8 @@ pub(super) enum Route {
     ApiMetrics,
     /// The cluster as JSON.
     ApiCluster,
+    /// What each job costs, as JSON.
+    ApiUsage,
     /// The state as a snapshot file.
     ApiSnapshot,
     /// A request to change the membership.
@@ -178,6 +180,7 @@ impl Router {
         add("GET", Exact(at("/api/v1/status")), Route::ApiStatus);
         add("GET", Exact(at("/api/v1/metrics")), Route::ApiMetrics);
         add("GET", Exact(at("/api/v1/cluster")), Route::ApiCluster);
+        add("GET", Exact(at("/api/v1/usage")), Route::ApiUsage);
         add("OPTIONS", Below(at("/api/v1/")), Route::ApiOptions);
         if admin_api {
             add("PUT", Exact(at("/api/v1/admin/wipe")), Route::ApiWipe);

@@ -53,6 +53,8 @@ pub(crate) struct StateGauges {
     pub(crate) groups: u64,
     /// Series stored, those of the push times included.
     pub(crate) series: u64,
+    /// The largest jobs, by name.
+    pub(crate) jobs: BTreeMap<String, JobFigures>,
     /// Distinct metric family names stored.
     pub(crate) families: u64,
     /// Bytes that the groups take in memory.
@@ -71,6 +73,14 @@ pub(crate) struct StateGauges {
     pub(crate) disk_free_bytes: Option<u64>,
     /// Whether the state database takes writes.
     pub(crate) state_db_up: bool,
+}
+
+/// What one job costs.
+#[derive(Debug, Clone, Copy, PartialEq, Default)]
+pub(crate) struct JobFigures {
+    pub(crate) series: u64,
+    pub(crate) bytes: u64,
+    pub(crate) pushes: u64,
 }
 
 /// The process's own metrics. Clones share them.

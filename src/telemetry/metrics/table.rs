@@ -9,7 +9,7 @@ use super::histogram::Histogram;
 use super::labels::{Refusal, Trouble};
 use super::process::Sample;
 use super::summary::Summary;
-use super::{Inner, PUSH_METHODS, PushSummaries, StateGauges, lock};
+use super::{Inner, JobFigures, PUSH_METHODS, PushSummaries, StateGauges, lock};
 use crate::pb::client::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricType};
 use crate::telemetry::build_info::{self, BuildInfo};
 use crate::telemetry::log;
@@ -123,6 +123,17 @@ static TABLE: &[Row] = &[
     }),
     gauge("quorumgate_is_leader", "Whether this replica leads (1) or not (0).", |s| {
         one_gauge(Some(double(u64::from(s.state.is_leader))))
+    }),
+    gauge("quorumgate_job_bytes", "Bytes stored of each of the largest jobs.", |s| {
+        by_job(s, |job| job.bytes, gauge_metric)
+    }),
+    counter(
+        "quorumgate_job_pushes_total",
+        "Pushes of each of the largest jobs that this replica has applied, whoever took them.",
+        |s| by_job(s, |job| job.pushes, counter_metric),
+    ),
+    gauge("quorumgate_job_series", "Series stored of each of the largest jobs.", |s| {
+        by_job(s, |job| job.series, gauge_metric)
     }),
     counter(
         "quorumgate_leader_changes_total",
@@ -312,6 +323,16 @@ fn refused(source: &Source<'_>) -> Vec<Metric> {
         .zip(&source.inner.refused)
         .map(|(reason, count)| counter_metric(&[("reason", reason.name())], load(count)))
         .collect()
+}
+
+/// The label is not `job`, which Prometheus gives to the replica itself.
+fn by_job(
+    source: &Source<'_>,
+    figure: fn(&JobFigures) -> u64,
+    metric: impl Fn(&[(&str, &str)], f64) -> Metric,
+) -> Vec<Metric> {
+    let jobs = source.state.jobs.iter();
+    jobs.map(|(name, job)| metric(&[("pushed_job", name)], double(figure(job)))).collect()
 }
 
 fn troubles(source: &Source<'_>) -> Vec<Metric> {

@@ -7,6 +7,7 @@ fn state() -> StateGauges {
     StateGauges {
         applied_index: 7,
         term: 2,
+        jobs: [("a".to_owned(), JobFigures::default())].into(),
         snapshot_age: Some(Duration::from_millis(1500)),
         snapshot_last_bytes: Some(99),
         staleness: Some(Duration::from_millis(50)),

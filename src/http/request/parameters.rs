@@ -1,0 +1,39 @@
+//! The parameters of a query that asks for a list.
+
+use crate::http::answer::error::ApiError;
+use crate::http::router::url::query_pairs;
+
+/// Names and values, decoded. Of a name that is there twice the first counts.
+#[derive(Debug)]
+pub(crate) struct Parameters(pub(crate) Vec<(String, String)>);
+
+impl Parameters {
+    pub(crate) fn of(query: Option<&str>) -> Parameters {
+        Parameters(query_pairs(query.unwrap_or_default()))
+    }
+
+    /// An empty value is none: a form sends all its fields.
+    pub(crate) fn text(&self, name: &str) -> Option<&str> {
+        let (_, value) = self.0.iter().find(|(key, _)| key == name)?;
+        Some(value.as_str()).filter(|value| !value.is_empty())
+    }
+
+    pub(crate) fn number(&self, name: &str) -> Result<Option<usize>, ApiError> {
+        let wrong = |_| ApiError::Query(format!("{name} must be a whole number, 0 or more"));
+        self.text(name).map(|text| text.parse().map_err(wrong)).transpose()
+    }
+
+    /// The choice that is named, or else the first.
+    pub(crate) fn choice<T: Copy>(
+        &self,
+        name: &str,
+        choices: &[(&'static str, T)],
+    ) -> Result<(&'static str, T), ApiError> {
+        let wanted = self.text(name);
+        let found = choices.iter().find(|(word, _)| wanted.is_none_or(|wanted| wanted == *word));
+        found.copied().ok_or_else(|| {
+            let words: Vec<_> = choices.iter().map(|(word, _)| *word).collect();
+            ApiError::Query(format!("{name} must be one of {}", words.join(", ")))
+        })
+    }
+}
