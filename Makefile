@@ -98,6 +98,12 @@ bench: test-deps ## measure alone and beside the original (BENCH_ARGS=--quick to
 bench-cluster: test-deps ## measure three replicas beside etcd (BENCH_ARGS=--quick to try it)
 	$(CARGO) bench --features jemalloc --bench cluster -- $(BENCH_ARGS)
 
+.PHONY: bench-traces
+bench-traces: ## count with valgrind what traces cost a push, beside the program BASE or that of a git REF
+	$(if $(PROGRAM),,$(CARGO) build $(RELEASE))
+	tests/cost/run $(or $(PROGRAM),target/release/quorumgate) \
+		$(or $(BASE),$$(scripts/build-other $(or $(REF),HEAD~1))) $(BENCH_ARGS)
+
 .PHONY: verify
 verify: ## everything that a change must pass; writes nothing
 	$(CARGO) fmt --check

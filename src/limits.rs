@@ -152,6 +152,16 @@ pub const RECENT_REQUESTS_MAX: usize = 6 * 65_536;
 pub const CLOCK_BEHIND_MAX: Duration = Duration::from_mins(1);
 /// Bytes of log lines that wait for who reads standard error; more are dropped and counted.
 pub const LOG_QUEUE_BYTES_MAX: usize = MIB;
+/// Spans that may wait for the collector, whatever `OTEL_BSP_MAX_QUEUE_SIZE` asks for.
+pub const SPANS_QUEUED_MAX: usize = 1 << 20;
+/// How long the end of the process waits for the collector.
+pub const SPANS_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+/// Bytes of a text in a span; the rest is cut off.
+pub const SPAN_TEXT_BYTES_MAX: usize = KIB;
+/// Bytes of a client's `tracestate`, which each span of its trace repeats; a longer one is left out.
+pub const TRACESTATE_BYTES_MAX: usize = 512;
+/// Log entries whose trace is remembered, the newest of those that have one.
+pub const TRACED_ENTRIES_MAX: usize = 1024;
 /// Reasons listed in one refusal; the rest is counted.
 pub const REFUSAL_REASONS_MAX: usize = 100;
 /// Bytes that a group keeps of why its last push failed: less than an empty group counts as.

@@ -23,6 +23,7 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
     let code = begin();
+    telemetry::flush_traces();
     // The last lines say why it ends.
     telemetry::settle();
     code
@@ -53,7 +54,7 @@ fn begin() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    telemetry::init(&config.log);
+    telemetry::init_with_traces(&config.log);
     telemetry::install_panic_hook(quorumgate::storage_tolerates_panics);
     let begun = quorumgate::trials::begin().map_err(|unknown| {
         tracing::error!(err = unknown, "quorumgate cannot start");

@@ -24,7 +24,7 @@ use crate::grpc;
 use crate::http;
 use crate::limits::{ACCEPT_QUEUE_LEN, FILES_RESERVED, Limits};
 use crate::raft::{self, Replica};
-use crate::telemetry::{BuildInfo, Metrics};
+use crate::telemetry::{BuildInfo, Metrics, trace};
 
 /// The socket for operators' tools, in the storage folder.
 const SOCKET: &str = "ctl.sock";
@@ -138,6 +138,7 @@ impl Server {
         let (replica, resume) =
             Replica::prepare(replica_options(storage, cluster, name, limits, &metrics, clock))
                 .await?;
+        trace::name_replica(replica.name());
         let service = raft::Service::new(replica.clone());
         let peers = match peer_listener {
             Some(listener) => Some(PeerServer::at_port(listener, service)),

@@ -11,7 +11,7 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Response, Status, Streaming};
 
-use super::route;
+use super::{route, spans};
 use crate::limits::{
     PEER_CONNECT_TIMEOUT, PEER_LOOKUP_TIMEOUT, PEER_MESSAGE_BYTES_MAX, PEER_PING_INTERVAL,
     PEER_PING_TIMEOUT, PEER_WINDOW_BYTES,
@@ -112,6 +112,7 @@ impl Connection {
             let client = client.map_err(CallError::Unreachable)?;
             let mut request = Request::new(message);
             route::write(call.route, request.metadata_mut());
+            spans::write(request.metadata_mut());
             match tokio::time::timeout(call.timeout, make(client, request)).await {
                 Ok(answer) => answer.map_err(|status| failure(&status)).and_then(of_replica),
                 Err(_) => Err(CallError::Timeout),

@@ -8,6 +8,7 @@ mod client;
 mod guests;
 mod route;
 mod server;
+mod spans;
 
 pub(crate) use client::{Connection, Tcp};
 pub(crate) use server::{serve, serve_here};

@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::server::Connected;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{guests, route};
+use super::{guests, route, spans};
 use crate::limits::{
     PEER_MESSAGE_BYTES_MAX, PEER_PING_INTERVAL, PEER_PING_TIMEOUT, PEER_STREAMS_MAX,
     PEER_WINDOW_BYTES,
@@ -128,8 +128,9 @@ impl Cluster for Answering {
 
     async fn vote(&self, request: Request<v1::VoteRequest>) -> Answered<v1::VoteResponse> {
         let route = route::read(request.metadata())?;
-        let answer = self.service.vote(route, request.into_inner()).await;
-        answer.map(Response::new).map_err(status)
+        let span = spans::answering(request.metadata(), "vote", "Vote");
+        let answer = span.around(self.service.vote(route, request.into_inner())).await;
+        span.end(answer).map(Response::new).map_err(status)
     }
 
     type AppendStream = stream::BoxStream<'static, Result<v1::AppendResponse, Status>>;
@@ -151,8 +152,10 @@ impl Cluster for Answering {
         request: Request<Streaming<v1::SnapshotChunk>>,
     ) -> Answered<v1::InstallSnapshotResponse> {
         let route = route::read(request.metadata())?;
-        let answer = self.service.install_snapshot(route, messages(request.into_inner())).await;
-        answer.map(Response::new).map_err(status)
+        let span = spans::answering(request.metadata(), "install snapshot", "InstallSnapshot");
+        let answer =
+            span.around(self.service.install_snapshot(route, messages(request.into_inner()))).await;
+        span.end(answer).map(Response::new).map_err(status)
     }
 
     async fn transfer_leader(
@@ -175,8 +178,9 @@ impl Cluster for Answering {
         request: Request<v1::ReadIndexRequest>,
     ) -> Answered<v1::ReadIndexResponse> {
         let route = route::read(request.metadata())?;
-        let answer = self.service.read_index(route, request.into_inner()).await;
-        answer.map(Response::new).map_err(status)
+        let span = spans::answering(request.metadata(), "confirm lead", "ReadIndex");
+        let answer = span.around(self.service.read_index(route, request.into_inner())).await;
+        span.end(answer).map(Response::new).map_err(status)
     }
 
     async fn change_members(
@@ -184,8 +188,9 @@ impl Cluster for Answering {
         request: Request<v1::ChangeMembersRequest>,
     ) -> Answered<v1::ChangeMembersResponse> {
         let route = route::read(request.metadata())?;
-        let answer = self.service.change_members(route, request.into_inner()).await;
-        answer.map(Response::new).map_err(status)
+        let span = spans::answering(request.metadata(), "decide on members", "ChangeMembers");
+        let answer = span.around(self.service.change_members(route, request.into_inner())).await;
+        span.end(answer).map(Response::new).map_err(status)
     }
 
     async fn leave(&self, request: Request<v1::LeaveRequest>) -> Answered<v1::LeaveResponse> {

@@ -95,6 +95,11 @@ impl Admission {
         }
     }
 
+    /// Where a request leads, if it is admitted.
+    pub(super) fn decision(&self, head: &Parts) -> Decision {
+        self.router.route(head.method.as_str(), head.uri.path(), head.uri.query()).decision
+    }
+
     /// The places of which a request needs one, if it does.
     fn places_for(&self, decision: &Decision, reads_body: bool) -> Option<&Arc<Semaphore>> {
         if reads_body {

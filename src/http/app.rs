@@ -1,6 +1,7 @@
 //! From a request to its answer, in three steps: admit, dispatch, observe.
 
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,8 +27,10 @@ use super::observe;
 use super::options::Options;
 use super::request::body::{BodyReader, RequestBody};
 use super::router::{GroupVerb, Route};
+use super::spans;
 use crate::raft::Replica;
 use crate::telemetry::Metrics;
+use crate::telemetry::trace::Span;
 
 /// Answers requests. Cheap to clone.
 #[derive(Clone)]
@@ -86,14 +89,16 @@ impl App {
     /// Answers one request.
     async fn answer(&self, request: Request<RequestBody>, arrival: Arrival) -> Reply {
         let Arrival { peer, in_progress } = arrival;
-        let Inner { edge, bodies, .. } = &*self.inner;
+        let Inner { edge, bodies, admission, .. } = &*self.inner;
         let in_flight = edge.metrics.request_in_flight();
         let (head, body) = request.into_parts();
         let announced = body.size_hint().exact();
         let mut body = BodyReader::new(body, &head.headers, &edge.options.limits, bodies);
         let call = Call { head: &head, peer, waited: Duration::ZERO };
 
-        let mut reply = self.take_steps(call, &mut body, announced).await;
+        let span = spans::request(edge, admission, call, announced).or_fail("the client went away");
+        let mut reply = span.around(pin!(self.take_steps(call, &mut body, announced))).await;
+        spans::answer(span.done(), &mut reply);
         body.dismiss(Arc::clone(&in_progress));
         // Whoever keeps the connection would be cut off in the end; told so, it goes elsewhere in time.
         if edge.replica.is_retiring() {
@@ -112,7 +117,15 @@ impl App {
     ) -> Reply {
         let Inner { edge, admission, .. } = &*self.inner;
         let begun = Instant::now();
-        let (route, reply) = match admission.admit(edge, call, body).await {
+        let admitting = Span::step("admission");
+        let admitted = admission.admit(edge, call, body).await;
+        if let Admitted::No { reply, .. } = &admitted
+            && !reply.status().is_success()
+        {
+            admitting.fail(reply.status());
+        }
+        drop(admitting);
+        let (route, reply) = match admitted {
             Admitted::No { route: None, reply } => return reply,
             Admitted::No { route: Some(route), reply } => (route, reply),
             Admitted::Yes { route, place, waited } => {

@@ -18,8 +18,10 @@ use super::demand::Demand;
 use super::options::Options;
 use super::request::consistency::consistency;
 use super::request::doubts;
+use super::spans;
 use crate::raft::{Applied, Reading, Replica};
 use crate::telemetry::Metrics;
+use crate::telemetry::trace::Span;
 
 const INDEX: HeaderName = HeaderName::from_static("x-quorumgate-index");
 const TERM: HeaderName = HeaderName::from_static("x-quorumgate-term");
@@ -113,6 +115,7 @@ impl Edge {
             self.metrics.observe_refusal(refusal);
         }
         let (method, logged_source, err) = (&call.head.method, call.peer, error.text());
+        spans::refused(error, &err);
         match error {
             ApiError::Internal(_) => {
                 tracing::error!(%method, %logged_source, err, "request failed");
@@ -139,6 +142,7 @@ impl Edge {
 
     /// Marks an answer with where it stands and who gave it.
     pub(super) fn stamp(&self, mut reply: Reply, stamp: Stamp) -> Reply {
+        Span::current().at(stamp.index, stamp.term);
         let headers = reply.headers_mut();
         headers.insert(INDEX, HeaderValue::from(stamp.index));
         headers.insert(TERM, HeaderValue::from(stamp.term));
@@ -195,7 +199,8 @@ pub(super) async fn offload<T: Send + 'static>(
     if !heavy {
         return Ok(work());
     }
-    let done = tokio::task::spawn_blocking(work).await;
+    let span = Span::current();
+    let done = tokio::task::spawn_blocking(move || span.during(work)).await;
     done.map_err(|error| ApiError::Internal(error.to_string()))
 }
 

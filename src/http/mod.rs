@@ -27,6 +27,7 @@ mod options;
 mod request;
 mod router;
 mod serve;
+mod spans;
 
 pub(crate) use app::App;
 pub(crate) use options::Options;

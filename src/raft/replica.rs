@@ -9,6 +9,7 @@ use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::group::{Change, Mutation, RequestId, View};
 use crate::pb::v1::change_members_request::Change as Asked;
+use crate::telemetry::trace::Span;
 use crate::telemetry::{StateGauges, Trouble};
 use crate::trials::{self, Bug};
 
@@ -396,7 +397,9 @@ async fn up_to_date(running: &Running, deadline: Instant) -> Result<u64, Unavail
 
 async fn read_index_applied(running: &Running, deadline: Instant) -> Result<u64, Unavailable> {
     let ReadIndex { index, term } = running.reader.read_index(deadline).await?;
-    running.applied(index, deadline).await?;
+    let span = Span::step("wait for apply");
+    span.at(index, term);
+    span.end(running.applied(index, deadline).await)?;
     Ok(term)
 }
 

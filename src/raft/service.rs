@@ -12,6 +12,7 @@ use crate::group::decode_mutation;
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
 use crate::storage::NO_CLUSTER;
+use crate::telemetry::trace::{Context, Span, key};
 
 use super::error::Unavailable;
 use super::export::Exported;
@@ -196,6 +197,7 @@ impl Service {
         let room = |bytes| running.disk_space.promise(bytes).map_err(|full| full.to_string());
         let (vote, file) = snapshot_transfer::receive(&running.snapshots, chunks, room).await?;
         let index = file.index;
+        Span::current().at(index, file.term).number(key::BYTES, file.bytes);
         let described: Snapshot = snapshots::describe(file).map_err(senseless)?;
         let installed = running.raft.install_full_snapshot(vote, described).await;
         let answer = installed.map_err(failed)?;
@@ -222,10 +224,11 @@ impl Service {
     ) -> Result<v1::ProposeResponse, CallError> {
         let running = self.admit(route)?;
         let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
-        let leader = &running.proposer;
-        let proposed = request.mutations.into_iter().map(|mutation| async move {
+        let (leader, traces) = (&running.proposer, &request.traces);
+        let proposed = request.mutations.into_iter().enumerate().map(|(at, mutation)| async move {
             let mutation = decode_mutation(mutation).map_err(senseless)?;
-            let result = leader.propose_as_leader(mutation, deadline).await;
+            let result =
+                leader.propose_as_leader(mutation, deadline, Context::from_pb(traces, at)).await;
             Ok(attempt::result_to_pb(result))
         });
         let results = futures_util::future::try_join_all(proposed).await?;
@@ -243,7 +246,10 @@ impl Service {
             Ok(ReadIndex { index, term }) => {
                 v1::ReadIndexResponse { index, term, unavailable: String::new() }
             }
-            Err(err) => v1::ReadIndexResponse { index: 0, term: 0, unavailable: detail_of(&err) },
+            Err(err) => {
+                Span::current().fail(&err);
+                v1::ReadIndexResponse { index: 0, term: 0, unavailable: detail_of(&err) }
+            }
         })
     }
 

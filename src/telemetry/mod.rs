@@ -1,4 +1,4 @@
-//! What the process tells about itself: logs, build information, its own metrics.
+//! What the process tells about itself: logs, traces, build information, its own metrics.
 //!
 //! Promises: recording costs no more than an atomic addition or a short lock, never waits for a
 //! reader, and takes only labels from closed sets, so that no client can grow it. Must never do:
@@ -8,9 +8,11 @@ mod build_info;
 mod log;
 mod metrics;
 mod panic;
+pub(crate) mod trace;
 
 pub use build_info::BuildInfo;
-pub use log::{LogConfig, LogFormat, LogLevel, init, settle};
+pub use log::{LogConfig, LogFormat, LogLevel, init, init_with_traces, settle};
 pub use metrics::own_families;
 pub(crate) use metrics::{Handler, Metrics, Refusal, StateGauges, Trouble};
 pub use panic::install_panic_hook;
+pub use trace::flush_traces;

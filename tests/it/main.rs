@@ -39,6 +39,7 @@ mod support;
 mod surroundings;
 mod takeover;
 mod tidy;
+mod traces;
 #[cfg(feature = "trials")]
 mod trials;
 mod usage;

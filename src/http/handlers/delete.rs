@@ -9,6 +9,7 @@ use crate::http::edge::{Call, Edge, Stamp};
 use crate::http::request::path::PathLabels;
 use crate::http::request::{doubts, request_id};
 use crate::http::router::GroupRoute;
+use crate::http::spans;
 
 /// Answers a delete after it is committed; upstream only queues it. The body is ignored.
 pub(crate) async fn delete(
@@ -21,6 +22,7 @@ pub(crate) async fn delete(
         // No group can have such a key, so there is nothing to delete.
         return Ok(reply::empty(StatusCode::ACCEPTED));
     };
+    spans::group(&key);
     let id = request_id::of_group_change(call.head, route);
     let applied = edge.replica.propose(id, Change::Delete { key }, edge.deadline(call)).await?;
     let stamp = Stamp::after(&applied);

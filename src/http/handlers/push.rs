@@ -15,9 +15,11 @@ use crate::http::request::path::PathLabels;
 use crate::http::request::weight::{label_bytes, parsed_bytes};
 use crate::http::request::{doubts, request_id};
 use crate::http::router::{GroupRoute, GroupVerb};
+use crate::http::spans;
 use crate::limits::{ENTRY_BYTES_MAX, Limits};
 use crate::pb::client::MetricFamily;
 use crate::telemetry;
+use crate::telemetry::trace::{self, Span};
 
 /// A longer body is parsed outside the runtime's threads.
 const HEAVY_BYTES: usize = 16 << 10;
@@ -32,7 +34,7 @@ pub(crate) async fn push(
     let options = &edge.options;
     let labels = PathLabels::parse(route, options.utf8_names)?;
     labels.check_limits(&options.limits)?;
-    let encoded = body.read_all().await?;
+    let encoded = spans::end(Span::step("read body"), body.read_all().await)?;
     let content_type = call.head.headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
     let pushed = Pushed {
         labels,
@@ -48,7 +50,7 @@ pub(crate) async fn push(
     let turn = if heavy { Some(edge.parser_turn(deadline).await?) } else { None };
     // The turn lasts as long as the work, also when nobody waits for it any more. The lease is held
     // until the change is committed: until then it is in memory.
-    let work = move || (pushed.into_change(encoded), turn);
+    let work = move || (spans::end(Span::step("parse"), pushed.into_change(encoded)), turn);
     let (change, _lease, doubt) = offload(heavy, work).await?.0?;
 
     let id = request_id::of_group_change(call.head, route);
@@ -92,6 +94,11 @@ impl Pushed {
             .labels
             .into_key()
             .map_err(|fault| ApiError::Rejected(fault.reason(first_name(&families))))?;
+        spans::group(&key);
+        let series: usize = families.iter().map(|family| family.metric.len()).sum();
+        Span::current()
+            .number(trace::key::SERIES, series)
+            .number(trace::key::BYTES, body.bytes.len());
         let (exposed, max) = (label_bytes(&key, &families), self.limits.decoded_body_bytes);
         if exposed > max {
             return Err(ApiError::TooManySeries(format!(

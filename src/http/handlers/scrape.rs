@@ -11,7 +11,9 @@ use crate::http::answer::error::ApiError;
 use crate::http::answer::reply::{self, Reply};
 use crate::http::edge::{Call, Edge, HEAVY_SERIES, Stamp, offload};
 use crate::http::request::accept::Wanted;
+use crate::http::spans;
 use crate::pb::client::{LabelPair, MetricFamily};
+use crate::telemetry::trace::{Span, key};
 
 /// An answer in the form that was wanted.
 fn reply(wanted: Wanted, exposition: Exposition) -> Reply {
@@ -42,7 +44,9 @@ pub(crate) async fn scrape(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiErro
     };
     let stamp = Stamp::of(&reading);
     let keep = edge.demand.comes_again(wanted.is_protobuf(), wanted.gzip, started);
-    let reply = exposed(edge, wanted, reading.view, own, keep).await?;
+    let render = Span::step("render");
+    render.number(key::SERIES, reading.view.series_count());
+    let reply = spans::end(render, exposed(edge, wanted, reading.view, own, keep).await)?;
     edge.metrics.observe_scrape(started.elapsed());
     Ok(edge.stamp(reply, stamp))
 }

@@ -88,6 +88,10 @@ impl LeaderPeer {
         self.id
     }
 
+    pub(in crate::raft) fn member(&self) -> &Member {
+        &self.member
+    }
+
     pub(in crate::raft) fn name(&self) -> &str {
         &self.member.name
     }

@@ -9,3 +9,4 @@ pub(super) mod pace;
 pub(super) mod sample;
 pub(super) mod store;
 pub(super) mod tail;
+mod traced;

@@ -11,11 +11,12 @@ use openraft::{OptionalSend, RaftLogReader};
 use tokio::sync::oneshot;
 
 use crate::raft::runtime::blocking;
-use crate::raft::types::{Entry, LogId, TypeConfig, Vote, convert};
+use crate::raft::types::{Entry, LogId, TypeConfig, Vote, convert, traces};
 use crate::storage::{Done, Folder, Identity, Notes, RaftLog, Record};
 use crate::trials::{self, Place};
 
 use super::tail::LogTail;
+use super::traced::Traced;
 
 /// Bytes of entries handed out by one limited read, so that one message to a peer stays small.
 const READ_BYTES_MAX: usize = 4 << 20;
@@ -25,13 +26,14 @@ const READ_BYTES_MAX: usize = 4 << 20;
 pub(in crate::raft) struct LogStore {
     log: Arc<RaftLog>,
     tail: Arc<LogTail>,
+    traced: Arc<Traced>,
     /// Whose log it is, to note there that it must not be gone on with.
     owner: (Arc<Folder>, Identity),
 }
 
 impl LogStore {
     pub(in crate::raft) fn new(log: Arc<RaftLog>, folder: Arc<Folder>, of: Identity) -> LogStore {
-        LogStore { log, tail: Arc::default(), owner: (folder, of) }
+        LogStore { log, tail: Arc::default(), traced: Arc::default(), owner: (folder, of) }
     }
 
     /// Refuses to drop what is committed. Only a leader that an old copy of a disk has helped to elect
@@ -87,7 +89,7 @@ impl LogStore {
                 next = last.index + 1;
                 for record in records {
                     bytes += record.bytes.len();
-                    entries.push(convert::decode_entry(record.bytes)?);
+                    entries.push(self.traced.restored(convert::decode_entry(record.bytes)?));
                 }
             }
             Ok(entries)
@@ -237,8 +239,10 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         I::IntoIter: OptionalSend,
     {
         trials::at(Place::LogAppendBefore)?;
-        let (mut records, mut kept) = (Vec::new(), Vec::new());
+        let (mut records, mut kept, mut spans) = (Vec::new(), Vec::new(), Vec::new());
         for entry in entries {
+            spans.extend(traces::span_of(&entry, |trace| trace.child("append and fsync")));
+            self.traced.remember(&entry);
             let bytes = convert::encode_entry(&entry);
             let (index, len) = (entry.log_id.index, bytes.len());
             records.push(Record { index, bytes });
@@ -246,7 +250,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         }
         // First, so that it never ends before the log does.
         self.tail.append(kept);
-        let done: Done = Box::new(move |result| callback.io_completed(result));
+        let done: Done = Box::new(move |result| {
+            callback.io_completed(spans.into_iter().fold(result, |result, span| span.end(result)));
+        });
         self.submit(|log| log.append(records, done));
         trials::at(Place::LogAppendAfter)
     }

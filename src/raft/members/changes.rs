@@ -20,6 +20,7 @@ use crate::raft::peers::connections::Peers;
 use crate::raft::peers::followers::{ALIVE_FOR, silence};
 use crate::raft::state::store::Raft;
 use crate::raft::types::{Member, Membership, Metrics, TypeConfig};
+use crate::telemetry::trace::Span;
 
 use super::absent::Absent;
 use super::invited::Invited;
@@ -247,9 +248,25 @@ impl Members {
         }
         let last_membership_log_id = *metrics.membership_config.log_id();
         let as_judged = [Precondition::LastMembershipLogId { last_membership_log_id }];
+        let span = Span::rare("change members");
+        span.text("quorumgate.change", &change);
         let changed = self.inner.raft.change_membership_if(change, false, as_judged);
-        committed(timeout(CHANGE_TIMEOUT, changed).await)
+        let changed = timeout(CHANGE_TIMEOUT, changed).await;
+        if let Ok(Ok(made)) = &changed
+            && let Some(membership) = &made.membership
+        {
+            span.at(made.log_id.index, made.log_id.leader_id.term)
+                .text("quorumgate.voters", names(membership, membership.voter_ids()))
+                .text("quorumgate.learners", names(membership, membership.learner_ids()));
+        }
+        span.end(committed(changed))
     }
+}
+
+fn names(membership: &Membership, ids: impl Iterator<Item = u64>) -> String {
+    let mut names: Vec<_> = ids.filter_map(|id| Some(&*membership.get_node(&id)?.name)).collect();
+    names.sort_unstable();
+    names.join(",")
 }
 
 fn committed<T>(

@@ -11,6 +11,7 @@ use crate::raft::peers::followers::{ALIVE_FOR, alive, silence};
 use crate::raft::peers::watch::Watch;
 use crate::raft::state::store::Raft;
 use crate::raft::types::Metrics;
+use crate::telemetry::trace::{Span, key};
 
 use super::lag::lacks;
 use super::refused::Refused;
@@ -92,6 +93,14 @@ impl Transfer {
             // This replica leads since a moment ago.
             None => return Err(Refused::Now(format!("node {to} has not answered yet"))),
         }
+        let span = Span::rare("hand over lead");
+        if let Some(successor) = metrics.membership_config.membership().get_node(&to) {
+            span.text(key::PEER, &successor.name).number(key::TERM, metrics.current_term);
+        }
+        span.end(self.make_way_for(to).await)
+    }
+
+    async fn make_way_for(&self, to: u64) -> Result<(), Refused> {
         let fatal = |err: &dyn std::fmt::Display| Refused::Now(err.to_string());
         self.raft.trigger().transfer_leader(to).await.map_err(|err| fatal(&err))?;
         let deadline = Instant::now() + HAND_OVER_TIMEOUT;

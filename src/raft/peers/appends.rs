@@ -11,7 +11,8 @@ use tokio::time::Instant;
 
 use crate::pb::v1;
 use crate::raft::transport::{Answers, CallError};
-use crate::raft::types::{AppendResult, TypeConfig, convert};
+use crate::raft::types::{AppendResult, Entry, Member, TypeConfig, convert, traces};
+use crate::telemetry::trace::Awaited;
 
 use super::failures::{Failures, senseless};
 use super::followers::{Followers, Moment};
@@ -33,6 +34,19 @@ struct Append {
     /// Since when its answer is waited for.
     since: Instant,
     bytes: u64,
+    /// Of its entries that are traced.
+    spans: Vec<Awaited>,
+}
+
+/// Begins a span for each entry that is traced, and tells what the peer is to continue.
+pub(super) fn replicating(entries: &[Entry], to: &Member) -> (Vec<Awaited>, Vec<v1::TraceContext>) {
+    let traced = entries.iter().enumerate().filter_map(|(position, entry)| {
+        let span = traces::span_of(entry, |trace| trace.calling("replicate", "Append"))?;
+        to.describe(&span);
+        let told = span.context().to_pb(position)?;
+        Some((span.or_fail("the follower did not confirm it"), told))
+    });
+    traced.unzip()
 }
 
 impl Owed {
@@ -45,17 +59,20 @@ impl Owed {
     }
 
     /// Notes that so many bytes are on their way.
-    pub(super) fn sent(&self, bytes: u64) {
-        let append = Append { sent: self.followers.now(), since: Instant::now(), bytes };
+    pub(super) fn sent(&self, bytes: u64, spans: Vec<Awaited>) {
+        let append = Append { sent: self.followers.now(), since: Instant::now(), bytes, spans };
         self.lock().push_back(append);
     }
 
     fn answered(&self, result: &AppendResult) {
         let mut appends = self.lock();
-        if let Some(Append { sent, .. }) = appends.pop_front()
+        if let Some(Append { sent, spans, .. }) = appends.pop_front()
             && !matches!(result, Err(StreamAppendError::HigherVote(_)))
         {
             self.followers.answered(self.peer, sent);
+            if result.is_ok() {
+                spans.into_iter().map(Awaited::done).for_each(drop);
+            }
         }
         // It shared its way with the one before.
         if let Some(next) = appends.front_mut() {
@@ -126,8 +143,8 @@ mod tests {
         let large = 1 << 30;
         let takes = APPEND_ANSWER_TIMEOUT + snapshot_transfer::time_for(large);
         assert!(takes > 2 * APPEND_ANSWER_TIMEOUT);
-        owed.sent(large);
-        owed.sent(1);
+        owed.sent(large, Vec::new());
+        owed.sent(1, Vec::new());
         assert_eq!(owed.due(), Some(begin + takes));
         tokio::time::advance(takes).await;
         owed.answered(&Ok(None));

@@ -6,6 +6,7 @@
 mod appends;
 pub(super) mod connections;
 pub(super) mod discovery;
+mod elections;
 mod failures;
 pub(super) mod followers;
 pub(super) mod incarnations;

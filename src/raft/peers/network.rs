@@ -23,9 +23,11 @@ use crate::pb::v1;
 use crate::raft::state::snapshots::SnapshotData;
 use crate::raft::transport::{Answer, Call, CallError, Lane, Peer};
 use crate::raft::types::{AppendResult, Member, Metrics, TypeConfig, convert};
+use crate::telemetry::trace::{Span, key};
 
-use super::appends::{Owed, watched};
+use super::appends::{Owed, replicating, watched};
 use super::connections::Peers;
+use super::elections::Elections;
 use super::failures::{Failures, senseless};
 use super::followers::Followers;
 use super::snapshot_transfer;
@@ -42,12 +44,13 @@ pub(in crate::raft) struct Network {
     peers: Arc<Peers>,
     pub(in crate::raft) quorum: QuorumMetrics,
     followers: Arc<Followers>,
+    elections: Elections,
 }
 
 impl Network {
     pub(in crate::raft) fn new(me: u64, peers: &Arc<Peers>, followers: &Arc<Followers>) -> Network {
         let (peers, followers) = (Arc::clone(peers), Arc::clone(followers));
-        Network { me, peers, quorum: Arc::default(), followers }
+        Network { me, peers, quorum: Arc::default(), followers, elections: Elections::default() }
     }
 
     fn connection(&self, target: u64, member: &Member, lane: Lane) -> Connection {
@@ -57,7 +60,8 @@ impl Network {
             quorum: Arc::clone(&self.quorum),
             followers: Arc::clone(&self.followers),
             target,
-            address: member.address.clone(),
+            elections: self.elections.clone(),
+            member: Arc::new(member.clone()),
             lane,
         }
     }
@@ -85,9 +89,10 @@ pub(in crate::raft) struct Connection {
     peers: Arc<Peers>,
     quorum: QuorumMetrics,
     followers: Arc<Followers>,
+    elections: Elections,
     target: u64,
-    /// Where the target was when openraft asked for the connection.
-    address: String,
+    /// Who and where the target was when openraft asked for the connection.
+    member: Arc<Member>,
     lane: Lane,
 }
 
@@ -104,7 +109,7 @@ impl Connection {
             let member = metrics.membership_config.membership().get_node(&self.target)?;
             Some(member.address.clone())
         });
-        let address = address.as_ref().unwrap_or(&self.address);
+        let address = address.as_ref().unwrap_or(&self.member.address);
         self.peers.ask_node(self.target, address, lane, question).await
     }
 
@@ -124,11 +129,19 @@ impl Connection {
         option: RPCOption,
         pre_vote: bool,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
+        let term = request.vote.leader_id.term;
+        let election = self.quorum.get().map(|metrics| self.elections.of(term, metrics));
+        let name = if pre_vote { "request pre-vote" } else { "request vote" };
+        let span = election.unwrap_or_default().calling(name, "Vote").or_fail("no answer in time");
+        self.member.describe(span.number(key::TERM, term));
         // Not the soft one, which is a quarter less: over slow links each answer counts.
         let timeout = option.hard_ttl();
         let (call, request) = (self.call(timeout), convert::vote_request_to_pb(&request, pre_vote));
-        let answer = self.ask(Lane::Control, |peer| peer.vote(call, request)).await;
-        let answer = answer.map_err(self.failures(RPCTypes::Vote).of(timeout))?;
+        let answer = span.around(self.ask(Lane::Control, |peer| peer.vote(call, request))).await;
+        if let Ok(answer) = &answer {
+            span.text(key::OUTCOME, if answer.granted { "granted" } else { "denied" });
+        }
+        let answer = span.done().end(answer).map_err(self.failures(RPCTypes::Vote).of(timeout))?;
         convert::vote_reply_from_pb(&answer).map_err(|err| senseless(&err))
     }
 }
@@ -169,15 +182,17 @@ impl RaftNetworkV2<TypeConfig> for Connection {
             let failures = self.failures(RPCTypes::AppendEntries);
             let owed = Arc::new(Owed::by(self.target, &self.followers));
             let (counted, metrics) = (Arc::clone(&owed), Arc::clone(&self.quorum));
+            let member = Arc::clone(&self.member);
             let requests = stream::iter([first]).chain(input).map(move |request| {
                 let quorum_age_ms = {
                     // Not borrowed while the entries are converted: Raft waits to write to it.
                     let metrics = metrics.get().map(|metrics| metrics.borrow_watched());
                     counted.followers.quorum_age_ms(metrics.as_deref())
                 };
+                let (spans, traces) = replicating(&request.entries, &member);
                 let request =
-                    v1::AppendRequest { quorum_age_ms, ..convert::append_to_pb(&request) };
-                counted.sent(request.encoded_len() as u64);
+                    v1::AppendRequest { quorum_age_ms, traces, ..convert::append_to_pb(&request) };
+                counted.sent(request.encoded_len() as u64, spans);
                 request
             });
             let (call, requests) = (self.call(APPEND_OPEN_TIMEOUT), requests.boxed());
@@ -215,12 +230,16 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         let timeout = option.hard_ttl() + snapshot_transfer::time_for(snapshot.snapshot.bytes);
         let chunks = snapshot_transfer::chunks(vote, &snapshot.snapshot);
         let call = self.call(timeout);
+        let (span, file) =
+            (Span::rare("send snapshot").or_fail("it was called off"), &snapshot.snapshot);
+        self.member.describe(span.at(file.index, file.term).number(key::BYTES, file.bytes));
         let sending = self.ask(Lane::Snapshot, |peer| peer.install_snapshot(call, chunks));
         let answer = tokio::select! {
             biased;
             closed = cancel => return Err(StreamingError::Closed(closed)),
-            answer = sending => answer.map_err(self.failures(RPCTypes::InstallSnapshot).of(timeout))?,
+            answer = span.around(sending) => span.done().end(answer),
         };
+        let answer = answer.map_err(self.failures(RPCTypes::InstallSnapshot).of(timeout))?;
         let vote = answer.vote.as_ref().map(convert::vote_from_pb);
         let vote = vote.ok_or_else(|| senseless(&"an answer without a vote"))?;
         Ok(SnapshotResponse::new(vote))

@@ -11,7 +11,7 @@ use openraft::errors::{ClientWriteError, RaftError};
 use tokio::time::{Instant, timeout_at};
 
 use crate::clock::Clock;
-use crate::group::{Mutation, StateLimits, encode_batch, encode_mutation};
+use crate::group::{StateLimits, encode_batch, encode_mutation};
 use crate::limits::Limits;
 use crate::pb::v1;
 use crate::raft::error::Unavailable;
@@ -22,9 +22,11 @@ use crate::raft::state::store::Raft;
 use crate::raft::transport::CallError;
 use crate::raft::types::{Command, convert};
 use crate::telemetry;
+use crate::telemetry::trace::key;
 use crate::trials::{self, Place};
 
 use super::attempt::{Attempt, Fate};
+use super::trail::BatchSpan;
 use super::waiting::{Applied, Waiting};
 
 /// Pause before a proposal that found no leader is tried again.
@@ -50,7 +52,14 @@ impl Committer {
         loop {
             waiting = without_expired(waiting, &detail);
             let Some(deadline) = waiting.iter().map(|w| w.deadline).max() else { return };
-            let attempt = self.attempt(&waiting, deadline).await;
+            let leader = self.leader.current();
+            // What was forwarded is not forwarded again.
+            for one in
+                waiting.iter_mut().filter(|w| !w.forwarded || !matches!(leader, Leader::At(_)))
+            {
+                one.trail.heads_for(&leader);
+            }
+            let attempt = self.attempt(leader, &waiting, deadline).await;
             detail = attempt.detail;
             let mut left = Vec::new();
             for (mut one, fate) in waiting.into_iter().zip(attempt.fates) {
@@ -58,6 +67,7 @@ impl Committer {
                     Fate::Decided(result) => one.decide(result),
                     Fate::Again { proposed } => {
                         one.proposed |= proposed;
+                        one.trail.set_back(&detail);
                         if one.forwarded { one.give_up(&detail) } else { left.push(one) }
                     }
                 }
@@ -71,9 +81,9 @@ impl Committer {
         }
     }
 
-    async fn attempt(&self, waiting: &[Waiting], deadline: Instant) -> Attempt {
+    async fn attempt(&self, leader: Leader, waiting: &[Waiting], deadline: Instant) -> Attempt {
         let count = waiting.len();
-        match self.leader.current() {
+        match leader {
             Leader::Here(me) => tokio::select! {
                 biased;
                 attempt = self.write_what_fits(waiting, deadline) => attempt,
@@ -107,8 +117,8 @@ impl Committer {
         let promises = waiting.iter().map(|w| self.disk_space.promise_for(&w.mutation));
         let promises: Vec<_> = promises.collect();
         let has_room = std::iter::zip(waiting, &promises).filter(|(_, promise)| promise.is_ok());
-        let mutations: Vec<_> = has_room.map(|(w, _)| &w.mutation).collect();
-        let written = self.write(&mutations, deadline).await;
+        let fitting: Vec<_> = has_room.map(|(w, _)| w).collect();
+        let written = self.write(&fitting, deadline).await;
         let mut fates = written.fates.into_iter();
         let fate = |promise: Result<_, _>| match promise {
             Ok(_promise) => fates.next(),
@@ -117,8 +127,8 @@ impl Committer {
         Attempt { fates: promises.into_iter().filter_map(fate).collect(), detail: written.detail }
     }
 
-    async fn write(&self, mutations: &[&Mutation], deadline: Instant) -> Attempt {
-        let count = mutations.len();
+    async fn write(&self, waiting: &[&Waiting], deadline: Instant) -> Attempt {
+        let count = waiting.len();
         if count == 0 {
             return Attempt { fates: Vec::new(), detail: String::new() };
         }
@@ -126,11 +136,16 @@ impl Committer {
         let limits =
             StateLimits { groups: groups as u64, series: series as u64, bytes: state_bytes };
         let terms = self.formats.terms(self.clock.now(), limits);
-        let command = encode_batch(&terms, mutations.iter().copied());
-        let written = timeout_at(deadline, self.raft.client_write(Command(command))).await;
+        let mut batch = BatchSpan::of(waiting.iter().map(|w| &w.trail));
+        let bytes = encode_batch(&terms, waiting.iter().map(|w| &w.mutation));
+        batch.span.number("quorumgate.changes", count).number(key::BYTES, bytes.len());
+        let command = Command(bytes, batch.span.context().clone());
+        let written = timeout_at(deadline, self.raft.client_write(command)).await;
         match written {
             Ok(Ok(response)) => {
                 let (index, term) = (response.log_id.index, response.log_id.leader_id.term);
+                batch.span.at(index, term);
+                batch.failure = None;
                 let outcomes = response.data.0.into_iter();
                 let applied = outcomes.map(|outcome| Applied { outcome, index, term });
                 let fates = applied.map(|applied| Fate::Decided(Ok(applied))).collect();
@@ -141,9 +156,14 @@ impl Committer {
             }
             Ok(Err(RaftError::APIError(err))) => {
                 let proposed = !matches!(err, ClientWriteError::ForwardToLeader(_));
+                if !proposed {
+                    batch.discard();
+                }
                 Attempt::again(count, proposed, "the leader does not reach a quorum")
             }
-            Err(_elapsed) => Attempt::again(count, true, "not committed in time"),
+            Err(_elapsed) => {
+                Attempt::again(count, true, *batch.failure.insert("not committed in time"))
+            }
         }
     }
 }
@@ -163,7 +183,9 @@ fn without_expired(waiting: Vec<Waiting>, detail: &str) -> Vec<Waiting> {
 async fn forward(peer: &LeaderPeer, waiting: &[Waiting], deadline: Instant) -> Attempt {
     let timeout = deadline.saturating_duration_since(Instant::now());
     let mutations = waiting.iter().map(|w| encode_mutation(&w.mutation)).collect();
-    let request = v1::ProposeRequest { mutations, timeout_ms: convert::millis(timeout) };
+    let traces =
+        waiting.iter().enumerate().filter_map(|(at, w)| w.trail.step()?.to_pb(at)).collect();
+    let request = v1::ProposeRequest { mutations, traces, timeout_ms: convert::millis(timeout) };
     let count = waiting.len();
     if let Err(err) = trials::at(Place::ForwardBefore) {
         return Attempt::again(count, false, err.to_string());

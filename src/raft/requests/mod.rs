@@ -8,4 +8,5 @@ pub(super) mod attempt;
 pub(super) mod committer;
 pub(super) mod proposer;
 pub(super) mod reader;
+mod trail;
 pub(super) mod waiting;

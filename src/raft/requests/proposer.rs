@@ -12,8 +12,10 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use crate::group::Mutation;
 use crate::limits::{BATCH_BYTES_MAX, BATCH_MUTATIONS_MAX, BATCHES_IN_FLIGHT, PROPOSE_QUEUE_LEN};
 use crate::raft::error::Unavailable;
+use crate::telemetry::trace::{Context, Span};
 
 use super::committer::Committer;
+use super::trail::{self, Trail};
 use super::waiting::{Applied, Waiting};
 
 /// How long after its deadline a change is answered at the latest.
@@ -43,7 +45,10 @@ impl Proposer {
         mutation: Mutation,
         deadline: Instant,
     ) -> Result<Applied, Unavailable> {
-        self.enqueue(mutation, deadline, false).await
+        let span = Span::step("commit");
+        let result = self.enqueue(mutation, deadline, false, Trail::below(&span)).await;
+        trail::conclude(&span, &result);
+        result
     }
 
     /// The same for a mutation that another replica sent: refused unless this one leads.
@@ -51,8 +56,12 @@ impl Proposer {
         &self,
         mutation: Mutation,
         deadline: Instant,
+        trace: Context,
     ) -> Result<Applied, Unavailable> {
-        self.enqueue(mutation, deadline, true).await
+        let span = trace.answering("propose", "Propose");
+        let result = self.enqueue(mutation, deadline, true, Trail::below(&span)).await;
+        trail::conclude(&span, &result);
+        result
     }
 
     async fn enqueue(
@@ -60,9 +69,10 @@ impl Proposer {
         mutation: Mutation,
         deadline: Instant,
         forwarded: bool,
+        trail: Trail,
     ) -> Result<Applied, Unavailable> {
         let (reply, answer) = oneshot::channel();
-        let waiting = Waiting { mutation, deadline, forwarded, proposed: false, reply };
+        let waiting = Waiting { mutation, deadline, forwarded, proposed: false, trail, reply };
         match timeout_at(deadline, self.queue.send(waiting)).await {
             Ok(sent) => sent.map_err(|_| Unavailable::ShuttingDown)?,
             Err(_) => return Err(Unavailable::NoQuorum("the proposal queue is full".to_owned())),
@@ -131,7 +141,14 @@ mod tests {
         let mutation = Mutation { id: RequestId([0; 16]), change: Change::Wipe };
         let (reply, _) = oneshot::channel();
         let deadline = Instant::now();
-        Waiting { mutation, deadline, forwarded: false, proposed: false, reply }
+        Waiting {
+            mutation,
+            deadline,
+            forwarded: false,
+            proposed: false,
+            trail: Trail::default(),
+            reply,
+        }
     }
 
     /// A runtime on which whoever waits for a time panics.

@@ -20,6 +20,7 @@ use crate::raft::leader::view::{Leader, LeaderPeer, LeaderView};
 use crate::raft::peers::followers::Followers;
 use crate::raft::state::store::Raft;
 use crate::raft::types::{TypeConfig, convert};
+use crate::telemetry::trace::{Context, Span};
 use crate::trials::{self, Bug};
 
 /// Pause before a question that found no leader is asked again.
@@ -43,6 +44,7 @@ struct Waiting {
     deadline: Instant,
     /// Whether another replica asks, which wants an answer of this one alone.
     forwarded: bool,
+    trace: Context,
     reply: oneshot::Sender<Result<ReadIndex, Unavailable>>,
 }
 
@@ -86,7 +88,12 @@ impl Reader {
         &self,
         deadline: Instant,
     ) -> Result<ReadIndex, Unavailable> {
-        self.ask(deadline, false).await
+        let span = Span::step("read index");
+        let asked = self.ask(deadline, false, span.context().clone()).await;
+        if let Ok(ReadIndex { index, term }) = asked {
+            span.at(index, term);
+        }
+        span.end(asked)
     }
 
     /// The same for a read at another replica: answered only while this one leads.
@@ -94,12 +101,17 @@ impl Reader {
         &self,
         deadline: Instant,
     ) -> Result<ReadIndex, Unavailable> {
-        self.ask(deadline, true).await
+        self.ask(deadline, true, Context::default()).await
     }
 
-    async fn ask(&self, deadline: Instant, forwarded: bool) -> Result<ReadIndex, Unavailable> {
+    async fn ask(
+        &self,
+        deadline: Instant,
+        forwarded: bool,
+        trace: Context,
+    ) -> Result<ReadIndex, Unavailable> {
         let (reply, answer) = oneshot::channel();
-        let waiting = Waiting { deadline, forwarded, reply };
+        let waiting = Waiting { deadline, forwarded, trace, reply };
         match timeout_at(deadline, self.queue.send(waiting)).await {
             Ok(sent) => sent.map_err(|_| Unavailable::ShuttingDown)?,
             Err(_) => return Err(Unavailable::NoQuorum("too many reads are waiting".to_owned())),
@@ -133,7 +145,10 @@ where
             // Not only until the first of them has to give up, or a quorum that is far away would never
             // be heard while reads are many.
             let Some(last) = waiting.iter().map(|w| w.deadline).max() else { break };
-            let result = ask(last).await;
+            // The leader's part shows in the first trace of those that share it.
+            let trace = waiting.iter().map(|w| &w.trace).find(|trace| trace.is_sampled());
+            let span = Span::from(trace.cloned().unwrap_or_default());
+            let result = span.around(ask(last)).await;
             if let Ok(Asked::Again(why)) = &result {
                 note(&trouble, why);
             }

@@ -6,6 +6,8 @@ use tokio::time::Instant;
 use crate::group::{Mutation, Outcome};
 use crate::raft::error::Unavailable;
 
+use super::trail::Trail;
+
 /// How one change ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Applied {
@@ -25,11 +27,14 @@ pub(super) struct Waiting {
     pub(super) forwarded: bool,
     /// Whether an attempt may have been committed without our knowledge.
     pub(super) proposed: bool,
+    pub(super) trail: Trail,
     pub(super) reply: oneshot::Sender<Result<Applied, Unavailable>>,
 }
 
 impl Waiting {
     fn answer(self, result: Result<Applied, Unavailable>) {
+        // First, so that its steps end before the request does.
+        drop(self.trail);
         // The client may have gone away; the change is committed all the same.
         let _ignored = self.reply.send(result);
     }
@@ -65,7 +70,14 @@ mod tests {
             let (reply, mut answer) = oneshot::channel();
             let mutation = Mutation { id: RequestId([0; 16]), change: Change::Wipe };
             let deadline = Instant::now();
-            let waiting = Waiting { mutation, deadline, forwarded: false, proposed, reply };
+            let waiting = Waiting {
+                mutation,
+                deadline,
+                forwarded: false,
+                proposed,
+                trail: Trail::default(),
+                reply,
+            };
             waiting.decide(Err(full.clone()));
             let answer = answer.try_recv().unwrap().unwrap_err();
             assert_eq!(matches!(answer, Unavailable::Timeout(_)), proposed, "{answer}");

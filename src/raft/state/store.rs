@@ -9,7 +9,8 @@ use openraft::{OptionalSend, RaftSnapshotBuilder};
 
 use crate::group::View;
 use crate::raft::runtime::blocking;
-use crate::raft::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig};
+use crate::raft::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig, traces};
+use crate::telemetry::trace::{Span, key};
 use crate::trials::{self, Place};
 
 use super::last_applied::LastApplied;
@@ -44,7 +45,8 @@ impl RaftStateMachine<TypeConfig> for StateStore {
         Strm: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
     {
         while let Some((entry, responder)) = entries.try_next().await? {
-            let reply = self.machine.apply(&entry)?;
+            let span = traces::span_of(&entry, |trace| trace.child("apply")).unwrap_or_default();
+            let reply = span.end(self.machine.apply(&entry))?;
             if let Some(responder) = responder {
                 trials::at(Place::Respond)?;
                 responder.send(reply);
@@ -107,13 +109,21 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
     type SnapshotData = SnapshotData;
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
+        let span = Span::rare("build snapshot");
+        let (index, term) = self.last_applied.index_and_term();
+        span.at(index, term).number(key::SERIES, self.view.series_count());
         // The log below a snapshot goes some time: first let the state database reach the disk too.
         self.state_store.writer.checkpoint().await;
         let (view, last_applied) = (self.view.clone(), self.last_applied.clone());
         let snapshots = Arc::clone(&self.state_store.snapshots);
-        match blocking::aside(move || snapshots.write(&view, &last_applied)).await? {
+        let written = blocking::aside(move || snapshots.write(&view, &last_applied)).await?;
+        match &written {
+            Ok(file) => _ = span.number(key::BYTES, file.bytes),
+            Err(err) => span.fail(err),
+        }
+        match written {
             // openraft would end for it, with a log and a state that are sound.
-            Err(err) if !self.needed => self.state_store.snapshots.put_off(err),
+            Err(err) if !self.needed => span.during(|| self.state_store.snapshots.put_off(err)),
             written => snapshots::describe(written?),
         }
     }

@@ -341,7 +341,7 @@ mod tests {
             let terms = Terms::new(UnixNanos(1), StateLimits::default());
             let batch = Batch { terms, mutations };
             let log_id = LogId::new(LeaderId::new(1, 1).to_committed(), index);
-            let payload = EntryPayload::Normal(Command(batch.encode()));
+            let payload = EntryPayload::Normal(Command::from(batch.encode()));
             machine.apply(&Entry { log_id, payload }).unwrap();
         };
         let mut thread = Thread {

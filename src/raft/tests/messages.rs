@@ -156,6 +156,7 @@ fn messages_of_the_first_version_are_understood() {
         leader_commit: log_id(4),
         entries,
         quorum_age_ms: 7,
+        traces: Vec::new(),
     };
     stored.holds("append", &append);
     stored.holds("batch", &batch());
@@ -176,7 +177,8 @@ fn messages_of_the_first_version_are_understood() {
     let refused = "behind".to_owned();
     let response = v1::TransferLeaderResponse { refused, vote: vote(), last_log_id: log_id(6) };
     stored.holds("transferred", &response);
-    let propose = v1::ProposeRequest { mutations: mutations(), timeout_ms: 900 };
+    let propose =
+        v1::ProposeRequest { mutations: mutations(), timeout_ms: 900, traces: Vec::new() };
     stored.holds("propose", &propose);
     stored.holds("proposed", &v1::ProposeResponse { results: proposed() });
     stored.holds("read-index", &v1::ReadIndexRequest { timeout_ms: 800 });

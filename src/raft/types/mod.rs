@@ -4,12 +4,14 @@
 //! encoding leave the process; it promises to stay the same to nobody.
 
 pub(super) mod convert;
+pub(super) mod traces;
 
 use std::fmt;
 
 use bytes::Bytes;
 
 use crate::group::Outcome;
+use crate::telemetry::trace::Context;
 
 openraft::declare_raft_types!(
     /// Binds openraft to the commands, replies and members of quorumgate.
@@ -40,9 +42,15 @@ pub(crate) type Metrics = openraft::RaftMetrics<TypeConfig>;
 /// What a log entry carries: an encoded batch of mutations.
 ///
 /// It stays encoded from the proposal to the state machine, so that the log, the wire and every
-/// replica work on the same bytes.
+/// replica work on the same bytes. The trace that it belongs to goes with it in memory only.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct Command(pub(crate) Bytes);
+pub(crate) struct Command(pub(crate) Bytes, pub(crate) Context);
+
+impl From<Bytes> for Command {
+    fn from(batch: Bytes) -> Command {
+        Command(batch, Context::default())
+    }
+}
 
 impl fmt::Debug for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

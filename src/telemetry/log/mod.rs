@@ -25,6 +25,7 @@ use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, MakeWriter}
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::registry::LookupSpan;
 
+use super::trace::{self, Span};
 use crate::clock::Clock;
 
 /// What is logged, and how.
@@ -127,6 +128,26 @@ const LAST_LINES: Duration = Duration::from_secs(1);
 
 /// Starts logging. The first call counts: a process has one log.
 pub fn init(config: &LogConfig) {
+    install(config, subscriber(config, || Lines));
+}
+
+/// The same with traces, if the `OTEL_*` variables ask for them. Wrong ones do not keep a replica from
+/// starting: platforms set them for all that they run.
+pub fn init_with_traces(config: &LogConfig) {
+    match trace::start() {
+        Ok(None) => init(config),
+        Ok(Some((spans, to))) => {
+            install(config, subscriber(config, || Lines).with(spans));
+            tracing::info!(to, "traces are exported, uncompressed");
+        }
+        Err(err) => {
+            init(config);
+            tracing::error!(err, "traces are off");
+        }
+    }
+}
+
+fn install(config: &LogConfig, subscriber: impl tracing::Subscriber + Send + Sync) {
     let LogConfig { level, format } = *config;
     if FORMAT.set(format).is_err() {
         return;
@@ -135,7 +156,7 @@ pub fn init(config: &LogConfig) {
         SERVED.set(()).unwrap_or(());
     }
     // Errors here mean that the embedding program has set up its own log, which then stands.
-    tracing::subscriber::set_global_default(subscriber(config, || Lines)).unwrap_or(());
+    tracing::subscriber::set_global_default(subscriber).unwrap_or(());
     if ::log::set_logger(&LOG_BRIDGE).is_ok() {
         ::log::set_max_level(match level {
             LogLevel::Error => ::log::LevelFilter::Error,
@@ -204,7 +225,10 @@ fn line(level: LogLevel, caller: &str, message: &str, fields: &[(&str, Value<'_>
 /// The name under which this program's own events are known.
 const OUR_TARGET: &str = env!("CARGO_CRATE_NAME");
 
-fn subscriber<W>(config: &LogConfig, writer: W) -> impl tracing::Subscriber + Send + Sync + use<W>
+fn subscriber<W>(
+    config: &LogConfig,
+    writer: W,
+) -> impl tracing::Subscriber + for<'a> LookupSpan<'a> + Send + Sync + use<W>
 where
     W: for<'w> MakeWriter<'w> + Send + Sync + 'static,
 {
@@ -243,6 +267,10 @@ where
         let mut line = Line::new(self.0, Clock::System.now(), level, &caller, &fields.message);
         for (key, text, bare) in &fields.rest {
             line.field(key, if *bare { Value::Bare(text) } else { Value::Text(text) });
+        }
+        if let Some((trace, span)) = Span::current().context().ids() {
+            line.field("trace_id", Value::Text(&trace));
+            line.field("span_id", Value::Text(&span));
         }
         writer.write_str(&line.finish())
     }

@@ -12,7 +12,7 @@ use super::summary::Summary;
 use super::{Inner, JobFigures, PUSH_METHODS, PushSummaries, StateGauges, lock};
 use crate::pb::client::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricType};
 use crate::telemetry::build_info::{self, BuildInfo};
-use crate::telemetry::log;
+use crate::telemetry::{log, trace};
 
 /// What the series are made from.
 pub(super) struct Source<'a> {
@@ -221,6 +221,14 @@ static TABLE: &[Row] = &[
         |s| one_gauge(Some(f64::from(u8::from(s.state.state_db_up)))),
     ),
     gauge("quorumgate_term", "Current Raft term.", |s| one_gauge(Some(double(s.state.term)))),
+    counter(
+        "quorumgate_trace_spans_dropped_total",
+        "Spans that did not reach the collector, by reason.",
+        spans_dropped,
+    ),
+    counter("quorumgate_trace_spans_exported_total", "Spans that the collector took.", |_| {
+        one_counter(Some(double(trace::counts().exported)))
+    }),
     gauge(
         "quorumgate_trouble",
         "What is wrong (1) and what is not (0), by reason; critical: this replica accepts no push.",
@@ -333,6 +341,12 @@ fn by_job(
 ) -> Vec<Metric> {
     let jobs = source.state.jobs.iter();
     jobs.map(|(name, job)| metric(&[("pushed_job", name)], double(figure(job)))).collect()
+}
+
+fn spans_dropped(_: &Source<'_>) -> Vec<Metric> {
+    let trace::Counts { export_failed, queue_full, .. } = trace::counts();
+    let series = |(reason, count)| counter_metric(&[("reason", reason)], double(count));
+    [("export_failed", export_failed), ("queue_full", queue_full)].map(series).into()
 }
 
 fn troubles(source: &Source<'_>) -> Vec<Metric> {

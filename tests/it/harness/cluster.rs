@@ -13,7 +13,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::links::Links;
-use super::process::{PATIENCE, Server, gate_command};
+use super::process::{PATIENCE, Server, gate_command, gate_in};
 use super::{eventually, http};
 
 /// The names of three replicas.
@@ -27,6 +27,7 @@ pub(crate) struct Cluster {
     number: u16,
     founders: &'static [&'static str],
     flags: Vec<String>,
+    variables: BTreeMap<String, String>,
     /// Where the flags put the routes.
     prefix: String,
     /// What stands between the replicas, if their links can be cut.
@@ -44,6 +45,7 @@ impl Cluster {
             number: CLUSTERS.fetch_add(1, Ordering::Relaxed),
             founders,
             flags: flags.iter().map(|flag| (*flag).to_owned()).collect(),
+            variables: BTreeMap::new(),
             prefix: String::new(),
             links: None,
             moved: BTreeSet::new(),
@@ -58,12 +60,7 @@ impl Cluster {
 
     /// Replicas that have formed a cluster and are ready.
     pub(crate) fn of(founders: &'static [&'static str], flags: &[&str]) -> Cluster {
-        let mut cluster = Cluster::prepared(founders, flags);
-        for name in founders {
-            cluster.start(name);
-        }
-        cluster.until_ready(founders);
-        cluster
+        Cluster::prepared(founders, flags).formed()
     }
 
     /// Replicas that have formed a cluster, with links between them that can be cut.
@@ -74,11 +71,23 @@ impl Cluster {
             links.relay(name, &cluster.address(name), &cluster.hidden_address(name));
         }
         cluster.links = Some(links);
-        for name in founders {
-            cluster.start(name);
+        cluster.formed()
+    }
+
+    /// Has replicas start with more in their environment.
+    pub(crate) fn within(mut self, variables: &[(&str, &str)]) -> Cluster {
+        self.variables =
+            variables.iter().map(|&(name, value)| (name.into(), value.into())).collect();
+        self
+    }
+
+    /// Starts the founders, and waits until they are ready.
+    pub(crate) fn formed(mut self) -> Cluster {
+        for name in self.founders {
+            self.start(name);
         }
-        cluster.until_ready(founders);
-        cluster
+        self.until_ready(self.founders);
+        self
     }
 
     /// The links that can be cut.
@@ -165,7 +174,9 @@ impl Cluster {
         flags.retain(|flag| more.iter().all(|other| name_of(other) != name_of(flag)));
         let flags: Vec<&str> =
             flags.iter().map(String::as_str).chain(more.iter().copied()).collect();
-        let server = Server::gate_in(&folder, &flags).named(name);
+        let mut command = gate_in(&folder, &flags);
+        command.envs(&self.variables);
+        let server = Server::run(command).named(name);
         if let Some(links) = &self.links {
             links.runs_as(name, server.pid());
         }

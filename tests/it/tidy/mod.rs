@@ -16,7 +16,11 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
     ("group", &["limits", "pb", "clock", "trials", "exposition"], &["prost"]),
     ("persistence", &["pb", "clock", "exposition", "group"], &["prost"]),
     ("storage", &["limits", "trials"], &["sled", "raft_engine"]),
-    ("telemetry", &["limits", "pb", "clock", "exposition"], &["tracing", "prost"]),
+    (
+        "telemetry",
+        &["limits", "pb", "clock", "exposition"],
+        &["tracing", "prost", "tokio", "opentelemetry"],
+    ),
     (
         "raft",
         &["limits", "pb", "clock", "trials", "group", "persistence", "storage", "telemetry"],
@@ -27,7 +31,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
         &["limits", "pb", "clock", "peak", "exposition", "group", "raft", "telemetry"],
         &["axum", "hyper", "hyper_util", "tokio", "tracing", "rand"],
     ),
-    ("grpc", &["limits", "pb", "raft"], &["tonic", "hyper_util", "tokio", "tracing"]),
+    ("grpc", &["limits", "pb", "raft", "telemetry"], &["tonic", "hyper_util", "tokio", "tracing"]),
     ("config", &["limits", "telemetry"], &[]),
     ("cli", &["limits", "config", "telemetry"], &[]),
     (
@@ -54,6 +58,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
 /// Crates that only the layers listed beside them may name.
 const GUARDED: &[&str] = &[
     "openraft",
+    "opentelemetry",
     "sled",
     "raft_engine",
     "fail",

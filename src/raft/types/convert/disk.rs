@@ -124,7 +124,7 @@ pub(super) fn entry_from_pb(pb: v1::Entry) -> io::Result<Entry> {
     let log_id = pb.log_id.ok_or_else(|| damaged("log entry", "without a log id"))?;
     let payload = match (pb.batch, pb.membership) {
         (None, None) => EntryPayload::Blank,
-        (Some(batch), None) => EntryPayload::Normal(Command(batch)),
+        (Some(batch), None) => EntryPayload::Normal(Command::from(batch)),
         (None, Some(membership)) => EntryPayload::Membership(membership_from_pb(membership)?),
         (Some(_), Some(_)) => return Err(damaged("log entry", "both a batch and a membership")),
     };

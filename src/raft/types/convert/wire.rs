@@ -9,8 +9,9 @@ use openraft::raft::{
 };
 
 use crate::pb::v1;
-use crate::raft::types::{AppendResult, LogId, TypeConfig, Vote};
+use crate::raft::types::{AppendResult, LogId, TypeConfig, Vote, traces};
 use crate::storage::Claim;
+use crate::telemetry::trace::Context;
 
 use super::disk::{
     damaged, entry_from_pb, entry_to_pb, log_id_from_pb, log_id_to_pb, vote_from_pb, vote_to_pb,
@@ -85,16 +86,20 @@ pub(in crate::raft) fn append_to_pb(
         leader_commit: request.leader_commit.as_ref().map(log_id_to_pb),
         entries: request.entries.iter().map(entry_to_pb).collect(),
         quorum_age_ms: 0,
+        traces: Vec::new(),
     }
 }
 
 pub(in crate::raft) fn append_from_pb(
     pb: v1::AppendRequest,
 ) -> io::Result<AppendEntriesRequest<TypeConfig>> {
+    let entries = pb.entries.into_iter().enumerate().map(|(position, entry)| {
+        Ok(traces::within(entry_from_pb(entry)?, Context::from_pb(&pb.traces, position)))
+    });
     Ok(AppendEntriesRequest {
         vote: required_vote(pb.vote.as_ref())?,
         prev_log_id: log_ids(pb.prev_log_id.as_ref()),
-        entries: pb.entries.into_iter().map(entry_from_pb).collect::<io::Result<_>>()?,
+        entries: entries.collect::<io::Result<_>>()?,
         leader_commit: log_ids(pb.leader_commit.as_ref()),
     })
 }

@@ -1,0 +1,119 @@
+//! What a trace says of a request, by the names of OpenTelemetry's conventions for HTTP.
+
+use std::fmt;
+
+use http::Version;
+use http::header::USER_AGENT;
+use http_body::Body as _;
+
+use super::admission::Admission;
+use super::answer::error::ApiError;
+use super::answer::reply::Reply;
+use super::edge::{Call, Edge};
+use super::router::{Decision, Route};
+use crate::group::GroupingKey;
+use crate::telemetry::trace::{Context, Span, key};
+
+/// Others would let clients invent names of spans.
+const METHODS: [&str; 9] =
+    ["GET", "PUT", "POST", "DELETE", "HEAD", "OPTIONS", "PATCH", "CONNECT", "TRACE"];
+
+/// Begins the span of a request, if it is to have one.
+pub(super) fn request(
+    edge: &Edge,
+    admission: &Admission,
+    call: Call<'_>,
+    body: Option<u64>,
+) -> Span {
+    let (head, path) = (call.head, call.head.uri.path());
+    let parent = Context::of_headers(|name| head.headers.get(name)?.to_str().ok());
+    if !parent.is_chosen() {
+        return parent.unsampled().into();
+    }
+    let route = match admission.decision(head) {
+        Decision::Handle(Route::Group(_)) => {
+            Some(format!("{}/metrics/{{group}}", edge.options.route_prefix))
+        }
+        Decision::Handle(
+            Route::Scrape
+            | Route::ApiMetrics
+            | Route::ApiWipe
+            | Route::ApiSnapshot
+            | Route::ApiMember(_),
+        ) => Some(percent_encoding::percent_decode_str(path).decode_utf8_lossy().into_owned()),
+        // Probes and open pages ask every second, and would bury the rest.
+        _ if head.method.is_safe() && !parent.is_sampled() => return parent.into(),
+        _ => None,
+    };
+    let method = METHODS.into_iter().find(|method| head.method == *method);
+    let name = format!("{} {}", method.unwrap_or("HTTP"), route.as_deref().unwrap_or_default());
+    let span = Span::request(&parent, name.trim_end());
+    let version = match head.version {
+        Version::HTTP_10 => "1.0",
+        Version::HTTP_2 => "2",
+        _ => "1.1",
+    };
+    span.text("http.request.method", method.unwrap_or("_OTHER"))
+        .text("url.scheme", "http")
+        .text("url.path", path)
+        .text("network.protocol.version", version)
+        .text("client.address", call.peer.ip().to_canonical())
+        .number("client.port", call.peer.port());
+    if let Some(route) = route {
+        span.text("http.route", route);
+    }
+    if let Some(agent) = head.headers.get(USER_AGENT) {
+        span.text("user_agent.original", String::from_utf8_lossy(agent.as_bytes()));
+    }
+    if let Some(bytes) = body {
+        span.number("http.request.body.size", bytes);
+    }
+    span
+}
+
+/// Says which group the current request is about.
+pub(super) fn group(group: &GroupingKey) {
+    let labels = fmt::from_fn(|f| {
+        let mut before = "{";
+        for (name, value) in group.labels() {
+            write!(f, "{}{name}={value:?}", std::mem::replace(&mut before, ","))?;
+        }
+        f.write_str("}")
+    });
+    Span::current().text(key::GROUP, labels);
+}
+
+/// Says why the current request is refused. By the conventions a client's mistake is no error of it.
+pub(super) fn refused(error: &ApiError, text: &str) {
+    let span = Span::current();
+    span.text("quorumgate.refusal", text);
+    if error.status().is_server_error() {
+        span.fail(text);
+    }
+}
+
+/// Ends a step, as failed if the request ends with it.
+pub(super) fn end<T>(step: Span, result: Result<T, ApiError>) -> Result<T, ApiError> {
+    if let Err(error) = &result {
+        step.fail(fmt::from_fn(|f| f.write_str(&error.text())));
+    }
+    drop(step);
+    result
+}
+
+/// Has the span of a request end when its answer is sent.
+pub(super) fn answer(request: Span, reply: &mut Reply) {
+    if !request.is_recorded() {
+        return;
+    }
+    let status = reply.status();
+    request.number("http.response.status_code", status.as_u16());
+    if status.is_server_error() {
+        // A reason that it has already stays.
+        request.text("error.type", status.as_str()).fail("");
+    }
+    if let Some(bytes) = reply.body().size_hint().exact() {
+        request.number("http.response.body.size", bytes);
+    }
+    reply.body_mut().hold(Box::new((request.context().child("answer"), request)));
+}

@@ -1,0 +1,47 @@
+//! What traces say of log entries and members.
+
+use openraft::EntryPayload;
+
+use crate::telemetry::trace::{Context, Span, key};
+
+use super::{Command, Entry, Member};
+
+/// The trace that an entry belongs to, if it is recorded.
+pub(in crate::raft) fn context_of(entry: &Entry) -> Option<&Context> {
+    match &entry.payload {
+        EntryPayload::Normal(Command(_, context)) if context.is_sampled() => Some(context),
+        _ => None,
+    }
+}
+
+/// The entry as a part of that trace.
+pub(in crate::raft) fn within(mut entry: Entry, context: Context) -> Entry {
+    if let EntryPayload::Normal(command) = &mut entry.payload {
+        command.1 = context;
+    }
+    entry
+}
+
+/// Has `begin` make a span of something that is done with an entry, if that is traced.
+pub(in crate::raft) fn span_of(
+    entry: &Entry,
+    begin: impl FnOnce(&Context) -> Span,
+) -> Option<Span> {
+    let EntryPayload::Normal(Command(bytes, _)) = &entry.payload else { return None };
+    let span = begin(context_of(entry)?);
+    span.at(entry.log_id.index, entry.log_id.leader_id.term).number(key::BYTES, bytes.len());
+    Some(span)
+}
+
+impl Member {
+    /// Says that a call goes to this member.
+    pub(in crate::raft) fn describe(&self, call: &Span) {
+        call.text(key::PEER, &self.name);
+        if call.is_recorded()
+            && let Some((host, port)) = self.address.rsplit_once(':')
+            && let Ok(port) = port.parse::<u16>()
+        {
+            call.text("server.address", host.trim_matches(['[', ']'])).number("server.port", port);
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! The thread that takes spans to the collector. It has a runtime of its own, so that neither encoding
+//! nor a name service takes a thread from requests.
+
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use opentelemetry::KeyValue;
+use opentelemetry_otlp::{Protocol, SpanExporter, WithExportConfig as _};
+use opentelemetry_sdk::Resource;
+use opentelemetry_sdk::error::OTelSdkError;
+use opentelemetry_sdk::resource::{EnvResourceDetector, TelemetryResourceDetector};
+use opentelemetry_sdk::trace::SpanExporter as _;
+
+use super::queue::Queue;
+use super::settings::Settings;
+use crate::telemetry::BuildInfo;
+
+/// The name of this replica, once it is known.
+pub(super) static REPLICA: OnceLock<String> = OnceLock::new();
+
+/// A collector that fails is not complained of more often.
+const COMPLAINT_INTERVAL: Duration = Duration::from_mins(1);
+
+pub(super) fn start(settings: &Settings, queue: Arc<Queue>) -> Result<(), String> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(|err| err.to_string())?;
+    let exporter = {
+        let _entered = runtime.enter();
+        exporter(settings)?
+    };
+    let work = run(exporter, settings.clone(), queue);
+    let thread = std::thread::Builder::new().name("traces".to_owned());
+    thread.spawn(move || runtime.block_on(work)).map(drop).map_err(|err| err.to_string())
+}
+
+/// It reads the variables with headers by itself.
+fn exporter(settings: &Settings) -> Result<SpanExporter, String> {
+    let (builder, endpoint) = (SpanExporter::builder(), settings.endpoint.to_string());
+    let built = if settings.protocol == Protocol::Grpc {
+        builder.with_tonic().with_endpoint(endpoint).with_timeout(settings.timeout).build()
+    } else {
+        let builder = builder.with_http().with_protocol(settings.protocol);
+        builder.with_endpoint(endpoint).with_timeout(settings.timeout).build()
+    };
+    built.map_err(|err| err.to_string())
+}
+
+async fn run(mut exporter: SpanExporter, settings: Settings, queue: Arc<Queue>) {
+    let (mut named, mut complained) = (false, None::<Instant>);
+    loop {
+        let batch = queue.take(settings.delay).await;
+        if !named {
+            named = REPLICA.get().is_some();
+            exporter.set_resource(&resource(settings.service.clone()));
+        }
+        // The exporter's own timeout leaves out connecting.
+        let sent = tokio::time::timeout(settings.timeout, exporter.export(batch)).await;
+        let sent = sent.unwrap_or(Err(OTelSdkError::Timeout(settings.timeout)));
+        if let Err(err) = &sent
+            && complained.is_none_or(|at| at.elapsed() >= COMPLAINT_INTERVAL)
+        {
+            complained = Some(Instant::now());
+            tracing::warn!(to = %settings, %err, "the collector does not take spans, so they are dropped");
+        }
+        queue.settle(sent.is_ok());
+    }
+}
+
+/// Who sends; what the operator says comes last and counts.
+fn resource(service: Option<String>) -> Resource {
+    let instance = REPLICA.get().map(|name| KeyValue::new("service.instance.id", name.as_str()));
+    Resource::builder_empty()
+        .with_service_name(env!("CARGO_PKG_NAME"))
+        .with_attribute(KeyValue::new("service.version", BuildInfo::current().version))
+        .with_attributes(instance)
+        .with_detector(Box::new(TelemetryResourceDetector))
+        .with_detector(Box::new(EnvResourceDetector::new()))
+        .with_attributes(service.map(|name| KeyValue::new("service.name", name)))
+        .build()
+}

@@ -1,0 +1,184 @@
+//! What the `OTEL_*` variables ask for.
+//!
+//! The SDK passes over a value that it does not understand, and a misspelt sampler would trace every push.
+
+use std::fmt::{self, Display};
+use std::ops::RangeInclusive;
+use std::str::FromStr;
+use std::time::Duration;
+
+use http::Uri;
+use opentelemetry::trace::{SpanContext, SpanKind};
+use opentelemetry_otlp::Protocol;
+use opentelemetry_sdk::trace::{
+    IdGenerator as _, RandomIdGenerator, Sampler, SamplingDecision, ShouldSample as _,
+};
+
+use crate::limits::{BATCH_MUTATIONS_MAX, SPANS_QUEUED_MAX};
+
+#[derive(Debug, Clone)]
+pub(super) struct Settings {
+    pub(super) endpoint: Uri,
+    pub(super) protocol: Protocol,
+    pub(super) service: Option<String>,
+    pub(super) sampling: Sampling,
+    /// For one batch, with its retries.
+    pub(super) timeout: Duration,
+    /// How long spans wait for a batch to fill.
+    pub(super) delay: Duration,
+    pub(super) queue_len: usize,
+    pub(super) batch_len: usize,
+    pub(super) links_max: u32,
+}
+
+/// Which requests are traced.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Sampling {
+    /// Whether a client's `traceparent` decides.
+    parent_based: bool,
+    pub(super) ratio: f64,
+}
+
+impl Sampling {
+    pub(super) fn chooses(self, parent: Option<&SpanContext>) -> bool {
+        let id = match parent {
+            Some(parent) if self.parent_based => return parent.is_sampled(),
+            Some(parent) => parent.trace_id(),
+            None => RandomIdGenerator::default().new_trace_id(),
+        };
+        let sampler = Sampler::TraceIdRatioBased(self.ratio);
+        let result = sampler.should_sample(None, id, "", &SpanKind::Server, &[], &[]);
+        result.decision == SamplingDecision::RecordAndSample
+    }
+}
+
+impl Settings {
+    /// `None`: traces are off. An error names the variable.
+    pub(super) fn read(variable: Lookup<'_>) -> Result<Option<Settings>, String> {
+        let all = Variables(variable);
+        if all.get(&all.otlp("ENDPOINT")).is_none()
+            || all.is_true("OTEL_SDK_DISABLED")
+            || !all.one_of("OTEL_TRACES_EXPORTER", [("otlp", true), ("none", false)])?
+        {
+            return Ok(None);
+        }
+        let protocols = [("http/protobuf", Protocol::HttpBinary), ("grpc", Protocol::Grpc)];
+        let protocol = all.one_of(&all.otlp("PROTOCOL"), protocols)?;
+        let timeout = all.millis(&all.otlp("TIMEOUT"), 10_000)?;
+        let spans = |name, default| all.number(name, default, 1..=SPANS_QUEUED_MAX);
+        let queue_len = spans("OTEL_BSP_MAX_QUEUE_SIZE", 2048)?;
+        let links = u32::try_from(BATCH_MUTATIONS_MAX).unwrap_or(u32::MAX);
+        Ok(Some(Settings {
+            endpoint: all.endpoint(protocol)?,
+            protocol,
+            service: all.get("OTEL_SERVICE_NAME"),
+            sampling: all.sampling()?,
+            timeout: timeout.min(all.millis("OTEL_BSP_EXPORT_TIMEOUT", 30_000)?),
+            delay: all.millis("OTEL_BSP_SCHEDULE_DELAY", 5000)?,
+            queue_len,
+            batch_len: spans("OTEL_BSP_MAX_EXPORT_BATCH_SIZE", 512)?.min(queue_len),
+            links_max: all.number("OTEL_SPAN_LINK_COUNT_LIMIT", links, 0..=u32::MAX)?,
+        }))
+    }
+}
+
+/// Where spans go, without the query, which may be a secret.
+impl Display for Settings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let host = self.endpoint.authority().map_or("", |host| host.as_str());
+        if self.protocol == Protocol::Grpc {
+            return write!(f, "{host} by gRPC");
+        }
+        write!(f, "http://{host}{}", self.endpoint.path())
+    }
+}
+
+type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+struct Variables<'a>(Lookup<'a>);
+
+impl Variables<'_> {
+    /// An empty one is not set.
+    fn get(&self, name: &str) -> Option<String> {
+        (self.0)(name).map(|value| value.trim().to_owned()).filter(|value| !value.is_empty())
+    }
+
+    fn is_true(&self, name: &str) -> bool {
+        self.get(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
+    /// The name of the variable for traces if that is set, else of the one for all signals.
+    fn otlp(&self, what: &str) -> String {
+        let own = format!("OTEL_EXPORTER_OTLP_TRACES_{what}");
+        if self.get(&own).is_some() { own } else { format!("OTEL_EXPORTER_OTLP_{what}") }
+    }
+
+    /// The first choice is the default.
+    fn one_of<T: Copy, const N: usize>(
+        &self,
+        name: &str,
+        choices: [(&str, T); N],
+    ) -> Result<T, String> {
+        let value = self.get(name).unwrap_or_default();
+        let fits = |(word, _): &(&str, T)| value.is_empty() || word.eq_ignore_ascii_case(&value);
+        choices.into_iter().find(fits).map(|(_, meaning)| meaning).ok_or_else(|| {
+            format!("{name} is {value:?}, not one of {}", choices.map(|(word, _)| word).join(", "))
+        })
+    }
+
+    fn number<T>(&self, name: &str, default: T, range: RangeInclusive<T>) -> Result<T, String>
+    where
+        T: FromStr + PartialOrd + Display,
+    {
+        let Some(value) = self.get(name) else { return Ok(default) };
+        value.parse().ok().filter(|number| range.contains(number)).ok_or_else(|| {
+            format!("{name} is {value:?}, not a number from {} to {}", range.start(), range.end())
+        })
+    }
+
+    fn millis(&self, name: &str, default: u64) -> Result<Duration, String> {
+        self.number(name, default, 1..=3_600_000).map(Duration::from_millis)
+    }
+
+    fn sampling(&self) -> Result<Sampling, String> {
+        let samplers = [
+            ("parentbased_always_on", (true, Some(1.0))),
+            ("parentbased_always_off", (true, Some(0.0))),
+            ("parentbased_traceidratio", (true, None)),
+            ("always_on", (false, Some(1.0))),
+            ("always_off", (false, Some(0.0))),
+            ("traceidratio", (false, None)),
+        ];
+        let (parent_based, ratio) = self.one_of("OTEL_TRACES_SAMPLER", samplers)?;
+        let given = || self.number("OTEL_TRACES_SAMPLER_ARG", 1.0, 0.0..=1.0);
+        Ok(Sampling { parent_based, ratio: ratio.map_or_else(given, Ok)? })
+    }
+
+    /// Errors do not repeat it: it may have a password.
+    fn endpoint(&self, protocol: Protocol) -> Result<Uri, String> {
+        let name = self.otlp("ENDPOINT");
+        let mut url = self.get(&name).unwrap_or_default();
+        if protocol == Protocol::Grpc {
+            if !url.contains("://") && self.is_true(&self.otlp("INSECURE")) {
+                url.insert_str(0, "http://");
+            }
+        } else if !name.contains("TRACES") {
+            url = format!("{}/v1/traces", url.trim_end_matches('/'));
+        }
+        let url = url.parse::<Uri>().unwrap_or_default();
+        let (host, authority) = (url.host().unwrap_or_default(), url.authority());
+        let authority = authority.map_or("", |authority| authority.as_str());
+        match url.scheme_str() {
+            Some("https") => Err(format!(
+                "{name} asks for TLS, which is not supported: name a collector nearby with http://"
+            )),
+            _ if authority.contains('@') => {
+                Err(format!("{name} has credentials: they belong in OTEL_EXPORTER_OTLP_HEADERS"))
+            }
+            Some("http") if !host.is_empty() && (authority == host || url.port().is_some()) => {
+                Ok(url)
+            }
+            _ => Err(format!("{name} is not of the form http://host:port")),
+        }
+    }
+}

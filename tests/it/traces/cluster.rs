@@ -1,0 +1,257 @@
+//! The shape of traces across three replicas.
+
+use std::collections::BTreeSet;
+
+use opentelemetry_proto::tonic::trace::v1::span::SpanKind;
+
+use super::collector::{Collector, GRPC, HTTP, Span};
+use super::{CLIENT, INDEX, PUSH, TERM, push, send, trace};
+use crate::harness::cluster::{Cluster, THREE};
+use crate::harness::eventually;
+use crate::harness::process::PATIENCE;
+use crate::support::{self, sync};
+
+/// Nobody else is to lead only because the machine is slow.
+const CALM: &[&str] = &[
+    "--limits.request-timeout=18s",
+    "--cluster.election-timeout=2s",
+    "--cluster.heartbeat-interval=100ms",
+];
+
+fn three(flags: &[&str], variables: &[(&str, &str)]) -> Cluster {
+    Cluster::prepared(THREE, flags).within(variables).formed()
+}
+
+/// The leader, then the others.
+fn roles(cluster: &Cluster) -> [&'static str; 3] {
+    let (leader, mut all) = (cluster.leader(), [THREE[0], THREE[1], THREE[2]]);
+    all.sort_by_key(|name| *name != leader);
+    all
+}
+
+/// Does something at a follower, with the number of the try, until no election has come between.
+fn undisturbed<T>(
+    cluster: &Cluster,
+    deed: impl Fn(std::net::SocketAddr, usize) -> Option<T>,
+) -> ([&'static str; 3], T) {
+    let terms = || THREE.iter().map(|name| cluster.status(name)["term"].as_u64().unwrap()).max();
+    let mut tries = 0;
+    eventually(PATIENCE, "a time without an election", || {
+        tries += 1;
+        let (before, roles) = (terms(), roles(cluster));
+        let done = deed(cluster.server(roles[1]).addr(), tries)?;
+        cluster.agree(THREE);
+        (terms() == before).then_some((roles, done))
+    })
+}
+
+/// The path of a span, and those of its children.
+fn family(parent: &str, children: &[&str]) -> BTreeSet<String> {
+    children.iter().map(|child| format!("{parent} > {child}")).chain([parent.to_owned()]).collect()
+}
+
+/// The spans of a push that comes in at one replica, is committed by a leader and reaches these followers.
+fn shape(at: &str, leader: &str, followers: &[&str]) -> BTreeSet<String> {
+    let mut path = format!("{at}: {PUSH}");
+    let mut paths = family(&path, &["admission", "read body", "parse", "answer"]);
+    path += " > commit";
+    if at != leader {
+        paths.extend(family(&path, &["wait for batch", "forward to leader"]));
+        path += &format!(" > forward to leader > {leader}: propose");
+    }
+    paths.extend(family(&path, &["wait for batch"]));
+    paths.extend(family(&format!("{path} > batch"), &["append and fsync", "apply"]));
+    for name in followers {
+        let steps = [&*format!("{name}: append and fsync"), &*format!("{name}: apply")];
+        paths.extend(family(&format!("{path} > batch > replicate"), &steps));
+    }
+    paths
+}
+
+#[test]
+fn a_push_is_one_trace_over_three_replicas_and_none_of_it_is_stored() {
+    let collector = Collector::start(GRPC);
+    let cluster = three(CALM, &collector.variables(&[]));
+    let ([leader, at, third], (id, index)) =
+        undisturbed(&cluster, |to, n| Some((trace(n), push(to, &trace(n), true))));
+    let expected = shape(at, leader, &[at, third]);
+    assert_eq!(collector.until_paths(&id, &expected), expected);
+
+    let request = collector.until(PUSH, |span| span.trace == id);
+    assert_eq!((&*request.parent, request.raw.kind()), (CLIENT, SpanKind::Server));
+    for (key, value) in [
+        ("service.name", "quorumgate"),
+        ("http.request.method", "PUT"),
+        ("http.route", "/metrics/{group}"),
+        ("url.path", "/metrics/job/nightly/zone/a"),
+        ("http.response.status_code", "200"),
+        ("quorumgate.group", r#"{job="nightly",zone="a"}"#),
+        ("quorumgate.series", "2"),
+        ("quorumgate.bytes", "8"),
+        (INDEX, &index),
+    ] {
+        assert_eq!(request.get(key), value, "{key}");
+    }
+    assert!(request.get(TERM).parse::<u64>().unwrap() > 0);
+    for span in collector.all(|span| span.trace == id) {
+        let name = &*span.raw.name;
+        assert_eq!(span.raw.trace_state, "vendor=1", "{name}");
+        // A follower that is slow to answer is sent the entry again.
+        assert!(span.error.is_none() || name == "replicate", "{span:?}");
+        if ["batch", "replicate", "append and fsync", "apply"].contains(&name) {
+            assert_eq!((span.get(INDEX), span.get(TERM)), (&*index, request.get(TERM)), "{name}");
+        }
+        if name == "apply" && span.replica() != leader {
+            let sent = collector.until("replicate", |sent| sent.id == span.parent);
+            assert_eq!(sent.get("quorumgate.peer"), span.replica());
+        }
+    }
+    collector.until("replicate", |span| span.trace == id && span.error.is_none());
+
+    for name in THREE {
+        let files = support::files_below(&cluster.disk(name));
+        let disk = files.iter().filter_map(|file| std::fs::read(file).ok()).collect::<Vec<_>>();
+        let has = |part: &[u8]| disk.iter().any(|file| memchr::memmem::find(file, part).is_some());
+        assert!(has(b"nightly") && !has(id.as_bytes()) && !has(&request.raw.trace_id), "{name}");
+    }
+}
+
+#[test]
+fn a_batch_links_to_each_push_that_is_traced() {
+    let (collector, folder) = (Collector::start(HTTP), tempfile::tempdir().unwrap());
+    let (library, disk) =
+        (sync::library(folder.path()).unwrap(), sync::Switch::new(folder.path(), "disk"));
+    let (variable, file) = disk.variable();
+    let more = [("LD_PRELOAD", &*library), (variable, &file)];
+    let cluster = three(CALM, &collector.variables(&more));
+    // Pushes gather while the disk is busy.
+    disk.on("slow 100");
+    let (_, (index, traces)) = undisturbed(&cluster, |to, round| {
+        let start = |n: usize| {
+            let (id, sampled) = (trace(100 * round + n), n.is_multiple_of(2));
+            std::thread::spawn(move || Some((push(to, &id, sampled), id)).filter(|_| sampled))
+        };
+        let clients: Vec<_> = (0..40).map(start).collect();
+        let mut traced: Vec<_> = clients.into_iter().filter_map(|c| c.join().unwrap()).collect();
+        traced.sort();
+        let shared = traced.chunk_by(|a, b| a.0 == b.0).find(|shared| shared.len() >= 3)?;
+        Some((shared[0].0.clone(), shared.iter().map(|(_, id)| id.clone()).collect::<Vec<_>>()))
+    });
+    let batch = collector.until("batch", |span| span.get(INDEX) == index);
+    let of = |id| collector.until("propose", |span| span.trace == id && span.get(INDEX) == index);
+    let pushes: Vec<_> = traces.iter().map(String::as_str).map(of).collect();
+    let ids = |span: &Span| (span.trace.clone(), span.id.clone());
+    assert_eq!(batch.links, pushes.iter().map(ids).collect());
+    assert!(batch.links.contains(&(batch.trace.clone(), batch.parent.clone())));
+    assert!(pushes.iter().all(|push| push.links == BTreeSet::from([ids(&batch)])));
+
+    // So slow that the entry has left the memory before it is applied.
+    disk.on("slow 800");
+    push(cluster.server("g1").addr(), &trace(0), true);
+    disk.off();
+    for name in THREE {
+        collector.until("apply", |span| span.trace == trace(0) && span.replica() == *name);
+    }
+    let took = |span: &Span| span.raw.end_time_unix_nano - span.raw.start_time_unix_nano;
+    collector.until("append and fsync", |span| span.trace == trace(0) && took(span) >= 800_000_000);
+}
+
+/// The leader freezes, so that a push which is passed on to it is committed by the next.
+#[test]
+fn a_push_stays_one_trace_when_the_leader_changes() {
+    let collector = Collector::start(GRPC);
+    let cluster = three(CALM, &collector.variables(&[]));
+    let caught = (1..5).map(trace).find_map(|id| {
+        let roles @ [old, at, _] = roles(&cluster);
+        cluster.server(old).signal("STOP");
+        let index = push(cluster.server(at).addr(), &id, true);
+        cluster.server(old).signal("CONT");
+        let commit = collector.until("commit", |span| span.trace == id);
+        // On a slow machine the election may be over before the push.
+        let mut lost =
+            collector.all(|span| span.parent == commit.id && span.get("quorumgate.peer") == old);
+        Some((roles, id, index, lost.pop()?))
+    });
+    let ([old, at, third], id, index, lost) = caught.unwrap();
+    assert!(lost.raw.name == "forward to leader" && lost.error.is_some(), "{lost:?}");
+
+    let batch = collector.until("batch", |span| span.trace == id && span.get(INDEX) == index);
+    let new = batch.replica();
+    let follower = if new == at { third } else { at };
+    assert_ne!(new, old);
+    collector.until_paths(&id, &shape(at, new, &[follower, old]));
+    assert_eq!(collector.until(PUSH, |span| span.trace == id).error, None);
+
+    let election = collector.until("election", |span| {
+        span.get("quorumgate.outcome") == "won" && span.get(TERM) == batch.get(TERM)
+    });
+    assert_eq!((election.replica(), &*election.parent), (new, ""));
+    let asked = collector.until("request vote", |span| {
+        span.get("quorumgate.outcome") == "granted"
+            && span.get(TERM) == batch.get(TERM)
+            && span.replica() == new
+    });
+    let voted = format!("{new}: election > request vote > {follower}: vote");
+    collector.until_paths(&asked.trace, &[voted].into());
+}
+
+#[test]
+fn a_scrape_has_its_read_index_its_wait_and_its_rendering() {
+    let collector = Collector::start(HTTP);
+    let cluster = three(CALM, &collector.variables(&[]));
+    let ([leader, at, _], id) = undisturbed(&cluster, |to, n| {
+        (send(to, "GET /metrics", "", &trace(n), true).status == 200).then(|| trace(n))
+    });
+    let asked = format!("read index > {leader}: confirm lead");
+    let steps = ["admission", "read index", &asked, "wait for apply", "render", "answer"];
+    let expected = family(&format!("{at}: GET /metrics"), &steps);
+    assert_eq!(collector.until_paths(&id, &expected), expected);
+}
+
+#[test]
+fn a_push_without_a_quorum_says_why_in_a_few_spans() {
+    let collector = Collector::start(HTTP);
+    let mut cluster = three(&["--limits.request-timeout=2s"], &collector.variables(&[]));
+    let [left, second, third] = roles(&cluster);
+    cluster.kill(second);
+    cluster.kill(third);
+    eventually(PATIENCE, "it to notice", || (cluster.ready(left).status == 503).then_some(()));
+    let answer = send(cluster.server(left).addr(), "PUT /metrics/job/j", "a 1\n", &trace(1), true);
+    let request = collector.until(PUSH, |span| span.trace == trace(1));
+    assert_eq!(request.get("error.type"), "503");
+    assert_eq!(request.error.unwrap().trim(), answer.text().trim());
+    collector.until("commit", |span| span.parent == request.id && span.error.is_some());
+    assert!(collector.all(|span| span.trace == trace(1)).len() < 30);
+}
+
+#[test]
+fn snapshots_and_changes_of_members_have_spans_however_little_is_sampled() {
+    let collector = Collector::start(GRPC);
+    let seldom = [("OTEL_TRACES_SAMPLER", "traceidratio"), ("OTEL_TRACES_SAMPLER_ARG", "1e-12")];
+    let flags = [CALM, &["--storage.snapshot-entries=5"]].concat();
+    let mut cluster = three(&flags, &collector.variables(&seldom));
+    eventually(PATIENCE, "all logs to be purged", || {
+        cluster.push("g1", "job/j", "a 1\n");
+        let purged = |name: &&str| {
+            let own = cluster.send(name, "GET", "/-/metrics", "");
+            own.metric("quorumgate_log_entries") < own.metric("quorumgate_applied_index")
+        };
+        THREE.iter().all(purged).then_some(())
+    });
+    cluster.start("g4");
+    let joined = collector.until("change members", |span| span.get("quorumgate.learners") == "g4");
+    assert_eq!(joined.get("quorumgate.voters"), "g1,g2,g3");
+    let installed =
+        collector.until("install snapshot", |span| span.replica() == "g4" && span.error.is_none());
+    let sent = collector.until("send snapshot", |span| span.id == installed.parent);
+    let built = collector.until("build snapshot", |span| {
+        span.replica() == sent.replica() && span.get(INDEX) == installed.get(INDEX)
+    });
+    let bytes = |span: &Span| span.get("quorumgate.bytes").parse::<u64>().unwrap();
+    assert_eq!([bytes(&sent), bytes(&installed)], [bytes(&built); 2]);
+
+    let leader = cluster.leader();
+    cluster.server(leader).signal("TERM");
+    collector.until("hand over lead", |span| span.replica() == leader);
+    assert!(collector.all(|span| [PUSH, "batch", "apply"].contains(&&*span.raw.name)).is_empty());
+}

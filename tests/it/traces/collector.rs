@@ -1,0 +1,228 @@
+//! Receives OTLP as a collector does. The real one is in no package that the tests can fetch, and could not
+//! be told to hang.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+use bytes::Bytes;
+use http::{HeaderMap, StatusCode};
+use opentelemetry_proto::tonic::collector::trace::v1::trace_service_server::{
+    TraceService, TraceServiceServer,
+};
+use opentelemetry_proto::tonic::collector::trace::v1::{
+    ExportTraceServiceRequest, ExportTraceServiceResponse,
+};
+use opentelemetry_proto::tonic::common::v1::{KeyValue, any_value};
+use opentelemetry_proto::tonic::trace::v1 as otlp;
+use prost::Message as _;
+use tokio::net::TcpSocket;
+use tokio::runtime::Runtime;
+use tonic::transport::server::TcpIncoming;
+
+use crate::harness::process::PATIENCE;
+use crate::support;
+
+pub(super) const GRPC: &str = "grpc";
+pub(super) const HTTP: &str = "http/protobuf";
+
+/// A span, with ids in hexadecimal.
+#[derive(Debug, Clone)]
+pub(super) struct Span {
+    pub(super) trace: String,
+    pub(super) id: String,
+    pub(super) parent: String,
+    /// Its own and those of its resource.
+    attributes: BTreeMap<String, String>,
+    /// Trace and span.
+    pub(super) links: BTreeSet<(String, String)>,
+    pub(super) error: Option<String>,
+    pub(super) raw: otlp::Span,
+}
+
+impl Span {
+    fn new(raw: otlp::Span, resource: &[KeyValue]) -> Span {
+        let hex = |id: &[u8]| id.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
+        let pair = |pair: &KeyValue| match pair.value.clone().unwrap().value.unwrap() {
+            any_value::Value::StringValue(text) => (pair.key.clone(), text),
+            any_value::Value::IntValue(number) => (pair.key.clone(), number.to_string()),
+            other => panic!("{other:?}"),
+        };
+        let failed = |status: &otlp::Status| status.code() == otlp::status::StatusCode::Error;
+        Span {
+            trace: hex(&raw.trace_id),
+            id: hex(&raw.span_id),
+            parent: hex(&raw.parent_span_id),
+            attributes: resource.iter().chain(&raw.attributes).map(pair).collect(),
+            links: raw.links.iter().map(|to| (hex(&to.trace_id), hex(&to.span_id))).collect(),
+            error: raw.status.clone().filter(failed).map(|status| status.message),
+            raw,
+        }
+    }
+
+    /// An attribute; empty if it has none such.
+    pub(super) fn get(&self, key: &str) -> &str {
+        self.attributes.get(key).map_or("", String::as_str)
+    }
+
+    pub(super) fn replica(&self) -> &str {
+        self.get("service.instance.id")
+    }
+
+    /// The names from the top of its trace down to it, each replica in front of its first.
+    fn path(&self, trace: &[Span]) -> String {
+        let (replica, name) = (self.replica(), &self.raw.name);
+        match trace.iter().find(|span| span.id == self.parent) {
+            Some(parent) if parent.replica() == replica => {
+                format!("{} > {name}", parent.path(trace))
+            }
+            Some(parent) => format!("{} > {replica}: {name}", parent.path(trace)),
+            None => format!("{replica}: {name}"),
+        }
+    }
+}
+
+/// What it does with what it is sent.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub(super) enum Mood {
+    #[default]
+    Takes,
+    Hangs,
+    Full,
+}
+
+#[derive(Default)]
+struct Received {
+    mood: Mood,
+    spans: Vec<Span>,
+    headers: HeaderMap,
+}
+
+#[derive(Clone, Default)]
+struct Receiver(Arc<Mutex<Received>>);
+
+impl Receiver {
+    /// Whether it was taken.
+    async fn receive(&self, headers: HeaderMap, request: ExportTraceServiceRequest) -> bool {
+        let mood = self.0.lock().unwrap().mood;
+        match mood {
+            Mood::Takes => {}
+            Mood::Hangs => std::future::pending().await,
+            Mood::Full => return false,
+        }
+        let mut received = self.0.lock().unwrap();
+        received.headers = headers;
+        for sent in request.resource_spans {
+            let resource = sent.resource.unwrap().attributes;
+            let spans = sent.scope_spans.into_iter().flat_map(|scope| scope.spans);
+            received.spans.extend(spans.map(|span| Span::new(span, &resource)));
+        }
+        true
+    }
+}
+
+#[tonic::async_trait]
+impl TraceService for Receiver {
+    async fn export(
+        &self,
+        request: tonic::Request<ExportTraceServiceRequest>,
+    ) -> Result<tonic::Response<ExportTraceServiceResponse>, tonic::Status> {
+        let (headers, _, request) = request.into_parts();
+        if !self.receive(headers.into_headers(), request).await {
+            return Err(tonic::Status::resource_exhausted("full"));
+        }
+        Ok(tonic::Response::new(ExportTraceServiceResponse::default()))
+    }
+}
+
+pub(super) struct Collector {
+    protocol: &'static str,
+    url: String,
+    /// Keeps the port while nobody listens at it.
+    socket: Option<TcpSocket>,
+    receiver: Receiver,
+    runtime: Runtime,
+}
+
+impl Collector {
+    pub(super) fn start(protocol: &'static str) -> Collector {
+        let mut collector = Collector::away(protocol);
+        collector.behave(Mood::Takes);
+        collector
+    }
+
+    /// One that refuses connections.
+    pub(super) fn away(protocol: &'static str) -> Collector {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let url = format!("http://{}", socket.local_addr().unwrap());
+        let mut builder = tokio::runtime::Builder::new_multi_thread();
+        let runtime = builder.worker_threads(1).enable_all().build().unwrap();
+        Collector { protocol, url, socket: Some(socket), receiver: Receiver::default(), runtime }
+    }
+
+    /// From now on it is there, and in this mood.
+    pub(super) fn behave(&mut self, mood: Mood) {
+        self.receiver.0.lock().unwrap().mood = mood;
+        let Some(socket) = self.socket.take() else { return };
+        let _entered = self.runtime.enter();
+        let (listener, receiver) = (socket.listen(128).unwrap(), self.receiver.clone());
+        if self.protocol == GRPC {
+            let (service, incoming) =
+                (TraceServiceServer::new(receiver), TcpIncoming::from(listener));
+            tokio::spawn(
+                tonic::transport::Server::builder().serve_with_incoming(service, incoming),
+            );
+            return;
+        }
+        let answer = move |headers: HeaderMap, body: Bytes| async move {
+            assert_eq!(headers["content-type"], "application/x-protobuf");
+            let request = ExportTraceServiceRequest::decode(body).unwrap();
+            let taken = receiver.receive(headers, request).await;
+            if taken { StatusCode::OK } else { StatusCode::TOO_MANY_REQUESTS }
+        };
+        let routes = axum::Router::new().route("/v1/traces", axum::routing::post(answer));
+        tokio::spawn(axum::serve(listener, routes).into_future());
+    }
+
+    /// What has a replica send its spans here at once, and more.
+    pub(super) fn variables<'a>(&'a self, more: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
+        let own = [
+            ("OTEL_EXPORTER_OTLP_ENDPOINT", &*self.url),
+            ("OTEL_EXPORTER_OTLP_PROTOCOL", self.protocol),
+            ("OTEL_BSP_SCHEDULE_DELAY", "20"),
+        ];
+        [&own, more].concat()
+    }
+
+    /// Those of the last request that it took.
+    pub(super) fn headers(&self) -> HeaderMap {
+        self.receiver.0.lock().unwrap().headers.clone()
+    }
+
+    /// The spans so far that fit.
+    pub(super) fn all(&self, fits: impl Fn(&Span) -> bool) -> Vec<Span> {
+        self.receiver.0.lock().unwrap().spans.iter().filter(|span| fits(span)).cloned().collect()
+    }
+
+    /// Waits for a span of that name that fits.
+    #[track_caller]
+    pub(super) fn until(&self, name: &str, fits: impl Fn(&Span) -> bool) -> Span {
+        let named = || self.all(|span| span.raw.name == name);
+        let found = support::eventually(PATIENCE, || named().into_iter().find(&fits));
+        let Some(span) = found else { panic!("no fitting {name:?} among {:?}", named()) };
+        span
+    }
+
+    /// Waits until a trace has spans at all these paths; the paths of all its spans.
+    #[track_caller]
+    pub(super) fn until_paths(&self, trace: &str, expected: &BTreeSet<String>) -> BTreeSet<String> {
+        let mut paths = BTreeSet::new();
+        let whole = support::eventually(PATIENCE, || {
+            let spans = self.all(|span| span.trace == trace);
+            paths = spans.iter().map(|span| span.path(&spans)).collect();
+            paths.is_superset(expected).then_some(())
+        });
+        assert!(whole.is_some(), "{:#?} are not in {paths:#?}", expected - &paths);
+        paths
+    }
+}
