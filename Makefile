@@ -38,8 +38,25 @@ package-test: ## install the program as from elsewhere, by the packaged crate an
 	scripts/test-package
 
 .PHONY: lint-scripts
-lint-scripts: test-deps ## look for mistakes in bash and Python
+lint-scripts: test-deps ## look for mistakes in bash, Python, JavaScript and CSS
 	scripts/lint-scripts
+	tests/page/run lint
+
+.PHONY: page-test
+page-test: test-deps ## use the web page in a headless Chromium
+	$(CARGO) test --quiet --test it --no-run
+	tests/page/run test
+
+.PHONY: screenshots
+screenshots: test-deps ## picture the web page in target/screenshots, and for the README
+	$(if $(QUORUMGATE_BIN),,$(CARGO) test --quiet --test it --no-run)
+	tests/page/run screenshots target/screenshots
+	cp target/screenshots/groups-light.png docs/page.png
+
+.PHONY: bench-page
+bench-page: test-deps ## measure the web page with 100,000 groups
+	$(if $(QUORUMGATE_BIN),,$(CARGO) build $(RELEASE))
+	QUORUMGATE_BIN=$(or $(QUORUMGATE_BIN),target/release/quorumgate) tests/page/run first-view
 
 .PHONY: jepsen-short
 jepsen-short: test-deps ## break it for four minutes: the most productive faults (as root)

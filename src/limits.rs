@@ -207,8 +207,14 @@ pub const BODY_LINGER: Duration = Duration::from_secs(5);
 /// rendered for it: who comes by once leaves no cache behind. Longer than any scrape interval in
 /// use.
 pub const SCRAPER_RETURNS: Duration = Duration::from_mins(10);
-/// Groups on one status page; the rest is counted.
-pub const PAGE_GROUPS_MAX: usize = 500;
+/// Groups or jobs on one status page; the rest is on the next.
+pub const PAGE_ROWS_MAX: usize = 50;
+/// Words of a search on the page, each of which is held against every group.
+pub const PAGE_SEARCH_WORDS_MAX: usize = 32;
+/// Bytes of a search, which every link of the page repeats.
+pub const PAGE_SEARCH_BYTES_MAX: usize = 8 * KIB;
+/// How long the page waits for a quorum: it is needed most when there is none.
+pub const PAGE_QUORUM_WAIT: Duration = Duration::from_secs(1);
 /// Series on one status page; the rest is counted.
 pub const PAGE_SERIES_MAX: usize = 5000;
 /// Bytes of texts on one status page, and about what one more group may add; what is beyond is counted.

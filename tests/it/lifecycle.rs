@@ -251,14 +251,15 @@ fn the_page_shows_groups_and_deletes_them() {
     }
     server.send("PUT", "/ext/metrics/job/refused/path@base64/L2E", "shown 1 5\n");
     for page in ["/ext/", "/ext/status"] {
-        let html = server.send("GET", page, "").text();
-        assert!(html.contains("shown") && html.contains("1.5"), "{html}");
+        let html =
+            server.send("GET", &format!("{page}?view=group&l.job=refused&l.path=/a"), "").text();
+        assert!(html.contains("<code>shown") && html.contains("<td>1.5"), "{html}");
         assert_eq!(html.matches("Last push failed!").count(), 1, "{html}");
         assert!(!html.contains("<b>") && !html.contains("<i>") && !html.contains("<u>"), "{html}");
     }
     let html = server.send("GET", "/ext/", "").text();
     // The paths are relative to the page, so that they work behind any proxy.
-    let deletes = html.split("data-method=\"DELETE\" data-path=\"").skip(1);
+    let deletes = html.split("<tr data-path=\"").skip(1);
     let paths: Vec<&str> = deletes.map(|rest| rest.split('"').next().unwrap()).collect();
     assert_eq!(paths.len(), 2, "{html}");
     for path in paths {

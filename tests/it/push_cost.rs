@@ -88,7 +88,7 @@ fn what_is_shown_of_a_histogram_is_bounded() {
     let server = Server::gate(&["--limits.buckets-per-series=20000000"]);
     let stored = push(&server, "/metrics/job/a", PROTOBUF, &native(1_000_000, 1));
     assert_eq!(stored.status, 200, "{}", stored.text());
-    for path in ["/", "/api/v1/metrics"] {
+    for path in ["/?view=group&l.job=a", "/api/v1/metrics"] {
         let shown = server.send("GET", path, "");
         assert_eq!(shown.status, 200);
         let length = shown.text().len();

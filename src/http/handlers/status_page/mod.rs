@@ -1,114 +1,132 @@
-//! The page at `/` and `/status`: what is stored, and buttons to delete it.
+//! The page at `/` and `/status`: the cluster, what is stored, what it costs, and buttons to delete it.
 //!
-//! One document without other files. Its links are relative, so it works below any prefix and
-//! behind any proxy. What it shows is bounded; the API shows much more.
+//! Each view is one document without other files, whole without its script. All that it shows follows from
+//! the query, and its links are relative, so it works below any prefix, behind any proxy, and when a
+//! balancer asks another replica each time. What it shows is bounded; the API shows much more.
 
 use askama::Template as _;
 use bytes::Bytes;
 use http::StatusCode;
-use percent_encoding::percent_decode_str;
+use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, HOST, REFERRER_POLICY};
+use tokio::time::Instant;
 
-use crate::clock::rfc3339;
-use crate::group::{Group, View};
+use crate::clock::Clock;
+use crate::group::View;
 use crate::http::answer::error::ApiError;
 use crate::http::answer::reply::{self, HTML, Reply};
 use crate::http::budget::Exhausted;
-use crate::http::edge::{Call, Edge, HEAVY_SERIES, offload};
-use crate::http::options::Options;
-use crate::limits::PAGE_GROUPS_MAX;
+use crate::http::edge::{Call, Edge, offload};
+use crate::http::request::parameters::Parameters;
+use crate::limits::PAGE_QUORUM_WAIT;
 use crate::raft::Consistency;
 
-mod cards;
+mod about;
+mod cluster;
+mod commands;
+mod family;
+mod group;
+mod groups;
+mod jobs;
+mod listing;
 mod room;
+mod scene;
+mod search;
+mod shown;
 
-use cards::GroupCard;
-use room::Room;
+use cluster::ClusterPanel;
+use scene::{Content, Scene};
+
+const STYLE: &str = concat!(
+    include_str!("../../../../templates/page/base.css"),
+    include_str!("../../../../templates/page/views.css"),
+    include_str!("../../../../templates/page/narrow.css"),
+);
+const SCRIPT: &str = include_str!("../../../../templates/page/page.js");
+
+type Show = fn(&Scene<'_>) -> Result<Content, ApiError>;
+
+/// What `?view=` can name.
+const VIEWS: &[(&str, Show)] = &[
+    ("groups", groups::show),
+    ("group", group::show),
+    ("jobs", jobs::show),
+    ("status", about::status),
+    ("help", about::help),
+];
 
 #[derive(askama::Template)]
-#[template(path = "status.html")]
-struct Page {
-    notice: Option<String>,
-    filter: String,
-    shown_groups: usize,
-    hidden_groups: usize,
-    total_groups: u64,
-    total_series: u64,
-    groups: Vec<GroupCard>,
-    admin_api: bool,
-    replica: String,
-    started: String,
-    external_url: Option<String>,
-    build: [(&'static str, &'static str); 6],
-    flags: Vec<(String, String)>,
+#[template(path = "page/frame.html")]
+struct Frame<'a> {
+    /// What lets style and script pass the policy; `None`: the script asks, and needs neither.
+    nonce: Option<&'a str>,
+    confirmed: bool,
+    cluster: ClusterPanel,
+    content: Content,
 }
 
 /// Shows what is stored. Without a quorum that is what this replica knows, and the page says so.
 pub(crate) async fn status_page(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiError> {
-    let (view, notice) =
-        match edge.replica.read(Consistency::Linearizable, edge.read_deadline(call)).await {
-            Ok(reading) => (reading.view, None),
-            Err(unavailable) => {
-                let notice = format!("This may be out of date: {unavailable}.");
-                (edge.replica.view(), Some(notice))
-            }
-        };
-    let filter = filter_of(call.query().unwrap_or_default());
-    let replica = edge.replica.name();
+    let parameters = Parameters::of(call.query());
+    let nonce = format!("{:032x}", rand::random::<u128>());
+    let policy = policy(&nonce);
+    let (view, confirmed) = newest(edge, call).await;
+    let cluster = ClusterPanel::of(edge.replica.status());
     let options = edge.options.clone();
-    let heavy = view.series_count() > HEAVY_SERIES;
-    let page = offload(heavy, move || {
-        Page { notice, replica, ..Page::of(&view, filter, &options) }.render()
-    })
-    .await?;
-    let html = page.map_err(|error| ApiError::Internal(error.to_string()))?;
+    let host = call.head.headers.get(HOST).and_then(|host| host.to_str().ok());
+    let base = commands::base(&options, host);
+    let rendered = offload(true, move || {
+        let now = Clock::System.now();
+        let scene = Scene { view: &view, options: &options, parameters, base, now };
+        let content = content(&scene)?;
+        let nonce = scene.parameters.text("bare").is_none().then_some(nonce.as_str());
+        let status = if content.found { StatusCode::OK } else { StatusCode::NOT_FOUND };
+        let html = Frame { nonce, confirmed, cluster, content }.render();
+        html.map(|html| (status, html)).map_err(|error| ApiError::Internal(error.to_string()))
+    });
+    let (status, html) = rendered.await??;
     let mut lease = edge.answer_lease();
     lease.grow_to(html.len()).map_err(|Exhausted| ApiError::OutOfAnswerMemory)?;
-    let mut reply = reply::with_frames(StatusCode::OK, Some(HTML), vec![Bytes::from(html)]);
+    let mut reply = reply::with_frames(status, Some(HTML), vec![Bytes::from(html)]);
     reply.body_mut().hold(Box::new(lease));
+    let headers = reply.headers_mut();
+    reply::set_text(headers, CONTENT_SECURITY_POLICY, &policy);
+    reply::set_text(headers, REFERRER_POLICY, "same-origin");
+    reply::set_text(headers, CACHE_CONTROL, "no-cache");
     Ok(reply)
 }
 
-impl Page {
-    fn of(view: &View, filter: String, options: &Options) -> Page {
-        let matching: Vec<_> =
-            view.groups().filter(|group| cards::matches(group.key(), &filter)).collect();
-        let mut room = Room::of_a_page();
-        let card = |group: &&Group| {
-            room.is_left().then(|| GroupCard::of(group, &mut room, options.utf8_names))
-        };
-        let groups: Vec<GroupCard> =
-            matching.iter().take(PAGE_GROUPS_MAX).map_while(card).collect();
-        Page {
-            notice: None,
-            filter,
-            shown_groups: groups.len(),
-            hidden_groups: matching.len() - groups.len(),
-            total_groups: view.group_count(),
-            total_series: view.series_count(),
-            groups,
-            admin_api: options.enable_admin_api,
-            replica: String::new(),
-            started: rfc3339(options.started),
-            external_url: options.external_url.clone(),
-            build: options.build.api_fields(),
-            flags: options.flags.clone().into_iter().collect(),
-        }
+fn content(scene: &Scene<'_>) -> Result<Content, ApiError> {
+    let (_, show) = scene.parameters.choice("view", VIEWS)?;
+    show(scene)
+}
+
+/// Should pushed text ever become markup, it could neither run, nor load, nor send anything.
+fn policy(nonce: &str) -> String {
+    format!(
+        "default-src 'none'; script-src 'nonce-{nonce}'; style-src 'nonce-{nonce}'; img-src data:; \
+         connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'; \
+         require-trusted-types-for 'script'"
+    )
+}
+
+/// The state, and whether a quorum has confirmed it.
+async fn newest(edge: &Edge, call: Call<'_>) -> (View, bool) {
+    let deadline = edge.read_deadline(call).min(Instant::now() + PAGE_QUORUM_WAIT);
+    match edge.replica.read(Consistency::Linearizable, deadline).await {
+        Ok(reading) => (reading.view, true),
+        Err(_) => (edge.replica.view(), false),
     }
 }
 
-/// The paths behind the buttons of a page without its frame.
+/// The paths behind the buttons of the groups' pages.
 #[cfg(any(test, fuzzing))]
 pub(crate) fn delete_paths(view: &View, utf8_names: bool) -> Vec<String> {
-    let mut room = Room::of_a_page();
-    let mut card = |group| GroupCard::of(group, &mut room, utf8_names);
-    view.groups().map(|group| card(group).delete_path).collect()
-}
-
-/// The text that a form has put into the query.
-fn filter_of(query: &str) -> String {
-    let value = query.split('&').find_map(|part| part.strip_prefix("filter=")).unwrap_or_default();
-    let spaced = value.replace('+', " ");
-    percent_decode_str(&spaced).decode_utf8_lossy().into_owned()
+    let (mut room, now) = (room::Room::of_a_page(), view.last_at());
+    let path = |shown| {
+        drop(family::FamilyTable::all(shown, &mut room, now));
+        group::Facts::of(shown, &mut room, utf8_names, now).delete_path
+    };
+    view.groups().map(path).collect()
 }
 
 #[cfg(test)]

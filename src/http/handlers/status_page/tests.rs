@@ -7,6 +7,7 @@ use crate::group::{
     Batch, GroupStore, GroupingKey, Mutation, PushMode, PushRules, RequestId, StateLimits,
     prepare_push,
 };
+use crate::http::options::Options;
 use crate::limits::{Limits, PAGE_BYTES_MAX, PAGE_SERIES_MAX};
 use crate::telemetry::BuildInfo;
 
@@ -40,67 +41,112 @@ fn view(pushes: &[(&[(&str, &str)], &str)]) -> View {
         let push_rules = PushRules { labels_max: 100, own: &[] };
         let change = prepare_push(key, PushMode::Replace, families, &push_rules);
         let mutations = vec![Mutation { id: RequestId([index; 16]), change }];
-        let at = UnixNanos(1_700_000_000_000_000_000);
+        let at = UnixNanos((1_700_000_000 + i64::from(index)) * 1_000_000_000);
         store.apply(u64::from(index), &Batch::new(at, StateLimits::default(), mutations));
     }
     store.view()
 }
 
-fn html(view: &View, filter: &str, options: &Options) -> String {
-    Page::of(view, filter.to_owned(), options).render().unwrap()
+const GROUP_A: &str = "view=group&l.job=a";
+
+fn shown(view: &View, query: &str, options: &Options) -> Result<Content, ApiError> {
+    let (parameters, base) = (Parameters::of(Some(query)), commands::base(options, None));
+    content(&Scene { view, options, parameters, base, now: view.last_at() })
+}
+
+fn html(view: &View, query: &str) -> String {
+    shown(view, query, &options()).unwrap().html
+}
+
+/// The jobs of the rows.
+fn listed(view: &View, query: &str) -> String {
+    let page = html(view, query);
+    let jobs = page.split("l.job=").skip(1).map(|rest| rest.split(['&', '"']).next().unwrap());
+    jobs.collect::<Vec<_>>().join(" ")
 }
 
 #[test]
 fn escapes_whatever_was_pushed() {
-    let nasty = "<script>alert(\"'&\")</script>";
+    let nasty = "<script>alert(\"'\")</script>";
     let pushed = view(&[(
         &[("job", nasty), ("x\"y", nasty)],
         "# HELP a <b>help</b>\n# TYPE a gauge\na{k=\"<i>\"} 1\n{\"<u>\"} 2\n",
     )]);
-    let page = html(&pushed, nasty, &options());
-    for hostile in ["<script>alert", "<b>", "<i>", "<u>", "<info>", "<outside>", "\"'&"] {
-        assert!(!page.contains(hostile), "{hostile} in {page}");
+    let group = format!("view=group&l.job={nasty}&l.x\"y={nasty}");
+    for query in [&group, &format!("filter={nasty}"), "view=jobs", "view=status", "view=help"] {
+        let page = html(&pushed, query);
+        for hostile in ["<script>", "<b>", "<i>", "<u>", "<info>", "<outside>", "\"'"] {
+            assert!(!page.contains(hostile), "{hostile} in {page}");
+        }
+        assert!(page.contains("&#60;"), "{page}");
     }
-    assert!(page.contains("&#60;b&#62;help") || page.contains("&lt;b&gt;help"), "{page}");
 }
 
 #[test]
-fn shows_groups_with_their_families() {
-    let pushed = view(&[
-        (&[("job", "a"), ("instance", "h")], "# TYPE c counter\nc{k=\"v\"} 1e21\n"),
-        (&[("job", "b")], "s 1 5\n"),
-        (
-            &[("job", "c")],
-            "# TYPE h histogram\nh_bucket{le=\"1\"} 1\nh_sum 2\nh_count 3\n\
-             # TYPE q summary\nq{quantile=\"0.5\"} 7\nq_sum 1\nq_count 2\n",
-        ),
-    ]);
-    let page = html(&pushed, "", &options());
+fn shows_a_group_with_its_families() {
+    let body = "# TYPE c counter\nc{k=\"v\"} 1e21\n\
+                # TYPE h histogram\nh_bucket{le=\"1\"} 1\nh_sum 2\nh_count 3\n\
+                # TYPE q summary\nq{quantile=\"0.5\"} 7\nq_sum 1\nq_count 2\n";
+    let pushed = view(&[(&[("job", "a")], body), (&[("job", "a")], "s 1 5\n")]);
+    let page = html(&pushed, GROUP_A);
     for expected in [
-        "3 of 3 groups",
-        "<code>c</code> <span class=\"badge\">COUNTER</span>",
+        "COUNTER",
         "1000000000000000000000\n",
-        "Last push failed!",
-        "last failed push: 2023-11-14T22:13:20Z",
-        "data-path=\"metrics/job@base64/YQ=/instance@base64/aA=\"",
+        "Last push failed",
+        "must not have timestamps",
+        "2023-11-14T22:13:22Z",
+        "data-path=\"metrics/job@base64/YQ=\"",
         "\u{2264} 1: 1\n",
         "count: 3\nsum: 2\n",
         "quantile 0.5: 7\ncount: 2\nsum: 1\n",
-        "2023-11-14T22:13:20.5Z",
     ] {
         assert!(page.contains(expected), "{expected} not in {page}");
     }
-    assert_eq!(page.matches("Last push failed!").count(), 1);
-    assert!(!page.contains("api/v1/admin/wipe"));
-    let page = html(&pushed, "", &Options { enable_admin_api: true, ..options() });
-    assert!(page.contains("data-path=\"api/v1/admin/wipe\""));
+    assert!(!shown(&pushed, "view=group&l.job=b", &options()).unwrap().found);
 }
 
 #[test]
-fn shows_what_the_filter_finds() {
-    let pushed = view(&[(&[("job", "apples")], "a 1\n"), (&[("job", "pears")], "a 1\n")]);
-    let page = html(&pushed, "pear", &options());
-    assert!(page.contains("1 of 2 groups") && page.contains("pears") && !page.contains("apples"));
+fn offers_to_wipe_with_the_admin_api_only() {
+    let pushed = view(&[(&[("job", "a")], "")]);
+    for enable_admin_api in [false, true] {
+        let page = shown(&pushed, "", &Options { enable_admin_api, ..options() }).unwrap();
+        assert_eq!(page.html.contains("data-action=\"wipe\""), enable_admin_api);
+    }
+}
+
+#[test]
+fn searches_and_sorts() {
+    let pushed = view(&[
+        (&[("job", "pears"), ("zone.x", "\u{c4} \"b")], "m 1 5\n"),
+        (&[("job", "pear")], "m 1 5\n"),
+        (&[("job", "fig"), ("host", "Pear-1")], "m{disk=\"sda\"} 1\nrows 1\n"),
+        (&[("job", "pear")], "m 1\n"),
+    ]);
+    for (query, expected) in [
+        ("filter=PEAR", "fig pear pears"),
+        ("filter=pear+fig", "fig"),
+        ("filter=job=pe", "pear pears"),
+        ("filter=job=\"pe", "pear pears"),
+        ("filter=job=\"pear\"", "pear"),
+        ("filter={\"zone.x\"=\"\u{c4} \\\"b\", job=\"pears\"}", "pears"),
+        ("filter=zone+%C3%A4", "pears"),
+        ("filter=sda", ""),
+        ("filter=disk=sda+rows&deep=1", "fig"),
+        ("filter=%ff%zz", ""),
+        ("failed=1", "pears"),
+        ("sort=pushed", "pear fig pears"),
+        ("sort=age", "pears pear fig"),
+        ("sort=size&reverse=1", "pears pear fig"),
+        ("sort=failure", "pears pear fig"),
+        ("from=2", "pears"),
+        ("from=18446744073709551615", "fig pear pears"),
+    ] {
+        assert_eq!(listed(&pushed, query), expected, "{query}");
+    }
+    let [many, long] = ["a+".repeat(33), "a".repeat(9000)].map(|text| format!("filter={text}"));
+    for wrong in ["view=x", "sort=x", "from=x", &many, &long] {
+        assert!(matches!(shown(&pushed, wrong, &options()), Err(ApiError::Query(_))), "{wrong}");
+    }
 }
 
 #[test]
@@ -108,7 +154,7 @@ fn bounds_what_it_shows() {
     let many: Vec<String> =
         (0..PAGE_SERIES_MAX + 10).map(|at| format!("m{{x=\"{at}\"}} 1\n")).collect();
     let pushed = view(&[(&[("job", "a")], &many.concat())]);
-    let page = html(&pushed, "", &options());
+    let page = html(&pushed, GROUP_A);
     assert!(page.contains("10 more series are not shown"), "{}", page.len());
 }
 
@@ -129,26 +175,14 @@ fn bounds_what_a_small_push_makes_it_show() {
         ((0..50).map(family).collect(), "vvv\u{2026}"),
         ((0..60_000).map(bare).collect(), "more metrics are not shown"),
     ] {
-        let page = html(&view(&[(&[("job", "a")], &body)]), "", &options());
+        let page = html(&view(&[(&[("job", "a")], &body)]), GROUP_A);
         assert!(page.contains(hint), "{hint}");
         assert!(page.len() < 4 * PAGE_BYTES_MAX, "{hint}: {}", page.len());
     }
     let groups: Vec<_> = (0..60).map(|n| (n.to_string(), long.as_str())).collect();
     let labels: Vec<_> = groups.iter().map(|(n, long)| [("job", &**n), ("l", *long)]).collect();
     let pushes: Vec<(&[(&str, &str)], &str)> = labels.iter().map(|l| (&l[..], "a 1\n")).collect();
-    let page = html(&view(&pushes), "", &options());
-    assert!(page.contains("more groups are not shown") && page.len() < 4 * PAGE_BYTES_MAX);
-}
-
-#[test]
-fn reads_the_filter_from_the_query() {
-    for (query, expected) in [
-        ("", ""),
-        ("filter=", ""),
-        ("filter=a%2Fb+c%C3%A9", "a/b cé"),
-        ("x=1&filter=y&filter=z", "y"),
-        ("filter=%ff%zz", "\u{fffd}%zz"),
-    ] {
-        assert_eq!(filter_of(query), expected, "{query}");
-    }
+    let page = html(&view(&pushes), "");
+    let next = format!("from={}\"", page.matches("data-path").count());
+    assert!(page.contains(&next) && page.len() < 2 * PAGE_BYTES_MAX);
 }

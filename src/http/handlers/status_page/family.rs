@@ -1,81 +1,54 @@
-//! One group as the page shows it.
+//! The metrics of a group as the page shows them.
 
-use std::borrow::Cow;
-
-use crate::clock::{UnixNanos, rfc3339};
-use crate::exposition::goquote::quote;
-use crate::exposition::name::is_legacy_label_name;
+use super::room::{Room, shortened};
+use super::shown::{Labels, Moment, count};
+use crate::clock::UnixNanos;
 use crate::exposition::wire::{Count, HistogramRef, MetricRef, MetricsIter, ValueRef};
-use crate::group::{Group, GroupingKey, StoredFamily};
+use crate::group::{Group, GroupingKey, PUSH_FAILURE_TIME, PUSH_TIME, StoredFamily};
 use crate::http::answer::native::{self, Boundaries};
 use crate::limits::PAGE_BUCKETS_MAX;
 use crate::pb::client::MetricType;
 
-use super::room::{Room, shortened};
-
-const JOB: &str = "job";
-
-pub(super) struct GroupCard {
-    pub(super) labels: Vec<String>,
-    pub(super) failed: bool,
-    pub(super) pushed: Cow<'static, str>,
-    pub(super) push_failed: Cow<'static, str>,
-    pub(super) delete_path: String,
-    pub(super) families: Vec<FamilyTable>,
-    pub(super) hidden_families: usize,
-}
+/// A family with more series is folded at first.
+const OPEN_SERIES_MAX: u32 = 20;
 
 pub(super) struct FamilyTable {
     pub(super) name: String,
     pub(super) help: String,
     pub(super) kind: &'static str,
-    pub(super) pushed: Cow<'static, str>,
+    pub(super) pushed: Moment,
+    pub(super) series: String,
+    pub(super) open: bool,
     pub(super) rows: Vec<Row>,
     pub(super) hidden_rows: usize,
 }
 
 pub(super) struct Row {
-    pub(super) labels: Vec<String>,
+    /// Without those that every series of the group has.
+    pub(super) labels: Labels,
     /// One line for a number, several for what has parts.
     pub(super) value: Vec<String>,
 }
 
-/// Whether one of the labels contains the text, as it is or as it is shown.
-pub(super) fn matches(key: &GroupingKey, filter: &str) -> bool {
-    let found = |(name, value): (&str, &str)| {
-        value.contains(filter) || shown_label(name, value).contains(filter)
-    };
-    filter.is_empty() || key.labels().any(found)
-}
-
-impl GroupCard {
-    /// Shows what there is room for, and takes that from it.
-    pub(super) fn of(group: &Group, room: &mut Room, utf8_names: bool) -> GroupCard {
-        let key = group.key();
-        let others = key.labels().filter(|(name, _)| *name != JOB);
-        let labels = std::iter::once((JOB, key.job())).chain(others);
-        let labels: Vec<String> = labels.map(|(name, value)| shown_label(name, value)).collect();
-        let delete_path = key.push_path(utf8_names);
-        room.take_block();
-        labels.iter().chain([&delete_path]).for_each(|text| room.take(text));
-        let families = group.families();
-        let all = families.len();
-        let table = |family| room.is_left().then(|| FamilyTable::of(family, room));
-        let families: Vec<FamilyTable> = families.map_while(table).collect();
-        GroupCard {
-            labels,
-            failed: !group.last_push_successful(),
-            pushed: shown_time(group.push_time()),
-            push_failed: shown_time(group.push_failure_time()),
-            delete_path,
-            hidden_families: all - families.len(),
-            families,
-        }
-    }
+fn was_pushed(family: &StoredFamily) -> bool {
+    ![PUSH_TIME, PUSH_FAILURE_TIME].contains(&family.name())
 }
 
 impl FamilyTable {
-    fn of(family: &StoredFamily, room: &mut Room) -> FamilyTable {
+    /// Shows what there is room for, and takes that from it. The push times come last.
+    pub(super) fn all(group: &Group, room: &mut Room, now: UnixNanos) -> Vec<FamilyTable> {
+        let part = |pushed| group.families().filter(move |family| was_pushed(family) == pushed);
+        let table =
+            |family| room.is_left().then(|| FamilyTable::of(family, group.key(), room, now));
+        part(true).chain(part(false)).map_while(table).collect()
+    }
+
+    fn of(
+        family: &StoredFamily,
+        key: &GroupingKey,
+        room: &mut Room,
+        now: UnixNanos,
+    ) -> FamilyTable {
         let (kind, help) = (family.kind(), shortened(family.help()).into_owned());
         room.take_block();
         for text in [family.name(), &help] {
@@ -86,15 +59,19 @@ impl FamilyTable {
             if !room.take_series() {
                 break;
             }
-            let row = Row::of(metric, kind);
-            row.labels.iter().chain(&row.value).for_each(|text| room.take(text));
+            let row = Row::of(metric, kind, key, room);
+            for line in &row.value {
+                room.take(line);
+            }
             rows.push(row);
         }
         FamilyTable {
             name: family.name().to_owned(),
             help,
             kind: kind.as_str_name(),
-            pushed: shown_time(Some(family.pushed_at())),
+            pushed: Moment::of(family.pushed_at(), now),
+            series: count(family.series().into()),
+            open: was_pushed(family) && family.series() <= OPEN_SERIES_MAX,
             hidden_rows: (family.series() as usize).saturating_sub(rows.len()),
             rows,
         }
@@ -102,9 +79,10 @@ impl FamilyTable {
 }
 
 impl Row {
-    fn of(metric: MetricRef<'_>, kind: MetricType) -> Row {
-        let label = |(name, value)| shortened(&shown_label(name, value)).into_owned();
-        let labels = metric.labels().map(label).collect();
+    fn of(metric: MetricRef<'_>, kind: MetricType, key: &GroupingKey, room: &mut Room) -> Row {
+        let is_own =
+            |label: &(&str, &str)| key.get(label.0).is_none() && *label != ("instance", "");
+        let labels = Labels::of(metric.labels().filter(is_own), room);
         let value = match metric.value(kind) {
             Some(ValueRef::Number(number)) => vec![shown_number(number)],
             Some(ValueRef::Summary(summary)) => {
@@ -157,15 +135,6 @@ fn native_line(bucket: &native::NativeBucket) -> String {
     format!("{open}{lower}, {upper}{close}: {}", shown_count(bucket.count))
 }
 
-fn shown_label(name: &str, value: &str) -> String {
-    let value = quote(value.as_bytes());
-    if is_legacy_label_name(name) {
-        format!("{name}={value}")
-    } else {
-        format!("{}={value}", quote(name.as_bytes()))
-    }
-}
-
 fn shown_count(count: Count) -> String {
     match count {
         Count::Integer(count) => count.to_string(),
@@ -179,13 +148,6 @@ fn shown_number(number: f64) -> String {
         return if number > 0.0 { "+Inf" } else { "-Inf" }.to_owned();
     }
     number.to_string()
-}
-
-/// A time as people read it, to the second.
-fn shown_time(at: Option<UnixNanos>) -> Cow<'static, str> {
-    at.map_or(Cow::Borrowed("never"), |UnixNanos(nanos)| {
-        rfc3339(UnixNanos(nanos - nanos.rem_euclid(1_000_000_000))).into()
-    })
 }
 
 #[cfg(test)]
@@ -204,19 +166,5 @@ mod tests {
         ] {
             assert_eq!(shown_number(number), expected);
         }
-    }
-
-    #[test]
-    fn finds_groups_by_the_text_of_labels() {
-        let key = key(&[("job", "backup"), ("zone.x", "a b")]);
-        for (filter, expected) in
-            [("", true), ("back", true), ("job=\"b", true), ("zone.x", true), ("nope", false)]
-        {
-            assert_eq!(matches(&key, filter), expected, "{filter}");
-        }
-    }
-
-    fn key(labels: &[(&str, &str)]) -> GroupingKey {
-        GroupingKey::new(labels.iter().map(|(n, v)| ((*n).to_owned(), (*v).to_owned())))
     }
 }

@@ -1,0 +1,85 @@
+//! One group: as a row of the list, and as a view of its own.
+
+use super::commands;
+use super::family::FamilyTable;
+use super::room::{Room, shortened};
+use super::scene::{Content, Scene};
+use super::shown::{Labels, Moment, count, job_first, link, size};
+use crate::clock::UnixNanos;
+use crate::group::{Group, GroupingKey};
+use crate::http::answer::error::ApiError;
+
+/// Sets the labels in a query apart from its other parameters.
+const LABEL: &str = "l.";
+
+pub(super) struct Facts {
+    pub(super) labels: Labels,
+    pub(super) link: String,
+    pub(super) delete_path: String,
+    pub(super) created: Moment,
+    pub(super) pushed: Option<Moment>,
+    pub(super) failure: Option<Moment>,
+    pub(super) reason: Option<String>,
+    pub(super) failed: bool,
+    pub(super) series: String,
+    pub(super) size: String,
+}
+
+impl Facts {
+    pub(super) fn of(group: &Group, room: &mut Room, utf8_names: bool, now: UnixNanos) -> Facts {
+        let key = group.key();
+        let labels = job_first(key).map(|(name, value)| (format!("{LABEL}{name}"), value));
+        let link = link(std::iter::once(("view".to_owned(), "group")).chain(labels));
+        let delete_path = key.push_path(utf8_names);
+        room.take_block();
+        room.take(&link);
+        room.take(&delete_path);
+        Facts {
+            labels: Labels::of(job_first(key), room),
+            link,
+            delete_path,
+            created: Moment::of(group.created_at(), now),
+            pushed: group.push_time().map(|at| Moment::of(at, now)),
+            failure: group.push_failure_time().map(|at| Moment::of(at, now)),
+            reason: group.failure_reason().map(str::to_owned),
+            failed: !group.last_push_successful(),
+            series: count(group.series()),
+            size: size(group.bytes()),
+        }
+    }
+}
+
+#[derive(askama::Template)]
+#[template(path = "page/group.html")]
+struct Detail<'a> {
+    group: Facts,
+    families: Vec<FamilyTable>,
+    hidden_families: usize,
+    base: &'a str,
+    path: String,
+    queries: Vec<(&'static str, String)>,
+}
+
+#[derive(askama::Template)]
+#[template(path = "page/gone.html")]
+struct Gone;
+
+pub(super) fn show(scene: &Scene<'_>) -> Result<Content, ApiError> {
+    let label = |(name, value): &(String, String)| {
+        Some((name.strip_prefix(LABEL)?.to_owned(), value.clone()))
+    };
+    let key = GroupingKey::new(scene.parameters.0.iter().filter_map(label));
+    let Some(stored) = scene.view.group(&key) else {
+        return Ok(Content { found: false, ..Content::of("Groups", &Gone)? });
+    };
+    let (mut room, utf8_names) = (Room::of_a_page(), scene.options.utf8_names);
+    let group = Facts::of(stored, &mut room, utf8_names, scene.now);
+    let (path, queries) = (commands::path(&key, utf8_names), commands::queries(&key));
+    for (_, query) in &queries {
+        room.take(query);
+    }
+    let families = FamilyTable::all(stored, &mut room, scene.now);
+    let hidden_families = stored.families().len() - families.len();
+    let detail = Detail { group, families, hidden_families, base: &scene.base, path, queries };
+    Ok(Content { title: shortened(key.job()).into_owned(), ..Content::of("Groups", &detail)? })
+}

@@ -1,0 +1,127 @@
+//! Labels, counts, sizes and times as people read them.
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+use super::room::{Room, shortened};
+use crate::clock::{UnixNanos, rfc3339};
+use crate::exposition::goquote::quote;
+use crate::exposition::name::is_legacy_label_name;
+use crate::group::{GroupingKey, View};
+
+const JOB: &str = "job";
+const IN_QUERY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_').remove(b'-').remove(b'.');
+
+/// A link to a view of this page.
+pub(super) fn link<N: AsRef<str>, V: AsRef<str>>(
+    pairs: impl IntoIterator<Item = (N, V)>,
+) -> String {
+    let encoded = |text: &str| utf8_percent_encode(text, IN_QUERY).to_string();
+    let pair = |(name, value): (N, V)| encoded(name.as_ref()) + "=" + &encoded(value.as_ref());
+    format!("?{}", pairs.into_iter().map(pair).collect::<Vec<_>>().join("&"))
+}
+
+pub(super) fn job_first(key: &GroupingKey) -> impl Iterator<Item = (&str, &str)> {
+    std::iter::once((JOB, key.job())).chain(key.labels().filter(|(name, _)| *name != JOB))
+}
+
+/// As in a selector. Quoting also shows what is invisible, or would turn the text around.
+pub(super) fn label(name: &str, value: &str) -> String {
+    label_name(name) + "=" + &quote(value.as_bytes())
+}
+
+fn label_name(name: &str) -> String {
+    if is_legacy_label_name(name) { name.to_owned() } else { quote(name.as_bytes()) }
+}
+
+#[derive(askama::Template)]
+#[template(
+    ext = "html",
+    source = r#"{% for (name, value) in pairs %}<span class="label"><span>{{ name }}=</span>{{ value }}</span> {% endfor %}"#
+)]
+pub(super) struct Labels {
+    pub(super) pairs: Vec<(String, String)>,
+}
+
+impl Labels {
+    pub(super) fn of<'a>(
+        labels: impl Iterator<Item = (&'a str, &'a str)>,
+        room: &mut Room,
+    ) -> Labels {
+        let pair = |(name, value)| {
+            let pair = (label_name(&shortened(name)), quote(shortened(value).as_bytes()));
+            room.take(&pair.0);
+            room.take(&pair.1);
+            pair
+        };
+        Labels { pairs: labels.map(pair).collect() }
+    }
+}
+
+#[derive(askama::Template)]
+#[template(
+    ext = "html",
+    source = r#"<time datetime="{{ exact }}" title="{{ exact }}">{{ age }} ago</time>"#
+)]
+pub(super) struct Moment {
+    pub(super) exact: String,
+    pub(super) age: String,
+}
+
+impl Moment {
+    pub(super) fn of(at: UnixNanos, now: UnixNanos) -> Moment {
+        let age = match now.since(at).as_secs() {
+            seconds @ ..120 => format!("{seconds} s"),
+            seconds @ 120..7200 => format!("{} min", seconds / 60),
+            seconds @ 7200..172_800 => format!("{} h", seconds / 3600),
+            seconds => format!("{} days", seconds / 86_400),
+        };
+        Moment { exact: rfc3339(UnixNanos(at.0 - at.0.rem_euclid(1_000_000_000))), age }
+    }
+}
+
+pub(super) fn count(count: u64) -> String {
+    match count {
+        ..1000 => count.to_string(),
+        _ => format!("{},{:03}", self::count(count / 1000), count % 1000),
+    }
+}
+
+pub(super) fn counted(number: u64, one: &str, many: &str) -> String {
+    format!("{} {}", count(number), if number == 1 { one } else { many })
+}
+
+pub(super) fn size(bytes: u64) -> String {
+    let units = [(30, "GiB"), (20, "MiB"), (10, "KiB")];
+    let Some((shift, unit)) = units.into_iter().find(|(shift, _)| bytes >> shift > 0) else {
+        return format!("{bytes} B");
+    };
+    let tenths = bytes.saturating_mul(10) >> shift;
+    format!("{}.{} {unit}", tenths / 10, tenths % 10)
+}
+
+/// All that is stored, in a line.
+pub(super) fn totals(view: &View) -> String {
+    let parts = [
+        counted(view.group_count(), "group", "groups"),
+        counted(view.job_count(), "job", "jobs"),
+        counted(view.series_count(), "series", "series"),
+        size(view.state_bytes()),
+    ];
+    parts.join(" \u{b7} ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shows_counts_sizes_and_ages() {
+        assert_eq!([0, 999, 1000, 1_002_030].map(count), ["0", "999", "1,000", "1,002,030"]);
+        assert_eq!([1023, 1536, 5 << 30].map(size), ["1023 B", "1.5 KiB", "5.0 GiB"]);
+        let age = |seconds: i64| Moment::of(UnixNanos(0), UnixNanos(seconds * 1_000_000_000)).age;
+        assert_eq!(
+            [-5, 119, 120, 7200, 172_800].map(age),
+            ["0 s", "119 s", "2 min", "2 h", "2 days"]
+        );
+    }
+}

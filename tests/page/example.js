@@ -1,0 +1,49 @@
+// Made-up batch jobs, and the views that show them.
+
+const { push } = require("./stage.js");
+
+const VIEWS = {
+  groups: "",
+  group: "?view=group&l.job=backup&l.instance=db-2&l.region=eu-west",
+  jobs: "?view=jobs",
+  status: "?view=status",
+  help: "?view=help",
+};
+
+const BACKUP = `# HELP backup_size_bytes Size of the last backup.
+# TYPE backup_size_bytes gauge
+backup_size_bytes{database="orders"} 48318382080
+backup_size_bytes{database="users"} 2147483648
+# HELP backup_upload_seconds Time to upload one part.
+# TYPE backup_upload_seconds histogram
+backup_upload_seconds_bucket{le="1"} 310
+backup_upload_seconds_bucket{le="10"} 371
+backup_upload_seconds_bucket{le="+Inf"} 376
+backup_upload_seconds_sum 412.7
+backup_upload_seconds_count 376
+`;
+
+/** @param {number} length */
+const rows = (length) =>
+  Array.from({ length }, (_, n) => `rows_total{shard="${n}"} ${n}\n`).join("");
+
+/** @param {import("./stage.js").Gate} gate @param {() => unknown} pause before each push */
+async function fill(gate, pause = () => {}) {
+  const failing = { job: "backup", instance: "db-2", region: "eu-west" };
+  /** @type {[Record<string, string>, string, number?][]} */
+  const pushes = [
+    [{ job: "search-index", env: "prod" }, rows(400)],
+    [failing, BACKUP],
+    [{ job: "cert-renewal", domain: "example.org" }, "certificates 3\n"],
+    [{ job: "etl", stage: "extract" }, rows(120)],
+    [{ job: "etl", stage: "load" }, rows(60)],
+    [failing, "# TYPE backup_size_bytes gauge\nbackup_size_bytes 0 1700000000000\n", 400],
+    [{ ...failing, instance: "db-1" }, BACKUP],
+  ];
+  for (const one of pushes) {
+    await pause();
+    await push(gate, ...one);
+  }
+}
+
+module.exports = { VIEWS, fill };

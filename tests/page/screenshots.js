@@ -1,0 +1,38 @@
+// Pictures of every view in every look, of the question before a delete, and of a cluster in trouble.
+
+const { setTimeout: sleep } = require("node:timers/promises");
+const { VIEWS, fill } = require("./example.js");
+const { LOOKS, launch, replicas } = require("./stage.js");
+
+async function main(folder = "target/screenshots") {
+  const [gates, browser] = await Promise.all([replicas(3), launch()]);
+  // So that the ages differ.
+  await fill(gates[0], () => sleep(1000));
+  const page = await browser.newPage();
+  /** @param {string} name */
+  const shoot = async (name) => {
+    for (const [look, { viewport, colorScheme }] of Object.entries(LOOKS)) {
+      await page.setViewportSize(viewport);
+      await page.emulateMedia({ colorScheme });
+      await page.screenshot({ path: `${folder}/${name}-${look}.png`, fullPage: name === "group" });
+    }
+  };
+  for (const [name, query] of Object.entries(VIEWS)) {
+    await page.goto(gates[0].url + query);
+    await shoot(name);
+  }
+  gates[2].kill();
+  await page.goto(`${gates[0].url}?filter=etl`);
+  await page.getByText("One more failure").waitFor();
+  await page.getByLabel("Select all").check();
+  await shoot("replica-lost");
+  await page.getByText("Delete selected").click();
+  await shoot("question");
+  gates[1].kill();
+  await page.reload();
+  await page.getByText("Not taking pushes").waitFor();
+  await shoot("quorum-lost");
+  await browser.close();
+}
+
+main(process.argv[2]);

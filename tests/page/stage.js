@@ -1,0 +1,116 @@
+// Replicas on loopback and a browser, none of which outlives the script.
+
+const assert = require("node:assert/strict");
+const { spawn } = require("node:child_process");
+const { randomUUID } = require("node:crypto");
+const { once } = require("node:events");
+const fs = require("node:fs");
+const net = require("node:net");
+const os = require("node:os");
+const { setTimeout: sleep } = require("node:timers/promises");
+const { chromium } = require("playwright-core");
+
+/** @typedef {{ name: string, url: string, kill: () => void }} Gate */
+
+const PATIENCE_MS = 90_000;
+const DESK = { width: 1280, height: 800 };
+/** @type {Record<string, { viewport: typeof DESK, colorScheme: "light" | "dark" }>} */
+const LOOKS = {
+  light: { viewport: DESK, colorScheme: "light" },
+  dark: { viewport: DESK, colorScheme: "dark" },
+  phone: { viewport: { width: 375, height: 800 }, colorScheme: "light" },
+};
+
+const folder = fs.mkdtempSync(`${os.tmpdir()}/page-`);
+/** @type {Gate[]} */
+const started = [];
+process.on("exit", () => {
+  for (const gate of started) gate.kill();
+  fs.rmSync(folder, { recursive: true, force: true, maxRetries: 10 });
+});
+for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
+
+/** Repeats a check until it does not throw. @template T @param {() => Promise<T>} check */
+async function eventually(check) {
+  for (const end = Date.now() + PATIENCE_MS; ; await sleep(100)) {
+    try {
+      return await check();
+    } catch (error) {
+      if (Date.now() > end) throw error;
+    }
+  }
+}
+
+// Below the ports of outgoing connections, one of which could else take it before the replica does.
+let port = 10_000 + Math.floor(Math.random() * 5000);
+const freeAddress = () =>
+  eventually(async () => {
+    const tried = port++;
+    const server = net.createServer().listen(tried, "127.0.0.1");
+    await once(server, "listening");
+    await once(server.close(), "close");
+    return `127.0.0.1:${tried}`;
+  });
+
+/** A cluster that is ready. @param {number} count @param {string} prefix of all routes */
+async function replicas(count, prefix = "") {
+  const peers = await Promise.all(Array.from({ length: count }, freeAddress));
+  /** @type {Gate[]} */
+  const gates = [];
+  for (const peer of peers) {
+    const [name, web] = [`gate-${gates.length + 1}`, await freeAddress()];
+    const flags = [
+      `--storage.path=${fs.mkdtempSync(`${folder}/`)}`,
+      `--web.listen-address=${web}`,
+      `--web.route-prefix=${prefix}/`,
+      "--web.enable-admin-api",
+      "--push.enable-utf8-names",
+      "--log.level=error",
+      `--cluster.name=${name}`,
+      `--cluster.listen-address=${peer}`,
+      `--cluster.join=${peers}`,
+      `--cluster.bootstrap-expect=${count}`,
+    ];
+    const child = spawn(String(process.env.QUORUMGATE_BIN), flags, { stdio: "inherit" });
+    child.unref();
+    const gate = { name, url: `http://${web}${prefix}/`, kill: () => child.kill("SIGKILL") };
+    gates.push(gate);
+    started.push(gate);
+  }
+  for (const gate of gates) await read(gate, "-/ready");
+  return gates;
+}
+
+/** @param {Gate} gate @param {string} path @param {RequestInit} request */
+const read = (gate, path, request = {}, status = 200) =>
+  eventually(async () => {
+    const answer = await fetch(gate.url + path, request);
+    const text = await answer.text();
+    assert.equal(answer.status, status, text);
+    return text;
+  });
+
+/** @param {Gate} gate @param {Record<string, string>} labels with the job first */
+function push(gate, labels, body = "m 1\n", status = 200) {
+  const parts = Object.entries(labels).map(
+    ([name, value]) =>
+      `${encodeURIComponent(name)}@base64/${Buffer.from(value).toString("base64url")}=`,
+  );
+  const headers = { "Idempotency-Key": randomUUID() };
+  return read(gate, `metrics/${parts.join("/")}`, { method: "PUT", body, headers }, status);
+}
+
+/** @param {Gate[]} gates that run */
+const leaderOf = (gates) =>
+  eventually(async () => {
+    const { leader } = JSON.parse(await read(gates[0], "api/v1/cluster")).data;
+    return gates.find((gate) => gate.name === leader) ?? assert.fail("none of them leads");
+  });
+
+const launch = () =>
+  chromium.launch({
+    executablePath: process.env.CHROMIUM,
+    args: ["--disable-gpu", "--disable-quic"],
+  });
+
+module.exports = { LOOKS, PATIENCE_MS, eventually, launch, leaderOf, push, read, replicas };

@@ -1,0 +1,311 @@
+// What people do with the page. Every story also fails on an error of the script, a breach of the
+// policy, and a request to anywhere but the replica.
+
+const assert = require("node:assert/strict");
+const { execFileSync } = require("node:child_process");
+const { after, describe, it } = require("node:test");
+const axe = require("axe-core");
+const { VIEWS, fill } = require("./example.js");
+const {
+  LOOKS,
+  PATIENCE_MS,
+  eventually,
+  launch,
+  leaderOf,
+  push,
+  read,
+  replicas,
+} = require("./stage.js");
+
+/** @typedef {import("playwright-core").Page} Page */
+/** @typedef {import("./stage.js").Gate} Gate */
+/** @typedef {{ page: Page, gate: Gate, gates: Gate[], faults: string[] }} Stage */
+
+const browser = launch();
+
+/** @param {string} name @param {(stage: Stage) => Promise<void>} tell */
+function story(name, tell, { count = 1, javaScriptEnabled = true } = {}) {
+  it(name, async () => {
+    const gates = await replicas(count, "/behind/a-proxy");
+    const permissions = ["clipboard-read", "clipboard-write"];
+    const page = await (await browser).newPage({ ...LOOKS.light, javaScriptEnabled, permissions });
+    page.setDefaultTimeout(PATIENCE_MS);
+    /** @type {string[]} */
+    const faults = [];
+    page.on("pageerror", (error) => faults.push(error.message));
+    page.on(
+      "console",
+      (line) => /Security Policy|Trusted/.test(line.text()) && faults.push(line.text()),
+    );
+    page.on(
+      "request",
+      (request) =>
+        gates.some((gate) => request.url().startsWith(gate.url)) || faults.push(request.url()),
+    );
+    try {
+      await tell({ page, gate: gates[0], gates, faults });
+      assert.deepEqual(faults, []);
+    } finally {
+      await page.close();
+      for (const gate of gates) gate.kill();
+    }
+  });
+}
+
+/** @param {Page} page @param {string | RegExp} text */
+const sees = (page, text) => page.getByText(text).filter({ visible: true }).first().waitFor();
+/** @param {Page} page @param {string} name */
+const press = (page, name) => page.getByRole("button", { name, exact: true }).first().click();
+/** @param {Page} page @param {string} name */
+const follow = (page, name) => page.getByRole("link", { name, exact: true }).click();
+/** @param {Page} page @param {string} jobs */
+const lists = (page, jobs) =>
+  eventually(async () => {
+    const shown = await page.locator("tbody .label:first-child").allTextContents();
+    assert.equal(shown.map((label) => label.slice(5, -1)).join(" "), jobs);
+  });
+/** @param {Gate} gate */
+const stored = async (gate) =>
+  [...(await read(gate, "metrics")).matchAll(/^push_time_seconds.*job="(.*?)"/gm)]
+    .map(([, job]) => job)
+    .join(" ");
+
+/** Three groups that each order tells apart. @param {Gate} gate */
+async function three(gate) {
+  await push(gate, { job: "b", zone: "north" });
+  await push(gate, { job: "c", zone: "south" }, 'm{disk="sda"} 1\nn 1\n');
+  await push(gate, { job: "a" });
+  await push(gate, { job: "b", zone: "north" }, "m 1 5\n", 400);
+}
+
+/** What axe-core finds, by its default rules and those of WCAG 2.2. @param {Page} page */
+async function findings(page) {
+  if (!(await page.evaluate("'axe' in window"))) await page.evaluate(axe.source);
+  /** @type {import("axe-core").Result[]} */
+  const found = await page.evaluate(`axe.run({
+    resultTypes: ["violations"], rules: { "target-size": { enabled: true } },
+  }).then((all) => all.violations)`);
+  return found.map(({ id, nodes }) => `${id}: ${nodes[0].html} ${nodes[0].failureSummary}`);
+}
+
+/** @param {Page} page */
+async function isAccessible(page) {
+  for (const [look, { viewport, colorScheme }] of Object.entries(LOOKS)) {
+    await page.setViewportSize(viewport);
+    await page.emulateMedia({ colorScheme });
+    assert.deepEqual({ [look]: await findings(page) }, { [look]: [] });
+    const width = await page.evaluate(() => document.documentElement.scrollWidth);
+    assert.ok(width <= viewport.width, `${page.url()} is ${width} wide in ${look}`);
+  }
+}
+
+describe("the page", () => {
+  after(async () => (await browser).close());
+
+  story("searches, sorts, and shows what comes", async ({ page, gate }) => {
+    await page.goto(gate.url);
+    await sees(page, "No groups are stored");
+    await three(gate);
+    await lists(page, "a b c");
+    for (const [column, jobs] of [
+      ["Last push", "a c b"],
+      ["Age", "b c a"],
+      ["Last failure", "b a c"],
+      ["Size", "c b a"],
+      ["Size", "a b c"],
+    ]) {
+      await follow(page, column);
+      await lists(page, jobs);
+    }
+    await page.getByRole("searchbox").pressSequentially("TH zone");
+    await lists(page, "b c");
+    await page.reload();
+    await lists(page, "b c");
+    await page.getByLabel("Only failing").check();
+    await lists(page, "b");
+    await page.getByLabel("Only failing").uncheck();
+    await page.getByRole("searchbox").fill("sda");
+    await sees(page, "No group matches");
+    await page.getByLabel("Inside metrics").check();
+    await lists(page, "c");
+    await follow(page, "Jobs");
+    await lists(page, "c b a");
+    const cells = await page.locator("tbody tr").nth(1).locator("td").allTextContents();
+    assert.deepEqual(cells.slice(0, 4), ["1", "3", "2", "1"]);
+    await follow(page, 'job="b"');
+    await lists(page, "b");
+  });
+
+  story("deletes one, a selection and all, each after a question", async ({ page, gate }) => {
+    for (const job of "bcdef") await push(gate, { job });
+    await page.goto(`${gate.url}status`);
+    await press(page, "Delete all…");
+    assert.match(await page.getByRole("dialog").innerText(), /Delete all groups.*5 groups/s);
+    await press(page, "Cancel");
+    await press(page, "Delete…");
+    await press(page, "Delete");
+    await lists(page, "c d e f");
+    for (const job of "ce") await page.getByRole("checkbox", { name: `job="${job}"` }).check();
+    // A row that came in above them would shift the marks to other groups.
+    await push(gate, { job: "a" });
+    await sees(page, `index ${JSON.parse(await read(gate, "api/v1/cluster")).data.applied_index}`);
+    await press(page, "Delete selected…");
+    assert.match(await page.getByRole("dialog").innerText(), /2 groups\?\s+job="c"\s+job="e"/);
+    await press(page, "Delete");
+    await lists(page, "a d f");
+    assert.equal(await stored(gate), "a d f");
+    await press(page, "Delete all…");
+    await press(page, "Delete");
+    await sees(page, "No groups are stored");
+    assert.equal(await stored(gate), "");
+  });
+
+  story("follows the keyboard", async ({ page, gate }) => {
+    await three(gate);
+    await page.goto(gate.url);
+    const keys = async (/** @type {string} */ names) => {
+      for (const key of names.split(" ")) await page.keyboard.press(key);
+    };
+    await keys("/ z o");
+    await lists(page, "b c");
+    await keys("ArrowDown ArrowDown ArrowUp");
+    await push(gate, { job: "a", zone: "east" });
+    await lists(page, "a b c");
+    await keys("Space");
+    await sees(page, "1 selected");
+    await keys("Delete Tab Enter");
+    await lists(page, "a c");
+    await keys("/ ArrowDown Enter");
+    await page.getByRole("heading", { name: "east" }).waitFor();
+  });
+
+  story("shows HTML as text, and gives commands that work", async ({ page, gate, faults }) => {
+    const html = `</title></code><img src=x onerror='throw 1'><script>throw 2</script>&amp;`;
+    const labels = { job: html, "<i>": '"><i> $(false) \\\n', empty: "" };
+    await push(gate, labels, `# HELP m ${html}\n# TYPE m gauge\nm{l="${html}"} 1.5\n{"<i>"} 1\n`);
+    await push(gate, labels, `m{l="${html}"} 1 5\n`, 400);
+    const isText = async () => {
+      await sees(page, html);
+      assert.equal(await page.locator("img, i, body script").count(), 0);
+    };
+    await page.goto(`${gate.url}?view=jobs`);
+    for (const query of [/filter=/, /view=group/]) {
+      await isText();
+      await page.locator("a.name").click();
+      await page.waitForURL(query);
+    }
+    for (const text of ["GAUGE", "1.5", "must not have timestamps"]) await sees(page, text);
+    await page.locator("summary").first().click();
+    await page.reload();
+    assert.equal(await page.locator("details").first().getAttribute("open"), null);
+    await press(page, "Delete group…");
+    await isText();
+    await press(page, "Cancel");
+
+    const queries = await page.getByLabel("PromQL").locator("code").allTextContents();
+    // Debian's Prometheus is older than quoted label names.
+    const rules = queries.map((query, n) => ({
+      record: `r${n}`,
+      expr: query.replace('"<i>"=', "i="),
+    }));
+    const input = JSON.stringify({ groups: [{ name: "page", rules }] });
+    assert.match(
+      String(execFileSync("sh", ["-c", 'cat | "$PROMTOOL" check rules /dev/stdin'], { input })),
+      /3 rules found/,
+    );
+    const run = async (/** @type {string} */ command) => {
+      await press(page, `Copy: ${command}`);
+      await sees(page, "Copied.");
+      const copied = await page.evaluate(() => navigator.clipboard.readText());
+      assert.ok(copied.includes(gate.url), copied);
+      execFileSync("sh", ["-c", copied], { stdio: "pipe" });
+    };
+    await run("Push to this group");
+    await sees(page, "An earlier push failed");
+    await isText();
+    await run("Delete this group");
+    await sees(page, "This group is not stored");
+
+    assert.equal(faults.join(), "");
+    await assert.rejects(page.addScriptTag({ content: "1" }), /TrustedScript|Security Policy/);
+    await assert.rejects(page.addStyleTag({ content: "p { color: red }" }));
+    await eventually(async () => assert.match(faults.join(), /style-src 'nonce-/));
+    faults.length = 0;
+  });
+
+  story(
+    "is read without a script",
+    async ({ page, gate }) => {
+      await three(gate);
+      await Promise.all(Array.from({ length: 49 }, (_, n) => push(gate, { job: `a${n}` })));
+      await page.goto(gate.url);
+      await sees(page, "One voter");
+      assert.deepEqual(await page.getByRole("button").allTextContents(), ["Search"]);
+      await follow(page, "Next");
+      await sees(page, "51–52 of 52");
+      await lists(page, "b c");
+      await page.getByRole("searchbox").fill("zone");
+      await press(page, "Search");
+      await sees(page, "1–2 of 2");
+      await follow(page, "Size");
+      await lists(page, "c b");
+      await page.locator("a.name").first().click();
+      await sees(page, `curl -X DELETE '${gate.url}metrics/job/c/zone/south'`);
+      await follow(page, "Status");
+      for (const text of ["--web.route-prefix", "revision", "started"]) await sees(page, text);
+    },
+    { javaScriptEnabled: false },
+  );
+
+  story(
+    "watches the leader change and the quorum go",
+    async ({ page, gates }) => {
+      const old = await leaderOf(gates);
+      const [watched, other] = gates.filter((gate) => gate !== old);
+      const showsLeader = (/** @type {Gate[]} */ among) =>
+        eventually(async () =>
+          assert.deepEqual(await page.locator(".leader strong").allTextContents(), [
+            (await leaderOf(among)).name,
+          ]),
+        );
+      await push(old, { job: "a" });
+      await page.goto(watched.url);
+      await lists(page, "a");
+      for (const text of ["1 of 3 voters can fail", "no lag"]) await sees(page, text);
+      await showsLeader(gates);
+      old.kill();
+      await showsLeader([watched, other]);
+      await sees(page, "One more failure ends the quorum");
+      await sees(page, new RegExp(`${old.name}\\s+voter\\s+no answer`));
+      other.kill();
+      for (const text of ["Not taking pushes", "What to do", "may be out of date"])
+        await sees(page, text);
+      await lists(page, "a");
+      watched.kill();
+      await sees(page, "the gateway does not answer");
+      await press(page, "Delete…");
+      await press(page, "Delete");
+      await sees(page, "Deleting was not confirmed");
+      await isAccessible(page);
+    },
+    { count: 3 },
+  );
+
+  story("gives axe-core nothing to find: light, dark, on a phone", async ({ page, gate }) => {
+    const visit = async (query = "") => {
+      await page.goto(gate.url + query);
+      await page.getByLabel("Live").uncheck();
+      await isAccessible(page);
+    };
+    await visit();
+    await fill(gate);
+    await push(gate, { job: "long".repeat(50) });
+    for (const query of Object.values(VIEWS).reverse()) await visit(query);
+    await page.getByLabel("Select all").check();
+    await isAccessible(page);
+    await press(page, "Delete selected…");
+    await isAccessible(page);
+    await page.locator("dialog .danger").evaluate((button) => button.replaceChildren());
+    assert.match((await findings(page)).join(), /button-name/);
+  });
+});
