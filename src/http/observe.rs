@@ -22,6 +22,9 @@ pub(super) fn answered(
     if let Some(handler) = handler(route) {
         edge.metrics.observe_request(handler, method, status.as_u16());
     }
+    if matches!(route, Route::Scrape) && (status.is_client_error() || status.is_server_error()) {
+        edge.metrics.observe_failed_scrape();
+    }
     if matches!(route, Route::Group(group) if group.verb != GroupVerb::Delete) {
         let bytes = approximate_bytes(head, announced_body_bytes);
         edge.metrics.observe_push(method, bytes, begun.elapsed());

@@ -147,6 +147,7 @@ pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
         snapshot_age: snapshot.as_ref().map(|file| running.clock.now().since(file.created)),
         snapshot_last_bytes: snapshot.map(|file| file.bytes),
         disk_free_bytes: running.disk_space.free(),
+        disk_reserve_bytes: running.disk_space.reserve(),
         state_db_up: running.writer.is_up(),
     }
 }

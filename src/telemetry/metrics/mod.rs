@@ -71,6 +71,8 @@ pub(crate) struct StateGauges {
     pub(crate) snapshot_last_bytes: Option<u64>,
     /// Free bytes on the data's file system; none when that is not known.
     pub(crate) disk_free_bytes: Option<u64>,
+    /// Free bytes below which no push is taken.
+    pub(crate) disk_reserve_bytes: u64,
     /// Whether the state database takes writes.
     pub(crate) state_db_up: bool,
 }
@@ -97,6 +99,7 @@ struct Inner {
     in_flight: AtomicU64,
     refused: [AtomicU64; Refusal::ALL.len()],
     redirected_changes: AtomicU64,
+    failed_scrapes: AtomicU64,
     log_append_entries: Histogram,
     proposal_mutations: Histogram,
     log_fsync: Histogram,
@@ -133,6 +136,7 @@ impl Metrics {
                 in_flight: AtomicU64::new(0),
                 refused: Refusal::ALL.map(|_| AtomicU64::new(0)),
                 redirected_changes: AtomicU64::new(0),
+                failed_scrapes: AtomicU64::new(0),
                 log_append_entries: Histogram::of_counts(),
                 proposal_mutations: Histogram::of_counts(),
                 log_fsync: Histogram::of_durations(),
@@ -219,6 +223,11 @@ impl Metrics {
     /// Records how long a linearizable read waited until it could be served.
     pub(crate) fn observe_read_index(&self, took: Duration) {
         self.inner.read_index.observe_duration(took);
+    }
+
+    /// Counts a scrape that was answered with an error.
+    pub(crate) fn observe_failed_scrape(&self) {
+        self.inner.failed_scrapes.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Records how long it took to answer a scrape.

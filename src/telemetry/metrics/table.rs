@@ -109,6 +109,9 @@ static TABLE: &[Row] = &[
     gauge("quorumgate_disk_free_bytes", "Free bytes on the file system of the data.", |s| {
         one_gauge(s.state.disk_free_bytes.map(double))
     }),
+    gauge("quorumgate_disk_reserve_bytes", "Free bytes below which pushes are refused.", |s| {
+        one_gauge(s.state.disk_free_bytes.map(|_| double(s.state.disk_reserve_bytes)))
+    }),
     gauge("quorumgate_families", "Distinct metric family names stored.", |s| {
         one_gauge(Some(double(s.state.families)))
     }),
@@ -193,6 +196,11 @@ static TABLE: &[Row] = &[
         "quorumgate_scrape_duration_seconds",
         "Time in seconds to answer a scrape of the pushed metrics.",
         |s| one_histogram(&s.inner.scrape),
+    ),
+    counter(
+        "quorumgate_scrape_failures_total",
+        "Scrapes of the pushed metrics that were answered with an error.",
+        |s| one_counter(Some(load(&s.inner.failed_scrapes))),
     ),
     gauge("quorumgate_series", "Series stored, those of the push times included.", |s| {
         one_gauge(Some(double(s.state.series)))
