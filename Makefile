@@ -6,6 +6,9 @@ export CARGO_TERM_COLOR ?= auto
 RELEASE := --release --features jemalloc
 # Tests that need root are named by everybody's run, and made by root's.
 AS_ROOT := $(if $(filter 0,$(shell id -u)),--include-ignored)
+PYTHON := PYTHONPATH=tests/support $(or $(CARGO_TARGET_DIR),target)/test-deps/python/bin/python -B
+# Unlike `cargo build`, this has nothing left to compile after `make test`.
+BUILD_FOR_TESTS := $(CARGO) test --quiet --test it --no-run
 
 .PHONY: help
 help: ## list the recipes
@@ -90,6 +93,15 @@ jepsen-ledger: ## break it on purpose: fourteen deliberate bugs, each of which m
 chart-test: ## render the chart with every values file, and check what comes out
 	tests/chart/run
 
+.PHONY: monitor-test
+monitor-test: test-deps ## check alerts and dashboards, by promtool and on a cluster that a Prometheus scrapes
+	$(if $(QUORUMGATE_BIN),,$(BUILD_FOR_TESTS))
+	$(PYTHON) tests/monitoring
+
+.PHONY: dashboards
+dashboards: test-deps ## write the dashboards for Grafana anew, from scripts/dashboards/
+	$(PYTHON) scripts/dashboards helm/pushgateway/files/dashboards
+
 .PHONY: kube-test
 kube-test: ## install the chart on a throw-away Kubernetes and break it (as root)
 	tests/kube/run
@@ -130,8 +142,8 @@ verify: ## everything that a change must pass; writes nothing
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --quiet --no-deps --document-private-items
 
 .PHONY: deny
-deny: ## check licences, sources and known holes of what is depended on (after `cargo install --locked cargo-deny`)
-	$(CARGO) deny check
+deny: ## check licences, sources and known holes of what is depended on; CHECKS names some of them
+	deny=$$(scripts/conda-tool cargo-deny cargo-deny) && "$$deny" --locked --all-features check $(CHECKS)
 
 .PHONY: fix
 fix: ## the same rules as verify, applied to the tree

@@ -1,5 +1,8 @@
 global:
   scrape_interval: 15s
+  evaluation_interval: 15s
+
+rule_files: [alerts.yml]
 
 scrape_configs:
   # What was pushed, once: all replicas answer with the same, so one address stands for them.

@@ -183,6 +183,35 @@ podMonitor:
   metricRelabelings: []
   relabelings: []
 
+# The alerts of files/alerts.yml, as a PrometheusRule. They need both monitors, or selectors in their place.
+prometheusRule:
+  enabled: false
+  namespace: monitoring
+  # What your Prometheus selects its rules by.
+  additionalLabels: {}
+  # For each alert, to route it by.
+  alertLabels: {}
+  # Where your people can read docs/runbooks.md.
+  runbookUrl: ""
+  # Label matchers, such as job="gate"; empty for the target of serviceMonitor, those of podMonitor, and all groups.
+  selectors: {gateway: "", replicas: "", pushed: ""}
+  # By the name of an alert: `enabled`, `for` and `severity`, such as QuorumgateReplicaDown: {for: 15m}.
+  rules: {}
+  # Those of files/batch-job-alerts.yml as well.
+  batchJobs:
+    enabled: false
+    # Jobs that must have pushed within the last hour, and within the last day.
+    hourly: []
+    daily: []
+
+# The dashboards of files/dashboards/, in a ConfigMap that the sidecar of Grafana's chart finds by its label.
+dashboards:
+  enabled: false
+  namespace: monitoring
+  label: grafana_dashboard
+  labelValue: "1"
+  annotations: {}
+
 ## Pods
 
 # These three are also for the pods of hooks, tests and backups.

@@ -8,6 +8,7 @@ from functools import partial
 import access
 import community
 import manual
+import monitoring
 import objects
 import scaling
 import tools
@@ -16,7 +17,7 @@ from registry import CHECKS, Action, Break
 from rendering import Chart, Wrong, helm
 
 # Each registers its checks.
-MODULES = (validity, community, manual, scaling, access, objects, tools)
+MODULES = (validity, community, manual, scaling, access, objects, tools, monitoring)
 
 
 def problem(action: Callable[[], None]) -> str:

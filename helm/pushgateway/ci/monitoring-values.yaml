@@ -35,3 +35,19 @@ podMonitor:
     - action: drop
       regex: "debug_.*"
       sourceLabels: [__name__]
+prometheusRule:
+  enabled: true
+  additionalLabels: {release: prometheus}
+  namespace: monitoring
+  selectors: {gateway: "", replicas: "", pushed: 'cluster="main"'}
+  alertLabels: {team: platform}
+  runbookUrl: https://wiki.example.com/quorumgate
+  rules:
+    QuorumgateReplicaDown: {for: 15m}
+  batchJobs: {enabled: true, hourly: [sync], daily: [backup]}
+dashboards:
+  enabled: true
+  namespace: grafana
+  label: grafana_dashboard
+  labelValue: "true"
+  annotations: {grafana_folder: Batch}

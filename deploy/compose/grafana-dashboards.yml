@@ -1,0 +1,6 @@
+apiVersion: 1
+providers:
+  - name: quorumgate
+    type: file
+    options:
+      path: /dashboards

@@ -1,0 +1,187 @@
+# Alerts for quorumgate: a rule file for Prometheus as it is, and the source of the chart's PrometheusRule.
+# Where your scrapes have other labels, replace these:
+#   job="pushgateway"   /metrics, at the one address of the cluster
+#   job="quorumgate"    /-/metrics, at each replica
+#   job!=""             the groups that were pushed
+groups:
+  - name: quorumgate
+    rules:
+      - alert: QuorumgateDown
+        expr: max by (namespace, job) (up{job="pushgateway"}) == 0 or absent(up{job="pushgateway"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: The gateway cannot be scraped.
+          description: 'Prometheus gets nothing from {{ $labels.job }}, so alerts on pushed metrics are blind.'
+          runbook_url: docs/runbooks.md#quorumgatedown
+
+      - alert: QuorumgateNoLeader
+        expr: max by (namespace, job) (quorumgate_has_leader{job="quorumgate"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The cluster has no leader.
+          description: 'No replica of {{ $labels.job }} accepts a push.'
+          runbook_url: docs/runbooks.md#quorumgatenoleader
+
+      # As the leader counts; who runs a single replica has chosen to have none to spare.
+      - alert: QuorumgateQuorumAtRisk
+        expr: |-
+          max by (namespace, job) (
+            quorumgate_cluster_voters_reachable{job="quorumgate"}
+              == floor((quorumgate_cluster_voters{job="quorumgate"} > 1) / 2) + 1
+            and quorumgate_is_leader{job="quorumgate"} == 1
+          )
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: One more loss ends the quorum.
+          description: '{{ $labels.job }} needs each of the {{ $value }} voters that it has left.'
+          runbook_url: docs/runbooks.md#quorumgatequorumatrisk
+
+      # A pod that is gone has no `up` any more, so the leader is asked as well.
+      - alert: QuorumgateReplicaDown
+        expr: |-
+          up{job="quorumgate"} == 0
+          or on (namespace, job) max by (namespace, job) (
+            quorumgate_cluster_voters_reachable{job="quorumgate"} < quorumgate_cluster_voters{job="quorumgate"}
+            and quorumgate_is_leader{job="quorumgate"} == 1
+          )
+          or absent(up{job="quorumgate"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A replica is down.
+          description: '{{ or $labels.instance "A replica" }} of {{ $labels.job }} does not answer, or does not follow.'
+          runbook_url: docs/runbooks.md#quorumgatereplicadown
+
+      - alert: QuorumgateReplicaNotServing
+        expr: |-
+          quorumgate_trouble{job="quorumgate",severity="critical"} == 1
+          and on (namespace, job) quorumgate_has_leader{job="quorumgate"} == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A replica accepts no push, although the cluster has a leader.
+          description: '{{ $labels.instance }} says {{ $labels.reason }}.'
+          runbook_url: docs/runbooks.md#quorumgatereplicanotserving
+
+      - alert: QuorumgateReplicaLags
+        expr: |-
+          quorumgate_trouble{job="quorumgate",reason="behind"} == 1
+          and on (namespace, job) quorumgate_has_leader{job="quorumgate"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A replica lags.
+          description: '{{ $labels.instance }} stays more than 5 s behind the leader.'
+          runbook_url: docs/runbooks.md#quorumgatereplicalags
+
+      # A replica that differs from a quorum mends itself, so once and briefly wakes nobody.
+      - alert: QuorumgateReplicasDisagree
+        expr: |-
+          max by (namespace, job) (
+            quorumgate_replicas_disagree{job="quorumgate"} == 1
+            or resets(quorumgate_replicas_disagree{job="quorumgate"}[6h]) >= 2
+          )
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Replicas disagree about what is stored.
+          description: 'Digests in {{ $labels.job }} differ at the same index, and that lasts or recurs.'
+          runbook_url: docs/runbooks.md#quorumgatereplicasdisagree
+
+      # More than a rolling restart of seven replicas makes.
+      - alert: QuorumgateLeaderFlaps
+        expr: max by (namespace, job) (increase(quorumgate_leader_changes_total{job="quorumgate"}[15m])) > 10
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The lead changes again and again.
+          description: '{{ $labels.job }} had more than 10 leaders in 15 minutes.'
+          runbook_url: docs/runbooks.md#quorumgateleaderflaps
+
+      - alert: QuorumgatePushesSlow
+        expr: max by (namespace, job) (quorumgate_trouble{job="quorumgate",reason="slow"}) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Pushes are slow.
+          description: 'Commits of {{ $labels.job }} keep taking more than 500 ms.'
+          runbook_url: docs/runbooks.md#quorumgatepushesslow
+
+      # One is enough: it may be the only push of a job for a day.
+      - alert: QuorumgatePushesRefused
+        expr: |-
+          sum by (namespace, job, reason) (
+            increase(quorumgate_refused_requests_total{job="quorumgate",reason!="shutting_down"}[15m])
+          ) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Requests are refused.
+          description: '{{ $labels.job }} has refused requests in the last 15 minutes: {{ $labels.reason }}.'
+          runbook_url: docs/runbooks.md#quorumgatepushesrefused
+
+      # This counter begins at 1 with the first such push, which `increase` does not see.
+      - alert: QuorumgatePushesInvalid
+        expr: |-
+          sum by (namespace, job) (
+            increase(pushgateway_http_requests_total{job="quorumgate",handler="push",code="400"}[15m]) > 0
+            or (
+              pushgateway_http_requests_total{job="quorumgate",handler="push",code="400"}
+              unless pushgateway_http_requests_total{job="quorumgate",handler="push",code="400"} offset 15m
+            ) and on (job, instance) up{job="quorumgate"} offset 15m == 1
+          )
+        labels: {severity: warning}
+        annotations:
+          summary: Pushes are malformed or inconsistent.
+          description: '{{ $labels.job }} has answered pushes with 400 in the last 15 minutes.'
+          runbook_url: docs/runbooks.md#quorumgatepushesinvalid
+
+      - alert: QuorumgatePushesRedirected
+        expr: sum by (namespace, job) (increase(quorumgate_redirected_pushes_total{job="quorumgate"}[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Pushes are redirected instead of stored.
+          description: 'A client of {{ $labels.job }} sends a path with //, and may take the answer for success.'
+          runbook_url: docs/runbooks.md#quorumgatepushesredirected
+
+      - alert: QuorumgateLastPushFailed
+        expr: push_failure_time_seconds{job!=""} > push_time_seconds{job!=""}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The last push of a job failed.
+          description: 'The last push of {{ $labels.job }}{{ with $labels.instance }} on {{ . }}{{ end }} was not stored.'
+          runbook_url: docs/runbooks.md#quorumgatelastpushfailed
+
+      - alert: QuorumgateDiskFilling
+        expr: |-
+          quorumgate_disk_free_bytes{job="quorumgate"} < 2 * quorumgate_disk_reserve_bytes{job="quorumgate"}
+          or quorumgate_disk_free_bytes{job="quorumgate"}
+            and predict_linear(quorumgate_disk_free_bytes{job="quorumgate"}[1h], 4 * 3600)
+              < quorumgate_disk_reserve_bytes{job="quorumgate"}
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A disk is nearly full, or will be within four hours.
+          description: '{{ $labels.instance }} has {{ $value | humanize1024 }}B left.'
+          runbook_url: docs/runbooks.md#quorumgatediskfilling
+
+      - alert: QuorumgateFsyncSlow
+        expr: histogram_quantile(0.99, rate(quorumgate_log_fsync_duration_seconds_bucket{job="quorumgate"}[5m])) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of the log is slow.
+          description: 'One fsync in a hundred takes {{ $value | humanizeDuration }} or more at {{ $labels.instance }}.'
+          runbook_url: docs/runbooks.md#quorumgatefsyncslow
+
+      - alert: QuorumgateStateDatabaseDown
+        expr: quorumgate_state_db_up{job="quorumgate"} == 0 and quorumgate_has_leader{job="quorumgate"} == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: A state database is out of use.
+          description: '{{ $labels.instance }} loses nothing, but its next start takes longer.'
+          runbook_url: docs/runbooks.md#quorumgatestatedatabasedown

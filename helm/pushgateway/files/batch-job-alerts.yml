@@ -1,0 +1,45 @@
+# Alerts for those who push. Copy the last two for each job that must run, with its name; the chart does so for
+# prometheusRule.batchJobs.hourly and daily.
+groups:
+  - name: batch-jobs
+    rules:
+      - alert: BatchJobFailure
+        expr: batch_job_success{job!=""} == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A batch job failed.
+          description: 'The last run of {{ $labels.job }}{{ with $labels.instance }} on {{ . }}{{ end }} failed.'
+          runbook_url: docs/runbooks.md#batchjobfailure
+
+      - alert: BatchJobDurationHigh
+        expr: batch_job_duration_seconds{job!=""} > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A batch job took long.
+          description: 'The last run of {{ $labels.job }} took {{ $value | humanizeDuration }}.'
+          runbook_url: docs/runbooks.md#batchjobdurationhigh
+
+      # The newest group counts, since a job that pushes under the name of its pod leaves old ones behind.
+      - alert: BatchJobMissing
+        expr: |-
+          time() - max by (job) (push_time_seconds{job="my-cron-job"}) > 3600
+          or absent_over_time(push_time_seconds{job="my-cron-job"}[1h])
+        labels: {severity: warning}
+        annotations:
+          summary: An hourly job is overdue.
+          description: '{{ $labels.job }} has not pushed for an hour.'
+          runbook_url: docs/runbooks.md#batchjobmissing
+
+      # It waits, since a run may take a little longer than that of the day before.
+      - alert: BatchJobNotRunning
+        expr: |-
+          time() - max by (job) (push_time_seconds{job="daily-backup"}) > 24 * 3600
+          or absent_over_time(push_time_seconds{job="daily-backup"}[24h])
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: A daily job is overdue.
+          description: '{{ $labels.job }} has not pushed for a day.'
+          runbook_url: docs/runbooks.md#batchjobnotrunning

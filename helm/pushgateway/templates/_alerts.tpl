@@ -1,0 +1,55 @@
+{{- /* Alerts on series that nobody scrapes would fire for ever, and a misspelt name would change nothing. */}}
+{{- define "pushgateway.refuseAlerts" -}}
+{{- $values := .root.Values.prometheusRule }}
+{{- range $selector, $monitor := dict "gateway" "serviceMonitor" "replicas" "podMonitor" }}
+{{- if not (or (get $.root.Values $monitor).enabled (get ($values.selectors | default dict) $selector)) }}
+{{- fail (printf "\n\nprometheusRule: the chart does not know how Prometheus scrapes the %s. Set %s.enabled, or name the labels of your own scrape in prometheusRule.selectors.%s.\n" $selector $monitor $selector) }}
+{{- end }}
+{{- end }}
+{{- $names := list }}
+{{- range .groups }}{{ range .rules }}{{ $names = append $names .alert }}{{ end }}{{ end }}
+{{- range $name, $_ := $values.rules }}
+{{- if not (has $name $names) }}
+{{- fail (printf "\n\nprometheusRule.rules: there is no alert %s. There are %s.\n" $name (join ", " $names)) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* An expression of the plain files, with the labels that the operator gives this release's targets. */}}
+{{- define "pushgateway.alertExpression" -}}
+{{- $given := .root.Values.prometheusRule.selectors }}
+{{- $name := include "pushgateway.fullname" .root }}
+{{- $namespace := include "pushgateway.namespace" .root }}
+{{- $gateway := ($given).gateway | default (printf `job=%q,namespace=%q` $name $namespace) }}
+{{- $replicas := ($given).replicas | default (printf `job="%s/%s"` (.root.Values.podMonitor.namespace | default $namespace) $name) }}
+{{- /* One kind for each expression, so that a release called quorumgate is not replaced twice. */}}
+{{- if contains `job="pushgateway"` .expr }}
+{{- replace `job="pushgateway"` $gateway .expr }}
+{{- else if contains `job="quorumgate"` .expr }}
+{{- replace `job="quorumgate"` $replicas .expr }}
+{{- else }}
+{{- replace `job!=""` (($given).pushed | default `job!=""`) .expr }}
+{{- end }}
+{{- end }}
+
+{{- /* What becomes of one rule, as a list in JSON: none, itself, or one for each job that must push. */}}
+{{- define "pushgateway.alert" -}}
+{{- $values := .root.Values.prometheusRule }}
+{{- $rule := .rule }}
+{{- $own := get ($values.rules | default dict) $rule.alert | default dict }}
+{{- $_ := set $rule "expr" (include "pushgateway.alertExpression" (dict "root" .root "expr" $rule.expr)) }}
+{{- $_ = mergeOverwrite $rule (pick $own "for") }}
+{{- $_ = mergeOverwrite $rule.labels ($values.alertLabels | default dict) (pick $own "severity") }}
+{{- with $values.runbookUrl }}
+{{- $_ = set $rule.annotations "runbook_url" (replace "docs/runbooks.md" . $rule.annotations.runbook_url) }}
+{{- end }}
+{{- $rules := list $rule }}
+{{- with get (dict "BatchJobMissing" "hourly" "BatchJobNotRunning" "daily") $rule.alert }}
+{{- $rules = list }}
+{{- range get $values.batchJobs . | default list | uniq }}
+{{- $job := list (printf "job=%q" .) ($values.selectors).pushed | compact | join "," }}
+{{- $rules = append $rules (set (deepCopy $rule) "expr" (regexReplaceAllLiteral `job="[^"]*"` $rule.expr $job)) }}
+{{- end }}
+{{- end }}
+{{- dig "enabled" true $own | ternary $rules list | toJson }}
+{{- end }}

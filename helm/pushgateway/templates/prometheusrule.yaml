@@ -1,0 +1,23 @@
+{{- $values := .Values.prometheusRule | default dict }}
+{{- if $values.enabled }}
+{{- $groups := (.Files.Get "files/alerts.yml" | fromYaml).groups }}
+{{- if ($values.batchJobs).enabled }}
+{{- $groups = concat $groups (.Files.Get "files/batch-job-alerts.yml" | fromYaml).groups }}
+{{- end }}
+{{- include "pushgateway.refuseAlerts" (dict "root" . "groups" $groups) }}
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  {{- include "pushgateway.metadata" (dict "root" . "namespace" $values.namespace "labels" $values.additionalLabels) | nindent 2 }}
+spec:
+  groups:
+    {{- range $groups }}
+    {{- $rules := list }}
+    {{- range .rules }}
+    {{- $rules = concat $rules (include "pushgateway.alert" (dict "root" $ "rule" .) | fromJsonArray) }}
+    {{- end }}
+    - name: {{ .name }}
+      rules:
+        {{- $rules | default list | toYaml | nindent 8 }}
+    {{- end }}
+{{- end }}

@@ -1,0 +1,17 @@
+"""Writes the dashboards into a folder. Grafana's own builders know the fields, and mypy holds us to them."""
+
+import argparse
+from pathlib import Path
+
+import batch_jobs
+import cluster
+from grafana_foundation_sdk.cog.encoder import JSONEncoder
+
+parser = argparse.ArgumentParser(description=__doc__)
+parser.add_argument("folder", type=Path)
+folder = parser.parse_args().folder
+for dashboard in (cluster.dashboard(), batch_jobs.dashboard()):
+    for number, panel in enumerate(dashboard.panels or [], start=1):
+        panel.id_val = number
+    text = JSONEncoder(sort_keys=True, indent=1).encode(dashboard)
+    (folder / f"{dashboard.uid}.json").write_text(text + "\n", encoding="utf-8")

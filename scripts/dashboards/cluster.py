@@ -1,0 +1,113 @@
+"""The dashboard for those who run the replicas."""
+
+from grafana_foundation_sdk.models.common import BigValueTextMode
+from grafana_foundation_sdk.models.dashboard import Dashboard
+from panels import Panels, board, card, colours, graph, jobs_of, query, states
+
+JOB = 'job="$job"'
+UP = f"up{{{JOB}}}"
+PUSHES = f'pushgateway_http_requests_total{{{JOB},handler="push"}}'
+REPLICA = "{{instance}}"
+
+
+def own(name: str) -> str:
+    return f"quorumgate_{name}{{{JOB}}}"
+
+
+def rate(series: str) -> str:
+    return f"rate({series}[$__rate_interval])"
+
+
+def quantile(rank: float, name: str, by: str = "le") -> str:
+    return f"histogram_quantile({rank}, sum by ({by}) ({rate(own(f'{name}_duration_seconds_bucket'))}))"
+
+
+def latency(name: str) -> dict[str, str]:
+    return {"median": quantile(0.5, name), "99th percentile": quantile(0.99, name)}
+
+
+def overview() -> Panels:
+    leader = f"{own('is_leader')} == 1 and {own('has_leader')} == 1"
+    margin = f"{own('cluster_voters_reachable')} - floor({own('cluster_voters')} / 2) - 1"
+    role = f"{UP} == 0 or 1 + {own('has_leader')} * (1 + {own('is_leader')})"
+    return [
+        card("Leader", "The replica that a quorum follows.", "none", leader, REPLICA)
+        .text_mode(BigValueTextMode.NAME)
+        .no_value("none"),
+        card(
+            "Quorum margin",
+            "How many more voters may fail. Below 0 no push is accepted.",
+            "none",
+            f"max({margin} and {leader}) or max({margin})",
+        ).thresholds(colours("red", (0, "orange"), (1, "green"))),
+        card(
+            "Replicas that disagree",
+            "Their digests differ from another member's at the same index.",
+            "none",
+            f"sum({own('replicas_disagree')})",
+        ).thresholds(colours("green", (1, "red"))),
+        card("Groups", "Bounded by --limits.groups.", "short", f"max({own('groups')})"),
+        card("Series", "Bounded by --limits.series.", "short", f"max({own('series')})"),
+        card("Stored", "Bounded by --limits.state-bytes.", "bytes", f"max({own('state_bytes')})"),
+        states(
+            "Who leads",
+            "The role of each replica, as it says itself.",
+            query(f"max by (instance) ({role})", REPLICA),
+            {"down": "red", "no leader": "orange", "follower": "blue", "leader": "green"},
+        ),
+        graph(
+            "Troubles",
+            "Replicas that report each; `quorumgate ctl status` says what to do.",
+            "none",
+            {"{{reason}}": f"sum by (reason) ({own('trouble')})"},
+        )
+        .span(12)
+        .decimals(0),
+    ]
+
+
+def requests() -> Panels:
+    refused = {
+        "{{reason}}": f"sum by (reason) ({rate(own('refused_requests_total'))}) > 0",
+        "redirected": f"sum({rate(own('redirected_pushes_total'))})",
+    }
+    scrapes = {
+        "answered": f"sum({rate(own('scrape_duration_seconds_count'))})",
+        "failed": f"sum({rate(own('scrape_failures_total'))})",
+    }
+    return [
+        graph("Pushes", "By the status of the answer.", "reqps", {"{{code}}": f"sum by (code) ({rate(PUSHES)})"}),
+        graph("Push latency", "From a parsed push or a delete to its outcome.", "s", latency("proposal")),
+        graph("Refusals", "By a limit, or for lack of service.", "reqps", refused),
+        graph("Scrapes", "Of the pushed metrics.", "reqps", scrapes),
+        graph("Scrape latency", "Until the answer is ready to be sent.", "s", latency("scrape")),
+        graph("Requests in flight", "Being served.", "short", {REPLICA: own("http_requests_in_flight")}),
+    ]
+
+
+def replicas() -> Panels:
+    room = f"{own('disk_free_bytes')} - {own('disk_reserve_bytes')}"
+    return [
+        graph("Lag", "How old the state of a replica can be at most.", "s", {REPLICA: own("staleness_seconds")}),
+        graph("Log fsync", "The 99th percentile.", "s", {REPLICA: quantile(0.99, "log_fsync", "instance, le")}),
+        graph("Room on disk", "Free beyond --limits.disk-free-bytes.", "bytes", {REPLICA: room}),
+        graph("Log on disk", "Shrinks after snapshots.", "bytes", {REPLICA: own("log_bytes")}),
+        graph("Memory", "Resident.", "bytes", {REPLICA: f"process_resident_memory_bytes{{{JOB}}}"}),
+        graph("Processor", "100 % is one core.", "percentunit", {REPLICA: rate(f"process_cpu_seconds_total{{{JOB}}}")}),
+    ]
+
+
+def usage() -> Panels:
+    def largest(how: str, series: str) -> dict[str, str]:
+        return {"{{pushed_job}}": f"topk(10, {how} by (pushed_job) ({series}))"}
+
+    return [
+        graph("Series by job", "The ten with most.", "short", largest("max", own("job_series"))),
+        graph("Bytes by job", "The ten with most.", "bytes", largest("max", own("job_bytes"))),
+        graph("Pushes by job", "Among the largest jobs.", "reqps", largest("max", rate(own("job_pushes_total")))),
+    ]
+
+
+def dashboard() -> Dashboard:
+    rows = {"Cluster": overview(), "Requests": requests(), "Replicas": replicas(), "Use by job": usage()}
+    return board("quorumgate", "quorumgate cluster", "1h", jobs_of("quorumgate_has_leader", "Cluster"), rows)

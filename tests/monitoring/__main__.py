@@ -1,0 +1,27 @@
+"""Checks alerts, dashboards and their manual. `make monitor-test` calls this."""
+
+import sys
+from collections.abc import Callable
+
+import live
+import rules
+import shapes
+from replicas import new_site
+
+
+def passes(check: Callable[..., None], *arguments: object) -> bool:
+    try:
+        check(*arguments)
+    except AssertionError as wrong:
+        print(f"FAIL {check.__doc__}\n     {wrong}", flush=True)
+        return False
+    print(f"ok   {check.__doc__}", flush=True)
+    return True
+
+
+with new_site() as site:
+    results = [passes(check, site) for check in (*rules.CHECKS, *shapes.CHECKS)]
+    watched = live.Watched(site)
+    results += [passes(check, watched) for check in live.CHECKS]
+print(f"{sum(results)} passed, {results.count(False)} failed")
+sys.exit(not all(results))

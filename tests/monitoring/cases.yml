@@ -1,0 +1,353 @@
+# What `promtool test rules` is given, with a sample each minute. @a stands for the labels of replica a.
+# A case with `says` fires exactly one alert, with that description and these labels; any other fires none.
+
+QuorumgateDown:
+  - when: scrapes fail
+    at: 5m
+    series:
+      up{job="pushgateway"}: 1 0+0x5
+    says: Prometheus gets nothing from pushgateway, so alerts on pushed metrics are blind.
+    labels: {job: pushgateway}
+  - when: the target is gone
+    at: 5m
+    series: {}
+    says: Prometheus gets nothing from pushgateway, so alerts on pushed metrics are blind.
+    labels: {job: pushgateway}
+  - when: a scrape fails
+    at: 2m
+    series:
+      up{job="pushgateway"}: 1 1 0
+
+QuorumgateNoLeader:
+  - when: nobody has one
+    at: 3m
+    series:
+      quorumgate_has_leader{@a}: 1 0+0x3
+      quorumgate_has_leader{@b}: 1 0+0x3
+    says: No replica of quorumgate accepts a push.
+    labels: {job: quorumgate}
+  - when: one replica is cut off
+    at: 3m
+    series:
+      quorumgate_has_leader{@a}: 0+0x3
+      quorumgate_has_leader{@b}: 1x3
+  - when: a scrape meets an election
+    at: 2m
+    series:
+      quorumgate_has_leader{@a}: 1 1 0
+
+QuorumgateQuorumAtRisk:
+  - when: two of three are left
+    at: 16m
+    series:
+      quorumgate_cluster_voters_reachable{@a}: 2x20
+      quorumgate_cluster_voters{@a}: 3x20
+      quorumgate_is_leader{@a}: 1x20
+    says: quorumgate needs each of the 2 voters that it has left.
+    labels: {job: quorumgate}
+  - when: three of five are left
+    at: 16m
+    series:
+      quorumgate_cluster_voters_reachable{@a}: 3x20
+      quorumgate_cluster_voters{@a}: 5x20
+      quorumgate_is_leader{@a}: 1x20
+    says: quorumgate needs each of the 3 voters that it has left.
+    labels: {job: quorumgate}
+  - when: four of five are left
+    at: 16m
+    series:
+      quorumgate_cluster_voters_reachable{@a}: 4x20
+      quorumgate_cluster_voters{@a}: 5x20
+      quorumgate_is_leader{@a}: 1x20
+  - when: a replica runs alone
+    at: 16m
+    series:
+      quorumgate_cluster_voters_reachable{@a}: 1x20
+      quorumgate_cluster_voters{@a}: 1x20
+      quorumgate_is_leader{@a}: 1x20
+  - when: only a follower misses another
+    at: 16m
+    series:
+      quorumgate_cluster_voters_reachable{@a}: 2x20
+      quorumgate_cluster_voters{@a}: 3x20
+      quorumgate_is_leader{@a}: 0+0x20
+
+QuorumgateReplicaDown:
+  - when: Prometheus and the leader both miss it
+    at: 6m
+    series:
+      up{@a}: 1x6
+      up{@b}: 0+0x6
+      quorumgate_cluster_voters_reachable{@a}: 2x20
+      quorumgate_cluster_voters{@a}: 3x20
+      quorumgate_is_leader{@a}: 1x20
+    says: b of quorumgate does not answer, or does not follow.
+    labels: {job: quorumgate, instance: b}
+  - when: its target is gone
+    at: 6m
+    series:
+      up{@a}: 1x6
+      quorumgate_cluster_voters_reachable{@a}: 2x20
+      quorumgate_cluster_voters{@a}: 3x20
+      quorumgate_is_leader{@a}: 1x20
+    says: A replica of quorumgate does not answer, or does not follow.
+    labels: {job: quorumgate}
+  - when: none is scraped
+    at: 6m
+    series: {}
+    says: A replica of quorumgate does not answer, or does not follow.
+    labels: {job: quorumgate}
+  - when: it restarts
+    at: 6m
+    series:
+      up{@b}: 1x3 0 0 0
+      quorumgate_cluster_voters_reachable{@a}: 3x20
+      quorumgate_cluster_voters{@a}: 3x20
+      quorumgate_is_leader{@a}: 1x20
+
+QuorumgateReplicaNotServing:
+  - when: it was removed
+    at: 6m
+    series:
+      quorumgate_trouble{@a,reason="removed",severity="critical"}: 1x6
+      quorumgate_has_leader{@b}: 1x6
+    says: a says removed.
+    labels: {job: quorumgate, instance: a, reason: removed}
+  - when: there is no leader, which has its own alert
+    at: 6m
+    series:
+      quorumgate_trouble{@a,reason="no_quorum",severity="critical"}: 1x6
+      quorumgate_has_leader{@a}: 0+0x6
+
+QuorumgateReplicaLags:
+  - when: it stays behind
+    at: 6m
+    series:
+      quorumgate_has_leader{@b}: 1x6
+      quorumgate_trouble{@a,reason="behind",severity="warning"}: 1x6
+    says: a stays more than 5 s behind the leader.
+    labels: {job: quorumgate, instance: a, reason: behind}
+  - when: it catches up in between
+    at: 6m
+    series:
+      quorumgate_has_leader{@b}: 1x6
+      quorumgate_trouble{@a,reason="behind",severity="warning"}: 1 1 1 0 1 1 1
+
+QuorumgateReplicasDisagree:
+  - when: it lasts
+    at: 7m
+    series:
+      quorumgate_replicas_disagree{@a}: 0 1x7
+    says: Digests in quorumgate differ at the same index, and that lasts or recurs.
+    labels: {job: quorumgate}
+  - when: it recurs
+    at: 70m
+    series:
+      quorumgate_replicas_disagree{@a}: 0 1 0+0x58 1 0+0x10
+    says: Digests in quorumgate differ at the same index, and that lasts or recurs.
+    labels: {job: quorumgate}
+  - when: a replica mends itself once
+    at: 20m
+    series:
+      quorumgate_replicas_disagree{@a}: 0 1 1 0+0x20
+
+QuorumgateLeaderFlaps:
+  - when: it changes each minute
+    at: 20m
+    series:
+      quorumgate_leader_changes_total{@a}: 0+1x20
+    says: quorumgate had more than 10 leaders in 15 minutes.
+    labels: {job: quorumgate}
+  - when: seven replicas restart
+    at: 15m
+    series:
+      quorumgate_leader_changes_total{@a}: 0+1x7 7x10
+
+QuorumgatePushesSlow:
+  - when: it lasts, under one leader and the next
+    at: 11m
+    series:
+      quorumgate_trouble{@a,reason="slow",severity="warning"}: 1x5 0+0x5
+      quorumgate_trouble{@b,reason="slow",severity="warning"}: 0+0x5 1x5
+    says: Commits of quorumgate keep taking more than 500 ms.
+    labels: {job: quorumgate}
+  - when: it has only begun
+    at: 11m
+    series:
+      quorumgate_trouble{@a,reason="slow",severity="warning"}: 0+0x5 1x5
+
+QuorumgatePushesRefused:
+  - when: one is refused
+    at: 5m
+    series:
+      quorumgate_refused_requests_total{@a,reason="full"}: 0 0 1x3
+      quorumgate_refused_requests_total{@a,reason="labels"}: 4x5
+    says: 'quorumgate has refused requests in the last 15 minutes: full.'
+    labels: {job: quorumgate, reason: full}
+  - when: that is long ago, and a replica stops
+    at: 20m
+    series:
+      quorumgate_refused_requests_total{@a,reason="full"}: 0 1x20
+      quorumgate_refused_requests_total{@a,reason="shutting_down"}: 0+1x20
+
+QuorumgatePushesInvalid:
+  - when: the first one comes
+    at: 25m
+    series:
+      up{@a}: 1x30
+      pushgateway_http_requests_total{@a,handler="push",code="400"}: _x20 1x10
+    says: quorumgate has answered pushes with 400 in the last 15 minutes.
+    labels: {job: quorumgate}
+  - when: another one comes
+    at: 25m
+    series:
+      up{@a}: 1x30
+      pushgateway_http_requests_total{@a,handler="push",code="400"}: 1x20 2x10
+    says: quorumgate has answered pushes with 400 in the last 15 minutes.
+    labels: {job: quorumgate}
+  - when: that is long ago
+    at: 25m
+    series:
+      up{@a}: 1x30
+      pushgateway_http_requests_total{@a,handler="push",code="400"}: 3x30
+  - when: Prometheus is new and the count is old
+    at: 5m
+    series:
+      up{@a}: 1x30
+      pushgateway_http_requests_total{@a,handler="push",code="400"}: 3x30
+
+QuorumgatePushesRedirected:
+  - when: one is
+    at: 5m
+    series:
+      quorumgate_redirected_pushes_total{@a}: 0 1x20
+    says: A client of quorumgate sends a path with //, and may take the answer for success.
+    labels: {job: quorumgate}
+  - when: that is long ago
+    at: 20m
+    series:
+      quorumgate_redirected_pushes_total{@a}: 0 1x20
+
+QuorumgateLastPushFailed:
+  - when: none has followed
+    at: 7m
+    series:
+      push_failure_time_seconds{job="backup",instance="db"}: 0 60x7
+      push_time_seconds{job="backup",instance="db"}: 10x7
+    says: The last push of backup on db was not stored.
+    labels: {job: backup, instance: db}
+  - when: a good one has followed
+    at: 7m
+    series:
+      push_failure_time_seconds{job="backup",instance="db"}: 0 60x7
+      push_time_seconds{job="backup",instance="db"}: 10 10 120x5
+
+QuorumgateDiskFilling:
+  - when: little is left
+    at: 16m
+    series:
+      quorumgate_disk_reserve_bytes{@a}: 67108864x60
+      quorumgate_disk_free_bytes{@a}: 104857600x60
+    says: a has 100MiB left.
+    labels: {job: quorumgate, instance: a}
+  - when: 8 MiB go each minute
+    at: 60m
+    series:
+      quorumgate_disk_reserve_bytes{@a}: 67108864x60
+      quorumgate_disk_free_bytes{@a}: 1073741824-8388608x60
+    says: a has 544MiB left.
+    labels: {job: quorumgate, instance: a}
+  - when: 1 MiB goes each minute
+    at: 60m
+    series:
+      quorumgate_disk_reserve_bytes{@a}: 67108864x60
+      quorumgate_disk_free_bytes{@a}: 1073741824-1048576x60
+
+QuorumgateFsyncSlow:
+  - when: one in ten is slow
+    at: 15m
+    series:
+      quorumgate_log_fsync_duration_seconds_bucket{@a,le="0.5"}: 0+900x15
+      quorumgate_log_fsync_duration_seconds_bucket{@a,le="1"}: 0+1000x15
+      quorumgate_log_fsync_duration_seconds_bucket{@a,le="+Inf"}: 0+1000x15
+    says: One fsync in a hundred takes 950ms or more at a.
+    labels: {job: quorumgate, instance: a}
+  - when: one in a thousand is slow
+    at: 15m
+    series:
+      quorumgate_log_fsync_duration_seconds_bucket{@a,le="0.5"}: 0+999x15
+      quorumgate_log_fsync_duration_seconds_bucket{@a,le="1"}: 0+1000x15
+      quorumgate_log_fsync_duration_seconds_bucket{@a,le="+Inf"}: 0+1000x15
+
+QuorumgateStateDatabaseDown:
+  - when: it stays down
+    at: 31m
+    series:
+      quorumgate_state_db_up{@a}: 0+0x31
+      quorumgate_has_leader{@a}: 1x31
+    says: a loses nothing, but its next start takes longer.
+    labels: {job: quorumgate, instance: a}
+  - when: the replica waits for a cluster
+    at: 31m
+    series:
+      quorumgate_state_db_up{@a}: 0+0x31
+      quorumgate_has_leader{@a}: 0+0x31
+
+BatchJobFailure:
+  - when: a run fails
+    at: 6m
+    series:
+      batch_job_success{job="log-cleanup"}: 0+0x6
+    says: The last run of log-cleanup failed.
+    labels: {job: log-cleanup}
+  - when: its retry succeeds
+    at: 6m
+    series:
+      batch_job_success{job="log-cleanup"}: 0 0 1x4
+
+BatchJobDurationHigh:
+  - when: it takes more than five minutes
+    at: 2m
+    series:
+      batch_job_duration_seconds{job="backup"}: 301x2
+    says: The last run of backup took 5m 1s.
+    labels: {job: backup}
+  - when: it takes five
+    at: 2m
+    series:
+      batch_job_duration_seconds{job="backup"}: 300x2
+
+BatchJobMissing:
+  - when: its push is old
+    at: 61m
+    series:
+      push_time_seconds{job="my-cron-job",instance="old"}: 1x61
+    says: my-cron-job has not pushed for an hour.
+    labels: {job: my-cron-job}
+  - when: it has no group
+    at: 1m
+    series: {}
+    says: my-cron-job has not pushed for an hour.
+    labels: {job: my-cron-job}
+  - when: it has pushed from another pod
+    at: 61m
+    series:
+      push_time_seconds{job="my-cron-job",instance="old"}: 1x61
+      push_time_seconds{job="my-cron-job",instance="new"}: _x50 3000x11
+
+BatchJobNotRunning:
+  - when: its group is there, and a day old
+    at: 31m
+    series:
+      push_time_seconds{job="daily-backup"}: -86401x31
+    says: daily-backup has not pushed for a day.
+    labels: {job: daily-backup}
+  - when: it has no group
+    at: 31m
+    series: {}
+    says: daily-backup has not pushed for a day.
+    labels: {job: daily-backup}
+  - when: it is ten minutes late
+    at: 31m
+    series:
+      push_time_seconds{job="daily-backup"}: -86401x10 600x21

@@ -1,0 +1,54 @@
+"""The alerts, by promtool."""
+
+import json
+import re
+from pathlib import Path
+from typing import Any
+
+from replicas import Site, run
+from shipped import ALERTS, PROMTOOL, RULE_FILES, manual, read
+
+CASES = read(Path(__file__).with_name("cases.yml"))
+
+
+def well_formed(_: Site) -> None:
+    """the rule files pass `promtool check rules`"""
+    run(PROMTOOL, "check", "rules", "--lint=all", "--lint-fatal", *RULE_FILES)
+
+
+def for_promtool(name: str, case: dict[str, Any]) -> dict[str, Any]:
+    """promtool wants all labels and annotations of an alert, also those that are the same each time."""
+    rule, expected = ALERTS[name], []
+    if "says" in case:
+        annotations = rule["annotations"] | {"description": case["says"]}
+        expected = [{"exp_labels": rule["labels"] | case["labels"], "exp_annotations": annotations}]
+    given = [
+        {"series": re.sub(r"@(\w+)", r'job="quorumgate",instance="\1"', series), "values": values}
+        for series, values in case["series"].items()
+    ]
+    checks = [{"alertname": name, "eval_time": case["at"], "exp_alerts": expected}]
+    return {"name": f"{name}: {case['when']}", "interval": "1m", "input_series": given, "alert_rule_test": checks}
+
+
+def fire_and_stay_silent(site: Site) -> None:
+    """each alert fires and stays silent where it should, by `promtool test rules`"""
+    for name in ALERTS:
+        assert {"says" in case for case in CASES.get(name, [])} == {True, False}, f"{name} needs a case of each kind"
+    tests = [for_promtool(name, case) for name, cases in CASES.items() for case in cases]
+    file = site.write("cases.json", json.dumps({"rule_files": list(map(str, RULE_FILES)), "tests": tests}))
+    run(PROMTOOL, "test", "rules", file)
+
+
+def explained(_: Site) -> None:
+    """each alert has its row in the manual, and leads to a runbook with steps"""
+    runbooks = dict(re.findall(r"(?ms)^## (\w+)$(.*?)(?=^## |\Z)", manual("runbooks.md")))
+    assert runbooks.keys() == ALERTS.keys(), f"an alert or a runbook, not both: {runbooks.keys() ^ ALERTS.keys()}"
+    for name, rule in ALERTS.items():
+        link = f"runbooks.md#{name.lower()}"
+        assert rule["annotations"]["runbook_url"] == f"docs/{link}", f"{name} leads elsewhere"
+        assert "\n2. " in runbooks[name], f"the runbook of {name} has no steps"
+        row = f"| [{name}]({link}) | {rule['labels']['severity']} | {rule.get('for', '0m')} |"
+        assert row in manual("observability.md"), f"docs/observability.md lacks {row}"
+
+
+CHECKS = (well_formed, fire_and_stay_silent, explained)

@@ -1,0 +1,97 @@
+"""What is checked by its shape alone, since the tests run neither Grafana nor a collector."""
+
+import json
+import sys
+from itertools import product
+from pathlib import Path
+from typing import Any
+
+from grafana_foundation_sdk.models import units
+from replicas import ROOT, Site, conda_tool, run
+from shipped import COMPOSE, DASHBOARDS, read
+
+PANEL_TYPES = {"stat", "timeseries", "state-timeline", "table", "heatmap"}
+UNITS = {unit for name, unit in vars(units).items() if name[0].isupper()}
+
+
+def up_to_date(site: Site) -> None:
+    """the dashboards are what `make dashboards` writes"""
+    folder = site.folder / "dashboards"
+    folder.mkdir()
+    run(sys.executable, "-B", ROOT / "scripts/dashboards", folder)
+    assert {file.name: json.loads(file.read_bytes()) for file in folder.iterdir()} == DASHBOARDS, "they differ"
+
+
+def unit_of(panel: dict[str, Any]) -> object:
+    match panel["type"]:
+        case "heatmap":
+            return panel["options"]["yAxis"]["unit"]
+        case "table":
+            return panel["fieldConfig"]["overrides"][0]["properties"][0]["value"]
+        case _:
+            return panel["fieldConfig"]["defaults"]["unit"]
+
+
+def panels(_: Site) -> None:
+    """panels are of current types, fill the grid, have units that Grafana knows, and use the chosen data source"""
+    for name, dashboard in DASHBOARDS.items():
+        variable = dashboard["templating"]["list"][0]
+        assert (variable["type"], variable["query"]) == ("datasource", "prometheus"), variable
+        cells: list[tuple[int, int]] = []
+        for panel in dashboard["panels"]:
+            at, title = panel["gridPos"], panel["title"]
+            cells += product(range(at["x"], at["x"] + at["w"]), range(at["y"], at["y"] + at["h"]))
+            if panel["type"] != "row":
+                assert panel["type"] in PANEL_TYPES, f"{title} is a {panel['type']}"
+                assert unit_of(panel) in UNITS, f"{title} has the unit {unit_of(panel)}"
+                sources = {part["datasource"]["uid"] for part in (panel, *panel["targets"])}
+                assert sources == {f"${{{variable['name']}}}"}, f"{title} asks {sources}"
+        assert sorted(cells) == list(product(range(24), range(len(cells) // 24))), f"{name} has gaps or overlaps"
+        assert len({panel["id"] for panel in dashboard["panels"]}) == len(dashboard["panels"]), f"{name}: ids repeat"
+
+
+def services(*variables: str) -> Any:
+    """docker-compose.yml as Compose itself reads it, which takes no Docker."""
+    compose = conda_tool("docker-compose", "docker-compose"), "--env-file=/dev/null", "-f", ROOT / "docker-compose.yml"
+    return json.loads(run("env", "-i", *variables, *compose, "config", "--format=json"))["services"]
+
+
+def mounted(service: dict[str, Any], folder: str) -> Path:
+    """The one thing of ours that a container has at or below a path."""
+    found = [Path(volume["source"]) for volume in service["volumes"] if volume["target"].startswith(folder)]
+    assert len(found) == 1 and found[0].exists(), f"at {folder}: {found}"
+    return found[0]
+
+
+def dashboards_profile(_: Site) -> None:
+    """the profile `dashboards` gives Grafana both of them and the Prometheus, which has the alerts"""
+    assert "grafana" not in services(), "it runs without its profile"
+    found = services("COMPOSE_PROFILES=dashboards")
+    grafana, prometheus = found["grafana"], found["prometheus"]
+    scrapes = read(COMPOSE / "prometheus.yml")
+    mounted(prometheus, f"/etc/prometheus/{scrapes['rule_files'][0]}")
+    (source,) = read(mounted(grafana, "/etc/grafana/provisioning/datasources/"))["datasources"]
+    assert source["url"] == f"http://prometheus:{prometheus['ports'][0]['target']}", source
+    assert source["jsonData"]["timeInterval"] == scrapes["global"]["scrape_interval"], source
+    (provider,) = read(mounted(grafana, "/etc/grafana/provisioning/dashboards/"))["providers"]
+    folder = provider["options"]["path"]
+    assert {file.name for file in mounted(grafana, folder).iterdir()} == DASHBOARDS.keys(), folder
+    home = grafana["environment"]["GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH"]
+    assert home.removeprefix(f"{folder}/") in DASHBOARDS, home
+
+
+def traces_profile(_: Site) -> None:
+    """the profile `traces` leads from each replica through the collector to Jaeger; without it none traces"""
+    variable, endpoint = "OTEL_EXPORTER_OTLP_ENDPOINT", "http://collector:4318"
+    plain, found = services(), services("COMPOSE_PROFILES=traces", f"{variable}={endpoint}")
+    assert found.keys() - plain.keys() == {"collector", "jaeger"}, list(found)
+    for name in ("gate-0", "gate-1", "gate-2"):
+        assert [each[name]["environment"].get(variable) for each in (plain, found)] == [None, endpoint], name
+    settings = read(mounted(found["collector"], found["collector"]["command"][0].removeprefix("--config=")))
+    for kind in ("receivers", "processors", "exporters"):
+        assert settings["service"]["pipelines"]["traces"][kind] == list(settings[kind]), f"{kind} differ"
+    assert settings["receivers"]["otlp"]["protocols"]["http"]["endpoint"] == "0.0.0.0:4318", settings
+    assert settings["exporters"]["otlp"]["endpoint"].partition(":")[0] in found, settings
+
+
+CHECKS = (up_to_date, panels, dashboards_profile, traces_profile)
