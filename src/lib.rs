@@ -36,6 +36,7 @@ pub mod fuzzing;
 mod peak;
 
 pub mod cli;
+pub mod completion;
 pub mod config;
 pub mod ctl;
 pub mod drill;

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use quorumgate::cli::{self, Command};
+use quorumgate::completion;
 use quorumgate::config::Config;
 use quorumgate::ctl::{self, Answer};
 use quorumgate::drill;
@@ -43,6 +44,9 @@ fn begin() -> ExitCode {
     }
     if args.peek().is_some_and(|first| drill::is_command(first)) {
         return tool(|_| drill::run(args));
+    }
+    if args.peek().is_some_and(|first| completion::is_command(first)) {
+        return tool(|_| completion::run(args));
     }
     let config = match cli::parse(args) {
         Ok(Command::Run(config)) => *config,

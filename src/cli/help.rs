@@ -29,7 +29,8 @@ pub(super) fn help() -> String {
         "\nTools, each with a --help of its own:\n\
          \x20 quorumgate ctl <command>     Look at a cluster, change it, back it up.\n\
          \x20 quorumgate recover           Go on after the quorum was lost for good.\n\
-         \x20 quorumgate drill             Rehearse a failover, and see what clients notice.\n",
+         \x20 quorumgate drill             Rehearse a failover, and see what clients notice.\n\
+         \x20 quorumgate completion SHELL  Have a shell complete commands and flags.\n",
     );
     text
 }
@@ -73,7 +74,7 @@ fn form(flag: &Flag) -> String {
     }
 }
 
-fn is_switch(flag: &Flag) -> bool {
+pub(super) fn is_switch(flag: &Flag) -> bool {
     (flag.slot)(&mut Settings::defaults()).is_switch()
 }
 

@@ -62,6 +62,11 @@ pub fn reference() -> String {
     help::markdown()
 }
 
+/// Each flag's name and help, and whether it does without a value.
+pub(crate) fn all_flags() -> impl Iterator<Item = (&'static str, &'static str, bool)> {
+    FLAGS.iter().map(|flag| (flag.name, flag.help, help::is_switch(flag)))
+}
+
 fn command(args: std::collections::VecDeque<String>) -> Result<Command, String> {
     // Upstream answers a leading --version before anything else is looked at.
     if args.front().is_some_and(|first| first == "--version") {

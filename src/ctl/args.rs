@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use super::endpoint::Endpoint;
 use super::flags::{self, Given, Split};
-use super::help;
 use super::invocation::{FLAGS, Invocation};
 use super::verbs::{Operand, VERBS, Verb};
+use super::{help, tree};
 
 const TIMEOUT: Duration = Duration::from_secs(15);
 const DRAIN: Duration = Duration::from_secs(10);
@@ -51,7 +51,7 @@ pub(super) fn parse(
         }
         let text = match known {
             Some(group) => format!("{group:?} needs a command"),
-            None => format!("unknown command {:?}", words.join(" ")),
+            None => format!("unknown command {:?}{}", words.join(" "), tree::meant(&words)),
         };
         return Err(usage(text, "ctl"));
     };

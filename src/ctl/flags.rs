@@ -2,6 +2,14 @@
 
 use std::ffi::OsString;
 
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{Arg, ArgAction, Command, ValueHint};
+
+use super::help::first_sentence;
+
+const HELP: &str = "help";
+const WORDS: &str = "words";
+
 /// A flag: its name, its value if it takes one, what it does, and the setting that it moves.
 pub(crate) struct Flag<T> {
     pub(crate) name: &'static str,
@@ -12,6 +20,18 @@ pub(crate) struct Flag<T> {
 }
 
 impl<T> Flag<T> {
+    /// The flag as clap knows it. Each may be repeated, and its value may look like a flag.
+    pub(crate) fn arg(&self) -> Arg {
+        let arg = Arg::new(self.name)
+            .long(self.name.trim_start_matches('-'))
+            .short(self.short.chars().nth(1))
+            .help(first_sentence(self.help));
+        if self.value.is_empty() {
+            return arg.action(ArgAction::Count);
+        }
+        valued(arg, self.value).action(ArgAction::Append).allow_hyphen_values(true)
+    }
+
     /// Moves the setting, or says why the value will not do.
     pub(crate) fn apply(&self, to: &mut T, value: &str) -> Result<(), String> {
         (self.set)(to, value)
@@ -29,42 +49,83 @@ pub(crate) struct Split<T: 'static> {
     pub(crate) help: bool,
 }
 
-/// Splits a command line by the flags that there are.
+/// A command that has `--help`, and leaves its text to us.
+pub(crate) fn command(name: &'static str) -> Command {
+    let help = Arg::new(HELP).long(HELP).short('h').help("Show help").action(ArgAction::Count);
+    Command::new(name).disable_help_flag(true).disable_help_subcommand(true).arg(help)
+}
+
+/// An argument with a value, whose name tells a shell what to offer.
+pub(super) fn valued(arg: Arg, value: &'static str) -> Arg {
+    arg.value_name(value).value_hint(match value {
+        "FILE" | "SOURCE" => ValueHint::AnyPath,
+        "DIR" => ValueHint::DirPath,
+        _ => ValueHint::Other,
+    })
+}
+
+/// Splits a command line by the flags that there are. The words are no subcommands to clap here, since
+/// a flag may stand in front of the verb that it belongs to.
 pub(crate) fn split<T>(
     args: impl Iterator<Item = OsString>,
     known: &'static [Flag<T>],
 ) -> Result<Split<T>, String> {
-    let mut split = Split { words: Vec::new(), flags: Vec::new(), help: false };
-    let mut args = args.map(|arg| {
+    let args = args.map(|arg| {
         arg.into_string().map_err(|arg| format!("argument \"{}\" is not UTF-8", arg.display()))
     });
-    while let Some(arg) = args.next().transpose()? {
-        if arg == "--" {
-            for rest in args.by_ref() {
-                split.words.push(rest?);
-            }
-        } else if arg == "--help" || arg == "-h" {
-            split.help = true;
-        } else if arg.len() > 1 && arg.starts_with('-') {
-            let (name, attached) = match arg.split_once('=') {
-                Some((name, value)) => (name, Some(value.to_owned())),
-                None => (arg.as_str(), None),
-            };
-            let flag = known.iter().find(|flag| flag.name == name || flag.short == name);
-            let flag = flag.ok_or_else(|| format!("unknown flag {name:?}"))?;
-            let value = match (flag.value.is_empty(), attached) {
-                (true, None) => String::new(),
-                (true, Some(_)) => return Err(format!("flag {name} takes no value")),
-                (false, Some(value)) => value,
-                (false, None) => {
-                    let value = args.next().transpose()?;
-                    value.ok_or_else(|| format!("flag {name} needs a value: {}", flag.value))?
-                }
-            };
-            split.flags.push((flag, value));
-        } else {
-            split.words.push(arg);
+    let args: Vec<String> = args.collect::<Result<_, _>>()?;
+    let found = command("quorumgate")
+        .no_binary_name(true)
+        .args(known.iter().map(Flag::arg))
+        .arg(Arg::new(WORDS).action(ArgAction::Append))
+        .try_get_matches_from(&args)
+        .map_err(|err| refusal(&err, &args, known))?;
+    let values = |id| found.get_many::<String>(id).into_iter().flatten().cloned();
+    let mut flags = Vec::new();
+    for flag in known {
+        if !flag.value.is_empty() {
+            flags.extend(values(flag.name).map(|value| (flag, value)));
+        } else if found.get_count(flag.name) > 0 {
+            flags.push((flag, String::new()));
         }
     }
-    Ok(split)
+    Ok(Split { words: values(WORDS).collect(), flags, help: found.get_count(HELP) > 0 })
+}
+
+/// What clap has found, in one line: its own text has several.
+fn refusal<T>(err: &clap::Error, args: &[String], known: &[Flag<T>]) -> String {
+    let wrong = context(err, ContextKind::InvalidArg).unwrap_or_default();
+    let name = wrong.split(' ').next().unwrap_or_default().trim_end_matches('.');
+    match (err.kind(), known.iter().find(|flag| flag.name == name)) {
+        (ErrorKind::UnknownArgument, _) if wrong.starts_with("--") => {
+            format!("unknown flag {wrong:?}{}", meant(context(err, ContextKind::SuggestedArg)))
+        }
+        // Of a long flag with one dash, clap names a single letter.
+        (ErrorKind::UnknownArgument, _) => {
+            let names = args.iter().filter_map(|arg| arg.split('=').next());
+            let mut short = names.filter(|name| name.starts_with('-') && !name.starts_with("--"));
+            let name = short.find(|name| name.contains(wrong.trim_start_matches('-')));
+            let long = known.iter().find(|flag| flag.name.strip_prefix('-') == name);
+            format!("unknown flag {:?}{}", name.unwrap_or(wrong), meant(long.map(|flag| flag.name)))
+        }
+        (ErrorKind::TooManyValues, _) => format!("flag {name} takes no value"),
+        (ErrorKind::InvalidValue, Some(flag)) => {
+            format!("flag {name} needs a value: {}", flag.value)
+        }
+        (kind, _) => format!("{wrong:?}: {kind}"),
+    }
+}
+
+/// A part of what clap has found; of several suggestions, the best.
+pub(super) fn context(err: &clap::Error, kind: ContextKind) -> Option<&str> {
+    match err.get(kind)? {
+        ContextValue::String(one) => Some(one),
+        ContextValue::Strings(several) => several.last().map(String::as_str),
+        _ => None,
+    }
+}
+
+/// What follows a word that is not known.
+pub(super) fn meant(suggestion: Option<&str>) -> String {
+    suggestion.map(|word| format!(" (did you mean {word:?}?)")).unwrap_or_default()
 }

@@ -22,13 +22,17 @@ pub(super) fn of_group(words: &str) -> String {
     let mut text = format!("usage: quorumgate {words} <command> [<flags>]\n\nCommands:\n");
     for verb in VERBS {
         if verb.words.starts_with(words) || words == "ctl" {
-            let first = verb.help.split_inclusive(". ").next().unwrap_or_default();
-            entry(&mut text, &synopsis(verb), first.trim_end_matches(['.', ' ']));
+            entry(&mut text, &synopsis(verb), first_sentence(verb.help));
         }
     }
     text.push_str("\nEach has a --help of its own, with examples.\n\n");
     text.push_str(EXIT_CODES);
     text
+}
+
+/// What of a help stands in a list.
+pub(crate) fn first_sentence(help: &str) -> &str {
+    help.split(". ").next().unwrap_or_default().trim_end_matches('.')
 }
 
 /// Help for one verb.

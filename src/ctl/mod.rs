@@ -28,6 +28,7 @@ pub(crate) mod table;
 mod target;
 #[cfg(test)]
 mod tests;
+pub(crate) mod tree;
 mod verbs;
 
 use std::ffi::{OsStr, OsString};

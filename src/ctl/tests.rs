@@ -29,6 +29,8 @@ fn reads_flags_wherever_they_stand() {
     assert_eq!(asked.endpoints.len(), 2);
     let asked = invocation("ctl status --endpoint a:1 --endpoint http://b:2/x/");
     assert_eq!(asked.endpoints[1], Endpoint::parse("http://b:2/x/").unwrap());
+    assert!(!invocation("ctl status -o=json --check --output table --check").json);
+    assert_eq!(invocation("recover --storage.path --help").storage_path.as_os_str(), "--help");
     assert_eq!(invocation("ctl leader transfer").operand, "");
     assert_eq!(invocation("ctl member remove -- -x").operand, "-x");
     assert!(invocation("ctl snapshot restore f --storage.path d --force").force);
@@ -45,6 +47,11 @@ fn bad_usage_is_one_line_and_code_2() {
         ("ctl member add", "needs an operand: ADDRESS"),
         ("ctl member add a b", "unexpected \"b\""),
         ("ctl status --nope", "unknown flag \"--nope\""),
+        ("ctl status --endpont=a", "\"--endpont\" (did you mean \"--endpoint\"?)"),
+        ("ctl status -endpoint a", "\"-endpoint\" (did you mean \"--endpoint\"?)"),
+        ("recover --storage-path d", "(did you mean \"--storage.path\"?)"),
+        ("ctl stauts", "\"ctl stauts\" (did you mean \"status\"?)"),
+        ("ctl -o json member remvoe a", "(did you mean \"remove\"?)"),
         ("ctl status --force", "has no flag --force"),
         ("ctl status -o xml", "must be table or json"),
         ("ctl status --timeout 5", "missing unit"),
@@ -53,7 +60,7 @@ fn bad_usage_is_one_line_and_code_2() {
         ("ctl status --endpoint https://a", "https is not supported"),
         ("ctl status --endpoint ftp://a", "http://"),
         ("ctl snapshot restore f", "--storage.path is missing"),
-        ("ctl snapshot restore f --storage.path d --force=yes", "takes no value"),
+        ("ctl snapshot restore f --storage.path d --force=yes", "flag --force takes no value"),
         ("recover", "--storage.path is missing"),
         ("recover x --storage.path d", "unexpected \"x\""),
     ] {

@@ -8,7 +8,7 @@ use super::help;
 use super::record::GROUPS_MAX;
 use super::settings::{FLAGS, LoadSettings, Settings, Thresholds};
 use crate::ctl::endpoint::Endpoint;
-use crate::ctl::flags::{self, Split};
+use crate::ctl::flags::{self, Flag, Split};
 use crate::ctl::one_line;
 
 /// What the command line asks for.
@@ -19,6 +19,17 @@ pub(super) enum Asked {
 }
 
 const ENDPOINT: &str = "http://localhost:9091";
+
+/// The drill as shells complete it.
+pub(crate) fn command() -> clap::Command {
+    let faults = Fault::LOCAL.into_iter().chain([Fault::Manual]).map(Fault::name).chain(["all"]);
+    flags::command("drill")
+        .about("Rehearse a failover")
+        .args(FLAGS.iter().map(Flag::arg))
+        .mut_arg("--local", |arg| arg.value_parser(["3", "5", "7"]))
+        .mut_arg("--target", |arg| arg.value_parser(["leader", "follower"]))
+        .mut_arg("--fault", |arg| arg.value_parser(faults.collect::<Vec<_>>()))
+}
 
 /// Reads the command line, the first word of which is `drill`.
 pub(super) fn parse(args: impl Iterator<Item = OsString>) -> Result<Asked, String> {

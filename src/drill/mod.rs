@@ -29,6 +29,7 @@ use std::ffi::{OsStr, OsString};
 use std::time::Duration;
 
 use self::args::Asked;
+pub(crate) use self::args::command;
 use self::command::Commands;
 use self::course::Course;
 use self::progress::Progress;

@@ -64,6 +64,8 @@ fn bad_usage_is_one_line_and_code_2() {
     for (line, part) in [
         ("drill now", "unexpected \"now\""),
         ("drill --nope", "unknown flag \"--nope\""),
+        ("drill --round 2", "(did you mean \"--rounds\"?)"),
+        ("drill -html x", "\"-html\" (did you mean \"--html\"?)"),
         ("drill --local 2", "must be 3, 5 or 7"),
         ("drill --local 3 --endpoint a:1", "either --local or --endpoint"),
         ("drill --fault kill", "--fault kill is for --local"),

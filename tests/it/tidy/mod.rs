@@ -45,6 +45,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
         &["limits", "clock", "config", "grpc", "http", "raft", "telemetry"],
         &["tokio", "tracing"],
     ),
+    ("completion", &["cli", "ctl", "drill"], &[]),
     ("service_manager", &[], &[]),
     ("signals", &[], &["tokio"]),
     ("terminal", &[], &[]),
