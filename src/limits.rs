@@ -132,8 +132,13 @@ pub const PEER_LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 pub const PEER_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// A replica that is silent this long is asked for a sign of life.
 pub const PEER_PING_INTERVAL: Duration = Duration::from_secs(1);
-/// How long it may take to give one; then the connection is made anew.
+/// How long it may take to give one where only small calls travel; then the connection is made anew.
 pub const PEER_PING_TIMEOUT: Duration = Duration::from_secs(2);
+/// The same where the question may wait behind [`PEER_WINDOW_BYTES`] of entries or of a snapshot.
+pub const PEER_BULK_PING_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long TCP may repeat what is not acknowledged. That tells a cut link from a slow one, which a late
+/// sign of life does not; and its pauses double, so that it would be late to notice the link's return.
+pub const PEER_UNACKNOWLEDGED_TIMEOUT: Duration = Duration::from_secs(5);
 /// Calls at once on one connection of another replica.
 pub const PEER_STREAMS_MAX: u32 = 256;
 /// Bytes on their way to another replica that it has not made room for yet.

@@ -42,6 +42,12 @@ pub enum Error {
         /// What the system said.
         source: io::Error,
     },
+    /// A file has the name that the storage folder would get.
+    #[error(
+        "the data would be kept in a folder {} beside --persistence.file, but a file has that name, \
+         perhaps this program: name another folder with --storage.path", .0.display()
+    )]
+    FolderIsFile(PathBuf),
     /// The replica cannot start or has failed.
     #[error(transparent)]
     Replica(Box<dyn std::error::Error + Send + Sync>),
@@ -129,6 +135,7 @@ impl Server {
         let mut http = http_options(web, push, read, flags, limits.clone(), clock.now());
         let folder = storage.path.clone();
         let shutdown_delay = cluster.as_ref().map_or(Duration::ZERO, |c| c.shutdown_delay);
+        let asked_name = name.clone();
         let name = name.unwrap_or_else(host_name);
         take_over(&storage, &name)?;
         let cluster = cluster.map(|cluster| {
@@ -138,6 +145,7 @@ impl Server {
         let (replica, resume) =
             Replica::prepare(replica_options(storage, cluster, name, limits, &metrics, clock))
                 .await?;
+        tell_name(&replica, asked_name, &folder);
         trace::name_replica(replica.name());
         let service = raft::Service::new(replica.clone());
         let peers = match peer_listener {
@@ -216,9 +224,24 @@ fn connections_within(open_files: u64, wanted: usize) -> usize {
     wanted.min(fit)
 }
 
+/// Warns where the folder has another name than the flag gives.
+fn tell_name(replica: &Replica, asked: Option<String>, folder: &Path) {
+    let kept = replica.name();
+    if let Some(asked) = asked.filter(|asked| *asked != kept) {
+        tracing::warn!(
+            path = %folder.display(),
+            "--cluster.name is {asked}, but the storage folder is that of {kept}, and the name {kept} \
+             holds: volumes may be swapped, or the folder was first started or restored without that flag"
+        );
+    }
+}
+
 /// Takes what a Pushgateway has left, if this is the first start in its place.
 fn take_over(storage: &StorageConfig, name: &str) -> Result<(), Error> {
     let Some(file) = &storage.persistence_file else { return Ok(()) };
+    if storage.path.is_file() && storage.path.parent() == file.parent() {
+        return Err(Error::FolderIsFile(storage.path.clone()));
+    }
     let inherit = || raft::offline::inherit(file, &storage.path, name);
     let made = tokio::task::block_in_place(inherit);
     if let Some(made) = made.map_err(|err| Error::Replica(Box::new(err)))? {
@@ -260,9 +283,20 @@ fn advertised(cluster: &ClusterConfig, port: u16) -> String {
 async fn listen(addresses: &[String]) -> Result<Vec<(TcpListener, SocketAddr)>, Error> {
     let mut listeners = Vec::new();
     for address in addresses {
-        listeners.push(bind(address, "--web.listen-address").await?);
+        listeners.push(bind(&in_ipv4(address).await, "--web.listen-address").await?);
     }
     Ok(listeners)
+}
+
+/// The first IPv4 address of a name that has one, which is where the original listens.
+async fn in_ipv4(address: &str) -> String {
+    if !address.starts_with(':')
+        && let Ok(mut found) = tokio::net::lookup_host(address).await
+        && let Some(first) = found.find(SocketAddr::is_ipv4)
+    {
+        return first.to_string();
+    }
+    address.to_owned()
 }
 
 async fn bind(address: &str, flag: &'static str) -> Result<(TcpListener, SocketAddr), Error> {

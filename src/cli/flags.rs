@@ -207,7 +207,7 @@ pub(super) static FLAGS: &[Flag] = &[
         name: "storage.downgrade-window",
         help: "For how long the version before can be gone back to once all replicas run a new one; \
                until then the log is written as it reads it.",
-        slot: |s| Slot::Delay(&mut s.downgrade_window),
+        slot: |s| Slot::Period(&mut s.downgrade_window),
     },
     Flag {
         name: "cluster.listen-address",
@@ -254,12 +254,12 @@ pub(super) static FLAGS: &[Flag] = &[
         name: "cluster.replace-after",
         help: "After what time a voter that is gone gives its place to a replica of another name; 0 is \
                never. One of the same name takes it at once.",
-        slot: |s| Slot::Delay(&mut s.cluster_replace_after),
+        slot: |s| Slot::Period(&mut s.cluster_replace_after),
     },
     Flag {
         name: "cluster.dead-member-timeout",
         help: "After what time a member that is gone is removed from the cluster; 0 is never.",
-        slot: |s| Slot::Delay(&mut s.cluster_dead_member_timeout),
+        slot: |s| Slot::Period(&mut s.cluster_dead_member_timeout),
     },
     Flag {
         name: "cluster.voters-min",

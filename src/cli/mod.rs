@@ -184,8 +184,13 @@ fn cluster(settings: &Settings) -> Result<Option<ClusterConfig>, String> {
     ];
     let addresses = addresses.into_iter().filter(|(_, address)| !address.is_empty());
     for (flag, address) in addresses.chain(join.iter().map(|target| ("cluster.join", target))) {
-        split_host_port(address)
-            .map_err(|why| format!("invalid value {address:?} for --{flag}: {why}"))?;
+        let invalid = |why: &str| format!("invalid value {address:?} for --{flag}: {why}");
+        let (host, port) = split_host_port(address).map_err(|why| invalid(&why))?;
+        if flag != "cluster.listen-address" && (host.is_empty() || port == 0) {
+            return Err(invalid(
+                "replicas connect to it, so it needs a host and a port, as in gate-0:9092",
+            ));
+        }
     }
     let (heartbeat, election) =
         (settings.cluster_heartbeat_interval, settings.cluster_election_timeout);
@@ -282,10 +287,15 @@ fn persistence_notes(settings: &Settings, storage_path_given: bool, joins: bool)
         } else {
             "only read, and only when that folder is new"
         };
-        notes.push(format!(
-            "every push is durable in {}; --persistence.file is {read}",
-            folder.display()
-        ));
+        let folder = folder.display();
+        notes.push(if storage_path_given {
+            format!("every push is durable in {folder}; --persistence.file is {read}")
+        } else {
+            format!(
+                "every push is durable in {folder}; --persistence.file says where that is, so the flag \
+                 must stay, or --storage.path={folder} take its place; the file itself is {read}"
+            )
+        });
     }
     if settings.persistence_interval != PERSISTENCE_INTERVAL {
         notes.push(

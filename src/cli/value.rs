@@ -20,6 +20,8 @@ pub(super) enum Slot<'a> {
     Timeout(&'a mut Duration),
     /// A time that something may take, or none at all.
     Delay(&'a mut Duration),
+    /// A time for which people may be away, or none at all.
+    Period(&'a mut Duration),
     Count(Number<'a>, RangeInclusive<u64>),
     Bytes(Number<'a>, RangeInclusive<u64>),
     Level(&'a mut LogLevel),
@@ -73,6 +75,9 @@ impl Number<'_> {
 /// The longest timeout: more would be a mistake, and far more would overflow the runtime's clock.
 const TIMEOUT_MAX: Duration = Duration::from_hours(24);
 
+/// The longest period: a year.
+const PERIOD_MAX: Duration = Duration::from_hours(365 * 24);
+
 impl Slot<'_> {
     /// Whether the flag takes no value and has a `--no-` form.
     pub(super) fn is_switch(&self) -> bool {
@@ -101,11 +106,13 @@ impl Slot<'_> {
                 value.clone_into(target);
             }
             Slot::GoDuration(target) => **target = parse_duration(value)?,
-            Slot::Timeout(target) => **target = parse_timeout(value).map_err(named)?,
-            Slot::Delay(target) => match value {
-                "0" | "0s" => **target = Duration::ZERO,
-                value => **target = parse_timeout(value).map_err(named)?,
-            },
+            Slot::Delay(target) | Slot::Period(target) if ["0", "0s"].contains(&value) => {
+                **target = Duration::ZERO;
+            }
+            Slot::Timeout(target) | Slot::Delay(target) => {
+                **target = parse_timeout(value).map_err(named)?;
+            }
+            Slot::Period(target) => **target = parse_up_to(value, PERIOD_MAX).map_err(named)?,
             Slot::Stale(target) => {
                 **target = match value {
                     "linearizable" => false,
@@ -149,7 +156,7 @@ impl Slot<'_> {
             Slot::GoDuration(target) => show_duration(**target),
             Slot::Stale(true) => "stale".to_owned(),
             Slot::Stale(false) => "linearizable".to_owned(),
-            Slot::Timeout(target) | Slot::Delay(target) => {
+            Slot::Timeout(target) | Slot::Delay(target) | Slot::Period(target) => {
                 show_duration(GoDuration(i64::try_from(target.as_nanos()).unwrap_or(i64::MAX)))
             }
             Slot::Count(target, _) => target.get().to_string(),
@@ -163,10 +170,14 @@ impl Slot<'_> {
 }
 
 pub(super) fn parse_timeout(value: &str) -> Result<Duration, String> {
+    parse_up_to(value, TIMEOUT_MAX)
+}
+
+fn parse_up_to(value: &str, max: Duration) -> Result<Duration, String> {
     let nanos = parse_duration(value)?.0;
     match u64::try_from(nanos).map(Duration::from_nanos) {
-        Ok(timeout) if !timeout.is_zero() && timeout <= TIMEOUT_MAX => Ok(timeout),
-        _ => Err("must be above 0s and at most 24h".to_owned()),
+        Ok(timeout) if !timeout.is_zero() && timeout <= max => Ok(timeout),
+        _ => Err(format!("must be above 0s and at most {}h", max.as_secs() / 3600)),
     }
 }
 

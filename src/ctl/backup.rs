@@ -15,7 +15,7 @@ use super::peers::{Cluster, Shut};
 use super::target::{Part, Target};
 use super::{Done, Failure, client, saved, snapshot};
 use crate::pb::v1;
-use crate::raft::{Answers, offline};
+use crate::raft::{Answers, Lane, offline};
 
 pub(super) async fn save(asked: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
     let folder = Some(Path::new(&asked.operand)).filter(|path| path.is_dir());
@@ -82,7 +82,9 @@ async fn open(asked: &Invocation) -> Result<Source, Failure> {
     // Less than this side waits, so that it hears why there is none.
     let timeout_ms = u32::try_from(asked.timeout.as_millis() * 9 / 10).unwrap_or(u32::MAX);
     let request = v1::ExportSnapshotRequest { timeout_ms };
-    let why = match cluster.ask(|door| door.export_snapshot(cluster.call(), request)).await {
+    let exported =
+        cluster.ask(Lane::Snapshot, |door| door.export_snapshot(cluster.call(), request));
+    let why = match exported.await {
         Ok(chunks) => return Ok(Source::Peer(chunks)),
         Err(Shut::Unreachable(why)) => why,
         Err(Shut::Failed(failure)) => return Err(failure),

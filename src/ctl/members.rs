@@ -17,7 +17,7 @@ use super::{Done, Failure, client, one_line, table};
 use crate::grpc::Connection;
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change as Asked;
-use crate::raft::Peer as _;
+use crate::raft::{Lane, Peer as _};
 
 /// Pause before a change is asked for again that could not be made at that moment.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
@@ -27,8 +27,11 @@ const LEAVE_MARGIN: Duration = Duration::from_secs(30);
 /// Has the membership changed.
 pub(super) async fn change(asked: &Invocation, change: &Change) -> Result<Done, Failure> {
     let operand = asked.operand.as_str();
-    let endpoint = make(&asked.endpoints, asked.timeout, change, operand).await?;
-    let text = match operand {
+    let cluster = Cluster::find(&asked.endpoints, asked.timeout).await?;
+    let before = field(&cluster.told, "leader");
+    let endpoint = make(cluster, &asked.endpoints, asked.timeout, change, operand).await?;
+    let successor = if operand.is_empty() { successor(asked, &before).await } else { None };
+    let text = match successor.as_deref().unwrap_or(operand) {
         "" => change.done_bare.to_owned(),
         operand => change.done.replace("{}", operand),
     };
@@ -38,22 +41,38 @@ pub(super) async fn change(asked: &Invocation, change: &Change) -> Result<Done, 
     Ok(Done::well(format!("{text}\n")))
 }
 
+/// Who leads in the place of `before`; an endpoint may hear of it a moment later than the leader.
+async fn successor(asked: &Invocation, before: &str) -> Option<String> {
+    let heard = async {
+        loop {
+            let cluster = Cluster::find(&asked.endpoints, asked.timeout).await.ok()?;
+            let leader = field(&cluster.told, "leader");
+            if leader != before && cluster.members().iter().any(|member| member.name == leader) {
+                return Some(leader);
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    };
+    tokio::time::timeout(asked.timeout, heard).await.ok().flatten()
+}
+
 /// Has another voter lead.
 pub(crate) async fn transfer_lead(
     endpoints: &[Endpoint],
     timeout: Duration,
 ) -> Result<(), Failure> {
-    make(endpoints, timeout, &LEAD, "").await.map(drop)
+    let cluster = Cluster::find(endpoints, timeout).await?;
+    make(cluster, endpoints, timeout, &LEAD, "").await.map(drop)
 }
 
 /// Has a change made. Who told where.
 async fn make(
+    cluster: Cluster,
     endpoints: &[Endpoint],
     timeout: Duration,
     change: &Change,
     operand: &str,
 ) -> Result<String, Failure> {
-    let cluster = Cluster::find(endpoints, timeout).await?;
     let changed = match wanted(&cluster, change.what, operand).await {
         Ok(wanted) => submit(&cluster, &wanted).await,
         Err(shut) => Err(shut),
@@ -98,8 +117,9 @@ async fn wanted(cluster: &Cluster, what: What, operand: &str) -> Result<Asked, S
 async fn invited(cluster: &Cluster, address: &str) -> Result<v1::Member, Shut> {
     let who =
         Connection::to(address).identify(cluster.call(), v1::IdentifyRequest::default()).await;
-    let who =
-        who.map_err(|err| Shut::Unreachable(format!("nobody answers at {address} ({err})")))?;
+    let who = who.map_err(|err| {
+        Shut::Unreachable(format!("no replica answers at {address} ({})", err.at_first_call()))
+    })?;
     if who.initialized {
         let text = format!("{} at {address} belongs to a cluster already", who.name);
         return Err(Shut::Failed(Failure::Here(text)));
@@ -116,7 +136,8 @@ async fn submit(cluster: &Cluster, change: &Asked) -> Result<(), Shut> {
     loop {
         let request =
             v1::ChangeMembersRequest { change: Some(change.clone()), label: String::new() };
-        let answer = cluster.ask(|door| door.change_members(call, request.clone())).await?;
+        let answer =
+            cluster.ask(Lane::Control, |door| door.change_members(call, request.clone())).await?;
         if answer.refused.is_empty() {
             return Ok(());
         }

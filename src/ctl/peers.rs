@@ -13,7 +13,7 @@ use super::table::field;
 use super::{Failure, client};
 use crate::grpc::Connection;
 use crate::pb::v1;
-use crate::raft::{Answer, Call, CallError, Peer as _, Route};
+use crate::raft::{Answer, Call, CallError, Lane, Peer as _, Route};
 
 /// A cluster, as one of its replicas tells.
 pub(super) struct Cluster {
@@ -124,6 +124,7 @@ impl Cluster {
     /// Asks one replica after the other, until one can be reached.
     pub(super) async fn ask<T>(
         &self,
+        lane: Lane,
         question: impl Fn(&Connection) -> Answer<T>,
     ) -> Result<T, Shut> {
         let mut silent = Vec::new();
@@ -134,6 +135,7 @@ impl Cluster {
                 silent.push(format!("{door}: {err}"));
                 continue;
             }
+            let there = if lane == Lane::Control { there } else { Connection::on(lane, door) };
             let failure = match question(&there).await {
                 Ok(answer) => return Ok(answer),
                 Err(CallError::Unreachable(text) | CallError::Refused(text)) => {

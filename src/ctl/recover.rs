@@ -6,7 +6,7 @@ use super::invocation::Invocation;
 use super::snapshot::{document, facts_rows, members, shown};
 use super::table::pairs;
 use super::{Done, Failure, table};
-use crate::raft::offline::Remains;
+use crate::raft::offline::{Remains, Sight};
 
 const WARNING: &str = "\
 WARNING: this is for a cluster whose quorum is gone for good.
@@ -19,11 +19,12 @@ WARNING: this is for a cluster whose quorum is gone for good.
 ";
 
 pub(super) fn recover(asked: &Invocation) -> Result<Done, Failure> {
-    let remains = Remains::read(&asked.storage_path)?;
     if !asked.force_new_cluster {
+        let sight = Sight::of(&asked.storage_path)?;
         let why = "nothing was changed: --force-new-cluster makes it a cluster of its own";
-        return Ok(Done::but(described(asked, &remains), 2, why));
+        return Ok(Done::but(described(asked, sight.remains()), 2, why));
     }
+    let remains = Remains::read(&asked.storage_path)?;
     let found = described(asked, &remains);
     let made = remains.force_new_cluster()?;
     let out =

@@ -95,7 +95,14 @@ pub(super) fn restore(asked: &Invocation) -> Result<Done, Failure> {
         ));
     }
     let made = offline::restore(&file(asked)?, &asked.storage_path, &name, asked.force)?;
-    Ok(Done::well(shown(asked, &made)))
+    let out = shown(asked, &made);
+    if asked.json || asked.name.is_some() {
+        return Ok(Done::well(out));
+    }
+    Ok(Done::well(format!(
+        "{out}It is called {name}, as this machine, whatever --cluster.name it is started with. For\n\
+         another name, restore again with --force and --cluster.name.\n"
+    )))
 }
 
 /// The file that is meant.

@@ -73,6 +73,7 @@ fn unfinished() -> MutexGuard<'static, Option<PathBuf>> {
 
 /// Removes what this process has begun to save and not finished: for who is about to end it.
 pub fn drop_unfinished() {
+    crate::raft::offline::drop_scratch();
     if let Some(path) = unfinished().take() {
         fs::remove_file(path).unwrap_or(());
     }

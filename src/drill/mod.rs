@@ -15,6 +15,7 @@ mod figures;
 mod help;
 mod load;
 mod local;
+mod no_result;
 mod progress;
 mod record;
 mod report;
@@ -52,9 +53,13 @@ pub fn run(args: impl Iterator<Item = OsString>) -> Answer {
         Ok(Asked::Run(settings)) => settings,
         Err(text) => return not_run(&format!("{text}, try quorumgate drill --help")),
     };
-    match drill(&settings) {
+    let begun = Clock::System.now();
+    match drill(&settings, begun) {
         Ok(report) => written(&settings, &report),
-        Err(text) => not_run(&text),
+        Err(text) => {
+            no_result::write(&settings, begun, &format!("the drill could not be run: {text}"));
+            not_run(&text)
+        }
     }
 }
 
@@ -63,23 +68,23 @@ fn not_run(text: &str) -> Answer {
     Answer { out: String::new(), err, code: 2 }
 }
 
-fn drill(settings: &Settings) -> Result<Report, String> {
+fn drill(settings: &Settings, begun: UnixNanos) -> Result<Report, String> {
     for path in [&settings.json, &settings.html].into_iter().flatten() {
         writable(path)?;
     }
+    no_result::write(settings, begun, "the drill is under way, or was killed");
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()
         .build()
         .map_err(|err| err.to_string())?;
-    let done = runtime.block_on(rehearse(settings));
+    let done = runtime.block_on(rehearse(settings, begun));
     // A command that hangs, of which the answer tells, does not keep the process.
     runtime.shutdown_background();
     done
 }
 
-async fn rehearse(settings: &Settings) -> Result<Report, String> {
-    let begun = Clock::System.now();
+async fn rehearse(settings: &Settings, begun: UnixNanos) -> Result<Report, String> {
     let run = run_id(begun);
     let stop = signals::ending().map_err(|err| err.to_string())?;
     let judge = |course: &Course| report::passes(settings, course);

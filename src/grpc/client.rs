@@ -13,8 +13,8 @@ use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::{route, spans};
 use crate::limits::{
-    PEER_CONNECT_TIMEOUT, PEER_LOOKUP_TIMEOUT, PEER_MESSAGE_BYTES_MAX, PEER_PING_INTERVAL,
-    PEER_PING_TIMEOUT, PEER_WINDOW_BYTES,
+    PEER_BULK_PING_TIMEOUT, PEER_CONNECT_TIMEOUT, PEER_LOOKUP_TIMEOUT, PEER_MESSAGE_BYTES_MAX,
+    PEER_PING_INTERVAL, PEER_PING_TIMEOUT, PEER_WINDOW_BYTES,
 };
 use crate::pb::v1;
 use crate::pb::v1::cluster_client::ClusterClient;
@@ -24,8 +24,8 @@ use crate::raft::{Answer, Answers, Call, CallError, Lane, Peer, Requests, Transp
 pub(crate) struct Tcp;
 
 impl Transport for Tcp {
-    fn connect(&self, address: &str, _lane: Lane) -> Arc<dyn Peer> {
-        Arc::new(Connection::to(address))
+    fn connect(&self, address: &str, lane: Lane) -> Arc<dyn Peer> {
+        Arc::new(Connection::on(lane, address))
     }
 }
 
@@ -46,6 +46,8 @@ fn over_tcp() -> HttpConnector {
     let mut connector = HttpConnector::new();
     connector.set_connect_timeout(Some(PEER_CONNECT_TIMEOUT));
     connector.set_nodelay(true);
+    #[cfg(target_os = "linux")]
+    connector.set_tcp_user_timeout(Some(crate::limits::PEER_UNACKNOWLEDGED_TIMEOUT));
     connector
 }
 
@@ -55,6 +57,15 @@ pub(crate) struct Connection(Result<ClusterClient<Channel>, String>);
 impl Connection {
     /// A connection to whoever is at a `host:port`, or at the socket that `unix:` and a path name.
     pub(crate) fn to(address: &str) -> Connection {
+        Connection::on(Lane::Control, address)
+    }
+
+    /// The same for the calls of any lane.
+    pub(crate) fn on(lane: Lane, address: &str) -> Connection {
+        let ping_timeout = match lane {
+            Lane::Control => PEER_PING_TIMEOUT,
+            Lane::Log | Lane::Snapshot => PEER_BULK_PING_TIMEOUT,
+        };
         let is_socket = address.starts_with("unix:");
         let uri = if is_socket { address.to_owned() } else { format!("http://{address}") };
         let endpoint = match Endpoint::from_shared(uri) {
@@ -64,7 +75,7 @@ impl Connection {
         let endpoint = endpoint
             .connect_timeout(PEER_LOOKUP_TIMEOUT + PEER_CONNECT_TIMEOUT)
             .http2_keep_alive_interval(PEER_PING_INTERVAL)
-            .keep_alive_timeout(PEER_PING_TIMEOUT)
+            .keep_alive_timeout(ping_timeout)
             .keep_alive_while_idle(true)
             .initial_stream_window_size(PEER_WINDOW_BYTES)
             .initial_connection_window_size(PEER_WINDOW_BYTES);
@@ -145,6 +156,8 @@ fn failure(status: &Status) -> CallError {
     match status.code() {
         _ if never_connected => CallError::Unreachable(text),
         Code::Unavailable => CallError::Lost(text),
+        // The connection was closed before the call had its turn.
+        Code::Cancelled if status.source().is_some() => CallError::Lost(text),
         Code::DeadlineExceeded | Code::Cancelled => CallError::Timeout,
         Code::FailedPrecondition => CallError::Refused(text),
         // What a broken connection is reported as.

@@ -11,12 +11,12 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::{guests, route, spans};
 use crate::limits::{
-    PEER_MESSAGE_BYTES_MAX, PEER_PING_INTERVAL, PEER_PING_TIMEOUT, PEER_STREAMS_MAX,
+    PEER_BULK_PING_TIMEOUT, PEER_MESSAGE_BYTES_MAX, PEER_PING_INTERVAL, PEER_STREAMS_MAX,
     PEER_WINDOW_BYTES,
 };
 use crate::pb::v1;
 use crate::pb::v1::cluster_server::{Cluster, ClusterServer};
-use crate::raft::{Answers, CallError, Service};
+use crate::raft::{Answers, CallError, Seldom, Service};
 
 /// Pause after a connection could not be accepted, as for want of a file descriptor.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -57,7 +57,8 @@ async fn serve_all<C>(
         .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX);
     let serving = tonic::transport::Server::builder()
         .http2_keepalive_interval(Some(PEER_PING_INTERVAL))
-        .http2_keepalive_timeout(Some(PEER_PING_TIMEOUT))
+        // Only who has made a connection knows its lane.
+        .http2_keepalive_timeout(Some(PEER_BULK_PING_TIMEOUT))
         .max_concurrent_streams(Some(PEER_STREAMS_MAX))
         .initial_stream_window_size(PEER_WINDOW_BYTES)
         .initial_connection_window_size(PEER_WINDOW_BYTES)
@@ -76,21 +77,29 @@ async fn serve_all<C>(
 }
 
 fn connections(listener: TcpListener) -> impl Stream<Item = std::io::Result<TcpStream>> {
-    stream::unfold(listener, |listener| async move {
+    stream::unfold((listener, Seldom::default()), |(listener, said)| async move {
         loop {
             match listener.accept().await {
-                Ok((connection, _)) => {
-                    // Without this, every answer could wait 40 ms for an acknowledgement.
-                    let prompt = connection.set_nodelay(true).map(|()| connection);
-                    return Some((prompt, listener));
-                }
+                Ok((connection, _)) => return Some((tuned(connection), (listener, said))),
                 Err(err) => {
-                    tracing::warn!(err = %err, "cannot accept a connection of a replica");
+                    if said.is_due(&err.to_string()) {
+                        tracing::warn!(err = %err, "cannot accept a connection of a replica");
+                    }
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
             }
         }
     })
+}
+
+fn tuned(connection: TcpStream) -> std::io::Result<TcpStream> {
+    // Without this, every answer could wait 40 ms for an acknowledgement.
+    connection.set_nodelay(true)?;
+    // Where the system does not know this, the pings find out later.
+    #[cfg(target_os = "linux")]
+    let _unknown = socket2::SockRef::from(&connection)
+        .set_tcp_user_timeout(Some(crate::limits::PEER_UNACKNOWLEDGED_TIMEOUT));
+    Ok(connection)
 }
 
 struct Answering {

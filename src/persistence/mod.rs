@@ -85,6 +85,11 @@ impl Past {
         group: &gob::Group<'_>,
         rules: &PushRules<'_>,
     ) -> Result<(), Damaged> {
+        let failed = || {
+            let reason = "as the Pushgateway has stored it".to_owned();
+            Change::FailedPush { key: key.clone(), reason }
+        };
+        let succeeded = || prepare_push(key.clone(), PushMode::Merge, Vec::new(), rules);
         for stored in &group.families {
             let damaged = |what| Damaged { what, at: stored.end };
             let family = match family_of(stored.message) {
@@ -99,14 +104,16 @@ impl Past {
                     continue;
                 }
             };
-            let change = match family.name() {
-                // A group that has only seen failures has the time 0, and one without failures, too.
-                PUSH_TIME | PUSH_FAILURE_TIME if !is_set(&family) => continue,
-                PUSH_TIME => prepare_push(key.clone(), PushMode::Merge, Vec::new(), rules),
-                PUSH_FAILURE_TIME => {
-                    let reason = "as the Pushgateway has stored it".to_owned();
-                    Change::FailedPush { key: key.clone(), reason }
-                }
+            let is_oldest = || {
+                let mut others = group.families.iter().filter(|other| other.name != stored.name);
+                others.all(|other| other.at > stored.at)
+            };
+            let change = match (family.name(), is_set(&family)) {
+                // A time of 0 dates from the group's first push, which had the other outcome; it is only
+                // needed where nothing else is left of that push.
+                (PUSH_TIME | PUSH_FAILURE_TIME, false) if !is_oldest() => continue,
+                (PUSH_TIME, true) | (PUSH_FAILURE_TIME, false) => succeeded(),
+                (PUSH_TIME, false) | (PUSH_FAILURE_TIME, true) => failed(),
                 _ => match prepare_push(key.clone(), PushMode::Merge, vec![family], rules) {
                     Change::FailedPush { reason, .. } => {
                         self.left_out.push(format!("of the group {key:?}: {reason}"));

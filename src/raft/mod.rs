@@ -62,6 +62,7 @@ pub(crate) use node::running::Options as RunOptions;
 pub(crate) use recovery::folder::Options as StorageOptions;
 pub(crate) use replica::{Consistency, MemberChange, Reading, Replica};
 pub(crate) use requests::waiting::Applied;
+pub(crate) use runtime::seldom::Seldom;
 pub(crate) use service::Service;
 pub(crate) use start::options::{ClusterOptions, Options};
 pub(crate) use status::ClusterStatus;

@@ -19,6 +19,7 @@ use super::health::trouble::Finding;
 use super::health::voice::Voice;
 use super::health::{explain, troubles};
 use super::members::refused::Refused;
+use super::members::transfer::Cause;
 use super::members::wish::Wish;
 use super::node::lobby::Lobby;
 use super::node::running::Running;
@@ -271,15 +272,15 @@ impl Replica {
             return tracing::info!("not about to be removed any more");
         }
         tracing::info!(seconds = time.as_secs_f64(), "not ready: about to be removed");
-        self.hand_over().await;
+        self.hand_over(Cause::Removal).await;
     }
 
     /// Gives the lead to another replica. Whether there is one.
-    async fn hand_over(&self) -> bool {
+    async fn hand_over(&self, cause: Cause) -> bool {
         let Some(running) = self.maybe_running().filter(|running| !running.is_alone()) else {
             return false;
         };
-        if let Err(refused) = running.transfer.hand_over().await {
+        if let Err(refused) = running.transfer.hand_over(cause).await {
             tracing::warn!(err = %refused, "the lead was not handed over");
         }
         true
@@ -349,7 +350,7 @@ impl Replica {
     /// is another one.
     pub(crate) async fn retire(&self) -> bool {
         self.inner.stopping.store(true, Ordering::Relaxed);
-        self.hand_over().await
+        self.hand_over(Cause::Shutdown).await
     }
 
     /// Stops Raft, then brings everything that is in memory to the disk. An error means that the

@@ -32,7 +32,7 @@ use super::requests::reader::ReadIndex;
 use super::runtime::blocking;
 use super::state::snapshots::{self, Snapshot};
 use super::transport::{Answers, CallError, Route};
-use super::types::{TypeConfig, convert};
+use super::types::{NodeId, TypeConfig, convert};
 
 /// Answers the calls of peers. Cheap to clone.
 #[derive(Clone)]
@@ -69,8 +69,9 @@ impl Service {
             return Err(CallError::Refused("this replica belongs to another cluster".to_owned()));
         }
         if ![0, identity.node].contains(&route.to) {
-            let (me, to) = (identity.node, route.to);
-            return Err(CallError::Refused(format!("node {to} is not here, this is node {me}")));
+            let (me, to) = (NodeId(identity.node), NodeId(route.to));
+            let text = format!("node {to} is not here, this is {} (node {me})", identity.name);
+            return Err(CallError::Refused(text));
         }
         if !running.incarnations.admits(route.from, route.incarnation) {
             return Err(CallError::Refused(
@@ -139,6 +140,10 @@ impl Service {
         } else {
             // Before the vote is on the disk, which may take long.
             running.candidacy.another_stands();
+            // The successor may be heard before the leader that has named it.
+            if asked.leadership_transfer {
+                running.transfer.heard_of(asked.vote.leader_id.term.saturating_sub(1));
+            }
             running.raft.vote(asked).await
         };
         Ok(convert::vote_reply_to_pb(&answer.map_err(failed)?))
@@ -212,6 +217,7 @@ impl Service {
     ) -> Result<v1::TransferLeaderResponse, CallError> {
         let running = self.admit(route)?;
         let asked = convert::transfer_from_pb(&request).map_err(senseless)?;
+        running.transfer.heard_of(asked.from_leader().leader_id.term);
         let answer = running.raft.handle_transfer_leader(asked).await.map_err(failed)?;
         running.candidacy.leader_leaves();
         Ok(convert::transfer_reply_to_pb(&answer))
@@ -343,10 +349,8 @@ fn note(
     let batches = request.entries.iter().flat_map(|entry| &entry.batch);
     let bytes: u64 = batches.map(|batch| batch.len() as u64).sum();
     // A heartbeat takes no room, and without it this replica would stand for election.
-    let room = if bytes > 0 { disk.check_replicated(bytes) } else { Ok(()) };
-    if let Err(full) = room {
+    if bytes > 0 && !disk.takes_replicated(bytes) {
         // The stream ends here, the leader tries again later, and a quorum goes on without.
-        tracing::warn!(err = %full, "cannot follow the leader");
         return None;
     }
     let quorum_age_ms = request.quorum_age_ms;

@@ -61,6 +61,22 @@ pub(crate) enum CallError {
     Failed(String),
 }
 
+impl CallError {
+    /// What it means where a new connection has only asked who is there. How another service breaks that
+    /// off is a matter of chance, so it is left out.
+    pub(crate) fn at_first_call(&self) -> String {
+        match self {
+            CallError::Lost(_) | CallError::Failed(_) => {
+                tracing::debug!(err = %self, "no replica has answered");
+                "somebody answers there, but not as a replica (name the port of its \
+                 --cluster.listen-address, not that of --web.listen-address)"
+                    .to_owned()
+            }
+            _ => self.to_string(),
+        }
+    }
+}
+
 pub(crate) type Answer<T> = BoxFuture<'static, Result<T, CallError>>;
 pub(crate) type Requests<T> = BoxStream<'static, T>;
 pub(crate) type Answers<T> = BoxStream<'static, Result<T, CallError>>;

@@ -17,7 +17,7 @@ use super::{fsutil, high_water};
 use crate::trials::{self, Place};
 
 /// Stands in the folder while its content is being moved aside.
-const MOVING: &str = "MOVING";
+pub(super) const MOVING: &str = "MOVING";
 
 /// Everything that is moved aside, and what of it new content has. The identity is last: as long as
 /// it is not there, nothing of the rest is in use.
@@ -39,6 +39,10 @@ pub(crate) struct Folder {
     _lock: File,
 }
 
+pub(super) fn in_use(path: &Path) -> Error {
+    Error::new(Kind::InUse, Subject::Folder, Verb::Open, path, "another process holds its lock")
+}
+
 impl Folder {
     /// Takes the folder for this process, creating it if need be.
     pub(crate) fn lock(path: &Path) -> Result<Folder, Error> {
@@ -53,10 +57,7 @@ impl Folder {
         let file = options.create(true).truncate(false).write(true).open(&lock_path).map_err(io)?;
         match file.try_lock() {
             Ok(()) => Ok(Folder { path: path.to_path_buf(), _lock: file }),
-            Err(TryLockError::WouldBlock) => {
-                let detail = "another process holds its lock";
-                Err(Error::new(Kind::InUse, Subject::Folder, Verb::Open, path, detail))
-            }
+            Err(TryLockError::WouldBlock) => Err(in_use(path)),
             Err(TryLockError::Error(e)) => Err(io(e)),
         }
     }

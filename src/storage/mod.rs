@@ -49,6 +49,7 @@ mod panics;
 #[cfg(test)]
 pub(crate) mod power;
 mod raft_log;
+mod scratch;
 mod slots;
 mod snapshots;
 mod state_db;
@@ -67,8 +68,10 @@ pub(crate) use panics::tolerating_panics;
 #[cfg(test)]
 pub(crate) use raft_log::{ByHand, Hands};
 pub(crate) use raft_log::{Damage, Done, LostTail, Options, RaftLog, Record, Recovered};
+pub(crate) use scratch::{Scratch, drop_scratch, hold_still};
 pub(crate) use snapshots::{
-    Encoder, Incoming, Newest, SNAPSHOT_END_BYTES, SnapshotFile, Snapshots, ends_snapshot,
+    Encoder, Incoming, Newest, SNAPSHOT_END_BYTES, SnapshotFile, Snapshots, begins_snapshot,
+    ends_snapshot,
 };
 pub(crate) use state_db::{Change, Item, Opened, StateDb};
 pub(crate) use witness::Known;

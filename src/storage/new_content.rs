@@ -9,7 +9,7 @@ use super::folder::{CONTENT, Folder};
 use super::fsutil;
 
 /// Where new content is made before it takes the place of the old.
-const NEW_CONTENT: &str = "new-content";
+pub(super) const NEW_CONTENT: &str = "new-content";
 /// Stands in there from the beginning. Whatever else has that name is somebody's own.
 const OURS: &str = "UNFINISHED";
 

@@ -258,7 +258,7 @@ fn leads(node: &Node, everybody: &str) {
         eventually(PATIENCE, "the new leader", || (leader(&node.url()) == to).then_some(()));
     }
     let text = done(&["leader", "transfer", "--endpoint", everybody]);
-    assert_eq!(text, "another voter leads\n");
+    assert!(["a leads\n", "c leads\n"].contains(&text.as_str()), "{text}");
     eventually(PATIENCE, "another leader", || {
         let now = leader(&node.url());
         (now != "b" && now != "").then_some(())

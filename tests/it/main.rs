@@ -20,6 +20,7 @@ mod answers;
 mod clients;
 mod cluster;
 mod compat;
+mod completion;
 mod ctl;
 mod drill;
 mod durability;
@@ -39,6 +40,7 @@ mod support;
 mod surroundings;
 mod takeover;
 mod tidy;
+mod told;
 mod traces;
 #[cfg(feature = "trials")]
 mod trials;

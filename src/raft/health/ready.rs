@@ -114,8 +114,9 @@ fn leader(running: &Running, found: &[Finding]) -> Result<String, String> {
     }
     let Some(silence) = silence else { return Err("none heard of yet".to_owned()) };
     let membership = metrics.membership_config.membership();
-    let name =
-        |id: u64| membership.get_node(&id).map_or_else(|| format!("node {id}"), |m| m.name.clone());
+    let name = |id: u64| {
+        membership.get_node(&id).map_or_else(|| format!("node {id:016x}"), |m| m.name.clone())
+    };
     match metrics.current_leader {
         _ if is_silent => Err(format!("none for {} s", silence.as_secs())),
         Some(id) => Ok(name(id)),

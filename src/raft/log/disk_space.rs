@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::group::{Change, Mutation};
 use crate::raft::error::Unavailable;
+use crate::raft::runtime::seldom::Seldom;
 
 /// Stands for a disk that has not told yet.
 const UNKNOWN: u64 = u64::MAX;
@@ -19,6 +20,7 @@ pub(in crate::raft) struct DiskSpace {
     promised: AtomicU64,
     /// Free space below which no push is taken; 0 turns the check off.
     reserve: u64,
+    said: Seldom,
 }
 
 /// Space that a push may use; given back when dropped.
@@ -30,7 +32,12 @@ pub(in crate::raft) struct Promise {
 
 impl DiskSpace {
     pub(in crate::raft) fn new(reserve: u64) -> DiskSpace {
-        DiskSpace { free: AtomicU64::new(UNKNOWN), promised: AtomicU64::new(0), reserve }
+        DiskSpace {
+            free: AtomicU64::new(UNKNOWN),
+            promised: AtomicU64::new(0),
+            reserve,
+            said: Seldom::default(),
+        }
     }
 
     /// Takes over what the disk has told.
@@ -73,6 +80,20 @@ impl DiskSpace {
             reserve => (reserve / 2).saturating_add(bytes),
         };
         if free < needed { Err(Unavailable::DiskFull { free, needed }) } else { Ok(()) }
+    }
+
+    /// The same for bytes that have come, and the log is told when following ends and begins again.
+    pub(in crate::raft) fn takes_replicated(&self, bytes: u64) -> bool {
+        const STUCK: &str = "cannot follow the leader";
+        let room = self.check_replicated(bytes);
+        match &room {
+            Err(full) if self.said.is_due(STUCK) => tracing::warn!(err = %full, "{STUCK}"),
+            Ok(()) if self.said.ends(STUCK) => {
+                tracing::info!("the disk has room to follow the leader again");
+            }
+            _ => {}
+        }
+        room.is_ok()
     }
 
     /// Promises the log room for a mutation; what only frees space is always taken.

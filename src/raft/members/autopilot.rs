@@ -9,6 +9,7 @@ use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::pb::v1::change_members_request::Change;
 use crate::raft::peers::followers::ALIVE_FOR;
+use crate::raft::runtime::seldom::Seldom;
 use crate::raft::types::{Membership, Metrics};
 
 use super::changes::Members;
@@ -39,6 +40,7 @@ async fn tend(members: Members, clean_up: Option<CleanUp>) {
     let mut ticks = tokio::time::interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut autopilot = Autopilot { members, clean_up, keeps_up: BTreeMap::new() };
+    let said = Seldom::default();
     loop {
         ticks.tick().await;
         let members = autopilot.members.clone();
@@ -57,7 +59,9 @@ async fn tend(members: Members, clean_up: Option<CleanUp>) {
             Due::Seat(id, place) => members.seat(&metrics, id, place).await,
             Due::Change(change) => members.change_as_leader(change).await,
         };
-        if let Err(refused) = done {
+        if let Err(refused) = done
+            && said.is_due(&refused.to_string())
+        {
             tracing::warn!(err = %refused, "the membership was not changed; it is tried again");
         }
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
-use openraft::errors::{ClientWriteError, RaftError};
+use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::{ChangeMembers, Instant as _, Precondition};
 use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::{Instant, timeout};
@@ -19,14 +19,14 @@ use crate::raft::leader::view::{Leader, LeaderView};
 use crate::raft::peers::connections::Peers;
 use crate::raft::peers::followers::{ALIVE_FOR, silence};
 use crate::raft::state::store::Raft;
-use crate::raft::types::{Member, Membership, Metrics, TypeConfig};
+use crate::raft::types::{Member, Membership, Metrics, NodeId, TypeConfig, name_of};
 use crate::telemetry::trace::Span;
 
 use super::absent::Absent;
 use super::invited::Invited;
 use super::places::Policy;
 use super::refused::{Refused, refused_from_pb};
-use super::transfer::Transfer;
+use super::transfer::{Cause, Transfer};
 use super::wish::Wish;
 
 /// How long one change may take to be committed.
@@ -128,7 +128,7 @@ impl Members {
             Change::Join(member) => self.join(&metrics, member, by_operator).await,
             Change::Promote(id) => self.promote(&metrics, id, None).await,
             Change::Remove(id) => self.remove(&metrics, id).await,
-            Change::TransferLeader(0) => self.inner.transfer.hand_over().await,
+            Change::TransferLeader(0) => self.inner.transfer.hand_over(Cause::Asked).await,
             Change::TransferLeader(id) => self.inner.transfer.have_lead(&metrics, id).await,
             Change::WantVoters(voters) => self.want(&metrics, voters as usize).await,
         }
@@ -178,17 +178,20 @@ impl Members {
             return Ok(());
         }
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
-        if !voters.contains(&id) {
-            return self.submit(metrics, ChangeMembers::RemoveNodes(BTreeSet::from([id]))).await;
-        }
-        let left: Vec<u64> = voters.iter().copied().filter(|voter| *voter != id).collect();
-        self.check_quorum(&left, &format!("without node {id}")).await?;
-        if id == self.inner.me {
-            self.inner.transfer.hand_over().await?;
-            return Err(Refused::Now("the lead was handed over first".to_owned()));
-        }
-        self.submit(metrics, ChangeMembers::RemoveVoters(BTreeSet::from([id]))).await?;
-        tracing::info!(node = id, "a member was removed");
+        let name = name_of(metrics, id);
+        let change = if voters.contains(&id) {
+            let left: Vec<u64> = voters.iter().copied().filter(|voter| *voter != id).collect();
+            self.check_quorum(&left, &format!("without {name}")).await?;
+            if id == self.inner.me {
+                self.inner.transfer.hand_over(Cause::Removal).await?;
+                return Err(Refused::Now("the lead was handed over first".to_owned()));
+            }
+            ChangeMembers::RemoveVoters(BTreeSet::from([id]))
+        } else {
+            ChangeMembers::RemoveNodes(BTreeSet::from([id]))
+        };
+        self.submit(metrics, change).await?;
+        tracing::info!(node = %NodeId(id), name, "a member was removed");
         Ok(())
     }
 
@@ -277,8 +280,15 @@ fn committed<T>(
 ) -> Result<(), Refused> {
     match result {
         Ok(Ok(_)) => Ok(()),
-        Ok(Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(err)))) => {
-            Err(Refused::Now(err.to_string()))
+        Ok(Err(RaftError::APIError(err))) => {
+            tracing::debug!(err = %err, "raft has refused a change of the members");
+            let why = match err {
+                ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(_)) => {
+                    "another change is under way"
+                }
+                _ => "the lead or the members have changed meanwhile",
+            };
+            Err(Refused::Now(why.to_owned()))
         }
         Ok(Err(err)) => Err(Refused::Now(err.to_string())),
         Err(_) => Err(Refused::Now("not committed in time".to_owned())),

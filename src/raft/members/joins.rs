@@ -9,7 +9,7 @@ use crate::limits::MEMBERS_MAX;
 use crate::pb::v1;
 use crate::raft::peers::followers::{ALIVE_FOR, alive};
 use crate::raft::transport::Lane;
-use crate::raft::types::{Member, Membership, Metrics};
+use crate::raft::types::{Member, Membership, Metrics, NodeId};
 
 use super::changes::Members;
 use super::refused::Refused;
@@ -25,7 +25,9 @@ impl Members {
             (self.inner.peers.call(0, INVITE_TIMEOUT), v1::IdentifyRequest::default());
         let asked =
             self.inner.peers.ask(address, Lane::Control, |peer| peer.identify(call, request));
-        let who = asked.await.map_err(|err| Refused::Now(format!("{address}: {err}")))?;
+        let who = asked
+            .await
+            .map_err(|err| Refused::Now(format!("{address}: {}", err.at_first_call())))?;
         if who.initialized {
             let name = who.name;
             return Err(Refused::Never(format!(
@@ -82,7 +84,7 @@ impl Members {
         if by_operator {
             self.inner.invited.add(id);
         }
-        tracing::info!(node = id, name, address, "a replica has joined");
+        tracing::info!(node = %NodeId(id), name, address, "a replica has joined");
         Ok(())
     }
 
@@ -108,7 +110,7 @@ impl Members {
         let namesakes = membership.nodes().filter(|(_, known)| known.name == name);
         let (there, gone): (Vec<u64>, Vec<u64>) =
             namesakes.map(|(other, _)| *other).partition(|other| is_there(*other));
-        if let Some(other) = there.first() {
+        if let Some(other) = there.first().copied().map(NodeId) {
             return Err(Refused::Now(format!(
                 "a member named {name} is there and alive (node {other}); give each replica a name \
                  of its own (--cluster.name)"

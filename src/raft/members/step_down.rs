@@ -9,7 +9,7 @@ use tokio::time::MissedTickBehavior;
 
 use crate::raft::log::disk_space::DiskSpace;
 
-use super::transfer::Transfer;
+use super::transfer::{Cause, Transfer};
 
 const INTERVAL: Duration = Duration::from_millis(100);
 /// Pause after an attempt, whether or not it succeeded.
@@ -30,7 +30,7 @@ async fn run(transfer: Transfer, disk: Arc<DiskSpace>) {
         }
         let Some(successor) = transfer.successor_with_room() else { continue };
         tracing::warn!(free = disk.free(), "the disk gets full: the lead goes to another replica");
-        if let Err(refused) = transfer.hand_over_to(successor).await {
+        if let Err(refused) = transfer.hand_over_to(successor, Cause::Disk).await {
             tracing::warn!(err = %refused, "the lead was not handed over");
         }
         tokio::time::sleep(PAUSE).await;

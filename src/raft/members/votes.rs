@@ -6,7 +6,7 @@ use openraft::ChangeMembers;
 
 use crate::limits::MEMBERS_MAX;
 use crate::raft::peers::followers::alive;
-use crate::raft::types::{Membership, Metrics};
+use crate::raft::types::{Membership, Metrics, NodeId};
 
 use super::changes::Members;
 use super::lag::lacks;
@@ -50,14 +50,15 @@ impl Members {
         place: Option<Place>,
     ) -> Result<(), Refused> {
         let membership = metrics.membership_config.membership();
-        let unknown = || Refused::Never(format!("node {id} is not a member"));
+        let node = NodeId(id);
+        let unknown = || Refused::Never(format!("node {node} is not a member"));
         let name = &membership.get_node(&id).ok_or_else(unknown)?.name;
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
         if voters.contains(&id) {
             return Ok(());
         }
         if let Some(lacks) = lacks(metrics, id) {
-            return Err(Refused::Now(format!("{name} (node {id}) cannot vote yet: {lacks}")));
+            return Err(Refused::Now(format!("{name} (node {node}) cannot vote yet: {lacks}")));
         }
         let namesakes = membership.nodes().filter(|(other, m)| **other != id && m.name == *name);
         let (mut old_voters, old_learners): (BTreeSet<u64>, BTreeSet<u64>) =
@@ -66,7 +67,7 @@ impl Members {
             old_voters.insert(gone);
         }
         let then: Vec<u64> = voters.difference(&old_voters).copied().chain([id]).collect();
-        self.check_quorum(&then, &format!("with node {id} among the voters")).await?;
+        self.check_quorum(&then, &format!("with {name} among the voters")).await?;
         let wanted = self.wanted(membership);
         let wanted = if place.is_none() { with_room(wanted, then.len()) } else { wanted };
         let mut changes = vec![
@@ -84,7 +85,7 @@ impl Members {
             changes.push(ChangeMembers::RemoveNodes(old_learners));
         }
         self.submit(metrics, ChangeMembers::Batch(changes)).await?;
-        tracing::info!(node = id, name, replaced = ?replaced, "a learner has become a voter");
+        tracing::info!(%node, name, replaced = replaced.join(", "), "a learner has become a voter");
         Ok(())
     }
 

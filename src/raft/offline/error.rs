@@ -25,6 +25,9 @@ pub(crate) enum Error {
     /// There is nothing to recover.
     #[error("{} {why}", path.display())]
     Nothing { path: PathBuf, why: &'static str },
+    /// Any of these, found in a copy, with the paths of the original.
+    #[error("{0}")]
+    OfCopy(String),
     /// A failure of the disk or of what is on it.
     #[error(transparent)]
     Replica(#[from] ReplicaError),

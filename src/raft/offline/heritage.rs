@@ -14,6 +14,7 @@ use crate::storage::Identity;
 use crate::telemetry;
 
 use super::error::Error;
+use super::file_kind::FileKind;
 use super::rebuild::Start;
 
 /// The term in which it all happened.
@@ -21,6 +22,7 @@ const TERM: u64 = 1;
 
 /// Reads a persistence file.
 pub(super) fn read(path: &Path) -> Result<Past, Error> {
+    FileKind::Pushgateway.check(path)?;
     let unusable = |detail: String| Error::State { path: path.to_path_buf(), detail };
     let file = std::fs::read(path).map_err(|err| unusable(err.to_string()))?;
     // What was accepted once is not held against the limits of today.

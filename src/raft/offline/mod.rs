@@ -8,10 +8,12 @@
 
 mod error;
 mod facts;
+mod file_kind;
 mod heritage;
 mod owner;
 mod rebuild;
 mod recover;
+mod sight;
 mod snapshot;
 mod stored;
 #[cfg(test)]
@@ -20,7 +22,8 @@ mod tests;
 pub(crate) use error::Error;
 pub(crate) use facts::{Facts, Made};
 pub(crate) use recover::Remains;
+pub(crate) use sight::Sight;
 pub(crate) use snapshot::{Inspected, inherit, inspect, is_used, restore};
 pub(crate) use stored::Stored;
 
-pub(crate) use crate::storage::{SNAPSHOT_END_BYTES, ends_snapshot};
+pub(crate) use crate::storage::{SNAPSHOT_END_BYTES, drop_scratch, ends_snapshot};

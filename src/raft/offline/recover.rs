@@ -39,9 +39,7 @@ impl Remains {
     /// nothing that a start would not. Blocks.
     pub(crate) fn read(path: &Path) -> Result<Remains, Error> {
         let nothing = |why| Error::Nothing { path: path.to_path_buf(), why };
-        if !path.is_dir() {
-            return Err(nothing("is no storage folder: there is no such folder"));
-        }
+        check_is_folder(path)?;
         let _owner = Owner::of(path);
         let folder = Folder::lock(path)?;
         let identity = folder.identity()?.ok_or_else(|| nothing("holds no data of a replica"))?;
@@ -91,6 +89,11 @@ impl Remains {
         let store = items.finish_under_new_key().map_err(inconsistent)?;
         rebuild(&folder, Old::SetAside, identity, Start { store, applied, term, replaces })
     }
+}
+
+pub(super) fn check_is_folder(path: &Path) -> Result<(), Error> {
+    let why = "is no storage folder: there is no such folder";
+    if path.is_dir() { Ok(()) } else { Err(Error::Nothing { path: path.to_path_buf(), why }) }
 }
 
 fn unreadable(source: std::io::Error) -> Error {

@@ -1,17 +1,17 @@
 //! Files with a state in them: looking into a snapshot, and making a replica out of one or out of what
 //! an original Pushgateway has left.
 
-use std::fs::File;
-use std::io::{ErrorKind, Read as _};
+use std::io::ErrorKind;
 use std::path::Path;
 
 use crate::group::{GroupStore, Restore};
-use crate::persistence::{self, Past};
+use crate::persistence::Past;
 use crate::raft::state::last_applied::LastApplied;
 use crate::storage::{Folder, Identity, NO_CLUSTER, SnapshotFile};
 
 use super::error::Error;
 use super::facts::{Facts, Made};
+use super::file_kind::FileKind;
 use super::heritage;
 use super::owner::Owner;
 use super::rebuild::{Old, Start, new_identity, rebuild};
@@ -27,6 +27,7 @@ pub(crate) struct Inspected {
 /// Verifies a snapshot file from its first byte to its last, and puts its state together. Takes the
 /// memory of that state, and blocks.
 pub(crate) fn inspect(path: &Path) -> Result<Inspected, Error> {
+    FileKind::Snapshot.check(path)?;
     let file = SnapshotFile::verify(path).map_err(Error::Snapshot)?;
     let state = |detail: String| Error::State { path: path.to_path_buf(), detail };
     let last_applied = LastApplied::decode(&file.meta).map_err(|err| state(err.to_string()))?;
@@ -59,10 +60,7 @@ pub(super) enum Source {
 
 impl Source {
     pub(super) fn open(path: &Path) -> Result<Source, Error> {
-        let mut head = Vec::new();
-        let opened = File::open(path).and_then(|file| file.take(64).read_to_end(&mut head));
-        // Whoever verifies it says why it cannot be read.
-        if opened.is_ok() && persistence::is_persistence_file(&head) {
+        if FileKind::of(path) == Some(FileKind::Pushgateway) {
             return heritage::read(path).map(Source::Pushgateway);
         }
         Ok(Source::Snapshot(Box::new(inspect(path)?)))

@@ -8,30 +8,30 @@ use crate::storage::Kind;
 
 use super::error::Error;
 use super::rebuild::new_identity;
-use super::recover::Remains;
+use super::sight::Sight;
 use super::snapshot::Source;
 
 /// All groups of a stopped gateway.
 pub(crate) struct Stored {
     pub(crate) view: View,
     /// As long as it is held, nobody starts a replica that would go on from there.
-    _folder: Option<Remains>,
+    _folder: Option<Sight>,
 }
 
 impl Stored {
     /// Reads and verifies a storage folder, a snapshot file, or the persistence file of a Pushgateway.
-    /// Changes nothing that a start would not. Takes the memory of that state, and blocks.
+    /// Changes nothing. Takes the memory of that state, and blocks.
     pub(crate) fn read(source: &Path) -> Result<Stored, Error> {
         if !source.is_dir() {
             let start = Source::open(source)?.start(&new_identity(""))?;
             return Ok(Stored { view: start.store.view(), _folder: None });
         }
-        let remains = Remains::read(source).map_err(|err| match err {
+        let sight = Sight::of(source).map_err(|err| match err {
             Error::Replica(ReplicaError::Storage(err)) if err.kind == Kind::InUse => {
                 Error::InUse { path: source.to_path_buf() }
             }
             err => err,
         })?;
-        Ok(Stored { view: remains.view(), _folder: Some(remains) })
+        Ok(Stored { view: sight.remains().view(), _folder: Some(sight) })
     }
 }

@@ -231,6 +231,7 @@ fn missed(targets: &[Target], answers: &Answers) -> Vec<String> {
     let silent = silent.filter_map(|(address, answer)| Some((address, answer.as_ref().err()?)));
     silent
         .map(|(address, err)| {
+            let err = err.at_first_call();
             match targets.iter().find(|t| t.name != *address && t.addresses.contains(address)) {
                 Some(Target { name, .. }) => format!("{name} at {address}: {err}"),
                 None => format!("{address}: {err}"),

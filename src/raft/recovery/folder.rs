@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::raft::error::Error;
 use crate::raft::runtime::random::random;
+use crate::raft::types::NodeId;
 use crate::storage::{Folder, Identity, NO_CLUSTER};
 use crate::trials::{self, Bug};
 
@@ -36,7 +37,8 @@ fn identity(folder: &Folder, name: &str) -> Result<Identity, Error> {
     folder.initialise(&identity)?;
     tracing::info!(
         path = %folder.path().display(),
-        node = identity.node,
+        node = %NodeId(identity.node),
+        name,
         "a new storage folder: this is the first start"
     );
     Ok(identity)

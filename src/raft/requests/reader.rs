@@ -274,7 +274,7 @@ async fn ask_leader(peer: &LeaderPeer, timeout: Duration) -> Asked {
 fn describe(err: &LinearizableReadError<TypeConfig>) -> String {
     match err {
         LinearizableReadError::ForwardToLeader(_) => "this replica does not lead now".to_owned(),
-        LinearizableReadError::QuorumNotEnough(err) => err.to_string(),
+        LinearizableReadError::QuorumNotEnough(_) => "too few voters answer the leader".to_owned(),
     }
 }
 

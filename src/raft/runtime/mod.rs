@@ -5,4 +5,5 @@
 
 pub(super) mod blocking;
 pub(super) mod random;
+pub(super) mod seldom;
 pub(super) mod watch;

@@ -11,6 +11,7 @@ use crate::pb::v1::change_members_request::Change;
 use crate::raft::node::running::Running;
 use crate::raft::peers::discovery::{Seen, look};
 use crate::raft::replica::Replica;
+use crate::raft::runtime::seldom::Seldom;
 use crate::raft::transport::{Call, Lane, Route, Transport};
 use crate::raft::types::{Member, Metrics};
 
@@ -32,7 +33,7 @@ pub(super) async fn join(
     mut was_member: bool,
 ) {
     let Ok(running) = replica.running() else { return };
-    let me = replica.lobby().me;
+    let (me, said) = (replica.lobby().me, Seldom::default());
     loop {
         let metrics = running.metrics();
         let members = metrics.committed_membership_config.membership();
@@ -49,7 +50,7 @@ pub(super) async fn join(
         };
         let ask = async {
             if let Some(lacks) = lacks {
-                let refused = ask_to_join(&running, transport, peers, &me, lacks).await;
+                let refused = ask_to_join(&running, transport, peers, &me, lacks, &said).await;
                 replica.change_lobby(|lobby| lobby.refused = refused);
             }
             tokio::time::sleep(JOIN_INTERVAL).await;
@@ -65,6 +66,7 @@ pub(super) async fn join(
 
 /// Has the cluster know where this replica is, also after a copy of its disk has told another address.
 pub(super) async fn stay_known(replica: &Replica, transport: &dyn Transport, peers: &[String]) {
+    let said = Seldom::default();
     while let Ok(running) = replica.running() {
         let me = replica.lobby().me;
         let is_elsewhere =
@@ -73,7 +75,7 @@ pub(super) async fn stay_known(replica: &Replica, transport: &dyn Transport, pee
             biased;
             () = until(&running, is_elsewhere, &me) => join(replica, transport, peers, true).await,
             () = until_missed(replica) => {
-                let _refused = ask_to_join(&running, transport, peers, &me, MISSED).await;
+                let _refused = ask_to_join(&running, transport, peers, &me, MISSED, &said).await;
                 tokio::time::sleep(JOIN_INTERVAL).await;
             }
         }
@@ -115,6 +117,7 @@ async fn ask_to_join(
     peers: &[String],
     me: &Seen,
     lacks: &str,
+    said: &Seldom,
 ) -> String {
     let Member { name, address, .. } = me.member.clone();
     let change = Change::Join(v1::Member { node_id: me.node, name, address, voters_wanted: 0 });
@@ -123,7 +126,7 @@ async fn ask_to_join(
         let deadline = Instant::now() + JOIN_TIMEOUT;
         let changed = running.members.change(change, deadline).await;
         let refused = changed.map_or_else(|refused| refused.to_string(), |()| String::new());
-        if !refused.is_empty() {
+        if !refused.is_empty() && said.is_due(&refused) {
             tracing::warn!(detail = refused, "{lacks}");
         }
         return refused;
@@ -156,7 +159,9 @@ async fn ask_to_join(
         if refused.is_empty() {
             return refused;
         }
-        tracing::warn!(address, detail = refused, "{lacks}");
+        if said.is_due(&refused) {
+            tracing::warn!(address, detail = refused, "{lacks}");
+        }
         last = refused;
     }
     last

@@ -10,7 +10,7 @@ use crate::raft::recovery::folder;
 use crate::raft::recovery::recovered::Recovered;
 use crate::raft::replica::Replica;
 use crate::raft::runtime::blocking::aside;
-use crate::raft::types::Member;
+use crate::raft::types::{Member, NodeId};
 use crate::storage::{Folder, Identity};
 
 use super::watch;
@@ -83,7 +83,7 @@ impl Starting {
         *identity = folder::new_identity(name);
         self.folder.initialise(identity)?;
         let node = identity.node;
-        tracing::warn!(node, aside = %aside.display(), "began anew; the old data is kept aside");
+        tracing::warn!(node = %NodeId(node), name, aside = %aside.display(), "began anew; the old data is kept aside");
         self.replica.change_lobby(|lobby| {
             lobby.standing = None;
             lobby.me.node = node;

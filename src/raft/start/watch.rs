@@ -10,9 +10,11 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 
 use crate::raft::error::Error;
+use crate::raft::members::transfer::Cause;
 use crate::raft::node::running::Running;
 use crate::raft::replica::Replica;
 use crate::raft::runtime::blocking;
+use crate::raft::types::name_of;
 
 /// How often the folder is looked for.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -33,16 +35,17 @@ pub(super) fn watch(replica: &Replica) {
 async fn until_it_ends(running: &Running) -> Error {
     let mut metrics = running.raft.metrics();
     let mut looks = tokio::time::interval(INTERVAL);
-    let mut leader = None;
+    let (mut leader, mut led_in) = (None, None);
     loop {
-        let (state, now) = {
+        let (state, now, term) = {
             let metrics = metrics.borrow_watched();
-            (metrics.running_state.clone(), metrics.current_leader)
+            (metrics.running_state.clone(), metrics.current_leader, metrics.current_term)
         };
         if now != leader {
             leader = now;
-            note_leader(running);
+            note_leader(running, leader, term, led_in);
         }
+        led_in = leader.map(|_| term).or(led_in);
         let folder = || blocking::in_place(|| running.folder.check_in_place());
         if let Err(fatal) = state {
             return folder().map_or_else(Error::Storage, |()| Error::Raft(fatal.to_string()));
@@ -59,13 +62,18 @@ async fn until_it_ends(running: &Running) -> Error {
     }
 }
 
-fn note_leader(running: &Running) {
-    let metrics = running.metrics();
-    let Some(id) = metrics.current_leader else {
-        return tracing::warn!(term = metrics.current_term, "no leader is known");
-    };
-    running.leader_changes.fetch_add(1, Ordering::Relaxed);
-    let member = metrics.membership_config.membership().get_node(&id).cloned();
-    let name = member.map_or_else(|| format!("node {id}"), |member| member.name);
-    tracing::info!(leader = name, term = metrics.current_term, "a leader is known");
+/// `led_in`: the term of the leader before, if one was known.
+fn note_leader(running: &Running, leader: Option<u64>, term: u64, led_in: Option<u64>) {
+    let cause = led_in.and_then(|term| running.transfer.cause_since(term));
+    let reason =
+        led_in.map(|_| cause.map_or("the leader before was not heard in time", Cause::text));
+    match leader {
+        None if cause.is_some() => tracing::info!(term, reason, "no leader is known"),
+        None => tracing::warn!(term, reason, "no leader is known"),
+        Some(id) => {
+            running.leader_changes.fetch_add(1, Ordering::Relaxed);
+            let leader = name_of(&running.metrics(), id);
+            tracing::info!(leader, term, reason, "a leader is known");
+        }
+    }
 }

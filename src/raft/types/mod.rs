@@ -90,3 +90,18 @@ impl fmt::Display for Member {
         write!(f, "{}@{}", self.name, self.address)
     }
 }
+
+/// A node id as people read it, and as `ctl` takes it.
+pub(super) struct NodeId(pub(super) u64);
+
+impl fmt::Display for NodeId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
+
+/// What a member is called; of one that is not known, its node id.
+pub(super) fn name_of(metrics: &Metrics, id: u64) -> String {
+    let member = metrics.membership_config.membership().get_node(&id);
+    member.map_or_else(|| format!("node {}", NodeId(id)), |member| member.name.clone())
+}

@@ -23,6 +23,11 @@ pub(super) const FOOTER_BYTES: usize = 8 + 8 + 16;
 /// Bytes of a whole footer, which is the end of a file.
 pub(crate) const SNAPSHOT_END_BYTES: usize = 1 + FOOTER_BYTES + 4;
 
+/// Whether a file that begins like this is a snapshot, of whichever version.
+pub(crate) fn begins_snapshot(head: &[u8]) -> bool {
+    head.starts_with(MAGIC_STEM)
+}
+
 /// Whether these last bytes of a file are a footer: it was written to its end.
 pub(crate) fn ends_snapshot(end: &[u8]) -> bool {
     let is_whole = end.len() == SNAPSHOT_END_BYTES && end.first() == Some(&FOOTER);

@@ -30,7 +30,7 @@ use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
 
-pub(crate) use self::format::{SNAPSHOT_END_BYTES, ends_snapshot};
+pub(crate) use self::format::{SNAPSHOT_END_BYTES, begins_snapshot, ends_snapshot};
 pub(crate) use self::reader::Items;
 pub(crate) use self::writer::{Encoder, Incoming, SnapshotWriter};
 use super::error::{Error, Kind, Subject, Verb};

@@ -302,6 +302,13 @@ fn is_noise(record: &::log::Record<'_>) -> bool {
     }
 }
 
+/// What raft-engine calls corruption at every start after a crash. Whether more is missing than a crash
+/// explains is told by the high-water mark.
+fn is_torn_end(record: &::log::Record<'_>) -> bool {
+    record.target().starts_with("raft_engine")
+        && record.args().to_string().starts_with("Truncating log file due to broken ")
+}
+
 static LOG_BRIDGE: LogBridge = LogBridge;
 
 /// Takes in what libraries log through the `log` crate.
@@ -315,6 +322,12 @@ impl ::log::Log for LogBridge {
     fn log(&self, record: &::log::Record<'_>) {
         if !self.enabled(record.metadata()) || is_noise(record) {
             return;
+        }
+        if is_torn_end(record) {
+            tracing::info!(
+                "the raft log has an open end, as after a crash: it is read up to there"
+            );
+            return tracing::debug!(detail = %record.args(), "where the raft log ends");
         }
         let level = match record.level() {
             ::log::Level::Error => LogLevel::Error,

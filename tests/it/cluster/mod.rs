@@ -15,6 +15,7 @@ mod readiness;
 mod retries;
 mod rolling;
 mod signs;
+mod slow_link;
 mod slow_names;
 mod status;
 mod vip;

@@ -25,6 +25,7 @@ fn refused(cluster: &Cluster, name: &str, request: &[u8]) -> String {
     let answer = timed(cluster, name, request);
     assert_eq!(answer.status, 503, "{}", answer.text());
     assert_eq!(answer.header("Retry-After"), Some("1"));
+    assert!(!answer.text().contains("voters:["), "innards: {}", answer.text());
     answer.text()
 }
 

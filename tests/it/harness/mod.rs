@@ -9,6 +9,7 @@ pub(crate) mod cluster;
 pub(crate) mod http;
 pub(crate) mod json;
 pub(crate) mod links;
+pub(crate) mod netns;
 pub(crate) mod normal;
 pub(crate) mod process;
 pub(crate) mod prometheus;

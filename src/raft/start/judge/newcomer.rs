@@ -98,18 +98,30 @@ fn may_form<'a>(me: &'a Seen, round: &'a Round) -> Result<Vec<&'a Seen>, String>
     let all: Vec<&Seen> = std::iter::once(me).chain(round.seen.values()).collect();
     let names: BTreeSet<&str> = all.iter().map(|seen| seen.member.name.as_str()).collect();
     let here = names.iter().copied().collect::<Vec<_>>().join(", ");
+    let rest = match (round.silent.is_empty(), round.seen.is_empty()) {
+        (false, _) => format!("no answer: {}", round.silent.join("; ")),
+        (true, true) => "--cluster.join leads to this replica only".to_owned(),
+        (true, false) => "--cluster.join leads to no others".to_owned(),
+    };
     if me.expect == 0 {
-        return Err("no peer belongs to a cluster to join, and without \
-                    --cluster.bootstrap-expect none is formed"
-            .to_owned());
+        return Err(format!(
+            "no peer belongs to a cluster to join, and without --cluster.bootstrap-expect none is \
+             formed; {rest}"
+        ));
     }
     if names.len() < all.len() {
-        return Err(format!("several replicas have the same name (--cluster.name): {here}"));
+        let members = || all.iter().map(|seen| &seen.member);
+        let alike = members().filter(|one| members().filter(|m| m.name == one.name).count() > 1);
+        let alike: Vec<_> = alike.map(|one| format!("{} at {}", one.name, one.address)).collect();
+        let alike = alike.join(", ");
+        return Err(format!(
+            "several replicas have the same name (--cluster.name): {alike}; a folder keeps its first \
+             name, so give another one together with a new folder"
+        ));
     }
     if all.len() < me.expect {
-        let silent = round.silent.join("; ");
         let (count, expect) = (all.len(), me.expect);
-        return Err(format!("{count} of {expect} replicas are here: {here}; no answer: {silent}"));
+        return Err(format!("{count} of {expect} replicas are here: {here}; {rest}"));
     }
     if let Some(other) = all.iter().find(|seen| seen.expect != me.expect) {
         let (name, theirs, ours) = (&other.member.name, other.expect, me.expect);
