@@ -182,13 +182,18 @@ async fn learners_that_are_gone_do_not_fill_the_cluster() {
     for node in 1..MEMBERS_MAX as u64 {
         members.change(joins(node, &format!("x{node}")), soon()).await.unwrap();
     }
-    assert_eq!(cluster.members_of("a").len(), MEMBERS_MAX);
+    // The status shows a change a moment after it is answered.
+    eventually("all to be shown", || (cluster.members_of("a").len() == MEMBERS_MAX).then_some(()))
+        .await;
     let deadline = soon();
     while let Err(refused) = members.change(joins(99, "y"), soon()).await {
         assert!(refused.to_string().contains("members already"), "{refused}");
         assert!(Instant::now() < deadline, "{refused}");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
-    let left = cluster.members_of("a");
-    assert!(left.len() == MEMBERS_MAX && left.iter().any(|member| member.0 == "y"), "{left:?}");
+    let left = eventually("y to be shown", || {
+        Some(cluster.members_of("a")).filter(|left| left.iter().any(|member| member.0 == "y"))
+    })
+    .await;
+    assert_eq!(left.len(), MEMBERS_MAX, "{left:?}");
 }
