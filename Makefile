@@ -128,10 +128,10 @@ bench-cluster: test-deps ## measure three replicas beside etcd (BENCH_ARGS=--qui
 	$(CARGO) bench --features jemalloc --bench cluster -- $(BENCH_ARGS)
 
 .PHONY: bench-traces
-bench-traces: ## count with valgrind what traces cost a push, beside the program BASE or that of a git REF
+bench-traces: ## count with valgrind what traces cost a push, beside the program BASE
+	$(if $(BASE),,$(error name the program to compare with: BASE=path))
 	$(if $(PROGRAM),,$(CARGO) build $(RELEASE))
-	tests/cost/run $(or $(PROGRAM),target/release/quorumgate) \
-		$(or $(BASE),$$(scripts/build-other $(or $(REF),HEAD~1))) $(BENCH_ARGS)
+	tests/cost/run $(or $(PROGRAM),target/release/quorumgate) $(BASE) $(BENCH_ARGS)
 
 .PHONY: verify
 verify: ## everything that a change must pass; writes nothing
