@@ -183,7 +183,7 @@ describe("the page", () => {
     const html = `</title></code><img src=x onerror='throw 1'><script>throw 2</script>&amp;`;
     const labels = { job: html, "<i>": '"><i> $(false) \\\n', empty: "" };
     await push(gate, labels, `# HELP m ${html}\n# TYPE m gauge\nm{l="${html}"} 1.5\n{"<i>"} 1\n`);
-    await push(gate, labels, `m{l="${html}"} 1 5\n`, 400);
+    await push(gate, labels, `m{l="${html}"} 1\n`.repeat(2), 400);
     const isText = async () => {
       await sees(page, html);
       assert.equal(await page.locator("img, i, body script").count(), 0);
@@ -194,7 +194,7 @@ describe("the page", () => {
       await page.locator("a.name").click();
       await page.waitForURL(query);
     }
-    for (const text of ["GAUGE", "1.5", "must not have timestamps"]) await sees(page, text);
+    for (const text of ["GAUGE", "1.5", /<img.*was collected before/]) await sees(page, text);
     await page.locator("summary").first().click();
     await page.reload();
     assert.equal(await page.locator("details").first().getAttribute("open"), null);

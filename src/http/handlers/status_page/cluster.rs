@@ -39,21 +39,24 @@ impl ClusterPanel {
             0 => "One more failure ends the quorum: pushes and scrapes would stop.".to_owned(),
             spare => format!("{spare} of {voters} voters can fail, and pushes go on."),
         };
+        // Not from the log of this replica, which may be the one that lags.
+        let newest = status.members.iter().filter_map(|m| m.match_index).max().unwrap_or(0);
         let members = std::mem::take(&mut status.members).into_iter();
-        let members = members.map(|member| Member::of(member, status.leader.is_some())).collect();
+        let members =
+            members.map(|member| Member::of(member, status.leader.is_some(), newest)).collect();
         ClusterPanel { tone, verdict, outlook, members, status }
     }
 }
 
 impl Member {
-    fn of(status: MemberStatus, has_leader: bool) -> Member {
+    fn of(status: MemberStatus, has_leader: bool, newest: u64) -> Member {
         let role = match status.role {
             Role::Learner => "learner",
             _ if !has_leader || !status.reachable => "voter",
             Role::Leader => "leader",
             Role::Follower => "follower",
         };
-        let (tone, state) = match status.lag {
+        let (tone, state) = match status.match_index.map(|index| newest - index) {
             _ if !status.reachable => ("bad", "no answer".to_owned()),
             _ if !status.follows => ("warn", "cannot follow".to_owned()),
             None => ("warn", "lag unknown".to_owned()),
