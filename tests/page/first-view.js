@@ -5,7 +5,10 @@ const { launch, push, replicas } = require("./stage.js");
 
 const SIZES = [100, 100_000];
 const ROUNDS = 9;
+/** What the browser takes for any document. */
+const FLOOR = "-/healthy";
 const VIEWS = {
+  "one word of text, for comparison": FLOOR,
   "first view": "",
   "a search": "?filter=host-7",
   "by size, from the middle": "?sort=size&from=50000",
@@ -48,6 +51,7 @@ async function main() {
   console.log(
     `| view | ${SIZES.map((n) => `${n.toLocaleString("en")} groups | the gateway's part`).join(" | ")} |`,
   );
+  console.log(`|---|${"---:|---:|".repeat(SIZES.length)}`);
   for (const [name, query] of Object.entries(VIEWS)) {
     /** @type {number[][]} */
     const rounds = [];
@@ -57,7 +61,7 @@ async function main() {
         const page = await context.newPage();
         await page.goto(gate.url + query);
         round.push(...(await page.evaluate(times)));
-        assert.ok(await page.locator("tbody tr").count());
+        assert.ok(query === FLOOR || (await page.locator("tbody tr").count()));
         await page.close();
       }
       rounds.push(round);
