@@ -44,8 +44,18 @@ const PARSED_LEAST: usize = 4 << 10;
 /// Parses a body in the text format and follows it to the scrape.
 pub fn text(data: &[u8]) {
     weigh(BodyFormat::Text, data);
+    read_as_sent(data);
     if let Ok(families) = parse_text(data, &PUSHED) {
         push_and_scrape(&families);
+    }
+}
+
+/// Checks that tidying takes all that is taken without it, and leaves a text that needs no more.
+fn read_as_sent(data: &[u8]) {
+    let read = crate::exposition::understand(BodyFormat::Text, data, &PUSHED, &mut |_| true);
+    match read {
+        Ok(read) => assert!(parse_text(&read.clean, &PUSHED).is_ok(), "what is tidied is clean"),
+        Err(error) => assert!(parse_text(data, &PUSHED).is_err(), "only tidying refuses: {error}"),
     }
 }
 

@@ -6,9 +6,9 @@
 //! What clients can make the process hold beside the state is bounded by four of them together:
 //! header blocks and what is read ahead of a body take at most `header_bytes` for each of
 //! `connections`, read bodies and what is parsed from them at most `inflight_bytes`, and answers at
-//! most `answer_bytes` and one more answer. Requests being served hold on top what those two do not
-//! count: `concurrent_requests` that bring a body a header block and [`BODY_BYTES_FREE`] each, and as
-//! many that bring none a header block and [`ANSWER_BYTES_FREE`] each. Who only asks how the process is
+//! most `answer_bytes` and one more answer. Each connection holds on top what those two do not
+//! count: the header block of its request, and [`BODY_BYTES_FREE`] of its body or [`ANSWER_BYTES_FREE`]
+//! of its answer. Who only asks how the process is
 //! gets an answer that is shorter than a header block may be. With the defaults the first product is
 //! 8 GiB; it takes as many clients as that to hold it, each for `header_timeout` only.
 
@@ -41,7 +41,7 @@ pub struct Limits {
     pub series: usize,
     /// `--limits.state-bytes`: bytes stored; a push that would exceed it is answered 507.
     pub state_bytes: u64,
-    /// `--limits.concurrent-requests`: requests served at once, of those that bring a body and of the
+    /// `--limits.concurrent-requests`: requests served at once, of short pushes, long ones and
     /// others each; one more waits its turn, for `request_timeout` at most, and is answered 503 then.
     pub concurrent_requests: usize,
     /// `--limits.inflight-bytes`: body bytes held by all requests at once, their beginnings aside;
@@ -53,6 +53,11 @@ pub struct Limits {
     /// `--limits.connections`: open client connections; one more is closed at once. The server lowers
     /// it where the process may not open that many files.
     pub connections: usize,
+    /// `--limits.connections-per-address`: those of one IP address; 0 for no limit.
+    pub connections_per_address: usize,
+    /// `--limits.idle-timeout`: how long a connection may rest before and between requests. Longer than
+    /// balancers keep theirs, so that they close it, and not we while a request is on its way.
+    pub idle_timeout: Duration,
     /// `--limits.header-bytes`: bytes of a request's header block; more is answered 431.
     pub header_bytes: usize,
     /// `--limits.header-timeout`: time to send a request's header block; then the connection closes.
@@ -86,6 +91,8 @@ impl Default for Limits {
             inflight_bytes: 1024 * MIB,
             answer_bytes: 1024 * MIB,
             connections: 8192,
+            connections_per_address: 0,
+            idle_timeout: Duration::from_mins(15),
             header_bytes: MIB,
             header_timeout: Duration::from_secs(10),
             body_timeout: Duration::from_secs(30),
@@ -182,11 +189,7 @@ pub const ACCEPT_QUEUE_LEN: i32 = 4096;
 /// Open files that are not left to clients: the log has one for each 32 MiB, the other replicas have
 /// several connections each way. Where this is more than half of all, half has to do.
 pub const FILES_RESERVED: u64 = 1024;
-/// How long an HTTP/1 connection may rest between requests. Longer than the proxies that keep
-/// connections open for reuse usually wait, so that they close them and not we, in the middle of a
-/// request.
-pub const CONNECTION_IDLE: Duration = Duration::from_mins(5);
-/// How long it may rest when only one place in [`CONNECTIONS_PER_SPARE`] is free, or fewer: those that
+/// How long a connection may rest when only one place in [`CONNECTIONS_PER_SPARE`] is free, or fewer: those that
 /// rest must not shut out those that ask. Not a round number, at which many push again.
 pub const CONNECTION_IDLE_CROWDED: Duration = Duration::from_secs(12);
 /// Of so many places for connections, one is not for those that rest.
@@ -194,6 +197,21 @@ pub const CONNECTIONS_PER_SPARE: usize = 8;
 /// A sender of a body that falls `body_timeout` behind this pace does not get to finish. Whoever is
 /// ahead of it saves up no more than that, or a fast start would buy hours of standing still.
 pub const BODY_BYTES_PER_SECOND_MIN: u32 = 1024;
+/// The pace of a body that has a place while others wait for one. It may fall a quarter of
+/// `request_timeout` behind, so that they get theirs in time.
+pub const BODY_BYTES_PER_SECOND_CROWDED: u32 = 64 * 1024;
+/// Pieces that a body may come in, however short they are.
+pub const BODY_FRAMES_FREE: usize = 16 * KIB;
+/// It may have one more for so many bytes: a chunk for each line is fine.
+pub const BODY_FRAME_BYTES_MIN: usize = 8;
+/// A body that is no longer when decoded is parsed at once.
+pub const BODY_BYTES_SMALL: usize = 16 * KIB;
+/// One that is no longer than this does not wait behind longer ones.
+pub const BODY_BYTES_MEDIUM: usize = 2 * MIB;
+/// Of so many bytes of `inflight_bytes`, several large pushes leave one to the others.
+pub const INFLIGHT_BYTES_PER_SPARE: usize = 16;
+/// Bytes of a refusal that are logged; its client gets all of it.
+pub const REFUSAL_BYTES_LOGGED: usize = KIB;
 /// Bytes of each body, and of what is made of it, that do not count against `inflight_bytes`: pushes
 /// of a hundred series must be possible when others have used up the budget.
 pub const BODY_BYTES_FREE: usize = 64 * KIB;

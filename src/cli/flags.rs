@@ -358,7 +358,7 @@ pub(super) static FLAGS: &[Flag] = &[
     },
     Flag {
         name: "limits.concurrent-requests",
-        help: "Requests served at once, of those that bring a body and of the others each; one more \
+        help: "Requests served at once, of pushes up to 64 KiB, longer ones and others each; one more \
                waits for its turn, and is answered 503 after --limits.request-timeout.",
         slot: |s| Slot::Count((&mut s.limits.concurrent_requests).into(), AT_ONCE),
     },
@@ -379,6 +379,18 @@ pub(super) static FLAGS: &[Flag] = &[
         help: "Open client connections, if the process may open that many files; one more is closed at \
                once.",
         slot: |s| Slot::Count((&mut s.limits.connections).into(), AT_ONCE),
+    },
+    Flag {
+        name: "limits.connections-per-address",
+        help: "Open client connections of one IP address; one more is closed at once. 0 is \
+               no limit, as is right behind a balancer, where all have its address.",
+        slot: |s| Slot::Count((&mut s.limits.connections_per_address).into(), 0..=1 << 24),
+    },
+    Flag {
+        name: "limits.idle-timeout",
+        help: "How long a connection may rest before and between requests; keep it longer than \
+               a balancer keeps its connections.",
+        slot: |s| Slot::Timeout(&mut s.limits.idle_timeout),
     },
     Flag {
         name: "limits.header-bytes",

@@ -255,8 +255,8 @@ fn refuse_unsupported(settings: &Settings) -> Result<(), String> {
 /// Routes that a scrape must not hide.
 const FIXED_ROUTES: [&str; 6] =
     ["/status", "/-/healthy", "/-/ready", "/-/quit", "/-/metrics", "/api/v1"];
-/// Folders in which other routes live.
-const FIXED_FOLDERS: [&str; 4] = ["/api/v1/", "/static/", "/metrics/job/", "/metrics/job@base64/"];
+/// Folders in which other routes answer GET.
+const FIXED_FOLDERS: [&str; 2] = ["/api/v1/", "/static/"];
 
 /// The path of the scrape, without the trailing slash that upstream drops, too.
 fn telemetry_path(asked: &str) -> Result<String, String> {

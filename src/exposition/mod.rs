@@ -14,23 +14,27 @@
 pub mod float;
 pub mod goquote;
 pub mod media;
+mod meter;
 pub mod name;
 pub mod negotiate;
 pub mod protobuf;
 pub mod prototext;
 mod rules;
+mod sent;
 pub mod text;
 pub mod wire;
 
+pub use meter::Room;
 pub use protobuf::parse_protobuf;
 pub use prototext::FamilyHeader;
 pub use rules::{ParseError, ParseRules};
+pub use sent::{Understood, understand};
 pub use text::parse::parse_text;
 
 use crate::pb::client::MetricFamily;
 use media::BodyFormat;
 
-/// Parses a pushed body.
+/// Parses a body that keeps to its format.
 pub fn parse_body(
     format: BodyFormat,
     body: &[u8],

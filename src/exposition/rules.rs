@@ -115,4 +115,15 @@ pub enum ParseError {
     /// The body has too many parts: 413.
     #[error("{0}")]
     TooLarge(String),
+    /// The memory that it unfolds to was not granted: 503.
+    #[error("no memory is left to parse the body")]
+    NoRoom,
+}
+
+impl ParseError {
+    /// Adds the cause of a syntax error, if one is found, in a line of its own: upstream's stays whole.
+    pub(super) fn because(self, cause: impl FnOnce() -> Option<String>) -> ParseError {
+        let ParseError::Syntax(text) = &self else { return self };
+        cause().map(|cause| ParseError::Syntax(format!("{text}\ncause: {cause}"))).unwrap_or(self)
+    }
 }

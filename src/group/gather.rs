@@ -20,6 +20,7 @@ use crate::exposition::text::render::{write_header, write_samples};
 use crate::exposition::wire::{MetricsIter, encode_metrics};
 use crate::group::body::{Body, Exposition};
 use crate::group::chunked::{Chunk, Page};
+use crate::group::consistency::suffix_collision;
 use crate::group::deflate::Deflated;
 use crate::group::family::FamilyEntry;
 use crate::group::render_cache::{Facts, Form, RenderCache};
@@ -31,7 +32,8 @@ use crate::trials::{self, Bug};
 impl View {
     /// The body of a scrape in this format, compressed if asked for. `own` are families that the
     /// answering replica adds; where one has the name of a stored family, its header counts and its
-    /// samples come first. One whose type differs from the stored family's is left out.
+    /// samples come first. One whose type differs from the stored family's is left out, as is one
+    /// whose lines would have the name of a stored family's.
     pub fn exposition(&self, own: &[MetricFamily], format: Format, gzip: bool) -> Exposition {
         let wish = Wish { gzip, keep: true };
         self.exposition_within(own, format, wish, &mut |_| true).unwrap_or_default()
@@ -47,6 +49,8 @@ impl View {
         room: &mut dyn FnMut(usize) -> bool,
     ) -> Option<Exposition> {
         let mut own = own_families(own);
+        let stored = |name: &str| self.families().get(name).map(|family| family.kind);
+        own.retain(|own| suffix_collision(own.name, own.kind, stored).is_none());
         own.sort_by(|a, b| a.name.cmp(b.name));
         let mut gatherer = Gatherer { body: Body::new(wish.gzip, wish.keep, room), format };
         let mut own = &*own;

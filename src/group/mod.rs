@@ -67,9 +67,10 @@ pub use key::GroupingKey;
 pub use mutation::{
     Batch, Change, Mutation, Outcome, PushMode, PushedFamily, RequestId, StateLimits, Terms,
 };
+pub(crate) use refusal::shorten;
 pub use rekey::Rekeyed;
 pub use restore::{Restore, RestoreError};
-pub use sanitize::{PushRules, is_showable, prepare_push};
+pub use sanitize::{PushRules, drop_repeated_bounds, is_showable, prepare_push};
 pub use store::GroupStore;
 pub use stored::{Group, StoredFamily};
 pub use times::{PUSH_FAILURE_TIME, PUSH_TIME};

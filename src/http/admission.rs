@@ -1,19 +1,17 @@
 //! The first step of each request: whether a handler gets it, and which, once there is a place for it.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use http::header::{ALLOW, HOST};
+use http::header::{ALLOW, HOST, TRANSFER_ENCODING};
 use http::request::Parts;
 use http::{Method, StatusCode, Version};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::Instant;
+use tokio::sync::OwnedSemaphorePermit;
 
-use super::answer::error::ApiError;
 use super::answer::reply::{self, Reply};
 use super::edge::{Call, Edge};
 use super::observe;
 use super::options::Options;
+use super::places::Places;
 use super::request::body::BodyReader;
 use super::router::{Decision, GroupVerb, Route, Router};
 use crate::telemetry::Refusal;
@@ -21,10 +19,8 @@ use crate::telemetry::Refusal;
 /// The routes, and the places of those who are served at once.
 pub(super) struct Admission {
     router: Router,
-    /// For requests that bring no body.
-    requests: Arc<Semaphore>,
-    /// For those that bring one: while these stand still, all others go on.
-    uploads: Arc<Semaphore>,
+    /// For all but pushes, which get theirs while their bodies are read.
+    requests: Places,
 }
 
 /// What becomes of a request.
@@ -32,7 +28,7 @@ pub(super) enum Admitted {
     /// The handler of a route answers it.
     Yes {
         route: Route,
-        /// Taken until the answer is sent.
+        /// Taken until the answer is made.
         place: Option<OwnedSemaphorePermit>,
         waited: Duration,
     },
@@ -49,11 +45,9 @@ impl From<Reply> for Admitted {
 impl Admission {
     pub(super) fn new(options: &Options) -> Admission {
         let Options { route_prefix, telemetry_path, enable_admin_api, limits, .. } = options;
-        let places = limits.concurrent_requests.min(Semaphore::MAX_PERMITS);
         Admission {
             router: Router::new(route_prefix, telemetry_path, *enable_admin_api),
-            requests: Arc::new(Semaphore::new(places)),
-            uploads: Arc::new(Semaphore::new(places)),
+            requests: Places::new(limits),
         }
     }
 
@@ -67,25 +61,23 @@ impl Admission {
         if let Some(reply) = head_fault(edge, call.head) {
             return reply.into();
         }
-        let (begun, limits) = (Instant::now(), &edge.options.limits);
         let Parts { method, uri, .. } = call.head;
         let routed = self.router.route(method.as_str(), uri.path(), uri.query());
-        let reads_body = routed.decodes_body && body.is_gzip();
-        // Taken before the first byte of a body is read, so that it bounds those who hold some.
-        let places = self.places_for(&routed.decision, reads_body);
-        let place = one_of(places, limits.request_timeout).await;
-        if place.is_none() && places.is_some() {
-            let reply = edge.refuse(call, &ApiError::Overload(limits.concurrent_requests));
-            let route =
-                if let Decision::Handle(route) = routed.decision { Some(route) } else { None };
-            return Admitted::No { route, reply };
-        }
-        let waited = begun.elapsed();
-        if reads_body && let Err(error) = body.check_gzip_header().await {
+        // An empty push would empty its group, and is more likely a compressor that failed.
+        let may_be_empty = !matches!(*method, Method::PUT | Method::POST);
+        if routed.decodes_body
+            && let Err(error) = body.check_gzip_header(may_be_empty).await
+        {
             return edge.refuse(call, &error).into();
         }
         match routed.decision {
-            Decision::Handle(route) => Admitted::Yes { route, place, waited },
+            Decision::Handle(route) if needs_place(&route) => match self.requests.take().await {
+                Ok((place, waited)) => Admitted::Yes { route, place: Some(place), waited },
+                Err(error) => {
+                    Admitted::No { reply: edge.refuse_on(&route, call, &error), route: Some(route) }
+                }
+            },
+            Decision::Handle(route) => Admitted::Yes { route, place: None, waited: Duration::ZERO },
             Decision::Redirect { status, location }
                 if status == StatusCode::MOVED_PERMANENTLY && is_change(method, &location) =>
             {
@@ -99,34 +91,21 @@ impl Admission {
     pub(super) fn decision(&self, head: &Parts) -> Decision {
         self.router.route(head.method.as_str(), head.uri.path(), head.uri.query()).decision
     }
+}
 
-    /// The places of which a request needs one, if it does.
-    fn places_for(&self, decision: &Decision, reads_body: bool) -> Option<&Arc<Semaphore>> {
-        if reads_body {
-            return Some(&self.uploads);
-        }
-        let Decision::Handle(route) = decision else { return None };
-        match route {
-            Route::Group(group) if group.verb != GroupVerb::Delete => Some(&self.uploads),
-            // Whoever watches the process must get an answer when it is busy, too.
-            Route::Healthy | Route::Ready | Route::OwnMetrics | Route::ApiCluster => None,
-            _ => Some(&self.requests),
-        }
+/// Whether a request waits for a place before its handler gets it.
+fn needs_place(route: &Route) -> bool {
+    match route {
+        Route::Group(group) => group.verb == GroupVerb::Delete,
+        // Whoever watches the process must get an answer when it is busy, too.
+        Route::Healthy | Route::Ready | Route::OwnMetrics | Route::ApiCluster => false,
+        _ => true,
     }
 }
 
 /// Whether a request that leads there is to change a group.
 fn is_change(method: &Method, path: &str) -> bool {
     [Method::PUT, Method::POST, Method::DELETE].contains(method) && path.contains("/metrics/job")
-}
-
-/// One of these places, if there are any and one becomes free in time.
-async fn one_of(
-    places: Option<&Arc<Semaphore>>,
-    patience: Duration,
-) -> Option<OwnedSemaphorePermit> {
-    let place = Arc::clone(places?).acquire_owned();
-    tokio::time::timeout(patience, place).await.ok()?.ok()
 }
 
 /// The answer to a header block that HTTP or our limit forbids.
@@ -136,14 +115,40 @@ fn head_fault(edge: &Edge, head: &Parts) -> Option<Reply> {
         let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
         return Some(reply::closing(status, "431 Request Header Fields Too Large"));
     }
+    // hyper looks at the last coding only, and would hand on what the others have encoded.
+    let mut codings = head.headers.get_all(TRANSFER_ENCODING).iter();
+    if let Some(first) = codings.next()
+        && (!first.as_bytes().eq_ignore_ascii_case(b"chunked") || codings.next().is_some())
+    {
+        return Some(reply::closing(StatusCode::NOT_IMPLEMENTED, "Unsupported transfer encoding"));
+    }
+    // A target without its slash is read as the name of a host.
+    if head.uri.path().is_empty() {
+        return Some(bad_request("400 Bad Request"));
+    }
     // HTTP/1.1 wants exactly one.
-    match head.headers.get_all(HOST).iter().count() {
-        0 if head.version == Version::HTTP_11 => {
+    let mut hosts = head.headers.get_all(HOST).iter();
+    match (hosts.next(), hosts.next()) {
+        (None, _) if head.version == Version::HTTP_11 => {
             Some(bad_request("400 Bad Request: missing required Host header"))
         }
-        0 | 1 => None,
-        _ => Some(bad_request("400 Bad Request: too many Host headers")),
+        (_, Some(_)) => Some(bad_request("400 Bad Request: too many Host headers")),
+        (Some(host), _) if !is_host(host.as_bytes()) => {
+            Some(bad_request("400 Bad Request: malformed Host header"))
+        }
+        _ => None,
     }
+}
+
+/// Whether it has only the characters of a host and its port, and brackets only around an address.
+fn is_host(host: &[u8]) -> bool {
+    let is_plain = |part: &[u8]| {
+        part.iter().all(|byte| byte.is_ascii_alphanumeric() || b".:-_~%!$&'()*+,;=".contains(byte))
+    };
+    let Some(rest) = host.strip_prefix(b"[") else { return is_plain(host) };
+    let mut parts = rest.splitn(2, |byte| *byte == b']');
+    parts.next().is_some_and(is_plain)
+        && parts.next().is_some_and(|port| matches!(port, [] | [b':', ..]) && is_plain(port))
 }
 
 /// The answer for a request that no handler gets.

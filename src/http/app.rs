@@ -10,14 +10,13 @@ use axum::response::{IntoResponse as _, Response};
 use http::header::{CONNECTION, HeaderValue};
 use http::{Request, StatusCode};
 use http_body::Body as _;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::admission::{Admission, Admitted};
 use super::answer::error::ApiError;
 use super::answer::reply::{self, Reply};
-use super::budget::Budget;
 use super::connection::InProgress;
 use super::edge::{Call, Edge};
 use super::handlers::{
@@ -25,7 +24,8 @@ use super::handlers::{
 };
 use super::observe;
 use super::options::Options;
-use super::request::body::{BodyReader, RequestBody};
+use super::places::{Addresses, Visit};
+use super::request::body::{Bodies, BodyReader, RequestBody};
 use super::router::{GroupVerb, Route};
 use super::spans;
 use crate::raft::Replica;
@@ -41,7 +41,8 @@ pub(crate) struct App {
 struct Inner {
     edge: Edge,
     admission: Admission,
-    bodies: Budget,
+    bodies: Bodies,
+    addresses: Addresses,
     connections: Arc<Semaphore>,
 }
 
@@ -64,7 +65,8 @@ impl App {
         let connections = options.limits.connections.min(Semaphore::MAX_PERMITS);
         let inner = Inner {
             admission: Admission::new(&options),
-            bodies: Budget::of_bodies(&options.limits),
+            bodies: Bodies::new(&options.limits),
+            addresses: Addresses::default(),
             connections: Arc::new(Semaphore::new(connections)),
             edge: Edge::new(options, replica, metrics, quit),
         };
@@ -72,8 +74,13 @@ impl App {
     }
 
     /// A place for one more connection, if there is one; all listeners share them.
-    pub(super) fn connection_slot(&self) -> Result<OwnedSemaphorePermit, TryAcquireError> {
-        Arc::clone(&self.inner.connections).try_acquire_owned()
+    pub(super) fn connection_slot(
+        &self,
+        peer: SocketAddr,
+    ) -> Option<(OwnedSemaphorePermit, Visit)> {
+        let Inner { edge, addresses, connections, .. } = &*self.inner;
+        let visit = addresses.admit(peer.ip(), edge.options.limits.connections_per_address)?;
+        Some((Arc::clone(connections).try_acquire_owned().ok()?, visit))
     }
 
     /// The app as a service. All routes are one fallback: upstream's routes have rules of their own
@@ -99,9 +106,10 @@ impl App {
         let span = spans::request(edge, admission, call, announced).or_fail("the client went away");
         let mut reply = span.around(pin!(self.take_steps(call, &mut body, announced))).await;
         spans::answer(span.done(), &mut reply);
+        let is_unread = !body.has_ended();
         body.dismiss(Arc::clone(&in_progress));
         // Whoever keeps the connection would be cut off in the end; told so, it goes elsewhere in time.
-        if edge.replica.is_retiring() {
+        if is_unread || edge.replica.is_retiring() {
             reply.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         reply.body_mut().hold(Box::new(in_flight));
@@ -131,8 +139,12 @@ impl App {
             Admitted::Yes { route, place, waited } => {
                 call.waited = waited;
                 let answered = dispatch(edge, call, body, &route).await;
-                let mut reply = answered.unwrap_or_else(|error| edge.refuse(call, &error));
-                reply.body_mut().hold(Box::new(place));
+                let mut reply =
+                    answered.unwrap_or_else(|error| edge.refuse_on(&route, call, &error));
+                // Any other answer is made by now, and who reads it slowly keeps nobody out.
+                if route == Route::ApiSnapshot {
+                    reply.body_mut().hold(Box::new(place));
+                }
                 (route, reply)
             }
         };

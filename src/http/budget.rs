@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::limits::{ANSWER_BYTES_FREE, BODY_BYTES_FREE, Limits};
+use crate::limits::{ANSWER_BYTES_FREE, BODY_BYTES_FREE, INFLIGHT_BYTES_PER_SPARE, Limits};
 
 const GRAIN_BYTES: usize = 1024;
 
@@ -86,6 +86,22 @@ impl Lease {
         Ok(())
     }
 
+    /// As [`Lease::grow_to`] for a body that unfolds, within a budget of `all` bytes. Large ones together
+    /// leave some to the others. One that fails gives back all at once, or its rivals would fail, too.
+    pub(super) fn unfold_to(&mut self, bytes: usize, all: usize) -> Result<(), Exhausted> {
+        let held = self.held.as_ref().map_or(0, |held| held.num_permits() * GRAIN_BYTES);
+        let counted = bytes.saturating_sub(self.budget.free_bytes);
+        if counted <= held {
+            return Ok(());
+        }
+        let spare = all / INFLIGHT_BYTES_PER_SPARE;
+        let others =
+            all.saturating_sub(self.budget.grains.available_permits() * GRAIN_BYTES + held);
+        let crowds = counted.min(others) > spare && counted.saturating_add(others) > all - spare;
+        let grown = if crowds { Err(Exhausted) } else { self.grow_to(bytes) };
+        grown.inspect_err(|_| self.held = None)
+    }
+
     fn go_beyond(&mut self) -> Result<(), Exhausted> {
         let beyond = self.budget.beyond.as_ref().ok_or(Exhausted)?;
         self.beyond = Some(Arc::clone(beyond).try_acquire_owned().map_err(|_| Exhausted)?);
@@ -112,6 +128,19 @@ mod tests {
         assert_eq!(budget.lease().grow_to(free), Ok(()), "small bodies are always possible");
         drop(second);
         assert_eq!(first.grow_to(free + 32 * 1024), Ok(()));
+    }
+
+    #[test]
+    fn large_bodies_leave_room_for_others() {
+        let all = 64 << 20;
+        let budget = Budget::of_bodies(&Limits { inflight_bytes: all, ..Limits::default() });
+        let unfold =
+            |lease: &mut Lease, mib: usize| lease.unfold_to(BODY_BYTES_FREE + (mib << 20), all);
+        let [mut first, mut second] = [(); 2].map(|()| budget.lease());
+        assert_eq!((unfold(&mut first, 30), unfold(&mut second, 30)), (Ok(()), Ok(())));
+        assert_eq!(unfold(&mut budget.lease(), 4), Ok(()));
+        assert_eq!(unfold(&mut second, 31), Err(Exhausted));
+        assert_eq!(unfold(&mut first, 64), Ok(()), "one alone may have all");
     }
 
     #[test]

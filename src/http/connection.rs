@@ -17,8 +17,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, Sleep, sleep_until};
 
 use crate::limits::{
-    ANSWER_BYTES_PER_SECOND_MIN, CONNECTION_IDLE, CONNECTION_IDLE_CROWDED, CONNECTIONS_PER_SPARE,
-    Limits,
+    ANSWER_BYTES_PER_SECOND_MIN, CONNECTION_IDLE_CROWDED, CONNECTIONS_PER_SPARE, Limits,
 };
 
 /// What is going on in a connection, shared between its socket and its requests.
@@ -78,6 +77,7 @@ pub(super) struct BoundedIo<S> {
     slots_spared: usize,
     activity: Arc<Activity>,
     header_timeout: Duration,
+    idle_timeout: Duration,
     write_timeout: Duration,
     /// What the running read wait is for, and how many requests had begun when it started.
     awaited: Option<(Awaited, u64)>,
@@ -147,6 +147,7 @@ impl<S> BoundedIo<S> {
             slots_spared: limits.connections / CONNECTIONS_PER_SPARE,
             activity,
             header_timeout: limits.header_timeout,
+            idle_timeout: limits.idle_timeout,
             write_timeout: limits.body_timeout,
             awaited: None,
             rested: Duration::ZERO,
@@ -183,13 +184,12 @@ impl<S> BoundedIo<S> {
             return Poll::Pending;
         };
         if self.awaited.is_none_or(|(_, since)| since != begun) {
-            // Who has just connected has something to say.
-            let patience = if begun == 0 { self.header_timeout } else { CONNECTION_IDLE_CROWDED };
+            // Also before its first request: balancers open connections ahead.
             self.awaited = Some((Awaited::Request, begun));
             self.rested = Duration::ZERO;
-            self.read_timer.arm(patience);
+            self.read_timer.arm(self.piece_of_rest());
         }
-        let rests = begun > 0 && self.awaited == Some((Awaited::Request, begun));
+        let rests = self.awaited == Some((Awaited::Request, begun));
         while self.read_timer.is_over(context) {
             if !rests {
                 self.activity.header_too_slow.store(true, Ordering::Relaxed);
@@ -199,16 +199,21 @@ impl<S> BoundedIo<S> {
                 // Reads as the end of the connection, since there is nothing wrong with it.
                 return Poll::Ready(Ok(()));
             }
-            self.read_timer.arm(CONNECTION_IDLE_CROWDED);
+            self.read_timer.arm(self.piece_of_rest());
         }
         Poll::Pending
     }
 
+    /// How long a rest goes on until it is looked at again.
+    fn piece_of_rest(&self) -> Duration {
+        self.idle_timeout.saturating_sub(self.rested).min(CONNECTION_IDLE_CROWDED)
+    }
+
     /// Counts one more piece of a rest, and tells whether it was the last.
     fn has_rested(&mut self) -> bool {
-        self.rested += CONNECTION_IDLE_CROWDED;
+        self.rested += self.piece_of_rest();
         let crowded = self.slot.semaphore().available_permits() <= self.slots_spared;
-        crowded || self.rested >= CONNECTION_IDLE
+        crowded || self.rested >= self.idle_timeout
     }
 
     fn written(
@@ -331,12 +336,6 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn gives_up_on_a_client_that_connects_and_is_silent() {
-        let (_client, mut io, _) = short();
-        assert!(is_timed_out(&mut io).await);
-    }
-
-    #[tokio::test]
     async fn gives_up_on_half_a_header_block() {
         let (mut client, mut io, _) = short();
         client.write_all(b"GE").await.unwrap();
@@ -367,9 +366,12 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn rests_as_long_as_there_is_room() {
         let few = Limits::default().connections / CONNECTIONS_PER_SPARE;
-        for (free, rest) in [(few + 1, CONNECTION_IDLE), (few, CONNECTION_IDLE_CROWDED)] {
+        let (long, brief) = (Duration::from_mins(15), CONNECTION_IDLE_CROWDED);
+        for (free, rest, requests) in
+            [(few + 1, long, 0), (few + 1, long, 1), (few, brief, 0), (few, brief, 1)]
+        {
             let (_client, mut io, activity) = beside(free, Duration::from_millis(10));
-            drop(activity.begin());
+            (0..requests).for_each(|_| drop(activity.begin()));
             let started = Instant::now();
             assert_eq!(io.read(&mut [0]).await.unwrap(), 0, "an end without an error");
             let rested = started.elapsed();
@@ -383,7 +385,7 @@ mod tests {
         let (_client, mut io, activity) = short();
         let (request, mut buffer) = (activity.begin(), [0]);
         let rest = async { tokio::join!(io.read(&mut buffer), async { drop(request) }).0 };
-        let read = tokio::time::timeout(2 * CONNECTION_IDLE, rest).await;
+        let read = tokio::time::timeout(2 * Limits::default().idle_timeout, rest).await;
         assert_eq!(read.expect("the rest ends").unwrap(), 0);
     }
 

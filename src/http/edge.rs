@@ -1,24 +1,27 @@
 //! What every handler needs: what all requests share, one call, and work for other threads.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use http::StatusCode;
 use http::header::{HeaderName, HeaderValue};
 use http::request::Parts;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::answer::document;
 use super::answer::error::ApiError;
 use super::answer::reply::{self, Reply};
 use super::budget::{Budget, Lease};
 use super::demand::Demand;
 use super::options::Options;
-use super::request::consistency::consistency;
+use super::parsers::Parsers;
+use super::request::consistency::{consistency, read_timeout};
 use super::request::doubts;
+use super::router::Route;
 use super::spans;
+use crate::group::shorten;
+use crate::limits::REFUSAL_BYTES_LOGGED;
 use crate::raft::{Applied, Reading, Replica};
 use crate::telemetry::Metrics;
 use crate::telemetry::trace::Span;
@@ -42,8 +45,7 @@ pub(super) struct Edge {
     /// What kinds of scrapes are worth a cache.
     pub(super) demand: Demand,
     answers: Budget,
-    /// Large bodies are parsed by as many threads as there are processors, not by all at once.
-    parsers: Arc<Semaphore>,
+    pub(super) parsers: Parsers,
 }
 
 /// Who asks for what, without the body.
@@ -101,7 +103,7 @@ impl Edge {
         Edge {
             demand: Demand::default(),
             answers: Budget::of_answers(&options.limits),
-            parsers: Arc::new(Semaphore::new(parsers)),
+            parsers: Parsers::new(parsers),
             options,
             replica,
             metrics,
@@ -116,6 +118,7 @@ impl Edge {
         }
         let (method, logged_source, err) = (&call.head.method, call.peer, error.text());
         spans::refused(error, &err);
+        let err = &*shorten(&err, REFUSAL_BYTES_LOGGED);
         match error {
             ApiError::Internal(_) => {
                 tracing::error!(%method, %logged_source, err, "request failed");
@@ -124,6 +127,17 @@ impl Edge {
             _ => tracing::debug!(%method, %logged_source, err, "request refused"),
         }
         error.reply()
+    }
+
+    /// The same in the form that the answers of a route have.
+    pub(super) fn refuse_on(&self, route: &Route, call: Call<'_>, error: &ApiError) -> Reply {
+        let reply = self.refuse(call, error);
+        match route {
+            Route::ApiMetrics | Route::ApiStatus | Route::ApiUsage => {
+                document::failure(reply, &error.text())
+            }
+            _ => reply,
+        }
     }
 
     /// Redirects a change because of its path. Most clients take that for success.
@@ -158,14 +172,6 @@ impl Edge {
         self.answers.lease()
     }
 
-    /// Waits for a turn to parse a large body.
-    pub(super) async fn parser_turn(
-        &self,
-        deadline: Instant,
-    ) -> Result<OwnedSemaphorePermit, ApiError> {
-        turn(&self.parsers, deadline).await
-    }
-
     /// The state, as fresh as the request or else the flags want it.
     pub(super) async fn read(&self, call: Call<'_>) -> Result<Reading, ApiError> {
         let consistency = consistency(call.query(), &self.options)?;
@@ -174,21 +180,14 @@ impl Edge {
 
     /// When a read that begins now must have its answer from the replica.
     pub(super) fn read_deadline(&self, call: Call<'_>) -> Instant {
-        Instant::now() + self.options.read_timeout.saturating_sub(call.waited)
+        let timeout = read_timeout(&call.head.headers, self.options.read_timeout);
+        Instant::now() + timeout.saturating_sub(call.waited)
     }
 
     /// The same for a change.
     pub(super) fn deadline(&self, call: Call<'_>) -> Instant {
         Instant::now() + self.options.limits.request_timeout.saturating_sub(call.waited)
     }
-}
-
-async fn turn(
-    parsers: &Arc<Semaphore>,
-    deadline: Instant,
-) -> Result<OwnedSemaphorePermit, ApiError> {
-    let turn = tokio::time::timeout_at(deadline, Arc::clone(parsers).acquire_owned()).await;
-    turn.ok().and_then(Result::ok).ok_or(ApiError::ParsersBusy)
 }
 
 /// Runs what may take long outside the runtime's threads.
@@ -202,19 +201,4 @@ pub(super) async fn offload<T: Send + 'static>(
     let span = Span::current();
     let done = tokio::task::spawn_blocking(move || span.during(work)).await;
     done.map_err(|error| ApiError::Internal(error.to_string()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn who_gets_no_turn_to_parse_is_told_so() {
-        let parsers = Arc::new(Semaphore::new(1));
-        let deadline = Instant::now() + Duration::from_secs(1);
-        let first = turn(&parsers, deadline).await.unwrap();
-        assert_eq!(turn(&parsers, deadline).await.unwrap_err(), ApiError::ParsersBusy);
-        drop(first);
-        assert!(turn(&parsers, deadline).await.is_ok());
-    }
 }

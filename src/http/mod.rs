@@ -24,6 +24,8 @@ pub(crate) mod fuzzing;
 mod handlers;
 mod observe;
 mod options;
+mod parsers;
+mod places;
 mod request;
 mod router;
 mod serve;

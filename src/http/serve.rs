@@ -54,7 +54,7 @@ pub(crate) async fn serve(
                 }
             }
         };
-        let Ok(slot) = app.connection_slot() else {
+        let Some((slot, visit)) = app.connection_slot(peer) else {
             app.metrics().observe_refusal(Refusal::Connections);
             tracing::debug!(source = %peer, "too many connections, closed a new one");
             continue;
@@ -70,6 +70,7 @@ pub(crate) async fn serve(
         let limits = limits.clone();
         let abandoned = abandon.clone();
         drop(tokio::spawn(async move {
+            let _until_it_ends = visit;
             tokio::select! {
                 () = connection.run(&limits) => {}
                 () = abandoned.cancelled() => {}

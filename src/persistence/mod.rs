@@ -17,8 +17,8 @@ use prost::encoding::encode_varint;
 use crate::clock::UnixNanos;
 use crate::exposition::{ParseRules, parse_protobuf};
 use crate::group::{
-    Change, GroupingKey, PUSH_FAILURE_TIME, PUSH_TIME, PushMode, PushRules, is_showable,
-    prepare_push,
+    Change, GroupingKey, PUSH_FAILURE_TIME, PUSH_TIME, PushMode, PushRules, drop_repeated_bounds,
+    is_showable, prepare_push,
 };
 use crate::pb::client::{Gauge, MetricFamily};
 
@@ -139,7 +139,9 @@ fn family_of(message: &[u8]) -> Result<MetricFamily, String> {
     delimited.extend_from_slice(message);
     let families =
         parse_protobuf(&delimited, &ParseRules::UNLIMITED).map_err(|err| err.to_string());
-    families?.pop().ok_or_else(|| "it is empty".to_owned())
+    let mut family = families?.pop().ok_or_else(|| "it is empty".to_owned())?;
+    family.metric.iter_mut().for_each(drop_repeated_bounds);
+    Ok(family)
 }
 
 #[cfg(test)]

@@ -18,6 +18,18 @@ fn shown(change: &Change) -> String {
 }
 
 #[test]
+fn of_a_quantile_or_bucket_that_was_stored_twice_the_first_stays() {
+    let parsed = |text: &str| {
+        crate::exposition::parse_text(text.as_bytes(), &ParseRules::UNLIMITED).unwrap().remove(0)
+    };
+    for (kind, series) in [("summary", "s{quantile=\"1\"}"), ("histogram", "s_bucket{le=\"1\"}")] {
+        let once = format!("# TYPE s {kind}\n{series} 1\n");
+        let twice = parsed(&format!("{once}{series} 2\n"));
+        assert_eq!(family_of(&twice.encode_to_vec()), Ok(parsed(&once)));
+    }
+}
+
+#[test]
 fn a_file_of_the_original_is_read() {
     assert!(is_persistence_file(FILE));
     let past = read(FILE, &RULES).unwrap();

@@ -189,9 +189,14 @@ fn curl_refused_posted_and_deleted() {
             "echo 'n 1' | curl -sS --fail --data-binary @- http://$GATEWAY/metrics/job/a",
         );
         check(&server, &["m{instance=\"b\",job=\"a\"} 1", "n{instance=\"\",job=\"a\"} 1"], &[]);
-        // --data instead of --data-binary strips the line end, the best known mistake.
-        let said = shell(&server, "echo 'm 1' | curl -sS --data @- http://$GATEWAY/metrics/job/a");
-        assert_eq!(said, "text format parsing error in line 1: unexpected end of input stream\n");
+        // --data instead of --data-binary strips the line ends, the best known mistake.
+        let said = shell(
+            &server,
+            "printf '# TYPE m untyped\\nm 1\\n' | curl -sS --data @- http://$GATEWAY/metrics/job/a",
+        );
+        let refusal = "text format parsing error in line 1: unexpected end of input stream\n";
+        assert!(said.starts_with(refusal), "{said}");
+        assert_eq!(said.contains("--data-binary"), !server.is_original(), "{said}");
         shell(&server, "curl -sS --fail -X DELETE http://$GATEWAY/metrics/job/a/instance/b");
         check(&server, &["n{instance=\"\",job=\"a\"} 1"], &["m{"]);
         shell(

@@ -286,23 +286,6 @@ fn a_body_that_never_ends() {
     assert_alive(&server);
 }
 
-/// The rest of a request that has its answer is not the header block of the next one.
-#[test]
-fn a_body_that_comes_after_its_answer() {
-    let server = Server::gate(&["--limits.header-timeout=500ms"]);
-    let mut client = TcpStream::connect(server.addr()).unwrap();
-    let head = b"GET /-/healthy HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\n";
-    client.write_all(head).unwrap();
-    assert_eq!(read_response(&mut client, false).unwrap().status, 200);
-    client.write_all(b"a 1\n").unwrap();
-    // Longer than a header block may take, the connection does not end.
-    client.set_read_timeout(Some(Duration::from_secs(1))).unwrap();
-    assert_eq!(client.read(&mut [0]).unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
-    client.set_read_timeout(Some(PATIENCE)).unwrap();
-    client.write_all(b"GET /-/healthy HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
-    assert_eq!(read_response(&mut client, false).unwrap().status, 200);
-}
-
 #[test]
 fn a_body_that_ends_early() {
     let server = Server::gate(&[]);
@@ -319,89 +302,23 @@ fn a_body_that_ends_early() {
     assert_alive(&server);
 }
 
+/// Whoever watches the process learns how it is, also when a snapshot that nobody reads keeps all others out.
 #[test]
 fn too_many_requests_at_once() {
-    let server = Server::gate(&["--limits.concurrent-requests=2", "--limits.request-timeout=3s"]);
-    let held: Vec<TcpStream> = (0..2)
-        .map(|job| {
-            let mut client = TcpStream::connect(server.addr()).unwrap();
-            client.set_read_timeout(Some(PATIENCE)).unwrap();
-            let head = format!(
-                "PUT /metrics/job/{job} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\
-                 Content-Length: 4\r\nExpect: 100-continue\r\n\r\n"
-            );
-            client.write_all(head.as_bytes()).unwrap();
-            // The interim answer shows that the request is being served.
-            let mut interim = [0; 25];
-            client.read_exact(&mut interim).unwrap();
-            client
-        })
-        .collect();
-    let answer = server.send("PUT", "/metrics/job/j", "a 1\n");
-    assert_refused(&answer, 503, "--limits.concurrent-requests");
-    assert!(answer.header("Retry-After").is_some());
-    // Who brings no body does not wait for those of others.
-    assert_eq!(server.send("GET", "/metrics", "").status, 200);
-    assert_eq!(server.send("DELETE", "/metrics/job/j", "").status, 202);
-    // One that finds room in time is served as if nothing had been.
-    std::thread::scope(|scope| {
-        let waits = scope.spawn(|| server.send("PUT", "/metrics/job/j", "a 1\n").status);
-        std::thread::sleep(Duration::from_millis(200));
-        assert!(!waits.is_finished());
-        for mut client in held {
-            client.write_all(b"a 1\n").unwrap();
-            assert_eq!(read_response(&mut client, false).unwrap().status, 200);
-        }
-        assert_eq!(waits.join().unwrap(), 200);
-    });
-    assert_alive(&server);
-}
-
-/// Whether a body is gzip is looked at before all else; those who are asked for it count, too.
-#[test]
-fn too_many_bodies_that_are_looked_into() {
-    let server = Server::gate(&["--limits.concurrent-requests=2", "--limits.request-timeout=1s"]);
-    let start = |target: &str| {
-        let mut client = TcpStream::connect(server.addr()).unwrap();
-        let head = format!(
-            "PUT {target} HTTP/1.1\r\nHost: x\r\nContent-Encoding: gzip\r\n\
-             Content-Length: 10\r\nExpect: 100-continue\r\n\r\n"
-        );
-        client.write_all(head.as_bytes()).unwrap();
-        client
-    };
-    let held = ["/metrics/job/j", "/nowhere"].map(|target| {
-        let mut client = start(target);
-        client.set_read_timeout(Some(PATIENCE)).unwrap();
-        // The interim answer shows that the body is waited for.
-        let mut interim = [0; 25];
-        client.read_exact(&mut interim).unwrap();
-        assert!(interim.starts_with(b"HTTP/1.1 100 "));
-        client
-    });
-    for target in ["/metrics/job/j", "/nowhere"] {
-        let answer = read_response(&mut start(target), false).unwrap();
-        assert_refused(&answer, 503, "--limits.concurrent-requests");
-    }
-    assert_eq!(server.send("GET", "/-/healthy", "").status, 200);
-    drop(held);
-    eventually(PATIENCE, "room for a request", || {
-        (server.send("PUT", "/metrics/job/j", "a 1\n").status == 200).then_some(())
-    });
-    assert_alive(&server);
-}
-
-/// Whoever watches the process learns how it is, also when answers that nobody reads keep all others out.
-#[test]
-fn too_many_answers_that_nobody_reads() {
-    let server = Server::gate(&["--limits.concurrent-requests=1", "--limits.request-timeout=3s"]);
-    let large = format!("a{{x=\"{}\"}} 1\n", "y".repeat(1_000_000));
+    let server = Server::gate(&[
+        "--limits.concurrent-requests=1",
+        "--limits.request-timeout=3s",
+        "--web.enable-admin-api",
+    ]);
     for group in 0..16 {
+        // A snapshot is compressed.
+        let noise: String = (0..30_000).map(|_| format!("{:x}", rand::random::<u128>())).collect();
+        let large = format!("a{{x=\"{noise}\"}} 1\n");
         let answer = server.send("PUT", &format!("/metrics/job/j/group/{group}"), &large);
         assert_eq!(answer.status, 200);
     }
     let mut reader = TcpStream::connect(server.addr()).unwrap();
-    reader.write_all(b"GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
+    reader.write_all(b"GET /api/v1/admin/snapshot HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
     assert_eq!(http::read_head(&mut reader).unwrap().status, 200);
     assert_refused(&server.send("GET", "/metrics", ""), 503, "--limits.concurrent-requests");
     for target in ["/-/healthy", "/-/ready", "/-/metrics", "/api/v1/cluster"] {

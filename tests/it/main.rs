@@ -24,6 +24,7 @@ mod completion;
 mod ctl;
 mod drill;
 mod durability;
+mod edge;
 mod flags;
 mod harness;
 mod import;

@@ -16,7 +16,8 @@ use crate::exposition::FamilyHeader;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::protobuf::write_delimited;
-use crate::group::{Group, PUSH_FAILURE_TIME, PUSH_TIME};
+use crate::exposition::wire::{MetricsIter, encode_metrics};
+use crate::group::{Group, PUSH_FAILURE_TIME, PUSH_TIME, drop_repeated_bounds};
 
 /// Between two tries.
 pub(super) const PAUSE: Duration = Duration::from_millis(200);
@@ -86,7 +87,10 @@ pub(super) fn body_of(group: &Group) -> Vec<u8> {
     let pushed = |name: &str| ![PUSH_TIME, PUSH_FAILURE_TIME].contains(&name);
     for family in group.families().filter(|family| pushed(family.name())) {
         let header = FamilyHeader { name: family.name(), help: family.help(), kind: family.kind() };
-        write_delimited(&mut body, header, &family.metrics(), PROTOBUF.escaping);
+        let stored = family.metrics();
+        let mut metrics: Vec<_> = MetricsIter::new(&stored).filter_map(|m| m.decode()).collect();
+        metrics.iter_mut().for_each(drop_repeated_bounds);
+        write_delimited(&mut body, header, &encode_metrics(&metrics), PROTOBUF.escaping);
     }
     body
 }

@@ -9,6 +9,7 @@ use std::str::from_utf8;
 use prost::Message as _;
 
 use crate::exposition::goquote::quote;
+use crate::exposition::meter::{FOLDED_BYTES, LABEL_BYTES, Meter, PART_BYTES, Room};
 use crate::exposition::wire::{Fields, VARINT_BYTES_MAX, Wire};
 use crate::exposition::{ParseError, ParseRules};
 use crate::pb::client::{Metric, MetricFamily, MetricType};
@@ -16,7 +17,16 @@ use crate::pb::client::{Metric, MetricFamily, MetricType};
 /// Parses a body. The families are in order of first appearance; of several with the same name the
 /// last is taken, with nothing of those before.
 pub fn parse_protobuf(body: &[u8], rules: &ParseRules) -> Result<Vec<MetricFamily>, ParseError> {
-    let mut parser = Parser { rules, series: 0, parts: 0 };
+    parse_protobuf_within(body, rules, &mut |_| true)
+}
+
+/// As [`parse_protobuf`], as long as there is `room`.
+pub(in crate::exposition) fn parse_protobuf_within(
+    body: &[u8],
+    rules: &ParseRules,
+    room: Room<'_>,
+) -> Result<Vec<MetricFamily>, ParseError> {
+    let mut parser = Parser { rules, meter: Meter::new(room), series: 0, parts: 0 };
     let mut families: Vec<MetricFamily> = Vec::new();
     let mut by_name: BTreeMap<String, usize> = BTreeMap::new();
     let mut stream = Fields::new(body);
@@ -51,6 +61,7 @@ fn malformed() -> ParseError {
 
 struct Parser<'r> {
     rules: &'r ParseRules,
+    meter: Meter<'r>,
     series: usize,
     parts: usize,
 }
@@ -59,6 +70,8 @@ impl Parser<'_> {
     fn family(&mut self, message: &[u8]) -> Result<MetricFamily, ParseError> {
         // The name is in every refusal, and may come last.
         let name = family_name(message, self.rules)?;
+        // Its texts are no longer than the message, and a list begins with room for four.
+        self.meter.take(size_of::<MetricFamily>() + message.len() + 3 * size_of::<Metric>())?;
         let mut family = MetricFamily {
             // A family without a type is a counter, whose number is 0.
             r#type: Some(MetricType::Counter.into()),
@@ -102,6 +115,8 @@ impl Parser<'_> {
             Some(text) => refuse(text),
             None => malformed(),
         })?;
+        self.meter
+            .take(size_of::<Metric>() + labels * LABEL_BYTES + parts_bytes(&metric, parts))?;
         for label in &metric.label {
             let refusal = self.rules.name_refusal("label", label.name().len());
             let refusal =
@@ -112,6 +127,14 @@ impl Parser<'_> {
         }
         Ok(metric)
     }
+}
+
+/// About what so many parts of a metric take; native buckets are bare numbers.
+fn parts_bytes(metric: &Metric, parts: usize) -> usize {
+    let Some(histogram) = &metric.histogram else { return parts * PART_BYTES };
+    let deltas = histogram.negative_delta.len() + histogram.positive_delta.len();
+    let native = deltas + histogram.negative_count.len() + histogram.positive_count.len();
+    FOLDED_BYTES + native * size_of::<f64>() + parts.saturating_sub(native) * PART_BYTES
 }
 
 /// The name, which may be empty, of a family whose fields can all be read.

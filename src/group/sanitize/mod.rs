@@ -3,6 +3,7 @@
 //! Everything that can be said about a push without looking at the state is said here, where it
 //! costs the receiving replica and not the state machine of all of them.
 
+mod bounds;
 mod names;
 mod native;
 
@@ -18,6 +19,8 @@ use crate::group::time_families::time_metric;
 use crate::group::times::{PUSH_FAILURE_TIME, PUSH_TIME, is_time_family};
 use crate::pb::client::{LabelPair, Metric, MetricFamily, MetricType};
 
+pub use bounds::drop_repeated_bounds;
+
 const TIMESTAMPS: &str = "pushed metrics must not have timestamps";
 const QUANTILE: &str = "quantile";
 const BUCKET_BOUND: &str = "le";
@@ -28,8 +31,22 @@ pub struct PushRules<'a> {
     /// Labels of one metric, grouping labels included.
     pub labels_max: usize,
     /// Names and types of the families that replicas expose of themselves, sorted by name. A push
-    /// may add series to them, as client libraries do with `process_*`, but not with another type.
+    /// may add series to them, but not with another type.
     pub own: &'a [(&'static str, MetricType)],
+}
+
+impl PushRules<'_> {
+    /// Why a family cannot be in one scrape with the own ones, if it cannot.
+    pub fn collision(&self, name: &str, kind: MetricType) -> Option<String> {
+        let own = |name: &str| {
+            let at = self.own.binary_search_by(|(own, _)| (*own).cmp(name)).ok()?;
+            self.own.get(at).map(|(_, kind)| *kind)
+        };
+        match own(name) {
+            Some(should) => (should != kind).then(|| wrong_family_kind(name, kind, should)),
+            None => suffix_collision(name, kind, own),
+        }
+    }
 }
 
 /// The change that a push of these families asks for: to store them, or, when they cannot be, to
@@ -88,15 +105,7 @@ fn prepare_family(
     let kind = family.r#type();
     let MetricFamily { name, help, metric: mut metrics, .. } = family;
     let (name, help) = (name.unwrap_or_default(), help.unwrap_or_default());
-    let own = |name: &str| {
-        let at = rules.own.binary_search_by(|(own, _)| (*own).cmp(name)).ok()?;
-        rules.own.get(at).map(|(_, kind)| *kind)
-    };
-    let refused_as_a_whole = match own(&name) {
-        Some(should) if should != kind => Some(wrong_family_kind(&name, kind, should)),
-        Some(_) => None,
-        None => suffix_collision(&name, kind, own).or_else(|| names::metric_fault(&name)),
-    };
+    let refused_as_a_whole = rules.collision(&name, kind).or_else(|| names::metric_fault(&name));
     for metric in &mut metrics {
         impose_labels(metric, key);
     }
@@ -203,6 +212,7 @@ fn metric_fault(kind: MetricType, metric: &Metric, rules: &PushRules<'_>) -> Opt
     let histogram = metric.histogram.as_ref().filter(|_| is_histogram);
     names::labels_fault(&metric.label.iter().map(LabelPair::name))
         .or_else(|| histogram.and_then(|histogram| native::fault(histogram)))
+        .or_else(|| bounds::fault(kind, metric))
 }
 
 fn has_value_of(metric: &Metric, kind: MetricType) -> bool {

@@ -2,15 +2,31 @@
 
 use bytes::Bytes;
 use http::StatusCode;
+use http::header::CONTENT_TYPE;
 
 use super::gojson::JsonWriter;
-use super::reply::{self, JSON, Reply};
+use super::reply::{self, JSON, Reply, ReplyBody};
 
 /// A document as an answer, for pages of other origins, too.
 pub(in crate::http) fn answer(document: Vec<Bytes>) -> Reply {
     let mut reply = reply::with_frames(StatusCode::OK, Some(JSON), document);
     reply::allow_other_origins(&mut reply);
     reply
+}
+
+/// Makes a document of a refusal, which keeps its status and its headers.
+pub(in crate::http) fn failure(mut refusal: Reply, text: &str) -> Reply {
+    let kind = match refusal.status() {
+        StatusCode::BAD_REQUEST => "bad_data",
+        StatusCode::SERVICE_UNAVAILABLE => "unavailable",
+        _ => "internal",
+    };
+    let mut json = JsonWriter::default();
+    json.strings([("status", "error"), ("errorType", kind), ("error", text)]);
+    *refusal.body_mut() = ReplyBody::new(json.finish());
+    refusal.headers_mut().insert(CONTENT_TYPE, JSON);
+    reply::allow_other_origins(&mut refusal);
+    refusal
 }
 
 /// Leaves the writer before the value of `data`.

@@ -20,6 +20,10 @@ pub(crate) enum ApiError {
     BodyBroken,
     /// The body was sent too slowly.
     BodyTooSlow,
+    /// The body was sent too slowly to keep a place that others wait for.
+    BodyInTheWay,
+    /// The body came in too many pieces for its length.
+    BodyCrumbled,
     /// The body is too long, encoded or decoded.
     BodyTooLarge(String),
     /// All request bodies together hold as much memory as they may.
@@ -60,10 +64,11 @@ impl ApiError {
             | ApiError::Query(_)
             | ApiError::Encoding(_)
             | ApiError::BodyBroken
+            | ApiError::BodyCrumbled
             | ApiError::Parse(_)
             | ApiError::Labels(_)
             | ApiError::Rejected(_) => StatusCode::BAD_REQUEST,
-            ApiError::BodyTooSlow => StatusCode::REQUEST_TIMEOUT,
+            ApiError::BodyTooSlow | ApiError::BodyInTheWay => StatusCode::REQUEST_TIMEOUT,
             ApiError::BodyTooLarge(_) | ApiError::TooManySeries(_) => StatusCode::PAYLOAD_TOO_LARGE,
             ApiError::OverLimit(_) | ApiError::Unavailable(Unavailable::DiskFull { .. }) => {
                 StatusCode::INSUFFICIENT_STORAGE
@@ -99,6 +104,14 @@ impl ApiError {
             ApiError::BodyTooSlow => {
                 "the body was sent too slowly (--limits.body-timeout)".to_owned()
             }
+            ApiError::BodyInTheWay => {
+                "the body was sent too slowly while others waited for its place \
+                 (--limits.concurrent-requests); try again"
+                    .to_owned()
+            }
+            ApiError::BodyCrumbled => {
+                "the body comes in too many tiny chunks; buffer it, or send whole lines".to_owned()
+            }
             ApiError::OutOfBodyMemory => {
                 "the bodies of all current requests together are too large \
                  (--limits.inflight-bytes); try again"
@@ -132,10 +145,11 @@ impl ApiError {
             | ApiError::Query(_)
             | ApiError::Encoding(_)
             | ApiError::BodyBroken
+            | ApiError::BodyCrumbled
             | ApiError::Parse(_)
             | ApiError::Rejected(_)
             | ApiError::Internal(_) => None,
-            ApiError::BodyTooSlow => Some(Refusal::BodyTooSlow),
+            ApiError::BodyTooSlow | ApiError::BodyInTheWay => Some(Refusal::BodyTooSlow),
             ApiError::BodyTooLarge(_) => Some(Refusal::BodyTooLarge),
             ApiError::TooManySeries(_) => Some(Refusal::Series),
             ApiError::Labels(_) => Some(Refusal::Labels),

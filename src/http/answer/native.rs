@@ -123,8 +123,9 @@ fn bound(index: i32, schema: i32) -> f64 {
         let step = f64::from(index.rem_euclid(per_octave)) / f64::from(per_octave);
         step.exp2() * power_of_two(octave)
     };
-    // The last bucket ends with the largest number there is.
-    if bound == f64::INFINITY { f64::MAX } else { bound }
+    // One bucket ends with the largest number there is; the next is for infinity itself.
+    let last = if schema <= 0 { f64::MAX_EXP >> -schema } else { f64::MAX_EXP << schema };
+    if index == last { f64::MAX } else { bound }
 }
 
 fn power_of_two(exponent: i32) -> f64 {
@@ -202,7 +203,12 @@ mod tests {
             (-1074, 0, 5e-324),
             (1023, 0, 2_f64.powi(1023)),
             (1024, 0, f64::MAX),
-            (i32::MAX, 8, f64::MAX),
+            (1025, 0, f64::INFINITY),
+            (8192, 3, f64::MAX),
+            (8193, 3, f64::INFINITY),
+            (64, -4, f64::MAX),
+            (65, -4, f64::INFINITY),
+            (i32::MAX, 8, f64::INFINITY),
             (i32::MIN, -4, 0.0),
         ] {
             assert_eq!(bound(index, schema).to_bits(), f64::to_bits(expected), "{index} {schema}");

@@ -20,10 +20,12 @@ pub(crate) const TEXT: HeaderValue = HeaderValue::from_static("text/plain; chars
 pub(crate) const HTML: HeaderValue = HeaderValue::from_static("text/html; charset=utf-8");
 pub(crate) const JSON: HeaderValue = HeaderValue::from_static("application/json");
 
-/// Bytes up to which small pieces are copied together into one frame.
-const FRAME_BYTES: usize = 64 << 10;
+/// Bytes up to which small pieces are copied together into one frame. hyper queues sixteen for a
+/// client that does not read, which must stay within what an answer may hold uncounted.
+const FRAME_BYTES: usize = 12 << 10;
 /// Bytes from which a piece is sent as it is.
-const WHOLE_FRAME_MIN: usize = 16 << 10;
+const WHOLE_FRAME_MIN: usize = FRAME_BYTES / 2;
+const _: () = assert!(16 * FRAME_BYTES < crate::limits::ANSWER_BYTES_FREE);
 
 /// A body that is sent frame by frame, of known length unless some frames are still to be made. Small
 /// pieces are put together only when their turn comes, so that the room is used again and a scrape
@@ -41,6 +43,18 @@ pub(crate) struct ReplyBody {
 
 /// Something that must stay taken until the body is sent.
 pub(crate) type Held = Box<dyn std::any::Any + Send>;
+
+/// Keeps what a body held: hyper drops the body as soon as it has queued its last frame.
+struct LastFrame {
+    data: Bytes,
+    _held: Vec<Held>,
+}
+
+impl AsRef<[u8]> for LastFrame {
+    fn as_ref(&self) -> &[u8] {
+        &self.data
+    }
+}
 
 impl ReplyBody {
     /// A body of these frames.
@@ -87,9 +101,12 @@ impl Body for ReplyBody {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
-        let data = self.next_frame();
+        let mut data = self.next_frame();
         if !data.is_empty() {
             self.unsent_bytes -= data.len() as u64;
+            if self.is_end_stream() {
+                data = Bytes::from_owner(LastFrame { data, _held: std::mem::take(&mut self.held) });
+            }
             return Poll::Ready(Some(Ok(Frame::data(data))));
         }
         let Some(later) = &mut self.later else { return Poll::Ready(None) };
@@ -280,6 +297,19 @@ mod tests {
         drop(sender);
         assert!(matches!(Pin::new(&mut body).poll_frame(&mut context), Poll::Ready(None)));
         assert!(body.is_end_stream());
+    }
+
+    #[test]
+    fn holds_until_the_last_frame_is_sent() {
+        let (mut body, held) = (ReplyBody::new(vec!["a".into()]), std::sync::Arc::new(()));
+        let watched = std::sync::Arc::downgrade(&held);
+        body.hold(Box::new(held));
+        let frame =
+            Pin::new(&mut body).poll_frame(&mut Context::from_waker(std::task::Waker::noop()));
+        drop(body);
+        assert_eq!(watched.strong_count(), 1);
+        drop(frame);
+        assert_eq!(watched.strong_count(), 0);
     }
 
     #[test]

@@ -1,28 +1,30 @@
 //! PUT and POST: parse, check what needs no state, commit, answer.
 
+use std::ops::ControlFlow;
+
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
+use tokio::time::Instant;
 
 use crate::exposition::media::{BodyFormat, body_format};
-use crate::exposition::{ParseError, ParseRules, parse_body};
+use crate::exposition::{ParseError, ParseRules, Understood, understand};
 use crate::group::{Change, Outcome, PushMode, PushRules, is_showable, prepare_push};
 use crate::http::answer::error::ApiError;
 use crate::http::answer::reply::{self, Reply};
 use crate::http::budget::Lease;
 use crate::http::edge::{Call, Edge, Stamp, offload};
-use crate::http::request::body::{BodyReader, ContentEncoding, Encoded};
+use crate::http::request::body::{BodyReader, Decoded, Encoded};
 use crate::http::request::path::PathLabels;
 use crate::http::request::weight::{label_bytes, parsed_bytes};
 use crate::http::request::{doubts, request_id};
 use crate::http::router::{GroupRoute, GroupVerb};
 use crate::http::spans;
 use crate::limits::{ENTRY_BYTES_MAX, Limits};
-use crate::pb::client::MetricFamily;
-use crate::telemetry;
+use crate::pb::client::{MetricFamily, MetricType};
 use crate::telemetry::trace::{self, Span};
 
-/// A longer body is parsed outside the runtime's threads.
-const HEAVY_BYTES: usize = 16 << 10;
+/// The one own family that is in every scrape; the others are elsewhere, or give way.
+const ALWAYS_SHOWN: &[(&str, MetricType)] = &[("pushgateway_build_info", MetricType::Gauge)];
 
 /// Answers a push.
 pub(crate) async fn push(
@@ -42,16 +44,11 @@ pub(crate) async fn push(
         format: body_format(content_type),
         rules: ParseRules::new(&options.limits, options.utf8_names),
         limits: options.limits.clone(),
+        beside_own: options.inline_self_metrics,
     };
-    // Two thousand compressed bytes can be two million.
-    let compressed = encoded.encoding != ContentEncoding::Identity;
-    let heavy = compressed || encoded.bytes.len() > HEAVY_BYTES;
-    let deadline = edge.deadline(call);
-    let turn = if heavy { Some(edge.parser_turn(deadline).await?) } else { None };
-    // The turn lasts as long as the work, also when nobody waits for it any more. The lease is held
-    // until the change is committed: until then it is in memory.
-    let work = move || (spans::end(Span::step("parse"), pushed.into_change(encoded)), turn);
-    let (change, _lease, doubt) = offload(heavy, work).await?.0?;
+    let deadline = edge.deadline(Call { waited: body.waited, ..call });
+    // The lease is held until the change is committed: until then it is in memory.
+    let (change, _lease, mut warnings) = pushed.prepare(edge, encoded, deadline).await?;
 
     let id = request_id::of_group_change(call.head, route);
     let applied = edge.replica.propose(id, change, deadline).await?;
@@ -59,8 +56,8 @@ pub(crate) async fn push(
     let success = if options.checked { StatusCode::OK } else { StatusCode::ACCEPTED };
     let reply = match applied.outcome {
         Outcome::Applied => {
-            let doubts = [doubts::of_slashes(call.head.uri.path()), doubt];
-            call.accept(success, &doubts.into_iter().flatten().collect::<Vec<_>>())
+            warnings.extend(doubts::of_slashes(call.head.uri.path()));
+            call.accept(success, &warnings)
         }
         Outcome::Rejected(reason) => {
             let refusal = edge.refuse(call, &ApiError::Rejected(reason));
@@ -78,15 +75,48 @@ struct Pushed {
     format: BodyFormat,
     rules: ParseRules,
     limits: Limits,
+    /// Whether scrapes have the metrics of the process, too.
+    beside_own: bool,
 }
 
+/// What is to be committed, what that takes of the budget for bodies, and what the client may have meant
+/// otherwise.
+type Prepared = (Change, Lease, Vec<String>);
+
 impl Pushed {
-    /// Makes of the body what is to be committed, and what that takes of the budget for bodies; with
-    /// what the client may have meant otherwise.
-    fn into_change(self, encoded: Encoded) -> Result<(Change, Lease, Option<String>), ApiError> {
-        let mut body = encoded.decode(&self.limits)?;
-        let families = parse_body(self.format, &body.bytes, &self.rules);
-        let families = families.map_err(|error| match error {
+    /// Decodes and parses the body when it is its turn.
+    async fn prepare(
+        mut self,
+        edge: &Edge,
+        mut encoded: Encoded,
+        deadline: Instant,
+    ) -> Result<Prepared, ApiError> {
+        let mut bytes = encoded.expected_bytes();
+        loop {
+            let turn = edge.parsers.turn(bytes, deadline).await?;
+            let (heavy, within) = (turn.is_heavy(), turn.bytes_max);
+            let work = move || {
+                // The turn lasts as long as the work, also when nobody waits for it any more.
+                let _turn = turn;
+                Ok::<_, ApiError>(match encoded.decode(&self.limits, within)? {
+                    ControlFlow::Break(body) => ControlFlow::Break(self.into_change(body)?),
+                    ControlFlow::Continue(encoded) => ControlFlow::Continue((self, encoded)),
+                })
+            };
+            match offload(heavy, move || spans::end(Span::step("parse"), work())).await?? {
+                ControlFlow::Break(prepared) => return Ok(prepared),
+                ControlFlow::Continue(longer) => (self, encoded) = longer,
+            }
+            bytes = within.saturating_add(1);
+        }
+    }
+
+    fn into_change(self, Decoded { bytes, mut lease }: Decoded) -> Result<Prepared, ApiError> {
+        let (len, all) = (bytes.len(), self.limits.inflight_bytes);
+        let mut room = |more| lease.unfold_to(len.saturating_add(more), all).is_ok();
+        let understood = understand(self.format, &bytes, &self.rules, &mut room);
+        let Understood { families, clean, warning } = understood.map_err(|error| match error {
+            ParseError::NoRoom => ApiError::OutOfBodyMemory,
             ParseError::TooLarge(text) => ApiError::TooManySeries(text),
             ParseError::Syntax(text) => ApiError::Parse(text),
         })?;
@@ -96,9 +126,7 @@ impl Pushed {
             .map_err(|fault| ApiError::Rejected(fault.reason(first_name(&families))))?;
         spans::group(&key);
         let series: usize = families.iter().map(|family| family.metric.len()).sum();
-        Span::current()
-            .number(trace::key::SERIES, series)
-            .number(trace::key::BYTES, body.bytes.len());
+        Span::current().number(trace::key::SERIES, series).number(trace::key::BYTES, len);
         let (exposed, max) = (label_bytes(&key, &families), self.limits.decoded_body_bytes);
         if exposed > max {
             return Err(ApiError::TooManySeries(format!(
@@ -106,20 +134,26 @@ impl Pushed {
                  (--limits.decoded-body-bytes)"
             )));
         }
-        let needed = body.bytes.len().saturating_add(parsed_bytes(&key, &families));
-        body.lease.grow_to(needed).map_err(|_| ApiError::OutOfBodyMemory)?;
-        let is_text = self.format == BodyFormat::Text;
-        let doubt = is_text.then(|| doubts::of_format(&body.bytes, &families)).flatten();
-        let lease = body.lease;
-        drop(body.bytes);
-        let rules = PushRules { labels_max: self.rules.labels_max, own: telemetry::own_families() };
+        if !room(parsed_bytes(&key, &families)) {
+            return Err(ApiError::OutOfBodyMemory);
+        }
+        let mut warnings = Vec::from_iter(warning.map(str::to_owned));
+        if self.format == BodyFormat::Text {
+            warnings.extend(doubts::of_format(&clean, &families));
+        }
+        if self.beside_own {
+            warnings.extend(doubts::of_own_names(&families));
+        }
+        drop(clean);
+        drop(bytes);
+        let rules = PushRules { labels_max: self.rules.labels_max, own: ALWAYS_SHOWN };
         match prepare_push(key, self.mode, families, &rules) {
             Change::FailedPush { key, reason } if !is_showable(&key) => {
                 Err(ApiError::Rejected(reason))
             }
             change => {
                 check_entry(&change)?;
-                Ok((change, lease, doubt))
+                Ok((change, lease, warnings))
             }
         }
     }
@@ -148,7 +182,6 @@ mod tests {
 
     use super::*;
     use crate::group::{GroupingKey, PushedFamily};
-    use crate::pb::client::MetricType;
 
     /// The bytes are not looked at, so the system never has to find them.
     #[test]

@@ -1,6 +1,8 @@
-//! How fresh a read has to be: what the request says, else what the flags say.
+//! How fresh a read has to be, and how long it may take: what the request says, else what the flags say.
 
 use std::time::Duration;
+
+use http::{HeaderMap, HeaderName};
 
 use crate::http::answer::error::ApiError;
 use crate::http::options::Options;
@@ -9,6 +11,20 @@ use crate::raft::Consistency;
 
 /// The longest age that can be asked for.
 const STALENESS_MAX: Duration = Duration::from_hours(24);
+const SCRAPE_TIMEOUT: HeaderName = HeaderName::from_static("x-prometheus-scrape-timeout-seconds");
+/// For a refusal to be worded and to reach the scraper.
+const SCRAPER_MARGIN: Duration = Duration::from_millis(500);
+
+/// How long a read may wait: `most`, or less if its scraper would be gone before it learns the reason.
+pub(crate) fn read_timeout(headers: &HeaderMap, most: Duration) -> Duration {
+    let seconds = headers.get(SCRAPE_TIMEOUT).and_then(|value| value.to_str().ok()?.parse().ok());
+    match seconds.map(Duration::try_from_secs_f64) {
+        Some(Ok(named)) if !named.is_zero() => {
+            named.saturating_sub(SCRAPER_MARGIN).max(named / 2).min(most)
+        }
+        _ => most,
+    }
+}
 
 /// What `?consistency=linearizable|stale` and `?max_staleness=5s` ask for.
 pub(crate) fn consistency(query: Option<&str>, options: &Options) -> Result<Consistency, ApiError> {
@@ -54,6 +70,20 @@ fn parse_age(text: &str) -> Option<Duration> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_scraper_can_only_shorten_the_wait() {
+        let shorter = [("2", 1500), ("2.500000", 2000), ("0.5", 250)];
+        let ignored = ["10", "0", "-1", "NaN", "inf", "1e300", "2s", ""].map(|text| (text, 8000));
+        for (text, millis) in shorter.into_iter().chain(ignored) {
+            let headers = HeaderMap::from_iter([(SCRAPE_TIMEOUT, text.parse().unwrap())]);
+            assert_eq!(
+                read_timeout(&headers, Duration::from_secs(8)).as_millis(),
+                millis,
+                "{text}"
+            );
+        }
+    }
 
     #[test]
     fn an_age_is_a_number_and_a_unit() {

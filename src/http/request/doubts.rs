@@ -3,8 +3,10 @@
 
 use std::collections::BTreeSet;
 
+use crate::group::PushRules;
 use crate::http::router::url;
 use crate::pb::client::{MetricFamily, MetricType};
+use crate::telemetry;
 
 /// What a change is told whose path is redirected, since parts of it are empty or dots.
 pub(crate) fn of_redirect(raw_path: &str) -> String {
@@ -67,6 +69,18 @@ pub(crate) fn of_format(body: &[u8], families: &[MetricFamily]) -> Option<String
     Some(format!(
         "the body looks like OpenMetrics and is read as the Prometheus text format 0.0.4, where \
          {name}_total is a counter only after \"# TYPE {name}_total counter\""
+    ))
+}
+
+/// What a push is told that displaces one of the process's own families from the scrape.
+pub(crate) fn of_own_names(families: &[MetricFamily]) -> Option<String> {
+    let rules = PushRules { labels_max: usize::MAX, own: telemetry::own_families() };
+    let collides =
+        |family: &&MetricFamily| rules.collision(family.name(), family.r#type()).is_some();
+    let name = families.iter().find(collides)?.name();
+    Some(format!(
+        "{name} collides with a metric of the gateway itself, which is left out of scrapes while \
+         this one is stored (--web.self-metrics=inline); /-/metrics still has it"
     ))
 }
 

@@ -120,12 +120,29 @@ fn pairs(labels: &[u8]) -> Result<Vec<Pair<'_>>, ApiError> {
     while let Some(name) = components.next() {
         let Some(value) = components.next() else {
             let quoted = quote(labels);
-            let text = format!("odd number of components in label string {quoted}");
+            let text = format!(
+                "odd number of components in label string {quoted}\ncause: {}",
+                odd_cause(&pairs, name)
+            );
             return Err(ApiError::GroupingKey(text));
         };
         pairs.push((name, value));
     }
     Ok(pairs)
+}
+
+/// Why `rest` may be left over after these pairs.
+fn odd_cause(pairs: &[Pair<'_>], rest: &[u8]) -> String {
+    if rest.is_empty() {
+        return "the path ends with a slash; leave it out".to_owned();
+    }
+    let label =
+        pairs.last().map_or_else(|| Some(JOB.to_owned()), |(name, _)| label_name(name, false));
+    format!(
+        "a label has no value, or a value has a slash, be it as %2F, and then goes as \
+         {}@base64/...; curl -T adds the name of its file to a URL that ends with a slash",
+        label.as_deref().unwrap_or("LABEL")
+    )
 }
 
 fn decoded_label(
@@ -174,7 +191,8 @@ mod tests {
         let Decision::Handle(Route::Group(route)) = routed.decision else {
             panic!("{path} has no route: {routed:?}");
         };
-        PathLabels::parse(&route, utf8_names).map_err(|error| error.text())
+        PathLabels::parse(&route, utf8_names)
+            .map_err(|error| error.text().split("\ncause: ").take(1).collect())
     }
 
     type Expected<'a> = Result<&'a [(&'a str, &'a str)], &'a str>;

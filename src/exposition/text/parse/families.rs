@@ -11,6 +11,7 @@ use hashbrown::{DefaultHashBuilder, HashTable};
 use super::lexer::Step;
 use super::value::{Number, Role, make_uniform, set_value};
 use crate::exposition::ParseRules;
+use crate::exposition::meter::{FOLDED_BYTES, LABEL_BYTES, Meter, PART_BYTES};
 use crate::pb::client::{LabelPair, Metric, MetricFamily, MetricType};
 
 /// The labels of a sample, in the order of the line.
@@ -51,8 +52,8 @@ struct Family {
 }
 
 /// The families that have been named so far, in order of appearance.
-#[derive(Debug)]
 pub(super) struct Families<'r> {
+    meter: Meter<'r>,
     rules: &'r ParseRules,
     list: Vec<Family>,
     /// The families by hash of their names. Its order never matters.
@@ -63,8 +64,9 @@ pub(super) struct Families<'r> {
 }
 
 impl<'r> Families<'r> {
-    pub(super) fn new(rules: &'r ParseRules) -> Self {
+    pub(super) fn new(rules: &'r ParseRules, meter: Meter<'r>) -> Self {
         Families {
+            meter,
             rules,
             list: Vec::new(),
             by_name: HashTable::new(),
@@ -87,6 +89,7 @@ impl<'r> Families<'r> {
         let family = self.list.len();
         // Families cost memory even if no sample follows, so they are bounded as series are.
         self.rules.check_series(family + 1)?;
+        self.meter.take(size_of::<Family>() + name.len())?;
         self.list.push(Family { name: name.to_owned(), ..Family::default() });
         let (list, hasher) = (&self.list, &self.hasher);
         self.by_name.insert_unique(hasher.hash_one(name), family, |other| {
@@ -140,11 +143,12 @@ impl<'r> Families<'r> {
         self.get(target).is_some_and(|family| family.help.is_some())
     }
 
-    pub(super) fn set_help(&mut self, target: Target, help: &[u8]) {
+    pub(super) fn set_help(&mut self, target: Target, help: &[u8]) -> Step<()> {
         if let Some(family) = self.list.get_mut(target.family) {
             // Upstream accepts any bytes here, but an exposition has to be text.
             family.help = Some(String::from_utf8_lossy(help).into_owned());
         }
+        Ok(self.meter.take(help.len())?)
     }
 
     pub(super) fn set_kind(&mut self, target: Target, kind: MetricType) {
@@ -175,10 +179,17 @@ impl<'r> Families<'r> {
         if known.is_none() {
             self.series += 1;
             self.rules.check_series(self.series)?;
-            family.metrics.push(Metric { label: owned(sample.labels), ..Metric::default() });
+            let places = family.metrics.capacity();
+            let (label, bytes) = owned(sample.labels);
+            family.metrics.push(Metric { label, ..Metric::default() });
+            let list = (family.metrics.capacity() - places) * size_of::<Metric>();
+            self.meter.take(list + bytes + if is_folded { FOLDED_BYTES } else { 0 })?;
         }
-        self.parts += usize::from(is_folded);
-        self.rules.check_parts(self.parts)?;
+        if is_folded {
+            self.parts += 1;
+            self.rules.check_parts(self.parts)?;
+            self.meter.take(PART_BYTES)?;
+        }
         let Family { name, metrics, .. } = family;
         if let Some(metric) = metrics.get_mut(metric) {
             let Sample { value, bound, target: Target { role, .. }, .. } = *sample;
@@ -268,10 +279,13 @@ fn is_same(known: &LabelPair, (name, value): &(Cow<'_, str>, Cow<'_, str>)) -> b
     known.name() == name && known.value() == value
 }
 
-fn owned(labels: &Labels<'_>) -> Vec<LabelPair> {
-    let pair = |(name, value): &(Cow<'_, str>, Cow<'_, str>)| LabelPair {
-        name: Some(name.as_ref().to_owned()),
-        value: Some(value.as_ref().to_owned()),
-    };
-    labels.iter().map(pair).collect()
+/// The labels for a metric to keep, and about what they take.
+fn owned(labels: &Labels<'_>) -> (Vec<LabelPair>, usize) {
+    let (mut pairs, mut bytes) = (Vec::with_capacity(labels.len()), 0);
+    for (name, value) in labels {
+        let (name, value): (&str, &str) = (name, value);
+        bytes += LABEL_BYTES + name.len() + value.len();
+        pairs.push(LabelPair { name: Some(name.to_owned()), value: Some(value.to_owned()) });
+    }
+    (pairs, bytes)
 }

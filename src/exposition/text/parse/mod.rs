@@ -16,23 +16,39 @@ use self::families::{Families, Labels, Sample, Target};
 use self::lexer::{Fault, Lexer, Name, NameOf, Step};
 use crate::exposition::float::parse_float;
 use crate::exposition::goquote::quote;
+use crate::exposition::meter::{Meter, Room};
 use crate::exposition::name::is_metric_name;
 use crate::exposition::{ParseError, ParseRules};
 use crate::pb::client::{MetricFamily, MetricType};
 
 /// Parses a body. The families are in order of first appearance; those without samples are left out.
 pub fn parse_text(body: &[u8], rules: &ParseRules) -> Result<Vec<MetricFamily>, ParseError> {
+    parse_text_within(body, rules, &mut |_| true).map_err(|stop| stop.error)
+}
+
+/// Where and why a body was refused.
+pub(in crate::exposition) struct Stop {
+    pub(in crate::exposition) line: usize,
+    pub(in crate::exposition) error: ParseError,
+}
+
+/// As [`parse_text`], as long as there is `room`.
+pub(in crate::exposition) fn parse_text_within(
+    body: &[u8],
+    rules: &ParseRules,
+    room: Room<'_>,
+) -> Result<Vec<MetricFamily>, Stop> {
     let mut parser = Parser {
         lexer: Lexer::new(body),
         rules,
-        families: Families::new(rules),
+        families: Families::new(rules, Meter::new(room)),
         labels: Vec::new(),
         bound: None,
         last_name: Cow::Borrowed(&[]),
         current: None,
     };
     let mut line = 1;
-    while parser.line().map_err(|fault| fault.in_line(line))? {
+    while parser.line().map_err(|fault| Stop { line, error: fault.in_line(line) })? {
         line += 1;
     }
     Ok(parser.families.finish())
@@ -109,8 +125,7 @@ impl<'a> Parser<'a, '_> {
             return Err(format!("second HELP line for metric name {name}").into());
         }
         let help = self.lexer.help()?;
-        self.families.set_help(target, &help);
-        Ok(())
+        self.families.set_help(target, &help)
     }
 
     fn kind(&mut self, target: Target) -> Step<()> {

@@ -39,10 +39,11 @@ fn encoded_as(name: &str) -> HeaderMap {
 
 async fn read(body: RequestBody, headers: &HeaderMap) -> Result<Vec<u8>, ApiError> {
     let limits = small();
-    let mut reader = BodyReader::new(body, headers, &limits, &Budget::of_bodies(&limits));
-    reader.check_gzip_header().await?;
+    let bodies = Bodies::new(&limits);
+    let mut reader = BodyReader::new(body, headers, &limits, &bodies);
+    reader.check_gzip_header(false).await?;
     let encoded = reader.read_all().await?;
-    encoded.decode(&limits).map(|decoded| decoded.bytes.to_vec())
+    Ok(encoded.decode(&limits, usize::MAX)?.break_value().unwrap().bytes.to_vec())
 }
 
 fn gzipped(bytes: &[u8]) -> Vec<u8> {
@@ -113,12 +114,12 @@ async fn refuses_what_is_too_long() {
 async fn gives_up_on_slow_senders() {
     let body_timeout = Duration::from_millis(50);
     let limits = Limits { body_timeout, ..Limits::default() };
-    let budget = Budget::of_bodies(&limits);
+    let bodies = Bodies::new(&limits);
     // Nothing at all; and always something, but too little.
     for pause in [Duration::from_hours(1), Duration::from_millis(1)] {
         let started = Instant::now();
         let body = never_ending(vec![b'x'], pause);
-        let mut reader = BodyReader::new(body, &HeaderMap::new(), &limits, &budget);
+        let mut reader = BodyReader::new(body, &HeaderMap::new(), &limits, &bodies);
         assert_eq!(reader.read_all().await.unwrap_err(), ApiError::BodyTooSlow);
         assert!(started.elapsed() >= body_timeout);
     }
@@ -129,8 +130,8 @@ async fn a_fast_start_buys_no_time() {
     let limits = Limits::default();
     let (started, pause) = (Instant::now(), Duration::from_secs(1));
     let body = never_ending(vec![b'#'; 1 << 20], pause);
-    let budget = Budget::of_bodies(&limits);
-    let mut reader = BodyReader::new(body, &HeaderMap::new(), &limits, &budget);
+    let bodies = Bodies::new(&limits);
+    let mut reader = BodyReader::new(body, &HeaderMap::new(), &limits, &bodies);
     assert_eq!(reader.read_all().await.unwrap_err(), ApiError::BodyTooSlow);
     assert!(started.elapsed() < 2 * limits.body_timeout, "{:?}", started.elapsed());
 }
@@ -138,11 +139,11 @@ async fn a_fast_start_buys_no_time() {
 #[tokio::test]
 async fn bounds_the_memory_of_all_bodies() {
     let limits = Limits { inflight_bytes: 8 << 20, ..Limits::default() };
-    let budget = Budget::of_bodies(&limits);
+    let bodies = Bodies::new(&limits);
     let largest = vec![b'#'; 1 << 20];
     let mut held = Vec::new();
     let refused = loop {
-        let mut reader = BodyReader::new(whole(&largest), &HeaderMap::new(), &limits, &budget);
+        let mut reader = BodyReader::new(whole(&largest), &HeaderMap::new(), &limits, &bodies);
         match reader.read_all().await {
             Ok(encoded) => held.push(encoded),
             Err(error) => break error,
@@ -150,6 +151,34 @@ async fn bounds_the_memory_of_all_bodies() {
     };
     assert_eq!((held.len(), refused), (5, ApiError::OutOfBodyMemory));
     held.pop();
-    let mut reader = BodyReader::new(whole(&largest), &HeaderMap::new(), &limits, &budget);
+    let mut reader = BodyReader::new(whole(&largest), &HeaderMap::new(), &limits, &bodies);
     assert!(reader.read_all().await.is_ok());
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_who_lags_loses_a_place_and_only_to_somebody() {
+    let limits = Limits { concurrent_requests: 1, ..Limits::default() };
+    let bodies = Bodies::new(&limits);
+    let read = async |body| {
+        BodyReader::new(body, &HeaderMap::new(), &limits, &bodies).read_all().await.err()
+    };
+    let (short, long) = (BODY_BYTES_FREE, BODY_BYTES_FREE + 1);
+    for (per_second, other, expected) in [
+        (2 << 10, short, (None, None)),
+        (2 << 10, long, (Some(ApiError::BodyInTheWay), None)),
+        (100 << 10, short, (None, None)),
+        (100 << 10, long, (None, Some(ApiError::Overload(1)))),
+    ] {
+        let frames = futures_util::stream::unfold(0, move |second| async move {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            let frame = Frame::data(Bytes::from(vec![b'#'; per_second]));
+            (second < 100).then_some((Ok::<_, BoxError>(frame), second + 1))
+        });
+        let later = async {
+            tokio::time::sleep(Duration::from_secs(50)).await;
+            read(whole(&vec![b'#'; other])).await
+        };
+        let steady = read(RequestBody::new(StreamBody::new(frames)));
+        assert_eq!(tokio::join!(steady, later), expected, "{per_second} {other}");
+    }
 }

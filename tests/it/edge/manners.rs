@@ -1,0 +1,143 @@
+//! What clients with bad networks or bad manners cost the others.
+
+use std::io::Write as _;
+use std::net::{SocketAddr, TcpStream};
+
+use socket2::{Domain, Socket, Type};
+
+use super::{GZIP, PROBE, PROTOBUF, answer, assert_ends, assert_says, begin, push, stored};
+use crate::harness::body::gzip;
+use crate::harness::process::{PATIENCE, Server};
+use crate::harness::proto::delimited;
+use crate::harness::{eventually, http, say};
+
+/// Announces 60 MB, and sends so much of it once it is being served.
+fn upload(server: &Server, header: &str, bytes: usize) -> TcpStream {
+    let head = "PUT /metrics/job/slow HTTP/1.1\r\nHost: x\r\nContent-Length: 60000000\r\n";
+    let mut client = begin(server, &format!("{head}{header}Expect: 100-continue\r\n\r\n"));
+    assert_eq!(http::read_head(&mut client).unwrap().status, 100);
+    client.write_all(&vec![b'\n'; bytes]).unwrap();
+    client
+}
+
+fn has_answer(client: &TcpStream) -> bool {
+    client.set_nonblocking(true).unwrap();
+    let peeked = client.peek(&mut [0]);
+    client.set_nonblocking(false).unwrap();
+    peeked.is_ok()
+}
+
+#[test]
+fn slow_uploads_keep_nobody_out() {
+    let server = Server::gate(&["--limits.concurrent-requests=1", "--limits.body-timeout=1h"]);
+    let begun = [upload(&server, "", 1000), upload(&server, "Content-Encoding: gzip\r\n", 0)];
+    let mut placed = upload(&server, "", 70_000);
+    assert_eq!(push(&server, &[], "a 1\n").status, 200);
+    assert_eq!(server.send("GET", "/metrics", "").status, 200);
+    assert_eq!(server.send("DELETE", "/metrics/job/j", "").status, 202);
+    assert!(!has_answer(&placed), "nobody has needed its place");
+    eventually(PATIENCE, "the slow one to give way", || {
+        assert_says(&push(&server, &[], "\n".repeat(70_000)), 200, "");
+        has_answer(&placed).then_some(())
+    });
+    assert_says(&answer(&mut placed), 408, "--limits.concurrent-requests");
+    assert!(!begun.iter().any(has_answer));
+}
+
+#[test]
+fn scrapes_that_nobody_reads_keep_nobody_out() {
+    const READERS: u64 = 150;
+    let server = Server::gate(&["--limits.concurrent-requests=1", "--limits.body-timeout=1h"]);
+    // Short families are kept in short pieces, which are copied together when they are sent.
+    let body: String = (0..12_000).map(|n| format!("a{n}{{x=\"{n:080}\"}} 1\n")).collect();
+    assert_eq!(push(&server, &[], body).status, 200);
+    let whole = stored(&server);
+    assert_eq!(stored(&server), whole);
+    let before = server.memory("VmRSS");
+    let reader = |_| {
+        let mut client = begin(&server, "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n");
+        assert_eq!(http::read_head(&mut client).unwrap().status, 200);
+        client
+    };
+    let _readers: Vec<_> = (0..READERS).map(reader).collect();
+    assert_eq!(stored(&server), whole);
+    assert_eq!(push(&server, &[], "a 1\n").status, 200);
+    let each = server.memory("VmRSS").saturating_sub(before) / READERS;
+    say(&format!("a scrape that nobody reads: {each} bytes"));
+    // Beside its 256 KiB there are the connection, and what the replica does meanwhile.
+    assert!(each < 512 << 10, "{each}");
+}
+
+#[test]
+fn memory_is_counted_while_a_body_is_parsed() {
+    let server = Server::gate(&["--limits.inflight-bytes=32MiB"]);
+    let before = server.memory("VmHWM");
+    let repeated = |part: &[u8]| gzip(&part.repeat(1000)).repeat(900);
+    let metrics = "metric:{label:{name:\"b\"}} ".repeat(1000);
+    let family = delimited(&format!("name:\"000\" {metrics}"));
+    let named = |n| [&family[..4], format!("{n:03}").as_bytes(), &family[7..]].concat();
+    for (header, body) in [
+        (GZIP, repeated(b"a{b=\"c\"} 1\n")),
+        (GZIP, repeated(b"a{b=\"c\"} 1\r\n")),
+        (PROTOBUF, (0..900).flat_map(named).collect()),
+    ] {
+        assert_says(&push(&server, &[header], body), 503, "--limits.inflight-bytes");
+    }
+    let grown = (server.memory("VmHWM") - before) >> 20;
+    say(&format!("three bodies of 900,000 series with a budget of 32 MiB: {grown} MiB"));
+    // The allocator may keep for each thread what it had. One of them unfolds to over 200.
+    assert!(grown < 150, "{grown}");
+}
+
+#[test]
+fn a_body_that_is_longer_than_it_says_is_taken_whole() {
+    let server = Server::gate(&[]);
+    let comment = gzip(format!("#{}\n", "x".repeat(2_200_000)).as_bytes());
+    assert_eq!(push(&server, &[GZIP], [comment, gzip(b"last 1\n")].concat()).status, 200);
+    assert!(stored(&server).contains("\nlast{"));
+}
+
+#[test]
+fn chunks_of_one_byte() {
+    let server = Server::gate(&[]);
+    let chunked = |chunk: &str, times| {
+        let head = "PUT /metrics/job/j HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n";
+        let chunks = format!("{:x}\r\n{chunk}\r\n", chunk.len()).repeat(times);
+        http::exchange(server.addr(), format!("{head}{chunks}0\r\n\r\n").as_bytes()).unwrap()
+    };
+    assert_eq!(chunked("\n", 1000).status, 200);
+    assert_eq!(chunked("# a line\n", 20_000).status, 200);
+    assert_says(&chunked("\n", 20_000), 400, "tiny chunks");
+}
+
+#[test]
+fn connections_of_one_address() {
+    let server = Server::gate(&["--limits.connections-per-address=4"]);
+    let connect = || {
+        let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
+        socket.bind(&SocketAddr::from(([127, 0, 0, 2], 0)).into()).unwrap();
+        socket.connect(&server.addr().into()).unwrap();
+        TcpStream::from(socket)
+    };
+    let admitted = || {
+        let mut client = connect();
+        client.write_all(PROBE.as_bytes()).ok()?;
+        http::read_response(&mut client, false).ok().map(|_| client)
+    };
+    let mut held: Vec<_> = (0..4).map(|_| admitted().unwrap()).collect();
+    assert_ends(&mut connect());
+    assert_eq!(push(&server, &[], "a 1\n").status, 200, "from another address");
+    held.pop();
+    eventually(PATIENCE, "room for that address", admitted);
+}
+
+#[test]
+fn the_log_has_the_beginning_of_a_long_refusal() {
+    let server = Server::gate(&[]);
+    let long = "é".repeat(15_000);
+    let refusal = push(&server, &[], format!("a{{x=\"{long}\"}} 1\n").repeat(2));
+    assert_says(&refusal, 400, &long);
+    server.until_said("push rejected");
+    let longest = server.stderr().lines().map(str::len).max().unwrap();
+    assert!((1000..1500).contains(&longest), "{longest}");
+}

@@ -1,0 +1,54 @@
+//! What balancers, scrapers and scripts really send: `bodies` as people save them, the corners of the
+//! `protocol`, and what clients with bad `manners` cost the others.
+
+mod bodies;
+mod manners;
+mod protocol;
+
+use std::io::{ErrorKind, Read as _, Write as _};
+use std::net::TcpStream;
+
+use crate::harness::http::{self, Response};
+use crate::harness::process::{PATIENCE, Server};
+
+const PROTOBUF: (&str, &str) = (
+    "Content-Type",
+    "application/vnd.google.protobuf;proto=io.prometheus.client.MetricFamily;encoding=delimited",
+);
+const GZIP: (&str, &str) = ("Content-Encoding", "gzip");
+const PROBE: &str = "GET /-/healthy HTTP/1.1\r\nHost: x\r\n\r\n";
+
+fn push(server: &Server, headers: &[(&str, &str)], body: impl AsRef<[u8]>) -> Response {
+    let request = http::request("PUT", "/metrics/job/j", headers, body.as_ref());
+    http::exchange(server.addr(), &request).unwrap()
+}
+
+/// A scrape without what changes from push to push.
+fn stored(server: &Server) -> String {
+    let scrape = server.send("GET", "/metrics", "").text();
+    scrape.split_inclusive('\n').filter(|line| !line.starts_with("push_")).collect()
+}
+
+#[track_caller]
+fn assert_says(answer: &Response, status: u16, part: &str) {
+    let text = answer.text();
+    assert!(answer.status == status && text.contains(part), "{part}: {} {text}", answer.status);
+}
+
+/// A connection on which this much is sent.
+fn begin(server: &Server, sent: &str) -> TcpStream {
+    let mut client = TcpStream::connect(server.addr()).unwrap();
+    client.write_all(sent.as_bytes()).unwrap();
+    client
+}
+
+fn answer(client: &mut TcpStream) -> Response {
+    http::read_response(client, false).unwrap()
+}
+
+#[track_caller]
+fn assert_ends(client: &mut TcpStream) {
+    client.set_read_timeout(Some(PATIENCE)).unwrap();
+    let read = client.read(&mut [0]).map_err(|error| error.kind());
+    assert!(matches!(read, Ok(0) | Err(ErrorKind::ConnectionReset)), "{read:?}");
+}
