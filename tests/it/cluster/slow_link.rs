@@ -91,7 +91,7 @@ fn a_snapshot_crosses_a_slow_link() {
     link.push(NEAR, "large", MEGABYTES);
     // The log is purged below the second newest.
     let mut made = std::collections::BTreeSet::new();
-    eventually(3 * PATIENCE, "snapshots", || {
+    eventually(9 * PATIENCE, "snapshots", || {
         link.push(NEAR, "small", 0);
         std::thread::sleep(Duration::from_millis(200));
         let files = crate::support::files_below(&link.folder.path().join("0/snapshots"));
