@@ -97,19 +97,8 @@ async fn look_on(starting: &Starting, cluster: &ClusterOptions, mut was_member: 
         let mut addresses = starting.replica.lobby().told;
         addresses.extend(cluster.join.iter().cloned().chain(addresses_in(&membership, &me)));
         let addresses: Vec<String> = addresses.into_iter().collect();
-        (me.initialized, me.last_index) = (running.initialized(), running.last_index());
         let asked = Instant::now();
-        // What cannot be read is told by whoever needs it.
-        let newest = blocking::in_place(|| Sample::newest(&running.log));
-        me.committed = newest.unwrap_or_default();
-        let mut round = look(&*starting.run.transport, &addresses, &me).await;
-        // Whatever the leader knew when it answered is in the log by now.
-        me.last_index = running.last_index();
-        let _unread = note_contradictions(&running.log, &me, &mut round);
-        if running.leaderless_for().is_none_or(|silence| silence > TICK) {
-            // A copy of a disk may have told the cluster another address, and then nobody is elected.
-            running.peers.met(round.seen.values().filter(|seen| seen.incarnation > 0));
-        }
+        let round = look_once(starting, &running, &addresses, &mut me).await;
         starting.replica.change_lobby(|lobby| {
             lobby.is_missed = is_silent && is_missed(&round, &me);
             lobby.told = told(&round, &me);
@@ -148,6 +137,28 @@ async fn look_on(starting: &Starting, cluster: &ClusterOptions, mut was_member: 
         }
     }
     Left { why: "it does not run any more".to_owned(), for_good: None }
+}
+
+/// Asks everybody, and compares their logs with this one.
+async fn look_once(
+    starting: &Starting,
+    running: &Running,
+    addresses: &[String],
+    me: &mut Seen,
+) -> Round {
+    (me.initialized, me.last_index) = (running.initialized(), running.last_index());
+    // What cannot be read is told by whoever needs it.
+    let newest = blocking::in_place(|| Sample::newest(&running.log));
+    me.committed = newest.unwrap_or_default();
+    let mut round = look(&*starting.run.transport, addresses, me).await;
+    // Whatever the leader knew when it answered is in the log by now.
+    me.last_index = running.last_index();
+    let _unread = note_contradictions(&running.log, me, &mut round);
+    if running.leaderless_for().is_none_or(|silence| silence > TICK) {
+        // A copy of a disk may have told the cluster another address, and then nobody is elected.
+        running.peers.met(round.seen.values().filter(|seen| seen.incarnation > 0));
+    }
+    round
 }
 
 /// What it would know of itself if it were started now.
