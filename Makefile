@@ -98,6 +98,11 @@ monitor-test: test-deps ## check alerts and dashboards, by promtool and on a clu
 	$(if $(QUORUMGATE_BIN),,$(BUILD_FOR_TESTS))
 	$(PYTHON) tests/monitoring
 
+.PHONY: clients-test
+clients-test: test-deps ## have real clients push through HAProxy and nginx for MINUTES (60), with quiet spells
+	$(if $(QUORUMGATE_BIN),,$(BUILD_FOR_TESTS))
+	$(PYTHON) tests/clients $(or $(MINUTES),60)
+
 .PHONY: dashboards
 dashboards: test-deps ## write the dashboards for Grafana anew, from scripts/dashboards/
 	$(PYTHON) scripts/dashboards helm/pushgateway/files/dashboards

@@ -1,0 +1,86 @@
+"""HAProxy and nginx, set to keep connections and to hide no failure by a retry."""
+
+from replicas import DEPS, PATIENCE, Site, await_ready, run
+
+# Each calls the replicas from an address of its own, by which its connections are known.
+SOURCES = {"haproxy": "127.0.0.2", "nginx": "127.0.0.3"}
+
+
+def haproxy(site: Site, address: str, replicas: list[str]) -> None:
+    servers = "\n    ".join(f"server gate-{n} {replica}" for n, replica in enumerate(replicas))
+    settings = f"""
+global
+    nbthread 1
+    maxconn 256
+listen gateway
+    bind {address}
+    mode http
+    timeout connect {PATIENCE}s
+    timeout server {PATIENCE}s
+    timeout client 1h
+    retries 0
+    retry-on none
+    balance roundrobin
+    http-reuse always
+    option httpchk HEAD /-/ready
+    source {SOURCES["haproxy"]}
+    default-server check inter 20s pool-purge-delay 24h
+    {servers}
+"""
+    command = DEPS / "haproxy/usr/sbin/haproxy", "-db", "-f", site.write("haproxy.cfg", settings)
+    site.start("haproxy", *command, LD_LIBRARY_PATH=str(DEPS / "haproxy/libraries"))
+
+
+def nginx(site: Site, address: str, replicas: list[str]) -> None:
+    servers = " ".join(f"server {replica};" for replica in replicas)
+    folders = " ".join(f"{kind}_temp_path nginx;" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+    settings = f"""
+daemon off;
+master_process off;
+pid nginx.pid;
+events {{}}
+http {{
+    {folders}
+    access_log off;
+    client_header_timeout 1h;
+    keepalive_timeout 1h; keepalive_time 20d; keepalive_requests 1000000;
+    upstream replicas {{
+        {servers}
+        keepalive 16;
+        keepalive_timeout 1h; keepalive_time 20d; keepalive_requests 1000000;
+    }}
+    server {{
+        listen {address};
+        location / {{
+            proxy_pass http://replicas;
+            proxy_bind {SOURCES["nginx"]};
+            proxy_http_version 1.1;
+            proxy_set_header Connection "";
+            proxy_next_upstream off;
+            proxy_read_timeout {PATIENCE}s;
+        }}
+    }}
+}}
+"""
+    flags = "-e", "stderr", "-p", site.folder, "-c", site.write("nginx.conf", settings)
+    site.start("nginx", DEPS / "nginx/usr/sbin/nginx", *flags)
+
+
+def start(site: Site, replicas: list[str]) -> dict[str, str]:
+    """Their addresses, by name."""
+    fronts = {name: site.address() for name in SOURCES}
+    haproxy(site, fronts["haproxy"], replicas)
+    nginx(site, fronts["nginx"], replicas)
+    for address in fronts.values():
+        await_ready(address)
+    return fronts
+
+
+def connections(replicas: list[str]) -> dict[str, set[str]]:
+    """The balancer's ends of the open connections between each balancer and each replica."""
+
+    def ends(source: str, replica: str) -> set[str]:
+        lines = run("ss", "-Htn", "state", "established", "src", source, "dst", replica).splitlines()
+        return {line.split()[2] for line in lines}
+
+    return {f"{name} to {replica}": ends(source, replica) for name, source in SOURCES.items() for replica in replicas}

@@ -1,0 +1,119 @@
+"""The ways in which people push. Each raises unless its client reports success."""
+
+import gzip
+import json
+import select
+import subprocess
+from collections.abc import Callable
+from dataclasses import asdict
+from functools import partial
+from http.client import HTTPConnection, HTTPException
+from pathlib import Path
+
+from prometheus_client import (
+    CollectorRegistry,
+    Gauge,
+    delete_from_gateway,
+    push_to_gateway,
+    pushadd_to_gateway,
+)
+from push import CITY, HELP, Push
+from replicas import DEPS, PATIENCE, Site, conda_tool, run
+
+Way = Callable[[Push], None]
+
+# PowerShell on Linux ends lines with LF and writes UTF-8, so what Windows does unasked is asked for here.
+POWERSHELL_FILES = {
+    "powershell_redirect": "$lines > body",
+    "powershell_crlf": "$crlf | Set-Content -NoNewline body",
+    "powershell_utf16": "$crlf | Out-File -NoNewline -Encoding unicode body",
+    "powershell_utf16be": "$crlf | Out-File -NoNewline -Encoding bigendianunicode body",
+    "powershell_utf8_bom": "$crlf | Out-File -NoNewline -Encoding utf8BOM body",
+    "powershell_no_last_newline": '[IO.File]::WriteAllText("$pwd/body", $lines -join "`r`n")',
+}
+# One process for all commands, since its start costs a second.
+POWERSHELL_LOOP = """$ErrorActionPreference = 'Stop'; $ProgressPreference = 'SilentlyContinue'
+while ($line = [Console]::In.ReadLine()) {
+    try { $null = Invoke-Expression (ConvertFrom-Json $line); 'ok' } catch { "$_" -replace '\\s+', ' ' }
+}"""
+
+
+def tell(process: subprocess.Popen[str], what: object) -> None:
+    """Has a process do what a line of JSON says."""
+    assert process.stdin and process.stdout
+    print(json.dumps(what), file=process.stdin, flush=True)
+    assert select.select([process.stdout], [], [], PATIENCE)[0], "no answer"
+    answer = process.stdout.readline()
+    assert answer == "ok\n", answer
+
+
+def curl(push: Push, *options: str) -> None:
+    said = run("curl", "-qsS", "--max-time", str(PATIENCE), "--write-out", "%{http_code}", *options, push.url)
+    assert said.endswith("202" if "DELETE" in options else "200"), said
+
+
+def python(send: Callable[..., None], push: Push) -> None:
+    registry = CollectorRegistry()
+    Gauge(push.job, HELP, ["city"], registry=registry).labels(CITY).set(push.value)
+    send(push.address, push.job, registry, {"instance": push.instance}, PATIENCE)
+
+
+class Clients:
+    def __init__(self, site: Site) -> None:
+        self.file = site.folder / "body"
+        self.connections: dict[tuple[str, bool], HTTPConnection] = {}
+        script = Path(__file__).with_name("push.js")
+        self.node_process = site.start("node", "node", script, NODE_PATH=str(DEPS / "page/node_modules"))
+        pwsh = conda_tool("powershell", "pwsh"), "-NoProfile", "-NonInteractive", "-Command", POWERSHELL_LOOP
+        self.pwsh_process = site.start(
+            "pwsh", *pwsh, POWERSHELL_TELEMETRY_OPTOUT="1", POWERSHELL_UPDATECHECK="Off", TERM="dumb"
+        )
+        self.pushes: dict[str, Way] = {
+            "kept": partial(self.on_old_connection, False),
+            "opened_ahead": partial(self.on_old_connection, True),
+            "curl": lambda push: curl(push, "--data-binary", push.text),
+            "curl_d": lambda push: curl(push, "-d", push.text.rstrip()),
+            "curl_chunked": partial(self.upload, bytes, ("-HTransfer-Encoding: chunked", "-HExpect: 100-continue")),
+            "curl_gzip": partial(self.upload, gzip.compress, ("-HContent-Encoding: gzip",)),
+            "curl_gzip_unannounced": partial(self.upload, gzip.compress, ()),
+            **{name: partial(self.powershell, writes) for name, writes in POWERSHELL_FILES.items()},
+            "python_put": partial(python, push_to_gateway),
+            "python_post": partial(python, pushadd_to_gateway),
+            "node_put": partial(self.node, "push", False),
+            "node_post_gzip": partial(self.node, "pushAdd", True),
+        }
+        self.deletes: dict[str, Way] = {
+            "curl": lambda push: curl(push, "-X", "DELETE"),
+            "python_put": lambda push: delete_from_gateway(
+                push.address, push.job, {"instance": push.instance}, PATIENCE
+            ),
+            "node_put": partial(self.node, "delete", False),
+            "node_post_gzip": partial(self.node, "delete", True),
+        }
+
+    def upload(self, encode: Callable[[bytes], bytes], options: tuple[str, ...], push: Push) -> None:
+        self.file.write_bytes(encode(push.text.encode()))
+        curl(push, "--upload-file", str(self.file), *options)
+
+    def powershell(self, writes: str, push: Push) -> None:
+        lines = ", ".join(f"'{line}'" for line in push.text.splitlines())
+        sends = f"Invoke-RestMethod -NoProxy -Method Post -InFile body {push.url}"
+        tell(self.pwsh_process, f'$lines = {lines}; $crlf = $lines | % {{ "$_`r`n" }}; {writes}; {sends}')
+
+    def node(self, verb: str, compressed: bool, push: Push) -> None:
+        tell(self.node_process, asdict(push) | {"verb": verb, "gzip": compressed, "help": HELP, "city": CITY})
+
+    def on_old_connection(self, ahead: bool, push: Push) -> None:
+        """On that of the push before, or on one opened then; unlike a library's pool this never looks if it is open."""
+        connection = self.connections.pop((push.address, ahead), None) or HTTPConnection(push.address, timeout=PATIENCE)
+        try:
+            connection.request("PUT", push.path, push.text.encode())
+            answer = connection.getresponse()
+            text = answer.read()
+        except HTTPException as error:
+            raise ConnectionError(error) from error
+        assert answer.status == 200 and not answer.will_close, f"{answer.status} {answer.getheaders()} {text!r}"
+        if ahead:
+            connection.close()
+            connection.connect()
+        self.connections[push.address, ahead] = connection
