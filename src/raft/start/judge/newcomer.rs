@@ -80,7 +80,7 @@ fn form(me: &Seen, round: &Round) -> Verdict {
     // Its node id changes, and a cluster with the old one among its voters would lack it.
     if let Some(other) = all.iter().find(|seen| seen.adopted) {
         return Verdict::Wait(format!(
-            "waiting for {} to begin anew; if it cannot, empty its folder, too",
+            "waiting for {} to form the cluster or to begin anew; if that lasts, empty its folder",
             other.member.name
         ));
     }
@@ -210,7 +210,7 @@ mod tests {
     fn who_waited_for_another_cluster_begins_anew_before_one_is_formed() {
         let (a, b, c) = (seen(1, "a", ALL), seen(2, "b", ALL), seen(3, "c", ALL));
         let adopted = Seen { adopted: true, ..b };
-        waits(&a, &round([adopted.clone(), c.clone()]), "waiting for b to begin anew");
+        waits(&a, &round([adopted.clone(), c.clone()]), "b to form the cluster or to begin anew");
         assert_eq!(
             look(&adopted, &round([a.clone(), c.clone()])),
             Verdict::BeginAnew(Why::Forgotten)
