@@ -7,7 +7,7 @@
 use askama::Template as _;
 use bytes::Bytes;
 use http::StatusCode;
-use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, HOST, REFERRER_POLICY};
+use http::header::{CONTENT_SECURITY_POLICY, HOST, REFERRER_POLICY};
 use tokio::time::Instant;
 
 use crate::clock::Clock;
@@ -91,7 +91,6 @@ pub(crate) async fn status_page(edge: &Edge, call: Call<'_>) -> Result<Reply, Ap
     let headers = reply.headers_mut();
     reply::set_text(headers, CONTENT_SECURITY_POLICY, &policy);
     reply::set_text(headers, REFERRER_POLICY, "same-origin");
-    reply::set_text(headers, CACHE_CONTROL, "no-cache");
     Ok(reply)
 }
 
