@@ -39,7 +39,14 @@ fn what_a_failed_fsync_leaves_in_memory_is_not_durable() {
     eventually(PATIENCE, "the process to stop", || server.has_stopped().then_some(()));
     std::fs::remove_file(&filler).unwrap();
 
-    let mut server = Server::gate_in(folder, FLAGS);
+    // Where the system fails to read such pages until the disk is mounted anew, refusing is right, too.
+    let start = || Server::gate_in(folder, FLAGS);
+    let mut server = std::panic::catch_unwind(start).unwrap_or_else(|why| {
+        let why = why.downcast_ref::<String>().unwrap();
+        assert!(why.contains("could not be read, and nothing of it was cut off"), "{why}");
+        disk.power_on().unwrap();
+        start()
+    });
     assert_eq!(server.send("PUT", "/metrics/job/after", "a 1\n").status, 200);
     server.kill();
     disk.power_on().unwrap();
