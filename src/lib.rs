@@ -8,6 +8,7 @@
 
 pub mod clock;
 pub mod limits;
+mod pattern;
 pub mod pb;
 #[doc(hidden)]
 pub mod trials;
@@ -21,6 +22,9 @@ mod storage;
 pub mod signals;
 pub mod telemetry;
 pub mod terminal;
+
+mod reload;
+mod tls;
 
 mod raft;
 

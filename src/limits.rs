@@ -180,6 +180,12 @@ pub const REFUSAL_REASONS_MAX: usize = 100;
 pub const FAILURE_REASON_BYTES_MAX: usize = 512;
 /// Bytes of a job's name in the replica's own metrics.
 pub const USAGE_NAME_BYTES_MAX: usize = 256;
+/// Bytes of a file of settings, certificates or keys.
+pub const CONFIG_FILE_BYTES_MAX: usize = 4 * MIB;
+/// How often such files are looked at; a change counts when two looks find the same.
+pub const RELOAD_INTERVAL: Duration = Duration::from_millis(200);
+/// How long one must stay as it is if it could be the first half of another.
+pub const RELOAD_DOUBT: Duration = Duration::from_secs(10);
 
 // Of the HTTP edge. No operator has a reason to move these, so they are not flags.
 

@@ -17,6 +17,8 @@
 )]
 
 mod answers;
+#[path = "../support/certs.rs"]
+mod certs;
 mod clients;
 mod cluster;
 mod compat;

@@ -107,7 +107,12 @@ struct Inner {
     apply: Histogram,
     read_index: Histogram,
     scrape: Histogram,
+    reloaded: Named,
+    certificate_ends: Named,
 }
+
+/// Gauges by the value of their one label.
+type Named = Mutex<BTreeMap<&'static str, u64>>;
 
 /// Status, handler and method of an answered request, in the order of their label names.
 type RequestKey = (u16, Handler, Method);
@@ -144,6 +149,8 @@ impl Metrics {
                 apply: Histogram::of_durations(),
                 read_index: Histogram::of_durations(),
                 scrape: Histogram::of_durations(),
+                reloaded: Named::default(),
+                certificate_ends: Named::default(),
             }),
         }
     }
@@ -235,6 +242,20 @@ impl Metrics {
         self.inner.scrape.observe_duration(took);
     }
 
+    /// Notes whether a configuration is in force as its files have it.
+    pub(crate) fn set_reloaded(&self, config: &'static str, is_in_force: bool) {
+        lock(&self.inner.reloaded).insert(config, u64::from(is_in_force));
+    }
+
+    /// Notes when the certificate of a use ends, in seconds since the Unix epoch, or that there is none.
+    pub(crate) fn set_certificate_end(&self, used_for: &'static str, end: Option<i64>) {
+        let mut ends = lock(&self.inner.certificate_ends);
+        match end {
+            Some(end) => ends.insert(used_for, u64::try_from(end).unwrap_or(0)),
+            None => ends.remove(used_for),
+        };
+    }
+
     /// All families that have series now, sorted by name; series in the order of an exposition.
     pub(crate) fn gather(&self, state: &StateGauges) -> Vec<MetricFamily> {
         table::gather(&table::Source {
@@ -256,6 +277,6 @@ impl Drop for InFlight {
     }
 }
 
-fn lock(summary: &Mutex<Summary>) -> std::sync::MutexGuard<'_, Summary> {
-    summary.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock<T>(shared: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -9,7 +9,7 @@ use super::histogram::Histogram;
 use super::labels::{Refusal, Trouble};
 use super::process::Sample;
 use super::summary::Summary;
-use super::{Inner, JobFigures, PUSH_METHODS, PushSummaries, StateGauges, lock};
+use super::{Inner, JobFigures, Named, PUSH_METHODS, PushSummaries, StateGauges, lock};
 use crate::pb::client::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricType};
 use crate::telemetry::build_info::{self, BuildInfo};
 use crate::telemetry::{log, trace};
@@ -95,6 +95,11 @@ static TABLE: &[Row] = &[
         "Bytes of rendered expositions kept for the next scrape.",
         |s| one_gauge(Some(double(s.state.cache_bytes))),
     ),
+    gauge(
+        "quorumgate_certificate_expiry_timestamp_seconds",
+        "When the first certificate of each use ends, in seconds since the Unix epoch.",
+        |s| named("use", &s.inner.certificate_ends),
+    ),
     gauge("quorumgate_cluster_members", "Members of the cluster, learners included.", |s| {
         one_gauge(Some(double(s.state.members)))
     }),
@@ -105,6 +110,11 @@ static TABLE: &[Row] = &[
         "quorumgate_cluster_voters_reachable",
         "Voters that this replica reaches and that can follow a leader, itself included.",
         |s| one_gauge(Some(double(s.state.voters_reachable))),
+    ),
+    gauge(
+        "quorumgate_config_last_reload_successful",
+        "Whether a configuration is in force as its files have it (1) or an earlier one (0).",
+        |s| named("config", &s.inner.reloaded),
     ),
     gauge("quorumgate_disk_free_bytes", "Free bytes on the file system of the data.", |s| {
         one_gauge(s.state.disk_free_bytes.map(double))
@@ -349,6 +359,11 @@ fn by_job(
 ) -> Vec<Metric> {
     let jobs = source.state.jobs.iter();
     jobs.map(|(name, job)| metric(&[("pushed_job", name)], double(figure(job)))).collect()
+}
+
+fn named(label: &str, gauges: &Named) -> Vec<Metric> {
+    let gauges = lock(gauges);
+    gauges.iter().map(|(name, value)| gauge_metric(&[(label, name)], double(*value))).collect()
 }
 
 fn spans_dropped(_: &Source<'_>) -> Vec<Metric> {

@@ -33,6 +33,8 @@ fn busy() -> Metrics {
     metrics.observe_refusal(Refusal::DiskFull);
     metrics.observe_log_append(3);
     metrics.observe_batch(64);
+    metrics.set_reloaded("web", true);
+    metrics.set_certificate_end("web", Some(1));
     for observe in [
         Metrics::observe_log_fsync,
         Metrics::observe_proposal,

@@ -1,0 +1,31 @@
+//! What a certificate says of itself; whether that is true is for a verifier to tell.
+
+use std::net::IpAddr;
+
+use rustls::pki_types::CertificateDer;
+use x509_parser::extensions::GeneralName;
+use x509_parser::parse_x509_certificate;
+
+/// Its subject alternative names: DNS, e-mail, IP and URI. The common name is none of them.
+pub(crate) fn names(certificate: &CertificateDer<'_>) -> Vec<String> {
+    let Ok((_, parsed)) = parse_x509_certificate(certificate) else { return Vec::new() };
+    let Ok(Some(names)) = parsed.subject_alternative_name() else { return Vec::new() };
+    let text = |name: &GeneralName<'_>| match *name {
+        GeneralName::DNSName(text) | GeneralName::RFC822Name(text) | GeneralName::URI(text) => {
+            Some(text.to_owned())
+        }
+        GeneralName::IPAddress(bytes) => {
+            let short = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
+            let address = short.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from));
+            Some(address.ok()?.to_canonical().to_string())
+        }
+        _ => None,
+    };
+    names.value.general_names.iter().filter_map(text).collect()
+}
+
+/// When the first of some certificates ends, in seconds since the Unix epoch.
+pub(crate) fn earliest_end(certificates: &[CertificateDer<'_>]) -> Option<i64> {
+    let parsed = certificates.iter().filter_map(|der| parse_x509_certificate(der).ok());
+    parsed.map(|(_, certificate)| certificate.validity().not_after.timestamp()).min()
+}

@@ -1,0 +1,66 @@
+//! Certificates and keys from PEM text. The caller puts before an error where the text is from.
+
+use rustls::RootCertStore;
+use rustls::pki_types::pem::{Error, PemObject as _};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::sign::CertifiedKey;
+
+const DAMAGED: &str = "holds PEM that is damaged or cut off";
+
+/// All certificates of a text in their order, at least one.
+pub(crate) fn certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, String> {
+    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
+    let found = found.map_err(|_| DAMAGED)?;
+    let fault = if found.is_empty() && text.contains("PRIVATE KEY-----") {
+        "holds a private key and no certificate; are the two swapped?"
+    } else if found.is_empty() {
+        "holds no certificate in PEM (-----BEGIN CERTIFICATE-----)"
+    } else if found.iter().any(|der| x509_parser::parse_x509_certificate(der).is_err()) {
+        "holds a certificate that is not valid X.509"
+    } else {
+        return Ok(found);
+    };
+    Err(fault.to_owned())
+}
+
+/// The first private key of a text: PKCS #8, PKCS #1 or SEC 1.
+pub(crate) fn private_key(text: &str) -> Result<PrivateKeyDer<'static>, String> {
+    if text.contains("BEGIN ENCRYPTED") || text.contains("4,ENCRYPTED") {
+        return Err("holds an encrypted key; `openssl pkey` takes its passphrase off".to_owned());
+    }
+    let fault = match PrivateKeyDer::from_pem_slice(text.as_bytes()) {
+        Ok(key) => return Ok(key),
+        Err(Error::NoItemsFound) if text.contains("BEGIN CERTIFICATE") => {
+            "holds a certificate and no private key; are the two swapped?"
+        }
+        Err(Error::NoItemsFound) => "holds no private key in PEM",
+        Err(_) => DAMAGED,
+    };
+    Err(fault.to_owned())
+}
+
+/// A chain, leaf first, with the key of its leaf.
+pub(crate) fn certified_key(
+    chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
+) -> Result<CertifiedKey, String> {
+    let key = super::provider().key_provider.load_private_key(key).map_err(
+        |_| "the private key is none of RSA (2048 to 4096 bits), ECDSA (P-256, P-384) and Ed25519",
+    )?;
+    // rustls's own comparison refuses X.509 version 1, which `openssl x509 -req` makes.
+    let leaf = chain.first().and_then(|leaf| x509_parser::parse_x509_certificate(leaf).ok());
+    if leaf.map(|(_, leaf)| leaf.tbs_certificate.subject_pki.raw) != key.public_key().as_deref() {
+        return Err("the private key does not belong to the certificate".to_owned());
+    }
+    Ok(CertifiedKey::new(chain, key))
+}
+
+/// Certificates as authorities to trust.
+pub(crate) fn roots(authorities: &[CertificateDer<'static>]) -> Result<RootCertStore, String> {
+    let mut roots = RootCertStore::empty();
+    for authority in authorities {
+        let added = roots.add(authority.clone());
+        added.map_err(|error| format!("holds a certificate that cannot be a CA: {error}"))?;
+    }
+    Ok(roots)
+}

@@ -1,0 +1,60 @@
+//! Certificates for tests. A suite that needs them includes this file as its module `certs`.
+
+use rcgen::{
+    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa,
+    KeyPair, KeyUsagePurpose, SanType, date_time_ymd,
+};
+
+/// A certificate authority, valid until 2100 begins.
+pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);
+
+/// A certificate for servers and clients, and its key, in PEM.
+pub(crate) struct Identity {
+    pub(crate) cert: String,
+    pub(crate) key: String,
+}
+
+impl Authority {
+    pub(crate) fn new(name: &str) -> Authority {
+        let mut params = params(name, 2100);
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+        Authority(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
+    }
+
+    pub(crate) fn pem(&self) -> String {
+        self.0.pem()
+    }
+
+    /// Valid until 2090 begins. Each name is an IP address, URI, e-mail address or DNS name, by its looks.
+    pub(crate) fn issue(&self, names: &[&str]) -> Identity {
+        self.issue_until(names, 2090)
+    }
+
+    /// Valid from 1975 until a year begins.
+    pub(crate) fn issue_until(&self, names: &[&str], year: i32) -> Identity {
+        let mut params = params("common-name", year);
+        params.subject_alt_names = names.iter().copied().map(alternative_name).collect();
+        params.use_authority_key_identifier_extension = true;
+        params.extended_key_usages =
+            vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+        let key = KeyPair::generate().unwrap();
+        Identity { cert: params.signed_by(&key, &self.0).unwrap().pem(), key: key.serialize_pem() }
+    }
+}
+
+fn params(common_name: &str, until_year: i32) -> CertificateParams {
+    let mut params = CertificateParams::default();
+    params.distinguished_name.push(DnType::CommonName, common_name);
+    params.not_after = date_time_ymd(until_year, 1, 1);
+    params
+}
+
+fn alternative_name(name: &str) -> SanType {
+    match name.parse() {
+        Ok(address) => SanType::IpAddress(address),
+        Err(_) if name.contains("://") => SanType::URI(name.try_into().unwrap()),
+        Err(_) if name.contains('@') => SanType::Rfc822Name(name.try_into().unwrap()),
+        Err(_) => SanType::DnsName(name.try_into().unwrap()),
+    }
+}
