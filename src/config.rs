@@ -41,6 +41,10 @@ pub struct Config {
 pub struct WebConfig {
     /// `host:port`, `:port` or `[v6]:port`, at least one; port 0 lets the system choose.
     pub listen_addresses: Vec<String>,
+    /// Whether the sockets that systemd hands over take the place of those addresses.
+    pub systemd_socket: bool,
+    /// Where probes and the own metrics are served without TLS and password, if anywhere.
+    pub internal_listen_address: Option<String>,
     /// The path of the scrape, without the route prefix; begins with `/`, ends without.
     pub telemetry_path: String,
     /// The URL under which clients reach this process, if it was given.

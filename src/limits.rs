@@ -192,6 +192,10 @@ pub const RELOAD_DOUBT: Duration = Duration::from_secs(10);
 /// Connections that may wait to be accepted: a full minute's cron jobs all come in one moment, and
 /// whoever finds no room tries again after a second. Linux has the same limit by default.
 pub const ACCEPT_QUEUE_LEN: i32 = 4096;
+/// Connections to the internal listener; for one more the oldest is closed.
+pub const INTERNAL_CONNECTIONS_MAX: usize = 64;
+/// Bytes of a header block there.
+pub const INTERNAL_HEADER_BYTES_MAX: usize = 16 * KIB;
 /// Open files that are not left to clients: the log has one for each 32 MiB, the other replicas have
 /// several connections each way. Where this is more than half of all, half has to do.
 pub const FILES_RESERVED: u64 = 1024;

@@ -18,6 +18,7 @@ use crate::telemetry::{LogConfig, LogFormat, LogLevel};
 )]
 pub(super) struct Settings {
     pub(super) listen_addresses: Vec<String>,
+    pub(super) internal_address: String,
     pub(super) systemd_socket: bool,
     pub(super) web_config_file: String,
     pub(super) telemetry_path: String,
@@ -61,6 +62,7 @@ impl Settings {
     pub(super) fn defaults() -> Self {
         Settings {
             listen_addresses: vec![":9091".to_owned()],
+            internal_address: String::new(),
             systemd_socket: false,
             web_config_file: String::new(),
             telemetry_path: "/metrics".to_owned(),
@@ -119,7 +121,7 @@ const HEADER_BYTES: RangeInclusive<u64> = 8 << 10..=64 << 20;
 pub(super) static FLAGS: &[Flag] = &[
     Flag {
         name: "web.systemd-socket",
-        help: "Take listening sockets from systemd. Not supported by this version.",
+        help: "Serve on the sockets that systemd hands over, instead of --web.listen-address.",
         slot: |s| Slot::Bool(&mut s.systemd_socket),
     },
     Flag {
@@ -158,6 +160,11 @@ pub(super) static FLAGS: &[Flag] = &[
         help: "Let clients of `/api/v1/admin/` delete all groups (`PUT wipe`), change the members and \
                take snapshots.",
         slot: |s| Slot::Bool(&mut s.enable_admin_api),
+    },
+    Flag {
+        name: "web.internal-listen-address",
+        help: "Address that serves only /-/healthy, /-/ready and /-/metrics, without TLS or password.",
+        slot: |s| Slot::Text(&mut s.internal_address),
     },
     Flag {
         name: "web.self-metrics",

@@ -102,10 +102,7 @@ fn command(args: std::collections::VecDeque<String>) -> Result<Command, String> 
 /// Makes the configuration, if the settings fit together and this version can follow them.
 fn check(mut settings: Settings, storage_path_given: bool) -> Result<Config, String> {
     refuse_unsupported(&settings)?;
-    for address in &settings.listen_addresses {
-        split_host_port(address)
-            .map_err(|why| format!("invalid value {address:?} for --web.listen-address: {why}"))?;
-    }
+    check_listen_addresses(&settings)?;
     // The URL was parsed when it was read, so that its path is to be had.
     let external_path = url_path(&settings.external_url)?;
     let prefix = route_prefix(&settings.route_prefix, &external_path);
@@ -137,6 +134,8 @@ fn check(mut settings: Settings, storage_path_given: bool) -> Result<Config, Str
     Ok(Config {
         web: WebConfig {
             listen_addresses: settings.listen_addresses,
+            systemd_socket: settings.systemd_socket,
+            internal_listen_address: Some(settings.internal_address).filter(|at| !at.is_empty()),
             telemetry_path,
             external_url: Some(settings.external_url).filter(|url| !url.is_empty()),
             route_prefix: prefix,
@@ -167,6 +166,16 @@ fn check(mut settings: Settings, storage_path_given: bool) -> Result<Config, Str
         flags,
         notes,
     })
+}
+
+fn check_listen_addresses(settings: &Settings) -> Result<(), String> {
+    let clients = settings.listen_addresses.iter().map(|address| ("listen-address", address));
+    let internal = Some(("internal-listen-address", &settings.internal_address));
+    for (flag, address) in clients.chain(internal.filter(|(_, address)| !address.is_empty())) {
+        split_host_port(address)
+            .map_err(|why| format!("invalid value {address:?} for --web.{flag}: {why}"))?;
+    }
+    Ok(())
 }
 
 /// The part of the settings that is about other replicas, if there are to be any.
@@ -237,11 +246,6 @@ fn refuse_unsupported(settings: &Settings) -> Result<(), String> {
     if !settings.web_config_file.is_empty() {
         return Err("this version does not support TLS and authentication by \
                     --web.config.file; put a reverse proxy in front"
-            .to_owned());
-    }
-    if settings.systemd_socket {
-        return Err("this version does not support --web.systemd-socket; \
-                    use --web.listen-address"
             .to_owned());
     }
     match settings.listen_addresses.iter().find(|address| address.starts_with("vsock:")) {

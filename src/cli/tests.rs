@@ -85,10 +85,11 @@ const FLAG_TABLE: &[(&str, &str, &str, &str)] = &[
     ("web.enable-admin-api", "false", "true", "true"),
     ("web.enable-lifecycle", "false", "true", "true"),
     ("web.external-url", "", "http://x.example/", "http://x.example/"),
+    ("web.internal-listen-address", "", ":9093", ":9093"),
     ("web.listen-address", ":9091", "[::1]:0", "[::1]:0"),
     ("web.route-prefix", "", "foo/", "/foo"),
     ("web.self-metrics", "separate", "inline", "inline"),
-    ("web.systemd-socket", "false", "false", "false"),
+    ("web.systemd-socket", "false", "true", "true"),
     ("web.telemetry-path", "/metrics", "/tele", "/tele"),
 ];
 
@@ -132,6 +133,8 @@ fn defaults_are_those_of_the_limits() {
     assert_eq!(
         web,
         WebConfig {
+            systemd_socket: false,
+            internal_listen_address: None,
             listen_addresses: vec![":9091".to_owned()],
             telemetry_path: "/metrics".to_owned(),
             external_url: None,
@@ -337,10 +340,6 @@ fn our_own_errors_name_flag_and_reason() {
             &["--web.config.file=web.yml"],
             "this version does not support TLS and authentication by --web.config.file; put a \
              reverse proxy in front",
-        ),
-        (
-            &["--web.systemd-socket"],
-            "this version does not support --web.systemd-socket; use --web.listen-address",
         ),
         (
             &["--web.listen-address=vsock://:9091"],

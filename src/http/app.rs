@@ -1,6 +1,5 @@
 //! From a request to its answer, in three steps: admit, dispatch, observe.
 
-use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,6 +21,7 @@ use super::edge::{Call, Edge};
 use super::handlers::{
     admin, api_v1, cluster, delete, lifecycle, push, scrape, status_page, usage,
 };
+use super::listener::Peer;
 use super::observe;
 use super::options::Options;
 use super::places::{Addresses, Visit};
@@ -49,7 +49,7 @@ struct Inner {
 /// How a request came in; travels with it as an extension.
 #[derive(Clone)]
 pub(super) struct Arrival {
-    pub(super) peer: SocketAddr,
+    pub(super) peer: Peer,
     /// Keeps the connection counted as busy until the answer is sent and the body has come.
     pub(super) in_progress: Arc<InProgress>,
 }
@@ -74,12 +74,9 @@ impl App {
     }
 
     /// A place for one more connection, if there is one; all listeners share them.
-    pub(super) fn connection_slot(
-        &self,
-        peer: SocketAddr,
-    ) -> Option<(OwnedSemaphorePermit, Visit)> {
+    pub(super) fn connection_slot(&self, peer: Peer) -> Option<(OwnedSemaphorePermit, Visit)> {
         let Inner { edge, addresses, connections, .. } = &*self.inner;
-        let visit = addresses.admit(peer.ip(), edge.options.limits.connections_per_address)?;
+        let visit = addresses.admit(peer, edge.options.limits.connections_per_address)?;
         Some((Arc::clone(connections).try_acquire_owned().ok()?, visit))
     }
 
@@ -87,6 +84,10 @@ impl App {
     /// for redirects, methods and encoded separators, which `router` decides.
     pub(super) fn routes(&self) -> axum::Router {
         axum::Router::new().fallback(answer).with_state(self.clone())
+    }
+
+    pub(super) fn edge(&self) -> &Edge {
+        &self.inner.edge
     }
 
     pub(super) fn metrics(&self) -> &Metrics {

@@ -1,6 +1,5 @@
 //! What every handler needs: what all requests share, one call, and work for other threads.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use http::StatusCode;
@@ -14,6 +13,7 @@ use super::answer::error::ApiError;
 use super::answer::reply::{self, Reply};
 use super::budget::{Budget, Lease};
 use super::demand::Demand;
+use super::listener::Peer;
 use super::options::Options;
 use super::parsers::Parsers;
 use super::request::consistency::{consistency, read_timeout};
@@ -52,7 +52,7 @@ pub(super) struct Edge {
 #[derive(Clone, Copy)]
 pub(super) struct Call<'a> {
     pub(super) head: &'a Parts,
-    pub(super) peer: SocketAddr,
+    pub(super) peer: Peer,
     /// How long it has waited for its turn, which is taken off the time for its answer.
     pub(super) waited: Duration,
 }

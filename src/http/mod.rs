@@ -22,6 +22,8 @@ mod edge;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod fuzzing;
 mod handlers;
+mod internal;
+mod listener;
 mod observe;
 mod options;
 mod parsers;
@@ -32,5 +34,7 @@ mod serve;
 mod spans;
 
 pub(crate) use app::App;
+pub(crate) use internal::serve_internal;
+pub(crate) use listener::Listener;
 pub(crate) use options::Options;
 pub(crate) use serve::serve;

@@ -9,6 +9,7 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::answer::error::ApiError;
+use super::listener::Peer;
 use crate::limits::Limits;
 
 /// `--limits.concurrent-requests` places, for one kind of request.
@@ -56,11 +57,9 @@ pub(super) struct Visit(Option<(Addresses, IpAddr)>);
 
 impl Addresses {
     /// Counts a connection unless its address has `max` already; with 0 nothing is counted.
-    pub(super) fn admit(&self, address: IpAddr, max: usize) -> Option<Visit> {
-        if max == 0 {
-            return Some(Visit(None));
-        }
-        let address = address.to_canonical();
+    pub(super) fn admit(&self, peer: Peer, max: usize) -> Option<Visit> {
+        let Some(address) = peer.address().filter(|_| max > 0) else { return Some(Visit(None)) };
+        let address = address.ip();
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let open = Some(all.entry(address).or_default()).filter(|open| **open < max)?;
         *open += 1;

@@ -1,15 +1,12 @@
 //! Connections: accepting them, speaking HTTP/1 over them, and ending them in time.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use hyper::body::Incoming;
 use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
-use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
@@ -17,18 +14,17 @@ use tower::ServiceExt as _;
 use super::App;
 use super::app::Arrival;
 use super::connection::{Activity, BoundedIo};
+use super::listener::{Listener, Peer, Socket};
 use crate::limits::Limits;
 use crate::telemetry::Refusal;
 
-/// Pause after a failed accept, for instance for want of file descriptors.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// hyper accepts no smaller buffer for a header block.
 const HEADER_BYTES_MIN: usize = 8 << 10;
 
 /// Serves all connections of one listener until `shutdown`, then finishes the accepted requests
 /// within the shutdown timeout. Returns when no connection is left.
 pub(crate) async fn serve(
-    listener: TcpListener,
+    listener: Listener,
     app: App,
     limits: &Limits,
     shutdown: CancellationToken,
@@ -38,21 +34,10 @@ pub(crate) async fn serve(
     let abandon = CancellationToken::new();
     let _abandon_rest = abandon.clone().drop_guard();
     loop {
-        let accepted = tokio::select! {
+        let (socket, peer) = tokio::select! {
             biased;
             () = shutdown.cancelled() => break,
-            accepted = listener.accept() => accepted,
-        };
-        let (socket, peer) = match accepted {
-            Ok(accepted) => accepted,
-            Err(error) if is_peers_fault(&error) => continue,
-            Err(error) => {
-                tracing::warn!(err = %error, "cannot accept connections");
-                tokio::select! {
-                    () = shutdown.cancelled() => break,
-                    () = tokio::time::sleep(ACCEPT_PAUSE) => continue,
-                }
-            }
+            accepted = listener.next() => accepted,
         };
         let Some((slot, visit)) = app.connection_slot(peer) else {
             app.metrics().observe_refusal(Refusal::Connections);
@@ -86,8 +71,8 @@ pub(crate) async fn serve(
 }
 
 struct Connection {
-    socket: TcpStream,
-    peer: SocketAddr,
+    socket: Socket,
+    peer: Peer,
     app: App,
     builder: Arc<Builder>,
     watcher: Watcher,
@@ -121,7 +106,8 @@ impl Connection {
 }
 
 /// Answers leave at once, and no more of them waits in the kernel than the reader's pace allows for.
-fn tune(socket: &TcpStream) -> std::io::Result<()> {
+fn tune(socket: &Socket) -> std::io::Result<()> {
+    let Socket::Left(socket) = socket else { return Ok(()) };
     socket.set_nodelay(true)?;
     #[cfg(target_os = "linux")]
     socket2::SockRef::from(socket).set_tcp_notsent_lowat(crate::limits::ANSWER_BYTES_UNSENT_MAX)?;
@@ -139,10 +125,4 @@ fn connection_builder(limits: &Limits) -> Builder {
         // A client that has closed its sending side still wants its answer.
         .half_close(true);
     builder
-}
-
-/// Whether only the connection that was about to be accepted has failed.
-fn is_peers_fault(error: &std::io::Error) -> bool {
-    use std::io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset};
-    matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset)
 }

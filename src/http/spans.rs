@@ -56,9 +56,10 @@ pub(super) fn request(
     span.text("http.request.method", method.unwrap_or("_OTHER"))
         .text("url.scheme", "http")
         .text("url.path", path)
-        .text("network.protocol.version", version)
-        .text("client.address", call.peer.ip().to_canonical())
-        .number("client.port", call.peer.port());
+        .text("network.protocol.version", version);
+    if let Some(client) = call.peer.address() {
+        span.text("client.address", client.ip()).number("client.port", client.port());
+    }
     if let Some(route) = route {
         span.text("http.route", route);
     }

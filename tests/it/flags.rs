@@ -69,7 +69,7 @@ fn bad_flags_are_one_line_and_status_1() {
         (&["--web.telemetry-path=/a", "--web.telemetry-path=/b"], "web.telemetry-path"),
         (&["--web.enable-admin-api", "--web.enable-admin-api"], "web.enable-admin-api"),
         (&["--web.config.file=web.yml"], "--web.config.file"),
-        (&["--web.systemd-socket"], "--web.systemd-socket"),
+        (&["--web.internal-listen-address=9093"], "--web.internal-listen-address"),
         (&["--web.listen-address=nonsense"], "nonsense"),
         (&["--web.listen-address=:99999"], "99999"),
         (&["--web.external-url=http://[::1"], ""),

@@ -33,6 +33,7 @@ mod import;
 mod life;
 mod lifecycle;
 mod limits;
+mod listeners;
 mod own_metrics;
 mod push_cost;
 mod readers;

@@ -1,5 +1,8 @@
 //! The composition root: binds the listeners, starts the replica, serves, and stops in order.
 
+mod inherited;
+mod listen;
+
 use std::fs::Permissions;
 use std::future::Future;
 use std::io;
@@ -10,11 +13,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use socket2::SockRef;
 use tokio::net::{TcpListener, UnixListener};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
+use self::listen::{Listeners, bind};
 use crate::clock::{Clock, UnixNanos};
 use crate::config::{
     ClusterConfig, Config, PushConfig, ReadConfig, SelfMetrics, StorageConfig, WebConfig,
@@ -22,7 +25,7 @@ use crate::config::{
 };
 use crate::grpc;
 use crate::http;
-use crate::limits::{ACCEPT_QUEUE_LEN, FILES_RESERVED, Limits};
+use crate::limits::{FILES_RESERVED, Limits};
 use crate::raft::{self, Replica};
 use crate::telemetry::{BuildInfo, Metrics, trace};
 
@@ -42,6 +45,9 @@ pub enum Error {
         /// What the system said.
         source: io::Error,
     },
+    /// The sockets that systemd was to hand over cannot be used.
+    #[error("{0} (--web.systemd-socket)")]
+    Inherited(String),
     /// A file has the name that the storage folder would get.
     #[error(
         "the data would be kept in a folder {} beside --persistence.file, but a file has that name, \
@@ -61,7 +67,7 @@ impl From<raft::Error> for Error {
 
 /// A gateway whose listeners are bound and whose state is recovered.
 pub struct Server {
-    listeners: Vec<(TcpListener, SocketAddr)>,
+    listeners: Listeners,
     replica: Replica,
     peers: Option<PeerServer>,
     http: http::Options,
@@ -125,7 +131,7 @@ impl Server {
             tracing::info!("{note}");
         }
         limits.connections = connections_within(open_files_max(), limits.connections);
-        let listeners = listen(&web.listen_addresses).await?;
+        let listeners = Listeners::open(&web).await?;
         let peer_listener = match &cluster {
             Some(cluster) => Some(bind(&cluster.listen_address, "--cluster.listen-address").await?),
             None => None,
@@ -159,7 +165,7 @@ impl Server {
 
     /// The addresses that the server listens on.
     pub fn addrs(&self) -> Vec<SocketAddr> {
-        self.listeners.iter().map(|(_, address)| *address).collect()
+        self.listeners.addresses()
     }
 
     /// Serves until `shutdown` completes, a client asks for it, or the replica fails; then finishes
@@ -171,8 +177,12 @@ impl Server {
         let app = http::App::new(options, replica.clone(), metrics, asked.clone());
 
         let mut serving = JoinSet::new();
-        for (listener, address) in listeners {
-            tracing::info!(address = %address, "listening");
+        if let Some(listener) = listeners.internal {
+            tracing::info!(address = %listener, "listening for probes");
+            serving.spawn(http::serve_internal(listener, app.clone(), stop.clone()));
+        }
+        for listener in listeners.clients {
+            tracing::info!(address = %listener, "listening");
             let (app, limits, stop) = (app.clone(), limits.clone(), stop.clone());
             serving.spawn(async move { http::serve(listener, app, &limits, stop).await });
         }
@@ -280,42 +290,6 @@ fn advertised(cluster: &ClusterConfig, port: u16) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
-async fn listen(addresses: &[String]) -> Result<Vec<(TcpListener, SocketAddr)>, Error> {
-    let mut listeners = Vec::new();
-    for address in addresses {
-        listeners.push(bind(&in_ipv4(address).await, "--web.listen-address").await?);
-    }
-    Ok(listeners)
-}
-
-/// The first IPv4 address of a name that has one, which is where the original listens.
-async fn in_ipv4(address: &str) -> String {
-    if !address.starts_with(':')
-        && let Ok(mut found) = tokio::net::lookup_host(address).await
-        && let Some(first) = found.find(SocketAddr::is_ipv4)
-    {
-        return first.to_string();
-    }
-    address.to_owned()
-}
-
-async fn bind(address: &str, flag: &'static str) -> Result<(TcpListener, SocketAddr), Error> {
-    let failed = |source| Error::Listen { address: address.to_owned(), source, flag };
-    // ":9091" means every address of the machine, IPv6 and IPv4.
-    let bound = match address.strip_prefix(':') {
-        Some(port) => match TcpListener::bind(format!("[::]:{port}")).await {
-            Ok(listener) => Ok(listener),
-            Err(_) => TcpListener::bind(format!("0.0.0.0:{port}")).await,
-        },
-        None => TcpListener::bind(address).await,
-    };
-    let listener = bound.map_err(failed)?;
-    // Who listens already only changes how many may wait to be accepted.
-    SockRef::from(&listener).listen(ACCEPT_QUEUE_LEN).map_err(failed)?;
-    let local = listener.local_addr().map_err(failed)?;
-    Ok((listener, local))
-}
-
 /// How fast a replica without others elects itself, should its disk know of some.
 const TIMING_ALONE: raft::Timing =
     raft::Timing { heartbeat: Duration::from_millis(100), election: Duration::from_millis(800) };
@@ -385,6 +359,8 @@ fn http_options(
 ) -> http::Options {
     let WebConfig {
         listen_addresses: _,
+        systemd_socket: _,
+        internal_listen_address: _,
         telemetry_path,
         external_url,
         route_prefix,

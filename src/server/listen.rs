@@ -1,0 +1,80 @@
+//! Opens the ports.
+
+use std::net::SocketAddr;
+
+use socket2::SockRef;
+use tokio::net::TcpListener;
+
+use super::{Error, inherited};
+use crate::config::WebConfig;
+use crate::http::Listener;
+use crate::limits::ACCEPT_QUEUE_LEN;
+
+/// Where HTTP is spoken.
+pub(super) struct Listeners {
+    pub(super) clients: Vec<Listener>,
+    pub(super) internal: Option<Listener>,
+}
+
+impl Listeners {
+    pub(super) async fn open(web: &WebConfig) -> Result<Listeners, Error> {
+        let mut clients = Vec::new();
+        if web.systemd_socket {
+            clients = inherited::listeners().map_err(Error::Inherited)?;
+        } else {
+            for address in &web.listen_addresses {
+                clients.push(listen(address, "--web.listen-address").await?);
+            }
+        }
+        let internal = match &web.internal_listen_address {
+            Some(address) => Some(listen(address, "--web.internal-listen-address").await?),
+            None => None,
+        };
+        Ok(Listeners { clients, internal })
+    }
+
+    /// The ports for clients.
+    pub(super) fn addresses(&self) -> Vec<SocketAddr> {
+        let address = |listener: &Listener| match listener {
+            Listener::Tcp(_, address) => Some(*address),
+            Listener::Unix(_) => None,
+        };
+        self.clients.iter().filter_map(address).collect()
+    }
+}
+
+async fn listen(address: &str, flag: &'static str) -> Result<Listener, Error> {
+    let (listener, address) = bind(&in_ipv4(address).await, flag).await?;
+    Ok(Listener::Tcp(listener, address))
+}
+
+/// The first IPv4 address of a name that has one, which is where the original listens.
+async fn in_ipv4(address: &str) -> String {
+    if !address.starts_with(':')
+        && let Ok(mut found) = tokio::net::lookup_host(address).await
+        && let Some(first) = found.find(SocketAddr::is_ipv4)
+    {
+        return first.to_string();
+    }
+    address.to_owned()
+}
+
+pub(super) async fn bind(
+    address: &str,
+    flag: &'static str,
+) -> Result<(TcpListener, SocketAddr), Error> {
+    let failed = |source| Error::Listen { address: address.to_owned(), source, flag };
+    // ":9091" means every address of the machine, IPv6 and IPv4.
+    let bound = match address.strip_prefix(':') {
+        Some(port) => match TcpListener::bind(format!("[::]:{port}")).await {
+            Ok(listener) => Ok(listener),
+            Err(_) => TcpListener::bind(format!("0.0.0.0:{port}")).await,
+        },
+        None => TcpListener::bind(address).await,
+    };
+    let listener = bound.map_err(failed)?;
+    // Who listens already only changes how many may wait to be accepted.
+    SockRef::from(&listener).listen(ACCEPT_QUEUE_LEN).map_err(failed)?;
+    let local = listener.local_addr().map_err(failed)?;
+    Ok((listener, local))
+}

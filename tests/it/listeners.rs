@@ -1,0 +1,189 @@
+//! Sockets that systemd hands over, and the internal listener.
+
+use std::io::{Read as _, Write as _};
+use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::os::fd::AsFd;
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::Path;
+use std::process::Command;
+
+use crate::harness::process::{PATIENCE, Run, Server};
+use crate::harness::{eventually, http, installed};
+use crate::support::process::{Process, program, said};
+
+const FLAG: &str = "--web.systemd-socket";
+const BOTH: &str = "LISTEN_PID=$$ LISTEN_FDS=2";
+
+/// A process with two sockets as descriptors 3 and 4. A shell stands in for systemd, whose own tool
+/// can neither keep a socket over a restart nor set the variables wrongly.
+struct Activated(Process, std::fs::File);
+
+impl Activated {
+    fn start(folder: &Path, sockets: [&dyn AsFd; 2], variables: &str, flags: &[&str]) -> Activated {
+        let [first, second] = sockets.map(|socket| socket.as_fd().try_clone_to_owned().unwrap());
+        let log = tempfile::tempfile().unwrap();
+        let script = format!("exec env {variables} \"$@\" 3<&0 4>&1 </dev/null >/dev/null");
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &script, "sh"]).arg(program()).args(flags).current_dir(folder);
+        shell.stdin(first).stdout(second).stderr(log.try_clone().unwrap());
+        Activated(Process(shell.spawn().unwrap()), log)
+    }
+
+    fn until_said(&self, part: &str) {
+        eventually(PATIENCE, part, || said(&self.1).contains(part).then_some(()));
+    }
+
+    fn stop(mut self) {
+        assert!(crate::support::process::signal("TERM", &[self.0.pid()]));
+        assert!(self.0.wait(PATIENCE).unwrap().success());
+    }
+}
+
+fn port() -> (TcpListener, SocketAddr) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    (listener, address)
+}
+
+fn over_unix(path: &Path, method: &str, target: &str, body: &str) -> String {
+    let mut stream = eventually(PATIENCE, "the socket", || UnixStream::connect(path).ok());
+    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    let length = body.len();
+    write!(stream, "{method} {target} HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}").unwrap();
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer).unwrap();
+    answer
+}
+
+#[test]
+fn passed_ports_serve_and_keep_clients_over_a_restart() {
+    let folder = tempfile::tempdir().unwrap();
+    let ((one, first), (other, second), (_taken, third)) = (port(), port(), port());
+    // It could not start if it tried to bind this.
+    let flags = [FLAG, &format!("--web.listen-address={third}")];
+    let start = || Activated::start(folder.path(), [&one, &other], BOTH, &flags);
+    let gate = start();
+    gate.until_said("Listening on systemd activated listeners instead of port listeners.");
+    gate.until_said(&format!("address={second}"));
+    assert_eq!(http::send(first, "PUT", "/metrics/job/a", b"a 1\n").status, 200);
+    assert!(http::send(second, "GET", "/metrics", b"").text().contains("job=\"a\""));
+    gate.stop();
+
+    let mut waiting = TcpStream::connect(first).unwrap();
+    waiting.write_all(&http::request("PUT", "/metrics/job/b", &[], b"a 2\n")).unwrap();
+    let _gate = start();
+    assert_eq!(http::read_response(&mut waiting, false).unwrap().status, 200);
+}
+
+#[test]
+fn a_unix_socket_serves_and_stays() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("gate.sock");
+    let socket = UnixListener::bind(&path).unwrap();
+    let flags = [FLAG, "--limits.connections-per-address=1"];
+    let gate = Activated::start(folder.path(), [&socket, &port().0], BOTH, &flags);
+    gate.until_said(&format!("address={}", path.display()));
+    let _of_no_address = UnixStream::connect(&path).unwrap();
+    assert!(over_unix(&path, "PUT", "/metrics/job/a", "a 1\n").contains(" 200 "));
+    assert!(over_unix(&path, "PUT", "/metrics/job/a", "a 1\na 1\n").contains(" 400 "));
+    gate.until_said("source=unix");
+    gate.stop();
+    assert!(path.exists());
+}
+
+#[test]
+fn systemds_own_tool_activates_it() {
+    if !installed("systemd-socket-activate") {
+        return;
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("gate.sock");
+    let mut command = Command::new("systemd-socket-activate");
+    command.args(["--fdname=any", "--listen"]).arg(&path).arg(program()).arg(FLAG);
+    command.current_dir(folder.path());
+    let _gate = Run::start(command);
+    assert!(over_unix(&path, "PUT", "/metrics/job/a", "a 1\n").contains(" 200 "));
+}
+
+#[test]
+fn sockets_that_are_not_its_own_or_of_no_use_are_refused() {
+    let folder = tempfile::tempdir().unwrap();
+    let (good, address) = port();
+    let datagrams = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let connection = TcpStream::connect(address).unwrap();
+    let none = "no socket activation file descriptors found";
+    let cases: [(&dyn AsFd, &str, &str); 7] = [
+        (&good, "", none),
+        (&good, "LISTEN_FDS=2", none),
+        (&good, "LISTEN_PID=1 LISTEN_FDS=2", none),
+        (&good, "LISTEN_PID=$$ LISTEN_FDS=0", none),
+        (&good, "LISTEN_PID=$$ LISTEN_FDS=9", "cannot serve on descriptor 5"),
+        (&datagrams, BOTH, "descriptor 4: it is neither a TCP socket nor a Unix stream socket"),
+        (&connection, BOTH, "descriptor 4: it does not listen"),
+    ];
+    for (second, variables, text) in cases {
+        let mut gate = Activated::start(folder.path(), [&good, second], variables, &[FLAG]);
+        assert_eq!(gate.0.wait(PATIENCE).unwrap().code(), Some(1), "{variables}");
+        gate.until_said(text);
+    }
+}
+
+#[test]
+fn without_the_flag_passed_sockets_are_left_alone() {
+    let folder = tempfile::tempdir().unwrap();
+    let (socket, address) = port();
+    let flags = ["--web.listen-address=127.0.0.2:0"];
+    let gate = Activated::start(folder.path(), [&socket, &socket], BOTH, &flags);
+    drop(socket);
+    gate.until_said("address=127.0.0.2:");
+    assert!(!said(&gate.1).contains(&address.to_string()));
+    TcpStream::connect(address).expect("it is still open");
+}
+
+fn with_internal(flags: &[&str]) -> (Server, SocketAddr) {
+    let gate = Server::gate(&[&["--web.internal-listen-address=127.0.0.1:0"], flags].concat());
+    let address = eventually(PATIENCE, "the internal listener", || {
+        let said = gate.stderr();
+        let line = said.split_once("listening for probes")?.1.split_once('\n')?.0;
+        line.split_once("address=")?.1.parse().ok()
+    });
+    (gate, address)
+}
+
+#[test]
+fn the_internal_listener_has_probes_and_own_metrics_only() {
+    let (gate, internal) = with_internal(&[
+        "--web.route-prefix=/x",
+        "--web.enable-lifecycle",
+        "--web.enable-admin-api",
+    ]);
+    assert_eq!(gate.send("PUT", "/x/metrics/job/a", "pushed_thing 1\n").status, 200);
+    for prefix in ["", "/x"] {
+        for (method, path, status, text) in [
+            ("GET", "/-/healthy", 200, "OK"),
+            ("OPTIONS", "/-/ready", 200, "OK"),
+            ("GET", "/-/ready?verbose", 200, "\nready"),
+            ("GET", "/-/metrics", 200, "pushgateway_build_info"),
+            ("GET", "/metrics", 404, "internal listener"),
+            ("GET", "/", 404, ""),
+            ("GET", "/api/v1/metrics", 404, ""),
+            ("GET", "/api/v1/admin/snapshot", 404, ""),
+            ("DELETE", "/metrics/job/a", 405, ""),
+            ("PUT", "/-/quit", 405, ""),
+        ] {
+            let answer = http::send(internal, method, &format!("{prefix}{path}"), b"");
+            assert_eq!(answer.status, status, "{method} {prefix}{path}");
+            assert!(answer.text().contains(text) && !answer.text().contains("pushed_thing"));
+        }
+    }
+}
+
+#[test]
+fn probes_are_answered_when_all_connections_are_taken() {
+    let (gate, internal) = with_internal(&["--limits.connections=2", "--limits.header-timeout=1h"]);
+    let silent = |address| (0..100).map(move |_| TcpStream::connect(address).unwrap());
+    let mut held: Vec<_> = silent(internal).chain(silent(gate.addr())).collect();
+    assert_eq!(http::send(internal, "GET", "/-/healthy", b"").status, 200);
+    held[0].set_read_timeout(Some(PATIENCE)).unwrap();
+    assert_eq!(held[0].read(&mut [0]).unwrap(), 0, "the oldest has given way");
+}
