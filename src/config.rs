@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::limits::Limits;
-use crate::telemetry::LogConfig;
+use crate::telemetry::{AuditConfig, LogConfig};
 
 /// Everything that can be set, one part per subsystem.
 #[derive(Debug, Clone)]
@@ -30,6 +30,8 @@ pub struct Config {
     pub limits: Limits,
     /// What is logged, and how.
     pub log: LogConfig,
+    /// Where changes are recorded.
+    pub audit: AuditConfig,
     /// Flag name to value, as `/api/v1/status` and the status page show them.
     pub flags: BTreeMap<String, String>,
     /// Remarks about the flags that the operator should find in the log.

@@ -164,6 +164,14 @@ pub const RECENT_REQUESTS_MAX: usize = 6 * 65_536;
 pub const CLOCK_BEHIND_MAX: Duration = Duration::from_mins(1);
 /// Bytes of log lines that wait for who reads standard error; more are dropped and counted.
 pub const LOG_QUEUE_BYTES_MAX: usize = MIB;
+/// Bytes of the audit log that wait for its disk, some 14,000 lines; more are dropped and counted.
+pub const AUDIT_QUEUE_BYTES_MAX: usize = 4 * MIB;
+/// Bytes of one text in a line of it; the rest is cut off.
+pub const AUDIT_TEXT_BYTES_MAX: usize = KIB;
+/// Bytes of labels or parameters after which a line of it takes no further one.
+pub const AUDIT_PAIRS_BYTES_MAX: usize = 4 * KIB;
+/// How long the end of the process waits for its last lines.
+pub const AUDIT_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// Spans that may wait for the collector, whatever `OTEL_BSP_MAX_QUEUE_SIZE` asks for.
 pub const SPANS_QUEUED_MAX: usize = 1 << 20;
 /// How long the end of the process waits for the collector.

@@ -24,6 +24,7 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
     let code = begin();
+    telemetry::flush_audit_log();
     telemetry::flush_traces();
     // The last lines say why it ends.
     telemetry::settle();

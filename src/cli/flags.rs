@@ -8,7 +8,7 @@ use super::duration::GoDuration;
 use super::value::Slot;
 use crate::config::SelfMetrics;
 use crate::limits::{Limits, MEMBERS_MAX};
-use crate::telemetry::{LogConfig, LogFormat, LogLevel};
+use crate::telemetry::{AuditConfig, LogConfig, LogFormat, LogLevel};
 
 /// What the flags say, before it is checked as a whole.
 #[derive(Debug)]
@@ -53,6 +53,7 @@ pub(super) struct Settings {
     pub(super) read_timeout: Duration,
     pub(super) limits: Limits,
     pub(super) log: LogConfig,
+    pub(super) audit: AuditConfig,
 }
 
 /// `--persistence.interval` when it is not given: five minutes.
@@ -97,6 +98,7 @@ impl Settings {
             read_timeout: Duration::from_secs(8),
             limits: Limits::default(),
             log: LogConfig { level: LogLevel::Info, format: LogFormat::Logfmt },
+            audit: AuditConfig::default(),
         }
     }
 }
@@ -428,6 +430,26 @@ pub(super) static FLAGS: &[Flag] = &[
         name: "limits.disk-free-bytes",
         help: "Free disk space below which pushes are answered 507; 0 turns the check off.",
         slot: |s| Slot::Bytes((&mut s.limits.disk_free_bytes).into(), 0..=1 << 48),
+    },
+    Flag {
+        name: "audit.log",
+        help: "File, or `-` for standard output, that gets a line for each change and each refused one.",
+        slot: |s| Slot::Text(&mut s.audit.log),
+    },
+    Flag {
+        name: "audit.max-bytes",
+        help: "Size at which that file is rotated; 0 leaves it to who moves it and sends SIGHUP.",
+        slot: |s| Slot::Bytes((&mut s.audit.max_bytes).into(), 0..=1 << 48),
+    },
+    Flag {
+        name: "audit.max-files",
+        help: "Rotated files of the audit log that are kept.",
+        slot: |s| Slot::Count((&mut s.audit.max_files).into(), 1..=1000),
+    },
+    Flag {
+        name: "audit.required",
+        help: "Answer a push, delete or wipe 503 unless its line of the audit log is written.",
+        slot: |s| Slot::Bool(&mut s.audit.required),
     },
     Flag {
         name: "log.level",

@@ -24,7 +24,7 @@ use crate::config::{
     ClusterConfig, Config, PushConfig, ReadConfig, StorageConfig, WebConfig, check_path,
     route_prefix, split_host_port, url_path,
 };
-use crate::telemetry::BuildInfo;
+use crate::telemetry::{AuditConfig, BuildInfo};
 
 /// What the command line asks for.
 #[derive(Debug)]
@@ -163,9 +163,17 @@ fn check(mut settings: Settings, storage_path_given: bool) -> Result<Config, Str
         },
         limits: settings.limits,
         log: settings.log,
+        audit: checked_audit(settings.audit)?,
         flags,
         notes,
     })
+}
+
+fn checked_audit(audit: AuditConfig) -> Result<AuditConfig, String> {
+    if audit.required && audit.log.is_empty() {
+        return Err("--audit.required needs --audit.log".to_owned());
+    }
+    Ok(audit)
 }
 
 fn check_listen_addresses(settings: &Settings) -> Result<(), String> {

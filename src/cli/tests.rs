@@ -32,6 +32,10 @@ fn error(words: &[&str]) -> String {
 
 /// Every flag with its default as the status page shows it, another value, and how that is shown.
 const FLAG_TABLE: &[(&str, &str, &str, &str)] = &[
+    ("audit.log", "", "a.log", "a.log"),
+    ("audit.max-bytes", "64MiB", "1MiB", "1MiB"),
+    ("audit.max-files", "4", "9", "9"),
+    ("audit.required", "false", "false", "false"),
     ("cluster.advertise-address", "", "g.example:9092", "g.example:9092"),
     ("cluster.bootstrap-expect", "0", "1", "1"),
     ("cluster.dead-member-timeout", "0s", "10m", "10m0s"),
@@ -124,7 +128,7 @@ fn every_flag_has_its_default_and_takes_a_value() {
 
 #[test]
 fn defaults_are_those_of_the_limits() {
-    let Config { web, push, storage, cluster, name, read, limits, log, flags: _, notes } =
+    let Config { web, push, storage, cluster, name, read, limits, log, audit: _, flags: _, notes } =
         config(&[]);
     assert_eq!((cluster, name), (None, None));
     let (max_staleness, timeout) = (Duration::from_secs(10), Duration::from_secs(8));

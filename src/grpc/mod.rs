@@ -4,6 +4,7 @@
 //! when it is first needed, kept, and made again when it is lost, at whatever address its name then
 //! has. Never: does this edge decide anything; what is meant for whom is checked by who answers.
 
+mod audit;
 mod client;
 mod guests;
 mod route;

@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::server::Connected;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{guests, route, spans};
+use super::{audit, guests, route, spans};
 use crate::limits::{
     PEER_BULK_PING_TIMEOUT, PEER_MESSAGE_BYTES_MAX, PEER_PING_INTERVAL, PEER_STREAMS_MAX,
     PEER_WINDOW_BYTES,
@@ -198,13 +198,17 @@ impl Cluster for Answering {
     ) -> Answered<v1::ChangeMembersResponse> {
         let route = route::read(request.metadata())?;
         let span = spans::answering(request.metadata(), "decide on members", "ChangeMembers");
+        let record = audit::begin_change(route, &request);
         let answer = span.around(self.service.change_members(route, request.into_inner())).await;
+        audit::end_change(record, &answer);
         span.end(answer).map(Response::new).map_err(status)
     }
 
     async fn leave(&self, request: Request<v1::LeaveRequest>) -> Answered<v1::LeaveResponse> {
         let route = route::read(request.metadata())?;
+        let record = audit::begin("member-leave", route, &request);
         let answer = self.service.leave(route, request.into_inner()).await;
+        audit::end(record, &answer);
         answer.map(Response::new).map_err(status)
     }
 
@@ -215,7 +219,9 @@ impl Cluster for Answering {
         request: Request<v1::ExportSnapshotRequest>,
     ) -> Answered<Self::ExportSnapshotStream> {
         let route = route::read(request.metadata())?;
+        let record = audit::begin("snapshot", route, &request);
         let chunks = self.service.export_snapshot(route, request.into_inner()).await;
+        audit::end(record, &chunks);
         let chunks = chunks.map_err(status)?;
         Ok(Response::new(chunks.map(|chunk| chunk.map_err(status)).boxed()))
     }

@@ -16,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 use super::admission::{Admission, Admitted};
 use super::answer::error::ApiError;
 use super::answer::reply::{self, Reply};
+use super::audit;
 use super::connection::InProgress;
 use super::edge::{Call, Edge};
 use super::handlers::{
@@ -105,7 +106,10 @@ impl App {
         let call = Call { head: &head, peer, waited: Duration::ZERO };
 
         let span = spans::request(edge, admission, call, announced).or_fail("the client went away");
-        let mut reply = span.around(pin!(self.take_steps(call, &mut body, announced))).await;
+        let mut reply = {
+            let steps = pin!(self.take_steps(call, &mut body, announced));
+            span.around(pin!(audit::around(edge, admission, call, announced, steps))).await
+        };
         spans::answer(span.done(), &mut reply);
         let is_unread = !body.has_ended();
         body.dismiss(Arc::clone(&in_progress));
@@ -168,6 +172,7 @@ async fn dispatch(
     body: &mut BodyReader<'_>,
     route: &Route,
 ) -> Result<Reply, ApiError> {
+    audit::check(route)?;
     match route {
         Route::Scrape => scrape::scrape(edge, call).await,
         Route::OwnMetrics => scrape::own_metrics(edge, call.head).await,

@@ -23,8 +23,8 @@ use super::spans;
 use crate::group::shorten;
 use crate::limits::REFUSAL_BYTES_LOGGED;
 use crate::raft::{Applied, Reading, Replica};
-use crate::telemetry::Metrics;
 use crate::telemetry::trace::Span;
+use crate::telemetry::{Metrics, audit};
 
 const INDEX: HeaderName = HeaderName::from_static("x-quorumgate-index");
 const TERM: HeaderName = HeaderName::from_static("x-quorumgate-term");
@@ -116,7 +116,8 @@ impl Edge {
         if let Some(refusal) = error.refusal() {
             self.metrics.observe_refusal(refusal);
         }
-        let (method, logged_source, err) = (&call.head.method, call.peer, error.text());
+        let (method, logged_source, err) = (&call.head.method, call.peer, error.logged());
+        super::audit::refused(error, &err);
         spans::refused(error, &err);
         let err = &*shorten(&err, REFUSAL_BYTES_LOGGED);
         match error {
@@ -157,6 +158,7 @@ impl Edge {
     /// Marks an answer with where it stands and who gave it.
     pub(super) fn stamp(&self, mut reply: Reply, stamp: Stamp) -> Reply {
         Span::current().at(stamp.index, stamp.term);
+        audit::note(|line| line.index = Some(stamp.index));
         let headers = reply.headers_mut();
         headers.insert(INDEX, HeaderValue::from(stamp.index));
         headers.insert(TERM, HeaderValue::from(stamp.term));

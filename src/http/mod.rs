@@ -15,6 +15,7 @@
 mod admission;
 mod answer;
 mod app;
+mod audit;
 mod budget;
 mod connection;
 mod demand;

@@ -96,7 +96,7 @@ pub(super) fn refused(error: &ApiError, text: &str) {
 /// Ends a step, as failed if the request ends with it.
 pub(super) fn end<T>(step: Span, result: Result<T, ApiError>) -> Result<T, ApiError> {
     if let Err(error) = &result {
-        step.fail(fmt::from_fn(|f| f.write_str(&error.text())));
+        step.fail(fmt::from_fn(|f| f.write_str(&error.logged())));
     }
     drop(step);
     result

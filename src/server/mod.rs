@@ -1,5 +1,6 @@
 //! The composition root: binds the listeners, starts the replica, serves, and stops in order.
 
+mod audit;
 mod inherited;
 mod listen;
 
@@ -54,6 +55,14 @@ pub enum Error {
          perhaps this program: name another folder with --storage.path", .0.display()
     )]
     FolderIsFile(PathBuf),
+    /// The audit log cannot be opened.
+    #[error("cannot open the audit log {path}: {source} (--audit.log)")]
+    Audit {
+        /// As given.
+        path: String,
+        /// What the system said.
+        source: io::Error,
+    },
     /// The replica cannot start or has failed.
     #[error(transparent)]
     Replica(Box<dyn std::error::Error + Send + Sync>),
@@ -125,8 +134,19 @@ impl Server {
     /// Binds every listener and recovers the state from disk. A gateway without other replicas can
     /// be served when this returns; one with others says that it is not ready until they are there.
     pub async fn bind(config: Config) -> Result<Server, Error> {
-        let Config { web, push, storage, cluster, name, read, mut limits, log: _, flags, notes } =
-            config;
+        let Config {
+            web,
+            push,
+            storage,
+            cluster,
+            name,
+            read,
+            mut limits,
+            log: _,
+            audit,
+            flags,
+            notes,
+        } = config;
         for note in notes {
             tracing::info!("{note}");
         }
@@ -153,6 +173,7 @@ impl Server {
                 .await?;
         tell_name(&replica, asked_name, &folder);
         trace::name_replica(replica.name());
+        audit::start(&audit, replica.name())?;
         let service = raft::Service::new(replica.clone());
         let peers = match peer_listener {
             Some(listener) => Some(PeerServer::at_port(listener, service)),

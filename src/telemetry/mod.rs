@@ -1,15 +1,18 @@
-//! What the process tells about itself: logs, traces, build information, its own metrics.
+//! What the process tells about itself: logs, the audit log, traces, build information, its own metrics.
 //!
 //! Promises: recording costs no more than an atomic addition or a short lock, never waits for a
 //! reader, and takes only labels from closed sets, so that no client can grow it. Must never do:
 //! decide anything, or touch the replicated state.
 
+pub(crate) mod audit;
 mod build_info;
+pub(crate) mod discreet;
 mod log;
 mod metrics;
 mod panic;
 pub(crate) mod trace;
 
+pub use audit::{AuditConfig, flush_audit_log};
 pub use build_info::BuildInfo;
 pub use log::{LogConfig, LogFormat, LogLevel, init, init_with_traces, settle};
 pub use metrics::own_families;

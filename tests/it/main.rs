@@ -17,6 +17,7 @@
 )]
 
 mod answers;
+mod audit;
 #[path = "../support/certs.rs"]
 mod certs;
 mod clients;

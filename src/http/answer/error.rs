@@ -5,7 +5,7 @@ use http::{Response, StatusCode};
 
 use super::reply::{self, Reply};
 use crate::raft::Unavailable;
-use crate::telemetry::Refusal;
+use crate::telemetry::{Refusal, discreet};
 
 /// A request that is answered with an error.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,6 +46,8 @@ pub(crate) enum ApiError {
     Overload(usize),
     /// The replica cannot serve the request now.
     Unavailable(Unavailable),
+    /// The audit log is required and cannot be written; the text says what became of the change.
+    Unaudited(&'static str),
     /// A failure of this program.
     Internal(String),
 }
@@ -77,6 +79,7 @@ impl ApiError {
             | ApiError::ParsersBusy
             | ApiError::OutOfAnswerMemory
             | ApiError::Overload(_)
+            | ApiError::Unaudited(_)
             | ApiError::Unavailable(
                 Unavailable::Timeout(_)
                 | Unavailable::NoQuorum(_)
@@ -134,7 +137,19 @@ impl ApiError {
                 "{max} requests are being served already (--limits.concurrent-requests); try again"
             ),
             ApiError::Unavailable(unavailable) => unavailable.to_string(),
+            ApiError::Unaudited(fate) => {
+                format!("the audit log cannot be written (--audit.required); {fate}")
+            }
             ApiError::Internal(text) => format!("internal error: {text}"),
+        }
+    }
+
+    /// The same for logs and traces, without the values that it quotes.
+    pub(crate) fn logged(&self) -> String {
+        match self {
+            ApiError::Parse(text) => discreet::without_quotes(text),
+            ApiError::Rejected(_) => discreet::without_values(&self.text()),
+            _ => self.text(),
         }
     }
 
@@ -164,7 +179,9 @@ impl ApiError {
             ) => Some(Refusal::NoQuorum),
             ApiError::Unavailable(Unavailable::ShuttingDown) => Some(Refusal::ShuttingDown),
             ApiError::Unavailable(Unavailable::DiskFull { .. }) => Some(Refusal::DiskFull),
-            ApiError::Unavailable(Unavailable::Fatal(_)) => Some(Refusal::StorageFailed),
+            ApiError::Unavailable(Unavailable::Fatal(_)) | ApiError::Unaudited(_) => {
+                Some(Refusal::StorageFailed)
+            }
         }
     }
 

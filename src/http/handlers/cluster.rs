@@ -10,6 +10,7 @@ use crate::http::answer::reply::{self, Reply};
 use crate::http::edge::{Call, Edge};
 use crate::http::router::{MemberVerb, url};
 use crate::raft::{ClusterStatus, MemberChange, MemberStatus, Refused, Role};
+use crate::telemetry::audit::{self, Ending};
 
 /// The cluster as this replica sees it. Needs no leader, since it is asked for in trouble.
 pub(crate) fn status(edge: &Edge) -> Reply {
@@ -145,11 +146,14 @@ pub(crate) async fn change(
         MemberVerb::Remove => MemberChange::Remove(member(edge, named)?),
         MemberVerb::Promote => MemberChange::Promote(member(edge, named)?),
     };
-    match edge.replica.change_members(change, edge.deadline(call)).await {
-        Ok(()) => Ok(reply::line(StatusCode::OK, "done")),
-        Err(Refused::Now(text)) => Ok(reply::line(StatusCode::SERVICE_UNAVAILABLE, &text)),
-        Err(Refused::Never(text)) => Ok(reply::line(StatusCode::CONFLICT, &text)),
-    }
+    let (status, result, text) =
+        match edge.replica.change_members(change, edge.deadline(call)).await {
+            Ok(()) => return Ok(reply::line(StatusCode::OK, "done")),
+            Err(Refused::Now(text)) => (StatusCode::SERVICE_UNAVAILABLE, Ending::Unknown, text),
+            Err(Refused::Never(text)) => (StatusCode::CONFLICT, Ending::Refused, text),
+        };
+    audit::note(|line| line.fail(result, &text));
+    Ok(reply::line(status, &text))
 }
 
 /// The one member of that name or id.

@@ -21,6 +21,7 @@ use crate::http::router::{GroupRoute, GroupVerb};
 use crate::http::spans;
 use crate::limits::{ENTRY_BYTES_MAX, Limits};
 use crate::pb::client::{MetricFamily, MetricType};
+use crate::telemetry::audit::Notes;
 use crate::telemetry::trace::{self, Span};
 
 /// The one own family that is in every scrape; the others are elsewhere, or give way.
@@ -45,6 +46,7 @@ pub(crate) async fn push(
         rules: ParseRules::new(&options.limits, options.utf8_names),
         limits: options.limits.clone(),
         beside_own: options.inline_self_metrics,
+        audit: Notes::current(),
     };
     let deadline = edge.deadline(Call { waited: body.waited, ..call });
     // The lease is held until the change is committed: until then it is in memory.
@@ -77,6 +79,7 @@ struct Pushed {
     limits: Limits,
     /// Whether scrapes have the metrics of the process, too.
     beside_own: bool,
+    audit: Notes,
 }
 
 /// What is to be committed, what that takes of the budget for bodies, and what the client may have meant
@@ -127,6 +130,7 @@ impl Pushed {
         spans::group(&key);
         let series: usize = families.iter().map(|family| family.metric.len()).sum();
         Span::current().number(trace::key::SERIES, series).number(trace::key::BYTES, len);
+        self.audit.note(|line| (line.series, line.bytes) = (Some(series), Some(len as u64)));
         let (exposed, max) = (label_bytes(&key, &families), self.limits.decoded_body_bytes);
         if exposed > max {
             return Err(ApiError::TooManySeries(format!(

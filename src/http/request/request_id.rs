@@ -7,6 +7,7 @@ use siphasher::sip128::{Hasher128 as _, SipHasher13};
 
 use crate::group::RequestId;
 use crate::http::router::GroupRoute;
+use crate::telemetry::audit;
 
 /// The header with which a client names a request.
 const IDEMPOTENCY_KEY: &str = "idempotency-key";
@@ -24,8 +25,15 @@ pub(crate) fn of_wipe(request: &Parts) -> RequestId {
     of(request, &[b"wipe"])
 }
 
-/// A name made of the client's key, the method and what is to be changed; one by chance without a key.
+/// The name of a change that is about to be proposed, which its line of the audit log gets too.
 fn of(request: &Parts, what: &[&[u8]]) -> RequestId {
+    let id = made_of(request, what);
+    audit::note(|line| line.id = Some(format!("{:032x}", u128::from_be_bytes(id.0))));
+    id
+}
+
+/// A name made of the client's key, the method and what is to be changed; one by chance without a key.
+fn made_of(request: &Parts, what: &[&[u8]]) -> RequestId {
     let key = request.headers.get(IDEMPOTENCY_KEY).map(http::HeaderValue::as_bytes);
     let Some(key) = key.filter(|key| !key.is_empty()) else {
         return RequestId(rand::random());

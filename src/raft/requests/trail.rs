@@ -5,6 +5,7 @@
 use crate::group::Outcome;
 use crate::raft::error::Unavailable;
 use crate::raft::leader::view::Leader;
+use crate::telemetry::discreet::without_values;
 use crate::telemetry::trace::{Context, Span};
 
 use super::waiting::Applied;
@@ -137,8 +138,10 @@ pub(super) fn conclude(whole: &Span, result: &Result<Applied, Unavailable>) {
     match result {
         Ok(Applied { outcome, index, term }) => {
             whole.at(*index, *term);
-            if let Outcome::Rejected(why) | Outcome::OverLimit(why) = outcome {
-                whole.fail(why);
+            if let Outcome::Rejected(why) | Outcome::OverLimit(why) = outcome
+                && whole.is_recorded()
+            {
+                whole.fail(without_values(why));
             }
         }
         Err(unavailable) => whole.fail(unavailable),

@@ -12,7 +12,7 @@ use super::summary::Summary;
 use super::{Inner, JobFigures, Named, PUSH_METHODS, PushSummaries, StateGauges, lock};
 use crate::pb::client::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricType};
 use crate::telemetry::build_info::{self, BuildInfo};
-use crate::telemetry::{log, trace};
+use crate::telemetry::{audit, log, trace};
 
 /// What the series are made from.
 pub(super) struct Source<'a> {
@@ -90,6 +90,12 @@ static TABLE: &[Row] = &[
         "Time in seconds to apply one Raft log entry to the state.",
         |s| one_histogram(&s.inner.apply),
     ),
+    gauge("quorumgate_audit_failing", "Whether the audit log cannot be written.", |_| {
+        one_gauge(Some(f64::from(audit::state().is_some_and(|state| !state.up))))
+    }),
+    counter("quorumgate_audit_lines_lost_total", "Lines that the audit log lacks.", |_| {
+        one_counter(Some(double(audit::state().map_or(0, |state| state.lost))))
+    }),
     gauge(
         "quorumgate_cache_bytes",
         "Bytes of rendered expositions kept for the next scrape.",

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod collector;
+mod discretion;
 mod export;
 
 use std::net::SocketAddr;

@@ -1,0 +1,70 @@
+//! Lines of the audit log for what tools and joining replicas ask for at the port between replicas.
+
+use tonic::Request;
+
+use crate::pb::v1::change_members_request::Change;
+use crate::pb::v1::{ChangeMembersRequest, ChangeMembersResponse};
+use crate::raft::{CallError, Route};
+use crate::telemetry::audit::{Ending, Line, Record};
+use crate::telemetry::trace::Context;
+
+/// Begins the line of a call.
+pub(super) fn begin<T>(verb: &'static str, route: Route, request: &Request<T>) -> Record {
+    let address = request.remote_addr().map_or_else(
+        || "unix".to_owned(),
+        |at| std::net::SocketAddr::new(at.ip().to_canonical(), at.port()).to_string(),
+    );
+    let trace = Context::of_headers(|name| request.metadata().get(name)?.to_str().ok());
+    let mut line = Line::new(verb, address, &trace);
+    // All who may call here have the same credentials, so there is no better name.
+    line.principal(if route.from == 0 { "cluster:tool" } else { "cluster:replica" });
+    Record::begin(line)
+}
+
+/// Ends it.
+pub(super) fn end<T>(record: Record, answer: &Result<T, CallError>) {
+    record.note(|line| match answer {
+        Ok(_) => line.result = Ending::Done,
+        Err(err) => line.fail(Ending::Refused, &err.to_string()),
+    });
+    drop(record);
+}
+
+/// Begins the line of a change of members, unless the replica that passes it on has one.
+pub(super) fn begin_change(
+    route: Route,
+    request: &Request<ChangeMembersRequest>,
+) -> Option<Record> {
+    let id = |node: &u64| vec![("member", format!("{node:016x}"))];
+    let (verb, details) = match request.get_ref().change.as_ref().filter(|_| route.to == 0)? {
+        Change::Join(new) => {
+            ("member-add", vec![("member", new.name.clone()), ("address", new.address.clone())])
+        }
+        Change::Promote(node) => ("member-promote", id(node)),
+        Change::Remove(node) => ("member-remove", id(node)),
+        Change::TransferLeader(0) => ("leader-transfer", Vec::new()),
+        Change::TransferLeader(node) => ("leader-transfer", id(node)),
+        Change::WantVoters(count) => ("member-count", vec![("voters", count.to_string())]),
+    };
+    let record = begin(verb, route, request);
+    for (name, value) in details {
+        record.note(|line| line.detail(name, &value));
+    }
+    Some(record)
+}
+
+/// Ends that.
+pub(super) fn end_change(
+    record: Option<Record>,
+    answer: &Result<ChangeMembersResponse, CallError>,
+) {
+    let Some(record) = record else { return };
+    match answer {
+        Ok(ChangeMembersResponse { refused, retry }) if !refused.is_empty() => {
+            // What is worth asking again may have run out of time after it was proposed.
+            let result = if *retry { Ending::Unknown } else { Ending::Refused };
+            record.note(|line| line.fail(result, refused));
+        }
+        _ => end(record, answer),
+    }
+}

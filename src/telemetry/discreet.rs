@@ -1,0 +1,83 @@
+//! Refusals as logs and traces may have them. The client is told in the original's words, which quote
+//! the values that it has pushed; who reads logs is often not allowed to read those.
+
+/// The fields of a metric in protobuf text that hold its values.
+const VALUES: [&str; 5] = ["gauge:{", "counter:{", "untyped:{", "summary:{", "histogram:{"];
+/// The one reason that has values in its own words.
+const MISCOUNTED: &str = " observations in buckets and a count of ";
+
+/// Why a push was rejected, with the names and labels of its metrics only.
+pub(crate) fn without_values(reasons: &str) -> String {
+    reasons.split('\n').map(reason_without_values).collect::<Vec<_>>().join("\n")
+}
+
+fn reason_without_values(reason: &str) -> String {
+    let mut kept = String::new();
+    let (mut quoted, mut escaped, mut hidden_depth) = (false, false, 0_usize);
+    for c in reason.chars() {
+        if hidden_depth == 0 {
+            kept.push(c);
+        }
+        match c {
+            _ if escaped => escaped = false,
+            '\\' if quoted => escaped = true,
+            '"' => quoted = !quoted,
+            _ if quoted => {}
+            '{' if hidden_depth > 0 => hidden_depth += 1,
+            '{' if VALUES.iter().any(|field| kept.ends_with(field)) => {
+                kept.push_str("...}");
+                hidden_depth = 1;
+            }
+            '}' => hidden_depth = hidden_depth.saturating_sub(1),
+            _ => {}
+        }
+    }
+    match kept.rsplit_once(MISCOUNTED).and_then(|(before, _)| before.rsplit_once(" with ")) {
+        Some((metric, _)) => format!("{metric} whose buckets do not add up to its count"),
+        None => kept,
+    }
+}
+
+/// Why a body cannot be parsed, without what is quoted of it: that may be any part of a line.
+pub(crate) fn without_quotes(error: &str) -> String {
+    // The cause that may follow is in our own words.
+    let (first, cause) = error.split_at(error.find('\n').unwrap_or(error.len()));
+    let Some((before, rest)) = first.split_once(" \"") else { return error.to_owned() };
+    let after = rest.rsplit_once('"').map_or("", |(_, after)| after);
+    format!("{before} \"...\"{after}{cause}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_go_and_labels_stay() {
+        for (told, logged) in [
+            (
+                r#"{ label:{value:"7"}  gauge:{value:42}} x"#,
+                r#"{ label:{value:"7"}  gauge:{...}} x"#,
+            ),
+            (r#""\"gauge:{\\" untyped:{value:42}"#, r#""\"gauge:{\\" untyped:{...}"#),
+            (r#"counter:{exemplar:{label:{name:"}}}"}  value:42}} x"#, "counter:{...} x"),
+            ("* name: a\"b\n* summary:{sample_count:42...", "* name: a\"b\n* summary:{...}"),
+            (
+                "histogram:{} with 41 observations in buckets and a count of 42",
+                "histogram:{...} whose buckets do not add up to its count",
+            ),
+        ] {
+            assert_eq!(without_values(told), logged);
+        }
+    }
+
+    #[test]
+    fn nothing_of_a_body_is_quoted() {
+        for (told, logged) in [
+            ("line 1: got \"4,2\"\ncause: a \"comma\"", "line 1: got \"...\"\ncause: a \"comma\""),
+            (r#"value "\"} 42" contains"#, r#"value "..." contains"#),
+            ("expected '\"' at start", "expected '\"' at start"),
+        ] {
+            assert_eq!(without_quotes(told), logged);
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! Rotation, and disks and readers that take nothing.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::json;
+
+use super::{assert_has, audited, line, read};
+use crate::harness::eventually;
+use crate::harness::process::{PATIENCE, Run, Server, gate_in};
+use crate::support::disk::{Disk, fill};
+use crate::support::process::program;
+
+const FAILING: &str = "quorumgate_audit_failing";
+const LOST: &str = "quorumgate_audit_lines_lost_total";
+
+fn push(gate: &Server, job: impl std::fmt::Display) -> u16 {
+    gate.send("PUT", &format!("/metrics/job/{job}"), "a 1\n").status
+}
+
+fn jobs(log: &Path) -> Vec<usize> {
+    read(log).iter().map(|line| line["group"]["job"].as_str().unwrap().parse().unwrap()).collect()
+}
+
+fn full(log: &Path) {
+    symlink("/dev/full", log).unwrap();
+}
+
+fn mend(gate: &Server, log: &Path) {
+    fs::remove_file(log).unwrap();
+    gate.signal("HUP");
+    eventually(PATIENCE, "the log to work", || gate.metric(FAILING).filter(|is| *is < 1.0));
+}
+
+/// Sends refused pushes with long lines until one is lost; how many.
+fn flood(gate: &Server) -> usize {
+    let path: String = (0..4).map(|at| format!("/l{at}/{}", "%01".repeat(1000))).collect();
+    let mut sent = 0;
+    while gate.metric(LOST) == Some(0.0) {
+        (0..50).for_each(|_| drop(gate.send("PUT", &format!("/metrics/job/0{path}"), "{")));
+        sent += 50;
+        assert!(sent < 1000, "the queue has no bound");
+    }
+    sent
+}
+
+#[test]
+fn it_rotates_by_size() {
+    let flags = ["--audit.max-bytes=1024", "--audit.max-files=2", "--audit.required"];
+    let (gate, log) = audited(&flags, |_| ());
+    (0..20).for_each(|job| assert_eq!(push(&gate, job), 200));
+    let files = ["log.2", "log.1", "log"].map(|end| log.with_extension(end));
+    assert!(files.iter().all(|file| (1..=1024).contains(&file.metadata().unwrap().len())));
+    assert!(!log.with_extension("log.3").exists());
+    let kept: Vec<_> = files.iter().flat_map(|file| jobs(file)).collect();
+    assert_eq!(kept, (kept[0]..20).collect::<Vec<_>>());
+}
+
+#[test]
+fn it_rotates_by_signal_and_outlives_its_file() {
+    let unended = |log: &Path| fs::write(log, r#"{"group":{"job":"0"}}"#).unwrap();
+    let (gate, log) = audited(&["--audit.required"], unended);
+    let old = log.with_extension("old");
+    fs::rename(&log, &old).unwrap();
+    push(&gate, 1);
+    gate.signal("HUP");
+    gate.until_said("SIGHUP");
+    push(&gate, 2);
+    assert_eq!((jobs(&old), jobs(&log)), (vec![0, 1], vec![2]));
+    fs::remove_file(&log).unwrap();
+    push(&gate, 3);
+    assert_eq!(jobs(&log), [3]);
+}
+
+#[test]
+fn a_full_disk_is_reported_and_every_line_is_written_or_counted() {
+    let (gate, log) = audited(&[], full);
+    assert_eq!(push(&gate, 1), 200);
+    gate.until_said("No space left");
+    assert_eq!(gate.metric(FAILING), Some(1.0));
+    let sent = flood(&gate) + 2;
+    assert_eq!(push(&gate, 2), 200);
+    mend(&gate, &log);
+    let told = || Some(read(&log)).filter(|all| all.iter().any(|line| line["lost"].is_u64()));
+    let mut lines = eventually(PATIENCE, "a line about the gap", told);
+    let gap = lines.pop().unwrap();
+    assert_eq!(gap["lost"], sent - lines.len());
+    assert_eq!(gap["lost"].as_f64(), gate.metric(LOST));
+    assert_eq!(lines[0]["group"]["job"], "1");
+}
+
+#[test]
+fn where_it_is_required_a_full_disk_stops_changes() {
+    let (gate, log) = audited(&["--audit.required"], full);
+    for (method, text) in [("PUT", "has taken effect"), ("DELETE", "nothing was changed")] {
+        let answer = gate.send(method, "/metrics/job/1", "a 1\n");
+        assert!(answer.status == 503 && answer.text().contains(text), "{}", answer.text());
+    }
+    assert!(gate.send("GET", "/metrics", "").text().contains("job=\"1\""));
+    mend(&gate, &log);
+    assert_eq!(push(&gate, 2), 200);
+    let results: Vec<_> = read(&log).iter().map(|line| line["result"].clone()).collect();
+    assert_eq!(results, ["done", "refused", "done"]);
+}
+
+#[test]
+#[ignore = "needs root"]
+fn a_disk_that_gets_full_within_a_line_keeps_whole_ones() {
+    let folder = tempfile::tempdir().unwrap();
+    let mounted = folder.path().join("disk");
+    fs::create_dir(&mounted).unwrap();
+    let _disk = Disk::new(&folder.path().join("image"), &mounted, 16).unwrap();
+    let (log, filler) = (mounted.join("audit.log"), mounted.join("filler"));
+    let gate = Server::gate(&[&format!("--audit.log={}", log.display())]);
+    fill(&filler, 8192).unwrap();
+    let wide = "x".repeat(1000);
+    let fails = |job: &usize| {
+        assert_eq!(push(&gate, format!("{job}/long/{wide}")), 200);
+        gate.metric(FAILING) == Some(1.0)
+    };
+    let last = (0..2000).find(fails).unwrap();
+    fs::remove_file(filler).unwrap();
+    gate.until_said("written again");
+    line(&log, last);
+    assert_eq!(jobs(&log), (0..=last).collect::<Vec<_>>());
+}
+
+fn to_standard_output(folder: &Path, script: &str) -> Server {
+    let mut shell = Command::new("sh");
+    shell.args(["-c", script, "sh"]).arg(program()).current_dir(folder);
+    shell.args(["--audit.log=-", "--web.listen-address=127.0.0.1:0"]);
+    Server::run(shell)
+}
+
+#[test]
+fn standard_output_takes_it_and_holds_up_nobody() {
+    let folder = tempfile::tempdir().unwrap();
+    let gate = to_standard_output(folder.path(), "exec \"$@\" >out");
+    push(&gate, 1);
+    assert_has(&line(&folder.path().join("out"), 0), &json!({"verb": "push"}));
+    drop(gate);
+
+    let mut gate = to_standard_output(folder.path(), "mkfifo unread; exec \"$@\" 1<>unread");
+    flood(&gate);
+    assert_eq!(push(&gate, 2), 200);
+    gate.signal("TERM");
+    assert!(gate.wait().success());
+    gate.until_said("the last lines of the audit log are lost");
+}
+
+#[test]
+fn without_its_log_it_does_not_start() {
+    let folder = tempfile::tempdir().unwrap();
+    for (flag, text) in [
+        ("--audit.log=nowhere/a", "cannot open the audit log nowhere/a"),
+        ("--audit.required", "--audit.required needs --audit.log"),
+    ] {
+        let mut run = Run::start(gate_in(folder.path(), &[flag]));
+        assert_eq!(run.wait().code(), Some(1));
+        run.until_said(text);
+    }
+}

@@ -1,0 +1,125 @@
+//! Which requests get a line, and what it says.
+
+use std::io::Write as _;
+use std::net::TcpStream;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::{FLAG, assert_has, audited, line, read};
+use crate::harness::cluster::{Cluster, THREE};
+use crate::harness::process::{PATIENCE, gate_command};
+use crate::harness::{eventually, http};
+use crate::support::files_below;
+
+/// Sends requests such as `PUT /path`, each of which must leave the next line, with these fields.
+fn assert_lines(flags: &[&str], table: &[(&str, &str, Value)]) {
+    let (gate, log) = audited(flags, |_| ());
+    for (number, (request, body, fields)) in table.iter().enumerate() {
+        gate.send("GET", "/metrics", "");
+        let (method, target) = request.split_once(' ').unwrap();
+        let answer = gate.send(method, target, body);
+        let index = answer.header("X-Quorumgate-Index").map(|index| index.parse::<u64>().unwrap());
+        let line = line(&log, number);
+        assert_has(&line, fields);
+        assert_has(&line, &json!({"method": method, "status": answer.status, "index": index}));
+        assert!(line["address"].as_str().unwrap().starts_with("127.0.0.1:"), "{line}");
+        line["time"].as_str().unwrap().parse::<jiff::Timestamp>().unwrap();
+        assert!(line.to_string().len() < 10_000);
+    }
+    assert_eq!(read(&log).len(), table.len());
+}
+
+#[test]
+fn every_change_has_one_line() {
+    let done = |verb| json!({"verb": verb, "result": "done", "replica": "one", "principal": null});
+    let group = json!({"job": "a/b", "x": "\"}\n"});
+    assert_lines(
+        &["--web.enable-admin-api", "--web.enable-lifecycle", "--cluster.name=one"],
+        &[
+            ("PUT /metrics/job/a", "a 1\n", done("push")),
+            ("POST /metrics/job/a", "a 1\nb 2\n", json!({"series": 2, "bytes": 8})),
+            ("PUT /metrics/job@base64/YS9i/x/%22%7D%0A", "", json!({"group": group})),
+            ("DELETE /metrics/job/a", "", done("delete")),
+            ("GET /api/v1/admin/snapshot", "", done("snapshot")),
+            ("PUT /api/v1/admin/wipe", "", done("wipe")),
+            ("PUT /-/quit", "", done("quit")),
+        ],
+    );
+}
+
+#[test]
+fn so_has_every_refused_one() {
+    let refused = |verb| json!({"verb": verb, "result": "refused"});
+    let labels: String = (0..20).map(|at| format!("/a{at}/{}", "x".repeat(2000))).collect();
+    assert_lines(
+        &["--limits.body-bytes=1024", "--push.disable-consistency-check"],
+        &[
+            ("PUT /metrics/job/a", "a{\n", json!({"group": {"job": "a"}, "id": null})),
+            ("PUT /metrics/job/a", "a 1\na 1\n", json!({"status": 202, "result": "refused"})),
+            ("PUT /metrics/job/a", &"\n".repeat(2000), json!({"status": 413, "bytes": 2000})),
+            ("DELETE /metrics/job/a/odd", "", refused("delete")),
+            ("PUT /metrics/job/a//b", "", refused("other")),
+            ("PUT /api/v1/admin/wipe", "", json!({"details": {"path": ["/api/v1/admin/wipe"]}})),
+            ("PUT /-/quit", "", json!({"verb": "quit", "result": "denied"})),
+            (&format!("PUT /metrics/job/a{labels}"), "a{\n", json!({"cut": true})),
+        ],
+    );
+}
+
+#[test]
+fn a_client_that_goes_away_leaves_a_line() {
+    let (mut gate, log) = audited(&["--limits.shutdown-timeout=100ms"], |_| ());
+    let begin = |job| {
+        let mut client = TcpStream::connect(gate.addr()).unwrap();
+        let rest = "Host: x\r\nExpect: 100-continue\r\nContent-Length: 4";
+        write!(client, "PUT /metrics/job/{job} HTTP/1.1\r\n{rest}\r\n\r\n").unwrap();
+        assert_eq!(http::read_head(&mut client).unwrap().status, 100);
+        client
+    };
+    begin("whole").write_all(b"a 1\n").unwrap();
+    assert_has(&line(&log, 0), &json!({"group": {"job": "whole"}, "result": "done"}));
+    socket2::SockRef::from(&begin("reset")).set_linger(Some(Duration::ZERO)).unwrap();
+    assert_has(&line(&log, 1), &json!({"group": {"job": "reset"}, "id": null}));
+
+    let _never_answered = begin("stuck");
+    gate.signal("TERM");
+    gate.wait();
+    let cut_off = json!({"group": {"job": "stuck"}, "result": "unknown", "status": null});
+    assert_has(&line(&log, 2), &cut_off);
+}
+
+#[test]
+fn the_replica_that_took_it_writes_the_line() {
+    let mut cluster = Cluster::of(THREE, &[FLAG, "--web.enable-admin-api"]);
+    let (leader, follower) = (cluster.leader(), cluster.follower());
+    let logs: Vec<_> =
+        THREE.iter().map(|name| cluster.disk(name).with_file_name("audit.log")).collect();
+    let lines_of = |verb: &str| -> Vec<Value> {
+        logs.iter().flat_map(|log| read(log)).filter(|line| line["verb"] == verb).collect()
+    };
+    let until = |verb: &str, fits: &dyn Fn(&Value) -> bool| {
+        eventually(PATIENCE, verb, || lines_of(verb).into_iter().find(fits))
+    };
+    cluster.push(follower, "job/a", "a 1\n");
+    let push = until("push", &|line| line["result"] == "done");
+    let id = u128::from_str_radix(push["id"].as_str().unwrap(), 16).unwrap().to_be_bytes();
+    eventually(PATIENCE, "the id in another replica's log", || {
+        let files = files_below(&cluster.disk(leader)).into_iter();
+        let logs = files.filter(|file| file.extension().is_some_and(|end| end == "raftlog"));
+        logs.flat_map(std::fs::read).find_map(|bytes| memchr::memmem::find(&bytes, &id))
+    });
+
+    cluster.server(follower).send("PUT", "/api/v1/admin/member/promote?member=g1", "");
+    until("member-promote", &|line| line["details"]["member"][0] == "g1");
+    let endpoint = format!("--endpoint=http://{}", cluster.server(follower).addr());
+    gate_command().args(["ctl", "leader", "transfer", &endpoint]).output().unwrap();
+    let by_tool = until("leader-transfer", &|line| line["principal"] == "cluster:tool");
+    assert!(by_tool["address"].as_str().unwrap().starts_with("127."), "{by_tool}");
+    cluster.start("g4");
+    until("member-add", &|line| line["details"]["member"][0] == "g4" && line["result"] == "done");
+
+    for line in lines_of("push").into_iter().chain(lines_of("member-promote")) {
+        assert_eq!(line["replica"], follower, "{line}");
+    }
+}
