@@ -121,6 +121,8 @@ pub struct ClusterConfig {
     pub rejoin: bool,
     /// Replicas of another one are strangers.
     pub label: String,
+    /// How replicas prove that they belong together; `None`: they do not.
+    pub(crate) tls: Option<crate::tls::peers::PeerSettings>,
     /// How long requests are still taken after the load balancer was told to go elsewhere.
     pub shutdown_delay: Duration,
 }

@@ -137,6 +137,12 @@ pub const ENTRY_BYTES_MAX: usize = PEER_MESSAGE_BYTES_MAX - 16 * MIB;
 pub const PEER_LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a connection to another replica may take to be made, once its address is known.
 pub const PEER_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long its TLS handshake may take after that.
+pub const PEER_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long an open connection between replicas is trusted before its certificate is checked again.
+pub const PEER_TRUSTED_FOR: Duration = Duration::from_secs(2);
+/// Bytes of a password or a token that a tool reads.
+pub const SECRET_BYTES_MAX: u64 = 16 << 10;
 /// A replica that is silent this long is asked for a sign of life.
 pub const PEER_PING_INTERVAL: Duration = Duration::from_secs(1);
 /// How long it may take to give one where only small calls travel; then the connection is made anew.

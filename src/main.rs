@@ -40,11 +40,11 @@ fn begin() -> ExitCode {
             if let Err(err) = end_by_signal() {
                 tracing::warn!(err = %err, "signals do not end this command in order");
             }
-            ctl::run(args, &first_process, out)
+            ctl::run(args, &first_process, &std::env::vars_os().collect(), out)
         });
     }
     if args.peek().is_some_and(|first| drill::is_command(first)) {
-        return tool(|_| drill::run(args));
+        return tool(|_| drill::run(args, &std::env::vars_os().collect()));
     }
     if args.peek().is_some_and(|first| completion::is_command(first)) {
         return tool(|_| completion::run(args));

@@ -4,11 +4,11 @@
 //! Clients run in this process and share the processors. See `docs/performance.md`.
 //!
 //! Without `--bench`, which `cargo bench` passes, it does nothing; `--quick` only shows that it
-//! works. To try something: `--only=reads,pushes,steady,failover`; `--rows=TEXT` for the pushes and
+//! works. To try something: `--only=reads,pushes,steady,failover,tls`; `--rows=TEXT` for the pushes and
 //! faults whose row has this in its name; `--rounds=50` goes through each fault so many times;
 //! `--gate=FLAG` is a flag for our replicas, as
 //! `--gate=--cluster.election-timeout=400ms`; `--beside=PATH` measures another quorumgate in etcd's
-//! place, with the flags given by `--beside-gate=FLAG`.
+//! place, with the flags given by `--beside-gate=FLAG`; `QUORUMGATE_BIN` names another one in ours.
 
 #![expect(
     clippy::unwrap_used,
@@ -26,6 +26,7 @@ mod etcd;
 mod failover;
 mod http;
 mod load;
+mod mutual_tls;
 mod pushes;
 mod reads;
 mod steady;
@@ -54,12 +55,21 @@ fn main() {
         return;
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let gate = PathBuf::from(env!("CARGO_BIN_EXE_quorumgate"));
-    let gate = Program::Gate { path: gate, flags: values("gate") };
-    let (peer, name) = beside();
-    let about = machine::describe(effort, &name);
+    let path = std::env::var_os("QUORUMGATE_BIN");
+    let path = PathBuf::from(path.unwrap_or_else(|| env!("CARGO_BIN_EXE_quorumgate").into()));
+    let flags = values("gate");
+    let peer = (values("only") != ["tls"]).then(beside);
+    let about = machine::describe(effort, peer.as_ref().map_or("itself", |(_, name)| name));
     println!("{}", machine::summary(&about));
-    let tables = runtime.block_on(measure([gate, peer], effort));
+    let mut tables = Vec::new();
+    if let Some((peer, _)) = peer {
+        let gate = Program::Gate { path: path.clone(), flags: flags.clone() };
+        tables = runtime.block_on(measure([gate, peer], effort));
+    }
+    if wanted("tls") {
+        progress("mutual TLS");
+        tables.push(runtime.block_on(mutual_tls::measure(&path, &flags, effort)));
+    }
     println!();
     tables.iter().for_each(Table::print);
     write_json(&bench_folder().join("cluster.json"), &about, &tables);
@@ -80,9 +90,12 @@ fn beside() -> (Program, String) {
     (Program::Etcd { path }, format!("etcd {version}"))
 }
 
-async fn measure(programs: [Program; 2], effort: Effort) -> Vec<Table> {
+fn wanted(part: &str) -> bool {
     let only = values("only").join(",");
-    let wanted = |part: &str| only.is_empty() || only.split(',').any(|wanted| wanted == part);
+    only.is_empty() || only.split(',').any(|wanted| wanted == part)
+}
+
+async fn measure(programs: [Program; 2], effort: Effort) -> Vec<Table> {
     let [ours, theirs] = programs;
     let mut pair = [Trio::start(ours, "gate"), Trio::start(theirs, "beside")];
     let mut tables = Vec::new();

@@ -43,16 +43,16 @@ pub(crate) async fn measure(pair: &[Trio; 2], effort: Effort, rows: &[String]) -
                 progress(&format!("  {name}"));
                 let duration = Duration::from_secs_f64(effort.pick(0.3, 1.0));
                 let load = Load { through, clients, bytes, duration };
-                table.row(name, row(&repeat(load, pair, effort).await));
+                table.row(name, row(&repeat(load, pair, effort.pick(1, 3)).await));
             }
         }
     }
     table
 }
 
-async fn repeat(load: Load, pair: &[Trio; 2], effort: Effort) -> [Vec<Pushed>; 2] {
+pub(crate) async fn repeat(load: Load, pair: &[Trio; 2], times: usize) -> [Vec<Pushed>; 2] {
     let mut pushed = [Vec::new(), Vec::new()];
-    for repetition in 0..=effort.pick(1, 3) {
+    for repetition in 0..=times {
         for (trio, pushed) in std::iter::zip(pair, &mut pushed) {
             let one = load.run(trio).await;
             // The first time is for files, caches and heaps to grow.

@@ -5,10 +5,12 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::duration::GoDuration;
+use super::peer_flags;
 use super::value::Slot;
 use crate::config::SelfMetrics;
 use crate::limits::{Limits, MEMBERS_MAX};
 use crate::telemetry::{AuditConfig, LogConfig, LogFormat, LogLevel};
+use crate::tls::peers::PeerFlags;
 
 /// What the flags say, before it is checked as a whole.
 #[derive(Debug)]
@@ -47,6 +49,7 @@ pub(super) struct Settings {
     pub(super) cluster_voters_min: usize,
     pub(super) cluster_rejoin: bool,
     pub(super) cluster_label: String,
+    pub(super) cluster_tls: PeerFlags,
     pub(super) cluster_shutdown_delay: Duration,
     pub(super) read_stale: bool,
     pub(super) read_max_staleness: Duration,
@@ -92,6 +95,7 @@ impl Settings {
             cluster_voters_min: 3,
             cluster_rejoin: false,
             cluster_label: String::new(),
+            cluster_tls: PeerFlags::default(),
             cluster_shutdown_delay: Duration::from_secs(3),
             read_stale: false,
             read_max_staleness: Duration::from_secs(10),
@@ -287,6 +291,12 @@ pub(super) static FLAGS: &[Flag] = &[
                are mixed up.",
         slot: |s| Slot::Text(&mut s.cluster_label),
     },
+    peer_flags::SECRET_FILE,
+    peer_flags::CERT_FILE,
+    peer_flags::KEY_FILE,
+    peer_flags::CA_FILE,
+    peer_flags::ALLOWED_NAME,
+    peer_flags::MODE,
     Flag {
         name: "cluster.shutdown-delay",
         help: "How long a replica that is to stop still takes requests while it tells the load \

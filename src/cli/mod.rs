@@ -8,6 +8,7 @@ mod args;
 mod duration;
 mod flags;
 mod help;
+mod peer_flags;
 #[cfg(test)]
 mod tests;
 mod value;
@@ -216,7 +217,11 @@ fn cluster(settings: &Settings) -> Result<Option<ClusterConfig>, String> {
                     --cluster.election-timeout at least three times as long"
             .to_owned());
     }
+    let tls = settings.cluster_tls.check()?;
     if settings.cluster_listen_address.is_empty() {
+        if tls.is_some() {
+            return Err("TLS between replicas needs --cluster.listen-address".to_owned());
+        }
         if join.is_empty() && settings.cluster_bootstrap_expect < 2 {
             return Ok(None);
         }
@@ -246,6 +251,7 @@ fn cluster(settings: &Settings) -> Result<Option<ClusterConfig>, String> {
         voters_min: settings.cluster_voters_min,
         rejoin: settings.cluster_rejoin,
         label: settings.cluster_label.clone(),
+        tls,
         shutdown_delay: settings.cluster_shutdown_delay,
     }))
 }

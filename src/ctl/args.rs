@@ -4,15 +4,18 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use super::certs::Order;
+use super::container::Served;
+use super::credentials::Credentials;
 use super::endpoint::Endpoint;
 use super::flags::{self, Given, Split};
-use super::invocation::{FLAGS, Invocation};
-use super::verbs::{Operand, VERBS, Verb};
+use super::invocation::{Invocation, all_flags};
+use super::verbs::{Action, Operand, VERBS, Verb};
 use super::{help, tree};
 
 const TIMEOUT: Duration = Duration::from_secs(15);
 const DRAIN: Duration = Duration::from_secs(10);
-const ENDPOINT: &str = "http://localhost:9091";
+const ENDPOINT: &str = "localhost:9091";
 
 /// What the command line asks for.
 #[derive(Debug)]
@@ -34,14 +37,14 @@ pub(super) struct Usage {
 /// `served` is where a server is that this is for when no endpoint is given.
 pub(super) fn parse(
     args: impl Iterator<Item = OsString>,
-    served: Option<Endpoint>,
+    served: Option<Served>,
 ) -> Result<Asked, Usage> {
     let usage = |text: String, words: &str| Usage {
         text: super::one_line(&text),
         help: format!("quorumgate {words} --help"),
     };
     let Split { words, flags, help } =
-        flags::split(args, FLAGS).map_err(|text| usage(text, "ctl"))?;
+        flags::split(args, &all_flags()).map_err(|text| usage(text, "ctl"))?;
     let verb = VERBS.iter().find(|verb| is_prefix(verb.words, &words));
     let Some(verb) = verb else {
         let known = VERBS.iter().any(|verb| is_prefix(&words.join(" "), &split_words(verb.words)));
@@ -77,7 +80,7 @@ fn invocation(
     verb: &Verb,
     words: &[String],
     flags: &[Given<Invocation>],
-    served: Option<Endpoint>,
+    served: Option<Served>,
 ) -> Result<Invocation, String> {
     let operands = words.get(verb.words.split(' ').count()..).unwrap_or_default();
     let operand = match (verb.operand, operands) {
@@ -92,6 +95,9 @@ fn invocation(
         action: verb.action,
         operand,
         endpoints: Vec::new(),
+        credentials: Credentials::default(),
+        served: None,
+        order: Order::default(),
         timeout: TIMEOUT,
         metrics_at: None,
         drain: DRAIN,
@@ -108,7 +114,7 @@ fn invocation(
         check: false,
     };
     for (flag, value) in flags {
-        if !verb.flags.contains(&flag.name) {
+        if !verb.takes(flag.name) {
             return Err(format!("`{}` has no flag {}", verb.words, flag.name));
         }
         flag.apply(&mut invocation, value)?;
@@ -116,8 +122,11 @@ fn invocation(
     if verb.flags.contains(&"--storage.path") && invocation.storage_path.as_os_str().is_empty() {
         return Err("--storage.path is missing".to_owned());
     }
-    if invocation.endpoints.is_empty() {
-        invocation.endpoints.push(served.map_or_else(|| Endpoint::parse(ENDPOINT), Ok)?);
+    if invocation.endpoints.is_empty() && verb.takes("--endpoint") {
+        let is_probe = matches!(verb.action, Action::Health(_)) || invocation.metrics_at.is_some();
+        invocation.served = if is_probe { served.map(Served::for_probes) } else { served };
+        let url = invocation.served.as_ref().map_or(ENDPOINT, |served| &served.url);
+        invocation.endpoints.push(Endpoint::parse(url)?);
     }
     Ok(invocation)
 }

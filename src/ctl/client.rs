@@ -3,19 +3,17 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::HOST;
-use http::{Method, Request, Response, StatusCode};
+use http::{Method, Response, StatusCode};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
-use tokio::net::TcpStream;
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
 use super::Failure;
-use super::endpoint::Endpoint;
+use super::endpoint::{Endpoint, broken};
 use super::invocation::Invocation;
 use super::kept::Headers;
 
@@ -51,7 +49,7 @@ impl Opened {
         loop {
             let frame = timeout(self.timeout, self.response.body_mut().frame()).await;
             let frame = frame.map_err(|_| format!("nothing for {:?}", self.timeout))?;
-            match frame.transpose().map_err(|err| told(&err))? {
+            match frame.transpose().map_err(|err| broken(&err))? {
                 None => return Ok(None),
                 Some(frame) => {
                     if let Ok(data) = frame.into_data() {
@@ -71,6 +69,9 @@ impl Opened {
             }
         }
         let status = self.response.status();
+        if let Some(remedy) = self.endpoint.turned_away(status) {
+            body = format!("{}: {remedy}", String::from_utf8_lossy(&body).trim_end()).into_bytes();
+        }
         Ok(Told { endpoint: self.endpoint.clone(), status, body })
     }
 
@@ -121,6 +122,10 @@ impl Told {
 
     /// The refusal that this answer of the admin API is, which was asked for this reason.
     pub(super) fn refused_beside(&self, why: &str) -> Failure {
+        if self.status == StatusCode::FORBIDDEN {
+            let text = format!("{why}, and the admin API refuses: {}", self.text());
+            return Failure::Refused { endpoint: self.endpoint.shown.clone(), text };
+        }
         if self.status != StatusCode::NOT_FOUND {
             return self.refused();
         }
@@ -140,11 +145,6 @@ enum Silent {
     Unanswered(String),
 }
 
-fn told(err: &hyper::Error) -> String {
-    let source = std::error::Error::source(err).map(|source| format!(": {source}"));
-    format!("{err}{}", source.unwrap_or_default())
-}
-
 async fn open(
     endpoint: &Endpoint,
     method: Method,
@@ -155,16 +155,15 @@ async fn open(
 ) -> Result<Opened, Silent> {
     let unconnected = |why: String| Silent::Unconnected(format!("{}: {why}", endpoint.shown));
     let unanswered = |why: String| Silent::Unanswered(format!("{}: {why}", endpoint.shown));
-    let connected = timeout(wait.min(CONNECT_TIMEOUT), TcpStream::connect(&endpoint.authority));
+    let connected = timeout(wait.min(CONNECT_TIMEOUT), endpoint.dial());
     let stream = connected.await.map_err(|_| unconnected("no connection in time".to_owned()))?;
-    let stream = stream.map_err(|err| unconnected(err.to_string()))?;
+    let secured = timeout(wait, endpoint.secure(stream.map_err(unconnected)?)).await;
+    let stream = secured.map_err(|_| unconnected("no TLS handshake in time".to_owned()))?;
+    let stream = stream.map_err(unconnected)?;
     let (mut sender, connection) =
-        http1::handshake(TokioIo::new(stream)).await.map_err(|err| unconnected(told(&err)))?;
+        http1::handshake(TokioIo::new(stream)).await.map_err(|err| unconnected(broken(&err)))?;
     let connection = tokio::spawn(connection).abort_handle();
-    let request = Request::builder()
-        .method(method)
-        .uri(format!("{}{path}", endpoint.prefix))
-        .header(HOST, &endpoint.authority);
+    let request = endpoint.request(&method, path);
     let request = headers
         .iter()
         .fold(request, |request, (name, value)| request.header(name, *value))
@@ -172,7 +171,7 @@ async fn open(
         .map_err(|err| unconnected(err.to_string()))?;
     let response = timeout(wait, sender.send_request(request)).await;
     let response = response.map_err(|_| unanswered(format!("no answer within {wait:?}")))?;
-    let response = response.map_err(|err| unanswered(told(&err)))?;
+    let response = response.map_err(|err| unanswered(broken(&err)))?;
     Ok(Opened { endpoint: endpoint.clone(), response, timeout: wait, connection })
 }
 

@@ -1,7 +1,26 @@
-//! Where a replica serves, as operators write it.
+//! Where a replica serves, as operators write it, and the one way to get there.
+
+use std::net::IpAddr;
+
+use http::header::{AUTHORIZATION, HOST};
+use http::{Method, Request, StatusCode, request};
+use tokio::net::TcpStream;
+
+use super::access::Access;
+use super::one_line;
+use crate::tls::{Wire, client};
+
+/// What a URL begins with.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scheme {
+    Http,
+    Https,
+    /// Plain, unless the flags speak of TLS.
+    Unsaid,
+}
 
 /// Where a replica serves.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub(crate) struct Endpoint {
     /// As it was given, for people.
     pub(crate) shown: String,
@@ -9,25 +28,87 @@ pub(crate) struct Endpoint {
     pub(crate) authority: String,
     /// In front of every path.
     pub(crate) prefix: String,
+    pub(super) scheme: Scheme,
+    pub(super) access: Access,
 }
 
 impl Endpoint {
-    /// Reads `http://host:port/prefix`; the scheme, the port and the prefix may be left out.
+    /// Reads `https://host:port/prefix`; the scheme, the port and the prefix may be left out.
     pub(crate) fn parse(url: &str) -> Result<Endpoint, String> {
-        let rest = match url.split_once("://") {
-            Some(("http", rest)) => rest,
-            Some(("https", _)) => return Err("https is not supported; use http".to_owned()),
-            Some(_) => return Err("must begin with http://".to_owned()),
-            None => url,
+        let (scheme, rest) = match url.split_once("://") {
+            Some(("http", rest)) => (Scheme::Http, rest),
+            Some(("https", rest)) => (Scheme::Https, rest),
+            Some(_) => return Err("must begin with http:// or https://".to_owned()),
+            None => (Scheme::Unsaid, url),
         };
-        let parsed: http::Uri = format!("http://{rest}").parse().map_err(|err| format!("{err}"))?;
-        let authority = parsed.authority().filter(|_| parsed.query().is_none());
-        let authority = authority.filter(|a| !a.host().is_empty() && !a.as_str().contains('@'));
+        if rest.split('/').next().is_some_and(|authority| authority.contains('@')) {
+            return Err("must have no user in it: use --user and --password-file".to_owned());
+        }
+        let (name, port) = if scheme == Scheme::Https { ("https", 443) } else { ("http", 80) };
+        let shown = format!("{name}://{rest}");
+        let parsed: http::Uri = shown.parse().map_err(|err| format!("{err}"))?;
+        let authority =
+            parsed.authority().filter(|a| parsed.query().is_none() && !a.host().is_empty());
         let authority = authority.ok_or("must be like http://host:9091")?;
         Ok(Endpoint {
-            shown: format!("http://{rest}"),
-            authority: format!("{}:{}", authority.host(), authority.port_u16().unwrap_or(80)),
+            shown,
+            authority: format!("{}:{}", authority.host(), authority.port_u16().unwrap_or(port)),
             prefix: parsed.path().trim_end_matches('/').to_owned(),
+            scheme,
+            access: Access::default(),
         })
     }
+
+    fn host(&self) -> &str {
+        self.authority.rsplit_once(':').unwrap_or_default().0.trim_matches(['[', ']'])
+    }
+
+    pub(super) fn is_loopback(&self) -> bool {
+        self.host() == "localhost" || self.host().parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+    }
+
+    /// A new connection, on which nothing has been said.
+    pub(super) async fn dial(&self) -> Result<TcpStream, String> {
+        let stream = TcpStream::connect(&self.authority).await.map_err(|err| err.to_string())?;
+        stream.set_nodelay(true).map_err(|err| err.to_string())?;
+        Ok(stream)
+    }
+
+    /// Makes it ready for requests.
+    pub(super) async fn secure(&self, stream: TcpStream) -> Result<Wire, String> {
+        if self.scheme != Scheme::Https {
+            return Ok(Box::new(stream));
+        }
+        self.access.tls.as_ref().ok_or("no CA is trusted")?.connect(stream, self.host()).await
+    }
+
+    /// The beginning of a request, which says who asks.
+    pub(super) fn request(&self, method: &Method, path: &str) -> request::Builder {
+        let request = Request::builder()
+            .method(method)
+            .uri(format!("{}{path}", self.prefix))
+            .header(HOST, &self.authority);
+        match &self.access.authorization {
+            Some(value) => request.header(AUTHORIZATION, value),
+            None => request,
+        }
+    }
+
+    /// What to do about an answer, if it turns away who asks.
+    pub(super) fn turned_away(&self, status: StatusCode) -> Option<&'static str> {
+        (status == StatusCode::UNAUTHORIZED).then_some(match self.access.authorization {
+            Some(_) => "the user, password or token is not accepted",
+            None => "say who asks, with --user and --password-file, or with --token-file",
+        })
+    }
+}
+
+/// Why a connection broke. TLS 1.3 refuses a client's certificate only after the handshake, so here.
+pub(super) fn broken(err: &hyper::Error) -> String {
+    let source = std::error::Error::source(err);
+    let mut causes = std::iter::successors(source, |cause| (*cause).source());
+    causes.find_map(|cause| client::refusal(cause.downcast_ref()?)).unwrap_or_else(|| {
+        let source = source.map(|source| format!(": {source}"));
+        one_line(&format!("{err}{}", source.unwrap_or_default()))
+    })
 }

@@ -34,8 +34,13 @@ impl<T> Flag<T> {
 
     /// Moves the setting, or says why the value will not do.
     pub(crate) fn apply(&self, to: &mut T, value: &str) -> Result<(), String> {
+        // What stands before the host may be a password.
+        let shown = match value.rsplit_once('@') {
+            Some((_, host)) if self.value == "URL" => format!("...@{host}"),
+            _ => value.to_owned(),
+        };
         (self.set)(to, value)
-            .map_err(|why| format!("invalid value {value:?} for {}: {why}", self.name))
+            .map_err(|why| format!("invalid value {shown:?} for {}: {why}", self.name))
     }
 }
 
@@ -68,7 +73,7 @@ pub(super) fn valued(arg: Arg, value: &'static str) -> Arg {
 /// a flag may stand in front of the verb that it belongs to.
 pub(crate) fn split<T>(
     args: impl Iterator<Item = OsString>,
-    known: &'static [Flag<T>],
+    known: &[&'static Flag<T>],
 ) -> Result<Split<T>, String> {
     let args = args.map(|arg| {
         arg.into_string().map_err(|arg| format!("argument \"{}\" is not UTF-8", arg.display()))
@@ -76,13 +81,13 @@ pub(crate) fn split<T>(
     let args: Vec<String> = args.collect::<Result<_, _>>()?;
     let found = command("quorumgate")
         .no_binary_name(true)
-        .args(known.iter().map(Flag::arg))
+        .args(known.iter().map(|flag| flag.arg()))
         .arg(Arg::new(WORDS).action(ArgAction::Append))
         .try_get_matches_from(&args)
         .map_err(|err| refusal(&err, &args, known))?;
     let values = |id| found.get_many::<String>(id).into_iter().flatten().cloned();
     let mut flags = Vec::new();
-    for flag in known {
+    for &flag in known {
         if !flag.value.is_empty() {
             flags.extend(values(flag.name).map(|value| (flag, value)));
         } else if found.get_count(flag.name) > 0 {
@@ -93,7 +98,7 @@ pub(crate) fn split<T>(
 }
 
 /// What clap has found, in one line: its own text has several.
-fn refusal<T>(err: &clap::Error, args: &[String], known: &[Flag<T>]) -> String {
+fn refusal<T>(err: &clap::Error, args: &[String], known: &[&Flag<T>]) -> String {
     let wrong = context(err, ContextKind::InvalidArg).unwrap_or_default();
     let name = wrong.split(' ').next().unwrap_or_default().trim_end_matches('.');
     match (err.kind(), known.iter().find(|flag| flag.name == name)) {

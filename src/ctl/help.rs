@@ -2,8 +2,9 @@
 
 use std::fmt::Write as _;
 
+use super::credentials::VARIABLES_HELP;
 use super::flags::Flag;
-use super::invocation::FLAGS;
+use super::invocation::all_flags;
 use super::verbs::{Operand, VERBS, Verb};
 
 const WIDTH: usize = 80;
@@ -40,7 +41,11 @@ pub(super) fn of_verb(verb: &Verb) -> String {
     let mut text = format!("usage: quorumgate {} [<flags>]\n\n", synopsis(verb));
     wrap(&mut text, verb.help, 0);
     text.push_str("\nFlags:\n");
-    flags(&mut text, FLAGS.iter().filter(|flag| verb.flags.contains(&flag.name)));
+    flags(&mut text, all_flags().into_iter().filter(|flag| verb.takes(flag.name)));
+    if verb.takes("--endpoint") {
+        text.push('\n');
+        wrap(&mut text, VARIABLES_HELP, 0);
+    }
     text.push_str("\nExamples:\n");
     for example in verb.examples {
         text.push_str("  quorumgate ");

@@ -3,18 +3,26 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use super::certs::{self, Order};
+use super::container::Served;
+use super::credentials::{self, Credentials};
 use super::endpoint::Endpoint;
 use super::flags::Flag;
 use super::verbs::Action;
 use crate::cli;
 
 /// All flags, in the order of the help.
-pub(super) static FLAGS: &[Flag<Invocation>] = &[
+pub(super) fn all_flags() -> Vec<&'static Flag<Invocation>> {
+    static SHARED: &[Flag<Invocation>] = &credentials::flags();
+    FLAGS.iter().chain(certs::FLAGS).chain(SHARED).collect()
+}
+
+static FLAGS: &[Flag<Invocation>] = &[
     Flag {
         name: "--endpoint",
         short: "",
         value: "URL",
-        help: "Where a replica serves: `http://host:9091`, with its route prefix if it has one. \
+        help: "Where a replica serves: `http://host:9091` or https, with its route prefix if it has one. \
                Several, separated by commas or repeated: the next is tried when one does not \
                answer. Default http://localhost:9091, and in a container where its server listens.",
         set: |to, value| {
@@ -132,7 +140,7 @@ pub(super) static FLAGS: &[Flag<Invocation>] = &[
         name: "--force",
         short: "",
         value: "",
-        help: "Set aside what the folder holds, instead of refusing.",
+        help: "Set aside what the folder holds, or renew a certificate, instead of refusing.",
         set: |to, _| {
             to.force = true;
             Ok(())
@@ -183,6 +191,10 @@ pub(super) struct Invocation {
     /// The operand, empty if there is none.
     pub(super) operand: String,
     pub(super) endpoints: Vec<Endpoint>,
+    pub(super) credentials: Credentials,
+    /// The server of this container, where no endpoint was given.
+    pub(super) served: Option<Served>,
+    pub(super) order: Order,
     pub(super) timeout: Duration,
     /// Where the metrics are that are asked for; `None`: where the pushed ones are.
     pub(super) metrics_at: Option<&'static str>,
@@ -199,4 +211,10 @@ pub(super) struct Invocation {
     pub(super) replace: bool,
     pub(super) dry_run: bool,
     pub(super) check: bool,
+}
+
+impl AsMut<Credentials> for Invocation {
+    fn as_mut(&mut self) -> &mut Credentials {
+        &mut self.credentials
+    }
 }

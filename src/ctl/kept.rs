@@ -1,17 +1,15 @@
 //! A client with a connection that it keeps, which can tell whether a request was sent at all.
 
 use bytes::Bytes;
-use http::header::{HOST, HeaderName};
+use http::header::HeaderName;
 use http::{Method, Request, StatusCode};
 use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
-use tokio::net::TcpStream;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, timeout_at};
 
-use super::endpoint::Endpoint;
-use super::one_line;
+use super::endpoint::{Endpoint, broken};
 
 /// The log index that an answer stands at.
 const INDEX: &str = "x-quorumgate-index";
@@ -77,9 +75,8 @@ impl Drop for Connection {
 }
 
 impl Connection {
-    async fn open(authority: &str) -> Result<Connection, String> {
-        let stream = TcpStream::connect(authority).await.map_err(|err| err.to_string())?;
-        stream.set_nodelay(true).map_err(|err| err.to_string())?;
+    async fn open(endpoint: &Endpoint) -> Result<Connection, String> {
+        let stream = endpoint.secure(endpoint.dial().await?).await?;
         let (sender, connection) =
             http1::handshake(TokioIo::new(stream)).await.map_err(|err| err.to_string())?;
         Ok(Connection { sender, task: tokio::spawn(connection).abort_handle() })
@@ -137,7 +134,7 @@ impl Client {
         {
             return Ok((kept, false));
         }
-        let opened = timeout_at(deadline, Connection::open(&self.endpoint.authority)).await;
+        let opened = timeout_at(deadline, Connection::open(&self.endpoint)).await;
         let opened = opened.map_err(|_| Lost::NotSent("no connection in time".to_owned()))?;
         opened.map(|connection| (connection, true)).map_err(Lost::NotSent)
     }
@@ -149,19 +146,11 @@ impl Client {
         headers: Headers<'_>,
         body: Bytes,
     ) -> Result<Request<Full<Bytes>>, String> {
-        let request = Request::builder()
-            .method(method)
-            .uri(format!("{}{path}", self.endpoint.prefix))
-            .header(HOST, &self.endpoint.authority);
+        let request = self.endpoint.request(method, path);
         headers
             .iter()
             .fold(request, |request, (name, value)| request.header(name, *value))
             .body(Full::new(body))
             .map_err(|err| err.to_string())
     }
-}
-
-fn broken(err: &hyper::Error) -> String {
-    let source = std::error::Error::source(err).map(|source| format!(": {source}"));
-    one_line(&format!("{err}{}", source.unwrap_or_default()))
 }

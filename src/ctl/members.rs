@@ -14,7 +14,6 @@ use super::peers::{Cluster, Member, Shut};
 use super::table::field;
 use super::verbs::{Change, LEAD, What};
 use super::{Done, Failure, client, one_line, table};
-use crate::grpc::Connection;
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change as Asked;
 use crate::raft::{Lane, Peer as _};
@@ -115,8 +114,8 @@ async fn wanted(cluster: &Cluster, what: What, operand: &str) -> Result<Asked, S
 
 /// Who waits at an address to become a member.
 async fn invited(cluster: &Cluster, address: &str) -> Result<v1::Member, Shut> {
-    let who =
-        Connection::to(address).identify(cluster.call(), v1::IdentifyRequest::default()).await;
+    let there = cluster.connect(Lane::Control, address);
+    let who = there.identify(cluster.call(), v1::IdentifyRequest::default()).await;
     let who = who.map_err(|err| {
         Shut::Unreachable(format!("no replica answers at {address} ({})", err.at_first_call()))
     })?;
@@ -267,7 +266,8 @@ async fn leave(cluster: &Cluster, members: &[Member], time: Duration) -> bool {
     let asked = members.iter().filter(|member| member.reachable).map(|member| async move {
         let mut call = cluster.call();
         call.route.to = member.id;
-        Connection::to(&member.address).leave(call, v1::LeaveRequest { for_ms }).await.is_ok()
+        let there = cluster.connect(Lane::Control, &member.address);
+        there.leave(call, v1::LeaveRequest { for_ms }).await.is_ok()
     });
     join_all(asked).await.contains(&true)
 }

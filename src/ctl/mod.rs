@@ -4,13 +4,16 @@
 //! Promises: what goes wrong is one line on standard error and an exit code; a verb that was sent to
 //! a replica and may have been followed is not sent to another one, unless it has a key by which it is
 //! followed once; nothing is deleted, and no file gets its name before it is whole and durable. Must
-//! never do: print or exit by itself, or look at the environment.
+//! never do: print or exit by itself, or look at another environment than it is given.
 
+pub(crate) mod access;
 mod args;
 mod backup;
+mod certs;
 pub(crate) mod client;
 pub(crate) mod cluster;
 mod container;
+pub(crate) mod credentials;
 pub(crate) mod digest;
 pub(crate) mod endpoint;
 pub(crate) mod flags;
@@ -22,6 +25,7 @@ pub(crate) mod members;
 mod peers;
 mod recover;
 mod saved;
+mod secrets;
 mod serving;
 mod snapshot;
 pub(crate) mod table;
@@ -35,6 +39,7 @@ use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};
 
 use self::args::Asked;
+pub use self::credentials::Environment;
 use self::invocation::Invocation;
 pub use self::target::drop_unfinished;
 pub(crate) use self::target::is_output;
@@ -64,11 +69,12 @@ pub fn is_command(first: &OsStr) -> bool {
 pub fn run(
     args: impl Iterator<Item = OsString>,
     first_process: &[u8],
+    environment: &Environment,
     out: &mut dyn Write,
 ) -> Answer {
-    match args::parse(args, container::endpoint_of(first_process)) {
+    match args::parse(args, container::Served::by(first_process)) {
         Ok(Asked::Help(out)) => Answer { out, err: String::new(), code: 0 },
-        Ok(Asked::Run(invocation)) => follow(&invocation, out),
+        Ok(Asked::Run(mut invocation)) => follow(&mut invocation, environment, out),
         Err(usage) => {
             let err = format!("quorumgate: error: {}, try {}\n", usage.text, usage.help);
             Answer { out: String::new(), err, code: 2 }
@@ -76,8 +82,8 @@ pub fn run(
     }
 }
 
-fn follow(asked: &Invocation, out: &mut dyn Write) -> Answer {
-    match perform(asked, out) {
+fn follow(asked: &mut Invocation, environment: &Environment, out: &mut dyn Write) -> Answer {
+    match introduce(asked, environment).and_then(|()| perform(asked, out)) {
         Ok(Done { out, remark }) => {
             let (err, code) = match remark {
                 None => (String::new(), 0),
@@ -92,6 +98,15 @@ fn follow(asked: &Invocation, out: &mut dyn Write) -> Answer {
             Answer { out: String::new(), err, code: 1 }
         }
     }
+}
+
+/// Reads the credentials, unless the verb asks nobody, or only the internal listener.
+fn introduce(asked: &mut Invocation, environment: &Environment) -> Result<(), Failure> {
+    let Invocation { endpoints, credentials, served, .. } = asked;
+    if endpoints.is_empty() || served.as_ref().is_some_and(|served| served.is_internal) {
+        return Ok(());
+    }
+    access::grant(endpoints, credentials, environment, served.as_ref()).map_err(Failure::Here)
 }
 
 fn perform(asked: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
@@ -114,6 +129,10 @@ fn perform(asked: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
             Action::Inspect => snapshot::inspect(asked),
             Action::Restore => snapshot::restore(asked),
             Action::Recover => recover::recover(asked),
+            Action::Certs => certs::make(asked).map_err(Failure::Here),
+            Action::Secret => secrets::secret().map_err(Failure::Here),
+            Action::Token => secrets::token(asked).map_err(Failure::Here),
+            Action::Password => secrets::password(asked).map_err(Failure::Here),
         }
     })
 }

@@ -14,6 +14,7 @@ use super::{Failure, client};
 use crate::grpc::Connection;
 use crate::pb::v1;
 use crate::raft::{Answer, Call, CallError, Lane, Peer as _, Route};
+use crate::tls::peers::Proof;
 
 /// A cluster, as one of its replicas tells.
 pub(super) struct Cluster {
@@ -23,6 +24,8 @@ pub(super) struct Cluster {
     id: [u8; 16],
     /// Where its replicas listen for each other, the leader first.
     doors: Vec<String>,
+    /// What opens them.
+    proof: Option<Proof>,
     /// How long each may take to answer.
     timeout: Duration,
 }
@@ -82,7 +85,13 @@ impl Cluster {
             Some(socket) => vec![format!("unix:{socket}")],
             None => doors(&told),
         };
-        Cluster { told, endpoint: endpoint.shown.clone(), id, doors, timeout }
+        let proof = endpoint.access.proof.clone();
+        Cluster { told, endpoint: endpoint.shown.clone(), id, doors, proof, timeout }
+    }
+
+    /// A connection to the port between replicas at this address.
+    pub(super) fn connect(&self, lane: Lane, address: &str) -> Connection {
+        Connection::of_tool(lane, address, self.proof.as_ref())
     }
 
     /// Asks these members only from now on.
@@ -129,13 +138,13 @@ impl Cluster {
     ) -> Result<T, Shut> {
         let mut silent = Vec::new();
         for door in &self.doors {
-            let there = Connection::to(door);
+            let there = self.connect(Lane::Control, door);
             // Whoever does not even say who it is has not done what it was asked for either.
             if let Err(err) = there.identify(self.call(), v1::IdentifyRequest::default()).await {
                 silent.push(format!("{door}: {err}"));
                 continue;
             }
-            let there = if lane == Lane::Control { there } else { Connection::on(lane, door) };
+            let there = if lane == Lane::Control { there } else { self.connect(lane, door) };
             let failure = match question(&there).await {
                 Ok(answer) => return Ok(answer),
                 Err(CallError::Unreachable(text) | CallError::Refused(text)) => {

@@ -104,9 +104,7 @@ impl Part {
         drop(unfinished);
         let part = Part { file, path };
         if let Some(replaced) = replaced {
-            // Only root may give files away; to who may not, the file belonged already, or will.
-            fchown(&part.file, Some(replaced.uid()), Some(replaced.gid())).unwrap_or(());
-            part.file.set_permissions(Permissions::from_mode(replaced.mode()))?;
+            give_to_readers_of(&part.file, &replaced)?;
         }
         part.drop_abandoned(name).unwrap_or(());
         Ok(part)
@@ -135,6 +133,13 @@ impl Part {
         fs::rename(&self.path, target)?;
         File::open(folder_of(target))?.sync_all()
     }
+}
+
+/// Gives a file the owner and the mode of the one that it replaces.
+pub(super) fn give_to_readers_of(file: &File, replaced: &Metadata) -> io::Result<()> {
+    // Only root may give files away; to who may not, the file belonged already, or will.
+    fchown(file, Some(replaced.uid()), Some(replaced.gid())).unwrap_or(());
+    file.set_permissions(Permissions::from_mode(replaced.mode()))
 }
 
 /// Between the name of a file and the process that writes it.

@@ -17,7 +17,7 @@ fn invocation(line: &str) -> Invocation {
 }
 
 fn answer(line: &str) -> Answer {
-    run(line.split_whitespace().map(OsString::from), b"", &mut io::sink())
+    run(line.split_whitespace().map(OsString::from), b"", &Environment::default(), &mut io::sink())
 }
 
 #[test]
@@ -28,7 +28,7 @@ fn reads_flags_wherever_they_stand() {
     assert_eq!(asked.timeout.as_secs(), 2);
     assert_eq!(asked.endpoints.len(), 2);
     let asked = invocation("ctl status --endpoint a:1 --endpoint http://b:2/x/");
-    assert_eq!(asked.endpoints[1], Endpoint::parse("http://b:2/x/").unwrap());
+    assert_eq!(asked.endpoints[1].shown, "http://b:2/x/");
     assert!(!invocation("ctl status -o=json --check --output table --check").json);
     assert_eq!(invocation("recover --storage.path --help").storage_path.as_os_str(), "--help");
     assert_eq!(invocation("ctl leader transfer").operand, "");
@@ -57,7 +57,7 @@ fn bad_usage_is_one_line_and_code_2() {
         ("ctl status --timeout 5", "missing unit"),
         ("ctl status --timeout", "needs a value: DURATION"),
         ("ctl status --timeout 0s", "above 0s"),
-        ("ctl status --endpoint https://a", "https is not supported"),
+        ("ctl status --endpoint https://me:pw@a", "\"...@a\" for --endpoint: must have no user"),
         ("ctl status --endpoint ftp://a", "http://"),
         ("ctl snapshot restore f", "--storage.path is missing"),
         ("ctl snapshot restore f --storage.path d --force=yes", "flag --force takes no value"),
@@ -97,6 +97,7 @@ fn endpoints_may_leave_out_what_is_usual() {
     for (url, shown) in [
         ("localhost:9091", "http://localhost:9091"),
         ("http://[::1]:9091", "http://[::1]:9091"),
+        ("https://gate", "https://gate"),
         ("http://gate/prefix", "http://gate/prefix"),
     ] {
         assert_eq!(Endpoint::parse(url).unwrap().shown, shown);

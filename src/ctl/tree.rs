@@ -5,7 +5,7 @@ use clap::{Arg, Command};
 
 use super::flags::{self, command};
 use super::help::first_sentence;
-use super::invocation::FLAGS;
+use super::invocation::all_flags;
 use super::verbs::{Operand, VERBS, Verb};
 
 /// The program with all verbs below it.
@@ -24,7 +24,7 @@ fn with_verb(parent: Command, words: &'static str, verb: &Verb) -> Command {
 }
 
 fn leaf(word: &'static str, verb: &Verb) -> Command {
-    let own = FLAGS.iter().filter(|flag| verb.flags.contains(&flag.name));
+    let own = all_flags().into_iter().filter(|flag| verb.takes(flag.name));
     let own = own.map(|flag| match flag.name {
         "--output" => flag.arg().value_parser(["table", "json"]),
         _ => flag.arg(),

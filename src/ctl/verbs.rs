@@ -20,6 +20,10 @@ pub(super) enum Action {
     Inspect,
     Restore,
     Recover,
+    Certs,
+    Secret,
+    Token,
+    Password,
 }
 
 /// What is to be done with the membership.
@@ -61,6 +65,14 @@ pub(super) struct Verb {
     pub(super) help: &'static str,
     pub(super) examples: &'static [&'static str],
     pub(super) action: Action,
+}
+
+impl Verb {
+    /// Whether it has this flag: whoever asks an endpoint may have to say who asks.
+    pub(super) fn takes(&self, flag: &str) -> bool {
+        self.flags.contains(&flag)
+            || self.flags.contains(&"--endpoint") && super::credentials::has_flag(flag)
+    }
 }
 
 /// What follows the words of a verb.
@@ -256,6 +268,45 @@ pub(super) static VERBS: &[Verb] = &[
                enough when nothing is pushed meanwhile; else give those of all replicas.",
         examples: &["ctl digest", "ctl digest --endpoint http://a:9091,http://b:9091"],
         action: Action::Digest,
+    },
+    Verb {
+        words: "ctl certs",
+        operand: Operand::One("DIR"),
+        flags: &["--server", "--client", "--days", "--force", "--output"],
+        help: "Make a certificate with its key, and a CA if the folder has none. Without --server and \
+               --client it is the one that all replicas of a cluster show each other; each cluster \
+               needs a folder of its own. --force renews a certificate, and never touches the CA.",
+        examples: &[
+            "ctl certs pki",
+            "ctl certs pki --server gate.example.com,10.0.0.7",
+            "ctl certs pki --client backup --days 90",
+        ],
+        action: Action::Certs,
+    },
+    Verb {
+        words: "ctl secret",
+        operand: Operand::None,
+        flags: &[],
+        help: "Print a new secret for --cluster.secret-file.",
+        examples: &["ctl secret"],
+        action: Action::Secret,
+    },
+    Verb {
+        words: "ctl token",
+        operand: Operand::None,
+        flags: &["--output"],
+        help: "Print a new bearer token, and its hash for --auth.config.file.",
+        examples: &["ctl token", "ctl token -o json"],
+        action: Action::Token,
+    },
+    Verb {
+        words: "ctl password",
+        operand: Operand::None,
+        flags: &["--password-file"],
+        help: "Print the bcrypt hash of a password, for --web.config.file. The password comes from \
+               --password-file, or else from a pipe.",
+        examples: &["ctl password --password-file password.txt"],
+        action: Action::Password,
     },
     Verb {
         words: "recover",

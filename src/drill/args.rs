@@ -6,7 +6,8 @@ use std::time::Duration;
 use super::fault::{Fault, Target};
 use super::help;
 use super::record::GROUPS_MAX;
-use super::settings::{FLAGS, LoadSettings, Settings, Thresholds};
+use super::settings::{LoadSettings, Settings, Thresholds, all_flags};
+use crate::ctl::credentials::Credentials;
 use crate::ctl::endpoint::Endpoint;
 use crate::ctl::flags::{self, Flag, Split};
 use crate::ctl::one_line;
@@ -18,14 +19,14 @@ pub(super) enum Asked {
     Run(Box<Settings>),
 }
 
-const ENDPOINT: &str = "http://localhost:9091";
+const ENDPOINT: &str = "localhost:9091";
 
 /// The drill as shells complete it.
 pub(crate) fn command() -> clap::Command {
     let faults = Fault::LOCAL.into_iter().chain([Fault::Manual]).map(Fault::name).chain(["all"]);
     flags::command("drill")
         .about("Rehearse a failover")
-        .args(FLAGS.iter().map(Flag::arg))
+        .args(all_flags().into_iter().map(Flag::arg))
         .mut_arg("--local", |arg| arg.value_parser(["3", "5", "7"]))
         .mut_arg("--target", |arg| arg.value_parser(["leader", "follower"]))
         .mut_arg("--fault", |arg| arg.value_parser(faults.collect::<Vec<_>>()))
@@ -33,7 +34,8 @@ pub(crate) fn command() -> clap::Command {
 
 /// Reads the command line, the first word of which is `drill`.
 pub(super) fn parse(args: impl Iterator<Item = OsString>) -> Result<Asked, String> {
-    let Split { words, flags, help } = flags::split(args, FLAGS).map_err(|text| one_line(&text))?;
+    let Split { words, flags, help } =
+        flags::split(args, &all_flags()).map_err(|text| one_line(&text))?;
     if help {
         return Ok(Asked::Help(help::text()));
     }
@@ -42,6 +44,7 @@ pub(super) fn parse(args: impl Iterator<Item = OsString>) -> Result<Asked, Strin
     }
     let mut settings = Settings {
         endpoints: Vec::new(),
+        credentials: Credentials::default(),
         local: None,
         faults: Vec::new(),
         target: Target::Leader,
@@ -77,6 +80,9 @@ impl Settings {
     fn complete(&mut self) -> Result<(), String> {
         if self.local.is_some() && !self.endpoints.is_empty() {
             return Err("either --local or --endpoint: local replicas have their own".to_owned());
+        }
+        if self.local.is_some() && self.credentials != Credentials::default() {
+            return Err("credentials are for a live cluster, not for --local".to_owned());
         }
         if self.local.is_none() && self.endpoints.is_empty() {
             self.endpoints.push(Endpoint::parse(ENDPOINT)?);

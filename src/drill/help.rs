@@ -1,6 +1,7 @@
 //! The text of `drill --help`, derived from the table of flags.
 
-use super::settings::FLAGS;
+use super::settings::all_flags;
+use crate::ctl::credentials::VARIABLES_HELP;
 use crate::ctl::help::{flags, wrap};
 
 const ABOUT: &str = "\
@@ -36,7 +37,9 @@ pub(super) fn text() -> String {
     let mut text = "usage: quorumgate drill [<flags>]\n\n".to_owned();
     wrap(&mut text, ABOUT, 0);
     text.push_str("\nFlags:\n");
-    flags(&mut text, FLAGS.iter());
+    flags(&mut text, all_flags().into_iter());
+    text.push('\n');
+    wrap(&mut text, VARIABLES_HELP, 0);
     text.push_str("\nExamples:\n");
     for example in EXAMPLES {
         text.push_str("  quorumgate ");

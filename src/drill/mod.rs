@@ -37,7 +37,7 @@ use self::progress::Progress;
 use self::report::Report;
 use self::settings::Settings;
 use crate::clock::{Clock, UnixNanos};
-use crate::ctl::{Answer, is_output, one_line};
+use crate::ctl::{Answer, Environment, access, is_output, one_line};
 use crate::signals;
 
 /// Whether the first argument asks for a drill.
@@ -47,14 +47,18 @@ pub fn is_command(first: &OsStr) -> bool {
 
 /// Does what the arguments say. Says how it goes on standard error, the rest is in the answer: exit
 /// code 0 passed, 1 failed, 2 bad usage or not run.
-pub fn run(args: impl Iterator<Item = OsString>) -> Answer {
-    let settings = match args::parse(args) {
+pub fn run(args: impl Iterator<Item = OsString>, environment: &Environment) -> Answer {
+    let mut settings = match args::parse(args) {
         Ok(Asked::Help(out)) => return Answer { out, err: String::new(), code: 0 },
         Ok(Asked::Run(settings)) => settings,
         Err(text) => return not_run(&format!("{text}, try quorumgate drill --help")),
     };
     let begun = Clock::System.now();
-    match drill(&settings, begun) {
+    let granted = match settings.local {
+        Some(_) => Ok(()),
+        None => access::grant(&mut settings.endpoints, &settings.credentials, environment, None),
+    };
+    match granted.and_then(|()| drill(&settings, begun)) {
         Ok(report) => written(&settings, &report),
         Err(text) => {
             no_result::write(&settings, begun, &format!("the drill could not be run: {text}"));

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::fault::{Fault, Target};
 use crate::cli;
+use crate::ctl::credentials::{self, Credentials};
 use crate::ctl::endpoint::Endpoint;
 use crate::ctl::flags::Flag;
 
@@ -12,6 +13,7 @@ use crate::ctl::flags::Flag;
 #[derive(Debug, Clone)]
 pub(super) struct Settings {
     pub(super) endpoints: Vec<Endpoint>,
+    pub(super) credentials: Credentials,
     /// Replicas that the drill starts itself.
     pub(super) local: Option<usize>,
     pub(super) faults: Vec<Fault>,
@@ -64,7 +66,12 @@ pub(super) struct Thresholds {
 }
 
 /// All flags, in the order of the help.
-pub(super) static FLAGS: &[Flag<Settings>] = &[
+pub(super) fn all_flags() -> Vec<&'static Flag<Settings>> {
+    static SHARED: &[Flag<Settings>] = &credentials::flags();
+    FLAGS.iter().chain(SHARED).collect()
+}
+
+static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--endpoint",
         short: "",
@@ -354,4 +361,10 @@ where
 {
     let number: Option<N> = value.parse().ok().filter(|number| (&min..=&max).contains(&number));
     number.ok_or_else(|| format!("must be a whole number from {min} to {max}"))
+}
+
+impl AsMut<Credentials> for Settings {
+    fn as_mut(&mut self) -> &mut Credentials {
+        &mut self.credentials
+    }
 }

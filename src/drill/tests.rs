@@ -24,10 +24,10 @@ use super::help::EXAMPLES;
 use super::progress::Progress;
 use super::record::{Account, Ledger, Left, Outcome, Push, Scrape, value};
 use super::report::Report;
-use super::settings::{FLAGS, Settings};
+use super::settings::{Settings, all_flags};
 use super::signs::{self, Sign, of_metrics, of_readiness, of_status};
 use super::stage::Stage;
-use super::{abandoned, run};
+use super::{Environment, abandoned, run};
 use crate::clock::UnixNanos;
 
 fn settings(line: &str) -> Settings {
@@ -85,7 +85,7 @@ fn bad_usage_is_one_line_and_code_2() {
         ("drill --replica-flag --x", "--replica-flag is for --local"),
         ("drill --json /nowhere/at/all", "cannot be written"),
     ] {
-        let answer = run(line.split_whitespace().map(OsString::from));
+        let answer = run(line.split_whitespace().map(OsString::from), &Environment::default());
         assert_eq!((answer.out.as_str(), answer.code), ("", 2), "{line}");
         let err = answer.err;
         assert!(err.starts_with("quorumgate: error: ") && err.contains(part), "{line}: {err}");
@@ -95,9 +95,9 @@ fn bad_usage_is_one_line_and_code_2() {
 
 #[test]
 fn help_lists_every_flag() {
-    let answer = run(["drill", "--help"].into_iter().map(OsString::from));
+    let answer = run(["drill", "--help"].into_iter().map(OsString::from), &Environment::default());
     assert_eq!((answer.code, answer.err.as_str()), (0, ""));
-    for flag in FLAGS {
+    for flag in all_flags() {
         assert!(answer.out.contains(flag.name), "{}", flag.name);
     }
     for example in EXAMPLES {

@@ -7,11 +7,14 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures_util::{FutureExt, Stream, StreamExt};
+use http::Uri;
 use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioIo;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Response, Status, Streaming};
+use tower::{BoxError, ServiceExt as _};
 
-use super::{route, spans};
+use super::{Security, route, spans};
 use crate::limits::{
     PEER_BULK_PING_TIMEOUT, PEER_CONNECT_TIMEOUT, PEER_LOOKUP_TIMEOUT, PEER_MESSAGE_BYTES_MAX,
     PEER_PING_INTERVAL, PEER_PING_TIMEOUT, PEER_WINDOW_BYTES,
@@ -19,13 +22,15 @@ use crate::limits::{
 use crate::pb::v1;
 use crate::pb::v1::cluster_client::ClusterClient;
 use crate::raft::{Answer, Answers, Call, CallError, Lane, Peer, Requests, Transport};
+use crate::tls::Wire;
+use crate::tls::peers::Proof;
 
 /// Connections over TCP.
-pub(crate) struct Tcp;
+pub(crate) struct Tcp(pub(crate) Security);
 
 impl Transport for Tcp {
     fn connect(&self, address: &str, lane: Lane) -> Arc<dyn Peer> {
-        Arc::new(Connection::on(lane, address))
+        Arc::new(Connection::on(lane, address, self.0.clone()))
     }
 }
 
@@ -42,26 +47,30 @@ impl<T> Stream for Sending<T> {
 }
 
 /// Connects within a time that begins when the name has been looked up.
-fn over_tcp() -> HttpConnector {
+async fn over_tcp(uri: Uri, security: Security) -> Result<TokioIo<Wire>, BoxError> {
     let mut connector = HttpConnector::new();
     connector.set_connect_timeout(Some(PEER_CONNECT_TIMEOUT));
     connector.set_nodelay(true);
     #[cfg(target_os = "linux")]
     connector.set_tcp_user_timeout(Some(crate::limits::PEER_UNACKNOWLEDGED_TIMEOUT));
-    connector
+    let address = uri.authority().map(ToString::to_string).unwrap_or_default();
+    let stream = connector.oneshot(uri).await?.into_inner();
+    Ok(TokioIo::new(security.call(stream, &address).await?))
 }
 
 /// A connection, or why there cannot be one.
 pub(crate) struct Connection(Result<ClusterClient<Channel>, String>);
 
 impl Connection {
-    /// A connection to whoever is at a `host:port`, or at the socket that `unix:` and a path name.
-    pub(crate) fn to(address: &str) -> Connection {
-        Connection::on(Lane::Control, address)
+    /// A tool's connection to whoever is at a `host:port`, or at the socket that `unix:` and a path name.
+    pub(crate) fn of_tool(lane: Lane, address: &str, proof: Option<&Proof>) -> Connection {
+        match Security::of_tool(proof) {
+            Ok(security) => Connection::on(lane, address, security),
+            Err(why) => Connection(Err(why)),
+        }
     }
 
-    /// The same for the calls of any lane.
-    pub(crate) fn on(lane: Lane, address: &str) -> Connection {
+    fn on(lane: Lane, address: &str, security: Security) -> Connection {
         let ping_timeout = match lane {
             Lane::Control => PEER_PING_TIMEOUT,
             Lane::Log | Lane::Snapshot => PEER_BULK_PING_TIMEOUT,
@@ -82,7 +91,8 @@ impl Connection {
         let channel = if is_socket {
             endpoint.connect_lazy()
         } else {
-            endpoint.connect_with_connector_lazy(over_tcp())
+            let connect = move |uri| over_tcp(uri, security.clone()).boxed();
+            endpoint.connect_with_connector_lazy(tower::service_fn(connect))
         };
         let client = ClusterClient::new(channel)
             .max_decoding_message_size(PEER_MESSAGE_BYTES_MAX)
@@ -149,9 +159,9 @@ fn received<T: Send + 'static>(messages: Streaming<T>) -> Answers<T> {
 
 fn failure(status: &Status) -> CallError {
     let never_connected = causes(status).any(<dyn Error>::is::<tonic::ConnectError>);
-    let text = match causes(status).last() {
-        Some(root) => format!("{}: {root}", status.message()),
-        None => status.message().to_owned(),
+    let text = match causes(status).last().map(ToString::to_string) {
+        Some(root) if root != status.message() => format!("{}: {root}", status.message()),
+        _ => status.message().to_owned(),
     };
     match status.code() {
         _ if never_connected => CallError::Unreachable(text),
@@ -254,7 +264,7 @@ mod tests {
     use hyper::body::Incoming;
     use hyper::server::conn::http2;
     use hyper::service::service_fn;
-    use hyper_util::rt::{TokioExecutor, TokioIo};
+    use hyper_util::rt::TokioExecutor;
     use tokio::net::TcpListener;
 
     use super::*;
@@ -282,7 +292,7 @@ mod tests {
     async fn what_a_proxy_says_is_no_answer_of_a_replica() {
         let call = Call { route: Route::default(), timeout: Duration::from_secs(10) };
         for status in [200, 404, 503] {
-            let peer = Connection::to(&proxy(status).await.to_string());
+            let peer = Connection::of_tool(Lane::Control, &proxy(status).await.to_string(), None);
             let opened = peer.append(call, stream::pending().boxed()).await;
             assert!(matches!(opened, Err(CallError::Lost(_))), "{status}");
             let told = peer.identify(call, v1::IdentifyRequest::default()).await;

@@ -1,7 +1,6 @@
 //! Connections that others make, each with a place, and with a time until it speaks as a replica does.
 //! From then on the pings between replicas find out who is silent.
 
-use std::future::Future as _;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -23,17 +22,30 @@ const GREETING_BYTES: usize = 24 + 9;
 const TOLD_EVERY: Duration = Duration::from_mins(1);
 
 /// A connection that was accepted.
-pub(super) struct Guest<C> {
+pub(super) struct Guest<C, I> {
     connection: C,
+    /// Where it comes from.
+    origin: I,
     /// What is still to come of its greeting, and until when.
     greeting: Option<(usize, Pin<Box<Sleep>>)>,
     _place: OwnedSemaphorePermit,
 }
 
+impl<C, I> Guest<C, I> {
+    /// The guest after a handshake, with the same place and the rest of its time.
+    pub(super) async fn through<D, F>(self, handshake: impl FnOnce(C) -> F) -> Option<Guest<D, I>>
+    where
+        F: Future<Output = Option<D>>,
+    {
+        let Guest { connection, origin, greeting, _place: place } = self;
+        Some(Guest { connection: handshake(connection).await?, origin, greeting, _place: place })
+    }
+}
+
 /// Gives places to connections for as long as they last; one more than there are is closed at once.
-pub(super) fn seated<C>(
+pub(super) fn seated<C: Connected>(
     accepted: impl Stream<Item = io::Result<C>>,
-) -> impl Stream<Item = io::Result<Guest<C>>> {
+) -> impl Stream<Item = io::Result<Guest<C, C::ConnectInfo>>> {
     let places = Arc::new(Semaphore::new(PEER_CONNECTIONS_ACCEPTED_MAX));
     let mut told: Option<Instant> = None;
     accepted.filter_map(move |connection| {
@@ -46,7 +58,8 @@ pub(super) fn seated<C>(
                 "too many connections to the port between replicas: new ones are closed"
             );
         }
-        let seat = |connection, place| Guest {
+        let seat = |connection: C, place| Guest {
+            origin: connection.connect_info(),
             connection,
             greeting: Some((GREETING_BYTES, Box::pin(sleep(PEER_GREETING_TIMEOUT)))),
             _place: place,
@@ -58,7 +71,7 @@ pub(super) fn seated<C>(
     })
 }
 
-impl<C: AsyncRead + Unpin> AsyncRead for Guest<C> {
+impl<C: AsyncRead + Unpin, I: Unpin> AsyncRead for Guest<C, I> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -77,7 +90,7 @@ impl<C: AsyncRead + Unpin> AsyncRead for Guest<C> {
     }
 }
 
-impl<C: AsyncWrite + Unpin> AsyncWrite for Guest<C> {
+impl<C: AsyncWrite + Unpin, I: Unpin> AsyncWrite for Guest<C, I> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -107,11 +120,11 @@ impl<C: AsyncWrite + Unpin> AsyncWrite for Guest<C> {
     }
 }
 
-impl<C: Connected> Connected for Guest<C> {
-    type ConnectInfo = C::ConnectInfo;
+impl<C, I: Clone + Send + Sync + 'static> Connected for Guest<C, I> {
+    type ConnectInfo = I;
 
-    fn connect_info(&self) -> C::ConnectInfo {
-        self.connection.connect_info()
+    fn connect_info(&self) -> I {
+        self.origin.clone()
     }
 }
 

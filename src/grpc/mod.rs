@@ -2,14 +2,17 @@
 //!
 //! Promises: every call has a deadline and says from whom it is and for whom; a connection is made
 //! when it is first needed, kept, and made again when it is lost, at whatever address its name then
-//! has. Never: does this edge decide anything; what is meant for whom is checked by who answers.
+//! has. Never: does this edge decide more than who may connect; what is meant for whom is checked by
+//! who answers.
 
 mod audit;
 mod client;
 mod guests;
 mod route;
+mod security;
 mod server;
 mod spans;
 
 pub(crate) use client::{Connection, Tcp};
+pub(crate) use security::Security;
 pub(crate) use server::{serve, serve_here};

@@ -6,10 +6,10 @@ use futures_util::{Stream, StreamExt, stream};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, UnixListener};
 use tokio_util::sync::CancellationToken;
-use tonic::transport::server::Connected;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::{audit, guests, route, spans};
+use super::guests::{Guest, seated};
+use super::{Security, audit, route, spans};
 use crate::limits::{
     PEER_BULK_PING_TIMEOUT, PEER_MESSAGE_BYTES_MAX, PEER_PING_INTERVAL, PEER_STREAMS_MAX,
     PEER_WINDOW_BYTES,
@@ -24,8 +24,13 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 const STOP_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Serves the other replicas, and operators' tools, until `stop`.
-pub(crate) async fn serve(listener: TcpListener, service: Service, stop: CancellationToken) {
-    serve_all(connections(listener), service, stop).await;
+pub(crate) async fn serve(
+    listener: TcpListener,
+    security: Security,
+    service: Service,
+    stop: CancellationToken,
+) {
+    serve_all(security.admitted(seated(connections(listener))), service, stop).await;
 }
 
 /// Serves operators' tools on this machine until `stop`.
@@ -37,20 +42,16 @@ pub(crate) async fn serve_here(socket: UnixListener, service: Service, stop: Can
         }
         Some((accepted, socket))
     });
-    serve_all(connections, service, stop).await;
+    serve_all(seated(connections), service, stop).await;
 }
 
-async fn serve_all<C>(
-    connections: impl Stream<Item = std::io::Result<C>>,
+async fn serve_all<C, I>(
+    guests: impl Stream<Item = std::io::Result<Guest<C, I>>>,
     service: Service,
     stop: CancellationToken,
 ) where
-    C: AsyncRead
-        + AsyncWrite
-        + Connected<ConnectInfo: Clone + Send + Sync>
-        + Unpin
-        + Send
-        + 'static,
+    I: Clone + Send + Sync + Unpin + 'static,
+    C: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let cluster = ClusterServer::new(Answering { service, stop: stop.clone() })
         .max_decoding_message_size(PEER_MESSAGE_BYTES_MAX)
@@ -63,7 +64,7 @@ async fn serve_all<C>(
         .initial_stream_window_size(PEER_WINDOW_BYTES)
         .initial_connection_window_size(PEER_WINDOW_BYTES)
         .add_service(cluster)
-        .serve_with_incoming_shutdown(guests::seated(connections), stop.clone().cancelled_owned());
+        .serve_with_incoming_shutdown(guests, stop.clone().cancelled_owned());
     let stopped = async {
         stop.cancelled().await;
         tokio::time::sleep(STOP_TIMEOUT).await;

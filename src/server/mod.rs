@@ -63,6 +63,9 @@ pub enum Error {
         /// What the system said.
         source: io::Error,
     },
+    /// The files of TLS between replicas cannot be used.
+    #[error("TLS between replicas: {0}")]
+    PeerTls(String),
     /// The replica cannot start or has failed.
     #[error(transparent)]
     Replica(Box<dyn std::error::Error + Send + Sync>),
@@ -93,10 +96,14 @@ struct PeerServer {
 }
 
 impl PeerServer {
-    fn at_port((listener, address): (TcpListener, SocketAddr), service: raft::Service) -> Self {
+    fn at_port(
+        (listener, address): (TcpListener, SocketAddr),
+        security: grpc::Security,
+        service: raft::Service,
+    ) -> Self {
         tracing::info!(address = %address, "listening for other replicas");
         let stop = CancellationToken::new();
-        let serving = tokio::spawn(grpc::serve(listener, service, stop.clone()));
+        let serving = tokio::spawn(grpc::serve(listener, security, service, stop.clone()));
         PeerServer { serving, stop, socket: None }
     }
 
@@ -163,20 +170,22 @@ impl Server {
         let shutdown_delay = cluster.as_ref().map_or(Duration::ZERO, |c| c.shutdown_delay);
         let asked_name = name.clone();
         let name = name.unwrap_or_else(host_name);
+        let tls = cluster.as_ref().and_then(|cluster| cluster.tls.as_ref());
+        let security = grpc::Security::of_replica(tls, &metrics).map_err(Error::PeerTls)?;
         take_over(&storage, &name)?;
         let cluster = cluster.map(|cluster| {
             let port = peer_listener.as_ref().map_or(0, |(_, address)| address.port());
             (advertised(&cluster, port), cluster)
         });
         let (replica, resume) =
-            Replica::prepare(replica_options(storage, cluster, name, limits, &metrics, clock))
+            Replica::prepare(replica_options(storage, cluster, name, limits, &metrics, &security))
                 .await?;
         tell_name(&replica, asked_name, &folder);
         trace::name_replica(replica.name());
         audit::start(&audit, replica.name())?;
         let service = raft::Service::new(replica.clone());
         let peers = match peer_listener {
-            Some(listener) => Some(PeerServer::at_port(listener, service)),
+            Some(listener) => Some(PeerServer::at_port(listener, security, service)),
             None => PeerServer::at_socket(&folder, service),
         };
         http.socket = peers.as_ref().and_then(|peers| peers.socket.clone());
@@ -321,7 +330,7 @@ fn replica_options(
     name: String,
     limits: Limits,
     metrics: &Metrics,
-    clock: Clock,
+    security: &grpc::Security,
 ) -> raft::Options {
     let StorageConfig { path, snapshot_entries, snapshot_bytes, downgrade_window, .. } = storage;
     let timing = cluster.as_ref().map_or(TIMING_ALONE, |(_, cluster)| raft::Timing {
@@ -352,14 +361,14 @@ fn replica_options(
             label: cluster.label,
         }),
         run: raft::RunOptions {
-            transport: Arc::new(grpc::Tcp),
+            transport: Arc::new(grpc::Tcp(security.clone())),
             timing,
             voters: voters.unwrap_or_default(),
             clean_up: clean_up.filter(|clean_up| !clean_up.after.is_zero()),
             snapshots: raft::SnapshotPolicy { entries: snapshot_entries, bytes: snapshot_bytes },
             downgrade_window,
             limits,
-            clock,
+            clock: Clock::System,
             metrics: metrics.clone(),
         },
     }

@@ -3,14 +3,21 @@
 //! What it must never do: show a key, or read a file other than through `reload`.
 
 mod certificate;
+pub(crate) mod client;
 mod explain;
+pub(crate) mod files;
+pub(crate) mod issue;
+pub(crate) mod peers;
 pub(crate) mod pem;
+mod signatures;
+mod wire;
 
 use std::sync::{Arc, LazyLock};
 
 pub(crate) use certificate::{earliest_end, names};
 pub(crate) use explain::explain;
 use rustls::crypto::CryptoProvider;
+pub(crate) use wire::Wire;
 
 /// The cryptography of every connection.
 #[expect(

@@ -9,6 +9,7 @@ mod failover;
 mod full_disk;
 mod load;
 mod membership;
+mod mutual_tls;
 mod no_quorum;
 mod partition;
 mod readiness;

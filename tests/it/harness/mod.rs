@@ -8,6 +8,7 @@ pub(crate) mod cases;
 pub(crate) mod cluster;
 pub(crate) mod http;
 pub(crate) mod json;
+pub(crate) mod keyring;
 pub(crate) mod links;
 pub(crate) mod netns;
 pub(crate) mod normal;

@@ -16,6 +16,7 @@ mod pause;
 pub(crate) mod power;
 mod read;
 mod rolling;
+mod rotate;
 mod starve;
 mod sync;
 pub(crate) mod whom;
@@ -86,6 +87,8 @@ pub(crate) enum Fault {
     StopLeader,
     /// SIGTERM and a start, one replica after the other.
     Rolling,
+    /// Replicas speak mutual TLS, and get certificates of a new CA.
+    Rotate,
     /// A member is removed; at the end it joins again with an empty disk.
     Remove { aim: Aim },
     /// Another replica joins; at the end it is removed.
@@ -195,6 +198,7 @@ impl Fault {
             Fault::Transfer => Box::new(lead::Transfer::default()),
             Fault::StopLeader => Box::new(rolling::StopLeader::new(holder)),
             Fault::Rolling => Box::new(rolling::Rolling::new(holder)),
+            Fault::Rotate => Box::new(rotate::Rotate::default()),
             Fault::Remove { aim } => Box::new(member::Remove::new(hit(aim))),
             Fault::Add => Box::new(member::Add::new(holder)),
             Fault::Replace { aim } => Box::new(member::Replace::new(hit(aim))),
@@ -218,6 +222,7 @@ impl Fault {
     pub(crate) fn prepare(&self, setup: &mut Setup) {
         match self {
             Fault::Clock { .. } => setup.clock = true,
+            Fault::Rotate => setup.mutual_tls = true,
             Fault::SyncError { .. } | Fault::SlowSync { .. } | Fault::ReadError { .. } => {
                 setup.shim = true;
             }

@@ -23,6 +23,17 @@ pub(super) const ALL: &[Plan] = &[
         ..PLAIN
     },
     Plan {
+        name: "rotate-ca",
+        about: "mutual TLS; the CA is replaced twice, then the leader killed, and so on",
+        hold_ms: (3500, 5000),
+        gap_ms: (1000, 2500),
+        fault: |r, round| match round % 3 {
+            2 => Fault::Kill { aim: aim(r, Whom::Leader) },
+            _ => Fault::Rotate,
+        },
+        ..PLAIN
+    },
+    Plan {
         name: "mixed-versions",
         about: "another binary in place of one replica after the other, and back",
         hold_ms: (2500, 4000),

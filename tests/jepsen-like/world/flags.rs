@@ -38,6 +38,7 @@ impl World {
             format!("--cluster.bootstrap-expect={}", manner.expects.unwrap_or(self.founders)),
         ];
         flags.extend(self.flags.iter().cloned());
+        flags.extend(self.certificates.iter().flat_map(|files| files.flags(number)));
         flags
     }
 }

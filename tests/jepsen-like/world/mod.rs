@@ -3,6 +3,7 @@
 //! Faults overlap, so nothing here is simply on or off: who wants a replica down, paused or cut off
 //! is remembered by the number of its step, and the replica is well again when nobody does.
 
+mod certificates;
 mod estate;
 mod exits;
 mod flags;
@@ -26,6 +27,7 @@ use crate::replica::status::Status;
 use crate::replica::{Holder, Replica};
 use crate::support::sync::{self, Switch};
 use crate::support::{eventually, process};
+use certificates::Certificates;
 use exits::Exit;
 
 /// Where Debian puts the library that shifts the clock of one process.
@@ -36,12 +38,14 @@ const FIRST_CRASH: Holder = usize::MAX;
 
 /// What a schedule needs beyond replicas that run.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "each is needed by faults of its own")]
 pub(crate) struct Setup {
     pub(crate) replicas: usize,
     /// Replicas that are not started with the others.
     pub(crate) spares: usize,
     pub(crate) clock: bool,
     pub(crate) shim: bool,
+    pub(crate) mutual_tls: bool,
     /// A place in the code at which all replicas crash when they are started for the first time;
     /// then the power fails.
     pub(crate) first_crash: Option<String>,
@@ -86,6 +90,7 @@ pub(crate) struct World {
     clock_library: Option<PathBuf>,
     folder: PathBuf,
     flags: Vec<String>,
+    pub(crate) certificates: Option<Certificates>,
     cuts: BTreeMap<Holder, Vec<Cut>>,
     shapes: BTreeMap<(Holder, usize), Shape>,
     resets: BTreeSet<(usize, Holder)>,
@@ -118,7 +123,9 @@ impl World {
         let (place, no_namespaces) = Place::new(&sweep::run_name(pid), all);
         let shim = if setup.shim { sync::library(&folder).ok() } else { None };
         let clock_library = if setup.clock { find_clock_library() } else { None };
+        let certificates = setup.mutual_tls.then(|| Certificates::new(folder.join("pki"), all));
         let mut world = World {
+            certificates: certificates.transpose()?,
             replicas: Vec::new(),
             place,
             founders: setup.replicas,

@@ -1,0 +1,128 @@
+//! `ctl certs`: a folder with a CA and its certificates.
+
+use std::fs::{self, Permissions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
+
+use rustls::pki_types::{DnsName, ServerName};
+use serde_json::json;
+use tempfile::NamedTempFile;
+
+use super::flags::Flag;
+use super::invocation::Invocation;
+use super::{Done, table};
+use crate::clock::{UnixNanos, rfc3339};
+use crate::tls::issue::{self, CA_DAYS, Holder, Issued};
+
+const DAYS: u32 = 730;
+
+/// Which certificate is wanted.
+#[derive(Debug, Default)]
+pub(super) struct Order {
+    holder: Holder,
+    days: Option<u32>,
+}
+
+pub(super) static FLAGS: &[Flag<Invocation>] = &[
+    Flag {
+        name: "--server",
+        short: "",
+        value: "HOST,...",
+        help: "Make server.crt, for the port that clients reach by these names and addresses.",
+        set: |to, value| {
+            let mut hosts: Vec<_> = value.split(',').map(|host| host.trim().to_owned()).collect();
+            for host in &hosts {
+                let name = ServerName::try_from(host.strip_prefix("*.").unwrap_or(host));
+                name.map_err(|_| "must be DNS names or IP addresses, without a port")?;
+            }
+            match &mut to.order.holder {
+                Holder::Server(earlier) => earlier.append(&mut hosts),
+                holder => *holder = Holder::Server(hosts),
+            }
+            Ok(())
+        },
+    },
+    Flag {
+        name: "--client",
+        short: "",
+        value: "NAME",
+        help: "Make client-NAME.crt, for a client of that name.",
+        set: |to, value| {
+            DnsName::try_from(value).map_err(|_| "must be like a DNS name, such as ci-runner")?;
+            match std::mem::replace(&mut to.order.holder, Holder::Client(value.to_owned())) {
+                Holder::Cluster => Ok(()),
+                _ => Err("one certificate is made at a time".to_owned()),
+            }
+        },
+    },
+    Flag {
+        name: "--days",
+        short: "",
+        value: "COUNT",
+        help: "How long the certificate is valid. Default 730.",
+        set: |to, value| {
+            let days = value.parse().ok().filter(|days| (1..=CA_DAYS).contains(days));
+            to.order.days = Some(days.ok_or_else(|| format!("must be from 1 to {CA_DAYS}"))?);
+            Ok(())
+        },
+    },
+];
+
+pub(super) fn make(asked: &Invocation) -> Result<Done, String> {
+    let (folder, Order { holder, days }) = (Path::new(&asked.operand), &asked.order);
+    let of_folder = |err: io::Error| format!("{}: {err}", folder.display());
+    let files = |name: &str| ["crt", "key"].map(|ending| folder.join(format!("{name}.{ending}")));
+    let [ca, ca_key] = files("ca");
+    let [cert, key] = match holder {
+        Holder::Cluster => files("cluster"),
+        Holder::Server(_) => files("server"),
+        Holder::Client(name) => files(&format!("client-{name}")),
+    };
+    fs::create_dir_all(folder).map_err(of_folder)?;
+    // Two at once would make two CAs.
+    let opened = fs::File::open(folder).map_err(of_folder)?;
+    let _unsupported = opened.lock();
+    if let Some(there) = [&cert, &key].into_iter().find(|file| file.exists() && !asked.force) {
+        return Err(format!("{} is there already; --force renews it", there.display()));
+    }
+    if !ca.exists() && !ca_key.exists() {
+        let authority = issue::authority().map_err(|err| err.to_string())?;
+        keep(&authority, folder, &ca, &ca_key).map_err(of_folder)?;
+    }
+    let issued = issue::certificate(&ca, &ca_key, holder, days.unwrap_or(DAYS))?;
+    keep(&issued, folder, &cert, &key).and_then(|()| opened.sync_all()).map_err(of_folder)?;
+    let [ca, cert, key] = [ca, cert, key].map(|path| path.display().to_string());
+    let end = rfc3339(UnixNanos(issued.end.saturating_mul(1_000_000_000)));
+    Ok(Done::well(if asked.json {
+        table::json(
+            &json!({ "ca_file": ca, "cert_file": cert, "key_file": key, "valid_until": end }),
+        )
+    } else {
+        table::pairs(&[("CA", ca), ("certificate", cert), ("key", key), ("valid until", end)])
+    }))
+}
+
+/// Neither file gets its name before both are written.
+fn keep(issued: &Issued, folder: &Path, cert: &Path, key: &Path) -> io::Result<()> {
+    let written = [
+        (written(folder, key, &issued.key, 0o600)?, key),
+        (written(folder, cert, &issued.cert, 0o644)?, cert),
+    ];
+    for (file, path) in written {
+        file.persist(path)?;
+    }
+    Ok(())
+}
+
+/// A file for the readers of the one that it is to replace, else with `mode`.
+fn written(folder: &Path, replaced: &Path, text: &str, mode: u32) -> io::Result<NamedTempFile> {
+    let mut file = NamedTempFile::new_in(folder)?;
+    match fs::metadata(replaced) {
+        Ok(replaced) => super::target::give_to_readers_of(file.as_file(), &replaced)?,
+        Err(_) => file.as_file().set_permissions(Permissions::from_mode(mode))?,
+    }
+    file.write_all(text.as_bytes())?;
+    file.as_file().sync_all()?;
+    Ok(file)
+}

@@ -1,0 +1,164 @@
+//! TLS of the tools at the port for clients.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rustls::CertificateError::{self, BadSignature, NotValidForNameContext, UnknownIssuer};
+use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
+use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
+use rustls::sign::SingleCertAndKey;
+use rustls::{AlertDescription, ClientConfig, Error, RootCertStore};
+use tokio_rustls::TlsConnector;
+use x509_parser::time::ASN1Time;
+
+use super::signatures::verify_signatures;
+use super::wire::{Duplex, Wire};
+use super::{explain, files, names, provider};
+use crate::reload::Sources;
+
+/// The flags `--tls.*`; empty: not given.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct ClientFlags {
+    pub(crate) ca_file: String,
+    pub(crate) cert_file: String,
+    pub(crate) key_file: String,
+    pub(crate) server_name: String,
+}
+
+/// Whom a tool trusts, and what it shows.
+#[derive(Debug, Clone)]
+pub(crate) struct ClientTls {
+    config: Arc<ClientConfig>,
+    server_name: String,
+}
+
+impl ClientTls {
+    /// `pinned` is the certificate of the very server that is meant, from that server's own files.
+    pub(crate) fn read(
+        flags: &ClientFlags,
+        pinned: Option<CertificateDer<'static>>,
+    ) -> Result<ClientTls, String> {
+        let mut sources = Sources::default();
+        let trusted = match flags.ca_file.as_str() {
+            "" => rustls_native_certs::load_native_certs().certs,
+            file => files::certificates(&mut sources, Path::new(file))?,
+        };
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(trusted.iter().cloned());
+        let config = ClientConfig::builder_with_provider(provider())
+            .with_safe_default_protocol_versions()
+            .map_err(|err| err.to_string())?
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(Servers { roots, trusted, pinned }));
+        let config = match (flags.cert_file.as_str(), flags.key_file.as_str()) {
+            ("", "") => config.with_no_client_auth(),
+            ("", _) | (_, "") => {
+                return Err("--tls.cert-file and --tls.key-file need each other".to_owned());
+            }
+            (cert, key) => {
+                let own = files::identity(&mut sources, Path::new(cert), Path::new(key))?;
+                // A server's refusal would not say since when.
+                if let Some(Err(err)) = own.cert.first().map(|leaf| in_time(leaf, UnixTime::now()))
+                {
+                    return Err(format!("{cert}: {}", explain(&err).unwrap_or_default()));
+                }
+                config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own)))
+            }
+        };
+        Ok(ClientTls { config: Arc::new(config), server_name: flags.server_name.clone() })
+    }
+
+    /// The handshake with `host`.
+    pub(crate) async fn connect(&self, stream: impl Duplex, host: &str) -> Result<Wire, String> {
+        let name = if self.server_name.is_empty() { host } else { &self.server_name };
+        let name = ServerName::try_from(name.to_owned()).map_err(|_| {
+            format!("no certificate can have the name {name:?} (--tls.server-name)")
+        })?;
+        match TlsConnector::from(Arc::clone(&self.config)).connect(name, stream).await {
+            Ok(stream) => Ok(Box::new(stream)),
+            Err(err) => Err(refusal(&err).unwrap_or_else(|| format!("no TLS handshake: {err}"))),
+        }
+    }
+}
+
+/// What TLS had against a connection, if that is what ended it, with the flag that helps.
+pub(crate) fn refusal(err: &io::Error) -> Option<String> {
+    let remedy = match err.get_ref()?.downcast_ref()? {
+        Error::InvalidCertificate(UnknownIssuer | BadSignature) => " (--tls.ca-file)",
+        Error::InvalidCertificate(NotValidForNameContext { .. }) => " (--tls.server-name)",
+        Error::AlertReceived(AlertDescription::CertificateRequired) => " (--tls.cert-file)",
+        Error::InvalidMessage(_) => " (is it http://?)",
+        _ => "",
+    };
+    Some(explain(err)? + remedy)
+}
+
+#[derive(Debug)]
+struct Servers {
+    roots: RootCertStore,
+    trusted: Vec<CertificateDer<'static>>,
+    pinned: Option<CertificateDer<'static>>,
+}
+
+impl ServerCertVerifier for Servers {
+    fn verify_server_cert(
+        &self,
+        leaf: &CertificateDer<'_>,
+        between: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        _ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        if self.pinned.as_ref() == Some(leaf) {
+            return Ok(ServerCertVerified::assertion());
+        }
+        let parsed = ParsedCertificate::try_from(leaf)?;
+        // What `openssl req -x509` makes is its own CA, which curl and Go take and rustls does not.
+        if self.trusted.contains(leaf) {
+            in_time(leaf, now)?;
+        } else if is_own_authority(leaf) {
+            return Err(UnknownIssuer.into());
+        } else {
+            let algorithms = provider().signature_verification_algorithms.all;
+            verify_server_cert_signed_by_trust_anchor(
+                &parsed,
+                &self.roots,
+                between,
+                now,
+                algorithms,
+            )?;
+        }
+        let wrong =
+            |_| NotValidForNameContext { expected: name.to_owned(), presented: names(leaf) };
+        verify_server_name(&parsed, name).map_err(wrong)?;
+        Ok(ServerCertVerified::assertion())
+    }
+
+    verify_signatures!();
+}
+
+fn is_own_authority(leaf: &CertificateDer<'_>) -> bool {
+    x509_parser::parse_x509_certificate(leaf)
+        .is_ok_and(|(_, leaf)| leaf.is_ca() && leaf.issuer() == leaf.subject())
+}
+
+fn in_time(leaf: &CertificateDer<'_>, time: UnixTime) -> Result<(), Error> {
+    let (_, leaf) =
+        x509_parser::parse_x509_certificate(leaf).map_err(|_| CertificateError::BadEncoding)?;
+    let unix = |at: ASN1Time| {
+        UnixTime::since_unix_epoch(Duration::from_secs(at.timestamp().try_into().unwrap_or(0)))
+    };
+    match (unix(leaf.validity().not_before), unix(leaf.validity().not_after)) {
+        (not_before, _) if time < not_before => {
+            Err(CertificateError::NotValidYetContext { time, not_before }.into())
+        }
+        (_, not_after) if time > not_after => {
+            Err(CertificateError::ExpiredContext { time, not_after }.into())
+        }
+        _ => Ok(()),
+    }
+}

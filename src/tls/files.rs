@@ -1,0 +1,27 @@
+//! Certificates and keys from files, with errors that name the file.
+
+use std::path::Path;
+
+use rustls::pki_types::CertificateDer;
+use rustls::sign::CertifiedKey;
+
+use super::pem;
+use crate::reload::Sources;
+
+pub(crate) fn certificates(
+    files: &mut Sources,
+    path: &Path,
+) -> Result<Vec<CertificateDer<'static>>, String> {
+    pem::certificates(&files.text(path)?).map_err(|why| format!("{}: {why}", path.display()))
+}
+
+/// A chain with its key.
+pub(super) fn identity(
+    files: &mut Sources,
+    cert: &Path,
+    key: &Path,
+) -> Result<CertifiedKey, String> {
+    let chain = certificates(files, cert)?;
+    let both = pem::private_key(&files.text(key)?).and_then(|key| pem::certified_key(chain, key));
+    both.map_err(|why| format!("{}: {why}", key.display()))
+}

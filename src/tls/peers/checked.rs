@@ -1,0 +1,85 @@
+//! A connection that ends with the trust in its certificate: those between replicas last for months.
+
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use rustls::pki_types::UnixTime;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::time::Instant;
+use tokio_rustls::TlsStream;
+
+use super::trust::Trust;
+use crate::limits::PEER_TRUSTED_FOR;
+use crate::reload::Reloaded;
+use crate::tls::explain;
+use crate::tls::wire::Duplex;
+
+/// Checks before it reads. That needs no timer: who is silent does nothing, and fails the pings.
+pub(super) struct Checked<S> {
+    stream: TlsStream<S>,
+    trust: Reloaded<Trust>,
+    /// `None` at first, since a slow handshake may have begun under other files.
+    passed: Option<Instant>,
+}
+
+impl<S> Checked<S> {
+    pub(super) fn new(stream: TlsStream<S>, trust: Reloaded<Trust>) -> Self {
+        Checked { stream, trust, passed: None }
+    }
+
+    fn check(&mut self) -> io::Result<()> {
+        if self.passed.is_some_and(|at| at.elapsed() < PEER_TRUSTED_FOR) {
+            return Ok(());
+        }
+        let chain = self.stream.get_ref().1.peer_certificates().unwrap_or_default();
+        if let Err(err) = self.trust.current().rule.check(chain, UnixTime::now()) {
+            let reason = explain(&err).unwrap_or_default();
+            tracing::info!(reason, "closing a connection whose certificate is no longer trusted");
+            return Err(io::Error::new(io::ErrorKind::ConnectionAborted, reason));
+        }
+        self.passed = Some(Instant::now());
+        Ok(())
+    }
+}
+
+impl<S: Duplex> AsyncRead for Checked<S> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        self.check()?;
+        Pin::new(&mut self.stream).poll_read(cx, buffer)
+    }
+}
+
+impl<S: Duplex> AsyncWrite for Checked<S> {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        self.poll_write_vectored(cx, &[io::IoSlice::new(bytes)])
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        pieces: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.stream).poll_write_vectored(cx, pieces)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        true
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_shutdown(cx)
+    }
+}

@@ -1,0 +1,110 @@
+//! Which certificates are those of members.
+
+use std::sync::Arc;
+
+use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
+use rustls::client::verify_server_cert_signed_by_trust_anchor;
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::{CertificateError, DistinguishedName, Error, OtherError, RootCertStore};
+use x509_parser::extensions::GeneralName;
+
+use crate::tls::signatures::verify_signatures;
+use crate::tls::{pem, provider};
+
+/// Of a trusted CA, valid for both ends of a connection, and with one of the names.
+#[derive(Debug)]
+pub(super) struct Rule {
+    roots: Arc<RootCertStore>,
+    of_clients: Arc<dyn ClientCertVerifier>,
+    pub(super) names: Vec<String>,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "not of this cluster: it is for [{found:.300}], and --cluster.tls.allowed-name is [{allowed}]"
+)]
+struct Stranger {
+    found: String,
+    allowed: String,
+}
+
+impl Rule {
+    pub(super) fn new(
+        authorities: &[CertificateDer<'static>],
+        names: Vec<String>,
+    ) -> Result<Rule, String> {
+        let roots = Arc::new(pem::roots(authorities)?);
+        let of_clients =
+            WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider());
+        Ok(Rule { roots, of_clients: of_clients.build().map_err(|err| err.to_string())?, names })
+    }
+
+    pub(super) fn check(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> Result<(), Error> {
+        let (leaf, between) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
+        self.verify(leaf, between, now)
+    }
+
+    fn verify(
+        &self,
+        leaf: &CertificateDer<'_>,
+        between: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<(), Error> {
+        self.of_clients.verify_client_cert(leaf, between, now)?;
+        let parsed = ParsedCertificate::try_from(leaf)?;
+        let algorithms = provider().signature_verification_algorithms.all;
+        verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, between, now, algorithms)?;
+        // Not as a browser compares: a company's wildcard would be a member of all its clusters.
+        let found = dns_names(leaf);
+        if found.iter().any(|name| self.names.iter().any(|ours| ours.eq_ignore_ascii_case(name))) {
+            return Ok(());
+        }
+        let stranger = Stranger { found: found.join(", "), allowed: self.names.join(", ") };
+        Err(CertificateError::Other(OtherError(Arc::new(stranger))).into())
+    }
+}
+
+/// Only these count: a CA that guards a domain may let anybody have the same text as another kind of name.
+pub(super) fn dns_names(certificate: &CertificateDer<'_>) -> Vec<String> {
+    let parsed = x509_parser::parse_x509_certificate(certificate).ok();
+    let all = parsed.as_ref().and_then(|(_, parsed)| parsed.subject_alternative_name().ok()?);
+    let dns = |name: &GeneralName<'_>| match *name {
+        GeneralName::DNSName(name) => Some(name.to_owned()),
+        _ => None,
+    };
+    all.iter().flat_map(|all| &all.value.general_names).filter_map(dns).collect()
+}
+
+impl ServerCertVerifier for Rule {
+    fn verify_server_cert(
+        &self,
+        leaf: &CertificateDer<'_>,
+        between: &[CertificateDer<'_>],
+        _dialled: &ServerName<'_>,
+        _ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        self.verify(leaf, between, now).map(|()| ServerCertVerified::assertion())
+    }
+
+    verify_signatures!();
+}
+
+impl ClientCertVerifier for Rule {
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        &[]
+    }
+
+    fn verify_client_cert(
+        &self,
+        leaf: &CertificateDer<'_>,
+        between: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        self.verify(leaf, between, now).map(|()| ClientCertVerified::assertion())
+    }
+
+    verify_signatures!();
+}

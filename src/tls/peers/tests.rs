@@ -1,0 +1,98 @@
+//! Flags, secrets, and certificates that run out under an open connection.
+
+use std::time::Duration;
+
+use rcgen::{CertificateParams, CertifiedIssuer, KeyPair};
+use rustls::pki_types::UnixTime;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, duplex};
+
+use super::*;
+use crate::tls::issue;
+
+const SECRET: &str = "0123456789abcdef0123456789abcdef";
+
+#[test]
+fn half_of_the_flags_never_means_plain() {
+    for (flags, part) in [
+        ("tls.mode=require", "needs --cluster.secret-file, or all of"),
+        ("tls.allowed-name=a", "needs --cluster.secret-file, or all of"),
+        ("tls.cert-file=a tls.key-file=b", "or all of"),
+        ("secret-file=a tls.ca-file=b", "either"),
+        ("secret-file=a tls.allowed-name=b", "either"),
+        ("secret-file=a tls.mode=on", "expected accept, prefer or require"),
+        ("secret-file=a", "needs --cluster.listen-address"),
+    ] {
+        let args = flags.split(' ').map(|flag| format!("--cluster.{flag}").into());
+        let err = crate::cli::parse(args).unwrap_err().to_string();
+        assert!(err.contains(part), "{flags}: {err}");
+    }
+}
+
+/// The expected key was computed with Python's `hmac` and `openssl pkey`.
+#[test]
+fn a_secret_makes_the_same_authority_in_every_version() {
+    let (authorities, _) = secret::derive(&format!("# since May\n\n {SECRET} \n")).unwrap();
+    let (_, only) = x509_parser::parse_x509_certificate(&authorities[0]).unwrap();
+    assert_eq!(only.subject().to_string(), "CN=LHvQARgzu4IlgwOSJVbYH1UhEVOhTCOPB2NNRKtIbE0");
+    assert_eq!(authorities.len(), 1);
+}
+
+#[test]
+fn weak_secrets_are_refused_and_not_shown() {
+    for (text, part) in [
+        (String::new(), "holds no secret"),
+        (format!("{SECRET}\nhunter2"), "line 2"),
+        ("x".repeat(64), "line 1"),
+        ("-----BEGIN OPENSSH PRIVATE KEY-----".to_owned(), "line 1"),
+        (format!("{SECRET}\n").repeat(9), "more than 8"),
+    ] {
+        let err = secret::derive(&text).unwrap_err();
+        assert!(err.contains(part) && text.lines().all(|line| !err.contains(line)), "{err}");
+    }
+}
+
+/// Both ends of a connection whose certificate ends so soon; none if the handshake came too late.
+async fn ending_in(seconds: u64) -> Option<[Wire; 2]> {
+    let [ca_key, key] = [(); 2].map(|()| KeyPair::generate().unwrap());
+    let ca = CertifiedIssuer::self_signed(issue::authority_params("ca"), ca_key).unwrap();
+    let mut params = CertificateParams::new([MEMBER_NAME.to_owned()]).unwrap();
+    let end = Duration::from_secs(UnixTime::now().as_secs() + seconds);
+    params.not_after = rcgen::date_time_ymd(1970, 1, 1) + end;
+    let folder = tempfile::tempdir().unwrap();
+    let cert = params.signed_by(&key, &ca).unwrap().pem();
+    let [cert, key, ca] =
+        [("cert", cert), ("key", key.serialize_pem()), ("ca", ca.pem())].map(|(name, text)| {
+            std::fs::write(folder.path().join(name), text).unwrap();
+            folder.path().join(name)
+        });
+    let tls = PeerTls::open(Proof::Certificate { cert, key, ca, names: Vec::new() }).unwrap();
+    let (near, far) = duplex(1 << 16);
+    let called = async {
+        let mut wire = tls.accept(far).await.ok()?;
+        wire.write_u8(1).await.ok().map(|()| wire)
+    };
+    let (near, far) = tokio::join!(tls.connect(near), called);
+    let mut ends = [near.ok()?, far?];
+    ends[0].write_u8(1).await.ok()?;
+    for end in &mut ends {
+        end.read_u8().await.ok()?;
+    }
+    Some(ends)
+}
+
+#[tokio::test]
+async fn both_ends_stop_reading_when_the_certificate_has_expired() {
+    for seconds in [1, 4, 16] {
+        let Some(mut ends) = ending_in(seconds).await else { continue };
+        tokio::time::sleep(Duration::from_secs(seconds) + crate::limits::PEER_TRUSTED_FOR).await;
+        for end in &mut ends {
+            end.write_u8(2).await.unwrap();
+        }
+        for end in &mut ends {
+            let err = end.read_u8().await.unwrap_err().to_string();
+            assert!(err.contains("expired since"), "{err}");
+        }
+        return;
+    }
+    panic!("no connection was made");
+}

@@ -1,0 +1,140 @@
+//! What the files come to at one time: whom this end trusts, and what it shows.
+
+use std::io;
+use std::sync::Arc;
+
+use rustls::CertificateError::{ExpiredContext, NotValidYetContext, UnknownIssuer};
+use rustls::client::Resumption;
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::server::NoServerSessionStorage;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::version::TLS13;
+use rustls::{AlertDescription, ClientConfig, Error, ServerConfig};
+
+use super::rule::{Rule, dns_names};
+use super::{MEMBER_NAME, Proof, secret};
+use crate::reload::Sources;
+use crate::telemetry::Metrics;
+use crate::tls::{earliest_end, explain, files, provider};
+
+pub(super) struct Trust {
+    pub(super) rule: Arc<Rule>,
+    pub(super) client: Arc<ClientConfig>,
+    pub(super) server: Arc<ServerConfig>,
+    own: Vec<CertificateDer<'static>>,
+    origin: Origin,
+}
+
+enum Origin {
+    Secret,
+    Files { ca_end: Option<i64> },
+}
+
+impl Trust {
+    pub(super) fn load(proof: &Proof, sources: &mut Sources) -> Result<Trust, String> {
+        let trust = match proof {
+            Proof::Secret(path) => {
+                let derived = secret::derive(&sources.text(path)?);
+                let (authorities, own) =
+                    derived.map_err(|why| format!("{}: {why}", path.display()))?;
+                Trust::new(
+                    Rule::new(&authorities, vec![MEMBER_NAME.to_owned()])?,
+                    own,
+                    Origin::Secret,
+                )
+            }
+            Proof::Certificate { cert, key, ca, names } => {
+                let own = files::identity(sources, cert, key)?;
+                let authorities = files::certificates(sources, ca)?;
+                let of_cert = |why| format!("{}: {why}", cert.display());
+                let names = if names.is_empty() {
+                    only_name(&own).map_err(of_cert)?
+                } else {
+                    names.clone()
+                };
+                let rule = Rule::new(&authorities, names)
+                    .map_err(|why| format!("{}: {why}", ca.display()))?;
+                match rule.check(&own.cert, UnixTime::now()) {
+                    Ok(())
+                    | Err(Error::InvalidCertificate(
+                        ExpiredContext { .. } | NotValidYetContext { .. },
+                    )) => {}
+                    Err(err) => return Err(of_cert(explain(&err).unwrap_or_default())),
+                }
+                Trust::new(rule, own, Origin::Files { ca_end: earliest_end(&authorities) })
+            }
+        };
+        trust.map_err(|err| err.to_string())
+    }
+
+    fn new(rule: Rule, identity: CertifiedKey, origin: Origin) -> Result<Trust, Error> {
+        let (rule, own) = (Arc::new(rule), identity.cert.clone());
+        let identity = Arc::new(SingleCertAndKey::from(identity));
+        let mut client = ClientConfig::builder_with_provider(provider())
+            .with_protocol_versions(&[&TLS13])?
+            .dangerous()
+            .with_custom_certificate_verifier(rule.clone())
+            .with_client_cert_resolver(identity.clone());
+        client.resumption = Resumption::disabled();
+        client.alpn_protocols = vec![b"h2".to_vec()];
+        let mut server = ServerConfig::builder_with_provider(provider())
+            .with_protocol_versions(&[&TLS13])?
+            .with_client_cert_verifier(rule.clone())
+            .with_cert_resolver(identity);
+        server.session_storage = Arc::new(NoServerSessionStorage {});
+        server.send_tls13_tickets = 0;
+        server.alpn_protocols.clone_from(&client.alpn_protocols);
+        Ok(Trust { rule, client: Arc::new(client), server: Arc::new(server), own, origin })
+    }
+
+    /// Why others would refuse this end now; all but the time was checked when it was loaded.
+    pub(super) fn own_fault(&self) -> Option<String> {
+        let why = explain(&self.rule.check(&self.own, UnixTime::now()).err()?)?;
+        Some(format!("--cluster.tls.cert-file: {why}"))
+    }
+
+    pub(super) fn show_ends(&self, metrics: &Metrics) {
+        if let Origin::Files { ca_end } = self.origin {
+            metrics.set_certificate_end("cluster", earliest_end(&self.own));
+            metrics.set_certificate_end("cluster_ca", ca_end);
+        }
+    }
+
+    /// Why a handshake failed.
+    pub(super) fn explain(&self, err: &io::Error) -> String {
+        let why = explain(err).unwrap_or_else(|| {
+            format!("it broke off the handshake, and perhaps does not speak TLS ({})", err.kind())
+        });
+        match (err.get_ref().and_then(|err| err.downcast_ref()), &self.origin) {
+            (
+                Some(
+                    Error::InvalidCertificate(UnknownIssuer)
+                    | Error::AlertReceived(AlertDescription::UnknownCA),
+                ),
+                Origin::Secret,
+            ) => "it has another secret (--cluster.secret-file), or certificates".to_owned(),
+            (Some(Error::AlertReceived(AlertDescription::CertificateUnknown)), _) => {
+                format!("{why}, as when it is not of this cluster (--cluster.tls.allowed-name)")
+            }
+            (Some(Error::AlertReceived(AlertDescription::CertificateExpired)), _) => {
+                let own = self.own_fault().unwrap_or_else(|| "do the clocks differ?".to_owned());
+                format!("{why} ({own})")
+            }
+            _ => why,
+        }
+    }
+}
+
+/// Of several names none is guessed: the wrong one would let in other clusters, and nobody would notice.
+fn only_name(own: &CertifiedKey) -> Result<Vec<String>, String> {
+    let names = own.cert.first().map(dns_names).unwrap_or_default();
+    match names.as_slice() {
+        [] => Err("has no DNS name among its alternative names, by which members know each other"
+            .to_owned()),
+        [only] if !only.contains('*') && only != "localhost" => Ok(names),
+        _ => Err(format!(
+            "is for [{}]: say with --cluster.tls.allowed-name which name only this cluster has",
+            names.join(", ")
+        )),
+    }
+}

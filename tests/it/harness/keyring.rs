@@ -1,0 +1,46 @@
+//! A folder of certificates and secrets, and the tools that are run in it.
+
+use tempfile::TempDir;
+
+use super::process::gate_command;
+
+pub(crate) struct Keyring(TempDir);
+
+impl Keyring {
+    pub(crate) fn new() -> Keyring {
+        Keyring(tempfile::tempdir().unwrap())
+    }
+
+    pub(crate) fn path(&self, name: &str) -> String {
+        self.0.path().join(name).display().to_string()
+    }
+
+    pub(crate) fn read(&self, name: &str) -> String {
+        std::fs::read_to_string(self.path(name)).unwrap()
+    }
+
+    /// Replaces a file in one step; its path.
+    pub(crate) fn put(&self, name: &str, text: &str) -> String {
+        std::fs::write(self.path("next"), text).unwrap();
+        std::fs::rename(self.path("next"), self.path(name)).unwrap();
+        self.path(name)
+    }
+
+    /// Runs a command line that may begin with variables; its output, or its complaint if it fails.
+    pub(crate) fn run(&self, line: &str) -> Result<String, String> {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        let variables: Vec<_> = words.iter().map_while(|word| word.split_once('=')).collect();
+        let mut command = gate_command();
+        command.current_dir(self.0.path()).args(&words[variables.len()..]).envs(variables);
+        let said = command.output().unwrap();
+        let [out, err] = [said.stdout, said.stderr].map(|text| String::from_utf8(text).unwrap());
+        if said.status.success() { Ok(out) } else { Err(err + &out) }
+    }
+
+    /// The command fails, and says this.
+    #[track_caller]
+    pub(crate) fn refuses(&self, line: &str, part: &str) {
+        let said = self.run(line).expect_err(line);
+        assert!(said.contains(part), "{line}: {said}");
+    }
+}
