@@ -18,6 +18,18 @@ impl UnixNanos {
         self.0 as f64 / 1e9
     }
 
+    /// So much later.
+    #[must_use]
+    pub fn plus(self, time: Duration) -> UnixNanos {
+        UnixNanos(self.0.saturating_add(i64::try_from(time.as_nanos()).unwrap_or(i64::MAX)))
+    }
+
+    /// So much earlier.
+    #[must_use]
+    pub fn minus(self, time: Duration) -> UnixNanos {
+        UnixNanos(self.0.saturating_sub(UnixNanos(0).plus(time).0))
+    }
+
     /// The time from `earlier` to this; none if the clock went backwards in between.
     pub fn since(self, earlier: UnixNanos) -> Duration {
         Duration::from_nanos(u64::try_from(self.0.saturating_sub(earlier.0)).unwrap_or(0))

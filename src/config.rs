@@ -71,12 +71,16 @@ pub enum SelfMetrics {
 }
 
 /// What is accepted in a push.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PushConfig {
     /// Whether a push that contradicts what is stored is refused.
     pub check_consistency: bool,
     /// Whether metric and label names may be any UTF-8.
     pub utf8_names: bool,
+    /// How long a group outlives a push that neither says nor has a rule; no time: for ever.
+    pub ttl_default: Duration,
+    /// The file of those rules.
+    pub ttl_file: Option<PathBuf>,
 }
 
 /// Where and how the data is kept.

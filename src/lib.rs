@@ -15,6 +15,7 @@ pub mod trials;
 
 pub mod exposition;
 pub mod group;
+mod period;
 pub mod persistence;
 
 mod storage;

@@ -158,6 +158,26 @@ pub const PEER_STREAMS_MAX: u32 = 256;
 pub const PEER_WINDOW_BYTES: u32 = 4 << 20;
 /// Replicas of one cluster, learners included.
 pub const MEMBERS_MAX: usize = 15;
+/// The longest time to live, time between pushes, or age in a selection.
+pub const PERIOD_YEARS_MAX: u64 = 100;
+/// Groups that one log entry lets expire or marks as overdue, so that pushes come in between.
+pub const EXPIRED_AT_ONCE: u32 = 1000;
+/// Jobs whose expired groups are counted by name; the rest share an empty one.
+pub const EXPIRED_JOBS_MAX: usize = 1000;
+/// Bytes of all selectors of a request.
+pub const SELECTION_BYTES_MAX: usize = 8192;
+/// Regular expressions in them.
+pub const SELECTION_EXPRESSIONS_MAX: usize = 32;
+/// How long it may take to find what they match: every replica does so again, while pushes wait.
+pub const SELECTION_TIME_MAX: Duration = Duration::from_secs(3);
+/// Bytes of one regular expression when it is compiled.
+pub const EXPRESSION_BYTES_MAX: usize = 2 * MIB;
+/// How deep its parts are nested when it is spelt out.
+pub const EXPRESSION_DEPTH_MAX: u32 = 64;
+/// Deletions by selector of which a replica remembers what went.
+pub const DELETIONS_KEPT: usize = 1024;
+/// Groups in all of them but the last.
+pub const DELETED_KEYS_KEPT: usize = 100_000;
 /// Request ids remembered for deduplication, however old.
 pub const RECENT_REQUESTS_MIN: usize = 65_536;
 /// How long more of them are remembered, oldest forgotten first: long enough for a retry until its

@@ -2,7 +2,7 @@
 //!
 //! One thread, no disk, no network. Every figure is the median of a few repetitions. Without
 //! `--bench`, which `cargo bench` passes, it does nothing; `--quick` only shows that it works, and
-//! `--only="text, gzip"` renders scrapes of this encoding alone.
+//! `--only="text, gzip"` renders scrapes of this encoding alone, `--only=deadlines` measures those.
 
 #![expect(
     clippy::unwrap_used,
@@ -13,6 +13,7 @@
 )]
 
 mod apply;
+mod deadlines;
 mod parse;
 mod render;
 mod state;
@@ -34,10 +35,18 @@ fn main() {
         println!("nothing measured: run `make bench`");
         return;
     };
+    if common::values("only") == ["deadlines"] {
+        return deadlines::measure(effort).print();
+    }
     if !common::values("only").is_empty() {
         return render::measure(effort).print();
     }
-    let tables = [parse::measure(effort), apply::measure(effort), render::measure(effort)];
+    let tables = [
+        parse::measure(effort),
+        apply::measure(effort),
+        render::measure(effort),
+        deadlines::measure(effort),
+    ];
     tables.iter().for_each(Table::print);
     let about = serde_json::json!({ "effort": format!("{effort:?}").to_lowercase() });
     write_json(&bench_folder().join("isolated.json"), &about, &tables);

@@ -37,6 +37,8 @@ pub(super) struct Settings {
     pub(super) snapshot_entries: u64,
     pub(super) snapshot_bytes: u64,
     pub(super) downgrade_window: Duration,
+    pub(super) ttl_default: Duration,
+    pub(super) ttl_config_file: String,
     pub(super) cluster_listen_address: String,
     pub(super) cluster_advertise_address: String,
     pub(super) cluster_join: Vec<String>,
@@ -83,6 +85,8 @@ impl Settings {
             snapshot_entries: 20_000,
             snapshot_bytes: 64 << 20,
             downgrade_window: Duration::from_hours(24),
+            ttl_default: Duration::ZERO,
+            ttl_config_file: String::new(),
             cluster_listen_address: String::new(),
             cluster_advertise_address: String::new(),
             cluster_join: Vec::new(),
@@ -221,6 +225,18 @@ pub(super) static FLAGS: &[Flag] = &[
         help: "For how long the version before can be gone back to once all replicas run a new one; \
                until then the log is written as it reads it.",
         slot: |s| Slot::Period(&mut s.downgrade_window),
+    },
+    Flag {
+        name: "ttl.default",
+        help: "How long a group outlives each push, such as `7d`, unless a rule or the header \
+               X-Pushgateway-TTL says otherwise.",
+        slot: |s| Slot::Ttl(&mut s.ttl_default),
+    },
+    Flag {
+        name: "ttl.config.file",
+        help: "YAML file with such times by job, read again when it changes: \
+               `rules: [{job: ci-*, ttl: 1h}]`.",
+        slot: |s| Slot::Text(&mut s.ttl_config_file),
     },
     Flag {
         name: "cluster.listen-address",

@@ -84,12 +84,14 @@ fn default_of(flag: &Flag) -> String {
     let shown = slot.show();
     match slot {
         // `5m0s` reads better as `5m`; a user may write either.
-        Slot::Timeout(_) | Slot::Delay(_) | Slot::Period(_) | Slot::GoDuration(_) => {
-            match shown.strip_suffix("m0s") {
-                Some(minutes) => format!("{minutes}m"),
-                None => shown,
-            }
-        }
+        Slot::Timeout(_)
+        | Slot::Delay(_)
+        | Slot::Period(_)
+        | Slot::Ttl(_)
+        | Slot::GoDuration(_) => match shown.strip_suffix("m0s") {
+            Some(minutes) => format!("{minutes}m"),
+            None => shown,
+        },
         _ => shown,
     }
 }

@@ -147,6 +147,10 @@ fn check(mut settings: Settings, storage_path_given: bool) -> Result<Config, Str
         push: PushConfig {
             check_consistency: !settings.disable_consistency_check,
             utf8_names: settings.enable_utf8_names,
+            ttl_default: settings.ttl_default,
+            ttl_file: Some(&settings.ttl_config_file)
+                .filter(|path| !path.is_empty())
+                .map(Into::into),
         },
         storage: StorageConfig {
             path: storage_path,

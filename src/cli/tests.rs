@@ -91,6 +91,8 @@ const FLAG_TABLE: &[(&str, &str, &str, &str)] = &[
     ("storage.path", "data", "/srv/x", "/srv/x"),
     ("storage.snapshot-bytes", "64MiB", "1MiB", "1MiB"),
     ("storage.snapshot-entries", "20000", "10", "10"),
+    ("ttl.config.file", "", "ttl.yml", "ttl.yml"),
+    ("ttl.default", "never", "1w", "7d"),
     ("web.config.file", "", "", ""),
     ("web.enable-admin-api", "false", "true", "true"),
     ("web.enable-lifecycle", "false", "true", "true"),
@@ -154,7 +156,15 @@ fn defaults_are_those_of_the_limits() {
             self_metrics: SelfMetrics::Separate,
         }
     );
-    assert_eq!(push, PushConfig { check_consistency: true, utf8_names: false });
+    assert_eq!(
+        push,
+        PushConfig {
+            check_consistency: true,
+            utf8_names: false,
+            ttl_default: Duration::ZERO,
+            ttl_file: None
+        }
+    );
     assert_eq!(storage.path, Path::new("data"));
     assert_eq!((storage.snapshot_entries, storage.snapshot_bytes), (20_000, 64 << 20));
     assert_eq!((log.level, log.format), (LogLevel::Info, LogFormat::Logfmt));
@@ -254,7 +264,15 @@ fn settings_arrive_where_they_belong() {
     assert_eq!(config.flags["web.telemetry-path"], "/tele/");
     assert!(config.web.enable_lifecycle && !config.web.enable_admin_api);
     assert_eq!(config.web.self_metrics, SelfMetrics::Inline);
-    assert_eq!(config.push, PushConfig { check_consistency: false, utf8_names: true });
+    assert_eq!(
+        config.push,
+        PushConfig {
+            check_consistency: false,
+            utf8_names: true,
+            ttl_default: Duration::ZERO,
+            ttl_file: None
+        }
+    );
     assert_eq!((config.log.level, config.log.format), (LogLevel::Debug, LogFormat::Json));
 }
 

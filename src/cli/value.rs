@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::duration::{GoDuration, parse_duration, show_duration};
 use crate::config::SelfMetrics;
+use crate::period;
 use crate::telemetry::{LogFormat, LogLevel};
 
 /// A borrowed setting, with the kind that says how to read and show it.
@@ -22,6 +23,8 @@ pub(super) enum Slot<'a> {
     Delay(&'a mut Duration),
     /// A time for which people may be away, or none at all.
     Period(&'a mut Duration),
+    /// A time that may be days, or `never`.
+    Ttl(&'a mut Duration),
     Count(Number<'a>, RangeInclusive<u64>),
     Bytes(Number<'a>, RangeInclusive<u64>),
     Level(&'a mut LogLevel),
@@ -113,6 +116,7 @@ impl Slot<'_> {
                 **target = parse_timeout(value).map_err(named)?;
             }
             Slot::Period(target) => **target = parse_up_to(value, PERIOD_MAX).map_err(named)?,
+            Slot::Ttl(target) => **target = period::parse_or_never(value).map_err(named)?,
             Slot::Stale(target) => {
                 **target = match value {
                     "linearizable" => false,
@@ -154,6 +158,8 @@ impl Slot<'_> {
             Slot::Text(target) | Slot::Url(target) => (**target).clone(),
             Slot::Texts(target) => target.join(","),
             Slot::GoDuration(target) => show_duration(**target),
+            Slot::Ttl(target) if target.is_zero() => "never".to_owned(),
+            Slot::Ttl(target) => period::show(**target),
             Slot::Stale(true) => "stale".to_owned(),
             Slot::Stale(false) => "linearizable".to_owned(),
             Slot::Timeout(target) | Slot::Delay(target) | Slot::Period(target) => {

@@ -110,6 +110,8 @@ fn invocation(
         force_new_cluster: false,
         allow_absent: false,
         replace: false,
+        selectors: Vec::new(),
+        older_than: None,
         dry_run: false,
         check: false,
     };

@@ -60,12 +60,16 @@ impl Opened {
         }
     }
 
-    async fn read(mut self) -> Result<Told, String> {
+    async fn read(self) -> Result<Told, String> {
+        self.read_up_to(ANSWER_BYTES_MAX).await
+    }
+
+    pub(super) async fn read_up_to(mut self, bytes: usize) -> Result<Told, String> {
         let mut body = Vec::new();
         while let Some(data) = self.next().await? {
             body.extend_from_slice(&data);
-            if body.len() > ANSWER_BYTES_MAX {
-                return Err(format!("its answer has more than {ANSWER_BYTES_MAX} bytes"));
+            if body.len() > bytes {
+                return Err(format!("its answer has more than {bytes} bytes"));
             }
         }
         let status = self.response.status();
@@ -252,14 +256,22 @@ pub(super) async fn put(
     path: &str,
     wait: Duration,
 ) -> Result<Told, Failure> {
+    let opened = once(endpoints, Method::PUT, path, wait).await?;
+    let shown = opened.endpoint.shown.clone();
+    opened.read().await.map_err(|why| Failure::Unknown(format!("{shown}: {why}")))
+}
+
+/// The same with any method, and the answer still to come.
+pub(super) async fn once(
+    endpoints: &[Endpoint],
+    method: Method,
+    path: &str,
+    wait: Duration,
+) -> Result<Opened, Failure> {
     let mut silent = Vec::new();
     for endpoint in endpoints {
-        match open(endpoint, Method::PUT, path, &[], String::new(), wait).await {
-            Ok(opened) => {
-                let answer = opened.read().await;
-                return answer
-                    .map_err(|why| Failure::Unknown(format!("{}: {why}", endpoint.shown)));
-            }
+        match open(endpoint, method.clone(), path, &[], String::new(), wait).await {
+            Ok(opened) => return Ok(opened),
             Err(Silent::Unconnected(why)) => silent.push(why),
             Err(Silent::Unanswered(why)) => return Err(Failure::Unknown(why)),
         }

@@ -9,7 +9,7 @@ use super::credentials::{self, Credentials};
 use super::endpoint::Endpoint;
 use super::flags::Flag;
 use super::verbs::Action;
-use crate::cli;
+use crate::{cli, period};
 
 /// All flags, in the order of the help.
 pub(super) fn all_flags() -> Vec<&'static Flag<Invocation>> {
@@ -95,10 +95,27 @@ static FLAGS: &[Flag<Invocation>] = &[
         },
     },
     Flag {
+        name: "--match",
+        short: "",
+        value: "SELECTOR",
+        help: "One more selector; may be repeated. A group has to match any one of them.",
+        set: |to, value| {
+            to.selectors.push(value.to_owned());
+            Ok(())
+        },
+    },
+    Flag {
+        name: "--older-than",
+        short: "",
+        value: "DURATION",
+        help: "Only groups without a push for this long, such as 7d.",
+        set: |to, value| period::parse(value).map(|_| to.older_than = Some(value.to_owned())),
+    },
+    Flag {
         name: "--dry-run",
         short: "",
         value: "",
-        help: "Push nothing, and list what would be pushed.",
+        help: "Change nothing, and list what would be pushed or deleted.",
         set: |to, _| {
             to.dry_run = true;
             Ok(())
@@ -209,6 +226,8 @@ pub(super) struct Invocation {
     pub(super) force_new_cluster: bool,
     pub(super) allow_absent: bool,
     pub(super) replace: bool,
+    pub(super) selectors: Vec<String>,
+    pub(super) older_than: Option<String>,
     pub(super) dry_run: bool,
     pub(super) check: bool,
 }

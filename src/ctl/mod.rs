@@ -17,6 +17,7 @@ pub(crate) mod credentials;
 pub(crate) mod digest;
 pub(crate) mod endpoint;
 pub(crate) mod flags;
+mod groups;
 pub(crate) mod help;
 mod import;
 mod invocation;
@@ -124,6 +125,8 @@ fn perform(asked: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
             Action::Keep => members::keep(asked).await,
             Action::Change(change) => members::change(asked, change).await,
             Action::Digest => digest::digest(asked).await,
+            Action::ListGroups => groups::list(asked).await,
+            Action::DeleteGroups => groups::delete(asked).await,
             Action::Import => import::import(asked).await,
             Action::Save => backup::save(asked, out).await,
             Action::Inspect => snapshot::inspect(asked),

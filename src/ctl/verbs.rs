@@ -16,6 +16,8 @@ pub(super) enum Action {
     Digest,
     /// Pushes what another gateway has stored.
     Import,
+    ListGroups,
+    DeleteGroups,
     Save,
     Inspect,
     Restore,
@@ -205,6 +207,28 @@ pub(super) static VERBS: &[Verb] = &[
         help: "Hand the lead to this voter, or to the one that knows most.",
         examples: &["ctl leader transfer", "ctl leader transfer gate-1"],
         action: Action::Change(LEAD),
+    },
+    Verb {
+        words: "ctl group list",
+        operand: Operand::Maybe("SELECTOR"),
+        flags: &["--endpoint", "--timeout", "--match", "--older-than", "--output"],
+        help: "List groups with their last push, when they expire (X-Pushgateway-TTL), and when their \
+               next push is due or overdue (X-Pushgateway-Expect-Every). SELECTOR is one of \
+               Prometheus, on the labels of the grouping key.",
+        examples: &["ctl group list", r#"ctl group list '{job=~"ci-.*"}' --older-than 7d"#],
+        action: Action::ListGroups,
+    },
+    Verb {
+        words: "ctl group delete",
+        operand: Operand::Maybe("SELECTOR"),
+        flags: &["--endpoint", "--timeout", "--match", "--older-than", "--dry-run", "--output"],
+        help: "Delete at once all groups that match, and list them. It needs a selector, an age or \
+               both, and does not ask: try it with --dry-run.",
+        examples: &[
+            r#"ctl group delete '{job="ci",instance=~"runner-.*"}' --dry-run"#,
+            "ctl group delete --older-than 7d",
+        ],
+        action: Action::DeleteGroups,
     },
     Verb {
         words: "ctl group import",

@@ -8,9 +8,11 @@ use crate::group::examine::fingerprints;
 use crate::group::format::BatchFormat;
 use crate::group::hash::{Digest, GroupHasher};
 use crate::group::key::GroupingKey;
-use crate::group::mutation::{Change, Outcome, PushMode, PushedFamily, Terms};
+use crate::group::mutation::{Change, Mutation, Outcome, PushMode, PushedFamily, Terms};
+use crate::group::overdue::{self, PUSH_OVERDUE};
 use crate::group::packed::Packed;
 use crate::group::plan::{Delta, Growth, Plan, Planned};
+use crate::group::schedule::{Deadlines, Schedule};
 use crate::group::store::GroupStore;
 use crate::group::stored::{Group, Member, StoredFamily};
 use crate::group::time_families::{time_family, time_help};
@@ -39,18 +41,25 @@ fn reread<'a>(old: &Group, now: UnixNanos, changing: &'a [&'a str]) -> (Group, &
 
 impl GroupStore {
     /// Applies one change.
-    pub(crate) fn change(&mut self, terms: Terms, change: &Change) -> Outcome {
+    pub(crate) fn change(&mut self, terms: Terms, Mutation { id, change }: &Mutation) -> Outcome {
+        let schedule = &change.schedule().copied().unwrap_or_default();
         match change {
-            Change::Push { key, mode, families } => self.push(terms, key, *mode, families),
-            Change::FailedPush { key, reason } => self.fail(terms, key, reason.clone()),
+            Change::Push { key, mode, families, .. } => {
+                self.push(terms, key, schedule, *mode, families)
+            }
+            Change::FailedPush { key, reason, .. } => {
+                self.fail(terms, key, schedule, reason.clone())
+            }
             Change::Delete { key } => self.delete(key),
             Change::Wipe => self.wipe(),
+            Change::DeleteSelected(selection) => self.delete_selected(*id, selection),
+            Change::Expire { until, most } => self.expire(terms.at, *until, *most),
         }
     }
 
     /// Why a change would be refused at this time because of what is stored, if it would be.
     pub fn refusal(&self, at: UnixNanos, change: &Change) -> Option<String> {
-        let Change::Push { key, mode, families } = change else { return None };
+        let Change::Push { key, mode, families, .. } = change else { return None };
         let group = self.groups.get(key).cloned();
         match Plan::new(&self.hashes, &self.families, group, key, *mode, families) {
             Some(plan) => self.checker(BatchFormat::NEWEST).check(&plan, at),
@@ -62,21 +71,29 @@ impl GroupStore {
         &mut self,
         terms: Terms,
         key: &GroupingKey,
+        schedule: &Schedule,
         mode: PushMode,
         families: &[PushedFamily],
     ) -> Outcome {
         let group = self.groups.get(key).cloned();
+        let before = group.as_deref().map(Group::deadlines).unwrap_or_default();
+        let deadlines = before.after_success(schedule, terms.agreed_at.unwrap_or(terms.at));
+        let with_overdue = deadlines.expected.map(|_| overdue::among(key, families));
+        let families = with_overdue.as_deref().unwrap_or(families);
         let plan = Plan::new(&self.hashes, &self.families, group, key, mode, families);
-        let Some(plan) = plan.filter(|_| key.is_exposable()) else {
+        let Some(mut plan) = plan.filter(|_| key.is_exposable()) else {
             return Outcome::Rejected(MALFORMED.to_owned());
         };
+        if before.expected.is_some() {
+            plan.remove_unless_pushed(PUSH_OVERDUE);
+        }
         if let Some(reason) = self.checker(terms.format).check(&plan, terms.at) {
-            return self.fail(terms, key, reason);
+            return self.fail(terms, key, schedule, reason);
         }
         if let Some(text) = self.exceeded(terms, &plan.growth()) {
             return Outcome::OverLimit(text);
         }
-        self.commit(plan, mode, terms.at);
+        self.commit(plan, mode, terms.at, deadlines);
         Outcome::Applied
     }
 
@@ -100,13 +117,24 @@ impl GroupStore {
     }
 
     /// Notes that a push failed: the group's failure time, for which the group may be created.
-    fn fail(&mut self, terms: Terms, key: &GroupingKey, reason: String) -> Outcome {
+    fn fail(
+        &mut self,
+        terms: Terms,
+        key: &GroupingKey,
+        schedule: &Schedule,
+        reason: String,
+    ) -> Outcome {
+        let note = |group: &mut Group| {
+            let now = terms.agreed_at.unwrap_or(terms.at);
+            group.deadlines = group.deadlines().after_failure(schedule, now).kept();
+            group.failure = Some(kept_reason(&reason));
+        };
         if let Some(old) = self.groups.get(key).cloned() {
             let (mut group, changed_times) = reread(&old, terms.at, &[PUSH_FAILURE_TIME]);
             let succeeded = group.times.succeeded.unwrap_or_default();
             let after = succeeded.0.saturating_add(FAILURE_AFTER_SUCCESS_NANOS);
             group.times.failed = Some(terms.at.max(UnixNanos(after)));
-            group.failure = Some(kept_reason(&reason));
+            note(&mut group);
             let hasher = self.hashes.group(key);
             self.store_group(group, &hasher, changed_times);
         } else if key.is_exposable()
@@ -116,17 +144,18 @@ impl GroupStore {
             let times = GroupTimes { created: terms.at, succeeded: None, failed: Some(terms.at) };
             let hasher = self.hashes.group(key);
             let mut group = self.new_group(key, &hasher, times);
-            group.failure = Some(kept_reason(&reason));
+            note(&mut group);
             self.store_group(group, &hasher, &[PUSH_FAILURE_TIME, PUSH_TIME]);
         }
         Outcome::Rejected(reason)
     }
 
-    fn delete(&mut self, key: &GroupingKey) -> Outcome {
+    pub(super) fn delete(&mut self, key: &GroupingKey) -> Outcome {
         if let Some(group) = self.groups.remove(key) {
             for family in &group.families {
                 self.drop_family(&group.key, family);
             }
+            self.agenda.follow(Some(&group), None);
             self.totals.groups -= 1;
             self.totals.digest = self.totals.digest.minus(group.digest);
             self.dirty.group(&group.key);
@@ -143,13 +172,13 @@ impl GroupStore {
                 self.totals.digest = self.totals.digest.minus(family.digest);
             }
         }
-        (self.groups, self.families, self.index) = Default::default();
+        (self.groups, self.families, self.index, self.agenda) = Default::default();
         let totals = &mut self.totals;
         (totals.groups, totals.family_items, totals.series, totals.state_bytes) = (0, 0, 0, 0);
         Outcome::Applied
     }
 
-    fn commit(&mut self, plan: Plan<'_>, mode: PushMode, at: UnixNanos) {
+    fn commit(&mut self, plan: Plan<'_>, mode: PushMode, at: UnixNanos, deadlines: Deadlines) {
         if let Some(group) = &plan.group {
             for old in &plan.removed {
                 self.drop_family(&group.key, old);
@@ -163,9 +192,9 @@ impl GroupStore {
             (self.new_group(plan.key, &hasher, times), &[PUSH_FAILURE_TIME, PUSH_TIME])
         };
         group.times.succeeded = Some(at.max(group.times.failed.unwrap_or(at)));
+        group.deadlines = deadlines.kept();
         group.families.retain(|old| {
-            is_time_family(&old.name)
-                || (mode == PushMode::Merge && plan.pushed(&old.name).is_none())
+            is_time_family(&old.name) || (mode == PushMode::Merge && !plan.displaces(&old.name))
         });
         for planned in plan.pushed {
             let stored = self.store_family(&group, &hasher, planned, at);
@@ -183,6 +212,7 @@ impl GroupStore {
             key,
             families: Vec::new(),
             times,
+            deadlines: None,
             failure: None,
             slot,
             mark: hasher.mark,
@@ -192,7 +222,12 @@ impl GroupStore {
 
     /// Puts a new or changed group into the state, with those of its two families of push times that
     /// changed; its other families are in the state already.
-    fn store_group(&mut self, mut group: Group, hasher: &GroupHasher, changed_times: &[&str]) {
+    pub(super) fn store_group(
+        &mut self,
+        mut group: Group,
+        hasher: &GroupHasher,
+        changed_times: &[&str],
+    ) {
         for name in changed_times {
             let texts = self.time_texts(name);
             let family = Arc::new(time_family(&group.key, group.mark, &group.times, texts));
@@ -209,13 +244,15 @@ impl GroupStore {
         group.families.sort_unstable_by(|a, b| a.name.cmp(&b.name));
         self.dirty.group(&group.key);
         self.totals.digest = self.totals.digest.minus(group.digest);
-        group.digest = group.times.digest(hasher);
+        group.digest = group.times.digest(hasher, group.deadlines.as_deref());
         self.totals.digest = self.totals.digest.plus(group.digest);
-        self.groups.insert(Arc::new(group));
+        let group = Arc::new(group);
+        let old = self.groups.insert(Arc::clone(&group));
+        self.agenda.follow(old.as_deref(), Some(&group));
     }
 
     /// Puts one family of a push into the state.
-    fn store_family(
+    pub(super) fn store_family(
         &mut self,
         group: &Group,
         hasher: &GroupHasher,

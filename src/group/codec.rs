@@ -1,5 +1,7 @@
 //! Batches as bytes: what log entries carry.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use prost::Message;
 
@@ -9,8 +11,12 @@ use crate::group::key::GroupingKey;
 use crate::group::mutation::{
     Batch, Change, Mutation, PushMode, PushedFamily, RequestId, StateLimits, Terms,
 };
+use crate::group::schedule::{Schedule, millis};
+use crate::group::select::Selection;
 use crate::pb::client::MetricType;
 use crate::pb::v1;
+use crate::pb::v1::mutation::Change as Encoded;
+use crate::pb::v1::scheduled::Change as Scheduled;
 
 /// Why bytes are not a batch that this version understands. Whoever meets one has to stop: to skip
 /// an entry of the log is to diverge from the other replicas.
@@ -60,8 +66,9 @@ impl Batch {
             series: batch.series_max,
             bytes: batch.bytes_max,
         };
+        let (at, agreed_at) = (UnixNanos(batch.at_nanos), batch.agreed_at_nanos.map(UnixNanos));
         Ok(Batch {
-            terms: Terms { format, hash_key, at: UnixNanos(batch.at_nanos), limits },
+            terms: Terms { format, hash_key, at, agreed_at, limits },
             mutations: batch
                 .mutations
                 .into_iter()
@@ -76,11 +83,12 @@ pub(crate) fn encode_batch<'a>(
     terms: &Terms,
     mutations: impl Iterator<Item = &'a Mutation>,
 ) -> Bytes {
-    let Terms { format, hash_key, at, limits } = *terms;
+    let Terms { format, hash_key, at, agreed_at, limits } = *terms;
     let mutations = mutations.map(encode_mutation).collect();
     let batch = v1::Batch {
         format: format.number(),
         at_nanos: at.0,
+        agreed_at_nanos: agreed_at.map(|at| at.0),
         groups_max: limits.groups,
         series_max: limits.series,
         bytes_max: limits.bytes,
@@ -91,25 +99,43 @@ pub(crate) fn encode_batch<'a>(
 }
 
 pub(crate) fn encode_mutation(mutation: &Mutation) -> v1::Mutation {
-    use v1::mutation::Change as Encoded;
     let change = match &mutation.change {
-        Change::Push { key, mode, families } => Encoded::Push(v1::Push {
-            key: Some(encode_key(key)),
-            mode: match mode {
+        Change::Push { key, mode, families, schedule } => {
+            let mode = match mode {
                 PushMode::Replace => v1::PushMode::Replace,
                 PushMode::Merge => v1::PushMode::Merge,
+            };
+            let families = families.iter().map(encode_family).collect();
+            let push = v1::Push { key: Some(encode_key(key)), mode: mode.into(), families };
+            match schedule {
+                Some(schedule) => encode_scheduled(Scheduled::Push(push), schedule),
+                None => Encoded::Push(push),
             }
-            .into(),
-            families: families.iter().map(encode_family).collect(),
-        }),
-        Change::FailedPush { key, reason } => Encoded::FailedPush(v1::FailedPush {
-            key: Some(encode_key(key)),
-            reason: reason.clone(),
-        }),
+        }
+        Change::FailedPush { key, reason, schedule } => {
+            let push = v1::FailedPush { key: Some(encode_key(key)), reason: reason.clone() };
+            match schedule {
+                Some(schedule) => encode_scheduled(Scheduled::FailedPush(push), schedule),
+                None => Encoded::FailedPush(push),
+            }
+        }
         Change::Delete { key } => Encoded::Delete(v1::Delete { key: Some(encode_key(key)) }),
         Change::Wipe => Encoded::Wipe(v1::Wipe {}),
+        Change::DeleteSelected(selection) => Encoded::DeleteSelected(selection.to_pb()),
+        Change::Expire { until, most } => {
+            Encoded::Expire(v1::Expire { until_nanos: until.0, most: *most })
+        }
     };
     v1::Mutation { request_id: Bytes::copy_from_slice(&mutation.id.0), change: Some(change) }
+}
+
+fn encode_scheduled(push: Scheduled, schedule: &Schedule) -> Encoded {
+    Encoded::Scheduled(v1::Scheduled {
+        change: Some(push),
+        ttl_ms: schedule.ttl.map(millis),
+        ttl_by_rule_ms: millis(schedule.ttl_by_rule),
+        expect_every_ms: schedule.expect_every.map(millis),
+    })
 }
 
 fn encode_key(key: &GroupingKey) -> v1::GroupingKey {
@@ -128,9 +154,12 @@ fn encode_family(family: &PushedFamily) -> v1::Family {
 }
 
 pub(crate) fn decode_mutation(mutation: v1::Mutation) -> Result<Mutation, DecodeError> {
-    use v1::mutation::Change as Encoded;
     let id = decode_request_id(&mutation.request_id).ok_or(DecodeError::Malformed("request id"))?;
-    let change = match mutation.change.ok_or(DecodeError::UnknownChange)? {
+    Ok(Mutation { id, change: decode_change(mutation.change.ok_or(DecodeError::UnknownChange)?)? })
+}
+
+fn decode_change(change: Encoded) -> Result<Change, DecodeError> {
+    Ok(match change {
         Encoded::Push(push) => {
             let mode = match v1::PushMode::try_from(push.mode) {
                 Ok(v1::PushMode::Replace) => PushMode::Replace,
@@ -142,15 +171,31 @@ pub(crate) fn decode_mutation(mutation: v1::Mutation) -> Result<Mutation, Decode
             if !families.is_sorted_by(|a, b| a.name < b.name) {
                 return Err(DecodeError::Malformed("order of families"));
             }
-            Change::Push { key: decode_key(push.key)?, mode, families }
+            Change::Push { key: decode_key(push.key)?, mode, families, schedule: None }
         }
         Encoded::FailedPush(push) => {
-            Change::FailedPush { key: decode_key(push.key)?, reason: push.reason }
+            Change::FailedPush { key: decode_key(push.key)?, reason: push.reason, schedule: None }
         }
         Encoded::Delete(delete) => Change::Delete { key: decode_key(delete.key)? },
         Encoded::Wipe(v1::Wipe {}) => Change::Wipe,
-    };
-    Ok(Mutation { id, change })
+        Encoded::Scheduled(scheduled) => {
+            let push = match scheduled.change.ok_or(DecodeError::UnknownChange)? {
+                Scheduled::Push(push) => Encoded::Push(push),
+                Scheduled::FailedPush(push) => Encoded::FailedPush(push),
+            };
+            decode_change(push)?.scheduled(Schedule {
+                ttl: scheduled.ttl_ms.map(Duration::from_millis),
+                ttl_by_rule: Duration::from_millis(scheduled.ttl_by_rule_ms),
+                expect_every: scheduled.expect_every_ms.map(Duration::from_millis),
+            })
+        }
+        Encoded::Expire(v1::Expire { until_nanos, most }) => {
+            Change::Expire { until: UnixNanos(until_nanos), most }
+        }
+        Encoded::DeleteSelected(selection) => Change::DeleteSelected(
+            Selection::from_pb(selection).ok_or(DecodeError::Malformed("selector"))?,
+        ),
+    })
 }
 
 fn decode_key(key: Option<v1::GroupingKey>) -> Result<GroupingKey, DecodeError> {

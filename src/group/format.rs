@@ -15,11 +15,13 @@ pub enum BatchFormat {
     /// The digest has what became of each request, but no text. Refusals show no more of a summary or
     /// histogram than its labels. An entry can bring the key of all hashes.
     V2 = 2,
+    /// Pushes with deadlines, their expiry, and deletions by selector.
+    V3 = 3,
 }
 
 impl BatchFormat {
     /// The newest that this version knows.
-    pub const NEWEST: BatchFormat = BatchFormat::V2;
+    pub const NEWEST: BatchFormat = BatchFormat::V3;
 
     /// Its number on disk and between replicas.
     pub fn number(self) -> u32 {
@@ -28,7 +30,9 @@ impl BatchFormat {
 
     /// The format with this number, if this version knows it.
     pub fn of_number(number: u32) -> Option<BatchFormat> {
-        [BatchFormat::V1, BatchFormat::V2].into_iter().find(|format| format.number() == number)
+        [BatchFormat::V1, BatchFormat::V2, BatchFormat::V3]
+            .into_iter()
+            .find(|format| format.number() == number)
     }
 }
 

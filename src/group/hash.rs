@@ -6,6 +6,7 @@
 
 use std::hash::{Hash, Hasher};
 
+use prost::Message as _;
 use siphasher::sip128::{Hasher128, SipHasher13};
 
 use crate::clock::UnixNanos;
@@ -13,6 +14,7 @@ use crate::group::codec::kind_number;
 use crate::group::format::{BatchFormat, HashKey};
 use crate::group::key::GroupingKey;
 use crate::group::mutation::{Outcome, RequestId};
+use crate::group::schedule::Deadlines;
 use crate::pb::client::MetricType;
 
 /// What is hashed. The numbers are part of the digest: never reuse one.
@@ -162,6 +164,9 @@ impl Hashes {
         let with_texts = format < BatchFormat::V2;
         let domain = if with_texts { Domain::Recent } else { Domain::RecentOutcomes };
         let mut feed = self.start(domain);
+        if format >= BatchFormat::V3 {
+            feed.number(format.number().into());
+        }
         feed.number(index);
         feed.number(at.0.cast_unsigned());
         for (id, outcome) in requests {
@@ -212,13 +217,20 @@ pub(crate) struct GroupHasher {
 }
 
 impl GroupHasher {
-    /// The part of the digest that the group itself has: when it was created, and when its last
-    /// push succeeded and failed.
-    pub(crate) fn group(&self, times: [Option<UnixNanos>; 3]) -> Digest {
+    /// The part of the digest that the group itself has: when it was created, when its last
+    /// push succeeded and failed, and its deadlines.
+    pub(crate) fn group(
+        &self,
+        times: [Option<UnixNanos>; 3],
+        deadlines: Option<&Deadlines>,
+    ) -> Digest {
         let mut feed = self.group;
         for time in times {
             feed.number(u64::from(time.is_some()));
             feed.number(time.unwrap_or_default().0.cast_unsigned());
+        }
+        if let Some(deadlines) = deadlines {
+            feed.bytes(&deadlines.to_pb().encode_to_vec());
         }
         feed.finish()
     }

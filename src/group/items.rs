@@ -20,6 +20,7 @@ use crate::group::key::GroupingKey;
 use crate::group::mutation::{Outcome, RequestId};
 use crate::group::packed::unpack;
 use crate::group::recent::{RecentIndex, Stamp};
+use crate::group::schedule::Deadlines;
 use crate::group::stored::{Group, StoredFamily};
 use crate::group::times::GroupTimes;
 use crate::pb::client::MetricType;
@@ -97,7 +98,7 @@ impl Item {
 #[derive(Debug)]
 pub(crate) enum Piece {
     Family { key: GroupingKey, name: String, family: LoadedFamily },
-    Group { key: GroupingKey, times: GroupTimes },
+    Group { key: GroupingKey, times: GroupTimes, deadlines: Deadlines },
     Meta(LoadedMeta),
     Recent { index: u64, stamp: Stamp, requests: Vec<(RequestId, Outcome)> },
 }
@@ -170,6 +171,7 @@ pub(crate) fn group_value(group: &Group) -> Vec<u8> {
         created_at_nanos: group.times.created.0,
         success_at_nanos: group.times.succeeded.map(|at| at.0),
         failure_at_nanos: failed.map(|at| at.0),
+        deadlines: group.deadlines.as_deref().copied().map(Deadlines::to_pb),
     };
     value.encode_to_vec()
 }
@@ -225,7 +227,8 @@ pub(crate) fn read(key: &[u8], value: &[u8]) -> Option<Piece> {
                 succeeded: value.success_at_nanos.map(UnixNanos),
                 failed: value.failure_at_nanos.map(UnixNanos),
             };
-            Some(Piece::Group { key, times })
+            let deadlines = value.deadlines.map(Deadlines::from_pb).unwrap_or_default();
+            Some(Piece::Group { key, times, deadlines })
         }
         (&META, []) => read_meta(&v1::StateMeta::decode(value).ok()?).map(Piece::Meta),
         (&RECENT, index) => {

@@ -21,6 +21,7 @@
 //! [`GroupStore::apply`] applies [`Batch`]es of them; [`GroupStore::view`] gives the picture;
 //! [`GroupStore::take_dirty`], [`View::items`] and [`Restore`] persist it.
 
+mod agenda;
 mod apply;
 mod body;
 mod chunked;
@@ -37,6 +38,7 @@ mod index;
 mod items;
 mod key;
 mod mutation;
+mod overdue;
 mod packed;
 mod plan;
 mod push_path;
@@ -46,8 +48,11 @@ mod rekey;
 mod render_cache;
 mod restore;
 mod sanitize;
+mod schedule;
+mod select;
 mod store;
 mod stored;
+mod sweep;
 mod time_families;
 mod times;
 mod usage;
@@ -67,12 +72,16 @@ pub use key::GroupingKey;
 pub use mutation::{
     Batch, Change, Mutation, Outcome, PushMode, PushedFamily, RequestId, StateLimits, Terms,
 };
+pub use overdue::PUSH_OVERDUE;
 pub(crate) use refusal::shorten;
 pub use rekey::Rekeyed;
 pub use restore::{Restore, RestoreError};
 pub use sanitize::{PushRules, drop_repeated_bounds, is_showable, prepare_push};
+pub use schedule::{Deadlines, Expected, Schedule};
+pub use select::{Selection, Selector};
 pub use store::GroupStore;
 pub use stored::{Group, StoredFamily};
+pub use sweep::{Gone, Swept};
 pub use times::{PUSH_FAILURE_TIME, PUSH_TIME};
 pub use usage::JobUsage;
 pub use view::View;

@@ -1,10 +1,13 @@
 //! What a client asks to change, and what became of it.
 
 use bytes::Bytes;
+use prost::Message as _;
 
 use crate::clock::UnixNanos;
 use crate::group::format::{BatchFormat, HashKey};
 use crate::group::key::GroupingKey;
+use crate::group::schedule::Schedule;
+use crate::group::select::Selection;
 use crate::pb::client::MetricType;
 
 /// Names one request of a client, the same at every retry, so that it takes effect at most once.
@@ -45,6 +48,8 @@ pub enum Change {
         mode: PushMode,
         /// Sorted by name, each name once.
         families: Vec<PushedFamily>,
+        /// The deadlines that it asks for.
+        schedule: Option<Box<Schedule>>,
     },
     /// A push that was refused where it arrived, for a reason that marks its group as failed.
     FailedPush {
@@ -52,6 +57,8 @@ pub enum Change {
         key: GroupingKey,
         /// What to tell the client.
         reason: String,
+        /// The deadlines that it asks for.
+        schedule: Option<Box<Schedule>>,
     },
     /// Removes a group.
     Delete {
@@ -60,6 +67,15 @@ pub enum Change {
     },
     /// Removes all groups.
     Wipe,
+    /// Removes the groups that match when it is applied.
+    DeleteSelected(Selection),
+    /// Removes groups whose time is up, and marks those whose push is overdue.
+    Expire {
+        /// Deadlines up to here have passed.
+        until: UnixNanos,
+        /// Of so many groups at most, the earliest first.
+        most: u32,
+    },
 }
 
 /// A change and the request that asks for it.
@@ -82,7 +98,39 @@ impl Mutation {
 }
 
 impl Change {
-    /// The same of the change alone.
+    /// The same push with these deadlines.
+    #[must_use]
+    pub fn scheduled(mut self, wanted: Schedule) -> Change {
+        self.set_schedule(wanted);
+        self
+    }
+
+    /// Replaces the deadlines of a push.
+    pub fn set_schedule(&mut self, wanted: Schedule) {
+        if let Change::Push { schedule, .. } | Change::FailedPush { schedule, .. } = self {
+            *schedule = (wanted != Schedule::default()).then(|| Box::new(wanted));
+        }
+    }
+
+    /// The deadlines of a push that has any.
+    pub fn schedule(&self) -> Option<&Schedule> {
+        let (Change::Push { schedule, .. } | Change::FailedPush { schedule, .. }) = self else {
+            return None;
+        };
+        schedule.as_deref()
+    }
+
+    /// Whether it may change any number of groups that it does not name.
+    pub fn sweeps(&self) -> bool {
+        matches!(self, Change::DeleteSelected(_) | Change::Expire { .. })
+    }
+
+    /// The oldest format that has it.
+    pub fn format(&self) -> BatchFormat {
+        if self.sweeps() || self.schedule().is_some() { BatchFormat::V3 } else { BatchFormat::V1 }
+    }
+
+    /// As [`Mutation::encoded_len`], of the change alone.
     pub fn encoded_len(&self) -> usize {
         let key_len =
             |key: &GroupingKey| FIELD + key.text_bytes() + key.labels().len().saturating_mul(FIELD);
@@ -92,9 +140,11 @@ impl Change {
                     |f: &PushedFamily| 2 * FIELD + f.name.len() + f.help.len() + f.metrics.len();
                 key_len(key) + families.iter().map(family).sum::<usize>()
             }
-            Change::FailedPush { key, reason } => key_len(key) + FIELD + reason.len(),
+            Change::FailedPush { key, reason, .. } => key_len(key) + FIELD + reason.len(),
             Change::Delete { key } => key_len(key),
             Change::Wipe => 0,
+            Change::DeleteSelected(selection) => selection.to_pb().encoded_len(),
+            Change::Expire { .. } => FIELD,
         }
     }
 }
@@ -119,6 +169,8 @@ pub struct Terms {
     pub hash_key: Option<HashKey>,
     /// The proposing leader's clock.
     pub at: UnixNanos,
+    /// From when deadlines count, if a quorum of clocks shows another time than that.
+    pub agreed_at: Option<UnixNanos>,
     /// The proposing leader's limits, so that all replicas use the same.
     pub limits: StateLimits,
 }
@@ -126,7 +178,7 @@ pub struct Terms {
 impl Terms {
     /// Those of an entry in the newest format.
     pub fn new(at: UnixNanos, limits: StateLimits) -> Terms {
-        Terms { format: BatchFormat::NEWEST, hash_key: None, at, limits }
+        Terms { format: BatchFormat::NEWEST, hash_key: None, at, agreed_at: None, limits }
     }
 }
 

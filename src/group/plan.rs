@@ -69,6 +69,13 @@ impl<'a> Plan<'a> {
         Some(Plan { key, group, pushed, removed })
     }
 
+    /// Has a family go that a `POST` would leave.
+    pub(crate) fn remove_unless_pushed(&mut self, name: &str) {
+        if !self.displaces(name) {
+            self.removed.extend(self.group.as_ref().and_then(|group| group.family(name)).cloned());
+        }
+    }
+
     /// The pushed family with this name.
     pub(crate) fn pushed(&self, name: &str) -> Option<&Planned<'a>> {
         let at = self.pushed.binary_search_by(|p| (*p.family.name).cmp(name)).ok()?;

@@ -65,6 +65,7 @@ fn loaded(group: &Group) -> Loaded {
     };
     Loaded {
         times: Some(group.times),
+        deadlines: group.deadlines.clone(),
         failure: group.failure.clone(),
         families: own.map(family).collect(),
     }

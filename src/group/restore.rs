@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::clock::UnixNanos;
+use crate::group::agenda::Agenda;
 use crate::group::chunked::Chunked;
 use crate::group::dirty::DirtyNames;
 use crate::group::examine::{examine, fingerprints};
@@ -17,8 +18,10 @@ use crate::group::key::GroupingKey;
 use crate::group::mutation::{Outcome, RequestId};
 use crate::group::packed::Packed;
 use crate::group::recent::{Recent, RecentIndex, Stamp};
+use crate::group::schedule::Deadlines;
 use crate::group::store::GroupStore;
 use crate::group::stored::{Group, Member, StoredFamily};
+use crate::group::sweep::Swept;
 use crate::group::time_families::{time_family, time_help};
 use crate::group::times::{GroupTimes, PUSH_FAILURE_TIME, PUSH_TIME, is_time_family};
 use crate::group::usage::JobUsage;
@@ -81,6 +84,7 @@ pub struct Restore {
 #[derive(Debug, Default)]
 pub(crate) struct Loaded {
     pub(crate) times: Option<GroupTimes>,
+    pub(crate) deadlines: Option<Arc<Deadlines>>,
     pub(crate) failure: Option<Arc<str>>,
     pub(crate) families: BTreeMap<String, LoadedFamily>,
 }
@@ -103,8 +107,10 @@ impl Restore {
             Piece::Family { key, name, family } => {
                 self.groups.entry(key).or_default().families.insert(name, family).is_some()
             }
-            Piece::Group { key, times } => {
-                self.groups.entry(key).or_default().times.replace(times).is_some()
+            Piece::Group { key, times, deadlines } => {
+                let loaded = self.groups.entry(key).or_default();
+                loaded.deadlines = deadlines.kept();
+                loaded.times.replace(times).is_some()
             }
             Piece::Recent { index, stamp, requests } => {
                 self.recent.insert(index, (stamp, requests)).is_some()
@@ -145,6 +151,10 @@ impl Restore {
         let meta = self.meta.ok_or(RestoreError::NoMeta)?;
         let format =
             BatchFormat::of_number(meta.format).ok_or(RestoreError::Format(meta.format))?;
+        // The digest has the formats of entries, but not this one, which is the highest of them.
+        if self.recent.values().any(|((of_entry, _), _)| *of_entry > format) {
+            return Err(RestoreError::Damaged("m".to_owned()));
+        }
         let hashes = meta.hash_key.as_ref().map_or(self.hashes, Hashes::new);
         let totals = Totals::new(format, meta.hash_key);
         let mut builder = Builder::new(hashes, totals, (meta.applied_index, meta.last_at));
@@ -235,11 +245,12 @@ impl Builder {
             .into_iter()
             .map(|family| self.add_family(&key, family, slot))
             .collect::<Result<Vec<_>, _>>()?;
-        let digest = times.digest(&hasher);
+        let digest = times.digest(&hasher, loaded.deadlines.as_deref());
         self.totals.groups += 1;
         self.totals.digest = self.totals.digest.plus(digest);
-        let (failure, mark) = (loaded.failure, hasher.mark);
-        self.groups.push(Arc::new(Group { key, families, times, failure, slot, mark, digest }));
+        let (deadlines, failure, mark) = (loaded.deadlines, loaded.failure, hasher.mark);
+        let group = Group { key, families, times, deadlines, failure, slot, mark, digest };
+        self.groups.push(Arc::new(group));
         Ok(())
     }
 
@@ -311,6 +322,8 @@ impl Builder {
             families: Families::from_sorted(&self.hashes, by_name),
             hashes: self.hashes,
             next_slot: self.groups.len() as u64,
+            agenda: Agenda::of_all(self.groups.iter()),
+            swept: Swept::default(),
             jobs: JobUsage::of_all(&self.groups),
             groups: Chunked::from_sorted(self.groups),
             index: self.index,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::clock::UnixNanos;
+use crate::group::agenda::Agenda;
 use crate::group::chunked::Chunked;
 use crate::group::dirty::{Dirty, DirtyNames};
 use crate::group::family::Families;
@@ -13,6 +14,7 @@ use crate::group::items::Totals;
 use crate::group::mutation::{Batch, Outcome, RequestId, Terms};
 use crate::group::recent::{Recent, RecentIndex, remembered};
 use crate::group::stored::Group;
+use crate::group::sweep::Swept;
 use crate::group::times::as_read;
 use crate::group::usage::JobUsage;
 use crate::group::view::View;
@@ -26,6 +28,8 @@ pub struct GroupStore {
     pub(crate) jobs: Chunked<JobUsage>,
     pub(crate) families: Families,
     pub(crate) index: SeriesIndex,
+    pub(crate) agenda: Agenda,
+    pub(crate) swept: Swept,
     pub(crate) recent: Recent,
     pub(crate) totals: Totals,
     /// The slot of the next group. Slots are never reused.
@@ -46,6 +50,8 @@ impl GroupStore {
             jobs: Chunked::default(),
             families: Families::default(),
             index: SeriesIndex::default(),
+            agenda: Agenda::default(),
+            swept: Swept::default(),
             recent: Recent::default(),
             totals,
             next_slot: 0,
@@ -76,7 +82,9 @@ impl GroupStore {
         }
         // A leader whose clock is a little behind its predecessor's must not turn back time.
         let at = batch.terms.at.max(as_read(self.totals.last_at, batch.terms.at));
-        let terms = Terms { at, ..batch.terms };
+        let agreed_at = batch.terms.agreed_at.or(Some(batch.terms.at));
+        let terms = Terms { at, agreed_at, ..batch.terms };
+        self.swept = Swept::default();
         let mut requests: Vec<(RequestId, Outcome)> = Vec::with_capacity(batch.mutations.len());
         let mut outcomes = Vec::with_capacity(batch.mutations.len());
         for mutation in &batch.mutations {
@@ -87,7 +95,7 @@ impl GroupStore {
                 continue;
             }
             let before = self.totals;
-            let outcome = self.change(terms, &mutation.change);
+            let outcome = self.change(terms, mutation);
             self.book(&mutation.change, &outcome, &before);
             if let Some(outcome) = remembered(&outcome) {
                 self.recent.note(&self.hashes, mutation.id, index);

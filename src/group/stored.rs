@@ -10,6 +10,7 @@ use crate::group::hash::Digest;
 use crate::group::key::GroupingKey;
 use crate::group::packed::Packed;
 use crate::group::render_cache::{JoinedCache, RenderCache};
+use crate::group::schedule::Deadlines;
 use crate::group::times::GroupTimes;
 use crate::pb::client::{MetricFamily, MetricType};
 
@@ -131,6 +132,7 @@ pub struct Group {
     /// Sorted by name; the two families of push times are among them.
     pub(crate) families: Vec<Arc<StoredFamily>>,
     pub(crate) times: GroupTimes,
+    pub(crate) deadlines: Option<Arc<Deadlines>>,
     /// Why the last failed push failed. Known to this process only.
     pub(crate) failure: Option<Arc<str>>,
     /// Names this group in the series index of this process, and nowhere else.
@@ -170,6 +172,16 @@ impl Group {
     /// When the last failed push was applied.
     pub fn push_failure_time(&self) -> Option<UnixNanos> {
         self.times.failed
+    }
+
+    /// When the last push of either kind was applied.
+    pub fn last_push_at(&self) -> UnixNanos {
+        self.times.succeeded.max(self.times.failed).unwrap_or(self.times.created)
+    }
+
+    /// When it expires, and when its next push is due.
+    pub fn deadlines(&self) -> Deadlines {
+        self.deadlines.as_deref().copied().unwrap_or_default()
     }
 
     /// Why the last failed push failed, if that was after the state was loaded.

@@ -2,6 +2,7 @@
 
 use crate::clock::UnixNanos;
 use crate::group::hash::{Digest, GroupHasher};
+use crate::group::schedule::Deadlines;
 use crate::limits::CLOCK_BEHIND_MAX;
 
 /// The family that holds when each group was last pushed to successfully.
@@ -43,8 +44,8 @@ impl GroupTimes {
     }
 
     /// What a group with these times adds to the digest.
-    pub(crate) fn digest(&self, hasher: &GroupHasher) -> Digest {
-        hasher.group([Some(self.created), self.succeeded, self.failed])
+    pub(crate) fn digest(&self, hasher: &GroupHasher, deadlines: Option<&Deadlines>) -> Digest {
+        hasher.group([Some(self.created), self.succeeded, self.failed], deadlines)
     }
 
     /// The value and the change time of one of the two families of push times.

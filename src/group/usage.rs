@@ -87,7 +87,19 @@ impl GroupStore {
                 self.jobs = Chunked::default();
                 return;
             }
+            // They book each of their groups.
+            Change::DeleteSelected(_) | Change::Expire { .. } => return,
         };
+        self.book_group(key, is_push, outcome, before);
+    }
+
+    pub(super) fn book_group(
+        &mut self,
+        key: &GroupingKey,
+        is_push: bool,
+        outcome: &Outcome,
+        before: &Totals,
+    ) {
         let after = &self.totals;
         let book = |job: &mut JobUsage| {
             job.groups = job.groups + after.groups - before.groups;

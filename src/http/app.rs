@@ -20,7 +20,7 @@ use super::audit;
 use super::connection::InProgress;
 use super::edge::{Call, Edge};
 use super::handlers::{
-    admin, api_v1, cluster, delete, lifecycle, push, scrape, status_page, usage,
+    admin, api_v1, cluster, delete, groups, lifecycle, push, scrape, status_page, usage,
 };
 use super::listener::Peer;
 use super::observe;
@@ -193,6 +193,9 @@ async fn dispatch(
         Route::ApiStatus => Ok(api_v1::status(&edge.options)),
         Route::ApiMetrics => api_v1::metrics(edge, call).await,
         Route::ApiUsage => usage::usage(edge, call).await,
+        Route::ApiGroups => groups::list(edge, call).await,
+        Route::ApiDeleteGroups => groups::delete(edge, call).await,
+        Route::ApiGroupsOptions => Ok(reply::empty(StatusCode::OK)),
         Route::ApiCluster => Ok(cluster::status(edge)),
         Route::ApiSnapshot => admin::snapshot(edge, call).await,
         Route::ApiMember(verb) => cluster::change(edge, call, *verb).await,

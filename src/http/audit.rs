@@ -10,19 +10,21 @@ use super::answer::error::ApiError;
 use super::answer::reply::Reply;
 use super::edge::{Call, Edge};
 use super::request::path::PathLabels;
-use super::router::{Decision, GroupVerb, MemberVerb, Route, url};
+use super::request::selection;
+use super::router::{Decision, GroupVerb, MemberVerb, Route};
 use crate::raft::Unavailable;
 use crate::telemetry::audit::{self, Ending, Line, Record};
 use crate::telemetry::trace::Span;
 
 /// Of a query, only these are written: a proxy's token may stand beside them.
-const PARAMETERS: [&str; 5] = ["member", "address", "match[]", "older_than", "dry_run"];
+const PARAMETERS: [&str; 6] = ["member", "address", "match[]", "match", "older_than", "dry_run"];
 
 /// What the log calls the requests of a route, if they have a name.
 fn verb(route: &Route) -> Option<&'static str> {
     Some(match route {
         Route::Group(group) if group.verb == GroupVerb::Delete => "delete",
         Route::Group(_) => "push",
+        Route::ApiDeleteGroups => "delete-matching",
         Route::ApiWipe => "wipe",
         Route::Quit => "quit",
         Route::ApiSnapshot => "snapshot",
@@ -94,7 +96,7 @@ fn line_of(edge: &Edge, call: Call<'_>, route: Option<&Route>) -> Option<Line> {
         return Some(line);
     }
     line.detail("path", call.head.uri.path());
-    for (name, value) in url::query_pairs(call.query().unwrap_or_default()) {
+    for (name, value) in selection::parameters(call.query()).0 {
         if PARAMETERS.contains(&name.as_str()) {
             line.detail(&name, &value);
         }

@@ -45,6 +45,11 @@ impl Activity {
         InProgress(Arc::clone(self))
     }
 
+    /// Whether what comes next is a header block.
+    pub(super) fn is_idle(&self) -> bool {
+        self.in_progress.load(Ordering::Relaxed) == 0
+    }
+
     /// Whether the connection ended because a header block came too slowly.
     pub(super) fn header_was_too_slow(&self) -> bool {
         self.header_too_slow.load(Ordering::Relaxed)

@@ -134,9 +134,11 @@ impl Edge {
     pub(super) fn refuse_on(&self, route: &Route, call: Call<'_>, error: &ApiError) -> Reply {
         let reply = self.refuse(call, error);
         match route {
-            Route::ApiMetrics | Route::ApiStatus | Route::ApiUsage => {
-                document::failure(reply, &error.text())
-            }
+            Route::ApiMetrics
+            | Route::ApiStatus
+            | Route::ApiUsage
+            | Route::ApiGroups
+            | Route::ApiDeleteGroups => document::failure(reply, &error.text()),
             _ => reply,
         }
     }

@@ -37,7 +37,9 @@ fn handler(route: &Route) -> Option<Handler> {
         Route::Group(GroupRoute { verb: GroupVerb::Put | GroupVerb::Post, .. }) => {
             Some(Handler::Push)
         }
-        Route::Group(GroupRoute { verb: GroupVerb::Delete, .. }) => Some(Handler::Delete),
+        Route::Group(GroupRoute { verb: GroupVerb::Delete, .. }) | Route::ApiDeleteGroups => {
+            Some(Handler::Delete)
+        }
         Route::Healthy => Some(Handler::Healthy),
         Route::Ready => Some(Handler::Ready),
         Route::StatusPage => Some(Handler::Status),
@@ -53,6 +55,8 @@ fn handler(route: &Route) -> Option<Handler> {
         | Route::Pprof
         | Route::ApiCluster
         | Route::ApiUsage
+        | Route::ApiGroups
+        | Route::ApiGroupsOptions
         | Route::ApiSnapshot
         | Route::ApiMember(_) => None,
     }

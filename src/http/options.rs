@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use super::request::schedule::TtlRules;
 use crate::clock::UnixNanos;
 use crate::limits::Limits;
 use crate::telemetry::BuildInfo;
@@ -24,6 +25,8 @@ pub(crate) struct Options {
     pub(crate) enable_admin_api: bool,
     /// `--push.enable-utf8-names`.
     pub(crate) utf8_names: bool,
+    /// `--ttl.default` and `--ttl.config.file`.
+    pub(crate) ttl: TtlRules,
     /// Not `--push.disable-consistency-check`: unchecked pushes are answered 202 whatever becomes
     /// of them.
     pub(crate) checked: bool,

@@ -15,6 +15,7 @@ use super::App;
 use super::app::Arrival;
 use super::connection::{Activity, BoundedIo};
 use super::listener::{Listener, Peer, Socket};
+use super::quotes::Quotes;
 use crate::limits::Limits;
 use crate::telemetry::Refusal;
 
@@ -95,7 +96,7 @@ impl Connection {
             request.extensions_mut().insert(Arrival { peer, in_progress });
             routes.clone().oneshot(request)
         });
-        let connection = builder.serve_connection(TokioIo::new(io), service);
+        let connection = builder.serve_connection(TokioIo::new(Quotes::new(io, &shared)), service);
         if let Err(error) = watcher.watch(connection).await {
             if error.is_parse_too_large() || shared.header_was_too_slow() {
                 metrics.observe_refusal(Refusal::Header);

@@ -38,6 +38,7 @@ pub(super) fn request(
             Route::Scrape
             | Route::ApiMetrics
             | Route::ApiWipe
+            | Route::ApiDeleteGroups
             | Route::ApiSnapshot
             | Route::ApiMember(_),
         ) => Some(percent_encoding::percent_decode_str(path).decode_utf8_lossy().into_owned()),

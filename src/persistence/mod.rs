@@ -87,7 +87,7 @@ impl Past {
     ) -> Result<(), Damaged> {
         let failed = || {
             let reason = "as the Pushgateway has stored it".to_owned();
-            Change::FailedPush { key: key.clone(), reason }
+            Change::FailedPush { key: key.clone(), reason, schedule: None }
         };
         let succeeded = || prepare_push(key.clone(), PushMode::Merge, Vec::new(), rules);
         for stored in &group.families {

@@ -40,6 +40,7 @@ mod recovery;
 mod replica;
 mod requests;
 mod runtime;
+mod selected;
 mod service;
 mod start;
 mod state;

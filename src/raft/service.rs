@@ -106,6 +106,7 @@ impl Service {
                 .leaderless_for()
                 .map_or(QUORUM_AGE_UNKNOWN, |age| convert::millis(age + Duration::from_millis(1))),
             term: metrics.current_term,
+            clock_nanos: Some(running.time.clock.now().0),
             last_log_index: running.last_index(),
             durable_index: running.durable_index(),
             applied_index,

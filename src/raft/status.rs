@@ -144,7 +144,7 @@ pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
         cache_bytes: view.cache_bytes(),
         log_bytes: log.as_ref().map_or(0, |log| log.bytes_on_disk),
         log_entries: log.as_ref().map_or(0, |log| log.entries),
-        snapshot_age: snapshot.as_ref().map(|file| running.clock.now().since(file.created)),
+        snapshot_age: snapshot.as_ref().map(|file| running.time.clock.now().since(file.created)),
         snapshot_last_bytes: snapshot.map(|file| file.bytes),
         disk_free_bytes: running.disk_space.free(),
         disk_reserve_bytes: running.disk_space.reserve(),

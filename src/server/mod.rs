@@ -49,6 +49,9 @@ pub enum Error {
     /// The sockets that systemd was to hand over cannot be used.
     #[error("{0} (--web.systemd-socket)")]
     Inherited(String),
+    /// The rules for expiry cannot be read.
+    #[error("{0} (--ttl.config.file)")]
+    TtlRules(String),
     /// A file has the name that the storage folder would get.
     #[error(
         "the data would be kept in a folder {} beside --persistence.file, but a file has that name, \
@@ -165,7 +168,9 @@ impl Server {
         };
         let metrics = Metrics::new();
         let clock = Clock::System;
-        let mut http = http_options(web, push, read, flags, limits.clone(), clock.now());
+        let mut http = http_options(web, &push, read, flags, limits.clone(), clock.now());
+        http.ttl = http::TtlRules::open(push.ttl_default, push.ttl_file.as_deref(), &metrics)
+            .map_err(Error::TtlRules)?;
         let folder = storage.path.clone();
         let shutdown_delay = cluster.as_ref().map_or(Duration::ZERO, |c| c.shutdown_delay);
         let asked_name = name.clone();
@@ -381,7 +386,7 @@ fn host_name() -> String {
 
 fn http_options(
     web: WebConfig,
-    push: PushConfig,
+    push: &PushConfig,
     read: ReadConfig,
     flags: std::collections::BTreeMap<String, String>,
     limits: Limits,
@@ -398,7 +403,7 @@ fn http_options(
         enable_admin_api,
         self_metrics,
     } = web;
-    let PushConfig { check_consistency, utf8_names } = push;
+    let PushConfig { check_consistency, utf8_names, .. } = *push;
     http::Options {
         telemetry_path,
         route_prefix,
@@ -412,6 +417,7 @@ fn http_options(
         max_staleness: read.max_staleness,
         read_timeout: read.timeout,
         socket: None,
+        ttl: http::TtlRules::default(),
         flags,
         build: BuildInfo::current(),
         started,

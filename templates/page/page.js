@@ -216,12 +216,32 @@ async function change(method, paths, what) {
   refresh();
 }
 
+/** @param {number} count */
+const groupCount = (count) => (count === 1 ? "1 group" : `${count} groups`);
+
 /** @param {HTMLElement[]} groups */
 async function remove(groups) {
   const paths = groups.flatMap((group) => group.dataset.path ?? []);
-  const what = paths.length === 1 ? "1 group" : `${paths.length} groups`;
+  const what = groupCount(paths.length);
   const names = groups.map((group) => one(".name", group));
   if (await ask(`Delete ${what}?`, names)) await change("DELETE", paths, what);
+}
+
+/** @param {HTMLElement} button */
+async function removeMatching(button) {
+  const { query, found } = button.dataset;
+  if (!(await ask(`Delete all that match, ${found} at the moment?`, [one("#meant")]))) return;
+  say(`Deleting ${found}…`, true);
+  try {
+    const signal = AbortSignal.timeout(PATIENCE_MS);
+    const answer = await fetch(`${base}api/v1/groups${query}`, { method: "DELETE", signal });
+    const { data, error } = await answer.json().catch(() => ({ error: answer.statusText }));
+    if (!data) throw new Error(`${answer.status} ${error}`);
+    say(data.warning ?? `Deleted ${groupCount(data.count)}.`);
+  } catch (error) {
+    say(`Deleting was not confirmed: ${why(error)}`, true);
+  }
+  refresh();
 }
 
 /** @param {HTMLElement} code */
@@ -241,6 +261,7 @@ const ACTIONS = {
   clear: () => selectAll(false),
   copy: (button) => copy(one("code", button.parentElement ?? button)),
   delete: (button) => remove(all("[data-path]").filter((group) => group.contains(button))),
+  "delete-matching": removeMatching,
   "delete-selected": () => remove(selected()),
   wipe: async () => {
     const sure = await ask("Delete all groups, also those that are not shown?", [one("#totals")]);

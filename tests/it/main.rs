@@ -28,6 +28,7 @@ mod ctl;
 mod drill;
 mod durability;
 mod edge;
+mod expiry;
 mod flags;
 mod harness;
 mod import;

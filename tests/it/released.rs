@@ -15,7 +15,7 @@ use crate::harness::process::{PATIENCE, Server, gate_command};
 
 const FORMATS: &[&str] = &["format-1"];
 
-fn unpacked(format: &str) -> TempDir {
+pub(crate) fn unpacked(format: &str) -> TempDir {
     let packed = format!("{}/tests/data/released/{format}.tar.gz", env!("CARGO_MANIFEST_DIR"));
     let folder = tempfile::tempdir().unwrap();
     let tar = Command::new("tar").arg("-xzf").arg(packed).current_dir(folder.path()).status();

@@ -16,7 +16,7 @@ use crate::workload::Kind;
 /// What a change must pass: nemesis, workload, seconds of faults.
 const SHORT: [(&str, Kind, u64); 4] = [
     ("pause-leader", Kind::Reads, 24),
-    ("isolate-leader", Kind::Puts, 26),
+    ("isolate-leader", Kind::Expiry, 26),
     ("power-cut-all", Kind::Set, 24),
     ("rolling-wipe", Kind::Retries, 28),
 ];

@@ -242,6 +242,18 @@ QuorumgateLastPushFailed:
       push_failure_time_seconds{job="backup",instance="db"}: 0 60x7
       push_time_seconds{job="backup",instance="db"}: 10 10 120x5
 
+QuorumgatePushOverdue:
+  - when: it stays away
+    at: 7m
+    series:
+      push_overdue{job="backup",instance="db"}: 0 1x7
+    says: The next push of backup on db is overdue.
+    labels: {job: backup, instance: db}
+  - when: it comes three minutes late
+    at: 7m
+    series:
+      push_overdue{job="backup",instance="db"}: 0 1 1 1 0x4
+
 QuorumgateDiskFilling:
   - when: little is left
     at: 16m

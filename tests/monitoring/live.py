@@ -16,6 +16,7 @@ BY_THE_LOAD = {
     "QuorumgatePushesRefused",
     "QuorumgatePushesRedirected",
     "QuorumgateLastPushFailed",
+    "QuorumgatePushOverdue",
     "BatchJobFailure",
     "BatchJobDurationHigh",
 }
@@ -37,6 +38,11 @@ class Watched:
         flags = "--config.file=prometheus.yml", "--storage.tsdb.path=tsdb", f"--web.listen-address={self.prometheus}"
         site.start("prometheus", DEPS / "prometheus/usr/bin/prometheus", *flags)
         await_ready(self.prometheus)
+        eventually(self.promise_a_push)
+
+    def promise_a_push(self) -> None:
+        request(self.replicas[0], "PUT", "/metrics/job/late", headers={"X-Pushgateway-Expect-Every": "1ms"})
+        assert "push_overdue" in get(self.replicas[0], "/metrics")
 
     def load(self) -> None:
         """A round of good and bad pushes at each replica."""

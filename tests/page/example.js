@@ -1,10 +1,12 @@
 // Made-up batch jobs, and the views that show them.
 
-const { push } = require("./stage.js");
+const { push, read } = require("./stage.js");
 
 const VIEWS = {
   groups: "",
   group: "?view=group&l.job=backup&l.instance=db-2&l.region=eu-west",
+  deadlines: "?view=group&l.job=etl&l.stage=load",
+  cleanup: `?view=cleanup&match={job=~"etl|backup"}`,
   jobs: "?view=jobs",
   status: "?view=status",
   help: "?view=help",
@@ -44,6 +46,8 @@ async function fill(gate, pause = () => {}) {
     await pause();
     await push(gate, ...one);
   }
+  const headers = { "X-Pushgateway-TTL": "7d", "X-Pushgateway-Expect-Every": "1ms" };
+  await read(gate, "metrics/job/etl/stage/load", { method: "POST", headers });
 }
 
 module.exports = { VIEWS, fill };

@@ -291,6 +291,29 @@ describe("the page", () => {
     { count: 3 },
   );
 
+  story("shows deadlines, and deletes by selector and age", async ({ page, gate }) => {
+    await three(gate);
+    const headers = { "X-Pushgateway-TTL": "330m", "X-Pushgateway-Expect-Every": "1ms" };
+    await read(gate, "metrics/job/a", { method: "POST", headers });
+    await page.goto(gate.url);
+    for (const text of ["expires in 5 h", "overdue"]) await sees(page, text);
+    await follow(page, "Clean up…");
+    await page.getByLabel("Selector").fill("{zone=<b>}");
+    await sees(page, "{zone=<b>}`: a value needs quotes");
+    await page.getByLabel("Selector").fill('{zone=~".+"}');
+    await lists(page, "b c");
+    await page.getByLabel("Not pushed for").fill("7d");
+    await sees(page, "No group matches");
+    await page.getByLabel("Not pushed for").fill("1ms");
+    await press(page, "Delete 2 groups…");
+    await page.keyboard.press("Escape");
+    assert.equal(await stored(gate), "a b c");
+    await press(page, "Delete 2 groups…");
+    await press(page, "Delete");
+    await sees(page, "Deleted 2 groups.");
+    assert.equal(await stored(gate), "a");
+  });
+
   story("gives axe-core nothing to find: light, dark, on a phone", async ({ page, gate }) => {
     const visit = async (query = "") => {
       await page.goto(gate.url + query);

@@ -22,9 +22,11 @@ PROGRAM = Path(os.environ.get("QUORUMGATE_BIN") or TARGET / "debug/quorumgate").
 PATIENCE = 120
 
 
-def request(address: str, method: str, path: str, body: str | None = None) -> tuple[int, str]:
+def request(
+    address: str, method: str, path: str, body: str | None = None, headers: dict[str, str] | None = None
+) -> tuple[int, str]:
     with closing(http.client.HTTPConnection(address, timeout=PATIENCE)) as connection:
-        connection.request(method, path, body and body.encode())
+        connection.request(method, path, body and body.encode(), headers or {})
         answer = connection.getresponse()
         return answer.status, answer.read().decode()
 

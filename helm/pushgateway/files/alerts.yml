@@ -155,6 +155,15 @@ groups:
           description: 'The last push of {{ $labels.job }}{{ with $labels.instance }} on {{ . }}{{ end }} was not stored.'
           runbook_url: docs/runbooks.md#quorumgatelastpushfailed
 
+      - alert: QuorumgatePushOverdue
+        expr: push_overdue{job!=""} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A job that should have pushed has not.
+          description: 'The next push of {{ $labels.job }}{{ with $labels.instance }} on {{ . }}{{ end }} is overdue.'
+          runbook_url: docs/runbooks.md#quorumgatepushoverdue
+
       - alert: QuorumgateDiskFilling
         expr: |-
           quorumgate_disk_free_bytes{job="quorumgate"} < 2 * quorumgate_disk_reserve_bytes{job="quorumgate"}

@@ -17,11 +17,14 @@ use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::protobuf::write_delimited;
 use crate::exposition::wire::{MetricsIter, encode_metrics};
-use crate::group::{Group, PUSH_FAILURE_TIME, PUSH_TIME, drop_repeated_bounds};
+use crate::group::{Deadlines, Group, PUSH_FAILURE_TIME, PUSH_TIME, drop_repeated_bounds};
+use crate::period;
 
 /// Between two tries.
 pub(super) const PAUSE: Duration = Duration::from_millis(200);
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+const TTL: HeaderName = HeaderName::from_static("x-pushgateway-ttl");
+const EXPECT_EVERY: HeaderName = HeaderName::from_static("x-pushgateway-expect-every");
 /// The only form that has all that is stored: text knows no native histograms.
 const PROTOBUF: Format =
     Format { encoding: Encoding::ProtoDelimited, escaping: Escaping::AllowUtf8 };
@@ -51,7 +54,11 @@ impl Carrier {
     pub(super) async fn carry(&mut self, group: &Group, utf8_names: bool) -> Result<Fate, String> {
         let path = format!("/{}", group.key().push_path(utf8_names));
         let (body, content_type) = (Bytes::from(body_of(group)), PROTOBUF.content_type());
-        let headers = [(CONTENT_TYPE, &*content_type), (IDEMPOTENCY_KEY, &*self.key)];
+        let mut headers = vec![(CONTENT_TYPE, &*content_type), (IDEMPOTENCY_KEY, &*self.key)];
+        let Deadlines { ttl, expected, .. } = group.deadlines();
+        let (ttl, every) = (ttl.map(period::show), expected.map(|push| period::show(push.every)));
+        headers.extend(ttl.as_deref().map(|ttl| (TTL, ttl)));
+        headers.extend(every.as_deref().map(|every| (EXPECT_EVERY, every)));
         let deadline = Instant::now() + self.timeout;
         // One that hangs leaves time for the others.
         let share = self.timeout / u32::try_from(self.clients.len()).unwrap_or(u32::MAX).max(1);

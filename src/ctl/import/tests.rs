@@ -63,7 +63,7 @@ fn groups_are_told_apart_as_a_scrape_shows_them() {
 #[test]
 fn some_groups_need_no_push() {
     let (plain, foreign) = (key(&[("job", "a")]), key(&[("job", "a"), ("x.y", "")]));
-    let failed = Change::FailedPush { key: plain.clone(), reason: String::new() };
+    let failed = Change::FailedPush { key: plain.clone(), reason: String::new(), schedule: None };
     let fate = |change, is_there, utf8_names| {
         decided(after(change).groups().next().unwrap(), is_there, utf8_names)
     };

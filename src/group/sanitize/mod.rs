@@ -58,7 +58,7 @@ pub fn prepare_push(
     rules: &PushRules<'_>,
 ) -> Change {
     if families.iter().flat_map(|f| &f.metric).any(|m| m.timestamp_ms.is_some()) {
-        return Change::FailedPush { key, reason: TIMESTAMPS.to_owned() };
+        return Change::FailedPush { key, reason: TIMESTAMPS.to_owned(), schedule: None };
     }
     // Of families with the same name the last one counts. The push times are ours to tell.
     let mut by_name: BTreeMap<String, MetricFamily> =
@@ -76,8 +76,8 @@ pub fn prepare_push(
         .map(|family| prepare_family(&key, family, rules, &mut reasons))
         .collect();
     match reasons.into_text() {
-        Some(reason) => Change::FailedPush { key, reason },
-        None => Change::Push { key, mode, families },
+        Some(reason) => Change::FailedPush { key, reason, schedule: None },
+        None => Change::Push { key, mode, families, schedule: None },
     }
 }
 

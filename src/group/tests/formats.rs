@@ -15,7 +15,7 @@ fn native(path: &str, buckets: usize) -> Change {
         positive_delta: vec![0; buckets],
         ..Histogram::default()
     };
-    let Change::Push { key, mode, families } = put(path, "h 1\n") else { panic!() };
+    let Change::Push { key, mode, families, schedule } = put(path, "h 1\n") else { panic!() };
     let of = |family: &PushedFamily| {
         let mut metric = MetricsIter::new(&family.metrics).next().unwrap().decode().unwrap();
         (metric.untyped, metric.histogram) = (None, Some(histogram.into()));
@@ -28,7 +28,7 @@ fn native(path: &str, buckets: usize) -> Change {
         kind: MetricType::Histogram,
         metrics,
     };
-    Change::Push { key, mode, families: vec![family] }
+    Change::Push { key, mode, families: vec![family], schedule }
 }
 
 /// Its whole text would be 3 MB, on each replica and again at each start; of a larger one, gigabytes.

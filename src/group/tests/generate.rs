@@ -1,13 +1,15 @@
 //! Random sequences of changes over few names, so that they get into each other's way.
 
+use std::time::Duration;
+
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use super::{RULES, id, key};
+use super::{RULES, id, key, post};
 use crate::clock::UnixNanos;
 use crate::group::{
-    Batch, BatchFormat, Change, GroupingKey, Mutation, PushMode, StateLimits, Terms, is_showable,
-    prepare_push,
+    Batch, BatchFormat, Change, GroupingKey, Mutation, PushMode, Schedule, Selection, Selector,
+    StateLimits, Terms, is_showable, prepare_push,
 };
 use crate::pb::client::{
     Bucket, Gauge, Histogram, LabelPair, Metric, MetricFamily, MetricType, Quantile, Summary,
@@ -141,6 +143,23 @@ fn family() -> impl Strategy<Value = MetricFamily> {
     })
 }
 
+const BEGIN: i64 = 1_700_000_000_000_000_000;
+
+/// While the batches last, or far beyond.
+fn moment() -> impl Strategy<Value = UnixNanos> {
+    prop_oneof![0..40_i64, Just(9999)].prop_map(|steps| UnixNanos(BEGIN + steps * 300_000_000))
+}
+
+fn schedule() -> impl Strategy<Value = Schedule> {
+    let time =
+        || prop::option::weighted(0.25, pick(&[0, 300, 6000]).prop_map(Duration::from_millis));
+    (time(), time(), time()).prop_map(|(ttl, rule, expect_every)| Schedule {
+        ttl,
+        ttl_by_rule: rule.unwrap_or_default(),
+        expect_every,
+    })
+}
+
 pub(crate) fn change() -> impl Strategy<Value = Change> {
     let mode = pick(&[PushMode::Replace, PushMode::Merge, PushMode::Merge]);
     let push = (grouping_key(), mode, vec(family(), 0..4)).prop_map(|(key, mode, families)| {
@@ -150,8 +169,17 @@ pub(crate) fn change() -> impl Strategy<Value = Change> {
             change => change,
         }
     });
+    let selection =
+        (pick(&[r#"job="a""#, r#"z=~"1|2""#, r#"job!="b""#]), prop::option::of(moment())).prop_map(
+            |(text, before)| Selection { selectors: Selector::parse_all(&[text]).unwrap(), before },
+        );
+    // Most others are refused, and so expect no next one.
+    let sound = pick(&["a", "b/z=1", "c"]).prop_map(|path| post(path, ""));
+    let push = prop_oneof![3 => push, 1 => sound];
     prop_oneof![
-        30 => push,
+        30 => (push, schedule()).prop_map(|(push, schedule)| push.scheduled(schedule)),
+        4 => (moment(), 1..4_u32).prop_map(|(until, most)| Change::Expire { until, most }),
+        1 => selection.prop_map(Change::DeleteSelected),
         3 => grouping_key().prop_map(|key| Change::Delete { key }),
         1 => Just(Change::Wipe),
     ]
@@ -170,14 +198,18 @@ pub(crate) fn batches(len: std::ops::Range<usize>) -> impl Strategy<Value = Vec<
         (BatchFormat::V1, None),
         (BatchFormat::V2, None),
         (BatchFormat::V2, Some([1; 16])),
-        (BatchFormat::V2, Some([2; 16])),
+        (BatchFormat::V3, Some([2; 16])),
     ]);
     let batch = (step, limits, form, vec(mutation, 0..5));
     vec(batch, len).prop_map(|batches| {
-        let mut at = 1_700_000_000_000_000_000;
+        let mut at = BEGIN;
         let batch = |(step, limits, (format, hash_key), mutations)| {
             at += step * 300_000_000;
-            Batch { terms: Terms { format, hash_key, at: UnixNanos(at), limits }, mutations }
+            let agreed_at = (step == 4).then_some(UnixNanos(BEGIN));
+            Batch {
+                terms: Terms { format, hash_key, at: UnixNanos(at), agreed_at, limits },
+                mutations,
+            }
         };
         batches.into_iter().map(batch).collect()
     })

@@ -1,5 +1,6 @@
 //! Tests of the store as a whole.
 
+mod deadlines;
 mod exposition;
 mod formats;
 mod generate;
@@ -20,6 +21,7 @@ use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::text::parse::parse_text;
 use crate::exposition::wire::MetricsIter;
+use crate::group::agenda::Agenda;
 use crate::group::examine::label_bytes;
 use crate::group::{
     Batch, BatchFormat, Change, GroupStore, GroupingKey, HashKey, Mutation, Outcome, PushMode,
@@ -97,7 +99,7 @@ impl Fixture {
         let mutation = Mutation { id: id(self.next), change };
         let at = UnixNanos(self.next.cast_signed() * SECOND);
         let (format, hash_key) = (self.format, self.hash_key);
-        let terms = Terms { format, hash_key, at, limits };
+        let terms = Terms { format, hash_key, at, agreed_at: None, limits };
         let batch = Batch { terms, mutations: vec![mutation] };
         let mut outcomes = self.store.apply(self.next, &batch);
         self.next += 1;
@@ -175,6 +177,7 @@ pub(crate) fn assert_index(store: &GroupStore) {
             bytes += family.state_bytes();
         }
     }
+    assert_eq!(store.agenda, Agenda::of_all(store.groups.iter()));
     assert_eq!(store.index.len(), series);
     assert_eq!(view.series_count(), series as u64);
     assert_eq!(view.state_bytes(), bytes);

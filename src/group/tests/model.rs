@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use crate::clock::UnixNanos;
 use crate::exposition::wire::{MetricsIter, encode_metrics};
+use crate::group::overdue;
 use crate::group::refusal::{Reasons, about_metric};
 use crate::group::{
-    Batch, BatchFormat, Change, GroupingKey, Outcome, PUSH_FAILURE_TIME, PUSH_TIME, PushMode,
-    PushedFamily, RequestId, View,
+    Batch, BatchFormat, Change, Deadlines, GroupingKey, Outcome, PUSH_FAILURE_TIME, PUSH_OVERDUE,
+    PUSH_TIME, PushMode, PushedFamily, RequestId, Selection, View,
 };
 use crate::pb::client::{Gauge, LabelPair, Metric, MetricType};
 
@@ -25,6 +26,7 @@ pub(crate) struct Group {
     created: i64,
     succeeded: i64,
     failed: i64,
+    deadlines: Deadlines,
 }
 
 const MINUTE: i64 = 60_000_000_000;
@@ -71,17 +73,38 @@ impl Model {
     }
 
     fn change(&mut self, batch: &Batch, change: &Change) -> Outcome {
+        let schedule = change.schedule().copied().unwrap_or_default();
+        let now = batch.terms.agreed_at.unwrap_or(batch.terms.at);
+        let fail = |model: &mut Model, key, reason| {
+            let outcome = model.fail(batch, key, reason);
+            if let Some(group) = model.groups.get_mut(key) {
+                group.deadlines = group.deadlines.after_failure(&schedule, now);
+            }
+            outcome
+        };
         match change {
+            Change::Expire { until, most } => self.expire(*until, *most),
+            Change::DeleteSelected(Selection { selectors, before }) => {
+                self.groups.retain(|key, group| {
+                    before.is_some_and(|before| group.succeeded.max(group.failed) >= before.0)
+                        || !selectors.iter().any(|selector| selector.matches(key))
+                });
+            }
             Change::Wipe => self.groups.clear(),
             Change::Delete { key } => drop(self.groups.remove(key)),
-            Change::FailedPush { key, reason } => return self.fail(batch, key, reason.clone()),
-            Change::Push { key, mode, families } => {
+            Change::FailedPush { key, reason, .. } => return fail(self, key, reason.clone()),
+            Change::Push { key, mode, families, .. } => {
                 // The group as it would be, and the rest without it.
                 let mut next = self.groups.clone();
                 let old = next.remove(key);
                 let is_new = old.is_none();
                 let mut group = old.unwrap_or_else(|| self.new_group());
                 group.correct(self.last_at.0);
+                group.families.remove(PUSH_OVERDUE);
+                group.deadlines = group.deadlines.after_success(&schedule, now);
+                let expects = group.deadlines.expected.is_some();
+                let families =
+                    &if expects { overdue::among(key, families) } else { families.clone() };
                 if *mode == PushMode::Replace {
                     group.families.clear();
                 }
@@ -91,7 +114,7 @@ impl Model {
                 let mut others = next.clone();
                 others.insert(key.clone(), group.clone());
                 if let Some(reason) = self.check(batch, &others, (key, is_new), families) {
-                    return self.fail(batch, key, reason);
+                    return fail(self, key, reason);
                 }
                 for family in families {
                     group.families.insert(family.name.clone(), stored(family, self.last_at));
@@ -107,8 +130,31 @@ impl Model {
         Outcome::Applied
     }
 
+    fn expire(&mut self, until: UnixNanos, most: u32) {
+        for _ in 0..most {
+            let due = self
+                .groups
+                .iter()
+                .filter_map(|(key, it)| Some((it.deadlines.next()?, key.clone())));
+            let Some((_, key)) = due.min().filter(|(at, _)| *at <= until) else { return };
+            let mut group = self.groups.remove(&key).unwrap();
+            if group.deadlines.expires_at.is_none_or(|at| at > until) {
+                group.deadlines.expected.as_mut().unwrap().overdue = true;
+                let family = stored(&overdue::family(&key, true), self.last_at);
+                group.families.insert(PUSH_OVERDUE.to_owned(), family);
+                self.groups.insert(key, group);
+            }
+        }
+    }
+
     fn new_group(&self) -> Group {
-        Group { families: BTreeMap::new(), created: self.last_at.0, succeeded: 0, failed: 0 }
+        Group {
+            families: BTreeMap::new(),
+            created: self.last_at.0,
+            succeeded: 0,
+            failed: 0,
+            deadlines: Deadlines::default(),
+        }
     }
 
     fn fail(&mut self, batch: &Batch, key: &GroupingKey, reason: String) -> Outcome {
@@ -152,7 +198,7 @@ impl Model {
         let mut reasons = Reasons::default();
         let about = |name: &str, metric: &Metric, what: &str| {
             let mut metric = metric.clone();
-            if batch.terms.format == BatchFormat::V2 {
+            if batch.terms.format >= BatchFormat::V2 {
                 (metric.summary, metric.histogram) = (None, None);
             }
             about_metric(name, &metric, what)

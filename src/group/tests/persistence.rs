@@ -160,13 +160,13 @@ fn a_later_format_is_refused_by_name() {
     for item in store.view().items() {
         let mut value = item.value.to_vec();
         if &item.key[..] == b"m" {
-            assert_eq!(value[..2], [8, 2]);
-            value[1] = 3;
+            assert_eq!(value[..2], [8, 3]);
+            value[1] = 4;
         }
         restore.push(&item.key, &value).unwrap();
     }
     let error = restore.finish().unwrap_err();
-    assert_eq!(error.to_string(), "the state has format 3, this version reads formats up to 2");
+    assert_eq!(error.to_string(), "the state has format 4, this version reads formats up to 3");
 }
 
 #[test]

@@ -270,7 +270,12 @@ fn a_key_that_cannot_be_exposed_leaves_no_marker() {
     let mut fixture = Fixture::new();
     for change in [
         put("j/__name__=x", ""),
-        Change::Push { key: key("j/__x=1"), mode: PushMode::Merge, families: vec![] },
+        Change::Push {
+            key: key("j/__x=1"),
+            mode: PushMode::Merge,
+            families: vec![],
+            schedule: None,
+        },
     ] {
         assert!(matches!(fixture.apply(change), Outcome::Rejected(_)));
         assert_eq!(fixture.text(), "");
@@ -377,6 +382,7 @@ fn malformed_pushes_are_refused_without_a_trace() {
                 metrics: bytes::Bytes::copy_from_slice(metrics),
             })
             .collect(),
+        schedule: None,
     };
     let mut fixture = Fixture::new();
     for change in [
@@ -444,7 +450,8 @@ fn a_clock_that_was_wrong_is_forgotten() {
     let mut store = GroupStore::new(HASH_KEY);
     let year = 31_536_000;
     let good = || post("j", "a 1\n");
-    let bad = || Change::FailedPush { key: key("j"), reason: "a timestamp".to_owned() };
+    let bad =
+        || Change::FailedPush { key: key("j"), reason: "a timestamp".to_owned(), schedule: None };
     let pushes = [(year, good()), (year, bad()), (9, good()), (8, bad()), (10, good())];
     for ((at, change), index) in pushes.into_iter().zip(1..) {
         let mutations = vec![Mutation { id: id(index), change }];

@@ -13,6 +13,7 @@ use super::*;
 const RELEASED: &[(BatchFormat, &str)] = &[
     (BatchFormat::V1, include_str!("../../../tests/data/released/entries-1.txt")),
     (BatchFormat::V2, include_str!("../../../tests/data/released/entries-2.txt")),
+    (BatchFormat::V3, include_str!("../../../tests/data/released/entries-3.txt")),
 ];
 
 #[test]

@@ -32,7 +32,7 @@ proptest! {
 fn pushes_and_reasons_outlast_a_success_a_delete_and_a_new_key() {
     let mut fixture = Fixture::with([put("a/i=1", "m 1\n"), put("a/i=2", "m 1\n")]);
     let reason = format!("first{}last", "é".repeat(9000));
-    fixture.apply(Change::FailedPush { key: key("a/i=2"), reason });
+    fixture.apply(Change::FailedPush { key: key("a/i=2"), reason, schedule: None });
     fixture.apply(delete("a/i=1"));
     fixture.hash_key = Some([7; 16]);
     fixture.apply(put("a/i=2", "m 2\n"));

@@ -18,7 +18,7 @@ pub(in crate::http) fn answer(document: Vec<Bytes>) -> Reply {
 pub(in crate::http) fn failure(mut refusal: Reply, text: &str) -> Reply {
     let kind = match refusal.status() {
         StatusCode::BAD_REQUEST => "bad_data",
-        StatusCode::SERVICE_UNAVAILABLE => "unavailable",
+        StatusCode::SERVICE_UNAVAILABLE | StatusCode::CONFLICT => "unavailable",
         _ => "internal",
     };
     let mut json = JsonWriter::default();

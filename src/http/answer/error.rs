@@ -12,7 +12,7 @@ use crate::telemetry::{Refusal, discreet};
 pub(crate) enum ApiError {
     /// The path does not name a group.
     GroupingKey(String),
-    /// A parameter of the query makes no sense.
+    /// A parameter of the query, or a header of ours, makes no sense.
     Query(String),
     /// The body is not encoded the way it claims.
     Encoding(String),
@@ -88,6 +88,7 @@ impl ApiError {
                 | Unavailable::TooStale { .. }
                 | Unavailable::Fatal(_),
             ) => StatusCode::SERVICE_UNAVAILABLE,
+            ApiError::Unavailable(Unavailable::NotUpgraded(_)) => StatusCode::CONFLICT,
             ApiError::Internal(_) => StatusCode::INTERNAL_SERVER_ERROR,
         }
     }
@@ -163,6 +164,7 @@ impl ApiError {
             | ApiError::BodyCrumbled
             | ApiError::Parse(_)
             | ApiError::Rejected(_)
+            | ApiError::Unavailable(Unavailable::NotUpgraded(_))
             | ApiError::Internal(_) => None,
             ApiError::BodyTooSlow | ApiError::BodyInTheWay => Some(Refusal::BodyTooSlow),
             ApiError::BodyTooLarge(_) => Some(Refusal::BodyTooLarge),

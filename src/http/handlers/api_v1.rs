@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use http::StatusCode;
 
-use crate::clock::rfc3339;
+use crate::clock::{UnixNanos, rfc3339};
 use crate::exposition::wire::MetricsIter;
 use crate::group::{Group, StoredFamily, View};
 use crate::http::answer::document::{answer, begin_success};
@@ -70,6 +70,7 @@ pub(crate) fn write_groups(view: &View, lease: &mut Lease) -> Result<Vec<Bytes>,
 enum Member<'a> {
     Labels,
     LastPushSuccessful,
+    Deadline(UnixNanos),
     Family(&'a StoredFamily),
 }
 
@@ -79,6 +80,9 @@ fn write_group(json: &mut JsonWriter, group: &Group, lease: &mut Lease) -> Resul
         ("labels", Member::Labels),
         ("last_push_successful", Member::LastPushSuccessful),
     ]);
+    let deadlines = group.deadlines();
+    members.extend(deadlines.expires_at.map(|at| ("expires_at", Member::Deadline(at))));
+    members.extend(deadlines.expected.map(|push| ("expected_by", Member::Deadline(push.by))));
     members.extend(group.families().map(|family| (family.name(), Member::Family(family))));
     json.begin_object();
     for (name, member) in members {
@@ -86,6 +90,7 @@ fn write_group(json: &mut JsonWriter, group: &Group, lease: &mut Lease) -> Resul
         match member {
             Member::Labels => json.strings(group.key().labels()),
             Member::LastPushSuccessful => json.boolean(group.last_push_successful()),
+            Member::Deadline(at) => json.string(&rfc3339(at)),
             Member::Family(family) => write_family(json, family, lease)?,
         }
     }
@@ -136,7 +141,7 @@ mod tests {
             metrics: Bytes::new(),
         };
         let families = families.iter().map(pushed).collect();
-        let change = Change::Push { key, mode: PushMode::Merge, families };
+        let change = Change::Push { key, mode: PushMode::Merge, families, schedule: None };
         let mutations = vec![Mutation { id: RequestId([1; 16]), change }];
         let mut store = GroupStore::new([0; 16]);
         let at = UnixNanos(1_700_000_000_120_000_000);

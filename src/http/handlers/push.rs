@@ -16,7 +16,7 @@ use crate::http::edge::{Call, Edge, Stamp, offload};
 use crate::http::request::body::{BodyReader, Decoded, Encoded};
 use crate::http::request::path::PathLabels;
 use crate::http::request::weight::{label_bytes, parsed_bytes};
-use crate::http::request::{doubts, request_id};
+use crate::http::request::{doubts, request_id, schedule};
 use crate::http::router::{GroupRoute, GroupVerb};
 use crate::http::spans;
 use crate::limits::{ENTRY_BYTES_MAX, Limits};
@@ -37,6 +37,7 @@ pub(crate) async fn push(
     let options = &edge.options;
     let labels = PathLabels::parse(route, options.utf8_names)?;
     labels.check_limits(&options.limits)?;
+    let mut schedule = schedule::asked(&call.head.headers)?;
     let encoded = spans::end(Span::step("read body"), body.read_all().await)?;
     let content_type = call.head.headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
     let pushed = Pushed {
@@ -50,7 +51,11 @@ pub(crate) async fn push(
     };
     let deadline = edge.deadline(Call { waited: body.waited, ..call });
     // The lease is held until the change is committed: until then it is in memory.
-    let (change, _lease, mut warnings) = pushed.prepare(edge, encoded, deadline).await?;
+    let (mut change, _lease, mut warnings) = pushed.prepare(edge, encoded, deadline).await?;
+    if let Change::Push { key, .. } | Change::FailedPush { key, .. } = &change {
+        schedule.ttl_by_rule = options.ttl.of(key.job());
+    }
+    change.set_schedule(schedule);
 
     let id = request_id::of_group_change(call.head, route);
     let applied = edge.replica.propose(id, change, deadline).await?;
@@ -152,7 +157,7 @@ impl Pushed {
         drop(bytes);
         let rules = PushRules { labels_max: self.rules.labels_max, own: ALWAYS_SHOWN };
         match prepare_push(key, self.mode, families, &rules) {
-            Change::FailedPush { key, reason } if !is_showable(&key) => {
+            Change::FailedPush { key, reason, .. } if !is_showable(&key) => {
                 Err(ApiError::Rejected(reason))
             }
             change => {
@@ -193,6 +198,7 @@ mod tests {
         let push = |bytes: usize| Change::Push {
             key: GroupingKey::new([("job".to_owned(), "j".to_owned())]),
             mode: PushMode::Merge,
+            schedule: None,
             families: vec![PushedFamily {
                 name: "a".to_owned(),
                 help: String::new(),

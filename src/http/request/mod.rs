@@ -9,4 +9,6 @@ mod gobase64;
 pub(super) mod parameters;
 pub(super) mod path;
 pub(super) mod request_id;
+pub(super) mod schedule;
+pub(super) mod selection;
 pub(super) mod weight;

@@ -18,6 +18,25 @@ impl Parameters {
         Some(value.as_str()).filter(|value| !value.is_empty())
     }
 
+    /// Every value of a name, empty ones too.
+    pub(crate) fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
+        self.0.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str())
+    }
+
+    /// The value of a name that must not be there twice.
+    pub(crate) fn only<'a>(&'a self, name: &'a str) -> Result<Option<&'a str>, ApiError> {
+        let mut all = self.all(name);
+        let first = all.next();
+        all.next().map_or(Ok(first), |_| Err(ApiError::Query(format!("{name} is there twice"))))
+    }
+
+    /// For where a misspelt name would do harm.
+    pub(crate) fn none_but(&self, known: &[&str]) -> Result<(), ApiError> {
+        let unknown = self.0.iter().find(|(name, _)| !known.contains(&name.as_str()));
+        let Some((name, _)) = unknown else { return Ok(()) };
+        Err(ApiError::Query(format!("unknown parameter {name:?}: there are {}", known.join(", "))))
+    }
+
     pub(crate) fn number(&self, name: &str) -> Result<Option<usize>, ApiError> {
         let wrong = |_| ApiError::Query(format!("{name} must be a whole number, 0 or more"));
         self.text(name).map(|text| text.parse().map_err(wrong)).transpose()

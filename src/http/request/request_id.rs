@@ -25,6 +25,11 @@ pub(crate) fn of_wipe(request: &Parts) -> RequestId {
     of(request, &[b"wipe"])
 }
 
+/// The name of a deletion by selector.
+pub(crate) fn of_selection(request: &Parts) -> RequestId {
+    of(request, &[b"selection", request.uri.query().unwrap_or_default().as_bytes()])
+}
+
 /// The name of a change that is about to be proposed, which its line of the audit log gets too.
 fn of(request: &Parts, what: &[&[u8]]) -> RequestId {
     let id = made_of(request, what);

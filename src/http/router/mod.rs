@@ -50,6 +50,12 @@ pub(super) enum Route {
     ApiCluster,
     /// What each job costs, as JSON.
     ApiUsage,
+    /// Groups by selector, as JSON.
+    ApiGroups,
+    /// A request to delete groups by selector.
+    ApiDeleteGroups,
+    /// A preflight request for either, which is not granted: any page on the web could delete everything.
+    ApiGroupsOptions,
     /// The state as a snapshot file.
     ApiSnapshot,
     /// A request to change the membership.
@@ -181,6 +187,9 @@ impl Router {
         add("GET", Exact(at("/api/v1/metrics")), Route::ApiMetrics);
         add("GET", Exact(at("/api/v1/cluster")), Route::ApiCluster);
         add("GET", Exact(at("/api/v1/usage")), Route::ApiUsage);
+        add("GET", Exact(at("/api/v1/groups")), Route::ApiGroups);
+        add("DELETE", Exact(at("/api/v1/groups")), Route::ApiDeleteGroups);
+        add("OPTIONS", Exact(at("/api/v1/groups")), Route::ApiGroupsOptions);
         add("OPTIONS", Below(at("/api/v1/")), Route::ApiOptions);
         if admin_api {
             add("PUT", Exact(at("/api/v1/admin/wipe")), Route::ApiWipe);

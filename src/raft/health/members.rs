@@ -111,7 +111,7 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
         follows: reachable && hindrance.is_none(),
         since: since.map(|since| {
             let elapsed = i64::try_from(since.elapsed().as_nanos()).unwrap_or(i64::MAX);
-            UnixNanos(running.clock.now().0.saturating_sub(elapsed))
+            UnixNanos(running.time.clock.now().0.saturating_sub(elapsed))
         }),
         detail: hindrance.unwrap_or_default(),
         match_index,

@@ -58,7 +58,7 @@ fn facts(running: &Running, failure: Option<&str>, lobby: &Lobby) -> Facts {
     };
     let stopped = metrics.running_state.as_ref().err().map(ToString::to_string);
     Facts {
-        now: running.clock.now(),
+        now: running.time.clock.now(),
         failure: failure.map(str::to_owned).or(stopped),
         removed: lobby.removed.as_ref().map(|told| (told.by.clone(), told.remedy.clone())),
         joins,

@@ -11,13 +11,18 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::Instant;
 
-use crate::clock::UnixNanos;
-use crate::group::{BatchFormat, StateLimits, Terms};
+use crate::group::{BatchFormat, HashKey};
+use crate::period;
 use crate::raft::leader::contact::commit_known_to;
+use crate::raft::leader::view::Leader;
 use crate::raft::peers::watch::Watch;
 use crate::raft::runtime::random::random;
+use crate::raft::runtime::seldom::Seldom;
 use crate::raft::state::machine::Machine;
 use crate::raft::state::store::Raft;
+
+/// How long a change that needs the newest format waits for a member that has never answered.
+const PATIENCE: Duration = Duration::from_secs(2);
 
 /// Decides on the format of entries.
 pub(in crate::raft) struct Formats {
@@ -27,8 +32,55 @@ pub(in crate::raft) struct Formats {
     watch: Arc<Watch>,
     /// For how long all members must have known a format before it is written.
     downgrade_window: Duration,
-    /// Since when they have, as far as it was seen with each entry.
-    known_since: Mutex<Option<Instant>>,
+    upgrade: Mutex<Upgrade>,
+    said: Seldom,
+}
+
+#[derive(Default)]
+struct Upgrade {
+    /// Since when all members know the newest format.
+    known_since: Option<Instant>,
+    /// Whether the cluster began with this version, so that there is none to go back to.
+    is_new: bool,
+}
+
+/// How far an upgrade is.
+pub(in crate::raft) struct Seen {
+    written: Option<BatchFormat>,
+    /// Whether all is applied that leaders before this one have written.
+    is_current: bool,
+    /// The newest that all members know.
+    known: BatchFormat,
+    /// A member that does not know the newest, and one that has not said.
+    older: Option<String>,
+    unheard: Option<String>,
+    /// Whether such an answer may come any moment.
+    is_asking: bool,
+    window_left: Duration,
+    /// Whether a new cluster has begun in an old format only because a member was late. An entry in the
+    /// newest is due then, since the next leader could not tell that from an upgrade.
+    pub(in crate::raft) is_overdue: bool,
+}
+
+/// The format of the next entry.
+pub(in crate::raft) enum Choice {
+    Newest,
+    Older {
+        format: BatchFormat,
+        why: String,
+    },
+    /// It will be known in a moment.
+    Open,
+}
+
+impl Choice {
+    pub(in crate::raft) fn format(&self) -> Option<BatchFormat> {
+        match self {
+            Choice::Newest => Some(BatchFormat::NEWEST),
+            Choice::Older { format, .. } => Some(*format),
+            Choice::Open => None,
+        }
+    }
 }
 
 impl Formats {
@@ -45,41 +97,91 @@ impl Formats {
             machine: Arc::clone(machine),
             watch: Arc::clone(watch),
             downgrade_window,
-            known_since: Mutex::default(),
+            upgrade: Mutex::default(),
+            said: Seldom::default(),
         }
     }
 
-    /// What the next entry of this leader says of itself.
-    pub(in crate::raft) fn terms(&self, at: UnixNanos, limits: StateLimits) -> Terms {
-        let format = self.decide();
-        let lacks_key = format >= BatchFormat::V2 && !self.machine.has_hash_key();
-        Terms { format, hash_key: lacks_key.then(random), at, limits }
+    /// The key for the state's hashes that an entry of this format is to bring.
+    pub(in crate::raft) fn hash_key(&self, format: BatchFormat) -> Option<HashKey> {
+        (format >= BatchFormat::V2 && !self.machine.has_hash_key()).then(random)
     }
 
-    fn decide(&self) -> BatchFormat {
-        let written = self.machine.newest_format();
-        if written == Some(BatchFormat::NEWEST) {
-            return BatchFormat::NEWEST;
+    /// What can be written by this leader, or sent to it. `is_eager`: some change needs the newest format.
+    pub(in crate::raft) fn choose(&self, leader: &Leader, is_eager: bool) -> Choice {
+        let Some(seen) = self.look() else { return Choice::Newest };
+        let format = seen.written.unwrap_or(BatchFormat::V1).min(seen.known);
+        let why = match (seen.older, seen.unheard, leader) {
+            // An entry in an old format would cost a new cluster a whole window.
+            (_, _, Leader::Here(_)) if !seen.is_current && (is_eager || seen.written.is_none()) => {
+                return Choice::Open;
+            }
+            (Some(name), ..) => format!("the member {name} runs an older version"),
+            (None, _, Leader::At(_) | Leader::Unknown) => return Choice::Newest,
+            (None, Some(_), _) if is_eager && seen.is_asking => return Choice::Open,
+            (None, Some(name), _) => format!("the member {name} has not told its version"),
+            (None, None, _) if seen.window_left.is_zero() => return Choice::Newest,
+            (None, None, _) => format!(
+                "the way back to the version before is kept open for {} more; \
+                 --storage.downgrade-window=0 ends that",
+                period::show(Duration::from_secs(seen.window_left.as_secs() + 1))
+            ),
+        };
+        if is_eager && self.said.is_due("upgrade") {
+            tracing::warn!(err = why, "groups get no deadlines until the upgrade has ended");
         }
-        let (known, is_current) = {
+        Choice::Older { format, why }
+    }
+
+    /// Notes how far the upgrade is; `None`: it has ended. Every replica looks all the time, so that
+    /// neither a quiet day nor another leader makes the window longer.
+    pub(in crate::raft) fn look(&self) -> Option<Seen> {
+        if self.machine.newest_format() == Some(BatchFormat::NEWEST) {
+            return None;
+        }
+        let (members, is_current, leads) = {
             let metrics = self.raft.metrics();
             let metrics = metrics.borrow_watched();
-            let others = metrics.membership_config.nodes().filter(|(id, _)| **id != self.me);
-            let known = lowest(others.map(|(id, _)| self.watch.batch_format_max(*id)));
-            let commit = commit_known_to(&metrics.vote, metrics.local_committed);
-            (known, commit.is_some() && commit <= self.machine.applied_index())
+            // Before its own first entry there may be some of a leader of any version.
+            let is_current = commit_known_to(&metrics.vote, metrics.last_applied).is_some();
+            (
+                Arc::clone(&metrics.membership_config),
+                is_current,
+                metrics.current_leader == Some(self.me),
+            )
         };
-        let mut since = self.known_since.lock().unwrap_or_else(PoisonError::into_inner);
-        if known < BatchFormat::NEWEST {
-            *since = None;
-        } else {
-            since.get_or_insert_with(Instant::now);
-        }
-        let age = since.map(|since| since.elapsed());
-        // What is not applied yet may have been written by a leader of the version before.
-        let nothing_before = written.is_none() && is_current;
-        let settled = nothing_before || age.is_some_and(|age| age >= self.downgrade_window);
-        if settled { known } else { written.unwrap_or(BatchFormat::V1).min(known) }
+        let written = self.machine.newest_format();
+        let others = members.nodes().filter(|(id, _)| **id != self.me);
+        let told: Vec<_> =
+            others.map(|(id, one)| (*id, one, self.watch.batch_format_max(*id))).collect();
+        let first = |is_it: fn(Option<u32>) -> bool| {
+            told.iter().find(|(.., known)| is_it(*known)).map(|(_, one, _)| one.name.clone())
+        };
+        let older = first(|known| known.is_some_and(|it| it < BatchFormat::NEWEST.number()));
+        let known = lowest(told.iter().map(|(.., known)| *known));
+
+        let mut upgrade = self.upgrade.lock().unwrap_or_else(PoisonError::into_inner);
+        upgrade.is_new |= leads && is_current && written.is_none();
+        upgrade.is_new &= older.is_none();
+        let since = upgrade.known_since.unwrap_or_else(Instant::now);
+        upgrade.known_since = (known == BatchFormat::NEWEST).then_some(since);
+        let window = if upgrade.is_new { Duration::ZERO } else { self.downgrade_window };
+        (written < Some(BatchFormat::NEWEST)).then(|| Seen {
+            written,
+            is_current,
+            known,
+            older,
+            unheard: first(|known| known.is_none()),
+            is_asking: told.iter().any(|(id, .., known)| {
+                let silent = self.watch.hindered_since(*id);
+                known.is_none() && silent.is_none_or(|since| since.elapsed() < PATIENCE)
+            }),
+            window_left: window.saturating_sub(since.elapsed()),
+            is_overdue: upgrade.is_new
+                && leads
+                && written.is_some()
+                && known == BatchFormat::NEWEST,
+        })
     }
 }
 
@@ -97,7 +199,7 @@ mod tests {
     #[test]
     fn the_member_that_knows_least_decides() {
         for (members, expected) in [
-            (&[][..], BatchFormat::V2),
+            (&[][..], BatchFormat::NEWEST),
             (&[Some(2), Some(2)], BatchFormat::V2),
             (&[Some(2), Some(7)], BatchFormat::V2),
             (&[Some(2), Some(1)], BatchFormat::V1),

@@ -105,7 +105,10 @@ impl DiskSpace {
             Change::Push { .. } | Change::FailedPush { .. } => {
                 self.promise(mutation.encoded_len() as u64).map(Some)
             }
-            Change::Delete { .. } | Change::Wipe => Ok(None),
+            Change::Delete { .. }
+            | Change::Wipe
+            | Change::DeleteSelected(_)
+            | Change::Expire { .. } => Ok(None),
         }
     }
 

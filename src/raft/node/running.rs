@@ -29,9 +29,11 @@ use crate::raft::peers::connections::Peers;
 use crate::raft::peers::followers::{Followers, matched};
 use crate::raft::peers::incarnations::Incarnations;
 use crate::raft::peers::network::Network;
+use crate::raft::peers::time::AgreedTime;
 use crate::raft::peers::watch::Watch;
 use crate::raft::recovery::recovered::Recovered;
 use crate::raft::requests::committer::Committer;
+use crate::raft::requests::expiry;
 use crate::raft::requests::proposer::Proposer;
 use crate::raft::requests::reader::Reader;
 use crate::raft::runtime::blocking;
@@ -88,13 +90,13 @@ pub(in crate::raft) struct Running {
     pub(in crate::raft) log: Arc<RaftLog>,
     pub(in crate::raft) snapshots: Arc<Snapshots>,
     pub(in crate::raft) writer: StateWriter,
-    pub(in crate::raft) clock: Clock,
+    pub(in crate::raft) time: AgreedTime,
     /// Times that another leader was seen.
     pub(in crate::raft) leader_changes: AtomicU64,
     pub(in crate::raft) begun: Instant,
     pub(in crate::raft) disk_space: Arc<DiskSpace>,
     housekeeping: Housekeeping,
-    tasks: [AbortHandle; 5],
+    tasks: [AbortHandle; 6],
     pub(in crate::raft) folder: Arc<Folder>,
 }
 
@@ -127,18 +129,18 @@ impl Running {
         let disk_space = Arc::new(DiskSpace::new(limits.disk_free_bytes));
         let leader = LeaderView::new(raft.clone(), me, Arc::clone(&peers));
         let watch = Arc::new(Watch::start(raft.clone(), me, &peers, &folder, &machine));
-        let proposer = Proposer::start(Committer {
+        let committer = Arc::new(Committer {
             raft: raft.clone(),
             leader: leader.clone(),
             formats: Formats::new(&raft, me, &machine, &watch, options.downgrade_window),
-            clock: clock.clone(),
+            time: AgreedTime { raft: raft.clone(), me, watch: Arc::clone(&watch), clock },
             limits,
             disk_space: Arc::clone(&disk_space),
             metrics,
         });
-        let reader = Reader::start(raft.clone(), leader.clone(), Arc::clone(&followers));
+        let proposer = Proposer::start(Arc::clone(&committer));
         let transfer = Transfer::new(raft.clone(), me, Arc::clone(&watch));
-        let members = Members::new(raft.clone(), &peers, leader, transfer.clone(), voters);
+        let members = Members::new(raft.clone(), &peers, leader.clone(), transfer.clone(), voters);
         let (candidacy, stall) = (Candidacy::new(timing.election), Stall::default());
         let tasks = [
             autopilot::start(members.clone(), clean_up),
@@ -146,6 +148,7 @@ impl Running {
             candidacy.start(raft.clone()),
             heartbeat::start(raft.clone(), timing.heartbeat),
             stall.start(raft.clone()),
+            expiry::start(Arc::clone(&committer), proposer.clone(), Arc::clone(&machine)),
         ];
         let housekeeping = Housekeeper {
             raft: raft.clone(),
@@ -162,10 +165,10 @@ impl Running {
         .start();
         Ok(Running {
             identity,
+            reader: Reader::start(raft.clone(), leader, Arc::clone(&followers)),
             raft,
             peers,
             proposer,
-            reader,
             members,
             transfer,
             watch,
@@ -178,7 +181,7 @@ impl Running {
             log,
             snapshots,
             writer,
-            clock,
+            time: committer.time.clone(),
             leader_changes: AtomicU64::new(0),
             begun: Instant::now(),
             disk_space,

@@ -5,9 +5,7 @@ use std::path::Path;
 use openraft::vote::RaftLeaderId as _;
 
 use crate::clock::Clock;
-use crate::group::{
-    Batch, BatchFormat, GroupStore, Mutation, PushRules, RequestId, StateLimits, Terms,
-};
+use crate::group::{Batch, GroupStore, Mutation, PushRules, RequestId, StateLimits};
 use crate::persistence::{self, Past};
 use crate::raft::types::{LeaderId, LogId};
 use crate::storage::Identity;
@@ -48,9 +46,7 @@ pub(super) fn start(past: Past, identity: &Identity) -> Start {
         }
         let id = RequestId(u128::from(index).to_be_bytes());
         let mutations = vec![Mutation { id, change }];
-        // A replica of the version before may join.
-        let terms = Terms { format: BatchFormat::V1, ..Terms::new(at, StateLimits::default()) };
-        store.apply(index, &Batch { terms, mutations });
+        store.apply(index, &Batch::new(at, StateLimits::default(), mutations));
         last = index;
     }
     drop(store.take_dirty());

@@ -12,4 +12,5 @@ pub(super) mod followers;
 pub(super) mod incarnations;
 pub(super) mod network;
 pub(super) mod snapshot_transfer;
+pub(super) mod time;
 pub(super) mod watch;

@@ -10,6 +10,7 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, MissedTickBehavior};
 
+use crate::clock::UnixNanos;
 use crate::pb::v1;
 use crate::raft::runtime::blocking::aside;
 use crate::raft::state::machine::Machine;
@@ -33,6 +34,7 @@ const SILENT_FOR: Duration = Duration::from_secs(1);
 /// What a member last said.
 #[derive(Debug, Clone)]
 struct Report {
+    asked: Instant,
     at: Instant,
     answer: v1::IdentifyResponse,
 }
@@ -138,6 +140,14 @@ impl Watch {
         told.get(&node)?.last.as_ref().map(|report| report.answer.batch_format_max)
     }
 
+    /// What a member's clock shows now at least and at most, by what it said last, however long ago.
+    pub(super) fn clock(&self, node: u64) -> Option<(UnixNanos, UnixNanos)> {
+        let told = lock(&self.told);
+        let Report { asked, at, answer } = told.get(&node)?.last.as_ref()?;
+        let said = UnixNanos(answer.clock_nanos?);
+        Some((said.plus(at.elapsed()), said.plus(asked.elapsed())))
+    }
+
     /// Whether a member takes requests and has space on its disk.
     pub(in crate::raft) fn has_room(&self, node: u64) -> bool {
         self.report(node).is_ok_and(|told| told.ready && !told.disk_short)
@@ -179,8 +189,9 @@ impl Watcher {
             }
             let asking =
                 members.iter().map(|(id, member)| ask(&self.peers, &self.machine, *id, member));
+            let asked = Instant::now();
             let answers = join_all(asking).await;
-            self.note(&members, answers, committed, &known);
+            self.note(&members, asked, answers, committed, &known);
             if round % KEEP_ROUNDS == 0 {
                 self.keep(&mut known).await;
             }
@@ -199,6 +210,7 @@ impl Watcher {
     fn note(
         &self,
         members: &[(u64, Member)],
+        asked: Instant,
         answers: Vec<Result<v1::IdentifyResponse, CallError>>,
         committed: u64,
         known: &Known,
@@ -211,7 +223,7 @@ impl Watcher {
                 ..Told::default()
             });
             let was_there = told.last.is_some() && told.failure.is_none();
-            note(told, answer, committed);
+            note(told, asked, answer, committed);
             match &told.failure {
                 Some(failure) if was_there => {
                     tracing::warn!(
@@ -268,7 +280,12 @@ async fn ask(
     Ok(v1::IdentifyResponse { agrees, ..answer })
 }
 
-fn note(told: &mut Told, answer: Result<v1::IdentifyResponse, CallError>, committed: u64) {
+fn note(
+    told: &mut Told,
+    asked: Instant,
+    answer: Result<v1::IdentifyResponse, CallError>,
+    committed: u64,
+) {
     let now = Instant::now();
     match answer {
         Ok(answer) => {
@@ -279,7 +296,7 @@ fn note(told: &mut Told, answer: Result<v1::IdentifyResponse, CallError>, commit
                 false if is_new => Some(now),
                 false => told.hindered_since,
             };
-            told.last = Some(Report { at: now, answer });
+            told.last = Some(Report { asked, at: now, answer });
         }
         Err(err) => {
             if told.failure.replace(err.to_string()).is_none() {

@@ -57,6 +57,7 @@ fn fate_from_pb(proposed: v1::Proposed, detail: &mut String) -> Fate {
                 free: why.free_bytes,
                 needed: why.needed_bytes,
             })),
+            Kind::NotUpgraded => Fate::Decided(Err(Unavailable::NotUpgraded(why.detail))),
             kind => {
                 *detail = why.detail;
                 Fate::Again { proposed: kind == Kind::Unknown }
@@ -78,9 +79,13 @@ pub(in crate::raft) fn result_to_pb(result: Result<Applied, Unavailable>) -> v1:
                 | Unavailable::ShuttingDown
                 | Unavailable::Starting(_)
                 | Unavailable::TooStale { .. } => (Kind::NotProposed, (0, 0)),
+                Unavailable::NotUpgraded(_) => (Kind::NotUpgraded, (0, 0)),
                 Unavailable::DiskFull { free, needed } => (Kind::DiskFull, (free, needed)),
             };
-            let detail = unavailable.to_string();
+            let detail = match unavailable {
+                Unavailable::NotUpgraded(why) => why,
+                other => other.to_string(),
+            };
             Pb::Unavailable(v1::Unavailable { kind: kind.into(), detail, free_bytes, needed_bytes })
         }
     };

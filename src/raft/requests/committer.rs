@@ -10,14 +10,14 @@ use std::time::Duration;
 use openraft::errors::{ClientWriteError, RaftError};
 use tokio::time::{Instant, timeout_at};
 
-use crate::clock::Clock;
-use crate::group::{StateLimits, encode_batch, encode_mutation};
+use crate::group::{BatchFormat, Schedule, StateLimits, Terms, encode_batch, encode_mutation};
 use crate::limits::Limits;
 use crate::pb::v1;
 use crate::raft::error::Unavailable;
-use crate::raft::leader::format::Formats;
+use crate::raft::leader::format::{Choice, Formats};
 use crate::raft::leader::view::{Leader, LeaderPeer, LeaderView};
 use crate::raft::log::disk_space::DiskSpace;
+use crate::raft::peers::time::AgreedTime;
 use crate::raft::state::store::Raft;
 use crate::raft::transport::CallError;
 use crate::raft::types::{Command, convert};
@@ -37,7 +37,7 @@ pub(in crate::raft) struct Committer {
     pub(in crate::raft) raft: Raft,
     pub(in crate::raft) leader: LeaderView,
     pub(in crate::raft) formats: Formats,
-    pub(in crate::raft) clock: Clock,
+    pub(in crate::raft) time: AgreedTime,
     pub(in crate::raft) limits: Limits,
     pub(in crate::raft) disk_space: Arc<DiskSpace>,
     pub(in crate::raft) metrics: telemetry::Metrics,
@@ -51,15 +51,23 @@ impl Committer {
         self.metrics.observe_batch(waiting.len());
         loop {
             waiting = without_expired(waiting, &detail);
-            let Some(deadline) = waiting.iter().map(|w| w.deadline).max() else { return };
             let leader = self.leader.current();
+            let is_eager = waiting.iter().any(|w| w.mutation.change.format() > BatchFormat::V1);
+            let choice = self.formats.choose(&leader, is_eager);
+            if let Choice::Older { format, why } = &choice {
+                waiting = waiting.into_iter().filter_map(|one| within(one, *format, why)).collect();
+            }
+            let Some(deadline) = waiting.iter().map(|w| w.deadline).max() else { return };
             // What was forwarded is not forwarded again.
             for one in
                 waiting.iter_mut().filter(|w| !w.forwarded || !matches!(leader, Leader::At(_)))
             {
                 one.trail.heads_for(&leader);
             }
-            let attempt = self.attempt(leader, &waiting, deadline).await;
+            let attempt = match choice.format() {
+                Some(format) => self.attempt(leader, format, &waiting, deadline).await,
+                None => Attempt::again(waiting.len(), false, "the leader has not heard the others"),
+            };
             detail = attempt.detail;
             let mut left = Vec::new();
             for (mut one, fate) in waiting.into_iter().zip(attempt.fates) {
@@ -81,12 +89,18 @@ impl Committer {
         }
     }
 
-    async fn attempt(&self, leader: Leader, waiting: &[Waiting], deadline: Instant) -> Attempt {
+    async fn attempt(
+        &self,
+        leader: Leader,
+        format: BatchFormat,
+        waiting: &[Waiting],
+        deadline: Instant,
+    ) -> Attempt {
         let count = waiting.len();
         match leader {
             Leader::Here(me) => tokio::select! {
                 biased;
-                attempt = self.write_what_fits(waiting, deadline) => attempt,
+                attempt = self.write_what_fits(format, waiting, deadline) => attempt,
                 () = self.leader.replaced(Some(me)) => {
                     Attempt::again(count, true, "this replica has lost the lead")
                 }
@@ -113,12 +127,17 @@ impl Committer {
 
     /// Proposes to this replica's own log what its disk has room for. The leader's disk decides: the
     /// others make a quorum without a follower that has no room.
-    async fn write_what_fits(&self, waiting: &[Waiting], deadline: Instant) -> Attempt {
+    async fn write_what_fits(
+        &self,
+        format: BatchFormat,
+        waiting: &[Waiting],
+        deadline: Instant,
+    ) -> Attempt {
         let promises = waiting.iter().map(|w| self.disk_space.promise_for(&w.mutation));
         let promises: Vec<_> = promises.collect();
         let has_room = std::iter::zip(waiting, &promises).filter(|(_, promise)| promise.is_ok());
         let fitting: Vec<_> = has_room.map(|(w, _)| w).collect();
-        let written = self.write(&fitting, deadline).await;
+        let written = self.write(format, &fitting, deadline).await;
         let mut fates = written.fates.into_iter();
         let fate = |promise: Result<_, _>| match promise {
             Ok(_promise) => fates.next(),
@@ -127,7 +146,7 @@ impl Committer {
         Attempt { fates: promises.into_iter().filter_map(fate).collect(), detail: written.detail }
     }
 
-    async fn write(&self, waiting: &[&Waiting], deadline: Instant) -> Attempt {
+    async fn write(&self, format: BatchFormat, waiting: &[&Waiting], deadline: Instant) -> Attempt {
         let count = waiting.len();
         if count == 0 {
             return Attempt { fates: Vec::new(), detail: String::new() };
@@ -135,7 +154,9 @@ impl Committer {
         let Limits { groups, series, state_bytes, .. } = self.limits;
         let limits =
             StateLimits { groups: groups as u64, series: series as u64, bytes: state_bytes };
-        let terms = self.formats.terms(self.clock.now(), limits);
+        let (at, hash_key) = (self.time.clock.now(), self.formats.hash_key(format));
+        let agreed_at = self.time.instead_of(at).filter(|_| format >= BatchFormat::V3);
+        let terms = Terms { format, hash_key, at, agreed_at, limits };
         let mut batch = BatchSpan::of(waiting.iter().map(|w| &w.trail));
         let bytes = encode_batch(&terms, waiting.iter().map(|w| &w.mutation));
         batch.span.number("quorumgate.changes", count).number(key::BYTES, bytes.len());
@@ -166,6 +187,20 @@ impl Committer {
             }
         }
     }
+}
+
+/// Refuses what this format lacks. A push that has asked for nothing goes without the operator's rule.
+fn within(mut one: Waiting, format: BatchFormat, why: &str) -> Option<Waiting> {
+    let change = &mut one.mutation.change;
+    if change.format() <= format {
+        return Some(one);
+    }
+    if change.schedule().is_some_and(|schedule| !schedule.is_asked_for()) {
+        change.set_schedule(Schedule::default());
+        return Some(one);
+    }
+    one.decide(Err(Unavailable::NotUpgraded(why.to_owned())));
+    None
 }
 
 /// Whoever waited in vain learns what is known, and nothing more will be proposed for them.

@@ -6,6 +6,7 @@
 
 pub(super) mod attempt;
 pub(super) mod committer;
+pub(super) mod expiry;
 pub(super) mod proposer;
 pub(super) mod reader;
 mod trail;

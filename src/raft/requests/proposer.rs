@@ -29,9 +29,8 @@ pub(in crate::raft) struct Proposer {
 
 impl Proposer {
     /// Starts the proposing task; it ends when the last clone of the proposer is gone.
-    pub(in crate::raft) fn start(committer: Committer) -> Proposer {
+    pub(in crate::raft) fn start(committer: Arc<Committer>) -> Proposer {
         let (queue, waiting) = mpsc::channel(PROPOSE_QUEUE_LEN);
-        let committer = Arc::new(committer);
         tokio::spawn(run(waiting, move |batch| {
             let committer = Arc::clone(&committer);
             async move { committer.commit(batch).await }
@@ -201,7 +200,8 @@ mod tests {
         let (queue, mut incoming) = mpsc::channel(PROPOSE_QUEUE_LEN);
         let large = || {
             let key = GroupingKey::new([("job".to_owned(), "j".to_owned())]);
-            let change = Change::FailedPush { key, reason: "x".repeat(BATCH_BYTES_MAX) };
+            let change =
+                Change::FailedPush { key, reason: "x".repeat(BATCH_BYTES_MAX), schedule: None };
             Waiting { mutation: Mutation { id: RequestId([0; 16]), change }, ..waiting() }
         };
         for one in [waiting(), large(), waiting()] {

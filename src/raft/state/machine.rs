@@ -1,20 +1,23 @@
 //! The applied state, shared by the one task that changes it and all who read it.
 
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use bytes::Bytes;
 use openraft::EntryPayload;
 
-use crate::clock::Clock;
-use crate::group::{Batch, BatchFormat, Dirty, GroupStore, Terms, View};
+use crate::clock::{Clock, UnixNanos};
+use crate::group::{
+    Batch, BatchFormat, Dirty, Gone, GroupStore, Outcome, RequestId, Swept, Terms, View,
+};
 use crate::raft::runtime::{blocking, watch};
 use crate::raft::types::{Entry, Reply, StoredMembership};
 use crate::telemetry;
 use crate::trials::{self, Bug, Place};
 
+use super::deletions::Deletions;
 use super::digests::Digests;
 use super::last_applied::LastApplied;
 
@@ -27,6 +30,7 @@ pub(in crate::raft) struct Machine {
     /// For who must not wait while an entry is applied.
     newest_format: AtomicU32,
     has_hash_key: AtomicBool,
+    next_deadline: AtomicI64,
     metrics: telemetry::Metrics,
 }
 
@@ -34,11 +38,17 @@ struct State {
     store: GroupStore,
     last_applied: LastApplied,
     digests: Digests,
+    deletions: Deletions,
 }
 
 impl State {
     fn new(store: GroupStore, last_applied: LastApplied) -> State {
-        let mut state = State { store, last_applied, digests: Digests::default() };
+        let mut state = State {
+            store,
+            last_applied,
+            digests: Digests::default(),
+            deletions: Deletions::default(),
+        };
         state.note_digest();
         state
     }
@@ -68,6 +78,7 @@ impl Machine {
         let (applied, _) = watch::channel(last_applied.index());
         let view = store.view();
         let machine = Machine {
+            next_deadline: AtomicI64::new(next_deadline(&store)),
             state: Mutex::new(State::new(store, last_applied)),
             applied,
             newest_format: AtomicU32::new(0),
@@ -126,11 +137,9 @@ impl Machine {
         }
         let index = entry.log_id.index;
         let outcomes = batch.map(|batch| {
-            let outcomes = state.store.apply(index, &batch);
-            if self.newest_format() < Some(batch.terms.format) || batch.terms.hash_key.is_some() {
-                self.note_format(&state.store.view());
-            }
-            outcomes
+            let sweeps = batch.mutations.iter().any(|mutation| mutation.change.sweeps());
+            let mut apply = || self.apply_batch(&mut state, index, &batch);
+            if sweeps { blocking::in_place(apply) } else { apply() }
         });
         state.note_digest();
         drop(state);
@@ -141,6 +150,32 @@ impl Machine {
         Ok(Reply(outcomes))
     }
 
+    fn apply_batch(&self, state: &mut State, index: u64, batch: &Batch) -> Vec<Outcome> {
+        let outcomes = state.store.apply(index, batch);
+        if self.newest_format() < Some(batch.terms.format) || batch.terms.hash_key.is_some() {
+            self.note_format(&state.store.view());
+        }
+        self.next_deadline.store(next_deadline(&state.store), Ordering::Relaxed);
+        let Swept { expired, selected } = state.store.take_swept();
+        for key in expired {
+            self.metrics.observe_expired(key.job());
+        }
+        for (id, gone) in selected {
+            state.deletions.note(id, gone);
+        }
+        outcomes
+    }
+
+    /// The earliest deadline of a group, or the end of time.
+    pub(in crate::raft) fn next_deadline(&self) -> UnixNanos {
+        UnixNanos(self.next_deadline.load(Ordering::Relaxed))
+    }
+
+    /// What a deletion by selector took away, if it was applied here lately.
+    pub(in crate::raft) fn deleted(&self, id: RequestId) -> Option<Gone> {
+        self.lock().deletions.of(id)
+    }
+
     /// The newest format of a log entry in the state; `None`: there is none.
     pub(in crate::raft) fn newest_format(&self) -> Option<BatchFormat> {
         BatchFormat::of_number(self.newest_format.load(Ordering::Relaxed))
@@ -149,11 +184,6 @@ impl Machine {
     /// Whether the state's hashes have a key that clients do not know.
     pub(in crate::raft) fn has_hash_key(&self) -> bool {
         self.has_hash_key.load(Ordering::Relaxed)
-    }
-
-    /// How far the state is.
-    pub(in crate::raft) fn applied_index(&self) -> Option<u64> {
-        *self.applied.borrow()
     }
 
     /// Follows how far the state is.
@@ -213,9 +243,14 @@ impl Machine {
     pub(in crate::raft) fn replace(&self, store: GroupStore, last_applied: LastApplied) {
         let index = last_applied.index();
         self.note_format(&store.view());
+        self.next_deadline.store(next_deadline(&store), Ordering::Relaxed);
         *self.lock() = State::new(store, last_applied);
         self.applied.send_replace(index);
     }
+}
+
+fn next_deadline(store: &GroupStore) -> i64 {
+    store.next_deadline().map_or(i64::MAX, |at| at.0)
 }
 
 fn decode(index: u64, bytes: &Bytes) -> io::Result<Batch> {

@@ -3,6 +3,7 @@
 //! Promises: entries are applied in their order, each once, and every picture says which entry it ends
 //! with. Never: does a read or a disk hold up applying, or is an entry skipped that makes no sense.
 
+mod deletions;
 mod digests;
 pub(super) mod last_applied;
 pub(super) mod machine;

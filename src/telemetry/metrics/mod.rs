@@ -22,6 +22,7 @@ pub(crate) use labels::{Handler, Refusal, Trouble};
 use summary::Summary;
 pub use table::own_families;
 
+use crate::limits::{EXPIRED_JOBS_MAX, USAGE_NAME_BYTES_MAX};
 use crate::pb::client::MetricFamily;
 
 /// Figures about the replicated state and the disk, taken by the replica at one moment.
@@ -99,6 +100,8 @@ struct Inner {
     in_flight: AtomicU64,
     refused: [AtomicU64; Refusal::ALL.len()],
     redirected_changes: AtomicU64,
+    /// Groups by their jobs.
+    expired: Mutex<BTreeMap<String, u64>>,
     failed_scrapes: AtomicU64,
     log_append_entries: Histogram,
     proposal_mutations: Histogram,
@@ -141,6 +144,7 @@ impl Metrics {
                 in_flight: AtomicU64::new(0),
                 refused: Refusal::ALL.map(|_| AtomicU64::new(0)),
                 redirected_changes: AtomicU64::new(0),
+                expired: Mutex::default(),
                 failed_scrapes: AtomicU64::new(0),
                 log_append_entries: Histogram::of_counts(),
                 proposal_mutations: Histogram::of_counts(),
@@ -200,6 +204,14 @@ impl Metrics {
     /// Counts a push or delete that was sent elsewhere because of its path.
     pub(crate) fn observe_redirected_change(&self) {
         self.inner.redirected_changes.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts a group that went because its time was up.
+    pub(crate) fn observe_expired(&self, job: &str) {
+        let (name, _) = job.split_at(job.floor_char_boundary(USAGE_NAME_BYTES_MAX));
+        let mut jobs = lock(&self.inner.expired);
+        let has_room = jobs.len() < EXPIRED_JOBS_MAX || jobs.contains_key(name);
+        *jobs.entry(if has_room { name } else { "" }.to_owned()).or_default() += 1;
     }
 
     /// Records how many entries one append brought to the Raft log.

@@ -132,6 +132,10 @@ static TABLE: &[Row] = &[
         one_gauge(Some(double(s.state.families)))
     }),
     gauge("quorumgate_groups", "Groups stored.", |s| one_gauge(Some(double(s.state.groups)))),
+    counter("quorumgate_groups_expired_total", "Groups of each job that have expired.", |s| {
+        let jobs = lock(&s.inner.expired);
+        jobs.iter().map(|(job, n)| counter_metric(&[("pushed_job", job)], double(*n))).collect()
+    }),
     gauge(
         "quorumgate_has_leader",
         "Whether this replica reaches a leader that a quorum follows (1) or not (0).",

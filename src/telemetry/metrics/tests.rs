@@ -33,6 +33,7 @@ fn busy() -> Metrics {
     metrics.observe_refusal(Refusal::DiskFull);
     metrics.observe_log_append(3);
     metrics.observe_batch(64);
+    metrics.observe_expired("j");
     metrics.set_reloaded("web", true);
     metrics.set_certificate_end("web", Some(1));
     for observe in [

@@ -12,6 +12,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
     ("clock", &[], &[]),
     ("limits", &[], &[]),
     ("pattern", &[], &[]),
+    ("period", &["limits"], &[]),
     ("reload", &["limits", "telemetry"], &["tracing"]),
     ("tls", &["limits", "clock", "reload", "telemetry"], &["tokio", "tracing"]),
     ("trials", &[], &["fail"]),
@@ -26,7 +27,17 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
     ),
     (
         "raft",
-        &["limits", "pb", "clock", "trials", "group", "persistence", "storage", "telemetry"],
+        &[
+            "limits",
+            "pb",
+            "clock",
+            "trials",
+            "group",
+            "period",
+            "persistence",
+            "storage",
+            "telemetry",
+        ],
         &["openraft", "tokio", "tracing", "rand", "prost"],
     ),
     (
@@ -41,6 +52,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
             "raft",
             "telemetry",
             "pattern",
+            "period",
             "reload",
             "tls",
         ],
@@ -52,7 +64,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
         &["tonic", "hyper", "hyper_util", "tokio", "tracing"],
     ),
     ("config", &["limits", "telemetry", "tls"], &[]),
-    ("cli", &["limits", "config", "telemetry", "tls"], &[]),
+    ("cli", &["limits", "config", "period", "telemetry", "tls"], &[]),
     (
         "ctl",
         &[
@@ -64,6 +76,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
             "grpc",
             "limits",
             "pb",
+            "period",
             "raft",
             "reload",
             "tls",

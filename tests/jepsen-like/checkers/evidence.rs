@@ -9,6 +9,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::Estate;
+use crate::history::sweeps::Sweep;
 
 /// Everything that a verdict needs and the history does not have. What the runner does not know it
 /// leaves empty, and the property that needs it is skipped.
@@ -47,6 +48,9 @@ pub(crate) struct Evidence {
     /// What their signs of health said meanwhile, in order of time for each replica.
     #[serde(default)]
     pub(crate) signs: Vec<Sign>,
+    /// What the clients beside the load did and saw.
+    #[serde(default)]
+    pub(crate) sweeps: Vec<Sweep>,
     /// What a run of this kind must have had to prove anything.
     pub(crate) due: Due,
     /// Of a run in which an operator was at work.

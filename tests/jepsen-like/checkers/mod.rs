@@ -27,6 +27,7 @@ mod same_bytes;
 mod same_digest;
 mod search;
 mod signs;
+mod sweeps;
 mod verdict;
 mod way_out;
 mod zones;
@@ -52,7 +53,7 @@ enum Checked {
 type Checker = fn(&Case<'_>) -> Finding;
 
 /// All checkers, the ones that say most first.
-const CHECKERS: [(&str, Checker); 20] = [
+const CHECKERS: [(&str, Checker); 21] = [
     (no_lost_push::NAME, no_lost_push::check),
     (one_truth::NAME, one_truth::check),
     (one_cluster::NAME, one_cluster::check),
@@ -65,6 +66,7 @@ const CHECKERS: [(&str, Checker); 20] = [
     (same_bytes::NAME, same_bytes::check),
     (monotone_reads::NAME, monotone_reads::check),
     (push_times::NAME, push_times::check),
+    (sweeps::NAME, sweeps::check),
     (same_digest::NAME, same_digest::check),
     (heals::NAME, heals::check),
     (answers::NAME, answers::check),

@@ -6,6 +6,7 @@
 
 mod file;
 mod request;
+pub(crate) mod sweeps;
 
 pub(crate) use request::{Request, requests};
 

@@ -121,8 +121,12 @@ pub(crate) fn load_of(kind: Kind, replicas: usize) -> (u32, u32) {
         Kind::Large if replicas > 3 => (2, 4),
         Kind::Large => (8, 4),
         Kind::Churn => (200, 10),
-        Kind::Puts | Kind::Mix | Kind::Set | Kind::Inconsistent | Kind::Retries | Kind::Reads => {
-            (150, 8)
-        }
+        Kind::Puts
+        | Kind::Expiry
+        | Kind::Mix
+        | Kind::Set
+        | Kind::Inconsistent
+        | Kind::Retries
+        | Kind::Reads => (150, 8),
     }
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use crate::artifacts;
 use crate::checkers::{self, Digest, Due, Estate, Evidence, Resources, Usage};
 use crate::history::History;
+use crate::history::sweeps::Sweep;
 use crate::nemesis::mixed;
 use crate::place::{self, sweep};
 use crate::places;
@@ -19,7 +20,7 @@ use crate::say;
 use crate::schedule::Schedule;
 use crate::support::{eventually, tools};
 use crate::watch::{self, Watch, nanos};
-use crate::workload::{self, Kind, Load, Running, Target};
+use crate::workload::{self, Kind, Load, Running, Sweepers, Target};
 use crate::world::{Service, Setup, World};
 use conduct::{Conduct, Conductor};
 pub(crate) use report::{Report, Result as End};
@@ -137,6 +138,7 @@ struct Seen {
     /// What replicas said while it ran.
     told: watch::Seen,
     estate: Option<Estate>,
+    sweeps: Vec<Sweep>,
 }
 
 struct Trial<'a> {
@@ -176,6 +178,9 @@ impl Trial<'_> {
             leave(folder, &running.stop(), &evidence)?;
             return Err(why);
         }
+        // The version before has no deadlines.
+        let sweeps = self.kind == Kind::Expiry && self.schedule.nemesis != "mixed-versions";
+        let sweepers = sweeps.then(|| Sweepers::start(&targets, self.world.epoch));
         std::thread::sleep(CALM);
         let before = usage(self.world);
         let start = self.world.now().saturating_sub(CALM);
@@ -183,10 +188,13 @@ impl Trial<'_> {
 
         self.world.heal();
         if self.world.operated {
+            // Only the load is judged, since the operator may have left nobody who serves.
+            drop(sweepers);
             return self.settle(folder, running, watch, (before, conduct));
         }
         let service = self.world.await_service(HEAL_LIMIT);
         std::thread::sleep(CALM);
+        let sweeps = sweepers.map(Sweepers::stop).unwrap_or_default();
         let mut history = running.stop();
         let quiet = self.world.now();
         let level = self.world.await_level(LEVEL_LIMIT);
@@ -197,7 +205,7 @@ impl Trial<'_> {
         self.judge(
             folder,
             &history,
-            Seen { before, conduct, service, level, levelled, told, estate: None },
+            Seen { before, conduct, service, level, levelled, told, estate: None, sweeps },
         )
     }
 
@@ -233,13 +241,14 @@ impl Trial<'_> {
             level: Ok(Vec::new()),
             levelled: Duration::ZERO,
             told,
+            sweeps: Vec::new(),
             estate: Some(Estate { founders, deeds, put_right, stands }),
         };
         self.judge(folder, &history, seen)
     }
 
     fn judge(self, folder: &Path, history: &History, seen: Seen) -> Result<Report, String> {
-        let Seen { before, conduct, service, level, levelled, told, estate } = seen;
+        let Seen { before, conduct, service, level, levelled, told, estate, sweeps } = seen;
         let mut report = Report::new(self.schedule, self.world.no_namespaces().map(str::to_owned));
         report.count(history);
         report.leader_changes = watch::leader_changes(&told.sightings);
@@ -279,6 +288,7 @@ impl Trial<'_> {
             sightings: told.sightings,
             signs: told.signs,
             estate,
+            sweeps,
             problems: report.problems.iter().chain(&report.misdeeds).cloned().collect(),
         };
         leave(folder, history, &evidence)?;
@@ -296,7 +306,9 @@ impl Trial<'_> {
         let scrapes = match self.kind {
             Kind::Reads => operations,
             Kind::Set | Kind::Large | Kind::Churn => self.schedule.seconds,
-            Kind::Puts | Kind::Mix | Kind::Inconsistent | Kind::Retries => operations / 5,
+            Kind::Puts | Kind::Expiry | Kind::Mix | Kind::Inconsistent | Kind::Retries => {
+                operations / 5
+            }
         };
         let failed_pushes = if self.kind == Kind::Inconsistent { operations / 80 } else { 0 };
         let longest = conduct.faults.iter().map(|fault| fault.to - fault.from).max();

@@ -9,6 +9,7 @@ mod oracle;
 mod plain;
 mod signs;
 mod simulate;
+mod sweeps;
 
 use std::cell::Cell;
 use std::time::Instant;
@@ -319,6 +320,7 @@ fn all() -> Vec<Test> {
         test("faults::damage", faults::damage),
         test("faults::panics", faults::panics),
         test("faults::refusals", faults::refusals),
+        test("sweeps::each_fault_is_named", sweeps::each_fault_is_named),
         test("signs::right", signs::right),
         test("estate::excused", || many(BROKEN_CASES, &scripts(Style::Puts), estate::excused)),
     ];

@@ -19,10 +19,12 @@ pub(crate) enum Kind {
     Reads,
     /// W8: ten thousand groups that come and go.
     Churn,
+    /// W9: W1, and beside it groups that expire or are deleted by selector.
+    Expiry,
 }
 
 /// Number, kind, word.
-const NAMES: [(&str, Kind, &str); 8] = [
+const NAMES: [(&str, Kind, &str); 9] = [
     ("W1", Kind::Puts, "puts"),
     ("W2", Kind::Mix, "mix"),
     ("W3", Kind::Set, "set"),
@@ -31,6 +33,7 @@ const NAMES: [(&str, Kind, &str); 8] = [
     ("W6", Kind::Retries, "retries"),
     ("W7", Kind::Reads, "reads"),
     ("W8", Kind::Churn, "churn"),
+    ("W9", Kind::Expiry, "expiry"),
 ];
 
 impl Kind {

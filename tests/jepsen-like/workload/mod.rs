@@ -8,6 +8,7 @@ mod client;
 mod kind;
 mod plan;
 mod source;
+mod sweepers;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -19,6 +20,7 @@ use crate::history::{Action, History, Op, Outcome};
 use client::Shared;
 pub(crate) use kind::Kind;
 use source::Source;
+pub(crate) use sweepers::Sweepers;
 
 /// How long a client waits for an answer: longer than a replica may take to say that it cannot serve.
 const PATIENCE: Duration = Duration::from_millis(1500);

@@ -53,7 +53,7 @@ impl Plan {
     /// The next step, `now` nanoseconds after the epoch.
     pub(super) fn step(&mut self, now: u64) -> Step {
         let action = match self.kind {
-            Kind::Puts => self.one_of(now, 400, &[(1000, Plan::put)]),
+            Kind::Puts | Kind::Expiry => self.one_of(now, 400, &[(1000, Plan::put)]),
             Kind::Mix => {
                 self.one_of(now, 250, &[(450, Plan::put), (350, Plan::post), (200, Plan::delete)])
             }
@@ -113,7 +113,7 @@ impl Plan {
 
     fn group(&mut self, now: u64) -> Group {
         match self.kind {
-            Kind::Puts | Kind::Reads => {
+            Kind::Puts | Kind::Expiry | Kind::Reads => {
                 Arc::from(format!("g{}-{}", self.crew, self.random.below(HOT_GROUPS)))
             }
             Kind::Mix | Kind::Inconsistent | Kind::Retries => {

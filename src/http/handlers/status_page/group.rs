@@ -6,7 +6,7 @@ use super::room::{Room, shortened};
 use super::scene::{Content, Scene};
 use super::shown::{Labels, Moment, count, job_first, link, size};
 use crate::clock::UnixNanos;
-use crate::group::{Group, GroupingKey};
+use crate::group::{Deadlines, Group, GroupingKey};
 use crate::http::answer::error::ApiError;
 
 /// Sets the labels in a query apart from its other parameters.
@@ -21,6 +21,9 @@ pub(super) struct Facts {
     pub(super) failure: Option<Moment>,
     pub(super) reason: Option<String>,
     pub(super) failed: bool,
+    pub(super) expires: Option<Moment>,
+    pub(super) expected: Option<Moment>,
+    pub(super) overdue: bool,
     pub(super) series: String,
     pub(super) size: String,
 }
@@ -34,6 +37,7 @@ impl Facts {
         room.take_block();
         room.take(&link);
         room.take(&delete_path);
+        let Deadlines { expires_at, expected, .. } = group.deadlines();
         Facts {
             labels: Labels::of(job_first(key), room),
             link,
@@ -43,6 +47,9 @@ impl Facts {
             failure: group.push_failure_time().map(|at| Moment::of(at, now)),
             reason: group.failure_reason().map(str::to_owned),
             failed: !group.last_push_successful(),
+            expires: expires_at.map(|at| Moment::of_deadline(at, now)),
+            expected: expected.map(|push| Moment::of_deadline(push.by, now)),
+            overdue: expected.is_some_and(|push| push.overdue),
             series: count(group.series()),
             size: size(group.bytes()),
         }

@@ -10,6 +10,7 @@ use http::StatusCode;
 use http::header::{CONTENT_SECURITY_POLICY, HOST, REFERRER_POLICY};
 use tokio::time::Instant;
 
+use super::groups::in_turn;
 use crate::clock::Clock;
 use crate::group::View;
 use crate::http::answer::error::ApiError;
@@ -21,6 +22,7 @@ use crate::limits::PAGE_QUORUM_WAIT;
 use crate::raft::Consistency;
 
 mod about;
+mod cleanup;
 mod cluster;
 mod commands;
 mod family;
@@ -49,6 +51,7 @@ type Show = fn(&Scene<'_>) -> Result<Content, ApiError>;
 const VIEWS: &[(&str, Show)] = &[
     ("groups", groups::show),
     ("group", group::show),
+    ("cleanup", cleanup::show),
     ("jobs", jobs::show),
     ("status", about::status),
     ("help", about::help),
@@ -74,7 +77,8 @@ pub(crate) async fn status_page(edge: &Edge, call: Call<'_>) -> Result<Reply, Ap
     let options = edge.options.clone();
     let host = call.head.headers.get(HOST).and_then(|host| host.to_str().ok());
     let base = commands::base(&options, host);
-    let rendered = offload(true, move || {
+    let has_selector = parameters.text("match").is_some();
+    let render = move || {
         let now = Clock::System.now();
         let scene = Scene { view: &view, options: &options, parameters, base, now };
         let content = content(&scene)?;
@@ -82,8 +86,12 @@ pub(crate) async fn status_page(edge: &Edge, call: Call<'_>) -> Result<Reply, Ap
         let status = if content.found { StatusCode::OK } else { StatusCode::NOT_FOUND };
         let html = Frame { nonce, confirmed, cluster, content }.render();
         html.map(|html| (status, html)).map_err(|error| ApiError::Internal(error.to_string()))
-    });
-    let (status, html) = rendered.await??;
+    };
+    let (status, html) = if has_selector {
+        in_turn(edge, call, render).await?
+    } else {
+        offload(true, render).await??
+    };
     let mut lease = edge.answer_lease();
     lease.grow_to(html.len()).map_err(|Exhausted| ApiError::OutOfAnswerMemory)?;
     let mut reply = reply::with_frames(status, Some(HTML), vec![Bytes::from(html)]);

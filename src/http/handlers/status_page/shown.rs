@@ -60,11 +60,12 @@ impl Labels {
 #[derive(askama::Template)]
 #[template(
     ext = "html",
-    source = r#"<time datetime="{{ exact }}" title="{{ exact }}">{{ age }} ago</time>"#
+    source = r#"<time datetime="{{ exact }}" title="{{ exact }}">{% if ahead %}in {{ age }}{% else %}{{ age }} ago{% endif %}</time>"#
 )]
 pub(super) struct Moment {
     pub(super) exact: String,
     pub(super) age: String,
+    ahead: bool,
 }
 
 impl Moment {
@@ -75,7 +76,17 @@ impl Moment {
             seconds @ 7200..172_800 => format!("{} h", seconds / 3600),
             seconds => format!("{} days", seconds / 86_400),
         };
-        Moment { exact: rfc3339(UnixNanos(at.0 - at.0.rem_euclid(1_000_000_000))), age }
+        Moment {
+            exact: rfc3339(UnixNanos(at.0 - at.0.rem_euclid(1_000_000_000))),
+            age,
+            ahead: false,
+        }
+    }
+
+    /// One that may be still to come.
+    pub(super) fn of_deadline(at: UnixNanos, now: UnixNanos) -> Moment {
+        let age = Moment::of(at.min(now), at.max(now)).age;
+        Moment { age, ahead: at > now, ..Moment::of(at, now) }
     }
 }
 

@@ -19,6 +19,7 @@ fn options() -> Options {
         enable_lifecycle: false,
         enable_admin_api: false,
         utf8_names: true,
+        ttl: crate::http::TtlRules::default(),
         checked: true,
         inline_self_metrics: false,
         stale_reads: false,

@@ -1,6 +1,7 @@
 //! Clients that push, scrape and retry, and what they were told.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -9,7 +10,8 @@ use tokio::time::Instant;
 
 use super::super::{id, push};
 use super::world::{NODES, World};
-use crate::group::{Change, GroupingKey, Outcome, RequestId, View};
+use crate::clock::UnixNanos;
+use crate::group::{Change, GroupingKey, Outcome, RequestId, Schedule, Selection, Selector, View};
 use crate::raft::replica::{Consistency, Replica};
 
 /// How long a client waits.
@@ -23,6 +25,10 @@ pub(super) struct Shown {
     pub(super) metrics: Option<Bytes>,
     pub(super) succeeded: Option<i64>,
     pub(super) failed: Option<i64>,
+    pub(super) ttl: Option<Duration>,
+    pub(super) expires: Option<i64>,
+    /// How often a push is expected, by when, and whether it is overdue.
+    pub(super) expected: Option<(Duration, i64, bool)>,
 }
 
 pub(super) type Groups = BTreeMap<String, Shown>;
@@ -70,6 +76,9 @@ pub(super) fn shown(view: &View) -> Groups {
             metrics: metrics.map(|family| Bytes::copy_from_slice(&family.metrics())),
             succeeded: group.times.succeeded.map(|at| at.0),
             failed: group.times.failed.map(|at| at.0),
+            ttl: group.deadlines().ttl,
+            expires: group.deadlines().expires_at.map(|at| at.0),
+            expected: group.deadlines().expected.map(|push| (push.every, push.by.0, push.overdue)),
         };
         (name(group.key()), shown)
     });
@@ -120,11 +129,28 @@ impl Client {
         let value = number as f64;
         let change = match kind {
             4 | 5 => push(&format!("own{number}"), value),
-            6 => Change::FailedPush { key: key(hot), reason: "no sense".to_owned() },
+            6 => {
+                Change::FailedPush { key: key(hot), reason: "no sense".to_owned(), schedule: None }
+            }
             7 if self.world.random.below(3) == 0 => Change::Delete { key: key(hot) },
+            7 if self.world.random.below(3) == 0 => Change::DeleteSelected(self.selection()),
             _ => push(&hot, value),
         };
-        (id(number), change)
+        let has_deadlines = matches!(kind, 5 | 6 | 8) && self.world.random.permille(500);
+        (id(number), if has_deadlines { change.scheduled(self.schedule()) } else { change })
+    }
+
+    fn schedule(&self) -> Schedule {
+        let random = &self.world.random;
+        let time = || random.permille(500).then(|| Duration::from_millis(100 * random.below(8)));
+        Schedule { ttl: time(), ttl_by_rule: time().unwrap_or_default(), expect_every: time() }
+    }
+
+    /// The groups whose names end in 1 or 2, or the older ones of these.
+    fn selection(&self) -> Selection {
+        let now = UnixNanos(self.world.nodes()[0].clock.load(Ordering::Relaxed));
+        let before = self.world.random.permille(500).then(|| now.minus(Duration::from_millis(300)));
+        Selection { selectors: Selector::parse_all(&[r#"job=~"[a-z0-9]*[12]""#]).unwrap(), before }
     }
 
     /// Whether there was an answer.

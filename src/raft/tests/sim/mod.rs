@@ -11,6 +11,7 @@
 //! runs n seeds from a random one, `SIM_SEED=s` one.
 
 mod clients;
+mod clocks;
 mod disk;
 mod far;
 mod forming;
@@ -32,6 +33,7 @@ mod world;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use clients::{Client, History};
@@ -39,6 +41,8 @@ pub(in crate::raft) use disk::HandsOn;
 pub(crate) use runtime::Runtime;
 use story::{Story, tell};
 use world::{NODES, World};
+
+use crate::raft::replica::Replica;
 
 /// What a run without other wishes tries.
 const SEEDS: u64 = 60;
@@ -187,7 +191,16 @@ async fn heal(world: &World, history: &History) -> Duration {
             world.broken(format!("a read at replica {index} fails after all faults"));
         }
     }
-    begun.elapsed()
+    let healed_after = begun.elapsed();
+    let mut clocks: Vec<_> =
+        world.nodes().iter().map(|it| it.clock.load(Ordering::Relaxed)).collect();
+    clocks.sort_unstable();
+    let has_swept = |(replica, _): (Replica, _)| {
+        replica.running().is_ok_and(|it| it.machine.next_deadline().0 > clocks[NODES / 2])
+    };
+    let all_have = || (0..NODES).filter_map(|index| world.replica(index)).all(has_swept);
+    until(world, HEALING, "to act on the deadlines that most clocks have passed", all_have).await;
+    healed_after
 }
 
 /// Whether all replicas run, are ready, and know each other as the voters.

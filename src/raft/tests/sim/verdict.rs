@@ -7,7 +7,8 @@ use openraft::EntryPayload;
 
 use super::clients::{Groups, Shown, Told, What, name, shown};
 use super::monitor::Record;
-use crate::group::{Batch, Change, GroupStore, Mutation, Outcome, RequestId};
+use crate::clock::UnixNanos;
+use crate::group::{Batch, Change, GroupStore, Mutation, Outcome, RequestId, Schedule};
 use crate::raft::types::convert;
 
 /// A failure is later than the success that it follows by at least this.
@@ -22,6 +23,12 @@ fn as_read(noted: i64, now: i64) -> i64 {
 }
 
 impl Shown {
+    fn renew(&mut self, schedule: Schedule, now: UnixNanos) {
+        self.ttl = schedule.ttl.or(self.ttl);
+        let ttl = self.ttl.unwrap_or(schedule.ttl_by_rule);
+        self.expires = (!ttl.is_zero()).then(|| now.plus(ttl).0);
+    }
+
     /// Corrects what a wrong clock has set.
     fn correct(&mut self, now: i64) {
         for time in [&mut self.succeeded, &mut self.failed].into_iter().flatten() {
@@ -44,31 +51,52 @@ impl Model {
         self.last_at = batch.terms.at.0.max(as_read(self.last_at, batch.terms.at.0));
         for Mutation { id, change } in &batch.mutations {
             if !self.done.contains_key(id) {
-                let outcome = self.change(change);
+                let outcome = self.change(change, batch.terms.agreed_at.unwrap_or(batch.terms.at));
                 self.done.insert(*id, (index, outcome));
             }
         }
     }
 
-    fn change(&mut self, change: &Change) -> Outcome {
+    fn change(&mut self, change: &Change, now: UnixNanos) -> Outcome {
+        let schedule = change.schedule().copied().unwrap_or_default();
         let at = self.last_at;
         match change {
             Change::Push { key, families, .. } => {
                 let group = self.groups.entry(name(key)).or_default();
                 group.correct(at);
+                group.renew(schedule, now);
+                let before = group.expected.map(|(every, ..)| every);
+                let every = schedule.expect_every.or(before).filter(|every| !every.is_zero());
+                group.expected = every.map(|every| (every, now.plus(every).0, false));
                 group.metrics = families.first().map(|family| family.metrics.clone());
                 group.succeeded = Some(at.max(group.failed.unwrap_or(at)));
                 Outcome::Applied
             }
-            Change::FailedPush { key, reason } => {
+            Change::FailedPush { key, reason, .. } => {
                 let group = self.groups.entry(name(key)).or_default();
                 group.correct(at);
+                group.renew(schedule, now);
                 let after = group.succeeded.unwrap_or(0) + FAILURE_AFTER_SUCCESS_NANOS;
                 group.failed = Some(at.max(after));
                 Outcome::Rejected(reason.clone())
             }
             Change::Delete { key } => {
                 self.groups.remove(&name(key));
+                Outcome::Applied
+            }
+            Change::DeleteSelected(selection) => {
+                let before = selection.before.map_or(i64::MAX, |at| at.0);
+                self.groups.retain(|name, group| {
+                    !name.ends_with(['1', '2']) || group.succeeded.max(group.failed) >= Some(before)
+                });
+                Outcome::Applied
+            }
+            // There are never more groups than one entry may take.
+            Change::Expire { until, .. } => {
+                self.groups.retain(|_, group| group.expires.is_none_or(|at| at > until.0));
+                for (_, by, overdue) in self.groups.values_mut().flat_map(|it| &mut it.expected) {
+                    *overdue |= *by <= until.0;
+                }
                 Outcome::Applied
             }
             Change::Wipe => {

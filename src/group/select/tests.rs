@@ -1,0 +1,79 @@
+use proptest::prelude::*;
+use regex::Regex;
+
+use super::*;
+use crate::exposition::goquote::quote;
+use crate::group::tests::key;
+
+/// As a replica has it that reads it from the log.
+fn logged(text: &str) -> Result<Selector, String> {
+    let selection = Selection { selectors: Selector::parse_all(&[text])?, before: None };
+    let mut read = Selection::from_pb(selection.to_pb()).unwrap();
+    assert_eq!(read, selection);
+    Ok(read.selectors.remove(0))
+}
+
+#[test]
+fn selectors_match_as_those_of_prometheus() {
+    let keys = ["a", "a/i=x1", "a/i=y\n", "ab/i=x1", "Ä/k.l=1"];
+    for (text, expected) in [
+        (r#"{job="a"}"#, "a a/i=x1 a/i=y\n"),
+        (r#" { job = 'a' , i = "" , } "#, "a"),
+        (r#"job!="a",i=~`x\d`"#, "ab/i=x1"),
+        (r#"{job=~"a|b",i!~"x.*"}"#, "a a/i=y\n"),
+        (r#"{i=~"y."}"#, "a/i=y\n"),
+        (r#"{i=~"y|x"}"#, ""),
+        (r#"{job=~"(?i)ä"}"#, "Ä/k.l=1"),
+        (r#"{"k.l"=~"\\w+"}"#, "Ä/k.l=1"),
+        (r#"{i=~"(?:\\w{2})?",job="a"}"#, "a a/i=x1"),
+        (r#"{i=~"(?:[x1]+)?",job="a"}"#, "a a/i=x1"),
+    ] {
+        let selector = logged(text).unwrap();
+        let found: Vec<_> = keys.into_iter().filter(|path| selector.matches(&key(path))).collect();
+        assert_eq!(found.join(" "), expected, "{text}");
+    }
+}
+
+#[test]
+fn what_is_no_selector_is_told_why() {
+    for (text, why) in [
+        ("", "name labels"),
+        ("backup", "name labels"),
+        (r#"up{job="a"}"#, "no metric"),
+        (r#"{__name__="up"}"#, "no metric"),
+        ("{job=a}", "needs quotes"),
+        (r#"{job="a}"#, "not closed"),
+        (r#"{job="a""#, "a } at the end"),
+        (r#"{job="a"} or {job="b"}"#, "a } at the end"),
+        (r#"{job=~"a\.b"}"#, "unknown escape"),
+        (r#"{job=~"a)|(b"}"#, "unopened group"),
+        (r#"{job=~"(a{1000}){1000}"}"#, "too large"),
+        (&r#"a=~"b","#.repeat(33), "32 regular expressions"),
+        (&"a".repeat(20_000), "bytes together"),
+    ] {
+        let found = logged(text).unwrap_err();
+        assert!(found.contains(why), "{text}: {found}");
+    }
+}
+
+proptest! {
+    #[test]
+    fn a_value_is_selected_as_it_is_shown(value in any::<Vec<char>>()) {
+        let value = String::from_iter(value);
+        let selector = logged(&format!("{{job={}}}", quote(value.as_bytes()))).unwrap();
+        prop_assert_eq!(selector.job(), Some(&*value));
+    }
+
+    #[test]
+    fn spelling_out_changes_no_meaning(
+        typed in r"((a|b|\.|\^|\||\(\?:[ab]([+*?]|\{2\})?\)|\((a\||ab|)\))([+*?]|\{2\}|\?\?)?){0,4}",
+        values in prop::collection::vec("[ab]{0,4}", 20),
+    ) {
+        if let Ok(expression) = Expression::new(&typed) {
+            let plain = Regex::new(&format!("^(?s:{typed})$")).unwrap();
+            for value in values {
+                prop_assert_eq!(expression.matches(&value), plain.is_match(&value), "{}", value);
+            }
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! Changes of many groups at once: those whose deadline has passed, and those that are selected.
+
+use std::sync::Arc;
+
+use crate::clock::UnixNanos;
+use crate::group::key::GroupingKey;
+use crate::group::mutation::{Outcome, PushMode, RequestId};
+use crate::group::overdue;
+use crate::group::plan::Plan;
+use crate::group::schedule::{Deadlines, Expected};
+use crate::group::select::Selection;
+use crate::group::store::GroupStore;
+use crate::group::stored::Group;
+
+/// Groups that went by one change.
+pub type Gone = Arc<[Arc<GroupingKey>]>;
+
+/// Which groups a log entry has taken away without naming them. For people: no outcome depends on it.
+#[derive(Debug, Clone, Default)]
+pub struct Swept {
+    /// By their deadlines.
+    pub expired: Vec<Arc<GroupingKey>>,
+    /// By each request with a selection.
+    pub selected: Vec<(RequestId, Gone)>,
+}
+
+impl GroupStore {
+    /// When an entry with [`crate::group::Change::Expire`] has something to do next.
+    pub fn next_deadline(&self) -> Option<UnixNanos> {
+        self.agenda.iter().next().map(|(at, _)| *at)
+    }
+
+    /// What went by the entry that was applied last.
+    pub fn take_swept(&mut self) -> Swept {
+        std::mem::take(&mut self.swept)
+    }
+
+    pub(super) fn expire(&mut self, at: UnixNanos, until: UnixNanos, most: u32) -> Outcome {
+        let due = self.agenda.iter().take_while(|(at, _)| *at <= until).take(most as usize);
+        let due: Vec<_> = due.filter_map(|(_, key)| self.groups.get(key).cloned()).collect();
+        for group in due {
+            if group.deadlines().expires_at.is_some_and(|at| at <= until) {
+                self.sweep(&group.key);
+                self.swept.expired.push(Arc::clone(&group.key));
+            } else {
+                self.mark_overdue(&group, at);
+            }
+        }
+        Outcome::Applied
+    }
+
+    pub(super) fn delete_selected(&mut self, id: RequestId, selection: &Selection) -> Outcome {
+        let found = self.groups.iter().filter(|group| selection.has(group));
+        let gone: Gone = found.map(|group| Arc::clone(&group.key)).collect();
+        for key in gone.iter() {
+            self.sweep(key);
+        }
+        self.swept.selected.push((id, gone));
+        Outcome::Applied
+    }
+
+    fn sweep(&mut self, key: &GroupingKey) {
+        let before = self.totals;
+        let outcome = self.delete(key);
+        self.book_group(key, false, &outcome, &before);
+    }
+
+    /// The series is there already and keeps its size, so nothing has to be checked or booked.
+    fn mark_overdue(&mut self, old: &Arc<Group>, at: UnixNanos) {
+        let (key, deadlines) = (&old.key, old.deadlines());
+        let expected = deadlines.expected.map(|expected| Expected { overdue: true, ..expected });
+        let deadlines = Deadlines { expected, ..deadlines }.kept();
+        let mut group = Group { deadlines, ..Group::clone(old) };
+        let (hasher, families) = (self.hashes.group(key), [overdue::family(key, true)]);
+        let old = Some(Arc::clone(old));
+        let plan = Plan::new(&self.hashes, &self.families, old, key, PushMode::Merge, &families);
+        for planned in plan.into_iter().flat_map(|plan| plan.pushed) {
+            let stored = self.store_family(&group, &hasher, planned, at);
+            group.families.retain(|family| family.name != stored.name);
+            group.families.push(stored);
+        }
+        self.store_group(group, &hasher, &[]);
+    }
+}

@@ -1,0 +1,88 @@
+//! Deadlines as their manual tells them. Each entry is a second after the one before, the first at 1 s.
+
+use std::time::Duration;
+
+use super::*;
+use crate::group::{Schedule, Selection, Selector};
+
+fn ttl(seconds: u64) -> Schedule {
+    Schedule { ttl: Some(Duration::from_secs(seconds)), ..Schedule::default() }
+}
+
+fn rule(seconds: u64) -> Schedule {
+    Schedule { ttl_by_rule: Duration::from_secs(seconds), ..Schedule::default() }
+}
+
+fn every(seconds: u64) -> Schedule {
+    Schedule { expect_every: Some(Duration::from_secs(seconds)), ..Schedule::default() }
+}
+
+fn expire(seconds: i64) -> Change {
+    Change::Expire { until: UnixNanos(seconds * SECOND), most: 2 }
+}
+
+fn jobs(fixture: &Fixture) -> String {
+    fixture.store.view().jobs().map(crate::group::JobUsage::job).collect()
+}
+
+#[test]
+fn every_push_renews_and_what_a_client_asked_for_goes_before_rules() {
+    let (mut fixture, none) = (Fixture::new(), Schedule::default());
+    for (body, schedule, expires) in [
+        ("refused 1 5\n", rule(10), Some(11)),
+        ("a 1\n", rule(20), Some(22)),
+        ("a 1\n", none, None),
+        ("a 1\n", ttl(100), Some(104)),
+        ("a 1\n", none, Some(105)),
+        ("refused 1 5\n", rule(10), Some(106)),
+        ("a 1\n", ttl(0), None),
+        ("a 1\n", rule(10), None),
+    ] {
+        fixture.apply(put("j", body).scheduled(schedule));
+        assert_eq!(fixture.store.next_deadline().map(|at| at.0 / SECOND), expires, "{schedule:?}");
+    }
+}
+
+#[test]
+fn groups_go_by_an_entry_alone_and_the_earliest_first() {
+    let lives = [("a", 30), ("b", 1), ("c", 10), ("d", 50), ("e", 0)];
+    let mut fixture = Fixture::with(lives.map(|(job, s)| put(job, "m 1\n").scheduled(ttl(s))));
+    for (until, left) in [(2, "abcde"), (40, "ade"), (53, "de"), (54, "e"), (9999, "e")] {
+        fixture.apply(expire(until));
+        assert_eq!(jobs(&fixture), left);
+    }
+}
+
+#[test]
+fn only_a_successful_push_ends_being_overdue() {
+    let mut fixture = Fixture::new();
+    for (change, expected) in [
+        (put("j", "a 1\n").scheduled(every(10)), Some("0")),
+        (expire(10), Some("0")),
+        (expire(11), Some("1")),
+        (put("j", "refused 1 5\n"), Some("1")),
+        (put("j", "push_overdue 7\n"), Some("0")),
+        (expire(15), Some("1")),
+        (post("j", "a 1\n").scheduled(every(0)), None),
+        // The name is anybody's who expects nothing.
+        (post("j", "push_overdue 7\n"), Some("7")),
+        (expire(9999), Some("7")),
+    ] {
+        fixture.apply(change);
+        let text = fixture.text();
+        let series = r#"push_overdue{instance="",job="j"} "#;
+        assert_eq!(text.lines().find_map(|line| line.strip_prefix(series)), expected, "{text}");
+    }
+}
+
+#[test]
+fn a_selection_takes_what_matches_and_is_old_enough() {
+    let mut fixture = Fixture::with(["a", "b", "c", "d", "e"].map(|job| put(job, "m 1\n")));
+    fixture.apply(put("a", "refused 1 5\n"));
+    let selectors = Selector::parse_all(&[r#"job=~"a|b|e""#, r#"job="d""#]).unwrap();
+    let before = Some(UnixNanos(5 * SECOND));
+    fixture.apply(Change::DeleteSelected(Selection { selectors, before }));
+    assert_eq!(jobs(&fixture), "ace");
+    let gone = fixture.store.take_swept().selected.remove(0).1;
+    assert_eq!(gone.iter().map(|key| key.job()).collect::<String>(), "bd");
+}

@@ -1,0 +1,91 @@
+//! Selectors in a URL as people type them.
+//!
+//! `curl -g` sends quotes as they are. Prometheus takes that, while hyper refuses the request before we
+//! see it, without a word. So they are encoded on their way to it, for the one route that has selectors.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use bytes::Bytes;
+use memchr::{memchr, memmem};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+use super::connection::Activity;
+
+pub(super) struct Quotes<T> {
+    io: T,
+    activity: Arc<Activity>,
+    /// What was read and encoded, and not handed on yet.
+    encoded: Bytes,
+}
+
+impl<T> Quotes<T> {
+    pub(super) fn new(io: T, activity: &Arc<Activity>) -> Quotes<T> {
+        Quotes { io, activity: Arc::clone(activity), encoded: Bytes::new() }
+    }
+}
+
+/// The beginning of a request with the quotes of its first line encoded, if it needs that.
+fn encode(read: &[u8]) -> Option<Vec<u8>> {
+    if !read.starts_with(b"DELETE /") && !read.starts_with(b"GET /") {
+        return None;
+    }
+    let (line, rest) = read.split_at(memchr(b'\n', read)?);
+    memchr(b'"', line)?;
+    memmem::find(line, b"/api/v1/groups?")?;
+    let pieces: Vec<_> = line.split(|byte| *byte == b'"').collect();
+    Some([&pieces.join(&b"%22"[..]), rest].concat())
+}
+
+impl<T: AsyncRead + Unpin> AsyncRead for Quotes<T> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        if self.encoded.is_empty() {
+            let before = buf.filled().len();
+            ready!(Pin::new(&mut self.io).poll_read(cx, buf))?;
+            // While a request is in progress, this may be its body.
+            let head = buf.filled().get(before..).filter(|_| self.activity.is_idle());
+            let Some(encoded) = head.and_then(encode) else { return Poll::Ready(Ok(())) };
+            self.encoded = encoded.into();
+            buf.set_filled(before);
+        }
+        let fits = self.encoded.len().min(buf.remaining());
+        buf.put_slice(&self.encoded.split_to(fits));
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl<T: AsyncWrite + Unpin> AsyncWrite for Quotes<T> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buf: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.io).poll_write(cx, buf)
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bufs: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.io).poll_write_vectored(cx, bufs)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.io.is_write_vectored()
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.io).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.io).poll_shutdown(cx)
+    }
+}

@@ -1,0 +1,83 @@
+//! Which deadlines a push gets: by its headers, and by the operator's rules.
+
+use std::path::Path;
+use std::time::Duration;
+
+use http::HeaderMap;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
+
+use crate::group::Schedule;
+use crate::http::answer::error::ApiError;
+use crate::pattern::JobPattern;
+use crate::period;
+use crate::reload::Reloaded;
+use crate::telemetry::Metrics;
+
+const TTL: &str = "X-Pushgateway-TTL";
+const EXPECT_EVERY: &str = "X-Pushgateway-Expect-Every";
+
+/// What the client asks for.
+pub(crate) fn asked(headers: &HeaderMap) -> Result<Schedule, ApiError> {
+    let (ttl, expect_every) = (header(headers, TTL)?, header(headers, EXPECT_EVERY)?);
+    Ok(Schedule { ttl, expect_every, ttl_by_rule: Duration::ZERO })
+}
+
+fn header(headers: &HeaderMap, name: &str) -> Result<Option<Duration>, ApiError> {
+    let wrong = |why: String| ApiError::Query(format!("the header {name} {why}"));
+    let mut values = headers.get_all(name).into_iter();
+    let Some(first) = values.next() else { return Ok(None) };
+    if values.any(|other| other != first) {
+        return Err(wrong("is there twice, with different values".to_owned()));
+    }
+    period::parse_or_never(first.to_str().unwrap_or_default()).map(Some).map_err(wrong)
+}
+
+/// How long groups live whose pushes do not say.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct TtlRules {
+    default: Duration,
+    file: Option<Reloaded<File>>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct File {
+    rules: Option<Vec<Rule>>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Rule {
+    job: JobPattern,
+    #[serde(deserialize_with = "ttl")]
+    ttl: Duration,
+}
+
+fn ttl<'de, D: Deserializer<'de>>(from: D) -> Result<Duration, D::Error> {
+    let read = period::parse_or_never(&String::deserialize(from)?);
+    read.map_err(|why| D::Error::custom(format!("ttl {why}")))
+}
+
+impl TtlRules {
+    /// Reads the file, and follows it from then on.
+    pub(crate) fn open(
+        default: Duration,
+        file: Option<&Path>,
+        metrics: &Metrics,
+    ) -> Result<TtlRules, String> {
+        let Some(path) = file.map(Path::to_owned) else {
+            return Ok(TtlRules { default, file: None });
+        };
+        let file = Reloaded::open("ttl", move |sources| sources.yaml(&path))?;
+        file.watch(metrics);
+        Ok(TtlRules { default, file: Some(file) })
+    }
+
+    /// By the first rule that fits. No time: for ever.
+    pub(crate) fn of(&self, job: &str) -> Duration {
+        let Some(file) = self.file.as_ref().map(Reloaded::current) else { return self.default };
+        let rule = file.rules.iter().flatten().find(|rule| rule.job.matches(job));
+        rule.map_or(self.default, |rule| rule.ttl)
+    }
+}

@@ -1,0 +1,94 @@
+//! Lengths of time as Prometheus writes them: `90s`, `1h30m`, `7d`. Go's `1.5h` is read as well.
+
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use crate::limits::PERIOD_YEARS_MAX;
+
+const DAY: u64 = 86_400_000;
+/// In milliseconds. Weeks and years are read, and shown as days.
+const UNITS: [(&str, u64); 7] = [
+    ("y", 365 * DAY),
+    ("w", 7 * DAY),
+    ("d", DAY),
+    ("h", 3_600_000),
+    ("m", 60_000),
+    ("s", 1_000),
+    ("ms", 1),
+];
+
+/// Reads whole milliseconds. A number needs its unit: who means days must not get seconds.
+pub(crate) fn parse(text: &str) -> Result<Duration, String> {
+    let wrong = || "must be a time with its unit, such as 90s, 1h30m or 7d".to_owned();
+    let (mut rest, mut total) = (text.trim(), 0_u128);
+    if rest == "0" {
+        return Ok(Duration::ZERO);
+    }
+    let is_numeric = |c: char| c.is_ascii_digit() || c == '.';
+    loop {
+        let (number, after) = rest.split_at(rest.find(|c| !is_numeric(c)).ok_or_else(wrong)?);
+        let (name, after) = after.split_at(after.find(is_numeric).unwrap_or(after.len()));
+        let (_, unit) = UNITS.iter().find(|(known, _)| *known == name).ok_or_else(wrong)?;
+        total = total.saturating_add(millis(number, *unit).ok_or_else(wrong)?);
+        rest = after;
+        if rest.is_empty() {
+            break;
+        }
+    }
+    let total = u64::try_from(total).ok().filter(|total| *total <= PERIOD_YEARS_MAX * 365 * DAY);
+    total.map(Duration::from_millis).ok_or_else(|| format!("must be {PERIOD_YEARS_MAX}y at most"))
+}
+
+/// The same where no time stands for never, and may be spelt so.
+pub(crate) fn parse_or_never(text: &str) -> Result<Duration, String> {
+    if text.trim().eq_ignore_ascii_case("never") {
+        return Ok(Duration::ZERO);
+    }
+    parse(text).map_err(|why| format!("{why}, or `never`"))
+}
+
+/// Rounded up, so that a short time does not become never.
+fn millis(number: &str, unit: u64) -> Option<u128> {
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let digits: u128 = format!("{whole}{fraction}").parse().ok()?;
+    let scale = 10_u128.checked_pow(u32::try_from(fraction.len()).ok()?)?;
+    Some(digits.checked_mul(unit.into())?.div_ceil(scale))
+}
+
+/// What [`parse`] reads.
+pub(crate) fn show(period: Duration) -> String {
+    let (mut text, mut rest) = (String::new(), period.as_millis());
+    for (name, unit) in UNITS.into_iter().filter(|(_, unit)| *unit <= DAY) {
+        let count = rest / u128::from(unit);
+        rest %= u128::from(unit);
+        if count > 0 {
+            write!(text, "{count}{name}").unwrap_or_default();
+        }
+    }
+    if text.is_empty() { "0s".to_owned() } else { text }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_what_prometheus_and_go_write() {
+        for (text, shown) in [
+            ("0", "0s"),
+            ("Never", "0s"),
+            (" 90s ", "1m30s"),
+            ("1h0m0s", "1h"),
+            ("1.5h", "1h30m"),
+            ("0.0001s", "1ms"),
+            ("2w1d", "15d"),
+            ("100y", "36500d"),
+        ] {
+            assert_eq!(parse_or_never(text).map(show).as_deref(), Ok(shown));
+        }
+        for text in ["", "7", "1h30", "-1h", "h", ".s", "1..2s", "1M", "1 h", "101y", "1h,2h", "é"]
+        {
+            assert!(parse_or_never(text).is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! The time that a quorum of clocks agrees on.
+//!
+//! Deadlines are set and acted on by it, so that one clock that jumps, the leader's included, takes no
+//! group away early.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use openraft::async_runtime::WatchReceiver;
+
+use super::watch::Watch;
+use crate::clock::{Clock, UnixNanos};
+use crate::raft::state::store::Raft;
+
+/// A clock that is this close to the others counts as right, so that deadlines follow from push times.
+const CLOSE: Duration = Duration::from_secs(1);
+
+/// Cheap to clone.
+#[derive(Clone)]
+pub(in crate::raft) struct AgreedTime {
+    pub(in crate::raft) raft: Raft,
+    pub(in crate::raft) me: u64,
+    pub(in crate::raft) watch: Arc<Watch>,
+    pub(in crate::raft) clock: Clock,
+}
+
+impl AgreedTime {
+    /// What a quorum of clocks has surely passed; `None`: too few were heard.
+    pub(in crate::raft) fn passed(&self) -> Option<UnixNanos> {
+        let mut clocks = self.clocks(self.clock.now(), |(earliest, _)| earliest);
+        // Those that are unknown come first, as the least.
+        clocks.sort_unstable();
+        *clocks.get(clocks.len().checked_sub(1)? / 2)?
+    }
+
+    /// From when deadlines count, if not from what the own clock shows. In doubt the later time.
+    pub(in crate::raft) fn instead_of(&self, own: UnixNanos) -> Option<UnixNanos> {
+        let mut clocks = self.clocks(own, |(_, latest)| latest);
+        clocks.retain(Option::is_some);
+        clocks.sort_unstable();
+        clocks.get(clocks.len() / 2)?.filter(|at| at.since(own).max(own.since(*at)) > CLOSE)
+    }
+
+    /// One for each voter.
+    fn clocks(
+        &self,
+        own: UnixNanos,
+        bound: fn((UnixNanos, UnixNanos)) -> UnixNanos,
+    ) -> Vec<Option<UnixNanos>> {
+        let members = Arc::clone(&self.raft.server_metrics().borrow_watched().membership_config);
+        let clock = |id| if id == self.me { Some(own) } else { self.watch.clock(id).map(bound) };
+        members.membership().voter_ids().map(clock).collect()
+    }
+}

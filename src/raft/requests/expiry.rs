@@ -1,0 +1,53 @@
+//! The leader writes into the log that deadlines have passed: no replica acts on its own clock.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::AbortHandle;
+use tokio::time::{Instant, sleep};
+
+use super::committer::Committer;
+use super::proposer::Proposer;
+use crate::clock::UnixNanos;
+use crate::group::{Change, Mutation, RequestId};
+use crate::limits::EXPIRED_AT_ONCE;
+use crate::raft::leader::view::Leader;
+use crate::raft::runtime::random::random;
+use crate::raft::state::machine::Machine;
+use crate::telemetry::trace::Context;
+
+const INTERVAL: Duration = Duration::from_millis(200);
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// Starts to watch over the deadlines.
+pub(in crate::raft) fn start(
+    committer: Arc<Committer>,
+    proposer: Proposer,
+    machine: Arc<Machine>,
+) -> AbortHandle {
+    let run = async move {
+        loop {
+            let Some(until) = due(&committer, &machine) else {
+                sleep(INTERVAL).await;
+                continue;
+            };
+            let change = Change::Expire { until, most: EXPIRED_AT_ONCE };
+            let mutation = Mutation { id: RequestId(random()), change };
+            let deadline = Instant::now() + PATIENCE;
+            let done = proposer.propose_as_leader(mutation, deadline, Context::default()).await;
+            // A backlog is worked off at once, while a trickle shares its entries.
+            if done.is_err() || machine.next_deadline() > until {
+                sleep(INTERVAL).await;
+            }
+        }
+    };
+    tokio::spawn(run).abort_handle()
+}
+
+fn due(committer: &Committer, machine: &Machine) -> Option<UnixNanos> {
+    // With nothing to expire, the entry does no more than begin its format.
+    let begins_format = committer.formats.look().is_some_and(|seen| seen.is_overdue);
+    let now =
+        committer.time.passed().filter(|now| begins_format || machine.next_deadline() <= *now)?;
+    matches!(committer.leader.current(), Leader::Here(_)).then_some(now)
+}

@@ -1,0 +1,29 @@
+//! What the last deletions by selector took away.
+//!
+//! Every replica applies them, so the one that was asked can list what went, also to a request that is
+//! repeated, and the list need neither travel nor be stored.
+
+use std::collections::VecDeque;
+
+use crate::group::{Gone, RequestId};
+use crate::limits::{DELETED_KEYS_KEPT, DELETIONS_KEPT};
+
+/// The newest first; that one stays whatever its size.
+#[derive(Default)]
+pub(super) struct Deletions(VecDeque<(RequestId, Gone)>);
+
+impl Deletions {
+    pub(super) fn note(&mut self, id: RequestId, gone: Gone) {
+        self.0.truncate(DELETIONS_KEPT - 1);
+        let mut keys = 0;
+        self.0.retain(|(_, gone)| {
+            keys += gone.len();
+            keys <= DELETED_KEYS_KEPT
+        });
+        self.0.push_front((id, gone));
+    }
+
+    pub(super) fn of(&self, id: RequestId) -> Option<Gone> {
+        self.0.iter().find(|(known, _)| *known == id).map(|(_, gone)| Gone::clone(gone))
+    }
+}

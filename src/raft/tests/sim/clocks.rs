@@ -1,0 +1,52 @@
+//! One clock that is wrong, the leader's: groups go neither early nor late.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::super::{id, push};
+use super::nemesis::leads;
+use super::world::{NODES, World};
+use super::{FORMING, is_whole, monitor, simulated, until};
+use crate::group::Schedule;
+use crate::storage::power::Cut;
+
+const TTL: Duration = Duration::from_secs(8);
+const MARGIN: Duration = Duration::from_millis(1500);
+const DAY: i64 = 86_400_000_000_000;
+
+#[test]
+fn a_leader_whose_clock_jumps_lets_groups_expire_in_their_time() {
+    for jumps in [[0, DAY], [0, -DAY], [DAY, -DAY], [-DAY, DAY]] {
+        for dies in [false, true] {
+            if let Err(failure) = simulated(1, |world| around_a_push(world, jumps, dies)) {
+                panic!("{jumps:?}, {dies}: {}", failure.report());
+            }
+        }
+    }
+}
+
+async fn around_a_push(world: World, jumps: [i64; 2], dies: bool) -> Result<(), Vec<String>> {
+    // It makes the clocks go.
+    tokio::spawn(monitor::run(world.clone(), monitor::Shared::default(), monitor::INTERVAL));
+    (0..NODES).for_each(|index| world.start(index));
+    until(&world, FORMING, "to form a cluster", || is_whole(&world)).await;
+    let leader = (0..NODES).find(|index| leads(&world, *index)).unwrap();
+    let (other, _) = world.replica((leader + 1) % NODES).unwrap();
+    let jump = |nanos| world.nodes()[leader].clock.fetch_add(nanos, Ordering::Relaxed);
+
+    jump(jumps[0]);
+    let change = push("j", 1.0).scheduled(Schedule { ttl: Some(TTL), ..Schedule::default() });
+    other.propose(id(1), change, Instant::now() + FORMING).await.unwrap();
+    jump(jumps[1]);
+    if dies {
+        world.end_process(leader, Cut::ALL[0]);
+    }
+    sleep(TTL.saturating_sub(MARGIN)).await;
+    if other.view().group_count() != 1 {
+        world.broken("the group went early");
+    }
+    until(&world, 2 * MARGIN, "for the group to go", || other.view().group_count() == 0).await;
+    if world.is_broken() { Err(world.all_broken()) } else { Ok(()) }
+}
