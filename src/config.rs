@@ -47,6 +47,10 @@ pub struct WebConfig {
     pub systemd_socket: bool,
     /// Where probes and the own metrics are served without TLS and password, if anywhere.
     pub internal_listen_address: Option<String>,
+    /// The file with TLS, passwords, headers and rate limit.
+    pub config_file: Option<PathBuf>,
+    /// The file that says who may do what.
+    pub auth_file: Option<PathBuf>,
     /// The path of the scrape, without the route prefix; begins with `/`, ends without.
     pub telemetry_path: String,
     /// The URL under which clients reach this process, if it was given.

@@ -7,6 +7,7 @@
 #![cfg_attr(not(any(test, fuzzing)), forbid(unsafe_code))]
 
 pub mod clock;
+mod duration;
 pub mod limits;
 mod pattern;
 pub mod pb;

@@ -274,6 +274,18 @@ pub const BODY_LINGER: Duration = Duration::from_secs(5);
 /// rendered for it: who comes by once leaves no cache behind. Longer than any scrape interval in
 /// use.
 pub const SCRAPER_RETURNS: Duration = Duration::from_mins(10);
+/// The cost of a bcrypt hash; each step doubles the time, and this one takes seconds.
+pub const PASSWORD_COST_MAX: u32 = 16;
+/// Passwords that are compared at once, on half of the processors at most.
+pub const PASSWORD_CHECKS_MAX: usize = 4;
+/// Queues that addresses are spread over to wait for that, and as many for their users.
+pub const PASSWORD_LANES: u64 = 1024;
+/// Right passwords that are remembered, and as many wrong ones.
+pub const PASSWORDS_REMEMBERED_MAX: usize = 16 * KIB;
+/// Failed handshakes of clients that are logged at once; all are counted.
+pub const HANDSHAKE_WARNINGS_MAX: u32 = 20;
+/// After so long, one more is.
+pub const HANDSHAKE_WARNING_INTERVAL: Duration = Duration::from_secs(3);
 /// Groups or jobs on one status page; the rest is on the next.
 pub const PAGE_ROWS_MAX: usize = 50;
 /// Words of a search on the page, each of which is held against every group.

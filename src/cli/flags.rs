@@ -4,10 +4,10 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::duration::GoDuration;
 use super::peer_flags;
 use super::value::Slot;
 use crate::config::SelfMetrics;
+use crate::duration::GoDuration;
 use crate::limits::{Limits, MEMBERS_MAX};
 use crate::telemetry::{AuditConfig, LogConfig, LogFormat, LogLevel};
 use crate::tls::peers::PeerFlags;
@@ -23,6 +23,7 @@ pub(super) struct Settings {
     pub(super) internal_address: String,
     pub(super) systemd_socket: bool,
     pub(super) web_config_file: String,
+    pub(super) auth_config_file: String,
     pub(super) telemetry_path: String,
     pub(super) external_url: String,
     pub(super) route_prefix: String,
@@ -71,6 +72,7 @@ impl Settings {
             internal_address: String::new(),
             systemd_socket: false,
             web_config_file: String::new(),
+            auth_config_file: String::new(),
             telemetry_path: "/metrics".to_owned(),
             external_url: String::new(),
             route_prefix: String::new(),
@@ -141,8 +143,13 @@ pub(super) static FLAGS: &[Flag] = &[
     },
     Flag {
         name: "web.config.file",
-        help: "File that sets up TLS and authentication. Not supported by this version.",
+        help: "File that sets up TLS, passwords, headers and a rate limit for clients.",
         slot: |s| Slot::Text(&mut s.web_config_file),
+    },
+    Flag {
+        name: "auth.config.file",
+        help: "File that says who may push, delete, read and administer.",
+        slot: |s| Slot::Text(&mut s.auth_config_file),
     },
     Flag {
         name: "web.telemetry-path",

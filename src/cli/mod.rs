@@ -5,7 +5,6 @@
 //! itself, or look at the environment.
 
 mod args;
-mod duration;
 mod flags;
 mod help;
 mod peer_flags;
@@ -121,8 +120,7 @@ fn check(mut settings: Settings, storage_path_given: bool) -> Result<Config, Str
         .as_ref()
         .is_some_and(|cluster| cluster.join.iter().any(|peer| *peer != cluster.advertise_address));
     let notes = persistence_notes(&settings, storage_path_given, joins);
-    let persistence_file = Some(PathBuf::from(&settings.persistence_file))
-        .filter(|file| !file.as_os_str().is_empty() && !joins);
+    let persistence_file = file(&settings.persistence_file).filter(|_| !joins);
     // Upstream shows the prefix that it computed, not the one that was asked for.
     prefix.clone_into(&mut settings.route_prefix);
     let storage_path = storage_path(&settings, storage_path_given);
@@ -137,6 +135,8 @@ fn check(mut settings: Settings, storage_path_given: bool) -> Result<Config, Str
             listen_addresses: settings.listen_addresses,
             systemd_socket: settings.systemd_socket,
             internal_listen_address: Some(settings.internal_address).filter(|at| !at.is_empty()),
+            config_file: file(&settings.web_config_file),
+            auth_file: file(&settings.auth_config_file),
             telemetry_path,
             external_url: Some(settings.external_url).filter(|url| !url.is_empty()),
             route_prefix: prefix,
@@ -260,12 +260,11 @@ fn cluster(settings: &Settings) -> Result<Option<ClusterConfig>, String> {
     }))
 }
 
+fn file(path: &str) -> Option<PathBuf> {
+    (!path.is_empty()).then(|| path.into())
+}
+
 fn refuse_unsupported(settings: &Settings) -> Result<(), String> {
-    if !settings.web_config_file.is_empty() {
-        return Err("this version does not support TLS and authentication by \
-                    --web.config.file; put a reverse proxy in front"
-            .to_owned());
-    }
     match settings.listen_addresses.iter().find(|address| address.starts_with("vsock:")) {
         Some(address) => Err(format!(
             "this version does not support vsock, as in --web.listen-address={address}"

@@ -1,8 +1,8 @@
 use std::time::Duration;
 
 use super::*;
-use crate::cli::duration::{GoDuration, parse_duration, show_duration};
 use crate::config::SelfMetrics;
+use crate::duration::{GoDuration, parse_duration, show_duration};
 use crate::limits::Limits;
 use crate::telemetry::{LogFormat, LogLevel};
 
@@ -36,6 +36,7 @@ const FLAG_TABLE: &[(&str, &str, &str, &str)] = &[
     ("audit.max-bytes", "64MiB", "1MiB", "1MiB"),
     ("audit.max-files", "4", "9", "9"),
     ("audit.required", "false", "false", "false"),
+    ("auth.config.file", "", "auth.yml", "auth.yml"),
     ("cluster.advertise-address", "", "g.example:9092", "g.example:9092"),
     ("cluster.bootstrap-expect", "0", "1", "1"),
     ("cluster.dead-member-timeout", "0s", "10m", "10m0s"),
@@ -93,7 +94,7 @@ const FLAG_TABLE: &[(&str, &str, &str, &str)] = &[
     ("storage.snapshot-entries", "20000", "10", "10"),
     ("ttl.config.file", "", "ttl.yml", "ttl.yml"),
     ("ttl.default", "never", "1w", "7d"),
-    ("web.config.file", "", "", ""),
+    ("web.config.file", "", "web.yml", "web.yml"),
     ("web.enable-admin-api", "false", "true", "true"),
     ("web.enable-lifecycle", "false", "true", "true"),
     ("web.external-url", "", "http://x.example/", "http://x.example/"),
@@ -148,6 +149,8 @@ fn defaults_are_those_of_the_limits() {
             systemd_socket: false,
             internal_listen_address: None,
             listen_addresses: vec![":9091".to_owned()],
+            config_file: None,
+            auth_file: None,
             telemetry_path: "/metrics".to_owned(),
             external_url: None,
             route_prefix: String::new(),
@@ -364,11 +367,6 @@ fn errors_read_as_upstream() {
 #[test]
 fn our_own_errors_name_flag_and_reason() {
     let table: &[(&[&str], &str)] = &[
-        (
-            &["--web.config.file=web.yml"],
-            "this version does not support TLS and authentication by --web.config.file; put a \
-             reverse proxy in front",
-        ),
         (
             &["--web.listen-address=vsock://:9091"],
             "this version does not support vsock, as in --web.listen-address=vsock://:9091",

@@ -3,8 +3,8 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::duration::{GoDuration, parse_duration, show_duration};
 use crate::config::SelfMetrics;
+use crate::duration::{GoDuration, parse_duration, show_duration};
 use crate::period;
 use crate::telemetry::{LogFormat, LogLevel};
 

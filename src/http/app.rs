@@ -1,4 +1,4 @@
-//! From a request to its answer, in three steps: admit, dispatch, observe.
+//! From a request to its answer, in four steps: guard, admit, dispatch, observe.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -13,6 +13,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::access::Caller;
 use super::admission::{Admission, Admitted};
 use super::answer::error::ApiError;
 use super::answer::reply::{self, Reply};
@@ -103,7 +104,7 @@ impl App {
         let (head, body) = request.into_parts();
         let announced = body.size_hint().exact();
         let mut body = BodyReader::new(body, &head.headers, &edge.options.limits, bodies);
-        let call = Call { head: &head, peer, waited: Duration::ZERO };
+        let call = Call { head: &head, peer, caller: &Caller::default(), waited: Duration::ZERO };
 
         let span = spans::request(edge, admission, call, announced).or_fail("the client went away");
         let mut reply = {
@@ -123,6 +124,27 @@ impl App {
     }
 
     async fn take_steps(
+        &self,
+        call: Call<'_>,
+        body: &mut BodyReader<'_>,
+        announced_body: Option<u64>,
+    ) -> Reply {
+        let Inner { edge, admission, .. } = &*self.inner;
+        let Some(guard) = &edge.options.guard else {
+            return self.serve(call, body, announced_body).await;
+        };
+        let (caller, verdict) = guard.check(call, admission, &edge.options).await;
+        let mut reply = match verdict {
+            Ok(()) => self.serve(Call { caller: &caller, ..call }, body, announced_body).await,
+            Err(denial) => edge.refuse(call, &ApiError::Denied(denial)),
+        };
+        guard.finish(call.head, &mut reply);
+        reply.extensions_mut().insert(caller.principal);
+        reply
+    }
+
+    /// The steps of a request that is let in.
+    async fn serve(
         &self,
         mut call: Call<'_>,
         body: &mut BodyReader<'_>,

@@ -8,6 +8,7 @@ use http::request::Parts;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::access::Caller;
 use super::answer::document;
 use super::answer::error::ApiError;
 use super::answer::reply::{self, Reply};
@@ -53,6 +54,7 @@ pub(super) struct Edge {
 pub(super) struct Call<'a> {
     pub(super) head: &'a Parts,
     pub(super) peer: Peer,
+    pub(super) caller: &'a Caller,
     /// How long it has waited for its turn, which is taken off the time for its answer.
     pub(super) waited: Duration,
 }
@@ -118,6 +120,9 @@ impl Edge {
         }
         let (method, logged_source, err) = (&call.head.method, call.peer, error.logged());
         super::audit::refused(error, &err);
+        if let ApiError::Denied(denial) = error {
+            self.metrics.count_denials(denial.reason(), 1);
+        }
         spans::refused(error, &err);
         let err = &*shorten(&err, REFUSAL_BYTES_LOGGED);
         match error {

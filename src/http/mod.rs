@@ -2,7 +2,7 @@
 //!
 //! What it is: routes, reading and decoding of requests, the calls to the replica, and the answers,
 //! byte for byte those of the upstream Pushgateway 1.11.2 wherever `docs/compatibility.md` does not
-//! say otherwise. It speaks HTTP/1.0 and HTTP/1.1 over plain TCP.
+//! say otherwise. It speaks HTTP/1.0 and HTTP/1.1 plainly or over TLS.
 //!
 //! What it promises: a push, delete or wipe is answered only after it is committed; a scrape is not
 //! older than any change acknowledged before it began; every wait, buffer and count is bounded, and
@@ -10,8 +10,9 @@
 //! threads alone.
 //!
 //! What it must never do: decide anything about the state, name openraft or the disk, or keep
-//! anything between requests but counters.
+//! anything between requests but counters and which passwords were right.
 
+mod access;
 mod admission;
 mod answer;
 mod app;
@@ -35,6 +36,7 @@ mod router;
 mod serve;
 mod spans;
 
+pub(crate) use access::Guard;
 pub(crate) use app::App;
 pub(crate) use internal::serve_internal;
 pub(crate) use listener::Listener;

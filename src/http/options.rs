@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
+use super::access::Guard;
 use super::request::schedule::TtlRules;
 use crate::clock::UnixNanos;
 use crate::limits::Limits;
@@ -19,6 +21,8 @@ pub(crate) struct Options {
     pub(crate) route_prefix: String,
     /// `--web.external-url`: shown on the status page; its links are relative and need it not.
     pub(crate) external_url: Option<String>,
+    /// `--web.config.file` and `--auth.config.file`, if either is given.
+    pub(crate) guard: Option<Arc<Guard>>,
     /// `--web.enable-lifecycle`: whether `/-/quit` stops the process.
     pub(crate) enable_lifecycle: bool,
     /// `--web.enable-admin-api`: whether everything can be wiped.
@@ -48,4 +52,15 @@ pub(crate) struct Options {
     pub(crate) started: UnixNanos,
     /// The bounds on requests.
     pub(crate) limits: Limits,
+}
+
+impl Options {
+    /// The guard, if connections begin with its handshake.
+    pub(super) fn tls(&self) -> Option<&Guard> {
+        self.guard.as_deref().filter(|guard| guard.has_tls())
+    }
+
+    pub(super) fn scheme(&self) -> &'static str {
+        if self.tls().is_some() { "https" } else { "http" }
+    }
 }

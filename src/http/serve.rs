@@ -8,6 +8,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
 use tokio::sync::OwnedSemaphorePermit;
+use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
@@ -54,11 +55,11 @@ pub(crate) async fn serve(
             slot,
         };
         let limits = limits.clone();
-        let abandoned = abandon.clone();
+        let (abandoned, shutdown) = (abandon.clone(), shutdown.clone());
         drop(tokio::spawn(async move {
             let _until_it_ends = visit;
             tokio::select! {
-                () = connection.run(&limits) => {}
+                () = connection.run(&limits, &shutdown) => {}
                 () = abandoned.cancelled() => {}
             }
         }));
@@ -81,19 +82,35 @@ struct Connection {
 }
 
 impl Connection {
-    async fn run(self, limits: &Limits) {
+    async fn run(self, limits: &Limits, shutdown: &CancellationToken) {
         let Connection { socket, peer, app, builder, watcher, slot } = self;
         if let Err(error) = tune(&socket) {
             tracing::debug!(source = %peer, err = %error, "cannot set the options of a socket");
         }
         let activity = Arc::new(Activity::default());
         let io = BoundedIo::new(socket, slot, Arc::clone(&activity), limits);
+        let (io, secured) = match app.edge().options.tls() {
+            None => (Either::Left(io), None),
+            Some(guard) => {
+                let handshake = Box::pin(guard.handshake(app.edge(), io, peer));
+                let ended = shutdown.run_until_cancelled(handshake).await;
+                let Some((io, secured)) = ended.flatten() else { return };
+                // Unless a request has begun, it rests as after one: balancers connect ahead.
+                if io.get_ref().1.wants_read() {
+                    drop(activity.begin());
+                }
+                (Either::Right(io), Some(secured))
+            }
+        };
         let (metrics, shared) = (app.metrics().clone(), Arc::clone(&activity));
         let routes = app.routes();
         let service = service_fn(move |request: http::Request<Incoming>| {
             let in_progress = Arc::new(activity.begin());
             let mut request = request.map(axum::body::Body::new);
             request.extensions_mut().insert(Arrival { peer, in_progress });
+            if let Some(secured) = &secured {
+                request.extensions_mut().insert(secured.clone());
+            }
             routes.clone().oneshot(request)
         });
         let connection = builder.serve_connection(TokioIo::new(Quotes::new(io, &shared)), service);

@@ -55,7 +55,7 @@ pub(super) fn request(
         _ => "1.1",
     };
     span.text("http.request.method", method.unwrap_or("_OTHER"))
-        .text("url.scheme", "http")
+        .text("url.scheme", edge.options.scheme())
         .text("url.path", path)
         .text("network.protocol.version", version);
     if let Some(client) = call.peer.address() {

@@ -52,6 +52,9 @@ pub enum Error {
     /// The rules for expiry cannot be read.
     #[error("{0} (--ttl.config.file)")]
     TtlRules(String),
+    /// A file that says who gets in cannot be followed.
+    #[error("{0}")]
+    Access(String),
     /// A file has the name that the storage folder would get.
     #[error(
         "the data would be kept in a folder {} beside --persistence.file, but a file has that name, \
@@ -161,16 +164,19 @@ impl Server {
             tracing::info!("{note}");
         }
         limits.connections = connections_within(open_files_max(), limits.connections);
+        let metrics = Metrics::new();
+        let guard = http::Guard::open(web.config_file.clone(), web.auth_file.clone(), &metrics)
+            .map_err(Error::Access)?;
         let listeners = Listeners::open(&web).await?;
         let peer_listener = match &cluster {
             Some(cluster) => Some(bind(&cluster.listen_address, "--cluster.listen-address").await?),
             None => None,
         };
-        let metrics = Metrics::new();
         let clock = Clock::System;
         let mut http = http_options(web, &push, read, flags, limits.clone(), clock.now());
         http.ttl = http::TtlRules::open(push.ttl_default, push.ttl_file.as_deref(), &metrics)
             .map_err(Error::TtlRules)?;
+        http.guard = guard;
         let folder = storage.path.clone();
         let shutdown_delay = cluster.as_ref().map_or(Duration::ZERO, |c| c.shutdown_delay);
         let asked_name = name.clone();
@@ -394,6 +400,8 @@ fn http_options(
 ) -> http::Options {
     let WebConfig {
         listen_addresses: _,
+        config_file: _,
+        auth_file: _,
         systemd_socket: _,
         internal_listen_address: _,
         telemetry_path,
@@ -416,6 +424,7 @@ fn http_options(
         stale_reads: read.stale,
         max_staleness: read.max_staleness,
         read_timeout: read.timeout,
+        guard: None,
         socket: None,
         ttl: http::TtlRules::default(),
         flags,

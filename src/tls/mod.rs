@@ -10,6 +10,7 @@ pub(crate) mod issue;
 pub(crate) mod peers;
 pub(crate) mod pem;
 mod signatures;
+pub(crate) mod web;
 mod wire;
 
 use std::sync::{Arc, LazyLock};

@@ -1,6 +1,8 @@
 """What users of Python's prometheus_client do with a gateway. Usage: clients.py ADDRESS STORY"""
 
+import os
 import sys
+from functools import partial
 
 from prometheus_client import (
     CollectorRegistry,
@@ -12,6 +14,7 @@ from prometheus_client import (
     push_to_gateway,
     pushadd_to_gateway,
 )
+from prometheus_client.exposition import basic_auth_handler
 
 
 def registry(value):
@@ -43,6 +46,11 @@ def delete(gateway):
 
 def compressed(gateway):
     push_to_gateway(gateway, job="batch", registry=registry(3), compression="gzip")
+
+
+def with_password(gateway):
+    handler = partial(basic_auth_handler, username="a", password=os.environ["PASSWORD"])
+    push_to_gateway(gateway, job="batch", registry=registry(4), handler=handler)
 
 
 def grouping(gateway):

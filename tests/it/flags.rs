@@ -68,7 +68,6 @@ fn bad_flags_are_one_line_and_status_1() {
         (&["--persistence.interval"], "--persistence.interval"),
         (&["--web.telemetry-path=/a", "--web.telemetry-path=/b"], "web.telemetry-path"),
         (&["--web.enable-admin-api", "--web.enable-admin-api"], "web.enable-admin-api"),
-        (&["--web.config.file=web.yml"], "--web.config.file"),
         (&["--web.internal-listen-address=9093"], "--web.internal-listen-address"),
         (&["--web.listen-address=nonsense"], "nonsense"),
         (&["--web.listen-address=:99999"], "99999"),

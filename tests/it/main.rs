@@ -16,6 +16,7 @@
     reason = "a test fails by panicking and may build strings simply"
 )]
 
+mod access;
 mod answers;
 mod audit;
 #[path = "../support/certs.rs"]

@@ -1,15 +1,18 @@
 //! The one mapping from what can go wrong to what the client reads.
 
-use http::header::{CONNECTION, HeaderValue, RETRY_AFTER};
+use http::header::{CONNECTION, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 use http::{Response, StatusCode};
 
 use super::reply::{self, Reply};
+use crate::http::access::Denial;
 use crate::raft::Unavailable;
 use crate::telemetry::{Refusal, discreet};
 
 /// A request that is answered with an error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ApiError {
+    /// Who asks is not let in, or may not do this.
+    Denied(Denial),
     /// The path does not name a group.
     GroupingKey(String),
     /// A parameter of the query, or a header of ours, makes no sense.
@@ -62,6 +65,7 @@ impl ApiError {
     /// The status of the answer.
     pub(crate) fn status(&self) -> StatusCode {
         match self {
+            ApiError::Denied(denial) => denial.status(),
             ApiError::GroupingKey(_)
             | ApiError::Query(_)
             | ApiError::Encoding(_)
@@ -104,6 +108,7 @@ impl ApiError {
             | ApiError::TooManySeries(text)
             | ApiError::Labels(text)
             | ApiError::OverLimit(text) => text.clone(),
+            ApiError::Denied(denial) => denial.to_string(),
             ApiError::BodyBroken => "unexpected EOF".to_owned(),
             ApiError::BodyTooSlow => {
                 "the body was sent too slowly (--limits.body-timeout)".to_owned()
@@ -157,7 +162,9 @@ impl ApiError {
     /// What the refusal counts as, unless it is the client's mistake.
     pub(crate) fn refusal(&self) -> Option<Refusal> {
         match self {
-            ApiError::GroupingKey(_)
+            ApiError::Denied(Denial::PasswordsBusy) => Some(Refusal::Overload),
+            ApiError::Denied(_)
+            | ApiError::GroupingKey(_)
             | ApiError::Query(_)
             | ApiError::Encoding(_)
             | ApiError::BodyBroken
@@ -193,6 +200,9 @@ impl ApiError {
         let headers = reply.headers_mut();
         if self.status() == StatusCode::SERVICE_UNAVAILABLE {
             headers.insert(RETRY_AFTER, HeaderValue::from_static("1"));
+        }
+        if let ApiError::Denied(Denial::Unauthorized(scheme)) = self {
+            headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
         }
         // The rest of the body may still be on its way.
         let out_of_step = matches!(

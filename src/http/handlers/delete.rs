@@ -23,7 +23,7 @@ pub(crate) async fn delete(
         return Ok(reply::empty(StatusCode::ACCEPTED));
     };
     spans::group(&key);
-    let id = request_id::of_group_change(call.head, route);
+    let id = request_id::of_group_change(call.head, &call.caller.principal, route);
     let applied = edge.replica.propose(id, Change::Delete { key }, edge.deadline(call)).await?;
     let stamp = Stamp::after(&applied);
     let reply = match applied.outcome {

@@ -40,6 +40,7 @@ pub(crate) async fn delete(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiErro
     let dry_run = is_dry_run(call, &parameters)?;
     let wanted = wanted(edge, call, parameters, &[DRY_RUN]).await?;
     wanted.check_for_deletion()?;
+    call.caller.check_deletion(&wanted.selectors).map_err(ApiError::Denied)?;
     let selection = now(edge, call, wanted).await?;
     // Each is tried first, so that none enters the log that would hold up every replica.
     let reading = edge.replica.read(Consistency::Linearizable, deadline).await?;
@@ -51,7 +52,7 @@ pub(crate) async fn delete(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiErro
     if let Some(reply) = would.await? {
         return Ok(edge.stamp(reply, stamp));
     }
-    let id = request_id::of_selection(call.head);
+    let id = request_id::of_selection(call.head, &call.caller.principal);
     let applied = edge.replica.propose(id, Change::DeleteSelected(selection), deadline).await?;
     let gone = edge.replica.deleted(id, applied.index, deadline).await;
     let (count, lease) = (gone.as_ref().map(|gone| gone.len()), edge.answer_lease());

@@ -57,7 +57,7 @@ pub(crate) async fn push(
     }
     change.set_schedule(schedule);
 
-    let id = request_id::of_group_change(call.head, route);
+    let id = request_id::of_group_change(call.head, &call.caller.principal, route);
     let applied = edge.replica.propose(id, change, deadline).await?;
     let stamp = Stamp::after(&applied);
     let success = if options.checked { StatusCode::OK } else { StatusCode::ACCEPTED };

@@ -95,7 +95,8 @@ fn too_long(what: &str, bytes: usize, bytes_max: usize, flag: &str) -> ApiError 
     ))
 }
 
-fn decoded_job(route: &GroupRoute) -> Result<Vec<u8>, ApiError> {
+/// The job of the group, whatever the rest of the path and the body say.
+pub(crate) fn decoded_job(route: &GroupRoute) -> Result<Vec<u8>, ApiError> {
     if !route.job_base64 {
         return Ok(route.job.clone());
     }

@@ -103,6 +103,7 @@ struct Inner {
     /// Groups by their jobs.
     expired: Mutex<BTreeMap<String, u64>>,
     failed_scrapes: AtomicU64,
+    denied: Named,
     log_append_entries: Histogram,
     proposal_mutations: Histogram,
     log_fsync: Histogram,
@@ -114,7 +115,7 @@ struct Inner {
     certificate_ends: Named,
 }
 
-/// Gauges by the value of their one label.
+/// Figures by the value of their one label.
 type Named = Mutex<BTreeMap<&'static str, u64>>;
 
 /// Status, handler and method of an answered request, in the order of their label names.
@@ -146,6 +147,7 @@ impl Metrics {
                 redirected_changes: AtomicU64::new(0),
                 expired: Mutex::default(),
                 failed_scrapes: AtomicU64::new(0),
+                denied: Named::default(),
                 log_append_entries: Histogram::of_counts(),
                 proposal_mutations: Histogram::of_counts(),
                 log_fsync: Histogram::of_durations(),
@@ -199,6 +201,11 @@ impl Metrics {
         for (_, count) in counters.filter(|(of, _)| **of == reason) {
             count.fetch_add(1, Ordering::Relaxed);
         }
+    }
+
+    /// Counts requests or connections that were not let in.
+    pub(crate) fn count_denials(&self, reason: &'static str, count: u64) {
+        *lock(&self.inner.denied).entry(reason).or_default() += count;
     }
 
     /// Counts a push or delete that was sent elsewhere because of its path.

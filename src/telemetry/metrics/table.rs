@@ -122,6 +122,11 @@ static TABLE: &[Row] = &[
         "Whether a configuration is in force as its files have it (1) or an earlier one (0).",
         |s| named("config", &s.inner.reloaded),
     ),
+    counter(
+        "quorumgate_denied_requests_total",
+        "Requests and connections of clients that were not let in.",
+        denied,
+    ),
     gauge("quorumgate_disk_free_bytes", "Free bytes on the file system of the data.", |s| {
         one_gauge(s.state.disk_free_bytes.map(double))
     }),
@@ -351,6 +356,11 @@ fn requests(source: &Source<'_>) -> Vec<Metric> {
             counter_metric(&labels, load(count))
         })
         .collect()
+}
+
+fn denied(source: &Source<'_>) -> Vec<Metric> {
+    let counts = lock(&source.inner.denied);
+    counts.iter().map(|(why, count)| counter_metric(&[("reason", why)], double(*count))).collect()
 }
 
 fn refused(source: &Source<'_>) -> Vec<Metric> {

@@ -31,6 +31,7 @@ fn busy() -> Metrics {
     metrics.observe_push("POST", 10, Duration::from_millis(2));
     metrics.observe_push("BREW", 10, Duration::from_millis(2));
     metrics.observe_refusal(Refusal::DiskFull);
+    metrics.count_denials("forbidden", 1);
     metrics.observe_log_append(3);
     metrics.observe_batch(64);
     metrics.observe_expired("j");

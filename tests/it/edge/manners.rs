@@ -11,6 +11,35 @@ use crate::harness::process::{PATIENCE, Server};
 use crate::harness::proto::delimited;
 use crate::harness::{eventually, http, say};
 
+type Start = fn(&[&str]) -> Server;
+
+/// Each case is two tests: plain, and with TLS and a password.
+macro_rules! plain_and_guarded {
+    ($($case:ident,)*) => {$(
+        mod $case {
+            #[test]
+            fn plain() {
+                super::$case(super::Server::gate);
+            }
+
+            #[test]
+            fn guarded() {
+                super::$case(crate::harness::tunnel::guarded);
+            }
+        }
+    )*};
+}
+
+plain_and_guarded! {
+    slow_uploads_keep_nobody_out,
+    scrapes_that_nobody_reads_keep_nobody_out,
+    memory_is_counted_while_a_body_is_parsed,
+    a_body_that_is_longer_than_it_says_is_taken_whole,
+    chunks_of_one_byte,
+    connections_of_one_address,
+    the_log_has_the_beginning_of_a_long_refusal,
+}
+
 /// Announces 60 MB, and sends so much of it once it is being served.
 fn upload(server: &Server, header: &str, bytes: usize) -> TcpStream {
     let head = "PUT /metrics/job/slow HTTP/1.1\r\nHost: x\r\nContent-Length: 60000000\r\n";
@@ -27,9 +56,8 @@ fn has_answer(client: &TcpStream) -> bool {
     peeked.is_ok()
 }
 
-#[test]
-fn slow_uploads_keep_nobody_out() {
-    let server = Server::gate(&["--limits.concurrent-requests=1", "--limits.body-timeout=1h"]);
+fn slow_uploads_keep_nobody_out(start: Start) {
+    let server = start(&["--limits.concurrent-requests=1", "--limits.body-timeout=1h"]);
     let begun = [upload(&server, "", 1000), upload(&server, "Content-Encoding: gzip\r\n", 0)];
     let mut placed = upload(&server, "", 70_000);
     assert_eq!(push(&server, &[], "a 1\n").status, 200);
@@ -44,10 +72,9 @@ fn slow_uploads_keep_nobody_out() {
     assert!(!begun.iter().any(has_answer));
 }
 
-#[test]
-fn scrapes_that_nobody_reads_keep_nobody_out() {
+fn scrapes_that_nobody_reads_keep_nobody_out(start: Start) {
     const READERS: u64 = 150;
-    let server = Server::gate(&["--limits.concurrent-requests=1", "--limits.body-timeout=1h"]);
+    let server = start(&["--limits.concurrent-requests=1", "--limits.body-timeout=1h"]);
     // Short families are kept in short pieces, which are copied together when they are sent.
     let body: String = (0..12_000).map(|n| format!("a{n}{{x=\"{n:080}\"}} 1\n")).collect();
     assert_eq!(push(&server, &[], body).status, 200);
@@ -68,9 +95,8 @@ fn scrapes_that_nobody_reads_keep_nobody_out() {
     assert!(each < 512 << 10, "{each}");
 }
 
-#[test]
-fn memory_is_counted_while_a_body_is_parsed() {
-    let server = Server::gate(&["--limits.inflight-bytes=32MiB"]);
+fn memory_is_counted_while_a_body_is_parsed(start: Start) {
+    let server = start(&["--limits.inflight-bytes=32MiB"]);
     let before = server.memory("VmHWM");
     let repeated = |part: &[u8]| gzip(&part.repeat(1000)).repeat(900);
     let metrics = "metric:{label:{name:\"b\"}} ".repeat(1000);
@@ -89,17 +115,15 @@ fn memory_is_counted_while_a_body_is_parsed() {
     assert!(grown < 150, "{grown}");
 }
 
-#[test]
-fn a_body_that_is_longer_than_it_says_is_taken_whole() {
-    let server = Server::gate(&[]);
+fn a_body_that_is_longer_than_it_says_is_taken_whole(start: Start) {
+    let server = start(&[]);
     let comment = gzip(format!("#{}\n", "x".repeat(2_200_000)).as_bytes());
     assert_eq!(push(&server, &[GZIP], [comment, gzip(b"last 1\n")].concat()).status, 200);
     assert!(stored(&server).contains("\nlast{"));
 }
 
-#[test]
-fn chunks_of_one_byte() {
-    let server = Server::gate(&[]);
+fn chunks_of_one_byte(start: Start) {
+    let server = start(&[]);
     let chunked = |chunk: &str, times| {
         let head = "PUT /metrics/job/j HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n";
         let chunks = format!("{:x}\r\n{chunk}\r\n", chunk.len()).repeat(times);
@@ -110,9 +134,8 @@ fn chunks_of_one_byte() {
     assert_says(&chunked("\n", 20_000), 400, "tiny chunks");
 }
 
-#[test]
-fn connections_of_one_address() {
-    let server = Server::gate(&["--limits.connections-per-address=4"]);
+fn connections_of_one_address(start: Start) {
+    let server = start(&["--limits.connections-per-address=4"]);
     let connect = || {
         let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
         socket.bind(&SocketAddr::from(([127, 0, 0, 2], 0)).into()).unwrap();
@@ -131,9 +154,8 @@ fn connections_of_one_address() {
     eventually(PATIENCE, "room for that address", admitted);
 }
 
-#[test]
-fn the_log_has_the_beginning_of_a_long_refusal() {
-    let server = Server::gate(&[]);
+fn the_log_has_the_beginning_of_a_long_refusal(start: Start) {
+    let server = start(&[]);
     let long = "é".repeat(15_000);
     let refusal = push(&server, &[], format!("a{{x=\"{long}\"}} 1\n").repeat(2));
     assert_says(&refusal, 400, &long);

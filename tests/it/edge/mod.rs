@@ -36,18 +36,18 @@ fn assert_says(answer: &Response, status: u16, part: &str) {
 }
 
 /// A connection on which this much is sent.
-fn begin(server: &Server, sent: &str) -> TcpStream {
+pub(crate) fn begin(server: &Server, sent: &str) -> TcpStream {
     let mut client = TcpStream::connect(server.addr()).unwrap();
     client.write_all(sent.as_bytes()).unwrap();
     client
 }
 
-fn answer(client: &mut TcpStream) -> Response {
+pub(crate) fn answer(client: &mut TcpStream) -> Response {
     http::read_response(client, false).unwrap()
 }
 
 #[track_caller]
-fn assert_ends(client: &mut TcpStream) {
+pub(crate) fn assert_ends(client: &mut TcpStream) {
     client.set_read_timeout(Some(PATIENCE)).unwrap();
     let read = client.read(&mut [0]).map_err(|error| error.kind());
     assert!(matches!(read, Ok(0) | Err(ErrorKind::ConnectionReset)), "{read:?}");

@@ -15,6 +15,8 @@ pub(crate) mod normal;
 pub(crate) mod process;
 pub(crate) mod prometheus;
 pub(crate) mod proto;
+pub(crate) mod site;
+pub(crate) mod tunnel;
 
 use std::io::Write as _;
 use std::path::PathBuf;

@@ -170,6 +170,12 @@ impl Server {
         self
     }
 
+    /// The same behind something that passes connections on.
+    pub(crate) fn reached_at(mut self, addr: SocketAddr) -> Server {
+        self.addr = addr;
+        self
+    }
+
     pub(crate) fn is_original(&self) -> bool {
         self.name == ORIGINAL
     }
@@ -270,9 +276,7 @@ impl Original {
         &self.version
     }
 
-    fn start(&self, flags: &[&str]) -> Option<Server> {
-        let addr = free_port();
-        let folder = tempfile::tempdir().unwrap();
+    pub(crate) fn command(&self, addr: SocketAddr, flags: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
         command.arg(format!("--web.listen-address={addr}"));
         if !flags.iter().any(|flag| flag.starts_with("--persistence.file")) {
@@ -281,7 +285,20 @@ impl Original {
         if self.is_reference() {
             command.arg(format!("--web.local-assets={}", self.assets.display()));
         }
-        command.args(flags).current_dir(folder.path());
+        // Debian builds it with Go's older settings for TLS; these are those of its own releases.
+        if flags.iter().any(|flag| flag.starts_with("--web.config.file")) {
+            let settings = "httpmuxgo121=0,httplaxcontentlength=0,tls10server=0,tls3des=0,tlsrsakex=0,tlsmlkem=1";
+            command.env("GODEBUG", settings);
+        }
+        command.args(flags);
+        command
+    }
+
+    fn start(&self, flags: &[&str]) -> Option<Server> {
+        let addr = free_port();
+        let folder = tempfile::tempdir().unwrap();
+        let mut command = self.command(addr, flags);
+        command.current_dir(folder.path());
         let run = Run::start(command);
         let mut server = Server { name: ORIGINAL, run, addr, folder: Some(folder) };
         let probe = http::request("GET", "/-/ready-probe", &[], b"");

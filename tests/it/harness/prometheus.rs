@@ -23,6 +23,16 @@ pub(crate) struct Prometheus {
 
 impl Prometheus {
     pub(crate) fn start(gateway: SocketAddr, seconds: u32, flags: &[&str]) -> Option<Prometheus> {
+        Prometheus::start_with(gateway, "", seconds, flags)
+    }
+
+    /// The same with more keys of the job, each followed by a comma.
+    pub(crate) fn start_with(
+        gateway: SocketAddr,
+        keys: &str,
+        seconds: u32,
+        flags: &[&str],
+    ) -> Option<Prometheus> {
         let program = dependency("prometheus/usr/bin/prometheus")?;
         let folder = tempfile::tempdir().unwrap();
         let config = folder.path().join("prometheus.yml");
@@ -30,7 +40,7 @@ impl Prometheus {
         write!(
             file,
             "global: {{scrape_interval: {seconds}s, scrape_timeout: {seconds}s}}\nscrape_configs:\n\
-             - {{job_name: gateway, honor_labels: true, static_configs: [{{targets: ['{gateway}']}}]}}\n",
+             - {{job_name: gateway, honor_labels: true, {keys} static_configs: [{{targets: ['{gateway}']}}]}}\n",
         )
         .unwrap();
         let addr = free_port();

@@ -10,6 +10,7 @@ use crate::support::{self, root};
 const LAYERS: &[(&str, &[&str], &[&str])] = &[
     ("pb", &[], &["prost", "tonic"]),
     ("clock", &[], &[]),
+    ("duration", &[], &[]),
     ("limits", &[], &[]),
     ("pattern", &[], &[]),
     ("period", &["limits"], &[]),
@@ -53,6 +54,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
             "telemetry",
             "pattern",
             "period",
+            "duration",
             "reload",
             "tls",
         ],
@@ -64,7 +66,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
         &["tonic", "hyper", "hyper_util", "tokio", "tracing"],
     ),
     ("config", &["limits", "telemetry", "tls"], &[]),
-    ("cli", &["limits", "config", "period", "telemetry", "tls"], &[]),
+    ("cli", &["limits", "duration", "config", "period", "telemetry", "tls"], &[]),
     (
         "ctl",
         &[

@@ -7,7 +7,14 @@ use crate::http::options::Options;
 
 /// The gateway's address with a slash at the end, fit to stand between single quotes.
 pub(super) fn base(options: &Options, host: Option<&str>) -> String {
-    let asked = || format!("http://{}{}", host.unwrap_or("localhost:9091"), options.route_prefix);
+    let asked = || {
+        format!(
+            "{}://{}{}",
+            options.scheme(),
+            host.unwrap_or("localhost:9091"),
+            options.route_prefix
+        )
+    };
     let url = options.external_url.clone().unwrap_or_else(asked);
     format!("{}/", url.trim_end_matches('/').replace('\'', "%27"))
 }

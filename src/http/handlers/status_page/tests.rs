@@ -16,6 +16,7 @@ fn options() -> Options {
         telemetry_path: "/metrics".to_owned(),
         route_prefix: String::new(),
         external_url: Some("http://<outside>/".to_owned()),
+        guard: None,
         enable_lifecycle: false,
         enable_admin_api: false,
         utf8_names: true,

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 /// A duration as Go has it: signed nanoseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct GoDuration(pub(super) i64);
+pub(crate) struct GoDuration(pub(crate) i64);
 
 const DURATION_UNITS: [(&str, u64); 8] = [
     ("ns", 1),
@@ -19,7 +19,7 @@ const DURATION_UNITS: [(&str, u64); 8] = [
 ];
 
 /// Reads a duration by Go's rules: a sequence of decimal numbers, each with a unit up to hours.
-pub(super) fn parse_duration(text: &str) -> Result<GoDuration, String> {
+pub(crate) fn parse_duration(text: &str) -> Result<GoDuration, String> {
     let invalid = || format!("time: invalid duration {}", go_quote(text));
     let (negative, mut rest) = match text.as_bytes().first() {
         Some(b'-') => (true, text.get(1..).unwrap_or_default()),
@@ -95,7 +95,7 @@ fn go_quote(text: &str) -> String {
 }
 
 /// Shows a duration as Go does: `1h0m0s`, `1.5s`, `250ms`.
-pub(super) fn show_duration(GoDuration(nanos): GoDuration) -> String {
+pub(crate) fn show_duration(GoDuration(nanos): GoDuration) -> String {
     let sign = if nanos < 0 { "-" } else { "" };
     let nanos = nanos.unsigned_abs();
     let small = |unit: u64, name: &str| format!("{sign}{}{name}", show_decimal(nanos, unit));

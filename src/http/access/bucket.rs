@@ -1,0 +1,53 @@
+//! A token bucket.
+
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// `burst` at once, and one more in each `interval`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Rate {
+    pub(super) interval: Duration,
+    pub(super) burst: u32,
+}
+
+pub(super) struct Bucket {
+    rate: Rate,
+    made: Instant,
+    /// At what age it is full again.
+    full_at: Mutex<Duration>,
+}
+
+impl Bucket {
+    pub(super) fn full(rate: Rate) -> Bucket {
+        Bucket { rate, made: Instant::now(), full_at: Mutex::default() }
+    }
+
+    /// Whether there was a token.
+    pub(super) fn take(&self) -> bool {
+        let Rate { interval, burst } = self.rate;
+        let mut full_at = self.full_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let age = self.made.elapsed();
+        let owed = full_at.saturating_sub(age).saturating_add(interval);
+        let has_token = owed <= interval.saturating_mul(burst);
+        if has_token {
+            *full_at = age.saturating_add(owed);
+        }
+        has_token
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn fills_by_the_interval_up_to_the_burst() {
+        let bucket = Bucket::full(Rate { interval: Duration::from_secs(1), burst: 3 });
+        for (millis, tokens) in [(0, 3), (999, 0), (1, 1), (2500, 2), (500, 1), (60_000, 3)] {
+            tokio::time::advance(Duration::from_millis(millis)).await;
+            assert_eq!((0..9).filter(|_| bucket.take()).count(), tokens, "after {millis} ms");
+        }
+    }
+}

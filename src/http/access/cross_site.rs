@@ -1,0 +1,24 @@
+//! A browser adds the password or certificate that it remembers to what any site makes it send.
+
+use http::header::{HOST, ORIGIN};
+use http::request::Parts;
+
+/// Whether a browser says that a page from elsewhere asks for a change. Other clients say nothing.
+pub(super) fn is_foreign_change(head: &Parts, external_url: Option<&str>) -> bool {
+    if head.method.is_safe() {
+        return false;
+    }
+    if let Some(site) = head.headers.get("sec-fetch-site") {
+        return site != "same-origin" && site != "none";
+    }
+    // Over plain HTTP, browsers tell only this.
+    let Some(origin) = head.headers.get(ORIGIN) else { return false };
+    let Some(origin) = origin.to_str().ok().and_then(host_of) else { return true };
+    let host = head.headers.get(HOST).and_then(|host| host.to_str().ok());
+    let own = [host, external_url.and_then(host_of)];
+    !own.iter().flatten().any(|own| own.eq_ignore_ascii_case(origin))
+}
+
+fn host_of(url: &str) -> Option<&str> {
+    url.split_once("://")?.1.split('/').next()
+}

@@ -1,0 +1,126 @@
+//! `--web.config.file`, in the format of Prometheus and its exporters.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::{HeaderName, HeaderValue};
+use serde::Deserialize;
+
+use super::bucket::Rate;
+use super::hash::Hash;
+use crate::duration::parse_duration;
+use crate::reload::{Sources, Verdict};
+use crate::tls::web::{Section, WebTls};
+
+/// The headers that can be set, with their values unless any will do.
+const HEADERS: [(&str, &[&str]); 5] = [
+    ("Content-Security-Policy", &[]),
+    ("Strict-Transport-Security", &[]),
+    ("X-Content-Type-Options", &["nosniff"]),
+    ("X-Frame-Options", &["deny", "sameorigin"]),
+    ("X-XSS-Protection", &[]),
+];
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Written {
+    tls_server_config: Option<Section>,
+    http_server_config: Option<Http>,
+    basic_auth_users: Option<BTreeMap<String, Option<String>>>,
+    rate_limit: Option<RateLimit>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Http {
+    http2: Option<bool>,
+    headers: Option<BTreeMap<String, Option<String>>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct RateLimit {
+    interval: Option<String>,
+    burst: Option<i64>,
+}
+
+/// What the file says, checked.
+#[derive(Default)]
+pub(super) struct WebFile {
+    pub(super) tls: Option<Arc<WebTls>>,
+    pub(super) headers: Vec<(HeaderName, HeaderValue)>,
+    pub(super) users: BTreeMap<String, Hash>,
+    pub(super) rate: Option<Rate>,
+}
+
+impl WebFile {
+    pub(super) fn load(sources: &mut Sources, path: &Path) -> Result<WebFile, String> {
+        let written: Written = sources.yaml(path)?;
+        let within = |section| move |why| format!("{}: {section}: {why}", path.display());
+        let Http { http2, headers } = written.http_server_config.unwrap_or_default();
+        let headers: Result<_, _> = headers.into_iter().flatten().map(header).collect();
+        let users: Result<_, _> =
+            written.basic_auth_users.into_iter().flatten().map(user).collect();
+        let tls = written.tls_server_config.unwrap_or_default();
+        let tls = tls.load(sources, path.parent().unwrap_or(path), http2.unwrap_or(true));
+        Ok(WebFile {
+            headers: headers.map_err(within("http_server_config"))?,
+            users: users.map_err(within("basic_auth_users"))?,
+            rate: rate(written.rate_limit.unwrap_or_default()).map_err(within("rate_limit"))?,
+            tls: tls.map_err(within("tls_server_config"))?.map(Arc::new),
+        })
+    }
+
+    /// A file that is cut after a line is valid, and tells itself only by having less.
+    pub(super) fn judge(&self, new: &WebFile) -> Verdict {
+        let settings = |file: &WebFile| file.tls.as_ref().map(|tls| tls.settings);
+        if new.tls.is_some() != self.tls.is_some() {
+            Verdict::Refuse("tls_server_config: to switch TLS on or off takes a restart")
+        } else if new.users.len() < self.users.len() {
+            Verdict::Doubt("it has fewer users")
+        } else if settings(new) < settings(self) || new.headers.len() < self.headers.len() {
+            Verdict::Doubt("it has fewer settings")
+        } else {
+            Verdict::Take
+        }
+    }
+}
+
+fn header((name, value): (String, Option<String>)) -> Result<(HeaderName, HeaderValue), String> {
+    let Some((_, values)) = HEADERS.iter().find(|(known, _)| *known == name) else {
+        let known = HEADERS.map(|(name, _)| name).join(", ");
+        return Err(format!("the header {name:?} cannot be set; known are {known}"));
+    };
+    // A long policy is often written as a block of lines.
+    let value = value.unwrap_or_default().replace(['\r', '\n'], " ");
+    if !values.is_empty() && !values.contains(&value.as_str()) {
+        return Err(format!("{name} must be {}", values.join(" or ")));
+    }
+    let header = name.parse().ok().zip(value.trim().parse().ok());
+    header.ok_or_else(|| format!("{name} has a control character"))
+}
+
+fn user((name, hash): (String, Option<String>)) -> Result<(String, Hash), String> {
+    match Hash::parse(&hash.unwrap_or_default()) {
+        Ok(hash) => Ok((name, hash)),
+        Err(why) => {
+            // Without a blank after the colon, as htpasswd prints it, the hash is part of the name.
+            let name = name.split([':', '$']).next().unwrap_or_default();
+            Err(format!("the password of {name:?} {why}"))
+        }
+    }
+}
+
+fn rate(RateLimit { interval, burst }: RateLimit) -> Result<Option<Rate>, String> {
+    let Some(interval) = interval else { return Ok(None) };
+    let nanos = interval.parse().or_else(|_| parse_duration(&interval).map(|parsed| parsed.0));
+    let nanos = nanos.map_err(|_| "interval must be a duration such as 10ms, 1s or 1h")?;
+    let Ok(nanos @ 1..) = u64::try_from(nanos) else { return Ok(None) };
+    let Some(burst @ 1..) = burst else {
+        return Err("burst must be at least 1, or no request would ever pass".to_owned());
+    };
+    let burst = u32::try_from(burst).unwrap_or(u32::MAX);
+    Ok(Some(Rate { interval: Duration::from_nanos(nanos), burst }))
+}

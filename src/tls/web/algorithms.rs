@@ -1,0 +1,112 @@
+//! Versions, cipher suites and curves: from Go's names to what rustls has.
+
+use std::sync::Arc;
+
+use rustls::crypto::{CryptoProvider, SupportedKxGroup};
+use rustls::version::{TLS12, TLS13};
+use rustls::{ConfigBuilder, NamedGroup, ServerConfig, SupportedCipherSuite, WantsVerifier};
+
+use super::Section;
+
+/// What the original knows and rustls does not.
+const CBC_SUITES: [&str; 4] = [
+    "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA",
+    "TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA",
+    "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA",
+    "TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA",
+];
+
+#[derive(Clone, Copy, PartialEq, PartialOrd, serde::Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+pub(super) enum Version {
+    Tls10,
+    Tls11,
+    Tls12,
+    Tls13,
+}
+
+#[derive(Clone, Copy, PartialEq, serde::Deserialize)]
+pub(super) enum Curve {
+    #[serde(rename = "CurveP256")]
+    P256,
+    #[serde(rename = "CurveP384")]
+    P384,
+    #[serde(rename = "CurveP521")]
+    P521,
+    X25519,
+}
+
+impl Curve {
+    fn is(self, group: &dyn SupportedKxGroup) -> bool {
+        let name = match self {
+            Curve::P256 => NamedGroup::secp256r1,
+            Curve::P384 => NamedGroup::secp384r1,
+            Curve::P521 => NamedGroup::secp521r1,
+            Curve::X25519 => NamedGroup::X25519,
+        };
+        group.name() == name
+    }
+}
+
+/// The beginning of a configuration that offers nothing but what the section allows.
+pub(super) fn chosen(
+    section: &Section,
+    warnings: &mut Vec<&'static str>,
+) -> Result<ConfigBuilder<ServerConfig, WantsVerifier>, String> {
+    let min = section.min_version.unwrap_or(Version::Tls12);
+    let max = section.max_version.unwrap_or(Version::Tls13);
+    if max < Version::Tls12 || max < min {
+        return Err("max_version must be TLS12 or TLS13, and not below min_version".to_owned());
+    }
+    if min < Version::Tls12 {
+        warnings.push("min_version: nothing older than TLS 1.2 is served");
+    }
+    let versions = [(Version::Tls13, &TLS13), (Version::Tls12, &TLS12)].into_iter();
+    let versions: Vec<_> = versions
+        .filter_map(|(name, version)| (min..=max).contains(&name).then_some(version))
+        .collect();
+
+    let mut provider = CryptoProvider::clone(&crate::tls::provider());
+    if let Some(names @ [_, ..]) = section.cipher_suites.as_deref() {
+        keep_suites(&mut provider.cipher_suites, names, warnings)?;
+    }
+    if let Some(curves @ [_, ..]) = section.curve_preferences.as_deref() {
+        provider.kx_groups.retain(|group| curves.iter().any(|curve| curve.is(*group)));
+        if provider.kx_groups.is_empty() {
+            return Err("curve_preferences: CurveP521 is not served; add another curve".to_owned());
+        }
+        if curves.contains(&Curve::P521) {
+            warnings.push("curve_preferences: CurveP521 is not served");
+        }
+    }
+    ServerConfig::builder_with_provider(Arc::new(provider))
+        .with_protocol_versions(&versions)
+        .map_err(|_| "cipher_suites has none for the versions up to max_version".to_owned())
+}
+
+/// Those of TLS 1.3 may be named, and stay either way.
+fn keep_suites(
+    suites: &mut Vec<SupportedCipherSuite>,
+    names: &[String],
+    warnings: &mut Vec<&'static str>,
+) -> Result<(), String> {
+    let name_of = |suite: &SupportedCipherSuite| {
+        suite.suite().as_str().unwrap_or_default().replace("TLS13_", "TLS_")
+    };
+    let known: Vec<_> = suites.iter().map(name_of).collect();
+    let is_cbc = |name: &String| CBC_SUITES.contains(&name.as_str());
+    if let Some(name) = names.iter().find(|name| !known.contains(name) && !is_cbc(name)) {
+        return Err(format!(
+            "cipher_suites: unknown cipher {name:?}; known are {}",
+            known.join(", ")
+        ));
+    }
+    if names.iter().all(is_cbc) {
+        return Err("cipher_suites: CBC is not served; add a suite with GCM or CHACHA20".to_owned());
+    }
+    if names.iter().any(is_cbc) {
+        warnings.push("cipher_suites: CBC is not served");
+    }
+    suites.retain(|suite| suite.tls13().is_some() || names.contains(&name_of(suite)));
+    Ok(())
+}

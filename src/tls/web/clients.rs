@@ -1,0 +1,126 @@
+//! Which certificates of clients get through a handshake.
+
+use std::sync::Arc;
+
+use rustls::client::danger::HandshakeSignatureValid;
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::server::WebPkiClientVerifier;
+use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
+
+use crate::tls::{names, pem, provider};
+
+/// What a `client_auth_type` does about a certificate.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Policy {
+    asks: bool,
+    requires: bool,
+    pub(super) verifies: bool,
+}
+
+const POLICIES: [(&str, Policy); 6] = [
+    ("NoClientCert", Policy { asks: false, requires: false, verifies: false }),
+    ("RequestClientCert", Policy { asks: true, requires: false, verifies: false }),
+    ("RequireAnyClientCert", Policy { asks: true, requires: true, verifies: false }),
+    ("RequireClientCert", Policy { asks: true, requires: true, verifies: false }),
+    ("VerifyClientCertIfGiven", Policy { asks: true, requires: false, verifies: true }),
+    ("RequireAndVerifyClientCert", Policy { asks: true, requires: true, verifies: true }),
+];
+
+impl Policy {
+    pub(super) fn named(word: Option<&str>) -> Result<Policy, String> {
+        let word = word.unwrap_or("NoClientCert");
+        POLICIES.iter().find(|(name, _)| *name == word).map(|(_, policy)| *policy).ok_or_else(
+            || {
+                let known = POLICIES.map(|(name, _)| name).join(", ");
+                format!("client_auth_type: unknown word {word:?}; known are {known}")
+            },
+        )
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Clients {
+    policy: Policy,
+    /// There if the policy verifies.
+    chains: Option<Arc<dyn ClientCertVerifier>>,
+    authorities: Vec<DistinguishedName>,
+    allowed_names: Option<Vec<String>>,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl Clients {
+    pub(super) fn new(
+        policy: Policy,
+        authorities: &[CertificateDer<'static>],
+        allowed_names: Option<Vec<String>>,
+    ) -> Result<Clients, String> {
+        if !policy.asks && !authorities.is_empty() {
+            return Err(
+                "client_ca needs a client_auth_type, such as RequireAndVerifyClientCert".to_owned()
+            );
+        }
+        let roots = Arc::new(pem::roots(authorities).map_err(|why| format!("client_ca {why}"))?);
+        let authorities = roots.subjects();
+        let build = || WebPkiClientVerifier::builder_with_provider(roots, provider()).build();
+        let chains = policy.verifies.then(build).transpose();
+        let chains =
+            chains.map_err(|_| "this client_auth_type needs client_ca or client_ca_file")?;
+        let algorithms = provider().signature_verification_algorithms;
+        Ok(Clients { policy, chains, authorities, allowed_names, algorithms })
+    }
+}
+
+impl ClientCertVerifier for Clients {
+    fn offer_client_auth(&self) -> bool {
+        self.policy.asks
+    }
+
+    fn client_auth_mandatory(&self) -> bool {
+        self.policy.requires || (self.policy.asks && self.allowed_names.is_some())
+    }
+
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        &self.authorities
+    }
+
+    fn verify_client_cert(
+        &self,
+        leaf: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        if let Some(chains) = &self.chains {
+            chains.verify_client_cert(leaf, intermediates, now)?;
+        }
+        if let Some(allowed) = &self.allowed_names
+            && !names(leaf).iter().any(|name| allowed.contains(name))
+        {
+            return Err(CertificateError::NotValidForName.into());
+        }
+        Ok(ClientCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        leaf: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        verify_tls12_signature(message, leaf, signature, &self.algorithms)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        leaf: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        verify_tls13_signature(message, leaf, signature, &self.algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.algorithms.supported_schemes()
+    }
+}

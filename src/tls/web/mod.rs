@@ -1,0 +1,143 @@
+//! TLS of the client port, from `tls_server_config` of the web configuration.
+
+mod algorithms;
+mod clients;
+
+use std::path::Path;
+use std::sync::Arc;
+
+use rustls::ServerConfig;
+use rustls::crypto::ring::Ticketer;
+use rustls::server::NoServerSessionStorage;
+use rustls::sign::SingleCertAndKey;
+
+use self::algorithms::{Curve, Version};
+use self::clients::{Clients, Policy};
+use super::{earliest_end, pem};
+use crate::reload::Sources;
+
+/// The section as it is written. An empty text is as good as none.
+#[derive(Default, PartialEq, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Section {
+    cert: Option<String>,
+    cert_file: Option<String>,
+    key: Option<String>,
+    key_file: Option<String>,
+    client_ca: Option<String>,
+    client_ca_file: Option<String>,
+    client_auth_type: Option<String>,
+    client_allowed_sans: Option<Vec<String>>,
+    min_version: Option<Version>,
+    max_version: Option<Version>,
+    cipher_suites: Option<Vec<String>>,
+    /// Without effect, as in the original.
+    prefer_server_cipher_suites: Option<bool>,
+    curve_preferences: Option<Vec<Curve>>,
+}
+
+/// What a handshake goes by.
+pub(crate) struct WebTls {
+    pub(crate) config: Arc<ServerConfig>,
+    /// Whether a certificate that a client gets in with is signed by a CA of the file.
+    pub(crate) verifies_clients: bool,
+    pub(crate) certificate_end: Option<i64>,
+    pub(crate) client_ca_end: Option<i64>,
+    /// How many settings and entries of lists it is made of.
+    pub(crate) settings: usize,
+    /// What does not work as the section suggests.
+    pub(crate) warnings: Vec<&'static str>,
+}
+
+impl Section {
+    /// Reads the files that it names, from `folder`; nothing for a section without content.
+    pub(crate) fn load(
+        mut self,
+        sources: &mut Sources,
+        folder: &Path,
+        alpn: bool,
+    ) -> Result<Option<WebTls>, String> {
+        for text in self.texts() {
+            text.take_if(|text| text.is_empty());
+        }
+        if self == Section::default() {
+            return Ok(None);
+        }
+        let settings = self.settings();
+        let mut files = Files { sources, folder };
+        let chain = files.read("cert", [&self.cert_file, &self.cert], pem::certificates)?;
+        let chain = chain.ok_or("missing one of cert or cert_file")?;
+        let key = files.read("key", [&self.key_file, &self.key], pem::private_key)?;
+        let key = pem::certified_key(chain, key.ok_or("missing one of key or key_file")?)?;
+        let given = [&self.client_ca_file, &self.client_ca];
+        let authorities = files.read("client_ca", given, pem::certificates)?.unwrap_or_default();
+
+        let mut warnings = Vec::new();
+        let builder = algorithms::chosen(&self, &mut warnings)?;
+        let policy = Policy::named(self.client_auth_type.as_deref())?;
+        if self.client_allowed_sans.is_some() && !policy.verifies {
+            warnings
+                .push("client_allowed_sans protects nothing: client_auth_type checks no signature");
+        }
+        let clients = Clients::new(policy, &authorities, self.client_allowed_sans)?;
+        let certificate_end = earliest_end(&key.cert);
+        let mut config = builder
+            .with_client_cert_verifier(Arc::new(clients))
+            .with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
+        if alpn {
+            config.alpn_protocols = vec![b"http/1.1".to_vec(), b"http/1.0".to_vec()];
+        }
+        config.session_storage = Arc::new(NoServerSessionStorage {});
+        // From ticket to ticket, a session would outlive the client's certificate.
+        if !policy.verifies {
+            config.ticketer = Ticketer::new().map_err(|error| error.to_string())?;
+        }
+        Ok(Some(WebTls {
+            config: Arc::new(config),
+            verifies_clients: policy.verifies,
+            certificate_end,
+            client_ca_end: earliest_end(&authorities),
+            settings,
+            warnings,
+        }))
+    }
+
+    fn texts(&mut self) -> [&mut Option<String>; 7] {
+        let Section { cert, cert_file, key, key_file, client_ca, client_ca_file, .. } = self;
+        [cert, cert_file, key, key_file, client_ca, client_ca_file, &mut self.client_auth_type]
+    }
+
+    fn settings(&mut self) -> usize {
+        self.texts().into_iter().flatten().count()
+            + [self.min_version, self.max_version].iter().flatten().count()
+            + self.client_allowed_sans.as_ref().map_or(0, |names| 1 + names.len())
+            + self.cipher_suites.as_ref().map_or(0, Vec::len)
+            + self.curve_preferences.as_ref().map_or(0, Vec::len)
+    }
+}
+
+struct Files<'a> {
+    sources: &'a mut Sources,
+    folder: &'a Path,
+}
+
+impl Files<'_> {
+    /// What is given as a file, or else inline.
+    fn read<T>(
+        &mut self,
+        key: &str,
+        [file, inline]: [&Option<String>; 2],
+        parse: fn(&str) -> Result<T, String>,
+    ) -> Result<Option<T>, String> {
+        let Some(file) = file else {
+            return inline.as_deref().map(parse).transpose().map_err(|why| format!("{key} {why}"));
+        };
+        // As the name of a missing file, a key would be in the log.
+        if file.contains("-----BEGIN") {
+            return Err(format!("{key}_file is to be a path; PEM itself goes under `{key}`"));
+        }
+        let path = self.folder.join(file);
+        let text = self.sources.text(&path).map_err(|why| format!("{key}_file {why}"))?;
+        parse(&text).map(Some).map_err(|why| format!("{key}_file {} {why}", path.display()))
+    }
+}

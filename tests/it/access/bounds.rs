@@ -1,0 +1,114 @@
+//! Clients that stall or guess. `edge::manners` has those that misbehave once they are in.
+
+use std::io::{ErrorKind, Read, Write as _};
+use std::net::TcpStream;
+
+use rustls::{ClientConnection, StreamOwned};
+
+use super::{RELOADED, heard, login, probe};
+use crate::edge::{answer, assert_ends, begin};
+use crate::harness::process::{PATIENCE, Server};
+use crate::harness::site::{PASSWORD, Site, TLS, basic, hash, users};
+use crate::harness::tunnel::trusting;
+use crate::harness::{eventually, http};
+
+const HALF_A_HELLO: &str = "\x16\x03\x01\x02\x00\x01";
+
+fn secured(site: &Site, gate: &Server, sent: &str) -> StreamOwned<ClientConnection, TcpStream> {
+    let mut session = ClientConnection::new(trusting(site), gate.addr().ip().into()).unwrap();
+    let mut socket = begin(gate, "");
+    socket.set_read_timeout(Some(PATIENCE)).unwrap();
+    // It leaves together with the end of the handshake.
+    session.writer().write_all(sent.as_bytes()).unwrap();
+    session.complete_io(&mut socket).unwrap();
+    StreamOwned::new(session, socket)
+}
+
+fn until_closed(mut client: impl Read) -> String {
+    let mut text = Vec::new();
+    let ended = client.read_to_end(&mut text).map_err(|error| error.kind());
+    assert_ne!(ended, Err(ErrorKind::WouldBlock), "it is still open");
+    String::from_utf8(text).unwrap()
+}
+
+#[test]
+fn stalled_handshakes_hold_up_neither_others_nor_the_stop() {
+    let site = Site::new(TLS);
+    let mut gate = site.gate(&["--limits.header-timeout=1h", "--limits.shutdown-timeout=1h"]);
+    let _stalled: Vec<_> =
+        ["", HALF_A_HELLO].repeat(50).iter().map(|sent| begin(&gate, sent)).collect();
+    assert_eq!(probe(&site, &gate, "", ""), 200);
+    for _ in 0..200 {
+        assert_eq!(gate.send("GET", "/", "").status, 400);
+    }
+    assert!(site.curl(&gate, "", "/-/metrics").1.contains("{reason=\"handshake\"} 20"));
+    gate.signal("TERM");
+    assert!(gate.wait().success());
+    assert!((20..100).contains(&gate.stderr().matches("no TLS handshake").count()));
+}
+
+#[test]
+fn slow_beginnings_end_on_time_and_resting_connections_go_on() {
+    let site = Site::new(TLS);
+    let gate = site.gate(&["--limits.header-timeout=4s"]);
+    let mut resting = secured(&site, &gate, "");
+    let half_a_header = secured(&site, &gate, "GET /");
+    assert_ends(&mut begin(&gate, HALF_A_HELLO));
+    gate.until_said("it took too long");
+    assert_eq!(until_closed(half_a_header), "");
+    heard(&gate, RELOADED, || site.keep("gate", &site.ca.issue(&["another"])));
+    resting.write_all(&http::request("GET", "/-/healthy", &[], b"")).unwrap();
+    assert!(until_closed(resting).starts_with("HTTP/1.1 200"));
+}
+
+#[test]
+fn silent_clients_and_slow_readers_lose_their_connection() {
+    let site = Site::new(TLS);
+    let gate =
+        site.gate(&["--limits.idle-timeout=3s", "--limits.body-timeout=3s", "--log.level=debug"]);
+    let mut silent = begin(&gate, "");
+    let long = "x".repeat(50_000);
+    site.write("body", &(0..40).map(|n| format!("a{n}{{x=\"{long}\"}} 1\n")).collect::<String>());
+    eventually(PATIENCE, "a push", || {
+        (site.curl(&gate, "-T body", "/metrics/job/j").0 == 200).then_some(())
+    });
+    let reader = secured(&site, &gate, "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n");
+    gate.until_said(&format!("source={} ", reader.sock.local_addr().unwrap()));
+    assert!((1..2_000_000).contains(&until_closed(reader).len()));
+    assert_ends(&mut silent);
+}
+
+#[test]
+fn a_refusal_asks_for_no_body() {
+    let site = Site::new(&format!("{}rate_limit: {{burst: 5, interval: 1h}}", users(&["a"])));
+    site.write("auth.yml", "rules: [{principals: [anonymous], verbs: [read]}]");
+    let gate = site.gate(&[&site.flag("auth"), "--limits.body-timeout=1h"]);
+    for (password, status) in [("wrong", 401), (PASSWORD, 403), (PASSWORD, 429)] {
+        for expect in ["", "Expect: 100-continue\r\n"] {
+            let head = format!(
+                "PUT /metrics/job/j HTTP/1.1\r\nHost: x\r\nContent-Length: 60000000\r\n\
+                 Content-Encoding: gzip\r\nAuthorization: {}\r\n{expect}\r\n",
+                basic("a", password)
+            );
+            let first = http::read_head(&mut begin(&gate, &head)).unwrap();
+            assert_eq!((first.status, first.header("Connection")), (status, Some("close")));
+        }
+    }
+}
+
+#[test]
+fn guesses_take_no_place_and_do_not_wait_for_ever() {
+    let site =
+        Site::new(&format!("{}  slow: {}\n", users(&["a"]), hash("p").replace("$04$", "$16$")));
+    let gate = site.gate(&["--limits.concurrent-requests=1", "--limits.request-timeout=1s"]);
+    eventually(PATIENCE, "the first login", || (login(&gate, "a", PASSWORD) == 200).then_some(()));
+    let guess = |n: u8| {
+        let header = basic("slow", &n.to_string());
+        begin(&gate, &format!("GET /metrics HTTP/1.0\r\nAuthorization: {header}\r\n\r\n"))
+    };
+    let mut guesses: Vec<_> = (0..50).map(guess).collect();
+    let known = gate.send_with("GET", "/metrics", &[("Authorization", &basic("a", PASSWORD))]);
+    assert_eq!(known.status, 200);
+    let late = |answer: &http::Response| answer.text().contains("could not be checked in time");
+    assert!(guesses.iter_mut().map(answer).filter(late).count() > 40);
+}

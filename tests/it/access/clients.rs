@@ -1,0 +1,45 @@
+//! Real clients over TLS and with passwords.
+
+use std::process::Command;
+
+use crate::harness::dependency;
+use crate::harness::prometheus::Prometheus;
+use crate::harness::site::{PASSWORD, Site, TLS, users};
+use crate::support::root;
+
+#[test]
+fn curl_and_python_push_and_prometheus_scrapes() {
+    let Some(python) = dependency("python/bin/python") else { return };
+    let site = Site::new(&format!("{TLS}{}", users(&["a"])));
+    site.write("body", "by_curl 7\n");
+    let servers = site.servers();
+    for server in &servers {
+        for (password, status) in [("wrong", 401), (PASSWORD, 200)] {
+            let args = format!("-u a:{password} --data-binary @body");
+            assert_eq!(site.curl(server, &args, "/metrics/job/curl").0, status);
+            let output = Command::new(&python)
+                .arg(root().join("tests/it/clients.py"))
+                .args([&format!("https://{}", server.addr()), "with_password"])
+                .envs([
+                    ("SSL_CERT_FILE", &*site.path("ca.crt")),
+                    ("PASSWORD", password),
+                    ("no_proxy", "*"),
+                ])
+                .output()
+                .unwrap();
+            let said = String::from_utf8_lossy(&output.stderr);
+            assert!(
+                if status == 200 { output.status.success() } else { said.contains("401") },
+                "{said}"
+            );
+        }
+    }
+    let keys = format!(
+        "scheme: https, tls_config: {{ca_file: {:?}}}, basic_auth: {{username: a, password: {PASSWORD}}},",
+        site.path("ca.crt")
+    );
+    let gate = servers.last().unwrap().addr();
+    let Some(prometheus) = Prometheus::start_with(gate, &keys, 1, &[]) else { return };
+    assert_eq!(prometheus.value("by_curl{job='curl'}"), "7");
+    assert_eq!(prometheus.value("job_last_success_unixtime{job='batch'}"), "4");
+}

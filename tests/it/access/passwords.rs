@@ -1,0 +1,161 @@
+//! Passwords, headers and the rate limit.
+
+use super::login;
+use crate::harness::http::{self, Response};
+use crate::harness::process::{Server, free_port};
+use crate::harness::site::{PASSWORD, Site, basic, hash, users};
+
+const HEADERS: &str = "http_server_config:
+  headers:
+    Content-Security-Policy: |
+      default-src
+      'self'
+    Strict-Transport-Security: ''
+    X-Content-Type-Options: nosniff
+    X-Frame-Options: deny
+    X-XSS-Protection: 1
+";
+const CONFIGURED: [&str; 5] = [
+    "Content-Security-Policy: default-src 'self'",
+    "Strict-Transport-Security: ",
+    "X-Content-Type-Options: nosniff",
+    "X-Frame-Options: deny",
+    "X-Xss-Protection: 1",
+];
+const TEXT: &str = "Content-Type: text/plain; charset=utf-8";
+
+fn lines(answer: &Response) -> Vec<String> {
+    let kept = answer.headers.iter().filter(|(name, _)| name != "Date" && name != "Connection");
+    let mut lines: Vec<_> = kept.map(|(name, value)| format!("{name}: {value}")).collect();
+    lines.sort();
+    lines
+}
+
+#[test]
+fn every_route_asks_for_the_password_and_has_the_headers() {
+    let site = Site::new(&format!("{HEADERS}{}", users(&["a"])));
+    let mut refusal =
+        [&CONFIGURED[..], &[TEXT, "Content-Length: 13", "Www-Authenticate: Basic"]].concat();
+    refusal.sort_unstable();
+    let right = [("Authorization", &*basic("a", PASSWORD))];
+    for server in site.servers() {
+        for (method, path, status) in [
+            ("PUT", "/metrics/job/j", 200),
+            ("DELETE", "/metrics/job/j", 202),
+            ("GET", "/metrics", 200),
+            ("GET", "/-/healthy", 200),
+            ("GET", "/-/ready", 200),
+            ("GET", "/api/v1/status", 200),
+            ("OPTIONS", "/api/v1/status", 200),
+            ("GET", "/nowhere", 404),
+            ("GET", "/metrics/", 301),
+        ] {
+            let answer = server.send(method, path, "");
+            assert_eq!((answer.status, &*answer.text()), (401, "Unauthorized\n"), "{path}");
+            assert_eq!(lines(&answer), refusal, "{path}");
+            let answer = server.send_with(method, path, &right);
+            let mut lines = lines(&answer);
+            lines.retain(|line| CONFIGURED.contains(&&**line));
+            assert_eq!(lines, CONFIGURED, "{path}");
+            assert_eq!(answer.status, status, "{method} {path}");
+        }
+        let damaged =
+            http::request("PUT", "/metrics/job/j", &[("Content-Encoding", "gzip")], b"no");
+        assert_eq!(http::exchange(server.addr(), &damaged).unwrap().status, 401);
+        let status = server.send_with("GET", "/api/v1/status", &right).text();
+        assert!(status.contains(&format!("\"web.config.file\":\"{}\"", site.path("web.yml"))));
+        assert!(!status.contains("$2b$"));
+    }
+}
+
+#[test]
+fn names_passwords_and_hashes_in_every_spelling() {
+    let (long, tail) = ("x".repeat(72), &hash(PASSWORD)[3..]);
+    let mut file = users(&["ab", "123", "yes", "1.50", "''"]);
+    for (name, password) in [("colon", "a:ü:"), ("empty", ""), ("long", &long)] {
+        file += &format!("  {name}: {}\n", hash(password));
+    }
+    for minor in ["a", "x", "y", ""] {
+        file += &format!("  v{minor}: $2{minor}{tail}\n");
+    }
+    let site = Site::new(&format!("{file}  more: $2b{tail}more\n"));
+    let right = basic("ab", PASSWORD);
+    for server in site.servers() {
+        for name in ["123", "yes", "1.50", "", "va", "vx", "vy", "v", "more"] {
+            assert_eq!([PASSWORD, "wrong"].map(|p| login(&server, name, p)), [200, 401], "{name}");
+        }
+        for (header, status) in [
+            (basic("colon", "a:ü:"), 200),
+            (basic("empty", ""), 200),
+            (basic("long", &format!("{long}y")), 200),
+            (basic("long", &long[1..]), 401),
+            (basic("unknown", PASSWORD), 401),
+            (right.replace("Basic", "bASIC"), 200),
+            (right.replace("Basic", "Bearer"), 401),
+            (right.replace(' ', "  "), 401),
+            (right.replace('=', ""), 401),
+            ("Basic ZW1wdHk=".to_owned(), 401),
+            ("Basic".to_owned(), 401),
+        ] {
+            let answer = server.send_with("GET", "/-/healthy", &[("Authorization", &header)]);
+            assert_eq!(answer.status, status, "{header}");
+        }
+    }
+}
+
+#[test]
+fn the_rate_limit_comes_before_the_password_and_stays_as_at_the_start() {
+    // The harness has taken one by asking whether the server is there.
+    let limited = format!("{HEADERS}{}rate_limit: {{burst: 4, interval: 1h}}", users(&["a"]));
+    let site = Site::new(&limited);
+    let second = free_port();
+    let gate = site.gate(&[&format!("--web.listen-address={second}")]);
+    let asked = [second, gate.addr(), second, gate.addr(), second];
+    assert_eq!(asked.map(|at| http::send(at, "GET", "/", b"").status), [401, 401, 401, 429, 429]);
+
+    let servers = site.servers();
+    site.write("web.yml", &format!("{HEADERS}{}", users(&["a"])));
+    servers.last().unwrap().until_said("rate_limit counts from the next start");
+    for server in servers {
+        assert_eq!(
+            ["", "", "", "", PASSWORD].map(|p| login(&server, "a", p)),
+            [401, 401, 401, 429, 429]
+        );
+        let answer = server.send("GET", "/metrics", "");
+        assert_eq!(answer.text(), "Too Many Requests\n");
+        assert_eq!(lines(&answer), ["Content-Length: 18", TEXT, "X-Content-Type-Options: nosniff"]);
+    }
+}
+
+#[test]
+fn other_sites_cannot_use_a_remembered_password() {
+    let site = Site::new(&users(&["a"]));
+    let gate = site.gate(&["--web.external-url=http://gate.example/"]);
+    let right = ("Authorization", &*basic("a", PASSWORD));
+    for (header, status) in [
+        (("Sec-Fetch-Site", "cross-site"), 403),
+        (("Sec-Fetch-Site", "same-site"), 403),
+        (("Sec-Fetch-Site", "same-origin"), 200),
+        (("Origin", "http://localhost:81"), 403),
+        (("Origin", "null"), 403),
+        (("Origin", "http://localhost"), 200),
+        (("Origin", "http://gate.example"), 200),
+    ] {
+        let answer = gate.send_with("POST", "/metrics/job/j", &[right, header]);
+        assert_eq!(answer.status, status, "{header:?}");
+        assert_eq!(gate.send_with("GET", "/", &[right, header]).status, 200, "a link");
+    }
+    let own = gate.send_with("GET", "/-/metrics", &[right]);
+    assert_eq!(own.metric("quorumgate_denied_requests_total{reason=\"cross_site\"}"), Some(4.0));
+}
+
+#[test]
+fn without_the_flags_nothing_is_asked_or_added() {
+    let gate = Server::gate(&[]);
+    let headers = [("Authorization", "Bearer x"), ("Sec-Fetch-Site", "cross-site")];
+    assert_eq!(gate.send_with("POST", "/metrics/job/j", &headers).status, 200);
+    let own = gate.send("GET", "/-/metrics", "").text();
+    for family in ["denied", "config", "certificate"] {
+        assert!(!own.contains(&format!("quorumgate_{family}")), "{family}");
+    }
+}

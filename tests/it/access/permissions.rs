@@ -1,0 +1,246 @@
+//! Who may do what.
+
+use super::start::assert_refused;
+use super::{RELOADED, certificate, heard};
+use crate::certs::Authority;
+use crate::harness::http::{self, Response};
+use crate::harness::process::Server;
+use crate::harness::site::{PASSWORD, Site, TLS, basic, users};
+use crate::support::root;
+
+const VERBS: [&str; 4] = ["push", "delete", "read", "admin"];
+
+fn sha256(token: &str) -> String {
+    let digest = ring::digest::digest(&ring::digest::SHA256, token.as_bytes());
+    digest.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// A principal for each verb with credentials of all kinds, and more rules.
+fn file(rules: &str) -> String {
+    let principal = |verb| {
+        let token = sha256(&format!("{verb}-token"));
+        format!(
+            "- {{name: {verb}, users: [{verb}-user], tokens_sha256: [{token}], certificates: [{verb}.example]}}\n"
+        )
+    };
+    format!(
+        "principals:\n{}rules:\n\
+         - {{principals: [push], verbs: [push], jobs: [ci-*, a/b]}}\n\
+         - {{principals: [delete], verbs: [delete], jobs: [ci-*, a/b]}}\n\
+         - {{principals: [read], verbs: [read]}}\n\
+         - {{principals: [admin], verbs: [admin]}}\n{rules}",
+        VERBS.map(principal).concat()
+    )
+}
+
+fn start(web: &str, rules: &str, flags: &[&str]) -> (Site, Server) {
+    let site = Site::new(web);
+    site.write("auth.yml", &file(rules));
+    let gate = site.gate(&[&[&*site.flag("auth")], flags].concat());
+    (site, gate)
+}
+
+fn ask(gate: &Server, who: &str, method: &str, path: &str, body: &str) -> Response {
+    let headers = [("Authorization", &*format!("Bearer {who}-token")), ("Idempotency-Key", "k")];
+    http::exchange(gate.addr(), &http::request(method, path, &headers, body.as_bytes())).unwrap()
+}
+
+#[test]
+fn each_route_needs_its_verb() {
+    let flags = ["--web.enable-admin-api", "--web.enable-lifecycle", "--web.route-prefix=/p"];
+    let (_site, gate) = start("", "", &flags);
+    for path in ["/p/-/healthy", "/p/-/ready"] {
+        assert_eq!(gate.send("GET", path, "").status, 200);
+    }
+    for (verb, method, paths) in [
+        ("push", "PUT", "metrics/job/ci-a"),
+        ("push", "POST", "metrics/job/ci-a"),
+        ("delete", "DELETE", "metrics/job/ci-a api/v1/groups"),
+        ("read", "GET", " status metrics %6detrics -/metrics api/v1/status api/v1/metrics"),
+        ("read", "GET", "api/v1/cluster api/v1/usage api/v1/groups"),
+        ("admin", "GET", "api/v1/admin/snapshot"),
+        ("admin", "PUT", "api/v1/admin/member/add api/v1/admin/member/remove api/v1/admin/wipe"),
+        ("admin", "PUT", "api/v1/admin/member/promote api/v1/admin/leader/transfer -/quit"),
+    ] {
+        for path in paths.split(' ').map(|path| format!("/p/{path}")) {
+            let nobody = gate.send(method, &path, "");
+            assert_eq!((nobody.status, nobody.header("Www-Authenticate")), (401, Some("Bearer")));
+            assert_eq!(ask(&gate, "unknown", method, &path, "").status, 401, "{path}");
+            for other in VERBS.into_iter().filter(|other| *other != verb) {
+                assert_eq!(ask(&gate, other, method, &path, "").status, 403, "{other} {path}");
+            }
+            let status = ask(&gate, verb, method, &path, "").status;
+            assert!(!(401..=405).contains(&status), "{path}: {status}");
+        }
+    }
+}
+
+#[test]
+fn no_spelling_reaches_another_job() {
+    let flags = ["--web.route-prefix=/metrics/job/ci-", "--push.enable-utf8-names"];
+    let (_site, gate) = start("", "", &flags);
+    let at = |rest: &str| format!("/metrics/job/ci-/metrics{rest}");
+    let spellings = [
+        ("/job/%63i-1", 200),
+        ("/job@base64/Y2ktMg==", 200),
+        ("/job%40base64/YS9i", 200),
+        ("/job/ci-3/job/prod", 200),
+        ("/job/ci-4/job@base64/cHJvZA", 200),
+        ("/job/ci-5%2Fjob%2Fprod", 200),
+        ("/job/ci-6/U___6a_ob/prod", 200),
+        ("/job/prod", 403),
+        ("/job/CI-1", 403),
+        ("/job/%2563i-1", 403),
+        ("/job/prod/job/ci-1", 403),
+        ("/job/prod?job=ci-1", 403),
+        ("/job/a%2Fb/c", 403),
+        ("/job@base64/cHJvZA", 403),
+        ("/job@base64/ci-1", 403),
+        ("/job@base64/Y2kt!", 403),
+        ("/job@base64/=/job/ci-1", 403),
+        ("/job/ci-1/../prod", 301),
+        ("/job/ci-1%2F..%2Fprod", 301),
+    ];
+    for (path, status) in spellings {
+        let answer = ask(&gate, "push", "PUT", &at(path), "m{job=\"prod\"} 1\n");
+        assert_eq!(answer.status, status, "{path}: {}", answer.text());
+    }
+    let scrape = ask(&gate, "read", "GET", &at(""), "");
+    assert!(
+        scrape.metric("m") == Some(7.0) && !scrape.text().contains("prod"),
+        "{}",
+        scrape.text()
+    );
+    for (path, status) in spellings {
+        let expected = if status == 200 { 202 } else { status };
+        assert_eq!(ask(&gate, "delete", "DELETE", &at(path), "").status, expected, "{path}");
+    }
+    let refusal = ask(&gate, "read", "PUT", &at("/job/a%0Ab"), "").text();
+    assert_eq!(refusal, "Forbidden: read may not push the job \"a\\nb\" (--auth.config.file)\n");
+}
+
+#[test]
+fn no_selector_reaches_another_job() {
+    let (_site, gate) =
+        start("", "- {principals: [admin], verbs: [push, delete], jobs: ['*']}", &[]);
+    for job in ["ci-a", "prod"] {
+        assert_eq!(
+            ask(&gate, "admin", "PUT", &format!("/metrics/job/{job}/a/b"), "m 1\n").status,
+            200
+        );
+    }
+    for (who, query, status, left) in [
+        ("delete", "older_than=1s", 403, Some(2.0)),
+        ("delete", "match={a='b'}&dry_run", 403, Some(2.0)),
+        ("delete", "match={job='prod'}", 403, Some(2.0)),
+        ("delete", "match={job!='ci-a',a='b'}", 403, Some(2.0)),
+        ("delete", "match={job=~'ci-a|prod'}", 403, Some(2.0)),
+        ("delete", "match={job='ci-a'}&match={a='b'}", 403, Some(2.0)),
+        ("delete", "match={job='ci-a',job='prod'}", 200, Some(2.0)),
+        ("delete", "match={job='ci-a'}", 200, Some(1.0)),
+        ("admin", "match={a='b'}", 200, None),
+    ] {
+        let answer = ask(
+            &gate,
+            who,
+            "DELETE",
+            &format!("/api/v1/groups?{}", query.replace('\'', "%22")),
+            "",
+        );
+        assert_eq!(answer.status, status, "{query}: {}", answer.text());
+        assert_eq!(ask(&gate, "read", "GET", "/metrics", "").metric("m"), left, "{query}");
+    }
+}
+
+#[test]
+fn an_idempotency_key_counts_for_one_principal() {
+    let (_site, gate) = start("", "- {principals: [admin], verbs: [push], jobs: ['*']}", &[]);
+    for (who, body, stored) in
+        [("push", "m 1\n", 1.0), ("admin", "m 2\n", 2.0), ("push", "m 1\n", 2.0)]
+    {
+        assert_eq!(ask(&gate, who, "PUT", "/metrics/job/ci-a", body).status, 200);
+        assert_eq!(ask(&gate, "read", "GET", "/metrics", "").metric("m"), Some(stored));
+    }
+}
+
+#[test]
+fn each_kind_of_credentials_proves_a_principal() {
+    let web = |policy| {
+        let users = users(&["read-user", "push-user", "read"]);
+        format!("{TLS}  client_auth_type: {policy}\n  client_ca_file: ca.crt\n{users}")
+    };
+    let (site, gate) = start(&web("VerifyClientCertIfGiven"), "", &["--log.level=debug"]);
+    site.keep("read", &site.ca.issue(&["other.example", "read.example"]));
+    site.keep("forged", &Authority::new("other").issue(&["read.example"]));
+    let reader = certificate("read");
+    for (args, expected) in [
+        (String::new(), [401, 401]),
+        (format!("-u read-user:{PASSWORD}"), [200, 200]),
+        (format!("-u read:{PASSWORD}"), [403, 200]),
+        ("--oauth2-bearer read-token".to_owned(), [200, 200]),
+        (format!("--oauth2-bearer {}", sha256("read-token")), [401, 401]),
+        (reader.clone(), [200, 200]),
+        (format!("{reader} -u push-user:{PASSWORD}"), [403, 200]),
+        (format!("{reader} -u read-user:wrong"), [401, 401]),
+        (certificate("gate"), [401, 401]),
+    ] {
+        let got = ["/metrics", "/-/ready"].map(|path| site.curl(&gate, &args, path).0);
+        assert_eq!(got, expected, "{args}");
+    }
+    let is_shared =
+        |args| site.curl(&gate, &format!("-i {args}"), "/api/v1/status").1.contains("Allow-Origin");
+    assert_eq!([&*reader, "--oauth2-bearer read-token"].map(is_shared), [false, true]);
+    assert!(site.curl(&gate, &reader, "/").1.contains(&format!("https://{}/", gate.addr())));
+
+    heard(&gate, RELOADED, || site.write("web.yml", &web("RequestClientCert")));
+    assert_eq!(site.curl(&gate, &certificate("forged"), "/metrics").0, 401);
+    for secret in [PASSWORD, "read-token", "$2b$", &sha256("read-token"), "Basic "] {
+        assert!(!gate.stderr().contains(secret), "{secret}");
+    }
+}
+
+#[test]
+fn rules_and_tokens_follow_the_file() {
+    let (site, gate) = start(&users(&["a"]), "", &[]);
+    gate.until_said("has no such user");
+    let reads =
+        || ["read", "next", "push"].map(|who| ask(&gate, who, "GET", "/metrics", "").status);
+    heard(&gate, "last good one stays", || site.write("auth.yml", "principals:\n"));
+    assert_eq!(reads(), [200, 401, 403]);
+    let open = file("- {principals: [anonymous], verbs: [read]}");
+    let open = open.replace(&sha256("read-token"), &sha256("next-token"));
+    heard(&gate, RELOADED, || site.write("auth.yml", &open));
+    assert_eq!(reads(), [401, 200, 200]);
+    assert_eq!(["/metrics", "/-/ready"].map(|path| gate.send("GET", path, "").status), [200, 200]);
+    assert_eq!(gate.send("PUT", "/metrics/job/ci-a", "").status, 401);
+    let user = gate.send_with("PUT", "/metrics/job/j", &[("Authorization", &basic("a", PASSWORD))]);
+    assert!(user.text().contains("user:a may not push"));
+}
+
+#[test]
+fn wrong_files_are_refused_and_that_of_the_manual_is_not() {
+    let site = Site::new("");
+    let changed = |old: &str, new: &str| file("").replace(old, new);
+    for (text, part) in [
+        (String::new(), "`rules` is missing"),
+        ("rules: []".to_owned(), "there are no rules"),
+        (file("- {principals: [x], verbs: [read]}"), "rule 5: there is no principal \"x\""),
+        (file("- {principals: [read], verbs: []}"), "must not be empty"),
+        (file("- {principals: [read], verbs: [write]}"), "known are push, delete, read, admin"),
+        (file("- {principals: [read], verbs: [push]}"), "push and delete need jobs"),
+        (file("- {principals: [read], verbs: [read], jobs: [a]}"), "only push and delete"),
+        (changed("name: read", "name: push"), "the name is taken"),
+        (changed("name: read", "name: anonymous"), "the name is taken"),
+        (changed("name: read", "name: 'user:a'"), "without a colon"),
+        (changed("read-user", "push-user"), "push and read share"),
+        (changed("users:", "token: hunter2, users:"), "unknown key `token`"),
+        (changed(&sha256("read-token"), "hunter2"), "64 hexadecimal digits"),
+        (changed(&sha256("read-token"), &sha256("")), "an empty token"),
+    ] {
+        site.write("auth.yml", &text);
+        assert_refused(&site, "auth", part);
+    }
+    let manual = std::fs::read_to_string(root().join("docs/security/clients.md")).unwrap();
+    site.write("auth.yml", manual.split("# auth.yml").nth(1).unwrap().split("```").next().unwrap());
+    assert_eq!(Server::gate(&[&site.flag("auth")]).send("GET", "/metrics", "").status, 401);
+}

@@ -1,0 +1,121 @@
+//! Files that change under a running server.
+
+use std::time::Instant;
+
+use quorumgate::limits::RELOAD_DOUBT;
+
+use super::{RELOADED, heard, login, probe};
+use crate::certs::Authority;
+use crate::harness::eventually;
+use crate::harness::process::{PATIENCE, Server};
+use crate::harness::site::{PASSWORD, Site, TLS, basic, hash, users};
+
+fn until_gauge_is(gate: &Server, value: f64) {
+    eventually(PATIENCE, "the gauge", || {
+        let own = gate.send_with("GET", "/-/metrics", &[("Authorization", &basic("a", PASSWORD))]);
+        let gauge = own.metric("quorumgate_config_last_reload_successful{config=\"web\"}");
+        (gauge == Some(value)).then_some(())
+    });
+}
+
+#[test]
+fn users_follow_the_file_unless_it_is_broken() {
+    let site = Site::new(&users(&["a"]));
+    let servers = site.servers();
+    let gate = servers.last().unwrap();
+    let with_tls = format!("{TLS}{}", users(&["a"]));
+    for (file, said, original) in [
+        (Some("basic_auth_users: {a: $2y$04$cut}"), "not a bcrypt hash", [401, 401]),
+        (Some("basic_auth"), "expected keys", [500, 500]),
+        (None, "No such file", [500, 500]),
+        (Some(""), "has become empty", [200, 200]),
+        (Some(&*with_tls), "takes a restart", [200, 401]),
+    ] {
+        heard(gate, said, || match file {
+            Some(file) => site.write("web.yml", file),
+            None => std::fs::remove_file(site.path("web.yml")).unwrap(),
+        });
+        until_gauge_is(gate, 0.0);
+        for server in &servers {
+            let expected = if server.is_original() { original } else { [200, 401] };
+            assert_eq!([PASSWORD, ""].map(|p| login(server, "a", p)), expected, "{file:?}");
+        }
+    }
+    let logins = [("a", "new"), ("b", "new"), ("a", PASSWORD)];
+    for valid in logins {
+        let file = format!("basic_auth_users: {{{}: {}}}", valid.0, hash(valid.1));
+        heard(gate, RELOADED, || site.write("web.yml", &file));
+        for (server, tried) in servers.iter().flat_map(|s| logins.map(|tried| (s, tried))) {
+            assert_eq!(login(server, tried.0, tried.1) == 200, tried == valid, "{tried:?}");
+        }
+    }
+    until_gauge_is(gate, 1.0);
+}
+
+/// Files are replaced here, as by an editor that writes a new one: only their meaning tells of the cut.
+#[test]
+fn a_file_that_is_cut_after_a_line_counts_only_when_it_has_stayed() {
+    let (two, any) = (users(&["a", "b"]), "  client_auth_type: RequireAnyClientCert\n");
+    let one: String = two.split_inclusive('\n').take(2).collect();
+    let rule = |verb| format!("- {{principals: [anonymous], verbs: [{verb}]}}\n");
+    let rules = format!("rules:\n{}", rule("admin"));
+    let cases = [
+        ("web", format!("{TLS}{two}"), format!("{TLS}basic_auth_users:\n"), "", [401, 200]),
+        ("web", format!("{TLS}{two}"), format!("{TLS}{one}"), "-u b:open-sesame", [200, 401]),
+        ("web", format!("{TLS}{any}"), TLS.to_owned(), "", [0, 200]),
+        ("auth", format!("{rules}{}", rule("read")), rules, "", [200, 401]),
+    ];
+    std::thread::scope(|scope| {
+        for (config, whole, cut, args, [before, after]) in cases {
+            scope.spawn(move || {
+                let (site, file) = (Site::new(TLS), format!("{config}.yml"));
+                site.write(&file, &whole);
+                let auth = if config == "auth" {
+                    site.flag(config)
+                } else {
+                    "--auth.config.file=".to_owned()
+                };
+                let gate = site.gate(&[&auth]);
+                let status = || site.curl(&gate, args, "/metrics").0;
+                let begun = Instant::now();
+                heard(&gate, "may be half written", || site.write(&file, &cut));
+                assert!(status() == before || begun.elapsed() >= RELOAD_DOUBT, "{cut}");
+                gate.until_said(RELOADED);
+                assert!(begun.elapsed() >= RELOAD_DOUBT);
+                assert_eq!(status(), after, "{cut}");
+            });
+        }
+    });
+}
+
+#[test]
+fn a_certificate_counts_once_its_key_has_come() {
+    let site = Site::new(TLS);
+    let servers = site.servers();
+    let gate = servers.last().unwrap();
+    let ca = Authority::new("next");
+    let next = ca.issue_until(&["127.0.0.1"], 2080);
+    site.write("next.crt", &ca.pem());
+    let strict =
+        format!("{TLS}  client_auth_type: RequireAndVerifyClientCert\n  client_ca_file: next.crt");
+    // Whether a client gets in that trusts the first CA, and one that trusts the next.
+    for (file, text, said, original, ours) in [
+        ("gate.crt", &*next.cert, "does not belong", [0, 0], [200, 0]),
+        ("gate.key", &next.key, RELOADED, [0, 200], [0, 200]),
+        ("web.yml", "{}", "takes a restart", [0, 0], [0, 200]),
+        ("web.yml", "nope: 1", "unknown key", [0, 0], [0, 200]),
+        ("web.yml", &strict, RELOADED, [0, 0], [0, 0]),
+    ] {
+        heard(gate, said, || site.write(file, text));
+        for server in &servers {
+            let got = ["", "--cacert next.crt"].map(|args| probe(&site, server, "", args));
+            assert_eq!(got, if server.is_original() { original } else { ours }, "{said}");
+        }
+    }
+    let ends = ["{use=\"web\"} 3.4712928e+09", "{use=\"web_client_ca\"} 4.1024448e+09"];
+    eventually(PATIENCE, "the ends of the certificates", || {
+        let (_, own) =
+            site.curl(gate, "--cacert next.crt --cert gate.crt --key gate.key", "/-/metrics");
+        ends.iter().all(|end| own.contains(end)).then_some(())
+    });
+}
