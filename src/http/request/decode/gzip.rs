@@ -1,6 +1,6 @@
 //! gzip bodies: any number of members, each checked against its checksum and length.
 
-use flate2::{Crc, Decompress, FlushDecompress, Status};
+use flate2::{Decompress, FlushDecompress, Status};
 
 use super::{DecodeError, Output, UNEXPECTED_EOF, corrupt};
 use crate::http::budget::Lease;
@@ -113,10 +113,9 @@ fn inflate_member<'a>(body: &'a [u8], output: &mut Output<'_>) -> Result<&'a [u8
     let Some((trailer, rest)) = after.split_first_chunk::<TRAILER_BYTES>() else {
         return Err(corrupt(UNEXPECTED_EOF));
     };
-    let mut crc = Crc::new();
-    crc.update(output.bytes.get(start..).unwrap_or_default());
+    let member = output.bytes.get(start..).unwrap_or_default();
     let stated = u64::from_le_bytes(*trailer);
-    let actual = u64::from(crc.amount()) << 32 | u64::from(crc.sum());
+    let actual = (member.len() as u64) << 32 | u64::from(crc32fast::hash(member));
     if stated == actual { Ok(rest) } else { Err(corrupt(INVALID_CHECKSUM)) }
 }
 
