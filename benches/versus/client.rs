@@ -9,10 +9,14 @@ use tokio::net::TcpStream;
 /// What is read at once; a scrape has many MiB.
 const READ_BYTES: usize = 256 * 1024;
 
+/// Plain, or with TLS.
+pub(crate) type Stream =
+    tokio_util::either::Either<TcpStream, Box<tokio_rustls::client::TlsStream<TcpStream>>>;
+
 /// A kept-alive connection.
 #[derive(Debug)]
 pub(crate) struct Connection {
-    stream: TcpStream,
+    stream: Stream,
     buffer: Vec<u8>,
     /// The part of the buffer that has not been looked at.
     start: usize,
@@ -30,6 +34,10 @@ impl Connection {
     pub(crate) async fn open(addr: SocketAddr, read_bytes: ReadBytes) -> Connection {
         let stream = TcpStream::connect(addr).await.unwrap();
         stream.set_nodelay(true).unwrap();
+        Connection::over(Stream::Left(stream), read_bytes)
+    }
+
+    pub(crate) fn over(stream: Stream, read_bytes: ReadBytes) -> Connection {
         let buffer = vec![0; read_bytes.0];
         Connection { stream, buffer, start: 0, end: 0 }
     }
@@ -38,6 +46,7 @@ impl Connection {
     /// of bytes of the body.
     pub(crate) async fn exchange(&mut self, request: &[u8], mut sink: impl FnMut(&[u8])) -> usize {
         self.stream.write_all(request).await.unwrap();
+        self.stream.flush().await.unwrap();
         let framing = self.head().await;
         let mut bytes = 0;
         match framing {

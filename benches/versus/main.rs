@@ -6,7 +6,8 @@
 //! before anything is on disk; quorumgate always after. See `docs/performance.md`.
 //!
 //! Without `--bench`, which `cargo bench` passes, it does nothing; `--quick` only shows that it works.
-//! To try something: `--only=100k` measures with this much stored alone.
+//! To try something: `--only=100k` measures with this much stored alone, `--only=tls` the cost of TLS,
+//! `--only=manners` that of bad clients; `QUORUMGATE_BIN` names another build.
 
 #![expect(
     clippy::unwrap_used,
@@ -21,11 +22,13 @@
 
 mod client;
 mod durable;
+mod manners;
 mod memory;
 mod process;
 mod pushes;
 mod scrapes;
 mod store;
+mod tls;
 
 #[path = "../common/bare.rs"]
 mod bare;
@@ -77,6 +80,15 @@ async fn measure(effort: Effort) -> Vec<Table> {
     if only.is_empty() {
         progress("durable pushes");
         tables.extend(durable::measure(effort).await);
+    }
+    let is_wanted = |part| only.is_empty() || only.iter().any(|name| name == part);
+    if is_wanted("tls") {
+        progress("TLS");
+        tables.push(tls::measure(effort).await);
+    }
+    if is_wanted("manners") {
+        progress("bad clients");
+        tables.push(manners::measure(effort).await);
     }
     tables
 }

@@ -29,9 +29,16 @@ pub(crate) struct Server {
 impl Server {
     /// quorumgate with its data in `folder`; checks are always on.
     pub(crate) fn gate(folder: &Path) -> Server {
+        Server::gate_with(folder, &[])
+    }
+
+    pub(crate) fn gate_with(folder: &Path, flags: &[String]) -> Server {
         let addr = free_port();
-        let mut command = Command::new(env!("CARGO_BIN_EXE_quorumgate"));
+        let named = std::env::var("QUORUMGATE_BIN");
+        let mut command =
+            Command::new(named.as_deref().unwrap_or(env!("CARGO_BIN_EXE_quorumgate")));
         command
+            .args(flags)
             .arg(format!("--web.listen-address={addr}"))
             .arg(format!("--storage.path={}", folder.join("quorumgate").display()));
         Server::start(command, addr, &folder.join("quorumgate.log"))
