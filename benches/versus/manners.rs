@@ -96,11 +96,13 @@ async fn misbehave(
     manner: Manner,
     request: Arc<Vec<u8>>,
 ) -> io::Result<()> {
-    while matches!(manner, Manner::Repeats | Manner::Guesses) {
-        let guess = || with_password(&request, &rand::random::<u64>().to_string());
-        let guess = (manner == Manner::Guesses).then(guess);
-        let _refused = succeeds(stream, guess.as_ref().unwrap_or(&request)).await;
-        stream = way.connect().await?;
+    if matches!(manner, Manner::Repeats | Manner::Guesses) {
+        loop {
+            let guess = || with_password(&request, &rand::random::<u64>().to_string());
+            let guess = (manner == Manner::Guesses).then(guess);
+            let _refused = succeeds(stream, guess.as_ref().unwrap_or(&request)).await;
+            stream = way.connect().await?;
+        }
     }
     stream.write_all(&request).await?;
     loop {

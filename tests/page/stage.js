@@ -53,7 +53,7 @@ const freeAddress = () =>
   });
 
 /** A cluster that is ready. @param {number} count @param {string} prefix of all routes */
-async function replicas(count, prefix = "") {
+async function replicas(count, prefix = "", /** @type {string[]} */ more = []) {
   const peers = await Promise.all(Array.from({ length: count }, freeAddress));
   /** @type {Gate[]} */
   const gates = [];
@@ -70,6 +70,7 @@ async function replicas(count, prefix = "") {
       `--cluster.listen-address=${peer}`,
       `--cluster.join=${peers}`,
       `--cluster.bootstrap-expect=${count}`,
+      ...more,
     ];
     const child = spawn(String(process.env.QUORUMGATE_BIN), flags, { stdio: "inherit" });
     child.unref();
@@ -107,10 +108,31 @@ const leaderOf = (gates) =>
     return gates.find((gate) => gate.name === leader) ?? assert.fail("none of them leads");
   });
 
+/** A replica with two jobs, and then a password. @param {string} file its web configuration */
+async function guarded(file) {
+  const path = `${folder}/${randomUUID()}.yml`;
+  fs.writeFileSync(path, "{}");
+  const [gate] = await replicas(1, "", [`--web.config.file=${path}`]);
+  for (const job of "ab") await push(gate, { job });
+  fs.writeFileSync(path, file);
+  await read(gate, "", {}, 401);
+  return gate;
+}
+
 const launch = () =>
   chromium.launch({
     executablePath: process.env.CHROMIUM,
     args: ["--disable-gpu", "--disable-quic"],
   });
 
-module.exports = { LOOKS, PATIENCE_MS, eventually, launch, leaderOf, push, read, replicas };
+module.exports = {
+  LOOKS,
+  PATIENCE_MS,
+  eventually,
+  guarded,
+  launch,
+  leaderOf,
+  push,
+  read,
+  replicas,
+};

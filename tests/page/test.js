@@ -3,6 +3,8 @@
 
 const assert = require("node:assert/strict");
 const { execFileSync } = require("node:child_process");
+const { once } = require("node:events");
+const http = require("node:http");
 const { after, describe, it } = require("node:test");
 const axe = require("axe-core");
 const { VIEWS, fill } = require("./example.js");
@@ -10,6 +12,7 @@ const {
   LOOKS,
   PATIENCE_MS,
   eventually,
+  guarded,
   launch,
   leaderOf,
   push,
@@ -158,6 +161,33 @@ describe("the page", () => {
     await press(page, "Delete");
     await sees(page, "No groups are stored");
     assert.equal(await stored(gate), "");
+  });
+
+  it("works behind a password, which no other site can use", async (test) => {
+    const gate = await guarded(`
+      basic_auth_users: {u: $2b$04$SwaVxCnV122tDXAWDbCOtu.vfZruhT5Tg4DR2lT.cA9Hbr75vNVGW}
+      http_server_config: {headers: {Content-Security-Policy: "default-src 'self'"}}`);
+    const page = await (await browser).newPage();
+    page.setDefaultTimeout(PATIENCE_MS);
+    await page.goto(gate.url.replace("//", "//u:p@"));
+    await press(page, "Delete…");
+    await press(page, "Delete");
+    await lists(page, "b");
+    await page.getByRole("searchbox").fill("nothing");
+    await lists(page, "");
+
+    const form = `<html><form method="post" action="${gate.url}metrics/job/forged"><button>Go`;
+    const other = http.createServer((_, answer) => answer.end(form)).listen(0, "127.0.0.1");
+    test.after(() => other.close().closeAllConnections());
+    await once(other, "listening");
+    const { port } = /** @type {import("node:net").AddressInfo} */ (other.address());
+    await page.goto(`http://127.0.0.1:${port}/`);
+    await press(page, "Go");
+    await sees(page, "a page of another site may change nothing");
+    await page.goto(gate.url);
+    await lists(page, "b");
+    await page.close();
+    gate.kill();
   });
 
   story("follows the keyboard", async ({ page, gate }) => {

@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use rustls::client::danger::HandshakeSignatureValid;
-use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
+use rustls::{CertificateError, DistinguishedName, Error};
 
+use crate::tls::signatures::verify_signatures;
 use crate::tls::{names, pem, provider};
 
 /// What a `client_auth_type` does about a certificate.
@@ -47,7 +46,6 @@ pub(super) struct Clients {
     chains: Option<Arc<dyn ClientCertVerifier>>,
     authorities: Vec<DistinguishedName>,
     allowed_names: Option<Vec<String>>,
-    algorithms: WebPkiSupportedAlgorithms,
 }
 
 impl Clients {
@@ -67,8 +65,7 @@ impl Clients {
         let chains = policy.verifies.then(build).transpose();
         let chains =
             chains.map_err(|_| "this client_auth_type needs client_ca or client_ca_file")?;
-        let algorithms = provider().signature_verification_algorithms;
-        Ok(Clients { policy, chains, authorities, allowed_names, algorithms })
+        Ok(Clients { policy, chains, authorities, allowed_names })
     }
 }
 
@@ -102,25 +99,5 @@ impl ClientCertVerifier for Clients {
         Ok(ClientCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        leaf: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, leaf, signature, &self.algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        leaf: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, leaf, signature, &self.algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
-    }
+    verify_signatures!();
 }
