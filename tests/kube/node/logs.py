@@ -1,4 +1,4 @@
-"""Answers `kubectl logs`, as a kubelet does."""
+"""Answers `kubectl logs` and `exec`, as a kubelet does."""
 
 import http.server
 import ssl
@@ -6,6 +6,7 @@ import threading
 from pathlib import Path
 from urllib.parse import parse_qs, urlparse
 
+from node.commands import execute
 from node.network import HERE
 from node.nodes import LOGS_PORT, Nodes
 
@@ -14,7 +15,11 @@ def serve(nodes: Nodes, certificate: Path) -> None:
     class Logs(http.server.BaseHTTPRequestHandler):
         def do_GET(self) -> None:
             url = urlparse(self.path)
-            _, _, namespace, name, container = url.path.split("/")
+            _, verb, namespace, name, container = url.path.split("/")
+            if verb == "exec":
+                (found,) = (one for one in nodes.pod(namespace, name).containers if one.name == container)
+                execute(self, found, parse_qs(url.query, keep_blank_values=True)["command"])
+                return
             try:
                 content = (nodes.pod(namespace, name).folder / f"{container}.log").read_bytes()
             except (LookupError, FileNotFoundError) as error:
