@@ -73,6 +73,13 @@ backup:
   # Those of the replicas when empty.
   resources: {}
 
+# Deletes the groups that were not pushed for a while.
+cleanup:
+  enabled: false
+  schedule: "0 2 * * *"
+  olderThan: 7d
+  match: '{job=~".+"}'
+
 # What a first replica is made of, if its volume is new: a backup, or what a Pushgateway has stored.
 restore:
   # The claim that has it.
@@ -89,6 +96,8 @@ service:
   port: 9091
   targetPort: 9091
   portName: http
+  # More numbers that lead to the same, such as [80].
+  extraPorts: []
   appProtocol: ""
   # nodePort: 32100
   clusterIP: ""
@@ -102,6 +111,8 @@ serviceAnnotations:
   # The community's prometheus chart scrapes a Service that has this, once and with its labels kept.
   prometheus.io/probe: pushgateway
 serviceLabels: {}
+# What port 9091 of the replicas is called.
+containerPortName: metrics
 
 ingress:
   enabled: false

@@ -70,8 +70,8 @@ def probes(chart: Chart) -> None:
 
 @check(
     "a port that is named, as the community's chart names it, is one of the pod",
-    ("templates/statefulset.yaml", "- name: metrics", "- name: http"),
-    ("templates/podmonitor.yaml", "port: metrics", "port: http"),
+    ("templates/statefulset.yaml", 'include "pushgateway.portName" .', '"http"'),
+    ("templates/podmonitor.yaml", 'include "pushgateway.portName" .', '"http"'),
     ("templates/_refuse.tpl", "not (has $target $names)", "false"),
 )
 def named_ports(chart: Chart) -> None:

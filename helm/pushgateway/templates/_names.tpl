@@ -13,6 +13,11 @@
 {{ include "pushgateway.fullname" . }}-headless
 {{- end }}
 
+{{- /* Values of the community's chart name it so. */}}
+{{- define "pushgateway.portName" -}}
+{{ .Values.containerPortName | default "metrics" }}
+{{- end }}
+
 {{- define "pushgateway.namespace" -}}
 {{ default .Release.Namespace .Values.namespaceOverride }}
 {{- end }}

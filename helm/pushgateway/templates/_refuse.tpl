@@ -40,7 +40,7 @@
 {{- fail "\n\nrestore.file: it is not said where the file is. Set restore.existingClaim to the name of the claim that has it.\n" }}
 {{- end }}
 {{- $target := .Values.service.targetPort }}
-{{- $names := list "metrics" "peers" }}
+{{- $names := list (include "pushgateway.portName" .) "peers" }}
 {{- range concat (.Values.extraContainers | default list) (.Values.extraInitContainers | default list) }}
 {{- range .ports }}{{ $names = append $names .name }}{{ end }}
 {{- end }}

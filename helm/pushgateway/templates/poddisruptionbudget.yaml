@@ -1,3 +1,4 @@
+{{- include "pushgateway.aliases" . }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

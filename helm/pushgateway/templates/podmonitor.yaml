@@ -12,7 +12,7 @@ spec:
     matchLabels:
       {{- include "pushgateway.selectorLabels" . | nindent 6 }}
   podMetricsEndpoints:
-    - port: metrics
+    - port: {{ include "pushgateway.portName" . }}
       path: {{ include "pushgateway.routePrefix" . }}/-/metrics
       {{- range $key := list "interval" "scrapeTimeout" "relabelings" "metricRelabelings" }}
       {{- with get $monitor $key }}

@@ -33,3 +33,9 @@ spec:
       {{- if and $service.nodePort (ne $service.type "ClusterIP") }}
       nodePort: {{ $service.nodePort }}
       {{- end }}
+    {{- range $service.extraPorts }}
+    - name: {{ $service.portName }}-{{ . }}
+      port: {{ . }}
+      targetPort: {{ $service.targetPort }}
+      protocol: TCP
+    {{- end }}

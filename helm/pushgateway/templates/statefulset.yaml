@@ -1,3 +1,4 @@
+{{- include "pushgateway.aliases" . }}
 {{- include "pushgateway.refuse" . }}
 {{- $volume := .Values.persistentVolume }}
 {{- $old := include "pushgateway.filesVolume" .Values.restore | fromYaml }}
@@ -80,8 +81,7 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
           ports:
-            # Values of the community's chart name it so.
-            - name: metrics
+            - name: {{ include "pushgateway.portName" . }}
               containerPort: 9091
               protocol: TCP
             - name: peers

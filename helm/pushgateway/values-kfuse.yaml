@@ -1,0 +1,20 @@
+# In the place of a platform's bundled kfuse-pushgateway. See docs/setups/kfuse.md.
+fullnameOverride: kfuse-pushgateway
+resources:
+  requests: {cpu: 100m, memory: 128Mi}
+
+# Only the paths of groups: scrapes, the API and the page stay within the cluster.
+ingress:
+  enabled: true
+  hosts: [kfuse.example.com]
+  tls:
+    - hosts: [kfuse.example.com]
+      secretName: kfuse-tls
+  path: /metrics/job
+  pathType: Prefix
+  # Client libraries spell it so for a job with a slash in its name.
+  extraPaths:
+    - path: /metrics/job@base64
+      pathType: ImplementationSpecific
+      backend:
+        service: {name: kfuse-pushgateway, port: {name: http}}

@@ -1,0 +1,19 @@
+# For a small cluster with the Prometheus operator. See docs/setups/profiles.md.
+
+# Two would have no majority without each other.
+replicaCount: 3
+persistentVolume:
+  enabled: true
+podDisruptionBudget:
+  maxUnavailable: 1
+networkPolicy:
+  enabled: true
+resources:
+  requests: {cpu: 100m, memory: 128Mi}
+  limits: {memory: 512Mi}
+
+# An empty namespace is that of the release.
+serviceMonitor: {enabled: true, namespace: "", interval: 15s, scrapeTimeout: 10s}
+podMonitor: {enabled: true, namespace: ""}
+prometheusRule: {enabled: true, namespace: "", batchJobs: {enabled: true}}
+dashboards: {enabled: true, namespace: ""}
