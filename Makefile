@@ -111,6 +111,15 @@ dashboards: test-deps ## write the dashboards for Grafana anew, from scripts/das
 kube-test: ## install the chart on a throw-away Kubernetes and break it (as root)
 	tests/kube/run
 
+.PHONY: manifests
+manifests: test-deps ## write the plain manifests and the jsonnet's objects in deploy/ anew, from the chart
+	HELM=$$(scripts/conda-tool kubernetes-helm helm) $(PYTHON) scripts/manifests
+
+.PHONY: systems-test
+systems-test: test-deps ## follow the pages of docs/setups/, or of SETUPS, on a throw-away Kubernetes (as root)
+	$(if $(QUORUMGATE_BIN),,$(BUILD_FOR_TESTS))
+	tests/systems/run $(SETUPS)
+
 .PHONY: compose-test
 compose-test: ## build the image, run docker-compose.yml and break it (as root)
 	tests/compose/run

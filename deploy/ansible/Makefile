@@ -1,0 +1,3 @@
+.PHONY: addon-pushgateway
+addon-pushgateway:
+	ansible-playbook --inventory localhost, --connection local pushgateway.yml $(ANSIBLE_ARGS)

@@ -1,0 +1,2 @@
+addon_pushgateway: true
+addon_prometheus_stack: true

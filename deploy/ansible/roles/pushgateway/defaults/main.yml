@@ -1,0 +1,23 @@
+# False removes the release.
+addon_pushgateway: false
+# Monitors, alerts and dashboards for the Prometheus in the same namespace.
+addon_prometheus_stack: false
+
+pushgateway_replicas: 3
+pushgateway_persistence_enabled: false
+pushgateway_persistence_size: 2Gi
+pushgateway_ingress_enabled: false
+pushgateway_ingress_host: pushgateway.local
+# Each gets the alert BatchJobMissing.
+pushgateway_hourly_jobs: []
+# Empty for an image that the nodes have already.
+pushgateway_image_registry: ""
+# Any other values of the chart.
+pushgateway_values: {}
+
+pushgateway_release: prometheus-pushgateway
+pushgateway_namespace: monitoring
+pushgateway_timeout: 5m
+# Both on the machine that runs Ansible.
+pushgateway_chart: "{{ role_path }}/../../../../helm/pushgateway"
+pushgateway_kubeconfig: "{{ lookup('env', 'KUBECONFIG') }}"

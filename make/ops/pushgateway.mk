@@ -1,0 +1,92 @@
+# Daily work on a release of the chart, with kubectl alone. See docs/setups/profiles.md.
+
+KUBECTL ?= kubectl
+CONTEXT ?= $(shell $(KUBECTL) config current-context)
+NAMESPACE ?= monitoring
+# The name of the Service and of the StatefulSet.
+PUSHGATEWAY ?= pushgateway
+LOCAL_PORT ?= 9091
+LOGS_ARGS ?= --follow --tail=100
+
+# Asked once, so that the context that is named is the one that is changed.
+pgw_context := $(CONTEXT)
+pgw_kubectl = $(KUBECTL) --context='$(pgw_context)' --namespace='$(NAMESPACE)'
+pgw_set = statefulset/$(PUSHGATEWAY)
+pgw_run = $(pgw_kubectl) exec $(pgw_set) --container=pushgateway -- quorumgate
+pgw_wait = $(pgw_kubectl) rollout status $(pgw_set) --timeout=10m
+pgw_announce = echo '$@: $(PUSHGATEWAY) in namespace $(NAMESPACE) of context $(pgw_context)' >&2
+pgw_get = $(pgw_kubectl) get $(1) --output=jsonpath='{$(2)}'
+pgw_peers = $(call pgw_get,configmap/$(PUSHGATEWAY)-cluster,.data.join)
+pgw_port = $(call pgw_get,service/$(PUSHGATEWAY),.spec.ports[0].port)
+pgw_replica = $(call pgw_get,$(pgw_set),.spec.template.spec.containers[0].$(1))
+# Sets `scheme` and `prefix`: with TLS the replicas have a CA for their tools, and their probe has the route prefix.
+pgw_web = ca=$$($(call pgw_replica,env[?(@.name=="QUORUMGATE_TLS_CA_FILE")].name)) && scheme=http$${ca:+s} && \
+	prefix=$$($(call pgw_replica,livenessProbe.httpGet.path) | sed 's|/-/.*||')
+# A variable as one word of the shell, whatever is in it.
+pgw_word = '$(subst ','\'',$(value $(1)))'
+pgw_file := $(lastword $(MAKEFILE_LIST))
+
+.PHONY: $(addprefix pushgateway-,help port-forward metrics health logs status leader \
+	delete-group delete-matching restart scale backup drill)
+
+pushgateway-help: ## list the targets
+	@sed -n 's/^\([a-z-]*\):.*## /\1	/p' $(pgw_file) | expand -t 30
+
+pushgateway-port-forward: ## serve it on localhost, at LOCAL_PORT
+	@port=$$($(pgw_port)) && $(pgw_kubectl) port-forward service/$(PUSHGATEWAY) $(LOCAL_PORT):$$port
+
+pushgateway-metrics: ## print what was pushed
+	@$(pgw_run) ctl metrics
+
+pushgateway-health: ## fail unless pushes are accepted and no replica needs attention
+	@$(pgw_run) ctl status --check
+
+pushgateway-logs: ## follow the logs of all replicas
+	@$(pgw_kubectl) logs $(pgw_set) --all-pods --container=pushgateway --max-log-requests=7 $(LOGS_ARGS)
+
+pushgateway-status: ## show the StatefulSet and the members
+	@$(pgw_kubectl) get $(pgw_set) --output=wide && echo && $(pgw_run) ctl status
+
+pushgateway-leader: ## print the name of the pod that leads
+	@status=$$($(pgw_run) ctl status) || { echo "$$status" >&2; exit 1; }; \
+	echo "$$status" | sed -n 's/^leader  *//p'
+
+pushgateway-delete-group: ## delete the one group of JOB, or of JOB and INSTANCE
+	$(if $(value JOB),,$(error name the job: JOB=batch_job))
+	@$(pgw_announce)
+	@encoded() { printf %s "$$1" | base64 | tr -d '\n' | tr /+ _-; } && \
+	group=job@base64/$$(encoded $(call pgw_word,JOB)) && \
+	$(if $(value INSTANCE),group=$$group/instance@base64/$$(encoded $(call pgw_word,INSTANCE)) &&) \
+	$(pgw_web) && service=$$scheme:$(PUSHGATEWAY):$$($(pgw_port)) && \
+	$(pgw_kubectl) delete --raw "/api/v1/namespaces/$(NAMESPACE)/services/$$service/proxy$$prefix/metrics/$$group"
+
+pushgateway-delete-matching: ## delete all groups that the selector MATCH finds
+	$(if $(value MATCH),,$(error name a selector: MATCH='{job="batch_job"}'))
+	@$(pgw_announce)
+	@$(pgw_run) ctl group delete $(call pgw_word,MATCH)
+
+pushgateway-restart: ## restart the replicas, one at a time
+	@$(pgw_announce)
+	@$(pgw_kubectl) rollout restart $(pgw_set) && $(pgw_wait)
+
+# The cluster is told first: members that are just stopped still count, and may take the majority with them.
+pushgateway-scale: ## have REPLICAS replicas
+	$(if $(filter <1> <3> <5> <7>,<$(REPLICAS)>),,$(error replicas vote: set REPLICAS to 1, 3, 5 or 7))
+	@$(pgw_announce)
+	@listed() { seq 0 $$(($(REPLICAS) - 1)) | sed "s/.*/$(PUSHGATEWAY)-&$$1/" | paste -sd, -; } && \
+	peers=$$($(pgw_peers)) && first=$${peers%%,*} && join=$$(listed ".$${first#*.}") && \
+	$(pgw_kubectl) exec $(PUSHGATEWAY)-0 --container=pushgateway -- quorumgate ctl member keep "$$(listed)" && \
+	$(pgw_kubectl) patch configmap/$(PUSHGATEWAY)-cluster --patch="data: {join: '$$join', expect: '$(REPLICAS)'}"
+	@$(pgw_kubectl) scale $(pgw_set) --replicas=$(REPLICAS) && $(pgw_wait)
+
+pushgateway-backup: ## save all that is stored to FILE, or to one that is named by the time
+	@$(pgw_announce)
+	@file=$(call pgw_word,FILE) && file=$${file:-$(PUSHGATEWAY)-$$(date -u +%Y%m%dT%H%M%SZ).snapshot} && \
+	trap 'rm -f -- "$$file.partial"' EXIT && \
+	$(pgw_run) ctl snapshot save - > "$$file.partial" && mv -- "$$file.partial" "$$file" && echo "$$file"
+
+pushgateway-drill: ## move the lead under load, and say what clients noticed; takes DRILL_ARGS
+	@$(pgw_announce)
+	@$(pgw_web) && peers=$$($(pgw_peers)) && \
+	endpoints=$$(echo "$$peers" | sed "s|\([^,:]*\):[0-9]*|$$scheme://\1:9091$$prefix|g") && \
+	$(pgw_run) drill --endpoint "$$endpoints" $(DRILL_ARGS)

@@ -1,0 +1,49 @@
+"""`run` calls this twice: for the files, and within `drill` for the pages."""
+
+import sys
+import time
+
+import files
+import stack
+from place import Place
+from replicas import new_site
+from setups import ansible, headless, kfuse, kube_prometheus, profiles
+from shell import new_checkout
+
+SETUPS = {
+    "ansible": ("monitoring", "prometheus-pushgateway", ansible.follow),
+    "kube-prometheus": ("monitoring", "pushgateway", kube_prometheus.follow),
+    "profiles": ("monitoring", "pushgateway", profiles.follow),
+    "headless": ("default", "pushgateway", headless.follow),
+    "kfuse": ("kfuse", "kfuse-pushgateway", kfuse.follow),
+}
+
+
+def check_files() -> None:
+    with new_site() as site, new_checkout(site):
+        for check in files.CHECKS:
+            check()
+            print(f"ok   {check.__doc__}", flush=True)
+
+
+def follow(setup: str) -> None:
+    namespace, name, steps = SETUPS[setup]
+    begun = time.monotonic()
+    with new_site() as site, new_checkout(site):
+        stack.define_kinds()
+        for proven in steps(Place(site, setup, namespace, name)):
+            print(f"ok   {setup} {time.monotonic() - begun:3.0f} s  {proven}", flush=True)
+
+
+def main(part: str, *chosen: str) -> None:
+    if unknown := set(chosen) - SETUPS.keys():
+        sys.exit(f"there is no set-up {', '.join(unknown)}, but {', '.join(SETUPS)}")
+    if part == "files":
+        check_files()
+        return
+    for setup in chosen or SETUPS:
+        follow(setup)
+    print("all passed; tests/systems/README.md names the stand-ins")
+
+
+main(*sys.argv[1:])

@@ -1,0 +1,71 @@
+"""Commands as people type them, in a copy of the repository that they may change."""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import chdir, contextmanager
+from pathlib import Path
+from typing import Any
+
+from replicas import ROOT, Site
+
+HERE = Path(__file__).resolve().parent
+STAND_INS = HERE / "stand-ins"
+# Nothing is pulled: the nodes know an image by the last part of its name.
+REGISTRY = "registry.invalid/tools"
+BASH = ("bash", "-euo", "pipefail", "-c")
+
+
+@contextmanager
+def new_checkout(site: Site) -> Iterator[None]:
+    for folder in ("deploy", "helm", "make", "scripts"):
+        shutil.copytree(ROOT / folder, site.folder / folder)
+    shutil.copytree(STAND_INS / "vendor", site.folder / "vendor")
+    with chdir(site.folder):
+        yield
+
+
+def attempt(script: str, given: str = "", **variables: str) -> subprocess.CompletedProcess[str]:
+    # Within another make, make prints the folders that it enters.
+    env = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}
+    env |= {"REGISTRY": REGISTRY, "PATH": f"{Path(sys.executable).parent}:{env['PATH']}", **variables}
+    command = ["timeout", "--verbose", "600", *BASH, script]
+    return subprocess.run(command, input=given, env=env, capture_output=True, text=True, check=False)
+
+
+def sh(script: str, given: str = "", **variables: str) -> str:
+    """What a script prints, which must succeed."""
+    done = attempt(script, given, **variables)
+    assert done.returncode == 0, f"{script}\n{done.stdout}{done.stderr}"
+    return done.stdout
+
+
+def refused(script: str, why: str) -> None:
+    done = attempt(script)
+    assert done.returncode != 0, f"is not refused: {script}"
+    has(done.stdout + done.stderr, why)
+
+
+def has(text: str, *parts: str) -> None:
+    for part in parts:
+        assert part in text, f"no {part!r} in:\n{text}"
+
+
+def same(found: object, wanted: object) -> None:
+    assert found == wanted, f"found  {found!r}\nwanted {wanted!r}"
+
+
+def apply(*manifests: Any) -> None:
+    sh("kubectl apply -f -", json.dumps({"apiVersion": "v1", "kind": "List", "items": manifests}))
+
+
+def blocks(page: str, language: str) -> dict[str, str]:
+    """The code of a page, by its heading."""
+    text = (ROOT / f"docs/setups/{page}.md").read_text(encoding="utf-8")
+    sections = re.findall(r"(?ms)^##+ (.*?)$(.*?)(?=^##|\Z)", text)
+    code = {heading: "".join(re.findall(rf"(?s)```{language}\n(.*?)```", body)) for heading, body in sections}
+    return {heading: lines for heading, lines in code.items() if lines}

@@ -1,0 +1,87 @@
+"""Stands in for the Prometheus operator, which is in no package registry: its kinds, and what it makes of them."""
+
+import base64
+from typing import Any
+
+from place import Place
+from replicas import eventually
+from shell import apply, sh
+
+GROUP = "monitoring.coreos.com"
+KINDS = {
+    "Prometheus": ("prometheuses", "v1"),
+    "PrometheusRule": ("prometheusrules", "v1"),
+    "PodMonitor": ("podmonitors", "v1"),
+    "ServiceMonitor": ("servicemonitors", "v1"),
+    "ScrapeConfig": ("scrapeconfigs", "v1alpha1"),
+}
+SELECTORS = ("ruleSelector", "podMonitorSelector", "scrapeConfigSelector")
+
+
+def definition(kind: str, plural: str, version: str) -> Any:
+    """It takes any field; files.py checks them against the operator's schemas."""
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    return {
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": {"name": f"{plural}.{GROUP}"},
+        "spec": {
+            "group": GROUP,
+            "scope": "Namespaced",
+            "names": {"kind": kind, "plural": plural, "categories": ["prometheus-operator"]},
+            "versions": [{"name": version, "served": True, "storage": True, "schema": schema}],
+        },
+    }
+
+
+def define_kinds() -> None:
+    apply(*(definition(kind, *names) for kind, names in KINDS.items()))
+    eventually(lambda: sh(f"kubectl get {','.join(KINDS)}"))
+
+
+class Stack:
+    """A Prometheus object that selects monitors and rules by these labels."""
+
+    def __init__(self, place: Place, **labels: str) -> None:
+        self.place, self.labels = place, labels
+        about = {"name": "k8s", "namespace": place.namespace}
+        spec = {selector: {"matchLabels": labels} for selector in SELECTORS}
+        apply({"apiVersion": f"{GROUP}/v1", "kind": "Prometheus", "metadata": about, "spec": spec})
+
+    def selected(self, kind: str, labels: dict[str, str]) -> Any:
+        return self.place.get(f"{kind} --selector={','.join(map('='.join, labels.items()))}")["items"]
+
+    def rule_groups(self) -> list[Any]:
+        return [group for one in self.selected("prometheusrules", self.labels) for group in one["spec"]["groups"]]
+
+    def scrapes(self) -> list[Any]:
+        """For the pods that there are now."""
+        (gateway,), (replicas,) = (self.selected(kind, self.labels) for kind in ("scrapeconfigs", "podmonitors"))
+        spec = gateway["spec"]
+        return [self.scrape(spec["jobName"], spec["metricsPath"], spec["staticConfigs"], spec), self.of_pods(replicas)]
+
+    def of_pods(self, monitor: Any) -> Any:
+        spec, namespace = monitor["spec"], self.place.namespace
+        assert namespace in spec["namespaceSelector"]["matchNames"]
+        (endpoint,) = spec["podMetricsEndpoints"]
+        targets = [
+            f"{pod['status']['podIP']}:{port['containerPort']}"
+            for pod in self.selected("pods", spec["selector"]["matchLabels"])
+            for port in pod["spec"]["containers"][0]["ports"]
+            if port["name"] == endpoint["port"]
+        ]
+        static = [{"targets": targets, "labels": {"namespace": namespace}}]
+        return self.scrape(f"{namespace}/{monitor['metadata']['name']}", endpoint["path"], static, endpoint)
+
+    def scrape(self, job: str, path: str, static: Any, spec: Any) -> Any:
+        found = {"job_name": job, "metrics_path": path, "static_configs": static}
+        found |= {"honor_labels": spec.get("honorLabels", False), "scheme": spec.get("scheme", "http").lower()}
+        if login := spec.get("basicAuth"):
+            found["basic_auth"] = {part: self.secret(key) for part, key in login.items()}
+        if tls := spec.get("tlsConfig"):
+            authority = self.place.site.write("scraped-ca.crt", self.secret(tls["ca"]["secret"]))
+            found["tls_config"] = {"ca_file": str(authority), "server_name": tls.get("serverName", "")}
+        return found
+
+    def secret(self, key: dict[str, str]) -> str:
+        return base64.b64decode(self.place.get(f"secret {key['name']}")["data"][key["key"]]).decode()

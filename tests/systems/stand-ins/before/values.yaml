@@ -1,0 +1,5 @@
+name: pushgateway
+port: 9091
+clusterIP: ""
+global:
+  pushgateway: {enabled: true}
