@@ -106,6 +106,8 @@ impl Default for Limits {
 
 /// Pushes waiting to be proposed; a push that finds the queue full waits its turn until its deadline.
 pub const PROPOSE_QUEUE_LEN: usize = 4096;
+/// Bytes after which a file of the log is closed. Space comes back in whole files.
+pub const LOG_FILE_BYTES: u64 = 32 << 20;
 /// Mutations in one log entry.
 pub const BATCH_MUTATIONS_MAX: usize = 512;
 /// Bytes of encoded mutations after which a log entry is closed; a larger single push stands alone.

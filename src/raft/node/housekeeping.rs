@@ -8,17 +8,20 @@ use tokio::task::JoinHandle;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use crate::limits::SNAPSHOT_TIMEOUT;
+use crate::group::{Batch, BatchFormat, StateLimits, Terms};
+use crate::limits::{LOG_FILE_BYTES, SNAPSHOT_TIMEOUT};
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::log::meter::LogMeter;
 use crate::raft::log::tail::LogTail;
 use crate::raft::peers::followers::{Followers, silence};
 use crate::raft::peers::snapshot_transfer::time_for;
+use crate::raft::runtime::blocking;
 use crate::raft::state::machine::Machine;
 use crate::raft::state::snapshots::Snapshots;
 use crate::raft::state::store::Raft;
-use crate::raft::types::{LogId, Metrics, TypeConfig};
+use crate::raft::types::{Command, LogId, Metrics, TypeConfig};
 use crate::storage::{Folder, RaftLog};
+use crate::telemetry::trace::Context;
 
 const INTERVAL: Duration = Duration::from_millis(250);
 /// How many snapshots' worth of log is kept beyond what is needed here, for members that catch up: who
@@ -88,7 +91,11 @@ impl Housekeeper {
             self.tail.age();
             let tended = async {
                 let room = state.tend(&self).await?;
-                self.purge(&mut held, room).await
+                let is_cramped = self.is_cramped();
+                if is_cramped {
+                    self.make_room().await?;
+                }
+                self.purge(&mut held, room && !is_cramped).await
             };
             if let Err(err) = tended.await {
                 // The replica's own watch on Raft reports the failure and stops the process.
@@ -130,6 +137,45 @@ impl Housekeeper {
             None if was_kept => tracing::info!("purged parts of the log can be deleted again"),
             _ => {}
         }
+    }
+
+    /// Whether the log is about to fill the disk, or has, while snapshots would free much of it. They may
+    /// use half of the reserve for that: else pushes would be refused for ever.
+    fn is_cramped(&self) -> bool {
+        let (reserve, state) = (self.disk_space.reserve(), self.machine.view().state_bytes());
+        let snapshot = state.saturating_mul(2);
+        let Some(left) = self.disk_space.free().and_then(|free| free.checked_sub(snapshot)) else {
+            return false;
+        };
+        let log = || blocking::in_place(|| self.log.stats()).map_or(0, |log| log.bytes_on_disk);
+        (reserve / 2..reserve.saturating_add(2 * LOG_FILE_BYTES)).contains(&left)
+            && self.log.reclaim_error().is_none()
+            && log() > LOG_FILE_BYTES.saturating_add(state)
+    }
+
+    /// Takes the next step towards two snapshots at the end of the log.
+    async fn make_room(&self) -> Result<(), Fatal> {
+        let metrics = self.raft.metrics().borrow_watched().clone();
+        let (newest, older) = (index(metrics.snapshot), self.snapshots.second_newest_index());
+        if index(metrics.purged) < older || self.snapshots.is_put_off() {
+            return Ok(());
+        }
+        if index(metrics.last_applied) > newest {
+            return self.raft.trigger().snapshot().await;
+        }
+        let is_idle =
+            metrics.current_leader == Some(metrics.id) && metrics.last_log_index == newest;
+        if is_idle && newest > older.map(|older| older + 1) {
+            // Another snapshot needs another entry, and no push brings one.
+            let view = self.machine.view();
+            let format = view.newest_format().unwrap_or(BatchFormat::V1);
+            let terms = Terms { format, ..Terms::new(view.last_at(), StateLimits::default()) };
+            let empty =
+                Command(Batch { terms, mutations: Vec::new() }.encode(), Context::default());
+            // If it fails, the next round sees that.
+            drop(tokio::time::timeout(INTERVAL, self.raft.client_write(empty)).await);
+        }
+        Ok(())
     }
 
     /// Purges the log down to the second newest snapshot, so that one damaged snapshot file and a damaged

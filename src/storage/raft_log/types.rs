@@ -41,7 +41,7 @@ pub(crate) struct Options {
 impl Default for Options {
     fn default() -> Self {
         Options {
-            file_bytes: 32 << 20,
+            file_bytes: crate::limits::LOG_FILE_BYTES,
             tail_bytes_max: 128 << 10,
             mark_interval: Duration::from_millis(100),
             on_sync: Box::new(|_, _, _| {}),

@@ -182,6 +182,33 @@ fn a_snapshot_that_does_not_fit_waits_for_space() {
     assert_eq!(pushed(&Server::gate_in(folder, FLAGS)), before);
 }
 
+/// A client can be faster than the clean-up.
+fn push_when_there_is_room(server: &Server, body: &str, n: usize) {
+    let answer = eventually(PATIENCE, &format!("room for push {n}"), || {
+        Some(server.send("PUT", "/metrics/job/large", body)).filter(|it| it.status != 507)
+    });
+    assert_eq!(answer.status, 200, "push {n}: {}", answer.text());
+}
+
+#[test]
+#[ignore = "needs root"]
+fn a_log_that_has_reached_the_reserve_without_a_snapshot_makes_room_by_itself() {
+    let Some(disk) = Disk::new(256) else {
+        return skip("root and loop mounts");
+    };
+    let (server, body) = (Server::gate_in(&disk.folder, &[FLAGS[1]]), incompressible(2));
+    (0..25).for_each(|n| push_when_there_is_room(&server, &body, n));
+    assert_eq!(server.metric("quorumgate_snapshot_last_bytes"), None);
+    drop(server);
+    // More than the state database can give back.
+    let reserve = format!("--limits.disk-free-bytes={}", free_bytes(&disk.folder) + 15 * MIB);
+    let server = Server::gate_in(&disk.folder, &[&reserve]);
+    eventually(PATIENCE, "the log to shrink", || {
+        server.metric("quorumgate_log_bytes").filter(|bytes| *bytes < 32e6)
+    });
+    push_when_there_is_room(&server, "a 1\n", 25);
+}
+
 /// The log is given back what was purged without a byte that is written for it.
 #[test]
 #[ignore = "needs root"]
@@ -190,16 +217,16 @@ fn large_pushes_go_on_for_ever_on_a_nearly_full_disk() {
         return skip("root and loop mounts");
     };
     let folder = &disk.folder;
-    fill(&folder.join("filler"), 160 * MIB).unwrap();
-    let flags = ["--storage.snapshot-entries=6", FLAGS[1]];
+    // Too little for the log between two snapshots of their usual time.
+    fill(&folder.join("filler"), 81 * MIB).unwrap();
+    let flags = [FLAGS[1]];
     let server = Server::gate_in(folder, &flags);
     let (body, mut least) = (incompressible(2), u64::MAX);
-    for n in 0..150 {
-        let answer = server.send("PUT", "/metrics/job/large", &body);
-        assert_eq!(answer.status, 200, "push {n}: {}", answer.text());
+    for n in 0..100 {
+        push_when_there_is_room(&server, &body, n);
         least = least.min(free_bytes(folder));
     }
-    say(&format!("300 MiB of pushes left at least {} MiB free", least / MIB));
+    say(&format!("200 MiB of pushes left at least {} MiB free", least / MIB));
     let before = pushed(&server);
     drop(server);
     assert_eq!(pushed(&Server::gate_in(folder, &flags)), before);
