@@ -125,6 +125,15 @@ fn other_compressions() {
 }
 
 #[test]
+fn a_no_break_space_that_makes_a_comment_of_a_line_is_told() {
+    let server = Server::gate(&[]);
+    for line in ["#\u{a0}HELP a b", "# TYPE\u{a0}a gauge"] {
+        assert_says(&push(&server, &[], format!("{line}\na 1\n")), 200, "no-break space");
+    }
+    assert_eq!(push(&server, &[], "# HELP a 5\u{a0}kg\na 1\n").text(), "");
+}
+
+#[test]
 fn other_documents() {
     refused(&[
         (b"--x\r\nContent-Disposition: form-data; name=\"f\"\r\n\r\na 1\n\r\n--x--\r\n", "a form"),
