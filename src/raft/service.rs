@@ -280,8 +280,9 @@ impl Service {
             running.peers.met_one(*node_id, address);
         }
         let wish = Wish::from_node(route.from, change);
+        let patience = if joins { JOIN_TIMEOUT } else { CHANGE_TIMEOUT };
         let changed = match route.to {
-            0 => running.members.change(wish, Instant::now() + CHANGE_TIMEOUT).await,
+            0 => running.members.change(wish, Instant::now() + patience).await,
             _ => running.members.change_as_leader(wish).await,
         };
         Ok(refused::response(changed))
@@ -330,8 +331,10 @@ fn compared(running: &Running, asked: &v1::IdentifyRequest) -> (Option<Sample>, 
     })
 }
 
-/// How long a replica that does not lead looks for the leader on behalf of one that joins.
+/// How long a replica that does not lead looks for the leader on behalf of who wants a change.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The same for one that joins, which asks again by itself and can tell people the reason meanwhile.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 fn detail_of(unavailable: &Unavailable) -> String {
     match unavailable {

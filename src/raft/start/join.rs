@@ -50,8 +50,9 @@ pub(super) async fn join(
         };
         let ask = async {
             if let Some(lacks) = lacks {
-                let refused = ask_to_join(&running, transport, peers, &me, lacks, &said).await;
-                replica.change_lobby(|lobby| lobby.refused = refused);
+                let tell =
+                    |why: &str| replica.change_lobby(|lobby| why.clone_into(&mut lobby.refused));
+                ask_to_join(&running, transport, peers, &me, lacks, &said, tell).await;
             }
             tokio::time::sleep(JOIN_INTERVAL).await;
         };
@@ -75,7 +76,7 @@ pub(super) async fn stay_known(replica: &Replica, transport: &dyn Transport, pee
             biased;
             () = until(&running, is_elsewhere, &me) => join(replica, transport, peers, true).await,
             () = until_missed(replica) => {
-                let _refused = ask_to_join(&running, transport, peers, &me, MISSED, &said).await;
+                ask_to_join(&running, transport, peers, &me, MISSED, &said, |_| {}).await;
                 tokio::time::sleep(JOIN_INTERVAL).await;
             }
         }
@@ -109,8 +110,8 @@ async fn until(running: &Running, wanted: impl Fn(Option<&Member>) -> bool, me: 
 }
 
 /// Asks one after the other, until one has had the leader do it. Who leads is for them to know: whoever
-/// comes back at another address may be the one that the leader does not reach. Returns why the last one did
-/// not.
+/// comes back at another address may be the one that the leader does not reach. `tell` gets each reason as
+/// it comes, and an empty one for success.
 async fn ask_to_join(
     running: &Running,
     transport: &dyn Transport,
@@ -118,7 +119,8 @@ async fn ask_to_join(
     me: &Seen,
     lacks: &str,
     said: &Seldom,
-) -> String {
+    tell: impl Fn(&str),
+) {
     let Member { name, address, .. } = me.member.clone();
     let change = Change::Join(v1::Member { node_id: me.node, name, address, voters_wanted: 0 });
     let metrics = running.metrics();
@@ -129,14 +131,14 @@ async fn ask_to_join(
         if !refused.is_empty() && said.is_due(&refused) {
             tracing::warn!(detail = refused, "{lacks}");
         }
-        return refused;
+        return tell(&refused);
     }
     let round = look(transport, peers, me).await;
     // All may have moved, and then nobody can be elected by the addresses that the members have.
     running.peers.met(round.seen.values());
     let members = metrics.membership_config.membership().nodes();
     let members = members.filter(|(id, _)| **id != me.node).map(|(_, m)| m.address.clone());
-    let (mut asked, mut last) = (BTreeSet::new(), String::new());
+    let (mut asked, mut has_answer, mut last) = (BTreeSet::new(), false, String::new());
     for address in round.initialized_at.into_iter().chain(members) {
         if !asked.insert(address.clone()) {
             continue;
@@ -152,17 +154,26 @@ async fn ask_to_join(
             v1::ChangeMembersRequest { change: Some(change.clone()), label: me.label.clone() };
         let asked =
             running.peers.ask(&address, Lane::Control, |peer| peer.change_members(call, request));
-        let refused = match asked.await {
+        let answer = asked.await;
+        // That one is away says less than what another has answered.
+        let says_more = answer.is_ok();
+        has_answer |= says_more;
+        let refused = match answer {
             Ok(answer) => answer.refused,
             Err(err) => err.to_string(),
         };
         if refused.is_empty() {
-            return refused;
+            return tell(&refused);
         }
         if said.is_due(&refused) {
             tracing::warn!(address, detail = refused, "{lacks}");
         }
+        if says_more {
+            tell(&refused);
+        }
         last = refused;
     }
-    last
+    if !has_answer {
+        tell(&last);
+    }
 }

@@ -188,3 +188,23 @@ fn a_leader_that_is_not_reached_at_its_address_is_named_with_it() {
     cluster.start(wrong);
     cluster.until_ready(&[wrong, deaf]);
 }
+
+/// Waits until the log, the probe and `ctl status` of a replica all say this.
+fn until_all_say(cluster: &Cluster, at: &str, part: &str) {
+    cluster.server(at).until_said(part);
+    eventually(PATIENCE, part, || cluster.ready(at).text().contains(part).then_some(()));
+    eventually(PATIENCE, part, || ctl_status(cluster, at, &[]).1.contains(part).then_some(()));
+}
+
+#[test]
+fn an_empty_replica_tells_of_a_name_in_use_and_of_a_cluster_without_a_quorum() {
+    let mut cluster = Cluster::of(THREE, FLAGS);
+    cluster.start_with("g4", &[&format!("--cluster.name={}", cluster.follower())]);
+    until_all_say(&cluster, "g4", "is there and alive");
+    for name in ["g4", "g2", "g3"] {
+        cluster.kill(name);
+    }
+    until_troubled(&cluster, "g1", "no_quorum", "critical");
+    cluster.start("g5");
+    until_all_say(&cluster, "g5", "start its other members");
+}
