@@ -79,15 +79,16 @@ fn unfolding(megabytes: usize) -> Vec<u8> {
 async fn crowd(way: &Way, count: usize, manner: Manner, request: &[u8]) -> JoinSet<io::Result<()>> {
     let is_let_in = !matches!(manner, Manner::Stalls | Manner::Guesses) && count > 0;
     let request = Arc::new(if is_let_in { way.signed(request) } else { request.to_vec() });
-    let mut crowd = JoinSet::new();
+    let mut crowd = Vec::new();
     for _ in 0..count {
         let stream = match manner {
             Manner::Stalls => TcpStream::connect(way.addr).await.map(Stream::Left),
             _ => way.connect().await,
         };
-        crowd.spawn(misbehave(way.clone(), stream.unwrap(), manner, Arc::clone(&request)));
+        crowd.push(misbehave(way.clone(), stream.unwrap(), manner, Arc::clone(&request)));
     }
-    crowd
+    // Only now, or the first would keep the last from connecting.
+    JoinSet::from_iter(crowd)
 }
 
 async fn misbehave(
