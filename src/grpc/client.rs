@@ -10,6 +10,7 @@ use futures_util::{FutureExt, Stream, StreamExt};
 use http::Uri;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioIo;
+use tokio_util::task::AbortOnDropHandle;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Response, Status, Streaming};
 use tower::{BoxError, ServiceExt as _};
@@ -91,7 +92,11 @@ impl Connection {
         let channel = if is_socket {
             endpoint.connect_lazy()
         } else {
-            let connect = move |uri| over_tcp(uri, security.clone()).boxed();
+            // A task of its own: the channel would leave a handshake half done when a call times out.
+            let connect = move |uri| {
+                AbortOnDropHandle::new(tokio::spawn(over_tcp(uri, security.clone())))
+                    .map(|made| made?)
+            };
             endpoint.connect_with_connector_lazy(tower::service_fn(connect))
         };
         let client = ClusterClient::new(channel)

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use rustls::pki_types::UnixTime;
@@ -12,15 +13,15 @@ use tokio_rustls::TlsStream;
 use super::trust::Trust;
 use crate::limits::PEER_TRUSTED_FOR;
 use crate::reload::Reloaded;
-use crate::tls::explain;
 use crate::tls::wire::Duplex;
+use crate::tls::{earliest_end, explain};
 
 /// Checks before it reads. That needs no timer: who is silent does nothing, and fails the pings.
 pub(super) struct Checked<S> {
     stream: TlsStream<S>,
     trust: Reloaded<Trust>,
     /// `None` at first, since a slow handshake may have begun under other files.
-    passed: Option<Instant>,
+    passed: Option<(Instant, Arc<Trust>)>,
 }
 
 impl<S> Checked<S> {
@@ -29,16 +30,20 @@ impl<S> Checked<S> {
     }
 
     fn check(&mut self) -> io::Result<()> {
-        if self.passed.is_some_and(|at| at.elapsed() < PEER_TRUSTED_FOR) {
+        if self.passed.as_ref().is_some_and(|(at, _)| at.elapsed() < PEER_TRUSTED_FOR) {
             return Ok(());
         }
+        let (trust, now) = (self.trust.current(), UnixTime::now());
         let chain = self.stream.get_ref().1.peer_certificates().unwrap_or_default();
-        if let Err(err) = self.trust.current().rule.check(chain, UnixTime::now()) {
+        // Signatures cost time, and say the same until the files change or a certificate ends.
+        let is_same = self.passed.as_ref().is_some_and(|(_, under)| Arc::ptr_eq(under, &trust))
+            && earliest_end(chain).is_some_and(|end| now.as_secs().cast_signed() < end);
+        if !is_same && let Err(err) = trust.rule.check(chain, now) {
             let reason = explain(&err).unwrap_or_default();
             tracing::info!(reason, "closing a connection whose certificate is no longer trusted");
             return Err(io::Error::new(io::ErrorKind::ConnectionAborted, reason));
         }
-        self.passed = Some(Instant::now());
+        self.passed = Some((Instant::now(), trust));
         Ok(())
     }
 }

@@ -102,9 +102,8 @@ impl Trust {
 
     /// Why a handshake failed.
     pub(super) fn explain(&self, err: &io::Error) -> String {
-        let why = explain(err).unwrap_or_else(|| {
-            format!("it broke off the handshake, and perhaps does not speak TLS ({})", err.kind())
-        });
+        let why =
+            explain(err).unwrap_or_else(|| format!("it broke off the handshake ({})", err.kind()));
         match (err.get_ref().and_then(|err| err.downcast_ref()), &self.origin) {
             (
                 Some(

@@ -62,10 +62,11 @@ fn from_plain_to_tls_and_back_no_push_fails() {
             front.drain(name);
             assert!(cluster.stop(name).success());
             cluster.start_with(name, &words(&flags));
-            until_all_answer(&cluster);
+            cluster.until_ready(&[name]);
             front.open(&cluster, name);
             load.more(10);
         }
+        until_all_answer(&cluster);
         for (flags, refused_in, why) in
             [("", "require", "requires TLS"), (&files, "", "does not speak TLS")]
         {
