@@ -9,11 +9,10 @@ use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
-use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
 use super::Failure;
-use super::endpoint::{Endpoint, broken};
+use super::endpoint::{Driver, Endpoint, broken, lost};
 use super::invocation::Invocation;
 use super::kept::Headers;
 
@@ -27,13 +26,7 @@ pub(super) struct Opened {
     pub(super) endpoint: Endpoint,
     pub(super) response: Response<Incoming>,
     timeout: Duration,
-    connection: AbortHandle,
-}
-
-impl Drop for Opened {
-    fn drop(&mut self) {
-        self.connection.abort();
-    }
+    _driver: Driver,
 }
 
 /// A complete answer.
@@ -166,7 +159,7 @@ async fn open(
     let stream = stream.map_err(unconnected)?;
     let (mut sender, connection) =
         http1::handshake(TokioIo::new(stream)).await.map_err(|err| unconnected(broken(&err)))?;
-    let connection = tokio::spawn(connection).abort_handle();
+    let driver = Driver::new(tokio::spawn(connection));
     let request = endpoint.request(&method, path);
     let request = headers
         .iter()
@@ -175,8 +168,11 @@ async fn open(
         .map_err(|err| unconnected(err.to_string()))?;
     let response = timeout(wait, sender.send_request(request)).await;
     let response = response.map_err(|_| unanswered(format!("no answer within {wait:?}")))?;
-    let response = response.map_err(|err| unanswered(broken(&err)))?;
-    Ok(Opened { endpoint: endpoint.clone(), response, timeout: wait, connection })
+    let response = match response {
+        Ok(response) => response,
+        Err(err) => return Err(unanswered(lost(&err, driver).await)),
+    };
+    Ok(Opened { endpoint: endpoint.clone(), response, timeout: wait, _driver: driver })
 }
 
 /// Begins to read what one endpoint answers.

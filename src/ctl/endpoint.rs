@@ -1,14 +1,20 @@
 //! Where a replica serves, as operators write it, and the one way to get there.
 
 use std::net::IpAddr;
+use std::time::Duration;
 
 use http::header::{AUTHORIZATION, HOST};
 use http::{Method, Request, StatusCode, request};
 use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::access::Access;
 use super::one_line;
 use crate::tls::{Wire, client};
+
+/// How long a connection that has failed may take to say why.
+const ENDING: Duration = Duration::from_secs(1);
 
 /// What a URL begins with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -111,4 +117,17 @@ pub(super) fn broken(err: &hyper::Error) -> String {
         let source = source.map(|source| format!(": {source}"));
         one_line(&format!("{err}{}", source.unwrap_or_default()))
     })
+}
+
+/// What drives a connection, and ends it when it is dropped.
+pub(super) type Driver = AbortOnDropHandle<hyper::Result<()>>;
+
+/// Why a request has no answer. If the connection had ended before, only its driver knows.
+pub(super) async fn lost(err: &hyper::Error, driver: Driver) -> String {
+    if err.is_canceled()
+        && let Ok(Ok(Err(cause))) = timeout(ENDING, driver).await
+    {
+        return broken(&cause);
+    }
+    broken(err)
 }

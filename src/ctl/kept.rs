@@ -6,10 +6,9 @@ use http::{Method, Request, StatusCode};
 use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
-use tokio::task::AbortHandle;
 use tokio::time::{Instant, timeout_at};
 
-use super::endpoint::{Endpoint, broken};
+use super::endpoint::{Driver, Endpoint, broken, lost};
 
 /// The log index that an answer stands at.
 const INDEX: &str = "x-quorumgate-index";
@@ -65,13 +64,7 @@ pub(crate) struct Client {
 #[derive(Debug)]
 struct Connection {
     sender: SendRequest<Full<Bytes>>,
-    task: AbortHandle,
-}
-
-impl Drop for Connection {
-    fn drop(&mut self) {
-        self.task.abort();
-    }
+    driver: Driver,
 }
 
 impl Connection {
@@ -79,7 +72,7 @@ impl Connection {
         let stream = endpoint.secure(endpoint.dial().await?).await?;
         let (sender, connection) =
             http1::handshake(TokioIo::new(stream)).await.map_err(|err| err.to_string())?;
-        Ok(Connection { sender, task: tokio::spawn(connection).abort_handle() })
+        Ok(Connection { sender, driver: Driver::new(tokio::spawn(connection)) })
     }
 }
 
@@ -108,7 +101,7 @@ impl Client {
                 Ok(response) => response,
                 Err(mut err) => {
                     let unsent = err.take_message().is_some();
-                    match broken(err.error()) {
+                    match lost(err.error(), connection.driver).await {
                         // The connection was closed while nobody used it.
                         _ if unsent && !fresh => continue,
                         why if unsent => return Err(Lost::NotSent(why)),

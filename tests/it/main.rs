@@ -25,6 +25,7 @@ mod clients;
 mod cluster;
 mod compat;
 mod completion;
+mod credentials;
 mod ctl;
 mod drill;
 mod durability;

@@ -1,0 +1,241 @@
+//! `ctl`, `drill` and the health check at replicas that ask for TLS, passwords and tokens.
+
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
+use std::os::unix::fs::MetadataExt as _;
+
+use quorumgate::ctl::{self, Answer};
+use serde_json::Value;
+
+use crate::certs::{Authority, Identity};
+use crate::harness::cluster::{Cluster, THREE};
+use crate::harness::keyring::Keyring;
+use crate::harness::process::{PATIENCE, Server, free_port};
+use crate::harness::{eventually, installed};
+use crate::support::{process, tools};
+
+const TRUST: &str = "--tls.ca-file ca.crt --tls.server-name gate.example";
+const TLS: &str = "tls_server_config:\n  cert_file: server.crt\n  key_file: server.key\n";
+
+/// All files of a closed gateway, made by `ctl` alone, and the flags that name them.
+fn closed() -> (Keyring, [String; 3]) {
+    let ring = Keyring::new();
+    ring.run("ctl certs . --server gate.example").unwrap();
+    ring.run("ctl certs . --client ops").unwrap();
+    ring.put("password", "sésame:1\r\n");
+    let hash =
+        tools::feed(process::program().to_str().unwrap(), &["ctl", "password"], "sésame:1\n")
+            .unwrap();
+    let token: Value = serde_json::from_str(&ring.run("ctl token -o json").unwrap()).unwrap();
+    ring.put("token", token["token"].as_str().unwrap());
+    let web = format!(
+        "{TLS}  client_auth_type: VerifyClientCertIfGiven\n  client_ca_file: ca.crt\n\
+         basic_auth_users:\n  ops: {hash}\n"
+    );
+    let auth = format!(
+        "principals: [{{name: ops, users: [ops], certificates: [ops], tokens_sha256: [{}]}}]\n\
+         rules: [{{principals: [ops], verbs: [read, push, delete], jobs: ['quorumgate_*']}}]\n",
+        token["token_sha256"]
+    );
+    let flags = [
+        format!("--web.config.file={}", ring.put("web.yml", &web)),
+        format!("--auth.config.file={}", ring.put("auth.yml", &auth)),
+        format!("--cluster.secret-file={}", ring.put("secret", &ring.run("ctl secret").unwrap())),
+    ];
+    (ring, flags)
+}
+
+#[test]
+fn each_kind_of_credential_works_by_flag_and_by_variable() {
+    let (ring, [web, auth, _]) = closed();
+    let server = Server::gate(&[&web, &auth]);
+    let check = format!("ctl check --endpoint {} {TRUST}", server.addr());
+    for (variables, flags) in [
+        ("", "--user ops --password-file password"),
+        ("", "--token-file token"),
+        ("", "--tls.cert-file client-ops.crt --tls.key-file client-ops.key"),
+        ("QUORUMGATE_USER=ops QUORUMGATE_PASSWORD=sésame:1 QUORUMGATE_TOKEN=", ""),
+        (&format!("QUORUMGATE_TOKEN={}", ring.read("token")), ""),
+        ("QUORUMGATE_TLS_CERT_FILE=client-ops.crt QUORUMGATE_TLS_KEY_FILE=client-ops.key", ""),
+        ("QUORUMGATE_TOKEN=wrong QUORUMGATE_PASSWORD_FILE=password", "--user ops"),
+        ("QUORUMGATE_USER=other QUORUMGATE_TLS_CA_FILE=absent", "--token-file token"),
+    ] {
+        ring.run(&format!("{variables} {check} {flags}")).unwrap();
+    }
+    for (variables, flags, why) in [
+        ("", "", "say who asks"),
+        ("QUORUMGATE_PASSWORD=hunter2", "--user ops", "is not accepted"),
+        ("QUORUMGATE_TOKEN=hunter2", "", "is not accepted"),
+        ("QUORUMGATE_PASSWORD=hunter2", "", "needs --user"),
+        ("", "--user ops", "needs --password-file"),
+        ("", "--user ops:hunter2", "a name alone"),
+        ("", "--password=hunter2", "unknown flag"),
+        ("", "--user ops --token-file token", "either"),
+        ("", "--token-file web.yml", "more than one line"),
+        ("", "--tls.cert-file client-ops.crt", "need each other"),
+    ] {
+        let said = ring.run(&format!("{variables} {check} {flags}")).unwrap_err();
+        assert!(said.contains(why) && !said.contains("hunter2"), "{flags}: {said}");
+    }
+}
+
+#[test]
+fn errors_of_tls_name_their_cause() {
+    let (ring, ca) = (Keyring::new(), Authority::new("company"));
+    let put = |who: &str, own: Identity| {
+        ring.put(&format!("{who}.crt"), &own.cert);
+        ring.put(&format!("{who}.key"), &own.key);
+        format!("{TRUST} --tls.cert-file {who}.crt --tls.key-file {who}.key")
+    };
+    let serve = |own, more: &str| {
+        put("server", own);
+        Server::gate(&[&format!(
+            "--web.config.file={}",
+            ring.put("web.yml", &format!("{TLS}{more}"))
+        )])
+    };
+    let ask =
+        |at: &Server, flags: &str| format!("ctl healthy --endpoint https://{} {flags}", at.addr());
+    ring.put("ca.crt", &ca.pem());
+    let strict = "  client_auth_type: RequireAndVerifyClientCert\n  client_ca_file: ca.crt\n";
+    let server = serve(ca.issue(&["gate.example"]), strict);
+    for (flags, why) in [
+        ("", "signed by an unknown CA (--tls.ca-file)"),
+        ("--tls.ca-file ca.crt", "wrong name: not 127.0.0.1, but [gate.example]"),
+        (TRUST, "asks for a client certificate (--tls.cert-file)"),
+        (&put("foreign", Authority::new("other").issue(&["ops"])), "our certificate: unknown CA"),
+        (
+            &put("old", ca.issue_until(&["ops"], 2002)),
+            "old.crt: its certificate has been expired since 2002",
+        ),
+    ] {
+        ring.refuses(&ask(&server, flags), why);
+    }
+    ring.refuses(&format!("ctl healthy --endpoint {}", server.addr()), "HTTPS");
+    ring.refuses(&ask(&Server::gate(&[]), TRUST), "does not speak TLS");
+    let server = serve(ca.issue_until(&["gate.example"], 2001), "");
+    ring.refuses(&ask(&server, TRUST), "expired since 2001-01-01");
+    let server = serve(ca.issue(&["127.0.0.1"]), "");
+    ring.run(&format!("SSL_CERT_FILE=ca.crt {}", ask(&server, ""))).unwrap();
+
+    // As `openssl req -x509` makes it.
+    let mut params = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
+    params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    let key = rcgen::KeyPair::generate().unwrap();
+    let server = serve(
+        Identity { cert: params.self_signed(&key).unwrap().pem(), key: key.serialize_pem() },
+        "",
+    );
+    ring.run(&ask(&server, "--tls.ca-file server.crt")).unwrap();
+    ring.refuses(&ask(&server, "--tls.ca-file server.crt --tls.server-name x"), "wrong name");
+    ring.refuses(&ask(&server, "--tls.ca-file ca.crt"), "unknown CA");
+}
+
+#[test]
+fn a_closed_cluster_is_operated_and_drilled() {
+    let (ring, [web, auth, secret]) = closed();
+    let mut cluster =
+        Cluster::prepared(THREE, &[&web, &auth, &secret, "--cluster.election-timeout=2s"]);
+    for name in THREE {
+        cluster.start(name);
+    }
+    let all: Vec<_> = THREE.iter().map(|name| cluster.web_address(name)).collect();
+    let at = format!("--endpoint {} {TRUST} --token-file token", all.join(","));
+    let gently = "--duration 1s --rate 20 --timeout 1m --max-gap 1m --max-failed 1000 --json -";
+    let report = ring.run(&format!("drill {at} {secret} {gently}")).unwrap();
+    let round = &serde_json::from_str::<Value>(&report).unwrap()["rounds"][0];
+    assert_ne!(round["leader_before"], round["leader_after"]);
+    assert!(!report.contains(&ring.read("token")));
+    ring.refuses(&format!("ctl leader transfer {at}"), "requires TLS");
+    for verb in
+        ["digest", "snapshot save backup", "group import backup", "member keep g1,g2 --drain 1ms"]
+    {
+        ring.run(&format!("QUORUMGATE_CLUSTER_SECRET_FILE=secret ctl {verb} {at}")).unwrap();
+    }
+}
+
+/// `ctl` is told the first process's command line, since only root could make a server the first.
+#[test]
+fn in_a_container_the_servers_own_flags_are_enough() {
+    let (ring, [web, auth, secret]) = closed();
+    let [clients, peers, internal] = ["web.", "cluster.", "web.internal-"]
+        .map(|of| format!("--{of}listen-address={}", free_port()));
+    let flags = [&*web, &auth, &secret, &clients, &peers, &internal];
+    let _server = Server::gate_bare(ring.path("").as_ref(), &flags);
+    let run = |flags: &[&str], line: &str, token: &str| -> Answer {
+        let first = format!("quorumgate\0{}\0", flags.join("\0"));
+        let variables = [("QUORUMGATE_TOKEN".into(), token.into())].into_iter().collect();
+        ctl::run(line.split(' ').map(Into::into), first.as_bytes(), &variables, &mut Vec::new())
+    };
+    eventually(PATIENCE, "the internal listener", || {
+        (run(&flags, "ctl ready", "").code == 0).then_some(())
+    });
+    let token = ring.read("token");
+    assert!(run(&flags[..5], "ctl healthy", "").err.contains("say who asks"));
+    for line in ["ctl healthy", "ctl snapshot save -"] {
+        let answer = run(&flags[..5], line, &token);
+        assert_eq!(answer.code, 0, "{answer:?}");
+    }
+    // Somebody else at that port, as it looks to a server with another certificate.
+    let (_other, [other_web, ..]) = closed();
+    assert!(run(&[&other_web, &clients], "ctl healthy", &token).err.contains("unknown CA"));
+}
+
+/// No replica redirects to another host, so a socket of the test does.
+#[test]
+fn a_token_does_not_follow_a_redirect() {
+    let [aimed, other] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let [here, there] = [&aimed, &other].map(|listener| listener.local_addr().unwrap());
+    let heard = std::thread::spawn(move || {
+        let (mut stream, _) = aimed.accept().unwrap();
+        let lines = BufReader::new(&stream).lines().map(Result::unwrap);
+        let head: String = lines.take_while(|line| !line.is_empty()).collect();
+        write!(stream, "HTTP/1.1 307 Go\r\nLocation: http://{there}/\r\nContent-Length: 0\r\n\r\n")
+            .unwrap();
+        head
+    });
+    Keyring::new()
+        .refuses(&format!("QUORUMGATE_TOKEN=abc ctl status --endpoint {here}"), "answered 307");
+    assert!(heard.join().unwrap().contains("Bearer abc"));
+    other.set_nonblocking(true).unwrap();
+    other.accept().unwrap_err();
+}
+
+#[test]
+fn certificates_are_private_kept_and_good_for_curl() {
+    let (ring, [web, auth, _]) = closed();
+    let before = ["ca.crt", "ca.key", "server.key"].map(|name| ring.read(name));
+    ring.put("long", &"x".repeat(73));
+    for (line, why) in [
+        ("ctl certs . --server 127.0.0.1", "--force renews it"),
+        ("ctl certs . --server gate:9091", "without a port"),
+        ("ctl certs . --client ../x", "like a DNS name"),
+        ("ctl certs . --client a --server b", "one certificate"),
+        ("ctl certs . --days 0", "from 1 to"),
+        ("ctl password --password-file long", "72 bytes"),
+        ("ctl password", "is empty"),
+    ] {
+        ring.refuses(line, why);
+    }
+    ring.run("ctl certs . --server 127.0.0.1 --force").unwrap();
+    assert_eq!(
+        ["ca.crt", "ca.key", "server.key"].map(|name| before.contains(&ring.read(name))),
+        [true, true, false]
+    );
+    for key in ["ca.key", "server.key", "client-ops.key"] {
+        assert_eq!(std::fs::metadata(ring.path(key)).unwrap().mode() & 0o777, 0o600);
+    }
+    if installed("curl") {
+        let server = Server::gate(&[&web, &auth]);
+        let [ca, cert, key] =
+            ["ca.crt", "client-ops.crt", "client-ops.key"].map(|name| ring.path(name));
+        let url = format!("https://{}/metrics", server.addr());
+        tools::run(
+            "curl",
+            &["-fsS", "--noproxy", "*", "--cacert", &ca, "--cert", &cert, "--key", &key, &url],
+        )
+        .unwrap();
+    }
+    std::fs::remove_file(ring.path("ca.key")).unwrap();
+    ring.refuses("ctl certs .", "ca.key: No such file");
+}
