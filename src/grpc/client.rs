@@ -33,6 +33,10 @@ impl Transport for Tcp {
     fn connect(&self, address: &str, lane: Lane) -> Arc<dyn Peer> {
         Arc::new(Connection::on(lane, address, self.0.clone()))
     }
+
+    fn first_round_trips(&self) -> u32 {
+        if self.0.of_calls().is_some() { 4 } else { 2 }
+    }
 }
 
 /// The messages of one call. A type with a name, since the compiler cannot prove of the stream inside

@@ -67,9 +67,14 @@ impl Security {
         Ok(Security { tls: tls.map(|tls| (Mode::Require, tls)), said: None })
     }
 
+    /// The TLS with which others are called, if any.
+    pub(super) fn of_calls(&self) -> Option<&PeerTls> {
+        self.tls.as_ref().filter(|(mode, _)| *mode != Mode::Accept).map(|(_, tls)| tls)
+    }
+
     /// Makes a new connection to `address` ready for calls.
     pub(super) async fn call(&self, stream: TcpStream, address: &str) -> Result<Wire, String> {
-        let Some((Mode::Prefer | Mode::Require, tls)) = &self.tls else {
+        let Some(tls) = self.of_calls() else {
             return Ok(Box::new(stream));
         };
         let made = timeout(PEER_HANDSHAKE_TIMEOUT, tls.connect(stream)).await;

@@ -85,6 +85,11 @@ pub(crate) type Answers<T> = BoxStream<'static, Result<T, CallError>>;
 pub(crate) trait Transport: Send + Sync + 'static {
     /// A connection that is made when it is first needed, and again whenever it is lost.
     fn connect(&self, address: &str, lane: Lane) -> Arc<dyn Peer>;
+
+    /// Round trips until a new connection has brought its first answer.
+    fn first_round_trips(&self) -> u32 {
+        2
+    }
 }
 
 /// A connection to a peer.

@@ -14,8 +14,8 @@ use crate::raft::transport::{Call, CallError, Lane, Route, Transport};
 use crate::raft::types::{Member, Membership, convert};
 use crate::storage::{Claim, NO_CLUSTER};
 
-/// How long one peer may take to say who it is.
-const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long one peer may take to say who it is, for each round trip that this needs.
+const ROUND_TRIP_TIMEOUT: Duration = Duration::from_millis(500);
 /// Peers that are asked at once.
 const PEERS_MAX: usize = 64;
 
@@ -166,7 +166,7 @@ pub(in crate::raft) async fn look(transport: &dyn Transport, join: &[String], me
         }
     }
     let route = Route { from: me.node, incarnation: me.incarnation, ..Route::default() };
-    let call = Call { route, timeout: IDENTIFY_TIMEOUT };
+    let call = Call { route, timeout: ROUND_TRIP_TIMEOUT * transport.first_round_trips() };
     let asked = places.into_iter().take(PEERS_MAX).map(|(address, place)| async move {
         // Not by name, which would have to be looked up again within the time for an answer.
         let peer = transport.connect(&place.to_string(), Lane::Control);

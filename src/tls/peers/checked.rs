@@ -21,29 +21,34 @@ pub(super) struct Checked<S> {
     stream: TlsStream<S>,
     trust: Reloaded<Trust>,
     /// `None` at first, since a slow handshake may have begun under other files.
-    passed: Option<(Instant, Arc<Trust>)>,
+    passed: Option<Instant>,
+    passed_under: Arc<Trust>,
 }
 
 impl<S> Checked<S> {
-    pub(super) fn new(stream: TlsStream<S>, trust: Reloaded<Trust>) -> Self {
-        Checked { stream, trust, passed: None }
+    pub(super) fn new(
+        stream: TlsStream<S>,
+        trust: Reloaded<Trust>,
+        passed_under: Arc<Trust>,
+    ) -> Self {
+        Checked { stream, trust, passed: None, passed_under }
     }
 
     fn check(&mut self) -> io::Result<()> {
-        if self.passed.as_ref().is_some_and(|(at, _)| at.elapsed() < PEER_TRUSTED_FOR) {
+        if self.passed.is_some_and(|at| at.elapsed() < PEER_TRUSTED_FOR) {
             return Ok(());
         }
         let (trust, now) = (self.trust.current(), UnixTime::now());
         let chain = self.stream.get_ref().1.peer_certificates().unwrap_or_default();
         // Signatures cost time, and say the same until the files change or a certificate ends.
-        let is_same = self.passed.as_ref().is_some_and(|(_, under)| Arc::ptr_eq(under, &trust))
+        let is_same = Arc::ptr_eq(&self.passed_under, &trust)
             && earliest_end(chain).is_some_and(|end| now.as_secs().cast_signed() < end);
         if !is_same && let Err(err) = trust.rule.check(chain, now) {
             let reason = explain(&err).unwrap_or_default();
             tracing::info!(reason, "closing a connection whose certificate is no longer trusted");
             return Err(io::Error::new(io::ErrorKind::ConnectionAborted, reason));
         }
-        self.passed = Some((Instant::now(), trust));
+        (self.passed, self.passed_under) = (Some(Instant::now()), trust);
         Ok(())
     }
 }

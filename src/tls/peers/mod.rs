@@ -77,7 +77,7 @@ impl PeerTls {
             Ok::<_, io::Error>(stream)
         };
         let stream = handshake.await.map_err(|err| trust.explain(&err))?;
-        Ok(Box::new(Checked::new(stream.into(), self.0.clone())))
+        Ok(Box::new(Checked::new(stream.into(), self.0.clone(), trust)))
     }
 
     /// The handshake of who is called.
@@ -85,6 +85,6 @@ impl PeerTls {
         let trust = self.0.current();
         let stream = TlsAcceptor::from(Arc::clone(&trust.server)).accept(stream).await;
         let stream = stream.map_err(|err| trust.explain(&err))?;
-        Ok(Box::new(Checked::new(stream.into(), self.0.clone())))
+        Ok(Box::new(Checked::new(stream.into(), self.0.clone(), trust)))
     }
 }

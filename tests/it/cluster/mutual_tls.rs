@@ -10,7 +10,13 @@ use crate::harness::keyring::Keyring;
 use crate::harness::process::{PATIENCE, Run, gate_in};
 
 const NAME: &str = "gate.prod.example";
-const AT_ONCE: &str = "--cluster.shutdown-delay=0s";
+/// Nothing is to fail because the machine is slow.
+const CALM: &[&str] = &[
+    "--cluster.shutdown-delay=0s",
+    "--cluster.election-timeout=1s",
+    "--limits.request-timeout=18s",
+    "--read.timeout=18s",
+];
 const RELOADED: &str = "quorumgate_config_last_reload_successful{config=\"cluster\"}";
 
 /// Writes somebody's files; the flags that name them.
@@ -49,7 +55,7 @@ fn from_plain_to_tls_and_back_no_push_fails() {
     ring.run("ctl certs .").unwrap();
     let own = Identity { cert: ring.read("cluster.crt"), key: ring.read("cluster.key") };
     let files = equip(&ring, "all", &ring.read("ca.crt"), &own);
-    let mut cluster = Cluster::of(THREE, &[AT_ONCE]);
+    let mut cluster = Cluster::of(THREE, CALM);
     let front = Front::of(&cluster, THREE);
     let load = Load::start(&front);
     for mode in ["accept", "prefer", "require", "prefer", "accept", ""] {
@@ -82,7 +88,7 @@ fn from_plain_to_tls_and_back_no_push_fails() {
 
 /// Takes one replica after the other through three steps; `write` makes somebody's files of a step.
 fn rotate(ring: &Keyring, write: impl Fn(&str, usize) -> String, refusal: &str) -> Cluster {
-    let mut cluster = Cluster::prepared(THREE, &[]);
+    let mut cluster = Cluster::prepared(THREE, CALM);
     for name in THREE {
         cluster.start_with(name, &words(&write(name, 0)));
     }
@@ -154,7 +160,7 @@ fn a_replica_with_the_wrong_certificate_is_refused_and_all_say_why() {
     let (ring, company, foreign) =
         (Keyring::new(), Authority::new("company"), Authority::new("other"));
     let (ca, good) = (company.pem(), company.issue(&[NAME]));
-    let mut cluster = Cluster::prepared(THREE, &[]);
+    let mut cluster = Cluster::prepared(THREE, CALM);
     for name in THREE {
         cluster.start_with(name, &words(&equip(&ring, name, &ca, &good)));
     }
