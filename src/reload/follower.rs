@@ -58,14 +58,18 @@ impl<T> Follower<T> {
             Verdict::Take if sources.is_cut(&self.good) => {
                 Verdict::Doubt("a file has lost its end")
             }
+            Verdict::Opens(_) if sources.is_cut(&self.good) => Verdict::Refuse(
+                "a file has lost its end, and with it what keeps strangers out; if that is meant, \
+                 add a comment to it",
+            ),
             verdict => verdict,
         };
         match verdict {
             Verdict::Refuse(why) => self.is_news(why).then(|| Event::Failed(why.to_owned())),
-            Verdict::Doubt(why) if still < RELOAD_DOUBT => {
+            Verdict::Doubt(why) | Verdict::Opens(why) if still < RELOAD_DOUBT => {
                 self.is_news(why).then_some(Event::Doubted(why))
             }
-            Verdict::Take | Verdict::Doubt(_) => {
+            Verdict::Take | Verdict::Doubt(_) | Verdict::Opens(_) => {
                 (self.good, self.pending) = (sources, None);
                 Some(Event::Taken(value))
             }

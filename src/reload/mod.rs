@@ -25,6 +25,8 @@ pub(crate) enum Verdict {
     Take,
     /// Half a file could look like this, for the reason given: it counts if it stays.
     Doubt(&'static str),
+    /// The same where strangers would get in: of a file that has only lost its end it never counts.
+    Opens(&'static str),
     /// It cannot follow the value in force.
     Refuse(&'static str),
 }

@@ -78,10 +78,14 @@ impl WebFile {
         let settings = |file: &WebFile| file.tls.as_ref().map(|tls| tls.settings);
         if new.tls.is_some() != self.tls.is_some() {
             Verdict::Refuse("tls_server_config: to switch TLS on or off takes a restart")
+        } else if new.users.is_empty() && !self.users.is_empty() {
+            Verdict::Opens("it has no users")
+        } else if settings(new) < settings(self) {
+            Verdict::Opens("it has fewer TLS settings")
         } else if new.users.len() < self.users.len() {
             Verdict::Doubt("it has fewer users")
-        } else if settings(new) < settings(self) || new.headers.len() < self.headers.len() {
-            Verdict::Doubt("it has fewer settings")
+        } else if new.headers.len() < self.headers.len() {
+            Verdict::Doubt("it has fewer headers")
         } else {
             Verdict::Take
         }

@@ -54,7 +54,7 @@ fn users_follow_the_file_unless_it_is_broken() {
 
 /// Files are replaced here, as by an editor that writes a new one: only their meaning tells of the cut.
 #[test]
-fn a_file_that_is_cut_after_a_line_counts_only_when_it_has_stayed() {
+fn a_file_that_is_cut_after_a_line_never_opens_and_else_counts_when_it_has_stayed() {
     let (two, any) = (users(&["a", "b"]), "  client_auth_type: RequireAnyClientCert\n");
     let one: String = two.split_inclusive('\n').take(2).collect();
     let rule = |verb| format!("- {{principals: [anonymous], verbs: [{verb}]}}\n");
@@ -77,6 +77,12 @@ fn a_file_that_is_cut_after_a_line_counts_only_when_it_has_stayed() {
                 };
                 let gate = site.gate(&[&auth]);
                 let status = || site.curl(&gate, args, "/metrics").0;
+                let mut cut = cut;
+                if after == 200 {
+                    heard(&gate, "add a comment", || site.write(&file, &cut));
+                    assert_eq!(status(), before, "{cut}");
+                    cut.push_str("# meant\n");
+                }
                 let begun = Instant::now();
                 heard(&gate, "may be half written", || site.write(&file, &cut));
                 assert!(status() == before || begun.elapsed() >= RELOAD_DOUBT, "{cut}");
