@@ -45,7 +45,7 @@ fn needs_line(route: &Route) -> bool {
 
 /// Refuses a change whose line could not be written, where that is required.
 pub(super) fn check(route: &Route) -> Result<(), ApiError> {
-    if needs_line(route) && audit::state().is_some_and(|state| !state.up) {
+    if needs_line(route) && audit::forbids_changes() {
         return Err(ApiError::Unaudited("nothing was changed"));
     }
     Ok(())

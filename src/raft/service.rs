@@ -12,6 +12,7 @@ use crate::group::decode_mutation;
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
 use crate::storage::NO_CLUSTER;
+use crate::telemetry::audit;
 use crate::telemetry::trace::{Context, Span, key};
 
 use super::error::Unavailable;
@@ -106,6 +107,7 @@ impl Service {
                 .leaderless_for()
                 .map_or(QUORUM_AGE_UNKNOWN, |age| convert::millis(age + Duration::from_millis(1))),
             term: metrics.current_term,
+            unaudited: audit::forbids_changes(),
             clock_nanos: Some(running.time.clock.now().0),
             last_log_index: running.last_index(),
             durable_index: running.durable_index(),

@@ -50,7 +50,10 @@ pub(crate) async fn delete(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiErro
         dry_run.then(|| document(Some(true), keys.len(), keys, write_labels, lease)).transpose()
     });
     if let Some(reply) = would.await? {
-        return Ok(edge.stamp(reply, stamp));
+        let reply = edge.stamp(reply, stamp);
+        // It has no entry in the log.
+        audit::note(|line| line.index = None);
+        return Ok(reply);
     }
     let id = request_id::of_selection(call.head, &call.caller.principal);
     let applied = edge.replica.propose(id, Change::DeleteSelected(selection), deadline).await?;

@@ -15,6 +15,7 @@ use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::node::lobby::Lobby;
 use crate::raft::node::running::Running;
 use crate::raft::types::Metrics;
+use crate::telemetry::audit;
 use crate::trials::{Bug, bug};
 
 use self::members::members;
@@ -70,6 +71,7 @@ fn facts(running: &Running, failure: Option<&str>, lobby: &Lobby) -> Facts {
         differing: running.watch.differing(),
         behind: running.staleness().filter(|_| !leads),
         room: room(running, &running.disk_space, &metrics),
+        is_unaudited: audit::forbids_changes(),
         way_out: lobby.way_out.clone(),
     }
 }

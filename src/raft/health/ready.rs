@@ -74,6 +74,10 @@ pub(in crate::raft) fn of(
         check("caught-up", apart.map_or_else(|| caught_up(running), Err)),
         check("disk", disk),
     ];
+    if let Some(why) = told(&[Trouble::Unaudited]) {
+        // As with full disks, somebody has to take the scrapes.
+        ready.push(check("audit", if running.others_have_room() { Err(why) } else { Ok(why) }));
+    }
     if let Some(why) = leaves {
         ready.push(check("stopping", Err(why.to_owned())));
     }

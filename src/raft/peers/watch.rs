@@ -150,7 +150,7 @@ impl Watch {
 
     /// Whether a member takes requests and has space on its disk.
     pub(in crate::raft) fn has_room(&self, node: u64) -> bool {
-        self.report(node).is_ok_and(|told| told.ready && !told.disk_short)
+        self.report(node).is_ok_and(|told| told.ready && !told.disk_short && !told.unaudited)
     }
 
     /// The highest index that is known to be durable on `node` and committed.

@@ -52,7 +52,7 @@ pub(super) async fn join(
             if let Some(lacks) = lacks {
                 let tell =
                     |why: &str| replica.change_lobby(|lobby| why.clone_into(&mut lobby.refused));
-                ask_to_join(&running, transport, peers, &me, lacks, &said, tell).await;
+                ask_to_join(&running, transport, peers, &me, (lacks, &said), tell).await;
             }
             tokio::time::sleep(JOIN_INTERVAL).await;
         };
@@ -76,7 +76,7 @@ pub(super) async fn stay_known(replica: &Replica, transport: &dyn Transport, pee
             biased;
             () = until(&running, is_elsewhere, &me) => join(replica, transport, peers, true).await,
             () = until_missed(replica) => {
-                ask_to_join(&running, transport, peers, &me, MISSED, &said, |_| {}).await;
+                ask_to_join(&running, transport, peers, &me, (MISSED, &said), |_| {}).await;
                 tokio::time::sleep(JOIN_INTERVAL).await;
             }
         }
@@ -117,8 +117,7 @@ async fn ask_to_join(
     transport: &dyn Transport,
     peers: &[String],
     me: &Seen,
-    lacks: &str,
-    said: &Seldom,
+    (lacks, said): (&str, &Seldom),
     tell: impl Fn(&str),
 ) {
     let Member { name, address, .. } = me.member.clone();

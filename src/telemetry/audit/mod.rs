@@ -83,6 +83,11 @@ pub(crate) fn is_required() -> bool {
     QUEUE.get().is_some_and(|queue| queue.required)
 }
 
+/// Whether it is required and cannot be written.
+pub(crate) fn forbids_changes() -> bool {
+    is_required() && state().is_some_and(|state| !state.up)
+}
+
 /// Adds to the line of the current request, if it has one.
 pub(crate) fn note(add: impl FnOnce(&mut Line)) {
     Notes::current().note(add);

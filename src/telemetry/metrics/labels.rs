@@ -190,10 +190,12 @@ pub(crate) enum Trouble {
     Removed,
     /// One commit after the other takes long.
     Slow,
+    /// Its audit log is required, and cannot be written.
+    Unaudited,
 }
 
 impl Trouble {
-    pub(super) const ALL: [Trouble; 12] = [
+    pub(super) const ALL: [Trouble; 13] = [
         Trouble::Behind,
         Trouble::Disagrees,
         Trouble::DiskFull,
@@ -206,6 +208,7 @@ impl Trouble {
         Trouble::NoRoom,
         Trouble::Removed,
         Trouble::Slow,
+        Trouble::Unaudited,
     ];
 
     /// The value of the label `reason`, wherever it is shown.
@@ -223,6 +226,7 @@ impl Trouble {
             Trouble::NoRoom => "no_room",
             Trouble::Removed => "removed",
             Trouble::Slow => "slow",
+            Trouble::Unaudited => "unaudited",
         }
     }
 

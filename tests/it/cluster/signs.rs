@@ -90,6 +90,7 @@ fn all_signs_tell_of_one_lost_voter_and_then_of_no_quorum() {
     });
     let (code, status) = ctl_status(&cluster, last, &[]);
     assert_eq!(code, Some(3), "{status}");
+    cluster.server(last).until_said("reason=no_quorum");
     for told in [refused, not_ready, status] {
         assert!(told.contains(&text) && told.contains(&remedy), "{text}; {remedy}\n{told}");
     }
@@ -126,6 +127,7 @@ fn a_voter_with_a_full_disk_does_not_count() {
     assert_eq!(refused.status, 503, "{}", refused.text());
     until_troubled(&cluster, leader, "no_quorum", "critical");
     until_troubled(&cluster, full, "no_quorum", "critical");
+    cluster.server(leader).until_said("reason=no_quorum");
     assert_eq!(ctl_status(&cluster, leader, &[]).0, Some(3));
     let waits: f64 = metric(&cluster, leader, "quorumgate_uncommitted_seconds").parse().unwrap();
     assert!(waits > 0.0, "a push waits");
@@ -155,6 +157,7 @@ fn who_is_removed_while_it_runs_says_so() {
     let removed = cluster.send(leader, "PUT", &target, "");
     assert_eq!(removed.status, 200, "{}", removed.text());
     until_troubled(&cluster, gone, "removed", "critical");
+    cluster.server(gone).until_said("reason=removed");
     let ready = cluster.ready(gone);
     assert_eq!(ready.status, 503);
     let (text, _) = worst(&cluster, gone);
@@ -176,6 +179,7 @@ fn a_leader_that_is_not_reached_at_its_address_is_named_with_it() {
     let nowhere = "127.0.0.1:1";
     cluster.start_with(wrong, &[&format!("--cluster.advertise-address={nowhere}")]);
     until_troubled(&cluster, deaf, "leader_unreachable", "critical");
+    cluster.server(deaf).until_said("reason=leader_unreachable");
     cluster.push(wrong, "job/b", "a 1\n");
     let not_ready = eventually(PATIENCE, "it not to be ready", || {
         let ready = cluster.ready(deaf);
@@ -207,4 +211,21 @@ fn an_empty_replica_tells_of_a_name_in_use_and_of_a_cluster_without_a_quorum() {
     until_troubled(&cluster, "g1", "no_quorum", "critical");
     cluster.start("g5");
     until_all_say(&cluster, "g5", "start its other members");
+}
+
+#[test]
+fn who_cannot_write_a_required_audit_log_is_ready_only_if_nobody_else_takes_pushes() {
+    let mut cluster = Cluster::of(THREE, FLAGS);
+    for name in THREE {
+        cluster.kill(name);
+        cluster.start_with(name, &["--audit.log=/dev/full", "--audit.required"]);
+        cluster.until_ready(&[name]);
+        assert_eq!(cluster.send(name, "PUT", "/metrics/job/a", "a 1\n").status, 503);
+        until_troubled(&cluster, name, "unaudited", "critical");
+        if *name == "g1" {
+            until_all_say(&cluster, name, "cannot write its audit log");
+            assert_eq!(ctl_status(&cluster, name, &[]).0, Some(3));
+        }
+    }
+    cluster.until_ready(THREE);
 }

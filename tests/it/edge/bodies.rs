@@ -134,6 +134,16 @@ fn a_no_break_space_that_makes_a_comment_of_a_line_is_told() {
 }
 
 #[test]
+fn paths_that_may_be_meant_otherwise_are_logged() {
+    let server = Server::gate(&[]);
+    assert_eq!(server.send("PUT", "/metrics/job/j/dir//var", "a 1\n").status, 301);
+    server.until_said("redirected a push or delete");
+    assert_eq!(server.metric("quorumgate_redirected_pushes_total"), Some(1.0));
+    assert_eq!(server.send("PUT", "/metrics/job/j/dir/a%2Fb%2Fc", "a 1\n").status, 200);
+    server.until_said("escaped slash");
+}
+
+#[test]
 fn other_documents() {
     refused(&[
         (b"--x\r\nContent-Disposition: form-data; name=\"f\"\r\n\r\na 1\n\r\n--x--\r\n", "a form"),

@@ -76,6 +76,8 @@ pub(super) struct Facts {
     /// How far its state is behind; `None`: it cannot tell.
     pub(super) behind: Option<Duration>,
     pub(super) room: Room,
+    /// Whether changes are refused here because they cannot be recorded.
+    pub(super) is_unaudited: bool,
     /// What is left to do if no leader can come from the disks that there are; else empty.
     pub(super) way_out: String,
 }
@@ -105,6 +107,15 @@ pub(super) fn diagnose(facts: &Facts, patience: Duration) -> Vec<Finding> {
     }
     let mut found = Vec::new();
     found.extend(nothing_accepted(facts, patience));
+    if facts.is_unaudited {
+        let text =
+            "this replica cannot write its audit log, and takes no pushes (--audit.required)";
+        found.push(Finding::new(
+            Trouble::Unaudited,
+            text,
+            "see to the disk or the reader of --audit.log",
+        ));
+    }
     match facts.room {
         Room::Enough => {}
         Room::Elsewhere => found.push(Finding::new(

@@ -48,6 +48,7 @@ fn of(members: [MemberStatus; 3]) -> Facts {
         silence: Duration::ZERO,
         uncommitted: Duration::ZERO,
         is_slow: false,
+        is_unaudited: false,
         differing: BTreeSet::new(),
         behind: Some(Duration::ZERO),
         room: Room::Enough,
