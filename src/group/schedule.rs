@@ -51,14 +51,16 @@ impl Deadlines {
     pub(crate) fn after_failure(self, schedule: &Schedule, now: UnixNanos) -> Deadlines {
         let ttl = schedule.ttl.or(self.ttl);
         let lasts = Some(ttl.unwrap_or(schedule.ttl_by_rule)).filter(|lasts| !lasts.is_zero());
-        Deadlines { ttl, expires_at: lasts.map(|lasts| now.plus(lasts)), ..self }
+        // A rule that the job may not know of must not end its alert before that has begun.
+        let from = self.expected.filter(|_| ttl.is_none()).map_or(now, |push| push.by.max(now));
+        Deadlines { ttl, expires_at: lasts.map(|lasts| from.plus(lasts)), ..self }
     }
 
     pub(crate) fn after_success(self, schedule: &Schedule, now: UnixNanos) -> Deadlines {
         let every = schedule.expect_every.or_else(|| Some(self.expected?.every));
         let expected = |every| Expected { every, by: now.plus(every), overdue: false };
         let expected = every.filter(|every| !every.is_zero()).map(expected);
-        Deadlines { expected, ..self.after_failure(schedule, now) }
+        Deadlines { expected, ..self }.after_failure(schedule, now)
     }
 
     /// When something is to happen to the group next.

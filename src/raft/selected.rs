@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use super::error::Unavailable;
 use super::replica::Replica;
 use crate::clock::UnixNanos;
-use crate::group::{Gone, RequestId};
+use crate::group::{BatchFormat, Gone, RequestId};
 
 /// A replica that has just started hears the others within a second.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -15,10 +15,16 @@ const PAUSE: Duration = Duration::from_millis(50);
 impl Replica {
     /// The time from which ages count: one wrong clock must not make all groups look old.
     pub(crate) async fn agreed_time(&self, deadline: Instant) -> Result<UnixNanos, Unavailable> {
-        let unheard = "too few replicas have told this one their time: they are away, or their upgrade is still to come";
+        let unheard = "too few replicas have told this one their time";
         loop {
-            match self.running()?.time.passed() {
+            let running = self.running()?;
+            match running.time.passed() {
                 Some(now) => return Ok(now),
+                None if running.watch.knows_of_format_below(BatchFormat::V3.number()) => {
+                    return Err(Unavailable::NotUpgraded(
+                        "members run an older version".to_owned(),
+                    ));
+                }
                 None if Instant::now() < deadline => tokio::time::sleep(PAUSE).await,
                 None => return Err(Unavailable::NoQuorum(unheard.to_owned())),
             }

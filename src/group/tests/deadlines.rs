@@ -44,6 +44,15 @@ fn every_push_renews_and_what_a_client_asked_for_goes_before_rules() {
 }
 
 #[test]
+fn a_rule_counts_from_when_an_expected_push_is_due() {
+    let schedule = Schedule { expect_every: every(100).expect_every, ..rule(10) };
+    let mut fixture = Fixture::with([put("j", "a 1\n").scheduled(schedule), expire(110)]);
+    assert_eq!(jobs(&fixture), "j");
+    fixture.apply(expire(111));
+    assert_eq!(jobs(&fixture), "");
+}
+
+#[test]
 fn groups_go_by_an_entry_alone_and_the_earliest_first() {
     let lives = [("a", 30), ("b", 1), ("c", 10), ("d", 50), ("e", 0)];
     let mut fixture = Fixture::with(lives.map(|(job, s)| put(job, "m 1\n").scheduled(ttl(s))));

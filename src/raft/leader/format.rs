@@ -47,7 +47,6 @@ struct Upgrade {
 /// How far an upgrade is.
 pub(in crate::raft) struct Seen {
     written: Option<BatchFormat>,
-    /// Whether all is applied that leaders before this one have written.
     is_current: bool,
     /// The newest that all members know.
     known: BatchFormat,
@@ -133,24 +132,25 @@ impl Formats {
         Choice::Older { format, why }
     }
 
+    /// Whether all is applied that the leaders before this one have written.
+    pub(in crate::raft) fn is_current(&self) -> bool {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        commit_known_to(&metrics.vote, metrics.last_applied).is_some()
+    }
+
     /// Notes how far the upgrade is; `None`: it has ended. Every replica looks all the time, so that
     /// neither a quiet day nor another leader makes the window longer.
     pub(in crate::raft) fn look(&self) -> Option<Seen> {
         if self.machine.newest_format() == Some(BatchFormat::NEWEST) {
             return None;
         }
-        let (members, is_current, leads) = {
+        let (members, leads) = {
             let metrics = self.raft.metrics();
             let metrics = metrics.borrow_watched();
-            // Before its own first entry there may be some of a leader of any version.
-            let is_current = commit_known_to(&metrics.vote, metrics.last_applied).is_some();
-            (
-                Arc::clone(&metrics.membership_config),
-                is_current,
-                metrics.current_leader == Some(self.me),
-            )
+            (Arc::clone(&metrics.membership_config), metrics.current_leader == Some(self.me))
         };
-        let written = self.machine.newest_format();
+        let (is_current, written) = (self.is_current(), self.machine.newest_format());
         let others = members.nodes().filter(|(id, _)| **id != self.me);
         let told: Vec<_> =
             others.map(|(id, one)| (*id, one, self.watch.batch_format_max(*id))).collect();

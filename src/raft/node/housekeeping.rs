@@ -143,12 +143,10 @@ impl Housekeeper {
     /// use half of the reserve for that: else pushes would be refused for ever.
     fn is_cramped(&self) -> bool {
         let (reserve, state) = (self.disk_space.reserve(), self.machine.view().state_bytes());
-        let snapshot = state.saturating_mul(2);
-        let Some(left) = self.disk_space.free().and_then(|free| free.checked_sub(snapshot)) else {
-            return false;
-        };
+        let short = reserve.saturating_add(LOG_FILE_BYTES.saturating_add(state).saturating_mul(2));
+        let can_help = (reserve / 2).saturating_add(state)..short;
         let log = || blocking::in_place(|| self.log.stats()).map_or(0, |log| log.bytes_on_disk);
-        (reserve / 2..reserve.saturating_add(2 * LOG_FILE_BYTES)).contains(&left)
+        self.disk_space.free().is_some_and(|free| can_help.contains(&free))
             && self.log.reclaim_error().is_none()
             && log() > LOG_FILE_BYTES.saturating_add(state)
     }

@@ -133,6 +133,7 @@ impl Running {
             raft: raft.clone(),
             leader: leader.clone(),
             formats: Formats::new(&raft, me, &machine, &watch, options.downgrade_window),
+            machine: Arc::clone(&machine),
             time: AgreedTime { raft: raft.clone(), me, watch: Arc::clone(&watch), clock },
             limits,
             disk_space: Arc::clone(&disk_space),
@@ -148,9 +149,9 @@ impl Running {
             candidacy.start(raft.clone()),
             heartbeat::start(raft.clone(), timing.heartbeat),
             stall.start(raft.clone()),
-            expiry::start(Arc::clone(&committer), proposer.clone(), Arc::clone(&machine)),
+            expiry::start(Arc::clone(&committer), proposer.clone()),
         ];
-        let housekeeping = Housekeeper {
+        let housekeeper = Housekeeper {
             raft: raft.clone(),
             folder: Arc::clone(&folder),
             log: Arc::clone(&log),
@@ -161,8 +162,7 @@ impl Running {
             disk_space: Arc::clone(&disk_space),
             policy: options.snapshots,
             followers: Arc::clone(&followers),
-        }
-        .start();
+        };
         Ok(Running {
             identity,
             reader: Reader::start(raft.clone(), leader, Arc::clone(&followers)),
@@ -185,7 +185,7 @@ impl Running {
             leader_changes: AtomicU64::new(0),
             begun: Instant::now(),
             disk_space,
-            housekeeping,
+            housekeeping: housekeeper.start(),
             tasks,
             folder,
         })

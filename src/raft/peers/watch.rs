@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use openraft::async_runtime::WatchReceiver;
+use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, MissedTickBehavior};
 
@@ -22,6 +23,8 @@ use crate::storage::{Folder, Known};
 use super::connections::Peers;
 
 const INTERVAL: Duration = Duration::from_secs(1);
+/// The same while somebody waits.
+const HURRIED: Duration = Duration::from_millis(50);
 /// Less than the interval, so that there is one question to a peer at a time.
 const TIMEOUT: Duration = Duration::from_millis(800);
 /// What is known is kept once in so many rounds.
@@ -53,6 +56,7 @@ struct Told {
 /// The members as this replica sees them.
 pub(in crate::raft) struct Watch {
     told: Arc<Mutex<BTreeMap<u64, Told>>>,
+    hurry: Arc<Notify>,
     task: AbortHandle,
 }
 
@@ -69,8 +73,14 @@ impl Watch {
         let (peers, folder) = (Arc::clone(peers), Arc::clone(folder));
         let machine = Arc::clone(machine);
         let watcher = Watcher { raft, me, peers, folder, machine, told: Arc::clone(&told) };
-        let task = tokio::spawn(watcher.run()).abort_handle();
-        Watch { told, task }
+        let hurry = Arc::<Notify>::default();
+        let task = tokio::spawn(watcher.run(Arc::clone(&hurry))).abort_handle();
+        Watch { told, hurry, task }
+    }
+
+    /// Has the next round come soon, since a request waits for its answers.
+    pub(in crate::raft) fn hurry(&self) {
+        self.hurry.notify_one();
     }
 
     pub(in crate::raft) fn stop(&self) {
@@ -140,6 +150,12 @@ impl Watch {
         told.get(&node)?.last.as_ref().map(|report| report.answer.batch_format_max)
     }
 
+    /// Whether some member has said that it does not know this format.
+    pub(in crate::raft) fn knows_of_format_below(&self, format: u32) -> bool {
+        let told = lock(&self.told);
+        told.values().flat_map(|told| &told.last).any(|last| last.answer.batch_format_max < format)
+    }
+
     /// What a member's clock shows now at least and at most, by what it said last, however long ago.
     pub(super) fn clock(&self, node: u64) -> Option<(UnixNanos, UnixNanos)> {
         let told = lock(&self.told);
@@ -173,7 +189,7 @@ struct Watcher {
 }
 
 impl Watcher {
-    async fn run(self) {
+    async fn run(self, hurry: Arc<Notify>) {
         let mut known = self.folder.known().unwrap_or_else(|err| {
             tracing::warn!(err = %err, "what was known of the other replicas is forgotten");
             Known::new()
@@ -181,7 +197,11 @@ impl Watcher {
         let mut ticks = tokio::time::interval(INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         for round in 0_u64.. {
-            ticks.tick().await;
+            tokio::select! {
+                biased;
+                _ = ticks.tick() => {}
+                () = hurry.notified() => tokio::time::sleep(HURRIED).await,
+            }
             let (members, committed) = self.members();
             if members.is_empty() {
                 // Raft has not told yet, or there is nobody; what is kept stays.

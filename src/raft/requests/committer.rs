@@ -18,6 +18,7 @@ use crate::raft::leader::format::{Choice, Formats};
 use crate::raft::leader::view::{Leader, LeaderPeer, LeaderView};
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::peers::time::AgreedTime;
+use crate::raft::state::machine::Machine;
 use crate::raft::state::store::Raft;
 use crate::raft::transport::CallError;
 use crate::raft::types::{Command, convert};
@@ -37,6 +38,7 @@ pub(in crate::raft) struct Committer {
     pub(in crate::raft) raft: Raft,
     pub(in crate::raft) leader: LeaderView,
     pub(in crate::raft) formats: Formats,
+    pub(in crate::raft) machine: Arc<Machine>,
     pub(in crate::raft) time: AgreedTime,
     pub(in crate::raft) limits: Limits,
     pub(in crate::raft) disk_space: Arc<DiskSpace>,
@@ -64,10 +66,11 @@ impl Committer {
             {
                 one.trail.heads_for(&leader);
             }
-            let attempt = match choice.format() {
-                Some(format) => self.attempt(leader, format, &waiting, deadline).await,
-                None => Attempt::again(waiting.len(), false, "the leader has not heard the others"),
-            };
+            let attempt =
+                match choice.format().filter(|it| !self.lacks_time(&leader, *it, is_eager)) {
+                    Some(format) => self.attempt(leader, format, &waiting, deadline).await,
+                    None => self.not_yet(waiting.len()),
+                };
             detail = attempt.detail;
             let mut left = Vec::new();
             for (mut one, fate) in waiting.into_iter().zip(attempt.fates) {
@@ -87,6 +90,19 @@ impl Committer {
             waiting = left;
             tokio::time::sleep(RETRY_PAUSE).await;
         }
+    }
+
+    /// Whether this replica would set or renew deadlines by its own clock alone, as just after its start.
+    fn lacks_time(&self, leader: &Leader, format: BatchFormat, is_eager: bool) -> bool {
+        matches!(leader, Leader::Here(_))
+            && format >= BatchFormat::V3
+            && (is_eager || self.machine.next_deadline().is_some() || !self.formats.is_current())
+            && self.time.passed().is_none()
+    }
+
+    fn not_yet(&self, count: usize) -> Attempt {
+        self.time.watch.hurry();
+        Attempt::again(count, false, "the leader has not heard the others")
     }
 
     async fn attempt(

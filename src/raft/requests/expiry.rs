@@ -13,21 +13,16 @@ use crate::group::{Change, Mutation, RequestId};
 use crate::limits::EXPIRED_AT_ONCE;
 use crate::raft::leader::view::Leader;
 use crate::raft::runtime::random::random;
-use crate::raft::state::machine::Machine;
 use crate::telemetry::trace::Context;
 
 const INTERVAL: Duration = Duration::from_millis(200);
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// Starts to watch over the deadlines.
-pub(in crate::raft) fn start(
-    committer: Arc<Committer>,
-    proposer: Proposer,
-    machine: Arc<Machine>,
-) -> AbortHandle {
+pub(in crate::raft) fn start(committer: Arc<Committer>, proposer: Proposer) -> AbortHandle {
     let run = async move {
         loop {
-            let Some(until) = due(&committer, &machine) else {
+            let Some(until) = due(&committer) else {
                 sleep(INTERVAL).await;
                 continue;
             };
@@ -36,7 +31,7 @@ pub(in crate::raft) fn start(
             let deadline = Instant::now() + PATIENCE;
             let done = proposer.propose_as_leader(mutation, deadline, Context::default()).await;
             // A backlog is worked off at once, while a trickle shares its entries.
-            if done.is_err() || machine.next_deadline() > until {
+            if done.is_err() || !is_due(&committer, until) {
                 sleep(INTERVAL).await;
             }
         }
@@ -44,10 +39,13 @@ pub(in crate::raft) fn start(
     tokio::spawn(run).abort_handle()
 }
 
-fn due(committer: &Committer, machine: &Machine) -> Option<UnixNanos> {
+fn is_due(committer: &Committer, now: UnixNanos) -> bool {
+    committer.machine.next_deadline().is_some_and(|at| at <= now)
+}
+
+fn due(committer: &Committer) -> Option<UnixNanos> {
     // With nothing to expire, the entry does no more than begin its format.
     let begins_format = committer.formats.look().is_some_and(|seen| seen.is_overdue);
-    let now =
-        committer.time.passed().filter(|now| begins_format || machine.next_deadline() <= *now)?;
+    let now = committer.time.passed().filter(|now| begins_format || is_due(committer, *now))?;
     matches!(committer.leader.current(), Leader::Here(_)).then_some(now)
 }

@@ -166,9 +166,9 @@ impl Machine {
         outcomes
     }
 
-    /// The earliest deadline of a group, or the end of time.
-    pub(in crate::raft) fn next_deadline(&self) -> UnixNanos {
-        UnixNanos(self.next_deadline.load(Ordering::Relaxed))
+    /// The earliest deadline of a group.
+    pub(in crate::raft) fn next_deadline(&self) -> Option<UnixNanos> {
+        Some(self.next_deadline.load(Ordering::Relaxed)).filter(|at| *at < i64::MAX).map(UnixNanos)
     }
 
     /// What a deletion by selector took away, if it was applied here lately.

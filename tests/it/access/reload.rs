@@ -79,7 +79,8 @@ fn a_file_that_is_cut_after_a_line_never_opens_and_else_counts_when_it_has_staye
                 let status = || site.curl(&gate, args, "/metrics").0;
                 let mut cut = cut;
                 if after == 200 {
-                    heard(&gate, "add a comment", || site.write(&file, &cut));
+                    let in_place = || std::fs::write(site.path(&file), &cut).unwrap();
+                    heard(&gate, "add a comment", in_place);
                     assert_eq!(status(), before, "{cut}");
                     cut.push_str("# meant\n");
                 }

@@ -50,3 +50,30 @@ async fn around_a_push(world: World, jumps: [i64; 2], dies: bool) -> Result<(), 
     until(&world, 2 * MARGIN, "for the group to go", || other.view().group_count() == 0).await;
     if world.is_broken() { Err(world.all_broken()) } else { Ok(()) }
 }
+
+#[test]
+fn a_leader_that_has_just_started_does_not_go_by_its_own_clock() {
+    for seed in 1..=4 {
+        if let Err(failure) = simulated(seed, after_a_power_cut) {
+            panic!("{}", failure.report());
+        }
+    }
+}
+
+async fn after_a_power_cut(world: World) -> Result<(), Vec<String>> {
+    (0..NODES).for_each(|index| world.start(index));
+    until(&world, FORMING, "to form a cluster", || is_whole(&world)).await;
+    let change = push("j", 1.0).scheduled(Schedule { ttl: Some(TTL), ..Schedule::default() });
+    world.replica(0).unwrap().0.propose(id(1), change, Instant::now() + FORMING).await.unwrap();
+    sleep(MARGIN).await;
+    (0..NODES).for_each(|index| world.end_process(index, Cut::ALL[0]));
+    (0..NODES).for_each(|index| world.start(index));
+    let leader = || (0..NODES).find(|index| leads(&world, *index));
+    until(&world, FORMING, "to elect a leader", || leader().is_some()).await;
+    let leader = leader().unwrap();
+    let now = world.nodes()[leader].clock.fetch_sub(DAY, Ordering::Relaxed);
+    let (replica, _) = world.replica(leader).unwrap();
+    replica.propose(id(2), push("j", 2.0), Instant::now() + FORMING).await.unwrap();
+    let deadline = replica.running().unwrap().machine.next_deadline();
+    if deadline.is_some_and(|at| at.0 > now) { Ok(()) } else { Err(vec![format!("{deadline:?}")]) }
+}

@@ -196,7 +196,9 @@ async fn heal(world: &World, history: &History) -> Duration {
         world.nodes().iter().map(|it| it.clock.load(Ordering::Relaxed)).collect();
     clocks.sort_unstable();
     let has_swept = |(replica, _): (Replica, _)| {
-        replica.running().is_ok_and(|it| it.machine.next_deadline().0 > clocks[NODES / 2])
+        replica
+            .running()
+            .is_ok_and(|it| it.machine.next_deadline().is_none_or(|at| at.0 > clocks[NODES / 2]))
     };
     let all_have = || (0..NODES).filter_map(|index| world.replica(index)).all(has_swept);
     until(world, HEALING, "to act on the deadlines that most clocks have passed", all_have).await;

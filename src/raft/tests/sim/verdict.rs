@@ -26,7 +26,11 @@ impl Shown {
     fn renew(&mut self, schedule: Schedule, now: UnixNanos) {
         self.ttl = schedule.ttl.or(self.ttl);
         let ttl = self.ttl.unwrap_or(schedule.ttl_by_rule);
-        self.expires = (!ttl.is_zero()).then(|| now.plus(ttl).0);
+        let from = match (self.ttl, self.expected) {
+            (None, Some((_, by, _))) => now.max(UnixNanos(by)),
+            _ => now,
+        };
+        self.expires = (!ttl.is_zero()).then(|| from.plus(ttl).0);
     }
 
     /// Corrects what a wrong clock has set.
@@ -64,10 +68,10 @@ impl Model {
             Change::Push { key, families, .. } => {
                 let group = self.groups.entry(name(key)).or_default();
                 group.correct(at);
-                group.renew(schedule, now);
                 let before = group.expected.map(|(every, ..)| every);
                 let every = schedule.expect_every.or(before).filter(|every| !every.is_zero());
                 group.expected = every.map(|every| (every, now.plus(every).0, false));
+                group.renew(schedule, now);
                 group.metrics = families.first().map(|family| family.metrics.clone());
                 group.succeeded = Some(at.max(group.failed.unwrap_or(at)));
                 Outcome::Applied
