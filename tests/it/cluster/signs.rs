@@ -173,9 +173,15 @@ fn a_leader_that_is_not_reached_at_its_address_is_named_with_it() {
     let mut cluster = Cluster::of(THREE, FLAGS);
     cluster.push("g1", "job/a", "a 1\n");
     let [wrong, deaf, third] = THREE[..] else { panic!() };
+    // Who lacks a push cannot be elected, however long the other one takes to start.
+    cluster.agree(THREE);
+    cluster.kill(deaf);
+    eventually(PATIENCE, "a push without it", || {
+        (cluster.send(wrong, "PUT", "/metrics/job/a", "a 2\n").status == 200).then_some(())
+    });
     cluster.kill(wrong);
     cluster.kill(third);
-    // It reaches the other one, and only one that reaches others is followed.
+    cluster.start(deaf);
     let nowhere = "127.0.0.1:1";
     cluster.start_with(wrong, &[&format!("--cluster.advertise-address={nowhere}")]);
     until_troubled(&cluster, deaf, "leader_unreachable", "critical");
