@@ -305,6 +305,62 @@ QuorumgateStateDatabaseDown:
       quorumgate_state_db_up{@a}: 0+0x31
       quorumgate_has_leader{@a}: 0+0x31
 
+QuorumgateCertificateExpiring:
+  - when: one of two has 13 days left
+    at: 20m
+    series:
+      quorumgate_certificate_expiry_timestamp_seconds{@a,use="web"}: 1124400x20
+      quorumgate_certificate_expiry_timestamp_seconds{@a,use="cluster"}: 1296000x20
+    says: The web certificate of a has 13d 0h 0m 0s left.
+    labels: {job: quorumgate, instance: a, use: web}
+  - when: it has ended
+    at: 20m
+    series:
+      quorumgate_certificate_expiry_timestamp_seconds{@a,use="cluster"}: 600x20
+    says: The cluster certificate of a has -10m 0s left.
+    labels: {job: quorumgate, instance: a, use: cluster}
+  - when: it was renewed
+    at: 20m
+    series:
+      quorumgate_certificate_expiry_timestamp_seconds{@a,use="web"}: 1124400x18 7776000x2
+
+QuorumgateReloadFailed:
+  - when: a file stays wrong
+    at: 7m
+    series:
+      quorumgate_config_last_reload_successful{@a,config="auth"}: 1 0+0x7
+      quorumgate_config_last_reload_successful{@a,config="web"}: 1x8
+    says: a goes on with its last good auth settings, and would not start again.
+    labels: {job: quorumgate, instance: a, config: auth}
+  - when: a key comes a moment after its certificate
+    at: 2m
+    series:
+      quorumgate_config_last_reload_successful{@a,config="web"}: 1 1 0
+
+QuorumgateAuditLogFailing:
+  - when: its disk is full
+    at: 4m
+    series:
+      quorumgate_audit_failing{@a}: 0 1x4
+    says: The lines of a wait in memory, as far as they fit.
+    labels: {job: quorumgate, instance: a}
+  - when: one write fails
+    at: 2m
+    series:
+      quorumgate_audit_failing{@a}: 0 0 1
+
+QuorumgateAuditLinesLost:
+  - when: one was lost half an hour ago
+    at: 32m
+    series:
+      quorumgate_audit_lines_lost_total{@a}: 0 0 1x30
+    says: a has not recorded all requests of the last hour.
+    labels: {job: quorumgate, instance: a}
+  - when: that was long ago
+    at: 70m
+    series:
+      quorumgate_audit_lines_lost_total{@a}: 0 0 1x70
+
 BatchJobFailure:
   - when: a run fails
     at: 6m

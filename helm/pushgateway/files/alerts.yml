@@ -194,3 +194,38 @@ groups:
           summary: A state database is out of use.
           description: '{{ $labels.instance }} loses nothing, but its next start takes longer.'
           runbook_url: docs/runbooks.md#quorumgatestatedatabasedown
+
+      - alert: QuorumgateCertificateExpiring
+        expr: quorumgate_certificate_expiry_timestamp_seconds{job="quorumgate"} - time() < 14 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A certificate ends within two weeks, or has ended.
+          description: 'The {{ $labels.use }} certificate of {{ $labels.instance }} has {{ $value | humanizeDuration }} left.'
+          runbook_url: docs/runbooks.md#quorumgatecertificateexpiring
+
+      - alert: QuorumgateReloadFailed
+        expr: quorumgate_config_last_reload_successful{job="quorumgate"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Changed files of settings are not in force.
+          description: '{{ $labels.instance }} goes on with its last good {{ $labels.config }} settings, and would not start again.'
+          runbook_url: docs/runbooks.md#quorumgatereloadfailed
+
+      - alert: QuorumgateAuditLogFailing
+        expr: quorumgate_audit_failing{job="quorumgate"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: An audit log cannot be written.
+          description: 'The lines of {{ $labels.instance }} wait in memory, as far as they fit.'
+          runbook_url: docs/runbooks.md#quorumgateauditlogfailing
+
+      - alert: QuorumgateAuditLinesLost
+        expr: increase(quorumgate_audit_lines_lost_total{job="quorumgate"}[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: An audit log has a gap.
+          description: '{{ $labels.instance }} has not recorded all requests of the last hour.'
+          runbook_url: docs/runbooks.md#quorumgateauditlineslost
