@@ -22,14 +22,42 @@ x-confined: &confined
   # A replica hands over the lead, and finishes what it has accepted.
   stop_grace_period: 60s
 
+# The folder with the files that the GATE_* variables name.
+x-files: &files ${GATE_FILES:-./deploy/compose}:/config:ro
+
+# What lets `ctl` and the drill in.
+x-tools: &tools
+  QUORUMGATE_TLS_CA_FILE: ${GATE_WEB_CA:+/config/$GATE_WEB_CA}
+  QUORUMGATE_TLS_SERVER_NAME: ${GATE_WEB_CA:+${GATE_WEB_NAME:-gateway}}
+  QUORUMGATE_USER: ${GATE_TOOLS_USER:-}
+  QUORUMGATE_PASSWORD_FILE: ${GATE_TOOLS_USER:+/config/$GATE_TOOLS_USER.password}
+
 x-replica: &replica
   <<: [*image, *confined]
-  command:
-    - --cluster.listen-address=:9092
-    - --cluster.join=gate-0:9092,gate-1:9092,gate-2:9092
-    - --cluster.bootstrap-expect=3
-  # Handed on where they are set; without the first, nothing is traced.
-  environment: [OTEL_EXPORTER_OTLP_ENDPOINT, OTEL_EXPORTER_OTLP_PROTOCOL, OTEL_TRACES_SAMPLER, OTEL_TRACES_SAMPLER_ARG]
+  # One text and no list, so that a flag is gone whose variable is not set.
+  command: >-
+    --cluster.listen-address=:9092
+    --cluster.join=gate-0:9092,gate-1:9092,gate-2:9092
+    --cluster.bootstrap-expect=3
+    --web.internal-listen-address=:9093
+    ${GATE_WEB_CONFIG:+--web.config.file=/config/$GATE_WEB_CONFIG}
+    ${GATE_AUTH_CONFIG:+--auth.config.file=/config/$GATE_AUTH_CONFIG}
+    ${GATE_CLUSTER_SECRET:+--cluster.secret-file=/config/$GATE_CLUSTER_SECRET}
+    ${GATE_CLUSTER_CERTS:+--cluster.tls.ca-file=/config/$GATE_CLUSTER_CERTS/ca.crt}
+    ${GATE_CLUSTER_CERTS:+--cluster.tls.cert-file=/config/$GATE_CLUSTER_CERTS/cluster.crt}
+    ${GATE_CLUSTER_CERTS:+--cluster.tls.key-file=/config/$GATE_CLUSTER_CERTS/cluster.key}
+    ${GATE_CLUSTER_MODE:+--cluster.tls.mode=$GATE_CLUSTER_MODE}
+    ${GATE_AUDIT_LOG:+--audit.log=$GATE_AUDIT_LOG}
+    ${GATE_AUDIT_REQUIRED:+--audit.required}
+    ${GATE_TTL_DEFAULT:+--ttl.default=$GATE_TTL_DEFAULT}
+    ${GATE_TTL_CONFIG:+--ttl.config.file=/config/$GATE_TTL_CONFIG}
+  environment:
+    <<: *tools
+    # Handed on where they are set; without the first, nothing is traced.
+    OTEL_EXPORTER_OTLP_ENDPOINT:
+    OTEL_EXPORTER_OTLP_PROTOCOL:
+    OTEL_TRACES_SAMPLER:
+    OTEL_TRACES_SAMPLER_ARG:
   healthcheck:
     test: [CMD, /bin/quorumgate, ctl, ready]
     interval: 2s
@@ -37,17 +65,18 @@ x-replica: &replica
     start_period: 60s
 
 services:
-  gate-0: {<<: [*built, *replica], hostname: gate-0, volumes: ["gate-0:/data"]}
-  gate-1: {<<: *replica, hostname: gate-1, volumes: ["gate-1:/data"]}
-  gate-2: {<<: *replica, hostname: gate-2, volumes: ["gate-2:/data"]}
+  gate-0: {<<: [*built, *replica], hostname: gate-0, volumes: ["gate-0:/data", *files]}
+  gate-1: {<<: *replica, hostname: gate-1, volumes: ["gate-1:/data", *files]}
+  gate-2: {<<: *replica, hostname: gate-2, volumes: ["gate-2:/data", *files]}
 
   gateway:
     <<: *confined
     image: ${HAPROXY_IMAGE:-haproxy:3.2-alpine}
     ports: ["${QUORUMGATE_PORT:-9091}:9091"]
-    volumes: ["./deploy/compose/haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro"]
+    environment: {READY_PORT: 9093}
+    volumes: ["./deploy/compose/haproxy${GATE_WEB_CA:+-tls}.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro"]
     healthcheck:
-      test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:9091/-/ready"]
+      test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8404/-/ready"]
       interval: 2s
       timeout: 5s
       start_period: 60s
@@ -57,7 +86,8 @@ services:
     image: ${PROMETHEUS_IMAGE:-prom/prometheus:v3.13.1}
     ports: ["${PROMETHEUS_PORT:-127.0.0.1:9090}:9090"]
     volumes:
-      - ./deploy/compose/prometheus.yml:/etc/prometheus/prometheus.yml:ro
+      - ${PROMETHEUS_FILES:-./deploy/compose}:/config:ro
+      - ${PROMETHEUS_FILES:-./deploy/compose}/prometheus.yml:/etc/prometheus/prometheus.yml:ro
       - ./helm/pushgateway/files/alerts.yml:/etc/prometheus/alerts.yml:ro
       - prometheus:/prometheus
 
@@ -101,6 +131,12 @@ services:
     profiles: [drill]
     restart: "no"
     healthcheck: {disable: true}
-    entrypoint: [/bin/quorumgate, drill, "--endpoint=gate-0:9091,gate-1:9091,gate-2:9091", --fault=manual]
+    environment: *tools
+    volumes: [*files]
+    entrypoint:
+      - /bin/quorumgate
+      - drill
+      - --endpoint=http${GATE_WEB_CA:+s}://gate-0:9091,http${GATE_WEB_CA:+s}://gate-1:9091,http${GATE_WEB_CA:+s}://gate-2:9091
+      - --fault=manual
 
 volumes: {gate-0: , gate-1: , gate-2: , prometheus: , grafana: }

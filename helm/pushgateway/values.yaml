@@ -60,6 +60,13 @@ persistentVolumeClaimRetentionPolicy:
   whenDeleted: Retain
   whenScaled: Retain
 
+# How long a group stays after its last push.
+ttl:
+  # Such as 7d; for ever when empty.
+  default: ""
+  # Such as {job: "ci-*", ttl: 1h}. A change of them restarts nobody.
+  rules: []
+
 # Snapshots of all that is stored.
 backup:
   enabled: false
@@ -163,6 +170,69 @@ networkPolicy:
   allowAll: true
   # `namespaceSelector` and `podSelector` of those who may push and scrape.
   customSelectors: []
+
+## Security; README.md says how these work together
+
+webConfiguration:
+  # Passwords by user. Those who have one may do everything, unless `auth` has rules.
+  basicAuthUsers: {}
+  # More of --web.config.file in its own words, such as rate_limit, or basic_auth_users with hashes.
+  extra: {}
+  # Has the whole file as web-config.yaml, in place of the one that the chart writes of this block and webTLS.
+  existingSecret: {name: ""}
+
+# TLS for clients. The chart makes the certificates, unless one of the next two is set.
+webTLS:
+  enabled: false
+  # Of cert-manager, such as {kind: ClusterIssuer, name: company}. It must fill in ca.crt.
+  issuerRef: {}
+  # Has tls.crt, tls.key and ca.crt, which are mounted in /etc/quorumgate/web-tls.
+  existingSecret: ""
+  # For the certificate, beside the names of the Service.
+  dnsNames: []
+  # The name that the chart's pods and monitor expect in it; NAME.NAMESPACE.svc when empty.
+  serverName: ""
+  # Whether clients show a certificate of the same CA: none, optional or required.
+  clientAuth: none
+  # With existingSecret and `required`: has tls.crt and tls.key for the chart's pods and monitor.
+  clientSecret: ""
+
+# Mutual TLS between the replicas, with a certificate from the same three sources, or a shared secret.
+peerTLS:
+  enabled: false
+  # A release that runs takes one upgrade for each: accept, prefer, require.
+  mode: require
+  issuerRef: {}
+  existingSecret: ""
+  # Has what `quorumgate ctl secret` prints, as `secret`.
+  sharedSecret: ""
+  # The name that only this cluster's certificate has; needed where it has several.
+  allowedName: ""
+
+# Who may do what, as in --auth.config.file.
+auth:
+  principals: []
+  rules: []
+  # Has the whole file as auth.yaml.
+  existingSecret: ""
+
+# How hooks, tests and backups log in, where the chart cannot add them to a file of its own.
+tools:
+  # Has the `password` of that user, or without one a `token`.
+  existingSecret: ""
+  user: ""
+
+audit:
+  enabled: false
+  # In one of extraVolumeMounts; standard output when empty.
+  file: ""
+  # Refuses changes whose line cannot be written.
+  required: false
+
+# For probes and podMonitor. It is on by itself with webConfiguration, webTLS or auth.
+internalListener:
+  enabled: false
+  port: 9093
 
 ## Monitoring
 

@@ -1,4 +1,4 @@
-"""As much of a Kubernetes API as templates need to look StatefulSets up."""
+"""As much of a Kubernetes API as templates need to look StatefulSets and Secrets up."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ def answers(objects: list[Manifest]) -> dict[str, Manifest]:
     """What is answered, by path."""
     group = {"groupVersion": VERSION, "version": "v1"}
     kind = {"name": "statefulsets", "kind": "StatefulSet", "namespaced": True, "verbs": ["get"]}
+    secrets = {**kind, "name": "secrets", "kind": "Secret"}
     found: dict[str, Manifest] = {
         "/version": {"major": "1", "minor": "34", "gitVersion": "v1.34.0"},
         "/api": {"kind": "APIVersions", "versions": ["v1"]},
@@ -27,16 +28,18 @@ def answers(objects: list[Manifest]) -> dict[str, Manifest]:
             "groups": [{"name": "apps", "versions": [group], "preferredVersion": group}],
         },
         f"/apis/{VERSION}": {"kind": "APIResourceList", "groupVersion": VERSION, "resources": [kind]},
+        "/api/v1": {"kind": "APIResourceList", "groupVersion": "v1", "resources": [secrets]},
     }
     for one in objects:
         place = one["metadata"]
-        found[f"/apis/{VERSION}/namespaces/{place['namespace']}/statefulsets/{place['name']}"] = one
+        api = "api/v1" if one["kind"] == "Secret" else f"apis/{VERSION}"
+        found[f"/{api}/namespaces/{place['namespace']}/{one['kind'].lower()}s/{place['name']}"] = one
     return found
 
 
 @contextmanager
 def cluster_with(objects: list[Manifest]) -> Iterator[Any]:
-    """A cluster that has these StatefulSets, for `Chart.render`."""
+    """A cluster that has these objects, for `Chart.render`."""
     known = answers(objects)
 
     class Api(BaseHTTPRequestHandler):

@@ -29,7 +29,7 @@ def scalars(value: Any) -> Iterator[str]:
     "every key has its effect, or is refused with a hint, or named in the notes",
     ("templates/service.yaml", "targetPort: {{ $service.targetPort }}", "targetPort: 9091"),
     ("templates/_warnings.tpl", '"strategy"', '"strategies"'),
-    ("templates/_refuse.tpl", 'omit $web "existingSecret"', "dict"),
+    ("templates/_security.tpl", "or $theirs $web.basicAuthUsers", "or $theirs"),
     ("templates/statefulset.yaml", "with .Values.lifecycle", "with dict"),
 )
 def effects(chart: Chart) -> None:

@@ -49,8 +49,8 @@
 - {key: extraContainers, value: [{name: login, image: "example.com/login:1"}]}
 - {key: resources, value: {limits: {memory: 77Mi}}}
 - {key: lifecycle, value: {preStop: {httpGet: {path: /stop, port: 9099}}}}
-- {key: webConfiguration.basicAuthUsers, value: {batch: secret}, refused: Delete the block "webConfiguration"}
-- {key: webConfiguration.existingSecret.name, value: web, refused: Delete the block "webConfiguration"}
+- {key: webConfiguration.basicAuthUsers, value: {batch: secret}, shows: web-config.yaml}
+- {key: webConfiguration.existingSecret.name, value: own-users}
 - {key: liveness.enabled, value: false}
 - {key: liveness.probe, value: {httpGet: {path: /gate/-/healthy, port: 9099}}, shows: /gate/-/healthy}
 - {key: readiness.enabled, value: false}

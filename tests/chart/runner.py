@@ -11,13 +11,14 @@ import manual
 import monitoring
 import objects
 import scaling
+import security
 import tools
 import validity
 from registry import CHECKS, Action, Break
 from rendering import Chart, Wrong, helm
 
 # Each registers its checks.
-MODULES = (validity, community, manual, scaling, access, objects, tools, monitoring)
+MODULES = (validity, community, manual, scaling, access, objects, tools, security, monitoring)
 
 
 def problem(action: Callable[[], None]) -> str:

@@ -9,6 +9,7 @@ import tempfile
 import cluster
 import image
 import retries
+import secured
 from harness import count
 
 
@@ -26,6 +27,6 @@ def build(program: str | None) -> None:
 
 build(os.environ.get("QUORUMGATE_BIN"))
 subprocess.run(["tests/compose/stand-ins", sys.argv[1]], check=True)
-passed, failed = count((*image.CHECKS, *retries.CHECKS, *cluster.CHECKS))
+passed, failed = count((*image.CHECKS, *retries.CHECKS, *cluster.CHECKS, *secured.CHECKS))
 print(f"{passed} passed, {failed} failed")
 sys.exit(failed > 0)

@@ -6,7 +6,17 @@ import re
 from typing import Any
 from urllib.parse import urlencode
 
-from replicas import DEPS, ROOT, Site, await_ready, eventually, get, request
+from replicas import (
+    DEPS,
+    PROGRAM,
+    ROOT,
+    Site,
+    await_ready,
+    eventually,
+    get,
+    request,
+    run,
+)
 from shipped import ALERTS, COMPOSE, DASHBOARDS, RULE_FILES, manual, read
 
 # Whether these hold depends on the machine, or on how long Prometheus has been there.
@@ -27,7 +37,12 @@ class Watched:
 
     def __init__(self, site: Site) -> None:
         self.site, self.prometheus = site, site.address()
-        self.replicas = site.cluster("--limits.body-bytes=4KiB", "--limits.disk-free-bytes=32MiB", "--read.timeout=1s")
+        # For the alerts about certificates and their files.
+        run(PROGRAM, "ctl", "certs", site.folder / "pki")
+        files = {"ca": "ca.crt", "cert": "cluster.crt", "key": "cluster.key"}
+        tls = [f"--cluster.tls.{kind}-file=pki/{file}" for kind, file in files.items()]
+        limits = "--limits.body-bytes=4KiB", "--limits.disk-free-bytes=32MiB", "--read.timeout=1s"
+        self.replicas = site.cluster(*limits, *tls)
         settings = read(COMPOSE / "prometheus.yml")
         settings["global"] = {"scrape_interval": "2s", "evaluation_interval": "2s"}
         settings["rule_files"] = list(map(str, RULE_FILES))

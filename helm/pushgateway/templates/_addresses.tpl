@@ -16,5 +16,5 @@
 {{- /* Each replica by the name of its pod: the Service may lead to a login, which tools do not pass. */}}
 {{- define "pushgateway.endpoints" -}}
 {{- $after := printf ".%s:9091%s" (include "pushgateway.headless" .) (include "pushgateway.routePrefix" .) }}
-{{- include "pushgateway.replicas" (dict "root" . "before" "http://" "after" $after) }}
+{{- include "pushgateway.replicas" (dict "root" . "before" (printf "%s://" (include "pushgateway.scheme" .)) "after" $after) }}
 {{- end }}

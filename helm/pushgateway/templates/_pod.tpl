@@ -64,13 +64,19 @@ It has the namespace's default account, since a hook can run before the chart's 
 restartPolicy: Never
 automountServiceAccountToken: false
 {{ include "pushgateway.podSpec" .root }}
+{{- $files := include "pushgateway.files" (dict "root" .root "tool" true) | fromJson }}
 {{- $mounts := .volume | empty | ternary list (list (dict "name" "files" "mountPath" "/backup")) }}
 containers:
-  - {{ include "pushgateway.ctl" (merge (dict "name" "ctl" "mounts" $mounts) .) | nindent 4 | trim }}
-{{- with .volume }}
+  - {{ include "pushgateway.ctl" (merge (dict "name" "ctl" "mounts" (concat $mounts $files.mounts)) .) | nindent 4 | trim }}
+    {{- if $files.volumes }}
+    envFrom:
+      - configMapRef: {name: {{ include "pushgateway.fullname" .root }}-tools, optional: true}
+    {{- end }}
+{{- $volumes := $files.volumes }}
+{{- with .volume }}{{ $volumes = prepend $volumes (merge (dict "name" "files") .) }}{{ end }}
+{{- with $volumes }}
 volumes:
-  - name: files
-    {{- toYaml . | nindent 4 }}
+  {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
 

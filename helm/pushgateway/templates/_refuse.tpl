@@ -17,12 +17,7 @@
 {{- if regexMatch "/prom(etheus)?/pushgateway$" $image }}
 {{- fail (printf "\n\nimage: this chart runs quorumgate, and %s is the original Pushgateway. Delete the lines \"registry\", \"repository\" and \"tag\" below \"image\" from your values.\n" (trimPrefix "/" $image)) }}
 {{- end }}
-{{- $web := .Values.webConfiguration | default dict }}
-{{- $secret := ($web.existingSecret).name }}
-{{- range $key, $value := omit $web "existingSecret" }}{{ if $value }}{{ $secret = $key }}{{ end }}{{ end }}
-{{- if $secret }}
-{{- fail "\n\nwebConfiguration: quorumgate has no TLS and no passwords of its own in this version. Delete the block \"webConfiguration\", and let an ingress or a proxy ask for them.\n" }}
-{{- end }}
+{{- include "pushgateway.refuseSecurity" . }}
 {{- if and .Values.persistentVolume.enabled .Values.persistentVolume.existingClaim (gt $count 1) }}
 {{- fail (printf "\n\npersistentVolume.existingClaim: each of the %d replicas needs a volume of its own. Delete the line, and each gets one, or set replicaCount to 1.\n" $count) }}
 {{- end }}

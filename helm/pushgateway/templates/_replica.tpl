@@ -5,14 +5,14 @@
 {{- $_ := set $given (regexFind "^--[^=]+" (toString .) | replace "--no-" "--") true }}
 {{- end }}
 {{- $port := int .Values.peerPort }}
-{{- range list
+{{- range concat (list
   (printf "--storage.path=%s" .Values.persistentVolume.mountPath)
   (printf "--cluster.listen-address=:%d" $port)
   (printf "--cluster.advertise-address=$(QUORUMGATE_POD).%s:%d" (include "pushgateway.headless" .) $port)
   "--cluster.join=$(QUORUMGATE_JOIN)"
   "--cluster.bootstrap-expect=$(QUORUMGATE_EXPECT)"
   "--cluster.rejoin"
-}}
+) (include "pushgateway.switchedArgs" . | fromYamlArray) }}
 {{- if not (hasKey $given (regexFind "^--[^=]+" .)) }}
 - {{ . }}
 {{- end }}
@@ -35,10 +35,16 @@ subPath: {{ . }}
 {{- end }}
 {{- end }}
 
-{{- /* A probe whose default question gives way to another kind of question. */}}
+{{- /* A `probe` whose default question gives way to another kind of question, or goes to the internal listener. */}}
 {{- define "pushgateway.probe" -}}
+{{- $internal := (include "pushgateway.security" .root | fromJson).internal }}
+{{- with deepCopy .probe }}
+{{- if and $internal (has (toString (.httpGet).port) (list "9091" (include "pushgateway.portName" $.root))) }}
+{{- $_ := set . "httpGet" (dict "path" .httpGet.path "port" "internal") }}
+{{- end }}
 {{- $other := or .tcpSocket .exec .grpc }}
 {{- $other | empty | ternary . (omit . "httpGet") | toYaml }}
+{{- end }}
 {{- end }}
 
 {{- define "pushgateway.affinity" -}}

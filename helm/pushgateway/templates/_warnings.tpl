@@ -13,6 +13,16 @@
 {{- if hasSuffix "/-/ready" ((.Values.liveness.probe.httpGet).path | default "") }}
 - liveness.probe asks /-/ready, which has replicas killed while they wait for each other. Let it ask /-/healthy.
 {{- end }}
+{{- $security := include "pushgateway.security" . | fromJson }}
+{{- if $security.lockedOut }}
+- Without tools.existingSecret, `helm test` only asks for readiness, and no hook tells the cluster of another replicaCount.
+{{- end }}
+{{- if and (or $security.login $security.lockedOut $security.secrets.tools) (not (.Values.peerTLS).enabled) }}
+- The port between replicas asks for no credentials, and only a network policy closes it. Set peerTLS.enabled.
+{{- end }}
+{{- if and (.Values.webTLS).enabled (or .Values.ingress.enabled ((.Values.route).main).enabled (.Values.istioGateway).enabled) }}
+- With webTLS, your ingress or gateway must speak TLS to the Service; each has its own setting for that.
+{{- end }}
 {{- $scrape := "prometheus.io/scrape" }}
 {{- if has "true" (list (get (.Values.podAnnotations | default dict) $scrape | toString) (get (.Values.serviceAnnotations | default dict) $scrape | toString)) }}
 - The annotation {{ $scrape }} has each replica scraped, and each has everything that was pushed. Delete it.

@@ -18,6 +18,7 @@ spec:
     {{- if or $policy.allowAll $policy.customSelectors }}
     {{- $ports := list 9091 .Values.service.targetPort }}
     {{- range .Values.extraContainers }}{{ range .ports }}{{ $ports = append $ports .containerPort }}{{ end }}{{ end }}
+    {{- with (include "pushgateway.security" . | fromJson).internal }}{{ $ports = append $ports . }}{{ end }}
     - ports:
         {{- range $ports | toJson | fromJsonArray | uniq }}
         - port: {{ . }}

@@ -12,7 +12,11 @@ spec:
     matchLabels:
       {{- include "pushgateway.selectorLabels" . | nindent 6 }}
   podMetricsEndpoints:
+    {{- if (include "pushgateway.security" . | fromJson).internal }}
+    - port: internal
+    {{- else }}
     - port: {{ include "pushgateway.portName" . }}
+    {{- end }}
       path: {{ include "pushgateway.routePrefix" . }}/-/metrics
       {{- range $key := list "interval" "scrapeTimeout" "relabelings" "metricRelabelings" }}
       {{- with get $monitor $key }}

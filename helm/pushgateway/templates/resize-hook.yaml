@@ -3,7 +3,7 @@ Replicas that are to go must be no members any more when they stop, or 3 of whic
 Those that come vote only if the cluster wants as many voters.
 Of an upgrade the cluster tells whether the number changes; a rollback runs this as it was rendered long before it.
 */}}
-{{- if .Values.resizeHook.enabled }}
+{{- if .Values.resizeHook.enabled | and (not (include "pushgateway.security" . | fromJson).lockedOut) }}
 {{- $set := lookup "apps/v1" "StatefulSet" (include "pushgateway.namespace" .) (include "pushgateway.fullname" .) }}
 {{- $shrinks := true }}
 {{- $grows := false }}

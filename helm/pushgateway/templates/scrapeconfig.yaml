@@ -2,7 +2,7 @@
 All replicas answer a scrape with the same, so one is asked, through the Service. A ServiceMonitor would store
 every series once for each replica.
 */}}
-{{- $monitor := .Values.serviceMonitor }}
+{{- $monitor := merge (deepCopy .Values.serviceMonitor) (include "pushgateway.scrapeAccess" . | fromYaml) }}
 {{- if $monitor.enabled }}
 {{- $service := include "pushgateway.fullname" . }}
 {{- $namespace := include "pushgateway.namespace" . }}

@@ -3,6 +3,7 @@
 {{- $volume := .Values.persistentVolume }}
 {{- $old := include "pushgateway.filesVolume" .Values.restore | fromYaml }}
 {{- $claims := and $volume.enabled (not $volume.existingClaim) }}
+{{- $files := include "pushgateway.files" (dict "root" .) | fromJson }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -77,6 +78,11 @@ spec:
                 configMapKeyRef:
                   name: {{ include "pushgateway.fullname" . }}-cluster
                   key: expect
+            {{- /* For `kubectl exec ... quorumgate ctl`. */}}
+            {{- range $name, $value := include "pushgateway.toolVariables" . | fromYaml }}
+            - name: {{ $name }}
+              value: {{ quote $value }}
+            {{- end }}
             {{- with .Values.extraVars }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -87,18 +93,23 @@ spec:
             - name: peers
               containerPort: {{ .Values.peerPort }}
               protocol: TCP
+            {{- with (include "pushgateway.security" . | fromJson).internal }}
+            - name: internal
+              containerPort: {{ . }}
+              protocol: TCP
+            {{- end }}
           {{- if .Values.startup.enabled }}
           startupProbe:
             {{- $question := pick .Values.liveness.probe "httpGet" "tcpSocket" "exec" "grpc" }}
-            {{- include "pushgateway.probe" (merge (deepCopy .Values.startup.probe) $question) | nindent 12 }}
+            {{- include "pushgateway.probe" (dict "root" . "probe" (merge (deepCopy .Values.startup.probe) $question)) | nindent 12 }}
           {{- end }}
           {{- if .Values.liveness.enabled }}
           livenessProbe:
-            {{- include "pushgateway.probe" .Values.liveness.probe | nindent 12 }}
+            {{- include "pushgateway.probe" (dict "root" . "probe" .Values.liveness.probe) | nindent 12 }}
           {{- end }}
           {{- if .Values.readiness.enabled }}
           readinessProbe:
-            {{- include "pushgateway.probe" .Values.readiness.probe | nindent 12 }}
+            {{- include "pushgateway.probe" (dict "root" . "probe" .Values.readiness.probe) | nindent 12 }}
           {{- end }}
           {{- with .Values.lifecycle }}
           lifecycle:
@@ -110,13 +121,13 @@ spec:
           {{- end }}
           volumeMounts:
             - {{ include "pushgateway.storageMount" . | nindent 14 | trim }}
-            {{- with .Values.extraVolumeMounts }}
+            {{- with concat $files.mounts (.Values.extraVolumeMounts | default list) }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
         {{- with .Values.extraContainers }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      {{- if or (not $claims) $old .Values.extraVolumes }}
+      {{- if or (not $claims) $old $files.volumes .Values.extraVolumes }}
       volumes:
         {{- if not $volume.enabled }}
         - name: storage-volume
@@ -131,7 +142,7 @@ spec:
         - name: restore
           {{- toYaml . | nindent 10 }}
         {{- end }}
-        {{- with .Values.extraVolumes }}
+        {{- with concat $files.volumes (.Values.extraVolumes | default list) }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
       {{- end }}

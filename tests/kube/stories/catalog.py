@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from stories import losses, names, restarts, sizes, tools
+from stories import losses, names, restarts, security, sizes, tools
 from stories.gate import Gate
 from stories.load import Load
 
@@ -20,5 +20,7 @@ STORIES: dict[str, Callable[[Gate, Load], str]] = {
     "node-lost": losses.node_lost,
     "disk-lost": losses.disk_lost,
     "backup": tools.backup,
+    "peer-tls": security.peer_tls,
+    "secured": security.secured,
     "slow-names": names.slow_names,
 }

@@ -3,7 +3,7 @@
 import time
 import urllib.request
 
-from stories.gate import BACKUPS, RELEASE, Failed, Gate, create, only, run, until
+from stories.gate import BACKUPS, RELEASE, Failed, Gate, create, run, until
 from stories.load import Load, missing
 
 SECOND = "again"
@@ -18,10 +18,7 @@ def helm_test(gate: Gate, load: Load) -> str:
 def backup(gate: Gate, load: Load) -> str:
     """The backup's job runs once; a second release that is made of its file has every push from before."""
     expected = dict(load.acknowledged)
-    template = only(gate.get("cronjobs")["items"], "CronJobs")["spec"]["jobTemplate"]
-    name = f"backup-{time.time():.0f}"
-    create({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": name}, "spec": template["spec"]})
-    until(lambda: _unfinished(gate, name))
+    run_once(gate, f"{RELEASE}-pushgateway-backup")
     files = list(gate.disk(BACKUPS).rglob("*.snapshot"))
     if not files:
         raise Failed("the job left no file")
@@ -30,11 +27,19 @@ def backup(gate: Gate, load: Load) -> str:
     return f"{max(files).stat().st_size} bytes, all {len(expected)} groups restored"
 
 
+def run_once(gate: Gate, cron_job: str) -> None:
+    """Runs its job now, which must succeed."""
+    template = gate.get("cronjob", cron_job)["spec"]["jobTemplate"]
+    name = f"{cron_job}-{time.time():.0f}"
+    create({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": name}, "spec": template["spec"]})
+    until(lambda: _unfinished(gate, name))
+
+
 def _unfinished(gate: Gate, name: str) -> str:
     status = gate.get("job", name)["status"]
     if status.get("failed"):
-        raise Failed(f"the backup's job failed: {run('kubectl', 'logs', f'job/{name}')}")
-    return "" if status.get("succeeded") else "the backup's job has not ended"
+        raise Failed(f"{name} failed: {run('kubectl', 'logs', f'job/{name}')}")
+    return "" if status.get("succeeded") else f"{name} has not ended"
 
 
 def _restored(gate: Gate) -> str:

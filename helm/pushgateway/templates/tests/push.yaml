@@ -9,7 +9,13 @@ metadata:
 spec:
   {{- $endpoints := include "pushgateway.endpoints" . }}
   {{- if has (toString .Values.service.targetPort) (list "9091" (include "pushgateway.portName" .)) }}
-  {{- $service := printf "http://%s:%v" (include "pushgateway.fullname" .) .Values.service.port }}
+  {{- $service := printf "%s://%s:%v" (include "pushgateway.scheme" .) (include "pushgateway.fullname" .) .Values.service.port }}
   {{- $endpoints = printf "%s%s,%s" $service (include "pushgateway.routePrefix" .) $endpoints }}
   {{- end }}
-  {{- include "pushgateway.toolPodSpec" (dict "root" . "args" (list "check" "--endpoint" $endpoints)) | nindent 2 }}
+  {{- $args := list "check" "--endpoint" $endpoints }}
+  {{- $security := include "pushgateway.security" . | fromJson }}
+  {{- if $security.lockedOut }}
+  {{- $after := printf ".%s:%v" (include "pushgateway.headless" .) $security.internal }}
+  {{- $args = list "ready" "--endpoint" (include "pushgateway.replicas" (dict "root" . "before" "http://" "after" $after)) }}
+  {{- end }}
+  {{- include "pushgateway.toolPodSpec" (dict "root" . "args" $args) | nindent 2 }}

@@ -1,0 +1,9 @@
+# Nothing secret is in the values, and nothing is made by chance.
+webConfiguration: {existingSecret: {name: own-web}}
+webTLS: {enabled: true, existingSecret: own-tls, serverName: gate.example, clientAuth: required, clientSecret: own-client}
+peerTLS: {enabled: true, existingSecret: "", sharedSecret: own-cluster}
+auth: {existingSecret: own-auth}
+tools: {existingSecret: own-login, user: operator}
+audit: {enabled: true, file: /audit/audit.log}
+extraVolumes: [{name: audit, emptyDir: {}}]
+extraVolumeMounts: [{name: audit, mountPath: /audit}]

@@ -1,0 +1,16 @@
+# Everything on, with certificates that the chart makes. tests/kube installs this.
+webConfiguration:
+  basicAuthUsers: {batch: only-for-tests}
+  extra:
+    http_server_config: {headers: {Strict-Transport-Security: max-age=600}}
+webTLS: {enabled: true, dnsNames: [gate.example], clientAuth: required}
+peerTLS: {enabled: true, mode: require}
+auth:
+  principals: [{name: batch, users: [batch]}]
+  rules: [{principals: [batch], verbs: [push, read], jobs: [load, brief]}]
+audit: {enabled: true, required: true}
+ttl:
+  default: 7d
+  rules: [{job: brief, ttl: 2s}]
+serviceMonitor: {enabled: true, namespace: ""}
+podMonitor: {enabled: true, namespace: ""}

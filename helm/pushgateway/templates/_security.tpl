@@ -1,0 +1,157 @@
+{{- /*
+What follows from the values about security, as JSON:
+  secrets    the Secrets that are mounted, by the names of their volumes
+  login      how the chart lets its own pods and its monitor in: "token", "password", or not at all
+  lockedOut  whether its pods may be asked for credentials that they do not have
+  internal   the port of the internal listener, if there is one
+*/}}
+{{- define "pushgateway.security" -}}
+{{- $name := include "pushgateway.fullname" . }}
+{{- $web := .Values.webConfiguration | default dict }}
+{{- $auth := .Values.auth | default dict }}
+{{- $tls := .Values.webTLS | default dict }}
+{{- $peers := .Values.peerTLS | default dict }}
+{{- $theirs := ($web.existingSecret).name }}
+{{- $login := "" }}
+{{- if $auth.rules }}
+{{- $login = "token" }}
+{{- else if and (or $web.basicAuthUsers ($web.extra).basic_auth_users) (not $theirs) (not $auth.existingSecret) }}
+{{- $login = "password" }}
+{{- end }}
+{{- $secrets := dict }}
+{{- range list
+  (list "web-config" (or $theirs $web.basicAuthUsers $web.extra $tls.enabled) $theirs)
+  (list "auth" (or $auth.existingSecret $auth.rules) $auth.existingSecret)
+  (list "tools" (or (.Values.tools).existingSecret $login) (.Values.tools).existingSecret)
+  (list "web-tls" $tls.enabled $tls.existingSecret)
+  (list "client-tls" (and $tls.enabled (eq ($tls.clientAuth | toString) "required")) $tls.clientSecret)
+  (list "peer-tls" $peers.enabled (or $peers.sharedSecret $peers.existingSecret))
+}}
+{{- if index . 1 }}{{ $_ := set $secrets (first .) (last . | default (printf "%s-%s" $name (first .))) }}{{ end }}
+{{- end }}
+{{- $guarded := or (get $secrets "web-config") $secrets.auth (regexMatch `--(web|auth)\.config\.file` (toJson .Values.extraArgs)) }}
+{{- $listener := .Values.internalListener | default dict }}
+{{- dict
+  "secrets" $secrets
+  "login" $login
+  "lockedOut" (and (or $theirs $auth.existingSecret) (not $secrets.tools))
+  "internal" (and (or $guarded $listener.enabled) ($listener.port | default 9093))
+  "serverName" ($tls.serverName | default (printf "%s.%s.svc" $name (include "pushgateway.namespace" .)))
+  | toJson }}
+{{- end }}
+
+{{- define "pushgateway.scheme" -}}
+http{{ if (.Values.webTLS).enabled }}s{{ end }}
+{{- end }}
+
+{{- /* The flags with which replicas and tools prove that they belong to the cluster, as a map. */}}
+{{- define "pushgateway.peerFlags" -}}
+{{- if (.Values.peerTLS).enabled }}
+cluster.tls.mode: {{ .Values.peerTLS.mode | default "require" }}
+{{- if .Values.peerTLS.sharedSecret }}
+cluster.secret-file: /etc/quorumgate/peer-tls/secret
+{{- else }}
+cluster.tls.ca-file: /etc/quorumgate/peer-tls/ca.crt
+cluster.tls.cert-file: /etc/quorumgate/peer-tls/tls.crt
+cluster.tls.key-file: /etc/quorumgate/peer-tls/tls.key
+{{- with .Values.peerTLS.allowedName }}
+cluster.tls.allowed-name: {{ quote . }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* The replicas' flags for what the values switch on, as a list. */}}
+{{- define "pushgateway.switchedArgs" -}}
+{{- $security := include "pushgateway.security" . | fromJson }}
+{{- if get $security.secrets "web-config" }}
+- --web.config.file=/etc/config/web-config.yaml
+{{- end }}
+{{- if $security.secrets.auth }}
+- --auth.config.file=/etc/quorumgate/auth/auth.yaml
+{{- end }}
+{{- with $security.internal }}
+- --web.internal-listen-address=:{{ . }}
+{{- end }}
+{{- range $flag, $value := include "pushgateway.peerFlags" . | fromYaml }}
+- --{{ $flag }}={{ $value }}
+{{- end }}
+{{- if (.Values.audit).enabled }}
+- --audit.log={{ .Values.audit.file | default "-" }}
+{{- if .Values.audit.required }}
+- --audit.required
+{{- end }}
+{{- end }}
+{{- with (.Values.ttl).default }}
+- --ttl.default={{ . }}
+{{- end }}
+{{- if (.Values.ttl).rules }}
+- --ttl.config.file=/etc/quorumgate/ttl/ttl.yaml
+{{- end }}
+{{- end }}
+
+{{- /* What lets `ctl` in, as a map of variables. They name files, which follow their Secrets. */}}
+{{- define "pushgateway.toolVariables" -}}
+{{- $security := include "pushgateway.security" . | fromJson }}
+{{- if (.Values.webTLS).enabled }}
+QUORUMGATE_TLS_CA_FILE: /etc/quorumgate/web-tls/ca.crt
+QUORUMGATE_TLS_SERVER_NAME: {{ $security.serverName | quote }}
+{{- end }}
+{{- if get $security.secrets "client-tls" }}
+QUORUMGATE_TLS_CERT_FILE: /etc/quorumgate/client-tls/tls.crt
+QUORUMGATE_TLS_KEY_FILE: /etc/quorumgate/client-tls/tls.key
+{{- end }}
+{{- $user := and (eq $security.login "password") "chart-tools" }}
+{{- if (.Values.tools).existingSecret }}{{ $user = .Values.tools.user }}{{ end }}
+{{- if $user }}
+QUORUMGATE_USER: {{ quote $user }}
+QUORUMGATE_PASSWORD_FILE: /etc/quorumgate/tools/password
+{{- else if $security.secrets.tools }}
+QUORUMGATE_TOKEN_FILE: /etc/quorumgate/tools/token
+{{- end }}
+{{- range $flag, $value := omit (include "pushgateway.peerFlags" . | fromYaml) "cluster.tls.mode" }}
+QUORUMGATE_{{ regexReplaceAll "[.-]" $flag "_" | upper }}: {{ quote $value }}
+{{- end }}
+{{- end }}
+
+{{- /* `volumes` and `mounts` of those files as JSON: for a replica, or for a `tool`, which gets what it needs only. */}}
+{{- define "pushgateway.files" -}}
+{{- $sources := dict }}
+{{- range $volume, $secret := (include "pushgateway.security" .root | fromJson).secrets }}
+{{- $source := dict "secretName" $secret }}
+{{- if $.tool }}
+{{- /* A hook runs before the Secrets of its own revision are there. */}}
+{{- $_ := set $source "optional" true }}
+{{- if eq $volume "web-tls" }}{{ $_ = set $source "items" (list (dict "key" "ca.crt" "path" "ca.crt")) }}{{ end }}
+{{- end }}
+{{- $_ := set $sources $volume (dict "secret" $source) }}
+{{- end }}
+{{- if .tool }}
+{{- $sources = omit $sources "web-config" "auth" }}
+{{- else if (.root.Values.ttl).rules }}
+{{- $_ := set $sources "ttl" (dict "configMap" (dict "name" (printf "%s-ttl" (include "pushgateway.fullname" .root)))) }}
+{{- end }}
+{{- $volumes := list }}
+{{- $mounts := list }}
+{{- range $volume, $source := $sources }}
+{{- /* The first is where the community's chart has it, and files in such a Secret may say so. */}}
+{{- $path := eq $volume "web-config" | ternary "/etc/config" (printf "/etc/quorumgate/%s" $volume) }}
+{{- $volumes = append $volumes (set $source "name" $volume) }}
+{{- $mounts = append $mounts (dict "name" $volume "mountPath" $path "readOnly" true) }}
+{{- end }}
+{{- dict "volumes" $volumes "mounts" $mounts | toJson }}
+{{- end }}
+
+{{- /* A Secret with `data`, which is text; the rest is as for pushgateway.metadata. */}}
+{{- define "pushgateway.secret" }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "pushgateway.metadata" . | nindent 2 }}
+type: {{ .type | default "Opaque" }}
+data:
+  {{- range $key, $text := .data }}
+  {{ $key }}: {{ b64enc $text }}
+  {{- end }}
+{{- end }}

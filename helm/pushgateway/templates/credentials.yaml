@@ -1,0 +1,55 @@
+{{- /* The two files that say who gets in, with an entry each for the chart's own pods and for its monitor. */}}
+{{- $security := include "pushgateway.security" . | fromJson }}
+{{- $monitor := .Values.serviceMonitor }}
+{{- $web := .Values.webConfiguration | default dict }}
+{{- $users := deepCopy ($web.basicAuthUsers | default dict) }}
+{{- $principals := (.Values.auth).principals | default list }}
+{{- $rules := (.Values.auth).rules | default list }}
+
+{{- $own := dict }}
+{{- if and $security.login (not (.Values.tools).existingSecret) }}
+{{- $deletes := (.Values.cleanup).enabled | default false | ternary "*" "quorumgate_check" }}
+{{- $_ := set $own "tools" (dict "rules" (list
+  (dict "verbs" (list "read" "push") "jobs" (list "quorumgate_check"))
+  (dict "verbs" (list "delete") "jobs" (list $deletes))
+)) }}
+{{- end }}
+{{- if and $security.login $monitor.enabled (not (or $monitor.basicAuth $monitor.authorization)) }}
+{{- $_ := set $own "scrape" (dict "namespace" $monitor.namespace "rules" (list (dict "verbs" (list "read")))) }}
+{{- end }}
+{{- range $who, $about := $own }}
+{{- $name := printf "%s-%s" (include "pushgateway.fullname" $) $who }}
+{{- $user := printf "chart-%s" $who }}
+{{- $kept := lookup "v1" "Secret" ($about.namespace | default (include "pushgateway.namespace" $)) $name }}
+{{- $secret := dig "data" $security.login "" $kept | b64dec | default (randAlphaNum 40) }}
+{{- include "pushgateway.secret" (dict "root" $ "name" $name "namespace" $about.namespace "data" (dict "username" $user $security.login $secret)) }}
+{{- if eq $security.login "password" }}
+{{- $_ := set $users $user $secret }}
+{{- else }}
+{{- $principals = append $principals (dict "name" $user "tokens_sha256" (list (sha256sum $secret))) }}
+{{- range $about.rules }}{{ $rules = append $rules (set . "principals" (list $user)) }}{{ end }}
+{{- end }}
+{{- end }}
+
+{{- if $rules }}
+{{- $file := dict "principals" $principals "rules" $rules | toYaml | printf "%s\n" }}
+{{- include "pushgateway.secret" (dict "root" . "suffix" "-auth" "data" (dict "auth.yaml" $file)) }}
+{{- end }}
+
+{{- if and (get $security.secrets "web-config") (not ($web.existingSecret).name) }}
+{{- $file := dict }}
+{{- range $user, $password := $users }}
+{{- $hash := htpasswd "" $password | trimPrefix ":" }}
+{{- if not (hasPrefix "$2" $hash) }}{{ fail (printf "\n\nwebConfiguration.basicAuthUsers.%s: %s\n" $user $hash) }}{{ end }}
+{{- $_ := merge $file (dict "basic_auth_users" (dict $user $hash)) }}
+{{- end }}
+{{- if (.Values.webTLS).enabled }}
+{{- $tls := dict "cert_file" "/etc/quorumgate/web-tls/tls.crt" "key_file" "/etc/quorumgate/web-tls/tls.key" }}
+{{- with get (dict "optional" "VerifyClientCertIfGiven" "required" "RequireAndVerifyClientCert") (toString .Values.webTLS.clientAuth) }}
+{{- $_ := merge $tls (dict "client_auth_type" . "client_ca_file" "/etc/quorumgate/web-tls/ca.crt") }}
+{{- end }}
+{{- $_ := set $file "tls_server_config" $tls }}
+{{- end }}
+{{- $text := mergeOverwrite $file ($web.extra | default dict) | toYaml | printf "%s\n" }}
+{{- include "pushgateway.secret" (dict "root" . "suffix" "-web-config" "data" (dict "web-config.yaml" $text)) }}
+{{- end }}

@@ -1,0 +1,69 @@
+"""docker-compose.yml with everything switched on, as docs/containers.md says."""
+
+import json
+import os
+import tempfile
+from pathlib import Path
+from unittest.mock import patch
+
+from cluster import GATEWAY, REPLICAS, can_be_drilled, compose, query
+from harness import eventually, run, same
+
+
+def status(folder: Path, path: str, *options: str) -> str:
+    """What curl is answered."""
+    quiet = "--silent", "--output", os.devnull, "--write-out", "%{http_code}"
+    return run("curl", *quiet, "--cacert", f"{folder}/pki/ca.crt", *options, f"https://{GATEWAY}{path}")
+
+
+def ctl(*words: str) -> str:
+    return compose("exec", "-T", "gate-0", "quorumgate", "ctl", *words)
+
+
+def audited() -> set[tuple[str, str, str]]:
+    lines = compose("logs", "--no-log-prefix", *REPLICAS).splitlines()
+    records = [json.loads(line) for line in lines if line.startswith("{")]
+    return {(record["principal"], record["verb"], record["result"]) for record in records}
+
+
+def use(folder: Path) -> None:
+    password = (folder / "jobs.password").read_text(encoding="utf-8").strip()
+    push, user = ("--data-binary", "secured 1\n"), ("--user", f"jobs:{password}")
+    same(status(folder, "/metrics/job/lasting", *push), "401")
+    same(status(folder, "/metrics", *user), "403")
+    for job in ("lasting", "brief"):
+        same(status(folder, f"/metrics/job/{job}", *push, *user), "200")
+    eventually(lambda: same([series["metric"]["job"] for series in query("secured")], ["lasting"]))
+    eventually(lambda: same(len(query("up == 1")), 4))
+    eventually(lambda: same(len(query('quorumgate_config_last_reload_successful{config="cluster"} == 1')), 3))
+    ctl("check")
+    ctl("leader", "transfer")
+    expected = {("anonymous", "push", "denied"), ("jobs", "push", "done"), ("cluster:tool", "leader-transfer", "done")}
+    eventually(lambda: same(expected - audited(), set()))
+    assert password not in compose("logs"), "a password is in a log"
+
+
+def is_secured() -> str:
+    """with TLS, passwords, rules, a secret or certificates, audit and expiry, all parts work and strangers stay out"""
+    compose("down", "--volumes")
+    with tempfile.TemporaryDirectory() as parent, patch.dict(os.environ):
+        folder = Path(parent, "secrets")
+        os.environ.update(line.partition("=")[::2] for line in run("deploy/compose/secure", str(folder)).splitlines())
+        (folder / "replicas/ttl.yml").write_text("rules: [{job: brief, ttl: 1s}]\n", encoding="utf-8")
+        os.environ.update(GATE_TTL_DEFAULT="7d", GATE_TTL_CONFIG="ttl.yml", GATE_AUDIT_REQUIRED="yes")
+        try:
+            compose("up", "--detach", "--wait")
+            use(folder)
+            compose("down")
+            mount = f"--volume={folder}/replicas:/work"
+            run("docker", "run", "--rm", "--user=0", mount, "quorumgate", "ctl", "certs", "/work/peers")
+            run("chmod", "-R", "a+rX", f"{folder}/replicas")
+            os.environ.update(GATE_CLUSTER_SECRET="", GATE_CLUSTER_CERTS="peers", GATE_CLUSTER_MODE="require")
+            compose("up", "--detach", "--wait")
+            eventually(lambda: same(len(query('quorumgate_certificate_expiry_timestamp_seconds{use="cluster"}')), 3))
+            return can_be_drilled()
+        finally:
+            compose("down", "--volumes")
+
+
+CHECKS = (is_secured,)

@@ -1,0 +1,109 @@
+"""TLS, passwords, rules, the audit log and expiry, as the chart switches them on."""
+
+import json
+import os
+import subprocess
+import tempfile
+from base64 import b64decode
+from pathlib import Path
+
+from stories.gate import BACKUPS, PATIENCE_SECONDS, RELEASE, Failed, Gate, run, until
+from stories.load import Load
+from stories.tools import run_once
+
+SECOND = "safe"
+NAME = f"{SECOND}-pushgateway"
+USER = "--user", "batch:only-for-tests"
+
+
+def peer_tls(gate: Gate, load: Load) -> str:
+    """TLS between the replicas is switched on in three upgrades, and off in three."""
+    for mode in ("accept", "prefer", "require", "prefer", "accept"):
+        gate.upgrade("peerTLS.enabled=true", f"peerTLS.mode={mode}")
+        gate.settled(3)
+        asked = gate.ctl("leader", "transfer")
+        if ("requires TLS" in asked.stderr) != (mode == "require"):
+            raise Failed(f"with {mode}, a tool without a certificate is told: {asked.stdout}{asked.stderr}")
+        run_once(gate, f"{RELEASE}-pushgateway-backup")
+    gate.upgrade("peerTLS.enabled=false")
+    return f"plain again after {gate.settled(3)}"
+
+
+def secured(gate: Gate, load: Load) -> str:
+    """A second release with everything on: clients, test, backup, cleanup, and the hook of fewer replicas."""
+    values = f"--values={gate.chart}/ci/security-values.yaml"
+    jobs = "--set=backup.enabled=true", f"--set=backup.existingClaim={BACKUPS}-{SECOND}", "--set=cleanup.enabled=true"
+    release = SECOND, gate.chart, "--wait", f"--timeout={PATIENCE_SECONDS}s", values, *jobs
+    gate.make_claim(f"{BACKUPS}-{SECOND}")
+    try:
+        run("helm", "install", *release)
+        with tempfile.TemporaryDirectory() as folder:
+            client = Client(gate, Path(folder))
+            _use(client)
+            run("helm", "test", SECOND)
+            run("kubectl", "exec", f"{NAME}-0", "--", "quorumgate", "ctl", "status")
+            for job in ("backup", "cleanup"):
+                run_once(gate, f"{NAME}-{job}")
+            until(_unaudited)
+            before = [_secret(gate, name) for name in ("web-tls", "peer-tls", "tools")]
+            run("helm", "upgrade", *release, "--set=replicaCount=1")
+            if [_secret(gate, name) for name in ("web-tls", "peer-tls", "tools")] != before:
+                raise Failed("the upgrade has made other certificates or credentials")
+            # Without rules there are only the passwords of the community's chart.
+            run("helm", "upgrade", *release, "--set=replicaCount=1", "--set=auth=null")
+            until(lambda: client.lacks("200", "/metrics/job/other", *USER, "--data-binary", "a 1\n"))
+            run("helm", "test", SECOND)
+    finally:
+        run("helm", "uninstall", SECOND)
+        run("kubectl", "delete", "pods,persistentvolumeclaims", f"--selector=app.kubernetes.io/instance={SECOND}")
+    return "all got in who should, and nobody else"
+
+
+def _secret(gate: Gate, name: str) -> dict[str, str]:
+    return {key: b64decode(text).decode() for key, text in gate.get("secret", f"{NAME}-{name}")["data"].items()}
+
+
+class Client:
+    """curl at the Service, with the CA and the client certificate of the first installation."""
+
+    def __init__(self, gate: Gate, folder: Path):
+        for name, text in _secret(gate, "client-tls").items():
+            (folder / name).write_text(text)
+        self.monitor = "--oauth2-bearer", _secret(gate, "scrape")["token"]
+        self._folder = folder
+        self._address = gate.get("service", NAME)["spec"]["clusterIP"]
+
+    def ask(self, path: str, *options: str, shows: str = "--cert tls.crt --key tls.key") -> str:
+        """The body, and the status after it: 000 where there is none."""
+        where = "--noproxy", "*", "--resolve", f"gate.example:9091:{self._address}", f"https://gate.example:9091{path}"
+        command = ["curl", "-sm10", "-w%{http_code}", "--cacert", "ca.crt", *shows.split(), *options, *where]
+        return subprocess.run(command, cwd=self._folder, capture_output=True, text=True, check=False).stdout
+
+    def lacks(self, status: str, path: str, *options: str) -> str:
+        answer = self.ask(path, *options)
+        return "" if answer.endswith(status) else f"{path} is not answered {status}, but {answer[-300:]}"
+
+
+def _use(client: Client) -> None:
+    until(lambda: client.lacks("200", "/metrics", *client.monitor))
+    cases = ("200", "load", USER), ("200", "brief", USER), ("403", "other", USER), ("403", "load", client.monitor)
+    for status, job, who in (*cases, ("401", "load", ("--user", "batch:wrong"))):
+        if why := client.lacks(status, f"/metrics/job/{job}", *who, "--data-binary", "a 1\n"):
+            raise Failed(why)
+    if client.ask("/metrics", *USER, shows="") != "000":
+        raise Failed("a client without a certificate is answered")
+
+    def unexpired() -> str:
+        scrape = client.ask("/metrics", *client.monitor)
+        return "" if 'job="load"' in scrape and 'job="brief"' not in scrape else f"only load should be in {scrape}"
+
+    until(unexpired)
+
+
+def _unaudited() -> str:
+    logs = Path(os.environ["DRILL_DIR"], "pods/default").glob(f"{NAME}-?.*/pushgateway.log")
+    lines = [json.loads(line) for log in logs for line in log.read_text().splitlines() if line.startswith("{")]
+    expected = {"batch push done", "batch push denied", "cluster:tool snapshot done"}
+    expected |= {"chart-tools push done", "chart-tools delete-matching done"}
+    missing = expected - {"{principal} {verb} {result}".format(**line) for line in lines}
+    return f"the audit log lacks {missing}" if missing else ""
