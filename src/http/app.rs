@@ -134,12 +134,12 @@ impl App {
             return self.serve(call, body, announced_body).await;
         };
         let (caller, verdict) = guard.check(call, admission, &edge.options).await;
+        audit::asked_by(&caller.principal);
         let mut reply = match verdict {
             Ok(()) => self.serve(Call { caller: &caller, ..call }, body, announced_body).await,
             Err(denial) => edge.refuse(call, &ApiError::Denied(denial)),
         };
         guard.finish(call.head, &mut reply);
-        reply.extensions_mut().insert(caller.principal);
         reply
     }
 

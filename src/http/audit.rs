@@ -5,6 +5,7 @@ use std::pin::Pin;
 use http::StatusCode;
 use tokio::time::timeout;
 
+use super::access::Principal;
 use super::admission::Admission;
 use super::answer::error::ApiError;
 use super::answer::reply::Reply;
@@ -73,7 +74,12 @@ pub(super) async fn around(
         && route.is_some_and(needs_line)
         && timeout(edge.options.limits.request_timeout, record.written()).await != Ok(true)
     {
-        return edge.refuse(call, &ApiError::Unaudited("the change has taken effect all the same"));
+        let mut refusal =
+            edge.refuse(call, &ApiError::Unaudited("the change has taken effect all the same"));
+        if let Some(guard) = &edge.options.guard {
+            guard.finish(call.head, &mut refusal);
+        }
+        return refusal;
     }
     reply
 }
@@ -85,6 +91,7 @@ fn line_of(edge: &Edge, call: Call<'_>, route: Option<&Route>) -> Option<Line> {
     let verb = route.and_then(verb).or(astray)?;
     let address = call.peer.address().map_or_else(|| call.peer.to_string(), |at| at.to_string());
     let mut line = Line::new(verb, address, Span::current().context());
+    line.principal(&call.caller.principal.to_string());
     line.method(call.head.method.as_str());
     if let Some(Route::Group(group)) = route
         && let Ok(Ok(key)) =
@@ -102,6 +109,11 @@ fn line_of(edge: &Edge, call: Call<'_>, route: Option<&Route>) -> Option<Line> {
         }
     }
     Some(line)
+}
+
+/// Says who has been proven to make the current request; at once, since it may never get an answer.
+pub(super) fn asked_by(principal: &Principal) {
+    audit::note(|line| line.principal(&principal.to_string()));
 }
 
 /// Says why the current request is refused.

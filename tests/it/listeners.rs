@@ -7,11 +7,13 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::Path;
 use std::process::Command;
 
+use crate::certs::Authority;
 use crate::harness::process::{PATIENCE, Run, Server};
 use crate::harness::{eventually, http, installed};
 use crate::support::process::{Process, program, said};
 
 const FLAG: &str = "--web.systemd-socket";
+const INTERNAL: &str = "--web.internal-listen-address=127.0.0.1:0";
 const BOTH: &str = "LISTEN_PID=$$ LISTEN_FDS=2";
 
 /// A process with two sockets as descriptors 3 and 4. A shell stands in for systemd, whose own tool
@@ -92,6 +94,42 @@ fn a_unix_socket_serves_and_stays() {
 }
 
 #[test]
+fn tls_and_passwords_guard_passed_sockets_and_not_the_internal_listener() {
+    if !installed("curl") {
+        return;
+    }
+    let (folder, authority) = (tempfile::tempdir().unwrap(), Authority::new("ca"));
+    let identity = authority.issue(&["127.0.0.1"]);
+    let web = serde_json::json!({
+        "tls_server_config": {"cert": identity.cert, "key": identity.key},
+        "basic_auth_users": {"ci": bcrypt::hash("right", 4).unwrap()},
+    });
+    std::fs::write(folder.path().join("web.yml"), web.to_string()).unwrap();
+    std::fs::write(folder.path().join("ca.crt"), authority.pem()).unwrap();
+    let (unix, (tcp, address)) = (UnixListener::bind(folder.path().join("s")).unwrap(), port());
+    let flags = [FLAG, "--web.config.file=web.yml", INTERNAL];
+    let gate = Activated::start(folder.path(), [&unix, &tcp], BOTH, &flags);
+    assert_eq!(http::send(internal_of(|| said(&gate.1)), "GET", "/-/metrics", b"").status, 200);
+    for way in [&[][..], &["--unix-socket", "s"]] {
+        for (user, status) in [("ci:right", "200"), ("ci:wrong", "401")] {
+            let mut curl = Command::new("curl");
+            curl.args([
+                "-sm30",
+                "-w%{http_code}",
+                "--noproxy",
+                "*",
+                "--cacert",
+                "ca.crt",
+                "-u",
+                user,
+            ]);
+            curl.args(way).arg(format!("https://{address}/-/healthy")).current_dir(&folder);
+            assert!(curl.output().unwrap().stdout.ends_with(status.as_bytes()), "{way:?} {user}");
+        }
+    }
+}
+
+#[test]
 fn systemds_own_tool_activates_it() {
     if !installed("systemd-socket-activate") {
         return;
@@ -140,13 +178,18 @@ fn without_the_flag_passed_sockets_are_left_alone() {
     TcpStream::connect(address).expect("it is still open");
 }
 
-fn with_internal(flags: &[&str]) -> (Server, SocketAddr) {
-    let gate = Server::gate(&[&["--web.internal-listen-address=127.0.0.1:0"], flags].concat());
-    let address = eventually(PATIENCE, "the internal listener", || {
-        let said = gate.stderr();
+/// Where the internal listener is, once the log says so.
+fn internal_of(log: impl Fn() -> String) -> SocketAddr {
+    eventually(PATIENCE, "the internal listener", || {
+        let said = log();
         let line = said.split_once("listening for probes")?.1.split_once('\n')?.0;
         line.split_once("address=")?.1.parse().ok()
-    });
+    })
+}
+
+fn with_internal(flags: &[&str]) -> (Server, SocketAddr) {
+    let gate = Server::gate(&[&[INTERNAL], flags].concat());
+    let address = internal_of(|| gate.stderr());
     (gate, address)
 }
 

@@ -10,7 +10,7 @@ use crate::pattern::JobPattern;
 
 pub(super) const ANONYMOUS: &str = "anonymous";
 
-/// Who has been proven to ask; in the extensions of every reply if there is a guard. No two are shown alike.
+/// Who has been proven to ask if there is a guard. No two are shown alike.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) enum Principal {
     /// Also whoever has shown wrong credentials.

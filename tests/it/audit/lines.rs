@@ -4,6 +4,7 @@ use std::io::Write as _;
 use std::net::TcpStream;
 use std::time::Duration;
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 
 use super::{FLAG, assert_has, audited, line, read};
@@ -32,8 +33,12 @@ fn assert_lines(flags: &[&str], table: &[(&str, &str, Value)]) {
 
 #[test]
 fn every_change_has_one_line() {
-    let done = |verb| json!({"verb": verb, "result": "done", "replica": "one", "principal": null});
+    let done =
+        |verb| json!({"verb": verb, "result": "done", "replica": "one", "principal": "anonymous"});
     let group = json!({"job": "a/b", "x": "\"}\n"});
+    let selected =
+        json!({"path": ["/api/v1/groups"], "match[]": ["{job=\"a/b\"}"], "groups": ["1"]});
+    let by_selector = json!({"verb": "delete-matching", "details": selected});
     assert_lines(
         &["--web.enable-admin-api", "--web.enable-lifecycle", "--cluster.name=one"],
         &[
@@ -41,6 +46,7 @@ fn every_change_has_one_line() {
             ("POST /metrics/job/a", "a 1\nb 2\n", json!({"series": 2, "bytes": 8})),
             ("PUT /metrics/job@base64/YS9i/x/%22%7D%0A", "", json!({"group": group})),
             ("DELETE /metrics/job/a", "", done("delete")),
+            ("DELETE /api/v1/groups?match[]=%7Bjob=%22a/b%22%7D", "", by_selector),
             ("GET /api/v1/admin/snapshot", "", done("snapshot")),
             ("PUT /api/v1/admin/wipe", "", done("wipe")),
             ("PUT /-/quit", "", done("quit")),
@@ -68,6 +74,39 @@ fn so_has_every_refused_one() {
 }
 
 #[test]
+fn it_names_who_asked_and_no_log_has_their_password() {
+    let hash = bcrypt::hash("open-sesame", 4).unwrap();
+    let files = |log: &std::path::Path| {
+        let users = format!("basic_auth_users: {{ci: '{hash}'}}");
+        let rules = "principals: [{name: builds, users: [ci]}]\n\
+                     rules: [{principals: [builds], verbs: [push], jobs: [a]}]";
+        std::fs::write(log.with_file_name("web.yml"), users).unwrap();
+        std::fs::write(log.with_file_name("auth.yml"), rules).unwrap();
+    };
+    let flags = ["--web.config.file=web.yml", "--auth.config.file=auth.yml", "--log.level=debug"];
+    let (mut gate, log) = audited(&flags, files);
+    let cases = [
+        ("ci:open-sesame", "a", "builds", "done"),
+        ("ci:open-sesame", "b", "builds", "denied"),
+        // As when it is typed into the wrong field.
+        ("open-sesame:ci", "a", "anonymous", "denied"),
+    ];
+    let mut secrets = vec!["open-sesame".to_owned(), hash];
+    for (number, (login, job, principal, result)) in cases.into_iter().enumerate() {
+        let login = BASE64_STANDARD.encode(login);
+        let header = [("Authorization", &*format!("Basic {login}"))];
+        gate.send_with("PUT", &format!("/metrics/job/{job}"), &header);
+        let fields = json!({"principal": principal, "result": result, "group": {"job": job}});
+        assert_has(&line(&log, number), &fields);
+        secrets.push(login);
+    }
+    gate.signal("TERM");
+    gate.wait();
+    let both = gate.stderr() + &std::fs::read_to_string(log).unwrap();
+    assert!(!secrets.iter().any(|secret| both.contains(secret)), "{both}");
+}
+
+#[test]
 fn a_client_that_goes_away_leaves_a_line() {
     let (mut gate, log) = audited(&["--limits.shutdown-timeout=100ms"], |_| ());
     let begin = |job| {
@@ -91,7 +130,10 @@ fn a_client_that_goes_away_leaves_a_line() {
 
 #[test]
 fn the_replica_that_took_it_writes_the_line() {
-    let mut cluster = Cluster::of(THREE, &[FLAG, "--web.enable-admin-api"]);
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, format!("{:032x}", rand::random::<u128>())).unwrap();
+    let secret = format!("--cluster.secret-file={}", file.path().display());
+    let mut cluster = Cluster::of(THREE, &[FLAG, &secret, "--web.enable-admin-api"]);
     let (leader, follower) = (cluster.leader(), cluster.follower());
     let logs: Vec<_> =
         THREE.iter().map(|name| cluster.disk(name).with_file_name("audit.log")).collect();
@@ -113,7 +155,7 @@ fn the_replica_that_took_it_writes_the_line() {
     cluster.server(follower).send("PUT", "/api/v1/admin/member/promote?member=g1", "");
     until("member-promote", &|line| line["details"]["member"][0] == "g1");
     let endpoint = format!("--endpoint=http://{}", cluster.server(follower).addr());
-    gate_command().args(["ctl", "leader", "transfer", &endpoint]).output().unwrap();
+    gate_command().args(["ctl", "leader", "transfer", &endpoint, &secret]).output().unwrap();
     let by_tool = until("leader-transfer", &|line| line["principal"] == "cluster:tool");
     assert!(by_tool["address"].as_str().unwrap().starts_with("127."), "{by_tool}");
     cluster.start("g4");
