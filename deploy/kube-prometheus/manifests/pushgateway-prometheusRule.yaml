@@ -200,6 +200,41 @@ spec:
       for: 30m
       labels:
         severity: warning
+    - alert: QuorumgateCertificateExpiring
+      annotations:
+        description: The {{ $labels.use }} certificate of {{ $labels.instance }} has {{ $value | humanizeDuration }} left.
+        runbook_url: docs/runbooks.md#quorumgatecertificateexpiring
+        summary: A certificate ends within two weeks, or has ended.
+      expr: quorumgate_certificate_expiry_timestamp_seconds{job="monitoring/pushgateway"} - time() < 14 * 86400
+      for: 15m
+      labels:
+        severity: warning
+    - alert: QuorumgateReloadFailed
+      annotations:
+        description: '{{ $labels.instance }} goes on with its last good {{ $labels.config }} settings, and would not start again.'
+        runbook_url: docs/runbooks.md#quorumgatereloadfailed
+        summary: Changed files of settings are not in force.
+      expr: quorumgate_config_last_reload_successful{job="monitoring/pushgateway"} == 0
+      for: 5m
+      labels:
+        severity: warning
+    - alert: QuorumgateAuditLogFailing
+      annotations:
+        description: The lines of {{ $labels.instance }} wait in memory, as far as they fit.
+        runbook_url: docs/runbooks.md#quorumgateauditlogfailing
+        summary: An audit log cannot be written.
+      expr: quorumgate_audit_failing{job="monitoring/pushgateway"} == 1
+      for: 2m
+      labels:
+        severity: warning
+    - alert: QuorumgateAuditLinesLost
+      annotations:
+        description: '{{ $labels.instance }} has not recorded all requests of the last hour.'
+        runbook_url: docs/runbooks.md#quorumgateauditlineslost
+        summary: An audit log has a gap.
+      expr: increase(quorumgate_audit_lines_lost_total{job="monitoring/pushgateway"}[1h]) > 0
+      labels:
+        severity: warning
   - name: batch-jobs
     rules:
     - alert: BatchJobFailure
