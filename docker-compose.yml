@@ -27,10 +27,10 @@ x-files: &files ${GATE_FILES:-./deploy/compose}:/config:ro
 
 # What lets `ctl` and the drill in.
 x-tools: &tools
-  QUORUMGATE_TLS_CA_FILE: ${GATE_WEB_CA:+/config/$GATE_WEB_CA}
+  QUORUMGATE_TLS_CA_FILE: ${GATE_WEB_CA:+/config/${GATE_WEB_CA:-}}
   QUORUMGATE_TLS_SERVER_NAME: ${GATE_WEB_CA:+${GATE_WEB_NAME:-gateway}}
   QUORUMGATE_USER: ${GATE_TOOLS_USER:-}
-  QUORUMGATE_PASSWORD_FILE: ${GATE_TOOLS_USER:+/config/$GATE_TOOLS_USER.password}
+  QUORUMGATE_PASSWORD_FILE: ${GATE_TOOLS_USER:+/config/${GATE_TOOLS_USER:-}.password}
 
 x-replica: &replica
   <<: [*image, *confined]
@@ -40,17 +40,17 @@ x-replica: &replica
     --cluster.join=gate-0:9092,gate-1:9092,gate-2:9092
     --cluster.bootstrap-expect=3
     --web.internal-listen-address=:9093
-    ${GATE_WEB_CONFIG:+--web.config.file=/config/$GATE_WEB_CONFIG}
-    ${GATE_AUTH_CONFIG:+--auth.config.file=/config/$GATE_AUTH_CONFIG}
-    ${GATE_CLUSTER_SECRET:+--cluster.secret-file=/config/$GATE_CLUSTER_SECRET}
-    ${GATE_CLUSTER_CERTS:+--cluster.tls.ca-file=/config/$GATE_CLUSTER_CERTS/ca.crt}
-    ${GATE_CLUSTER_CERTS:+--cluster.tls.cert-file=/config/$GATE_CLUSTER_CERTS/cluster.crt}
-    ${GATE_CLUSTER_CERTS:+--cluster.tls.key-file=/config/$GATE_CLUSTER_CERTS/cluster.key}
-    ${GATE_CLUSTER_MODE:+--cluster.tls.mode=$GATE_CLUSTER_MODE}
-    ${GATE_AUDIT_LOG:+--audit.log=$GATE_AUDIT_LOG}
+    ${GATE_WEB_CONFIG:+--web.config.file=/config/${GATE_WEB_CONFIG:-}}
+    ${GATE_AUTH_CONFIG:+--auth.config.file=/config/${GATE_AUTH_CONFIG:-}}
+    ${GATE_CLUSTER_SECRET:+--cluster.secret-file=/config/${GATE_CLUSTER_SECRET:-}}
+    ${GATE_CLUSTER_CERTS:+--cluster.tls.ca-file=/config/${GATE_CLUSTER_CERTS:-}/ca.crt}
+    ${GATE_CLUSTER_CERTS:+--cluster.tls.cert-file=/config/${GATE_CLUSTER_CERTS:-}/cluster.crt}
+    ${GATE_CLUSTER_CERTS:+--cluster.tls.key-file=/config/${GATE_CLUSTER_CERTS:-}/cluster.key}
+    ${GATE_CLUSTER_MODE:+--cluster.tls.mode=${GATE_CLUSTER_MODE:-}}
+    ${GATE_AUDIT_LOG:+--audit.log=${GATE_AUDIT_LOG:-}}
     ${GATE_AUDIT_REQUIRED:+--audit.required}
-    ${GATE_TTL_DEFAULT:+--ttl.default=$GATE_TTL_DEFAULT}
-    ${GATE_TTL_CONFIG:+--ttl.config.file=/config/$GATE_TTL_CONFIG}
+    ${GATE_TTL_DEFAULT:+--ttl.default=${GATE_TTL_DEFAULT:-}}
+    ${GATE_TTL_CONFIG:+--ttl.config.file=/config/${GATE_TTL_CONFIG:-}}
   environment:
     <<: *tools
     # Handed on where they are set; without the first, nothing is traced.
