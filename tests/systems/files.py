@@ -34,7 +34,8 @@ def current() -> None:
 
 def valid() -> None:
     """manifests and profiles fit the schemas of Kubernetes and of the Prometheus operator"""
-    profiles = [sh(f"{TEMPLATE} --values {file}") for file in Path("helm/pushgateway").glob("values-*.yaml")]
+    secure = "deploy/kube-prometheus/values.yaml,deploy/kube-prometheus/values-secure.yaml"
+    profiles = [sh(f"{TEMPLATE} --values {file}") for file in (secure, *Path("helm/pushgateway").glob("values-*.yaml"))]
     sh(f"{ROOT}/tests/kube/validate - deploy/*/manifests/* deploy/kube-prometheus/setup/*", "".join(profiles))
 
 

@@ -1,7 +1,7 @@
 """A real ingress controller, Traefik, which runs beside the cluster and reads its Ingress objects."""
 
 from place import Place
-from shell import apply, sh
+from shell import apply
 
 # Where pods reach the network of `drill`.
 ADDRESS = "10.244.0.1"
@@ -24,13 +24,3 @@ def start(place: Place) -> None:
 
 def lead_here(place: Place, host: str) -> None:
     place.in_pod(f"echo {ADDRESS} {host} >> /etc/hosts")
-
-
-def certify(place: Place, *hosts: str) -> None:
-    """Makes tls.key, tls.crt and ca.crt; the pod for jobs gets the last as /ca.crt."""
-    new = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90"
-    names = ",".join(f"DNS:{host}" for host in hosts)
-    sh(f"{new} -subj /CN=authority -keyout ca.key -out ca.crt")
-    extensions = f"-addext 'subjectAltName={names}' -addext basicConstraints=CA:FALSE"
-    sh(f"{new} -subj /CN=gateway -CA ca.crt -CAkey ca.key {extensions} -keyout tls.key -out tls.crt")
-    place.in_pod(f"echo '{sh('cat ca.crt')}' > /ca.crt")

@@ -44,6 +44,10 @@ class Place:
     def in_pod(self, script: str) -> str:
         return self.kubectl(f"exec jobs -- {shlex.join([*BASH, script])}")
 
+    def trust(self, authority: str) -> None:
+        """Gives the pod this file as /ca.crt."""
+        self.in_pod(f"echo '{sh(f'cat {authority}')}' > /ca.crt")
+
     def status_of(self, curl_arguments: str) -> int:
         return int(self.in_pod(f"curl -sS -o /dev/null -w '%{{http_code}}' {curl_arguments}"))
 
@@ -65,8 +69,8 @@ class Place:
         sh(f"helm template {BEFORE} --set port={port},clusterIP={address} | kubectl apply -n {self.namespace} -f -")
         self.original_serves(port)
 
-    def status(self, flags: str = "") -> list[list[str]]:
-        text = self.kubectl(f"exec {self.name}-0 -- quorumgate ctl status {flags}")
+    def status(self) -> list[list[str]]:
+        text = self.kubectl(f"exec {self.name}-0 -- quorumgate ctl status")
         return [line.split() for line in text.splitlines() if line]
 
     def leader(self) -> str:

@@ -11,7 +11,7 @@ from contextlib import chdir, contextmanager
 from pathlib import Path
 from typing import Any
 
-from replicas import ROOT, Site
+from replicas import PROGRAM, ROOT, Site
 
 HERE = Path(__file__).resolve().parent
 STAND_INS = HERE / "stand-ins"
@@ -25,6 +25,8 @@ def new_checkout(site: Site) -> Iterator[None]:
     for folder in ("deploy", "helm", "make", "scripts"):
         shutil.copytree(ROOT / folder, site.folder / folder)
     shutil.copytree(STAND_INS / "vendor", site.folder / "vendor")
+    (site.folder / "bin").mkdir()
+    (site.folder / "bin/quorumgate").symlink_to(PROGRAM)
     with chdir(site.folder):
         yield
 
@@ -32,7 +34,7 @@ def new_checkout(site: Site) -> Iterator[None]:
 def attempt(script: str, given: str = "", **variables: str) -> subprocess.CompletedProcess[str]:
     # Within another make, make prints the folders that it enters.
     env = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}
-    env |= {"REGISTRY": REGISTRY, "PATH": f"{Path(sys.executable).parent}:{env['PATH']}", **variables}
+    env |= {"REGISTRY": REGISTRY, "PATH": f"{Path.cwd()}/bin:{Path(sys.executable).parent}:{env['PATH']}", **variables}
     command = ["timeout", "--verbose", "600", *BASH, script]
     return subprocess.run(command, input=given, env=env, capture_output=True, text=True, check=False)
 

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 import ingress
 from place import BEFORE, Place
 from replicas import eventually
-from shell import same
+from shell import same, sh
 from watching import Prometheus, static_scrape
 
 HOST = "platform.test"
@@ -25,8 +25,9 @@ def follow(place: Place) -> Iterator[str]:
 
     ingress.start(place)
     ingress.lead_here(place, HOST)
-    ingress.certify(place, HOST)
-    place.kubectl("create secret tls platform-tls --cert tls.crt --key tls.key")
+    sh(f"quorumgate ctl certs pki --server {HOST}")
+    place.trust("pki/ca.crt")
+    place.kubectl("create secret tls platform-tls --cert pki/server.crt --key pki/server.key")
     place.install_original("kfuse")
     same(place.status_of(r"--data-binary $'crlf 1\r\n' kfuse-pushgateway:9091/metrics/job/crlf"), 400)
     place.type("What you type", HOST=HOST, TLS_SECRET="platform-tls", INGRESS_CLASS=ingress.CLASS, **PLATFORM)

@@ -1,10 +1,13 @@
 """docs/setups/kube-prometheus.md"""
 
+import json
+import re
 from collections.abc import Iterator
 
+import files
 from place import Place
 from replicas import eventually
-from shell import apply, has, same
+from shell import apply, has, same, sh
 from stack import Stack
 from watching import Prometheus
 
@@ -54,9 +57,42 @@ def follow(place: Place) -> Iterator[str]:
     prometheus.shows({"push_time_seconds": [], "up": [1] * 4})
     yield "the clean-up spares what is younger than its limit, and deletes what is older"
 
+    yield from secured(place, stack)
+
     with place.way_back():
         place.apply_original(port=80)
     yield "nothing is left, and the original is back"
+
+
+def secured(place: Place, stack: Stack) -> Iterator[str]:
+    url = "https://pushgateway:9091/metrics/job"
+    same(place.status_of("-d 'runs 1' http://pushgateway:9091/metrics/job/plain"), 200)
+    place.type("Security")
+    files.equal()
+    place.type("With manifests")
+    place.trust("secrets/ca.crt")
+    place.access = f"--proto-default https --cacert /ca.crt --user 'batch:{sh('cat secrets/password')}'"
+    place.await_whole()
+    same(place.status_of(f"--cacert /ca.crt -d 'runs 2' {url}/stranger"), 401)
+    same(place.status_of(f"{place.access} -d 'runs 3' {url}/known"), 200)
+    Prometheus(place, stack.scrapes()).shows({"runs": [1, 3], "up": [1] * 4})
+    same(place.status_of(f"{place.access} -X DELETE {url}/known"), 202)
+    yield "with TLS and a password it has what it had, refuses strangers, and is scraped"
+
+    def audited() -> set[tuple[str, int, str]]:
+        log = sh("make -f make/ops/pushgateway.mk pushgateway-logs LOGS_ARGS=--tail=-1")
+        lines = map(json.loads, re.findall(r"(?m)^\S+ ({.*)", log))
+        return {(line["verb"], line["status"], line["principal"]) for line in lines if line["group"]}
+
+    wanted = {("push", 401, "anonymous"), ("push", 200, "user:batch"), ("delete", 202, "user:batch")}
+    eventually(lambda: same(audited(), wanted))
+    run_now(place, "backup")
+    folder = place.get(f"pv {place.get('pvc pushgateway-backup')['spec']['volumeName']}")["spec"]["hostPath"]["path"]
+    has(sh(f"quorumgate ctl snapshot inspect {folder}/*.snapshot | tr -s ' '"), "groups 1\n")
+    run_now(place, "cleanup", week="1s")
+    assert "push_time_seconds" not in place.scrape()
+    place.access = ""
+    yield "the audit log has each push and delete; backup and clean-up are let in"
 
 
 def run_now(place: Place, cron_job: str, week: str = "7d") -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import yaml
 from place import Place
-from replicas import PROGRAM, eventually
+from replicas import eventually
 from shell import STAND_INS, blocks, has, refused, same, sh
 from stack import Stack
 from watching import Prometheus
@@ -80,7 +80,7 @@ def looking(place: Place) -> Iterator[str]:
     has(make("logs"), *(f"[pod/pushgateway-{n}/" for n in range(3)))
     same(make("port-forward", f"KUBECTL={STAND_INS}/kubectl"), f"localhost:9091\n{place.scrape()}")
     change("backup", "FILE=a backup")
-    has(sh(f"{PROGRAM} ctl snapshot inspect 'a backup' | tr -s ' '"), "groups 5\n")
+    has(sh("quorumgate ctl snapshot inspect 'a backup' | tr -s ' '"), "groups 5\n")
     yield "metrics, health, leader, status, logs, port-forward, backup"
 
 
