@@ -133,7 +133,7 @@ impl App {
         let Some(guard) = &edge.options.guard else {
             return self.serve(call, body, announced_body).await;
         };
-        let (caller, verdict) = guard.check(call, admission, &edge.options).await;
+        let (caller, verdict) = Box::pin(guard.check(call, admission, &edge.options)).await;
         audit::asked_by(&caller.principal);
         let mut reply = match verdict {
             Ok(()) => self.serve(Call { caller: &caller, ..call }, body, announced_body).await,
@@ -187,7 +187,8 @@ async fn answer(State(app): State<App>, mut request: Request<RequestBody>) -> Re
     app.answer(request, arrival).await.map(axum::body::Body::new)
 }
 
-/// Gives a request to the handler of its route.
+/// Gives a request to the handler of its route. All but pushes and scrapes are boxed, since every request
+/// pays for copying the largest future.
 async fn dispatch(
     edge: &Edge,
     call: Call<'_>,
@@ -197,9 +198,9 @@ async fn dispatch(
     audit::check(route)?;
     match route {
         Route::Scrape => scrape::scrape(edge, call).await,
-        Route::OwnMetrics => scrape::own_metrics(edge, call.head).await,
+        Route::OwnMetrics => Box::pin(scrape::own_metrics(edge, call.head)).await,
         Route::Group(group) if group.verb == GroupVerb::Delete => {
-            delete::delete(edge, call, group).await
+            Box::pin(delete::delete(edge, call, group)).await
         }
         Route::Group(group) => push::push(edge, call, body, group).await,
         Route::Healthy => Ok(lifecycle::probed(call, lifecycle::healthy(&edge.replica.health()))),
@@ -209,19 +210,19 @@ async fn dispatch(
         }
         Route::Quit => Ok(lifecycle::quit(edge, call)),
         Route::QuitHelp => Ok(lifecycle::quit_help()),
-        Route::StatusPage => status_page::status_page(edge, call).await,
+        Route::StatusPage => Box::pin(status_page::status_page(edge, call)).await,
         Route::StaticFile => Ok(reply::not_found()),
         Route::Pprof => Ok(lifecycle::pprof()),
         Route::ApiStatus => Ok(api_v1::status(&edge.options)),
-        Route::ApiMetrics => api_v1::metrics(edge, call).await,
-        Route::ApiUsage => usage::usage(edge, call).await,
-        Route::ApiGroups => groups::list(edge, call).await,
-        Route::ApiDeleteGroups => groups::delete(edge, call).await,
+        Route::ApiMetrics => Box::pin(api_v1::metrics(edge, call)).await,
+        Route::ApiUsage => Box::pin(usage::usage(edge, call)).await,
+        Route::ApiGroups => Box::pin(groups::list(edge, call)).await,
+        Route::ApiDeleteGroups => Box::pin(groups::delete(edge, call)).await,
         Route::ApiGroupsOptions => Ok(reply::empty(StatusCode::OK)),
         Route::ApiCluster => Ok(cluster::status(edge)),
-        Route::ApiSnapshot => admin::snapshot(edge, call).await,
-        Route::ApiMember(verb) => cluster::change(edge, call, *verb).await,
+        Route::ApiSnapshot => Box::pin(admin::snapshot(edge, call)).await,
+        Route::ApiMember(verb) => Box::pin(cluster::change(edge, call, *verb)).await,
         Route::ApiOptions => Ok(api_v1::options()),
-        Route::ApiWipe => admin::wipe(edge, call).await,
+        Route::ApiWipe => Box::pin(admin::wipe(edge, call)).await,
     }
 }

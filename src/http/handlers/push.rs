@@ -51,7 +51,8 @@ pub(crate) async fn push(
     };
     let deadline = edge.deadline(Call { waited: body.waited, ..call });
     // The lease is held until the change is committed: until then it is in memory.
-    let (mut change, _lease, mut warnings) = pushed.prepare(edge, encoded, deadline).await?;
+    let (mut change, _lease, mut warnings) =
+        Box::pin(pushed.prepare(edge, encoded, deadline)).await?;
     if let Change::Push { key, .. } | Change::FailedPush { key, .. } = &change {
         schedule.ttl_by_rule = options.ttl.of(key.job());
     }

@@ -105,6 +105,7 @@ impl Committer {
         Attempt::again(count, false, "the leader has not heard the others")
     }
 
+    /// Both ways are boxed, since spawning a task copies it several times.
     async fn attempt(
         &self,
         leader: Leader,
@@ -116,7 +117,7 @@ impl Committer {
         match leader {
             Leader::Here(me) => tokio::select! {
                 biased;
-                attempt = self.write_what_fits(format, waiting, deadline) => attempt,
+                attempt = Box::pin(self.write_what_fits(format, waiting, deadline)) => attempt,
                 () = self.leader.replaced(Some(me)) => {
                     Attempt::again(count, true, "this replica has lost the lead")
                 }
@@ -128,7 +129,7 @@ impl Committer {
             }
             Leader::At(peer) => tokio::select! {
                 biased;
-                attempt = forward(&peer, waiting, deadline) => attempt,
+                attempt = Box::pin(forward(&peer, waiting, deadline)) => attempt,
                 () = self.leader.replaced(Some(peer.id())) => {
                     Attempt::again(count, true, "the leader has changed")
                 }
