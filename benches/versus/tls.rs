@@ -53,7 +53,9 @@ impl Gate {
 /// The flag for a key on P-256 and a hash of cost 10, and a client that never resumes, as new processes.
 #[expect(deprecated, reason = "the one provider that is built")]
 fn configure(folder: &Folder) -> (String, TlsConnector) {
-    let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+    let signing_key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
+    let params = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
+    let made = rcgen::CertifiedKey { cert: params.self_signed(&signing_key).unwrap(), signing_key };
     let file = serde_json::json!({
         "tls_server_config": { "cert": made.cert.pem(), "key": made.signing_key.serialize_pem() },
         "basic_auth_users": { "a": bcrypt::hash(PASSWORD, 10).unwrap() },

@@ -44,7 +44,7 @@ pub(super) fn authority_params(name: &str) -> CertificateParams {
 
 /// A new CA.
 pub(crate) fn authority() -> Result<Issued, rcgen::Error> {
-    let key = KeyPair::generate()?;
+    let key = new_key()?;
     // Two CAs of one name confuse some clients while both are trusted.
     let name = format!("quorumgate CA {:08x}", crc32fast::hash(key.public_key_raw()));
     let mut params = authority_params(&name);
@@ -89,7 +89,7 @@ fn sign(
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = purposes;
     params.use_authority_key_identifier_extension = true;
-    let (end, key) = (date(&mut params, end), KeyPair::generate()?);
+    let (end, key) = (date(&mut params, end), new_key()?);
     Ok(Issued { cert: params.signed_by(&key, issuer)?.pem(), key: key.serialize_pem(), end })
 }
 
@@ -101,4 +101,9 @@ fn date(params: &mut CertificateParams, end: Duration) -> i64 {
     let epoch = rcgen::date_time_ymd(1970, 1, 1);
     (params.not_before, params.not_after) = (epoch + now() - BACKDATED, epoch + end);
     params.not_after.unix_timestamp()
+}
+
+/// On P-256: the library's default, P-384, makes each handshake several times as dear.
+pub(super) fn new_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
 }

@@ -61,7 +61,7 @@ fn authority(secret: &str) -> Result<Authority, rcgen::Error> {
 fn member(
     authority: &Authority,
 ) -> Result<(CertificateDer<'static>, PrivateKeyDer<'static>), rcgen::Error> {
-    let key = KeyPair::generate()?;
+    let key = issue::new_key()?;
     let certificate =
         CertificateParams::new([MEMBER_NAME.to_owned()])?.signed_by(&key, authority)?;
     Ok((certificate.into(), PrivateKeyDer::Pkcs8(key.serialize_der().into())))
