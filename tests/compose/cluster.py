@@ -98,11 +98,11 @@ def is_replaced_in_turn() -> str:
     return load.verdict()
 
 
-def can_be_drilled() -> str:
+def can_be_drilled(*flags: str) -> str:
     """the drill takes the leader away, passes, and writes its page"""
     drill = Path("deploy/compose/drill").resolve()
     with tempfile.TemporaryDirectory() as folder:
-        said = run("env", f"--chdir={folder}", str(drill), "--html=drill.html")
+        said = run("env", f"--chdir={folder}", str(drill), "--html=drill.html", *flags)
         assert "<html" in (Path(folder) / "drill.html").read_text(encoding="utf-8")
     assert "noticed; heal it" in said, said[-2000:]
     return said.splitlines()[-1]

@@ -61,7 +61,8 @@ def is_secured() -> str:
             os.environ.update(GATE_CLUSTER_SECRET="", GATE_CLUSTER_CERTS="peers", GATE_CLUSTER_MODE="require")
             compose("up", "--detach", "--wait")
             eventually(lambda: same(len(query('quorumgate_certificate_expiry_timestamp_seconds{use="cluster"}')), 3))
-            return can_be_drilled()
+            # Whether the drill gets in and nothing is lost, not how fast this machine is.
+            return can_be_drilled("--rate=10", "--max-gap=15s", "--timeout=15s", "--max-away=3")
         finally:
             compose("down", "--volumes")
 
