@@ -23,6 +23,8 @@ class Place:
         apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
         container = {"name": "jobs", "image": "debian", "command": ["sleep", "infinity"]}
         about = {"name": "jobs", "namespace": namespace}
+        # The set-up before may have left one, with names of its own.
+        self.kubectl("delete pod jobs --ignore-not-found --grace-period=1")
         # A pod is refused until its namespace has an account.
         pod = {"apiVersion": "v1", "kind": "Pod", "metadata": about, "spec": {"containers": [container]}}
         eventually(lambda: apply(pod))
