@@ -53,7 +53,7 @@ pub(super) fn kinds() -> Result<(), Failed> {
         same(&Kind::from_name(&format!("w{number}")), &Some(kind))?;
         same(&Kind::from_name(kind.name()), &Some(kind))?;
     }
-    same(&Kind::from_name("W9"), &None)
+    same(&Kind::from_name("W0"), &None)
 }
 
 /// Performs an action at a server that gives one answer, whatever is asked.
