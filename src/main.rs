@@ -11,7 +11,7 @@ use quorumgate::completion;
 use quorumgate::config::Config;
 use quorumgate::ctl::{self, Answer};
 use quorumgate::drill;
-use quorumgate::server::{Error, Server};
+use quorumgate::server::{self, Error, Server};
 use quorumgate::service_manager::{self, READY, STOPPING};
 use quorumgate::signals;
 use quorumgate::telemetry::{self, LogConfig, LogFormat, LogLevel};
@@ -59,7 +59,7 @@ fn begin() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    telemetry::init_with_traces(&config.log);
+    server::start_telemetry(&config.log);
     telemetry::install_panic_hook(quorumgate::storage_tolerates_panics);
     let begun = quorumgate::trials::begin().map_err(|unknown| {
         tracing::error!(err = unknown, "quorumgate cannot start");

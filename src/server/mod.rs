@@ -3,6 +3,7 @@
 mod audit;
 mod inherited;
 mod listen;
+mod telemetry;
 
 use std::fs::Permissions;
 use std::future::Future;
@@ -19,6 +20,7 @@ use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
 use self::listen::{Listeners, bind};
+pub use self::telemetry::start_telemetry;
 use crate::clock::{Clock, UnixNanos};
 use crate::config::{
     ClusterConfig, Config, PushConfig, ReadConfig, SelfMetrics, StorageConfig, WebConfig,

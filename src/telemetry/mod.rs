@@ -14,7 +14,8 @@ pub(crate) mod trace;
 
 pub use audit::{AuditConfig, flush_audit_log};
 pub use build_info::BuildInfo;
-pub use log::{LogConfig, LogFormat, LogLevel, init, init_with_traces, settle};
+pub(crate) use log::init_with_traces;
+pub use log::{LogConfig, LogFormat, LogLevel, init, settle};
 pub use metrics::own_families;
 pub(crate) use metrics::{Handler, Metrics, Refusal, StateGauges, Trouble};
 pub use panic::install_panic_hook;

@@ -1,4 +1,4 @@
-//! TLS of the tools at the port for clients.
+//! TLS of the tools at the port for clients, and of traces on their way to a collector.
 
 use std::io;
 use std::path::Path;
@@ -70,6 +70,11 @@ impl ClientTls {
             }
         };
         Ok(ClientTls { config: Arc::new(config), server_name: flags.server_name.clone() })
+    }
+
+    /// For who makes the handshake by themselves.
+    pub(crate) fn into_config(self) -> ClientConfig {
+        Arc::unwrap_or_clone(self.config)
     }
 
     /// The handshake with `host`.

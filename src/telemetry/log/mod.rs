@@ -133,8 +133,8 @@ pub fn init(config: &LogConfig) {
 
 /// The same with traces, if the `OTEL_*` variables ask for them. Wrong ones do not keep a replica from
 /// starting: platforms set them for all that they run.
-pub fn init_with_traces(config: &LogConfig) {
-    match trace::start() {
+pub(crate) fn init_with_traces(config: &LogConfig, read_tls: trace::ReadTls) {
+    match trace::start(read_tls) {
         Ok(None) => init(config),
         Ok(Some((spans, to))) => {
             install(config, subscriber(config, || Lines).with(spans));

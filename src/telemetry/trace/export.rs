@@ -5,12 +5,17 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use opentelemetry::KeyValue;
-use opentelemetry_otlp::{Protocol, SpanExporter, WithExportConfig as _};
+use opentelemetry_http::hyper::HyperClient;
+use opentelemetry_otlp::{
+    Protocol, SpanExporter, WithExportConfig as _, WithHttpConfig as _, WithTonicConfig as _,
+};
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::error::OTelSdkError;
 use opentelemetry_sdk::resource::{EnvResourceDetector, TelemetryResourceDetector};
 use opentelemetry_sdk::trace::SpanExporter as _;
+use tonic::transport::Endpoint;
 
+use super::link::Link;
 use super::queue::Queue;
 use super::settings::Settings;
 use crate::telemetry::BuildInfo;
@@ -21,31 +26,33 @@ pub(super) static REPLICA: OnceLock<String> = OnceLock::new();
 /// A collector that fails is not complained of more often.
 const COMPLAINT_INTERVAL: Duration = Duration::from_mins(1);
 
-pub(super) fn start(settings: &Settings, queue: Arc<Queue>) -> Result<(), String> {
+pub(super) fn start(settings: &Settings, link: Link, queue: Arc<Queue>) -> Result<(), String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|err| err.to_string())?;
     let exporter = {
         let _entered = runtime.enter();
-        exporter(settings)?
+        exporter(settings, link.clone())?
     };
-    let work = run(exporter, settings.clone(), queue);
+    let work = run(exporter, settings.clone(), link, queue);
     let thread = std::thread::Builder::new().name("traces".to_owned());
     thread.spawn(move || runtime.block_on(work)).map(drop).map_err(|err| err.to_string())
 }
 
 /// It reads the variables with headers by itself.
-fn exporter(settings: &Settings) -> Result<SpanExporter, String> {
-    let (builder, endpoint) = (SpanExporter::builder(), settings.endpoint.to_string());
+fn exporter(settings: &Settings, link: Link) -> Result<SpanExporter, String> {
+    let (builder, endpoint) = (SpanExporter::builder(), settings.endpoint.clone());
     let built = if settings.protocol == Protocol::Grpc {
-        builder.with_tonic().with_endpoint(endpoint).with_timeout(settings.timeout).build()
+        let channel = Endpoint::from(endpoint).connect_with_connector_lazy(link);
+        builder.with_tonic().with_channel(channel).with_timeout(settings.timeout).build()
     } else {
-        let builder = builder.with_http().with_protocol(settings.protocol);
-        builder.with_endpoint(endpoint).with_timeout(settings.timeout).build()
+        let client = HyperClient::new(link, settings.timeout, None);
+        let builder = builder.with_http().with_http_client(client).with_protocol(settings.protocol);
+        builder.with_endpoint(endpoint.to_string()).with_timeout(settings.timeout).build()
     };
     built.map_err(|err| err.to_string())
 }
 
-async fn run(mut exporter: SpanExporter, settings: Settings, queue: Arc<Queue>) {
+async fn run(mut exporter: SpanExporter, settings: Settings, link: Link, queue: Arc<Queue>) {
     let (mut named, mut complained) = (false, None::<Instant>);
     loop {
         let batch = queue.take(settings.delay).await;
@@ -60,6 +67,7 @@ async fn run(mut exporter: SpanExporter, settings: Settings, queue: Arc<Queue>) 
             && complained.is_none_or(|at| at.elapsed() >= COMPLAINT_INTERVAL)
         {
             complained = Some(Instant::now());
+            let err = link.failure().unwrap_or_else(|| err.to_string());
             tracing::warn!(to = %settings, %err, "the collector does not take spans, so they are dropped");
         }
         queue.settle(sent.is_ok());

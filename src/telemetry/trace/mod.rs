@@ -7,6 +7,7 @@
 mod context;
 mod export;
 pub(crate) mod key;
+mod link;
 mod queue;
 mod settings;
 mod span;
@@ -22,6 +23,8 @@ use tracing_subscriber::filter::Targets;
 use tracing_subscriber::registry::LookupSpan;
 
 pub(crate) use context::Context;
+use link::Link;
+pub(super) use link::ReadTls;
 pub(super) use queue::Counts;
 use queue::{Intake, Queue};
 use settings::{Sampling, Settings};
@@ -38,14 +41,14 @@ struct Traces {
 }
 
 /// Starts the export if the environment asks for it; the layer that feeds it, and what is to be logged.
-pub(super) fn start<S>() -> Result<Option<(impl Layer<S>, String)>, String>
+pub(super) fn start<S>(read_tls: ReadTls) -> Result<Option<(impl Layer<S>, String)>, String>
 where
     S: tracing::Subscriber + for<'a> LookupSpan<'a>,
 {
     let variable = |name: &str| Some(std::env::var_os(name)?.to_string_lossy().into_owned());
     let Some(settings) = Settings::read(&variable)? else { return Ok(None) };
     let queue = Arc::new(Queue::new(settings.queue_len, settings.batch_len));
-    export::start(&settings, Arc::clone(&queue))?;
+    export::start(&settings, Link::new(&settings, read_tls), Arc::clone(&queue))?;
     let provider = SdkTracerProvider::builder()
         // The operator's sampler is asked before there is a span, since making one is what costs.
         .with_sampler(Sampler::AlwaysOn)

@@ -19,6 +19,8 @@ use crate::limits::{BATCH_MUTATIONS_MAX, SPANS_QUEUED_MAX};
 #[derive(Debug, Clone)]
 pub(super) struct Settings {
     pub(super) endpoint: Uri,
+    /// With `https://`.
+    pub(super) tls: Option<TlsFiles>,
     pub(super) protocol: Protocol,
     pub(super) service: Option<String>,
     pub(super) sampling: Sampling,
@@ -29,6 +31,14 @@ pub(super) struct Settings {
     pub(super) queue_len: usize,
     pub(super) batch_len: usize,
     pub(super) links_max: u32,
+}
+
+/// Whom to trust and what to show on the way to the collector; empty: not given.
+#[derive(Debug, Clone)]
+pub(crate) struct TlsFiles {
+    pub(crate) ca: String,
+    pub(crate) cert: String,
+    pub(crate) key: String,
 }
 
 /// Which requests are traced.
@@ -68,8 +78,10 @@ impl Settings {
         let spans = |name, default| all.number(name, default, 1..=SPANS_QUEUED_MAX);
         let queue_len = spans("OTEL_BSP_MAX_QUEUE_SIZE", 2048)?;
         let links = u32::try_from(BATCH_MUTATIONS_MAX).unwrap_or(u32::MAX);
+        let endpoint = all.endpoint(protocol)?;
         Ok(Some(Settings {
-            endpoint: all.endpoint(protocol)?,
+            tls: (endpoint.scheme_str() == Some("https")).then(|| all.tls_files()).transpose()?,
+            endpoint,
             protocol,
             service: all.get("OTEL_SERVICE_NAME"),
             sampling: all.sampling()?,
@@ -86,10 +98,11 @@ impl Settings {
 impl Display for Settings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let host = self.endpoint.authority().map_or("", |host| host.as_str());
+        let scheme = self.endpoint.scheme_str().unwrap_or_default();
         if self.protocol == Protocol::Grpc {
-            return write!(f, "{host} by gRPC");
+            return write!(f, "{scheme}://{host} by gRPC");
         }
-        write!(f, "http://{host}{}", self.endpoint.path())
+        write!(f, "{scheme}://{host}{}", self.endpoint.path())
     }
 }
 
@@ -154,13 +167,23 @@ impl Variables<'_> {
         Ok(Sampling { parent_based, ratio: ratio.map_or_else(given, Ok)? })
     }
 
+    fn tls_files(&self) -> Result<TlsFiles, String> {
+        let names = ["CERTIFICATE", "CLIENT_CERTIFICATE", "CLIENT_KEY"].map(|what| self.otlp(what));
+        let [ca, cert, key] = names.each_ref().map(|name| self.get(name).unwrap_or_default());
+        if cert.is_empty() != key.is_empty() {
+            return Err(format!("{} and {} need each other", names[1], names[2]));
+        }
+        Ok(TlsFiles { ca, cert, key })
+    }
+
     /// Errors do not repeat it: it may have a password.
     fn endpoint(&self, protocol: Protocol) -> Result<Uri, String> {
         let name = self.otlp("ENDPOINT");
         let mut url = self.get(&name).unwrap_or_default();
         if protocol == Protocol::Grpc {
-            if !url.contains("://") && self.is_true(&self.otlp("INSECURE")) {
-                url.insert_str(0, "http://");
+            if !url.contains("://") {
+                let plain = self.is_true(&self.otlp("INSECURE"));
+                url.insert_str(0, if plain { "http://" } else { "https://" });
             }
         } else if !name.contains("TRACES") {
             url = format!("{}/v1/traces", url.trim_end_matches('/'));
@@ -169,16 +192,15 @@ impl Variables<'_> {
         let (host, authority) = (url.host().unwrap_or_default(), url.authority());
         let authority = authority.map_or("", |authority| authority.as_str());
         match url.scheme_str() {
-            Some("https") => Err(format!(
-                "{name} asks for TLS, which is not supported: name a collector nearby with http://"
-            )),
             _ if authority.contains('@') => {
                 Err(format!("{name} has credentials: they belong in OTEL_EXPORTER_OTLP_HEADERS"))
             }
-            Some("http") if !host.is_empty() && (authority == host || url.port().is_some()) => {
+            Some("http" | "https")
+                if !host.is_empty() && (authority == host || url.port().is_some()) =>
+            {
                 Ok(url)
             }
-            _ => Err(format!("{name} is not of the form http://host:port")),
+            _ => Err(format!("{name} is not of the form http://host:port or https://host:port")),
         }
     }
 }

@@ -20,11 +20,16 @@ fn variables_say_whether_and_where_spans_go() {
         ("", Some("http://c:1/v1/traces")),
         ("EXPORTER_OTLP_ENDPOINT=http://[::1]/a/", Some("http://[::1]/a/v1/traces")),
         ("EXPORTER_OTLP_TRACES_ENDPOINT=http://t:2/in?secret", Some("http://t:2/in")),
-        ("EXPORTER_OTLP_PROTOCOL=odd EXPORTER_OTLP_TRACES_PROTOCOL=GRPC", Some("c:1 by gRPC")),
+        (
+            "EXPORTER_OTLP_PROTOCOL=odd EXPORTER_OTLP_TRACES_PROTOCOL=GRPC",
+            Some("http://c:1 by gRPC"),
+        ),
         (
             "EXPORTER_OTLP_PROTOCOL=grpc EXPORTER_OTLP_ENDPOINT=c:2 EXPORTER_OTLP_INSECURE=true",
-            Some("c:2 by gRPC"),
+            Some("http://c:2 by gRPC"),
         ),
+        ("EXPORTER_OTLP_PROTOCOL=grpc EXPORTER_OTLP_ENDPOINT=c:2", Some("https://c:2 by gRPC")),
+        ("EXPORTER_OTLP_ENDPOINT=https://c", Some("https://c/v1/traces")),
         ("EXPORTER_OTLP_ENDPOINT=", None),
         ("SDK_DISABLED=True", None),
         ("TRACES_EXPORTER=none", None),
@@ -38,10 +43,10 @@ fn variables_say_whether_and_where_spans_go() {
 fn a_wrong_variable_is_named() {
     for wrong in [
         "EXPORTER_OTLP_ENDPOINT=c:1",
-        "EXPORTER_OTLP_ENDPOINT=c:1 EXPORTER_OTLP_PROTOCOL=grpc",
         "EXPORTER_OTLP_ENDPOINT=http://c:99999",
         "EXPORTER_OTLP_ENDPOINT=http://me:secret@c:1",
-        "EXPORTER_OTLP_TRACES_ENDPOINT=https://c",
+        "EXPORTER_OTLP_TRACES_ENDPOINT=ftp://c",
+        "EXPORTER_OTLP_CLIENT_CERTIFICATE=a EXPORTER_OTLP_ENDPOINT=https://c",
         "EXPORTER_OTLP_PROTOCOL=http/json",
         "EXPORTER_OTLP_TIMEOUT=10s",
         "TRACES_EXPORTER=zipkin",

@@ -24,7 +24,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
     (
         "telemetry",
         &["limits", "pb", "clock", "exposition"],
-        &["tracing", "prost", "tokio", "opentelemetry"],
+        &["tracing", "prost", "tokio", "opentelemetry", "hyper", "hyper_util", "tonic"],
     ),
     (
         "raft",

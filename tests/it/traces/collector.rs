@@ -15,8 +15,9 @@ use opentelemetry_proto::tonic::collector::trace::v1::{
 use opentelemetry_proto::tonic::common::v1::{KeyValue, any_value};
 use opentelemetry_proto::tonic::trace::v1 as otlp;
 use prost::Message as _;
-use tokio::net::TcpSocket;
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::runtime::Runtime;
+use tokio_rustls::TlsAcceptor;
 use tonic::transport::server::TcpIncoming;
 
 use crate::harness::process::PATIENCE;
@@ -158,6 +159,26 @@ impl Collector {
         let mut builder = tokio::runtime::Builder::new_multi_thread();
         let runtime = builder.worker_threads(1).enable_all().build().unwrap();
         Collector { protocol, url, socket: Some(socket), receiver: Receiver::default(), runtime }
+    }
+
+    /// Reached over TLS; as real ones do, it takes gRPC only where the handshake has agreed on HTTP/2.
+    pub(super) fn behind_tls(mut self, mut config: rustls::ServerConfig) -> Collector {
+        config.alpn_protocols = vec!["h2".into(), "http/1.1".into()];
+        let (acceptor, grpc) = (TlsAcceptor::from(Arc::new(config)), self.protocol == GRPC);
+        let listener = self.runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
+        let plain = self.url.replace("http://", "");
+        self.url = format!("https://{}", listener.local_addr().unwrap());
+        self.runtime.spawn(async move {
+            while let Ok((client, _)) = listener.accept().await {
+                let Ok(mut client) = acceptor.accept(client).await else { continue };
+                assert_eq!(client.get_ref().1.alpn_protocol() == Some(b"h2"), grpc);
+                let mut plain = TcpStream::connect(&plain).await.unwrap();
+                tokio::spawn(async move {
+                    tokio::io::copy_bidirectional(&mut client, &mut plain).await
+                });
+            }
+        });
+        self
     }
 
     /// From now on it is there, and in this mood.

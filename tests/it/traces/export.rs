@@ -12,7 +12,7 @@ const SPANS: u32 = 10;
 /// A push with a timestamp, which is refused and logged.
 const REFUSED: &str = "a 1 5\n";
 
-fn gate(variables: &[(&str, &str)]) -> Server {
+pub(super) fn gate(variables: &[(&str, &str)]) -> Server {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::gate_with(folder.path(), &[], variables).keeping(folder);
     // From here on there is a leader, for whom no span waits.
@@ -36,6 +36,7 @@ fn both_protocols_heed_the_variables_and_send_the_rest_at_the_end() {
         let mut server = gate(&collector.variables(&[
             ("OTEL_BSP_SCHEDULE_DELAY", "3600000"),
             ("OTEL_EXPORTER_OTLP_HEADERS", "x-tenant=a%20b"),
+            ("OTEL_EXPORTER_OTLP_COMPRESSION", "gzip"),
             ("OTEL_SERVICE_NAME", "gateway"),
             ("OTEL_RESOURCE_ATTRIBUTES", "service.name=other,service.instance.id=pod-0"),
         ]));

@@ -4,6 +4,7 @@ mod cluster;
 mod collector;
 mod discretion;
 mod export;
+mod tls;
 
 use std::net::SocketAddr;
 

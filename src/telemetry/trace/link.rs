@@ -1,0 +1,93 @@
+//! Connections to the collector for both protocols, plain or with TLS.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use http::Uri;
+use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
+use hyper_util::rt::TokioIo;
+use opentelemetry_otlp::Protocol;
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio_rustls::TlsConnector;
+use tower::{BoxError, Service, ServiceExt as _};
+
+use super::settings::{Settings, TlsFiles};
+
+/// Reads certificates. It is handed in because `tls` counts its own work, and so stands above this layer.
+pub(crate) type ReadTls = fn(&TlsFiles) -> Result<ClientConfig, String>;
+
+pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+
+impl Connection for Box<dyn Stream> {
+    fn connected(&self) -> Connected {
+        Connected::new()
+    }
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Link {
+    tls: Option<TlsFiles>,
+    read_tls: ReadTls,
+    alpn: &'static str,
+    timeout: Duration,
+    failure: Arc<Mutex<Option<String>>>,
+}
+
+impl Link {
+    pub(super) fn new(settings: &Settings, read_tls: ReadTls) -> Link {
+        Link {
+            tls: settings.tls.clone(),
+            read_tls,
+            alpn: if settings.protocol == Protocol::Grpc { "h2" } else { "http/1.1" },
+            timeout: settings.timeout,
+            failure: Arc::default(),
+        }
+    }
+
+    /// Why the last try to connect failed, if it did: the exporter's errors leave that out.
+    pub(super) fn failure(&self) -> Option<String> {
+        self.failure.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    async fn connect(&self, to: Uri) -> Result<Box<dyn Stream>, BoxError> {
+        let host = to.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
+        let mut tcp = HttpConnector::new();
+        tcp.enforce_http(false);
+        tcp.set_nodelay(true);
+        let stream = tcp.oneshot(to).await?.into_inner();
+        let Some(files) = &self.tls else { return Ok(Box::new(stream)) };
+        // Anew for each connection, so that renewed files need no restart.
+        let mut config = (self.read_tls)(files)?;
+        config.alpn_protocols = vec![self.alpn.into()];
+        let name = ServerName::try_from(host)?;
+        Ok(Box::new(TlsConnector::from(Arc::new(config)).connect(name, stream).await?))
+    }
+}
+
+impl Service<Uri> for Link {
+    type Response = TokioIo<Box<dyn Stream>>;
+    type Error = BoxError;
+    type Future = BoxFuture<'static, Result<Self::Response, BoxError>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), BoxError>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, to: Uri) -> Self::Future {
+        let link = self.clone();
+        Box::pin(async move {
+            // A channel of gRPC would wait for the same silent handshake with every later batch.
+            let made = tokio::time::timeout(link.timeout, link.connect(to)).await;
+            let made = made.unwrap_or_else(|_| Err("no connection in time".into()));
+            *link.failure.lock().unwrap_or_else(PoisonError::into_inner) =
+                made.as_ref().err().map(|err| err.source().unwrap_or(&**err).to_string());
+            made.map(TokioIo::new)
+        })
+    }
+}

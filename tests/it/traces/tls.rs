@@ -1,0 +1,59 @@
+//! A collector that is reached over TLS and asks for a client certificate.
+
+use std::sync::Arc;
+
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::server::WebPkiClientVerifier;
+use rustls::{RootCertStore, ServerConfig};
+
+use super::collector::{Collector, GRPC, HTTP};
+use super::export::gate;
+use super::{PUSH, push, trace};
+use crate::certs::Authority;
+
+#[expect(deprecated, reason = "the one provider that is built")]
+fn collector(protocol: &'static str, ca: &Authority, name: &str) -> Collector {
+    let der = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
+    let mut roots = RootCertStore::empty();
+    roots.add(der(&ca.pem())).unwrap();
+    let own = ca.issue(&[name]);
+    let key = PrivateKeyDer::from_pem_slice(own.key.as_bytes()).unwrap();
+    let config = ServerConfig::builder()
+        .with_client_cert_verifier(WebPkiClientVerifier::builder(Arc::new(roots)).build().unwrap())
+        .with_single_cert(vec![der(&own.cert)], key);
+    Collector::start(protocol).behind_tls(config.unwrap())
+}
+
+#[test]
+fn spans_go_only_to_a_collector_that_is_trusted_and_new_files_need_no_restart() {
+    for protocol in [GRPC, HTTP] {
+        let (ca, folder) = (Authority::new("ours"), tempfile::tempdir().unwrap());
+        let write = |name: &str, pem: &str| {
+            let path = folder.path().join(name);
+            std::fs::write(&path, pem).unwrap();
+            path.display().to_string()
+        };
+        let client = ca.issue(&["gateway"]);
+        let files = [
+            ("OTEL_EXPORTER_OTLP_CERTIFICATE", &*write("ca", &Authority::new("other").pem())),
+            ("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE", &*write("cert", &client.cert)),
+            ("OTEL_EXPORTER_OTLP_TRACES_CLIENT_KEY", &*write("key", &client.key)),
+        ];
+        let refused = |collector: &Collector, why: &str| {
+            let server = gate(&collector.variables(&files));
+            push(server.addr(), &trace(1), true);
+            server.until_said(why);
+            assert!(collector.all(|_| true).is_empty());
+            server
+        };
+
+        let right = collector(protocol, &ca, "127.0.0.1");
+        let server = refused(&right, "UnknownIssuer");
+        write("ca", &ca.pem());
+        push(server.addr(), &trace(2), true);
+        right.until(PUSH, |span| span.trace == trace(2));
+
+        refused(&collector(protocol, &ca, "elsewhere"), "only valid for elsewhere");
+    }
+}
