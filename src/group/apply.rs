@@ -126,7 +126,8 @@ impl GroupStore {
     ) -> Outcome {
         let note = |group: &mut Group| {
             let now = terms.agreed_at.unwrap_or(terms.at);
-            group.deadlines = group.deadlines().after_failure(schedule, now).kept();
+            let has_delivered = group.times.succeeded.is_some();
+            group.deadlines = group.deadlines().after_failure(schedule, now, has_delivered).kept();
             group.failure = Some(kept_reason(&reason));
         };
         if let Some(old) = self.groups.get(key).cloned() {

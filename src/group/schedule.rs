@@ -48,7 +48,20 @@ pub struct Expected {
 
 impl Deadlines {
     /// After a refused push: a job that fails is not forgotten, and has not delivered either.
-    pub(crate) fn after_failure(self, schedule: &Schedule, now: UnixNanos) -> Deadlines {
+    /// Its own time to live must not cost what an earlier push `has_delivered`.
+    pub(crate) fn after_failure(
+        self,
+        schedule: &Schedule,
+        now: UnixNanos,
+        has_delivered: bool,
+    ) -> Deadlines {
+        let asked = self.renewed(schedule, now);
+        let unasked = self.renewed(&Schedule { ttl: None, ..*schedule }, now);
+        let end = |deadlines: Deadlines| deadlines.expires_at.map_or(i64::MAX, |at| at.0);
+        if has_delivered && end(asked) < end(unasked) { unasked } else { asked }
+    }
+
+    fn renewed(self, schedule: &Schedule, now: UnixNanos) -> Deadlines {
         let ttl = schedule.ttl.or(self.ttl);
         let lasts = Some(ttl.unwrap_or(schedule.ttl_by_rule)).filter(|lasts| !lasts.is_zero());
         // A rule that the job may not know of must not end its alert before that has begun.
@@ -60,7 +73,7 @@ impl Deadlines {
         let every = schedule.expect_every.or_else(|| Some(self.expected?.every));
         let expected = |every| Expected { every, by: now.plus(every), overdue: false };
         let expected = every.filter(|every| !every.is_zero()).map(expected);
-        Deadlines { expected, ..self }.after_failure(schedule, now)
+        Deadlines { expected, ..self }.renewed(schedule, now)
     }
 
     /// When something is to happen to the group next.

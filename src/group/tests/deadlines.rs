@@ -44,6 +44,22 @@ fn every_push_renews_and_what_a_client_asked_for_goes_before_rules() {
 }
 
 #[test]
+fn a_refused_push_cannot_shorten_the_life_of_what_was_taken() {
+    let (mut fixture, refused) = (Fixture::new(), "refused 1 5\n");
+    for (body, seconds, expires) in [
+        (refused, 10, Some(11)),
+        ("a 1\n", 0, None),
+        (refused, 1, None),
+        ("a 1\n", 100, Some(104)),
+        (refused, 1, Some(105)),
+        (refused, 200, Some(206)),
+    ] {
+        fixture.apply(put("j", body).scheduled(ttl(seconds)));
+        assert_eq!(fixture.store.next_deadline().map(|at| at.0 / SECOND), expires);
+    }
+}
+
+#[test]
 fn a_rule_counts_from_when_an_expected_push_is_due() {
     let schedule = Schedule { expect_every: every(100).expect_every, ..rule(10) };
     let mut fixture = Fixture::with([put("j", "a 1\n").scheduled(schedule), expire(110)]);

@@ -78,7 +78,8 @@ impl Model {
         let fail = |model: &mut Model, key, reason| {
             let outcome = model.fail(batch, key, reason);
             if let Some(group) = model.groups.get_mut(key) {
-                group.deadlines = group.deadlines.after_failure(&schedule, now);
+                group.deadlines =
+                    group.deadlines.after_failure(&schedule, now, group.succeeded != 0);
             }
             outcome
         };
