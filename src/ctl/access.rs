@@ -11,6 +11,7 @@ use super::container::Served;
 use super::credentials::{Credentials, Environment, PASSWORD, TOKEN};
 use super::endpoint::{Endpoint, Scheme};
 use crate::limits::SECRET_BYTES_MAX;
+use crate::reload::text_of;
 use crate::tls::client::{ClientFlags, ClientTls};
 use crate::tls::peers::Proof;
 
@@ -115,11 +116,14 @@ pub(super) fn line_of(file: &str) -> Result<String, String> {
 
 /// The only line of a file or a pipe, without what editors put around it.
 pub(super) fn line(source: impl Read, name: &str) -> Result<String, String> {
-    let mut text = String::new();
+    let mut bytes = Vec::new();
     let mut source = source.take(SECRET_BYTES_MAX + 1);
-    source.read_to_string(&mut text).map_err(|err| format!("{name}: {err}"))?;
-    match text.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']) {
-        _ if source.limit() == 0 => Err(format!("{name} has more than {SECRET_BYTES_MAX} bytes")),
+    source.read_to_end(&mut bytes).map_err(|err| format!("{name}: {err}"))?;
+    if source.limit() == 0 {
+        return Err(format!("{name} has more than {SECRET_BYTES_MAX} bytes"));
+    }
+    let text = text_of(&bytes).map_err(|why| format!("{name}: {why}"))?;
+    match text.trim_end_matches(['\r', '\n']) {
         "" => Err(format!("{name} is empty")),
         lines if lines.contains('\n') => Err(format!("{name} has more than one line")),
         line => Ok(line.to_owned()),
@@ -129,6 +133,13 @@ pub(super) fn line(source: impl Read, name: &str) -> Result<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_secret_is_read_as_editors_and_powershell_save_it() {
+        for saved in [&b"ab\n"[..], b"\xef\xbb\xbfab\r\n", b"\xff\xfea\0b\0\r\0\n\0"] {
+            assert_eq!(line(saved, "file").as_deref(), Ok("ab"));
+        }
+    }
 
     #[test]
     fn a_token_leaves_the_machine_unencrypted_only_when_that_is_written_out() {

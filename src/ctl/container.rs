@@ -73,7 +73,7 @@ impl Served {
     pub(super) fn certificate(&self) -> Result<Option<CertificateDer<'static>>, String> {
         let Some(path) = &self.web_file else { return Ok(None) };
         let mut sources = Sources::default();
-        let given = sources.yaml::<WebFile>(path)?.tls_server_config.unwrap_or_default();
+        let given = sources.first_yaml::<WebFile>(path)?.tls_server_config.unwrap_or_default();
         let chain =
             match [given.cert_file, given.cert].map(|text| text.filter(|text| !text.is_empty())) {
                 [Some(file), _] => {

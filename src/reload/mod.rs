@@ -14,7 +14,7 @@ mod yaml;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use follower::{Event, Follower};
-pub(crate) use sources::Sources;
+pub(crate) use sources::{Sources, text_of};
 
 use crate::limits::{RELOAD_DOUBT, RELOAD_INTERVAL};
 use crate::telemetry::Metrics;

@@ -71,21 +71,18 @@ impl Sources {
 
     /// A file's text with plain line ends, also of one that was written on Windows.
     pub(crate) fn text(&mut self, path: &Path) -> Result<String, String> {
-        let text = match self.bytes(path)?.as_slice() {
-            [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-            [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-            [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8(rest.to_vec()).ok(),
-        };
-        // A crash leaves zeros where blocks were not written, and YAML would end at the first.
-        let text = text.filter(|text| !text.contains('\0'));
-        let text =
-            text.ok_or_else(|| format!("{}: not text in UTF-8 or UTF-16", path.display()))?;
-        Ok(text.replace("\r\n", "\n"))
+        text_of(&self.bytes(path)?).map_err(|why| format!("{}: {why}", path.display()))
     }
 
-    /// The first document of a file; one without content is an empty mapping.
+    /// A file of one document; one without content is an empty mapping.
     pub(crate) fn yaml<T: DeserializeOwned>(&mut self, path: &Path) -> Result<T, String> {
         super::yaml::parse(&self.text(path)?)
+            .map_err(|error| format!("{}: {error}", path.display()))
+    }
+
+    /// The same as Prometheus and its kin read it, who do not look at what follows the first document.
+    pub(crate) fn first_yaml<T: DeserializeOwned>(&mut self, path: &Path) -> Result<T, String> {
+        super::yaml::parse(super::yaml::first_document(&self.text(path)?))
             .map_err(|error| format!("{}: {error}", path.display()))
     }
 
@@ -128,6 +125,18 @@ fn read_bounded(path: &Path) -> io::Result<Vec<u8>> {
         return Err(io::Error::other(format!("longer than {CONFIG_FILE_BYTES_MAX} bytes")));
     }
     Ok(content)
+}
+
+/// Text as editors save it, with plain line ends.
+pub(crate) fn text_of(bytes: &[u8]) -> Result<String, &'static str> {
+    let text = match bytes {
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8(rest.to_vec()).ok(),
+    };
+    // A crash leaves zeros where blocks were not written, and YAML would end at the first.
+    let text = text.filter(|text| !text.contains('\0'));
+    Ok(text.ok_or("not text in UTF-8 or UTF-16")?.replace("\r\n", "\n"))
 }
 
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<String> {

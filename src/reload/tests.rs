@@ -100,9 +100,12 @@ fn text_is_read_as_editors_write_it_and_within_a_bound() {
 #[test]
 fn errors_of_yaml_name_the_line_and_no_value() {
     let parse = yaml::parse::<BTreeMap<String, Vec<bool>>>;
-    for empty in ["", "# a\n", "---\n", "{}\n---\n]["] {
+    for empty in ["", "# a\n", "---\n", "{}\n...\n--- # a\n"] {
         assert_eq!(parse(empty), Ok(BTreeMap::new()), "{empty:?}");
     }
+    let two = "{}\n---\n][";
+    assert_eq!(parse(two).unwrap_err(), "line 3: a second document; the file must be one");
+    assert_eq!(parse(yaml::first_document(two)), Ok(BTreeMap::new()));
     for bad in ["hunter2", "[hunter2]", "*hunter2", "hunter2: c", "[!hunter2 x]", "{hunter2}"] {
         let error = parse(&format!("a: []\nb: {bad}\n")).unwrap_err();
         assert!(error.starts_with("line 2, at `b`: ") && !error.contains("hunter2"), "{error}");

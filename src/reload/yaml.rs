@@ -7,7 +7,14 @@ use serde_saphyr::Error;
 const KEY_BYTES_SHOWN: usize = 30;
 
 pub(super) fn parse<T: DeserializeOwned>(text: &str) -> Result<T, String> {
-    let document = serde_saphyr::from_str::<Option<T>>(first_document(text));
+    let first = first_document(text);
+    let is_blank =
+        |line: &str| matches!(line.split('#').next().map(str::trim), Some("" | "---" | "..."));
+    let mut rest = (1..).zip(text.lines()).skip(first.lines().count());
+    if let Some((line, _)) = rest.find(|(_, content)| !is_blank(content)) {
+        return Err(format!("line {line}: a second document; the file must be one"));
+    }
+    let document = serde_saphyr::from_str::<Option<T>>(first);
     let value = document.and_then(|value| value.map_or_else(|| serde_saphyr::from_str("{}"), Ok));
     value.map_err(|error| {
         let what = describe(&error);
@@ -22,8 +29,7 @@ pub(super) fn parse<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     })
 }
 
-/// Prometheus and its kin do not look at what follows, not even whether it is YAML.
-fn first_document(text: &str) -> &str {
+pub(super) fn first_document(text: &str) -> &str {
     let (mut length, mut has_begun) = (0, false);
     for line in text.split_inclusive('\n') {
         if has_begun && matches!(line.split([' ', '\t', '\n']).next(), Some("---" | "...")) {

@@ -57,7 +57,7 @@ pub(super) struct WebFile {
 
 impl WebFile {
     pub(super) fn load(sources: &mut Sources, path: &Path) -> Result<WebFile, String> {
-        let written: Written = sources.yaml(path)?;
+        let written: Written = sources.first_yaml(path)?;
         let within = |section| move |why| format!("{}: {section}: {why}", path.display());
         let Http { http2, headers } = written.http_server_config.unwrap_or_default();
         let headers: Result<_, _> = headers.into_iter().flatten().map(header).collect();
