@@ -11,6 +11,7 @@ use tempfile::NamedTempFile;
 
 use super::flags::Flag;
 use super::invocation::Invocation;
+use super::target::{behind_links, folder_of, give_to_readers_of};
 use super::{Done, table};
 use crate::clock::{UnixNanos, rfc3339};
 use crate::tls::issue::{self, CA_DAYS, Holder, Issued};
@@ -86,12 +87,21 @@ pub(super) fn make(asked: &Invocation) -> Result<Done, String> {
     if let Some(there) = [&cert, &key].into_iter().find(|file| file.exists() && !asked.force) {
         return Err(format!("{} is there already; --force renews it", there.display()));
     }
-    if !ca.exists() && !ca_key.exists() {
+    // A link that leads nowhere may be to a CA on a volume that is not mounted.
+    if [&ca, &ca_key].iter().all(|file| file.symlink_metadata().is_err()) {
+        if cert.exists() || key.exists() {
+            return Err(format!(
+                "{} and its key are missing, and nobody would trust a new CA: bring them back to \
+                 renew {}, or take another folder",
+                ca.display(),
+                cert.display()
+            ));
+        }
         let authority = issue::authority().map_err(|err| err.to_string())?;
-        keep(&authority, folder, &ca, &ca_key).map_err(of_folder)?;
+        keep(&authority, &ca, &ca_key).map_err(of_folder)?;
     }
     let issued = issue::certificate(&ca, &ca_key, holder, days.unwrap_or(DAYS))?;
-    keep(&issued, folder, &cert, &key).and_then(|()| opened.sync_all()).map_err(of_folder)?;
+    keep(&issued, &cert, &key).map_err(of_folder)?;
     let [ca, cert, key] = [ca, cert, key].map(|path| path.display().to_string());
     let end = rfc3339(UnixNanos(issued.end.saturating_mul(1_000_000_000)));
     Ok(Done::well(if asked.json {
@@ -104,22 +114,21 @@ pub(super) fn make(asked: &Invocation) -> Result<Done, String> {
 }
 
 /// Neither file gets its name before both are written.
-fn keep(issued: &Issued, folder: &Path, cert: &Path, key: &Path) -> io::Result<()> {
-    let written = [
-        (written(folder, key, &issued.key, 0o600)?, key),
-        (written(folder, cert, &issued.cert, 0o644)?, cert),
-    ];
+fn keep(issued: &Issued, cert: &Path, key: &Path) -> io::Result<()> {
+    let (cert, key) = (&behind_links(cert)?, &behind_links(key)?);
+    let written =
+        [(written(key, &issued.key, 0o600)?, key), (written(cert, &issued.cert, 0o644)?, cert)];
     for (file, path) in written {
         file.persist(path)?;
     }
-    Ok(())
+    [cert, key].into_iter().try_for_each(|path| fs::File::open(folder_of(path))?.sync_all())
 }
 
 /// A file for the readers of the one that it is to replace, else with `mode`.
-fn written(folder: &Path, replaced: &Path, text: &str, mode: u32) -> io::Result<NamedTempFile> {
-    let mut file = NamedTempFile::new_in(folder)?;
+fn written(replaced: &Path, text: &str, mode: u32) -> io::Result<NamedTempFile> {
+    let mut file = NamedTempFile::new_in(folder_of(replaced))?;
     match fs::metadata(replaced) {
-        Ok(replaced) => super::target::give_to_readers_of(file.as_file(), &replaced)?,
+        Ok(replaced) => give_to_readers_of(file.as_file(), &replaced)?,
         Err(_) => file.as_file().set_permissions(Permissions::from_mode(mode))?,
     }
     file.write_all(text.as_bytes())?;

@@ -280,8 +280,9 @@ pub(crate) fn data(told: &Told) -> Result<Value, Failure> {
     let strange = |text: String| Failure::Refused { endpoint: told.endpoint.shown.clone(), text };
     if [StatusCode::NOT_FOUND, StatusCode::METHOD_NOT_ALLOWED].contains(&told.status) {
         return Err(strange(format!(
-            "answered {}: the URL lacks its route prefix, or this is no quorumgate; what an original \
-             Pushgateway has stored is in its --persistence.file, which `ctl snapshot restore` takes",
+            "answered {}: the URL lacks its route prefix, or this is no quorumgate or only its \
+             internal listener; what an original Pushgateway has stored is in its \
+             --persistence.file, which `ctl snapshot restore` takes",
             told.status
         )));
     }

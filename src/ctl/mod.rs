@@ -167,7 +167,9 @@ pub(crate) enum Failure {
     #[error("no cluster yet: {0}")]
     NoCluster(String),
     /// It may have been done.
-    #[error("{0}; it is unknown whether it was done: look at `quorumgate ctl status`")]
+    #[error(
+        "{0}; it is unknown whether it was done: look at `quorumgate ctl status`, for groups at `ctl group list`"
+    )]
     Unknown(String),
     /// A replica refused.
     #[error("{endpoint}: {text}")]

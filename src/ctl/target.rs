@@ -35,6 +35,9 @@ impl Target {
         }
         match fs::metadata(path) {
             Ok(found) if !found.is_file() => Ok(Target::Stream(path.to_path_buf())),
+            Ok(_) if crate::raft::offline::is_stored(&fs::canonicalize(path)?) => Err(
+                io::Error::other("it is a part of a replica's storage folder: name another file"),
+            ),
             Err(err) if err.kind() != io::ErrorKind::NotFound => Err(err),
             _ => behind_links(path).map(Target::File),
         }
@@ -55,7 +58,7 @@ fn output() -> io::Result<Metadata> {
 }
 
 /// The file that a link leads to, there or not: a link is to go on leading there.
-fn behind_links(path: &Path) -> io::Result<PathBuf> {
+pub(super) fn behind_links(path: &Path) -> io::Result<PathBuf> {
     let mut path = path.to_path_buf();
     for _ in 0..LINKS_MAX {
         let Ok(to) = fs::read_link(&path) else { return Ok(path) };
@@ -151,7 +154,7 @@ fn finished_name(name: &OsStr) -> Option<&OsStr> {
     process.bytes().all(|byte| byte.is_ascii_digit()).then_some(OsStr::new(finished))
 }
 
-fn folder_of(path: &Path) -> &Path {
+pub(super) fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."))
 }
 
@@ -191,6 +194,19 @@ mod tests {
         assert!(Target::of(&at("round")).is_err());
         for output in ["-", "/dev/stdout", "/proc/self/fd/1"] {
             assert_eq!(Target::of(Path::new(output)).unwrap(), Target::Output, "{output}");
+        }
+    }
+
+    #[test]
+    fn what_a_replica_has_stored_is_not_written_over() {
+        let folder = tempfile::tempdir().unwrap();
+        let at = |name: &str| folder.path().join(name);
+        fs::create_dir(at("raft-log")).unwrap();
+        for (name, is_taken) in
+            [("NOTES", true), ("IDENTITY", false), ("raft-log/1", false), ("backup", true)]
+        {
+            fs::write(at(name), "").unwrap();
+            assert_eq!(Target::of(&at(name)).is_ok(), is_taken, "{name}");
         }
     }
 

@@ -24,6 +24,14 @@ pub(super) const MOVING: &str = "MOVING";
 pub(super) const CONTENT: [&str; 8] =
     ["raft-log", "high-water", "state", "state-mark", "snapshots", "WITNESS", "NOTES", "IDENTITY"];
 
+/// Whether a replica needs this file. People keep backups in `snapshots`, where a foreign file does no harm.
+pub(crate) fn is_stored(file: &Path) -> bool {
+    file.ancestors().any(|part| {
+        CONTENT.iter().any(|name| *name != "snapshots" && part.ends_with(name))
+            && part.with_file_name("IDENTITY").exists()
+    })
+}
+
 /// Numbers that the folders for what is moved aside may have.
 const ASIDES_MAX: u32 = 10_000;
 

@@ -61,7 +61,7 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 pub(crate) use error::{Error, Kind};
-pub(crate) use folder::Folder;
+pub(crate) use folder::{Folder, is_stored};
 pub(crate) use identity::{Identity, NO_CLUSTER};
 pub(crate) use notes::{Claim, Notes};
 pub(crate) use panics::tolerating_panics;

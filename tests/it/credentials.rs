@@ -239,3 +239,20 @@ fn certificates_are_private_kept_and_good_for_curl() {
     std::fs::remove_file(ring.path("ca.key")).unwrap();
     ring.refuses("ctl certs .", "ca.key: No such file");
 }
+
+#[test]
+fn certs_follows_links_and_puts_no_new_ca_in_the_place_of_a_missing_one() {
+    let ring = Keyring::new();
+    ring.run("ctl certs vault").unwrap();
+    let link = |name| std::os::unix::fs::symlink(format!("vault/{name}"), ring.path(name)).unwrap();
+    let kept = || std::fs::read(ring.path("vault/cluster.key")).unwrap();
+    let before = kept();
+    ["cluster.crt", "cluster.key"].into_iter().for_each(link);
+    ring.refuses("ctl certs . --force", "bring them back");
+    assert_eq!(kept(), before);
+    ["ca.crt", "ca.key"].into_iter().for_each(link);
+    ring.run("ctl certs . --force").unwrap();
+    assert_ne!(kept(), before);
+    std::fs::remove_dir_all(ring.path("vault")).unwrap();
+    ring.refuses("ctl certs . --client a", "No such file");
+}

@@ -26,4 +26,4 @@ pub(crate) use sight::Sight;
 pub(crate) use snapshot::{Inspected, inherit, inspect, is_used, restore};
 pub(crate) use stored::Stored;
 
-pub(crate) use crate::storage::{SNAPSHOT_END_BYTES, drop_scratch, ends_snapshot};
+pub(crate) use crate::storage::{SNAPSHOT_END_BYTES, drop_scratch, ends_snapshot, is_stored};
