@@ -58,6 +58,7 @@ fn facts(running: &Running, failure: Option<&str>, lobby: &Lobby) -> Facts {
         None => (running.stall.lasts(), running.stall.is_slow()),
     };
     let stopped = metrics.running_state.as_ref().err().map(ToString::to_string);
+    let others = metrics.membership_config.membership().nodes().filter(|(id, _)| **id != me);
     Facts {
         now: running.time.clock.now(),
         failure: failure.map(str::to_owned).or(stopped),
@@ -72,6 +73,7 @@ fn facts(running: &Running, failure: Option<&str>, lobby: &Lobby) -> Facts {
         behind: running.staleness().filter(|_| !leads),
         room: room(running, &running.disk_space, &metrics),
         is_unaudited: audit::forbids_changes(),
+        refusing: others.filter_map(|(id, _)| Some((*id, running.watch.refuses(*id)?))).collect(),
         way_out: lobby.way_out.clone(),
     }
 }

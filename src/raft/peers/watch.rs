@@ -164,6 +164,13 @@ impl Watch {
         Some((said.plus(at.elapsed()), said.plus(asked.elapsed())))
     }
 
+    /// Why a member takes no pushes from clients, if it says so.
+    pub(in crate::raft) fn refuses(&self, node: u64) -> Option<&'static str> {
+        let told = self.report(node).ok()?;
+        let full = told.disk_full.then_some("its disk is nearly full");
+        full.or_else(|| told.unaudited.then_some("it cannot write its audit log"))
+    }
+
     /// Whether a member takes requests and has space on its disk.
     pub(in crate::raft) fn has_room(&self, node: u64) -> bool {
         self.report(node).is_ok_and(|told| told.ready && !told.disk_short && !told.unaudited)

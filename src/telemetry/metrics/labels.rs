@@ -178,6 +178,8 @@ pub(crate) enum Trouble {
     LeaderUnreachable,
     /// A voter does not follow; the others are enough.
     MemberDown,
+    /// Another member follows, but takes no pushes from clients.
+    MemberRefuses,
     /// It waits for a place in a cluster.
     NoCluster,
     /// Enough voters are there, and none leads.
@@ -195,13 +197,14 @@ pub(crate) enum Trouble {
 }
 
 impl Trouble {
-    pub(super) const ALL: [Trouble; 13] = [
+    pub(super) const ALL: [Trouble; 14] = [
         Trouble::Behind,
         Trouble::Disagrees,
         Trouble::DiskFull,
         Trouble::Failed,
         Trouble::LeaderUnreachable,
         Trouble::MemberDown,
+        Trouble::MemberRefuses,
         Trouble::NoCluster,
         Trouble::NoLeader,
         Trouble::NoQuorum,
@@ -220,6 +223,7 @@ impl Trouble {
             Trouble::Failed => "failed",
             Trouble::LeaderUnreachable => "leader_unreachable",
             Trouble::MemberDown => "member_down",
+            Trouble::MemberRefuses => "member_refuses",
             Trouble::NoCluster => "no_cluster",
             Trouble::NoLeader => "no_leader",
             Trouble::NoQuorum => "no_quorum",
@@ -238,6 +242,7 @@ impl Trouble {
                 | Trouble::Disagrees
                 | Trouble::DiskFull
                 | Trouble::MemberDown
+                | Trouble::MemberRefuses
                 | Trouble::Slow
         )
     }

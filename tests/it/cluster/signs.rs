@@ -230,6 +230,8 @@ fn who_cannot_write_a_required_audit_log_is_ready_only_if_nobody_else_takes_push
         until_troubled(&cluster, name, "unaudited", "critical");
         if *name == "g1" {
             until_all_say(&cluster, name, "cannot write its audit log");
+            until_troubled(&cluster, "g2", "member_refuses", "warning");
+            assert_eq!(ctl_status(&cluster, "g2", &["--check"]).0, Some(5));
             assert_eq!(ctl_status(&cluster, name, &[]).0, Some(3));
         }
     }

@@ -1,6 +1,6 @@
 //! What is wrong with a replica's place in its cluster, and what to do about it. Pure.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
@@ -78,6 +78,8 @@ pub(super) struct Facts {
     pub(super) room: Room,
     /// Whether changes are refused here because they cannot be recorded.
     pub(super) is_unaudited: bool,
+    /// The other members that take no pushes from clients, and why.
+    pub(super) refusing: BTreeMap<u64, &'static str>,
     /// What is left to do if no leader can come from the disks that there are; else empty.
     pub(super) way_out: String,
 }
@@ -137,6 +139,7 @@ pub(super) fn diagnose(facts: &Facts, patience: Duration) -> Vec<Finding> {
     found.extend(disagreement(facts));
     if !found.iter().any(|finding| finding.trouble.is_critical()) {
         found.extend(missing(facts));
+        found.extend(refusing(facts));
         found.extend(facts.is_slow.then(slow));
     }
     found
@@ -232,6 +235,16 @@ fn missing(facts: &Facts) -> Option<Finding> {
     let removal = gone.map(|gone| format!("`quorumgate ctl member remove {}`", gone.name));
     let remedy = remedy(facts, &removal.unwrap_or_default());
     Some(Finding::new(Trouble::MemberDown, text.join("; "), remedy))
+}
+
+/// Balancers pass them by, so who asks through one would never hear of them.
+fn refusing(facts: &Facts) -> Option<Finding> {
+    let told = |member: &MemberStatus| {
+        let why = facts.refusing.get(&member.id).filter(|_| member.follows)?;
+        Some(format!("{} takes no pushes: {why}", member.name))
+    };
+    let text = facts.members.iter().filter_map(told).collect::<Vec<_>>().join("; ");
+    (!text.is_empty()).then(|| Finding::new(Trouble::MemberRefuses, text, "see to the disks there"))
 }
 
 /// What to do about voters that do not follow; `at_last` if their disks are gone for good.

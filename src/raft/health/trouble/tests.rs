@@ -49,6 +49,7 @@ fn of(members: [MemberStatus; 3]) -> Facts {
         uncommitted: Duration::ZERO,
         is_slow: false,
         is_unaudited: false,
+        refusing: BTreeMap::new(),
         differing: BTreeSet::new(),
         behind: Some(Duration::ZERO),
         room: Room::Enough,
