@@ -19,7 +19,7 @@ use crate::pb::client::MetricFamily;
 
 const MAY_BE_CUT: &str = "no newline after the last sample: it is stored, but the body may be cut";
 const ALL_COMMENT: &str = "the body has no samples, since its lines are joined into a comment: \
-                           end each with LF, and in a shell put the variable in double quotes";
+                           end each with LF (printf, not echo), and in a shell put the variable in double quotes";
 const NO_BREAK: &str =
     "a HELP or TYPE line has a no-break space (U+00A0) for a blank, and is a comment";
 const WITH_NO_BREAK: [&str; 4] = ["#\u{a0}HELP", "#\u{a0}TYPE", "# HELP\u{a0}", "# TYPE\u{a0}"];
@@ -104,9 +104,16 @@ fn has_cr_after_help(family: &MetricFamily) -> bool {
     family.help().trim_end_matches([' ', '\t']).ends_with('\r')
 }
 
+/// One line with what was meant to end lines: a CR, or an escape that a shell has left as it was.
+fn has_false_line_ends(text: &[u8]) -> bool {
+    let has = |part: &str| memmem::find(text.trim_ascii(), part.as_bytes()).is_some();
+    !has("\n") && ["\r", r"\n", "`n"].into_iter().any(has)
+}
+
 fn of_text(families: Vec<MetricFamily>, clean: Cow<'_, [u8]>, was_open: bool) -> Understood<'_> {
     let has = |part: &str| memmem::find(&clean, part.as_bytes()).is_some();
-    let is_joined = families.is_empty() && (has(" # TYPE ") || has("\r# TYPE "));
+    let is_joined =
+        families.is_empty() && (has(" # TYPE ") || has("\r# TYPE ") || has_false_line_ends(&clean));
     let is_pasted = memchr(0xa0, &clean).is_some() && WITH_NO_BREAK.into_iter().any(has);
     let doubts = [(is_joined, ALL_COMMENT), (was_open, MAY_BE_CUT), (is_pasted, NO_BREAK)];
     let warning = doubts.into_iter().find_map(|(holds, text)| holds.then_some(text));

@@ -87,6 +87,9 @@ fn no_newline_at_the_end() {
     let server = taken(&[], &["", " ", "\r"].map(|end| CLEAN.trim_end().to_owned() + end), said);
     server.until_said("the body may be cut");
     assert_says(&push(&server, &[], "# HELP a b # TYPE a gauge a 1\n"), 200, "joined");
+    for end in ["\r", r"\n", "`n"] {
+        assert_says(&push(&server, &[], format!("# HELP a b{end}a 1\n")), 200, "joined");
+    }
     refused(&[
         (b"# HELP a b# TYPE a gaugea 1", "--data-binary"),
         (b"# TYPE a gaugea 1", "--data-binary"),
