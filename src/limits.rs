@@ -170,10 +170,18 @@ pub const EXPIRED_JOBS_MAX: usize = 1000;
 pub const SELECTION_BYTES_MAX: usize = 8192;
 /// Regular expressions in them.
 pub const SELECTION_EXPRESSIONS_MAX: usize = 32;
+/// Of these, those that are larger than [`EXPRESSION_SMALL_BYTES`].
+pub const SELECTION_LARGE_MAX: usize = 4;
+/// Classes of characters in them that need Unicode's tables.
+pub const SELECTION_CLASSES_MAX: usize = 128;
+/// Their lengths, with repetitions written out, times those of one group's values.
+pub const SELECTION_STEPS_MAX: usize = 10_000_000;
 /// How long it may take to find what they match: every replica does so again, while pushes wait.
 pub const SELECTION_TIME_MAX: Duration = Duration::from_secs(3);
 /// Bytes of one regular expression when it is compiled.
 pub const EXPRESSION_BYTES_MAX: usize = 2 * MIB;
+/// The same of an ordinary one.
+pub const EXPRESSION_SMALL_BYTES: usize = MIB / 4;
 /// How deep its parts are nested when it is spelt out.
 pub const EXPRESSION_DEPTH_MAX: u32 = 64;
 /// Deletions by selector of which a replica remembers what went.

@@ -2,7 +2,7 @@
 
 use std::pin::Pin;
 
-use http::StatusCode;
+use http::{HeaderValue, StatusCode};
 use tokio::time::timeout;
 
 use super::access::Principal;
@@ -11,14 +11,14 @@ use super::answer::error::ApiError;
 use super::answer::reply::Reply;
 use super::edge::{Call, Edge};
 use super::request::path::PathLabels;
-use super::request::selection;
+use super::request::{schedule, selection};
 use super::router::{Decision, GroupVerb, MemberVerb, Route};
 use crate::raft::Unavailable;
 use crate::telemetry::audit::{self, Ending, Line, Record};
 use crate::telemetry::trace::Span;
 
-/// Of a query, only these are written: a proxy's token may stand beside them.
-const PARAMETERS: [&str; 6] = ["member", "address", "match[]", "match", "older_than", "dry_run"];
+/// Of a query, only selectors and these are written: a proxy's token may stand beside them.
+const PARAMETERS: [&str; 4] = ["member", "address", "older_than", "dry_run"];
 
 /// What the log calls the requests of a route, if they have a name.
 fn verb(route: &Route) -> Option<&'static str> {
@@ -97,6 +97,12 @@ fn line_of(edge: &Edge, call: Call<'_>, route: Option<&Route>) -> Option<Line> {
         && let Ok(Ok(key)) =
             PathLabels::parse(group, edge.options.utf8_names).map(PathLabels::into_key)
     {
+        // An expiry has no line, so this one tells who has asked for it.
+        for (name, header) in [("ttl", schedule::TTL), ("expect_every", schedule::EXPECT_EVERY)] {
+            if let Some(Ok(value)) = call.head.headers.get(header).map(HeaderValue::to_str) {
+                line.detail(name, value);
+            }
+        }
         // The job first, so that no number of other labels pushes it out.
         let (job, others): (Vec<_>, Vec<_>) = key.labels().partition(|(name, _)| *name == "job");
         job.into_iter().chain(others).for_each(|(name, value)| line.label(name, value));
@@ -104,7 +110,9 @@ fn line_of(edge: &Edge, call: Call<'_>, route: Option<&Route>) -> Option<Line> {
     }
     line.detail("path", call.head.uri.path());
     for (name, value) in selection::parameters(call.query()).0 {
-        if PARAMETERS.contains(&name.as_str()) {
+        if selection::MATCH.contains(&name.as_str()) {
+            line.detail(selection::MATCH[0], &value);
+        } else if PARAMETERS.contains(&name.as_str()) {
             line.detail(&name, &value);
         }
     }

@@ -3,6 +3,7 @@
 //! Selectors are those of Prometheus, held against grouping keys: a label that is missing is empty, and
 //! a regular expression must match a whole value.
 
+mod allowance;
 mod expression;
 mod parse;
 #[cfg(test)]
@@ -47,6 +48,11 @@ impl Selection {
             && (self.selectors.is_empty() || self.selectors.iter().any(|s| s.matches(group.key())))
     }
 
+    /// How many steps its regular expressions take for this key at worst: a match cannot be interrupted.
+    pub fn steps(&self, key: &GroupingKey) -> usize {
+        self.selectors.iter().map(|one| one.steps(key)).fold(0, usize::saturating_add)
+    }
+
     pub(super) fn to_pb(&self) -> v1::Selection {
         let matcher = |Matcher { label, negated, value }: &Matcher| {
             let (value, is_expression) = match value {
@@ -79,6 +85,19 @@ impl Selection {
 impl Selector {
     pub(crate) fn matches(&self, key: &GroupingKey) -> bool {
         self.0.iter().all(|matcher| matcher.takes(key.get(&matcher.label).unwrap_or_default()))
+    }
+
+    fn steps(&self, key: &GroupingKey) -> usize {
+        let mut steps = 0_usize;
+        for matcher in &self.0 {
+            let text = key.get(&matcher.label).unwrap_or_default();
+            match &matcher.value {
+                Value::Like(expression) => steps = steps.saturating_add(expression.steps(text)),
+                Value::Exact(_) if matcher.takes(text) => {}
+                Value::Exact(_) => break,
+            }
+        }
+        steps
     }
 
     /// Whether it asks for no label to have a value, as when a script's variable was not set.

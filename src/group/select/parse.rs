@@ -2,10 +2,11 @@
 
 use std::str::Chars;
 
+use super::allowance::Allowance;
 use super::expression::Expression;
 use super::{Matcher, Selector, Value};
 use crate::exposition::goquote::quote;
-use crate::limits::{SELECTION_BYTES_MAX, SELECTION_EXPRESSIONS_MAX};
+use crate::limits::SELECTION_BYTES_MAX;
 
 const QUOTES: [char; 3] = ['"', '\'', '`'];
 
@@ -15,7 +16,7 @@ impl Selector {
         if texts.iter().map(|text| text.len()).sum::<usize>() > SELECTION_BYTES_MAX {
             return Err(format!("selectors may have {SELECTION_BYTES_MAX} bytes together"));
         }
-        let mut parser = Parser { rest: "", expressions: 0 };
+        let mut parser = Parser { rest: "", allowance: Allowance::default() };
         let one = |text| {
             parser.rest = text;
             let shown = str::replace(text, char::is_control, " ");
@@ -27,7 +28,7 @@ impl Selector {
 
 struct Parser<'a> {
     rest: &'a str,
-    expressions: usize,
+    allowance: Allowance,
 }
 
 impl Parser<'_> {
@@ -62,14 +63,8 @@ impl Parser<'_> {
     }
 
     fn expression(&mut self, text: &str) -> Result<Value, String> {
-        self.expressions += 1;
-        if self.expressions > SELECTION_EXPRESSIONS_MAX {
-            return Err(format!(
-                "a request may have {SELECTION_EXPRESSIONS_MAX} regular expressions"
-            ));
-        }
         let wrong = |why| format!("regular expression {}: {why}", quote(text.as_bytes()));
-        Expression::new(text).map(Value::Like).map_err(wrong)
+        Expression::new(text, &mut self.allowance).map(Value::Like).map_err(wrong)
     }
 
     fn word(&mut self) -> String {

@@ -49,10 +49,29 @@ fn what_is_no_selector_is_told_why() {
         (r#"{job=~"a)|(b"}"#, "unopened group"),
         (r#"{job=~"(a{1000}){1000}"}"#, "too large"),
         (&r#"a=~"b","#.repeat(33), "32 regular expressions"),
+        (&format!("a=~`(?i){}`", r"[\s\S]".repeat(1300)), "128 classes"),
+        (&format!("a=~`(?i:{})`", "[ -\u{10ffff}]".repeat(900)), "128 classes"),
+        (&r"a=~`\w{20}`,".repeat(5), "4 large ones"),
         (&"a".repeat(20_000), "bytes together"),
     ] {
         let found = logged(text).unwrap_err();
         assert!(found.contains(why), "{text}: {found}");
+    }
+}
+
+#[test]
+fn selectors_take_bounded_memory_whether_they_are_taken_or_not() {
+    let one = |part: &str, times| format!("a=~`{}`,", part.repeat(times));
+    for (text, is_taken) in [
+        (one(r"\w", 4000), false),
+        (one(r"[^\pL]", 128), false),
+        (one(r"\w{40}", 1).repeat(32), false),
+        (one(r"\w{40}", 1).repeat(4) + &one(r"\w+-", 4).repeat(28), true),
+        (one("host-1234|", 800), true),
+    ] {
+        let (parsed, memory) = crate::peak::measured(|| Selector::parse_all(&[&text]));
+        assert_eq!(parsed.is_ok(), is_taken, "{text:.40}");
+        assert!(memory.most < 32 << 20, "{text:.40}: {memory:?}");
     }
 }
 
@@ -69,7 +88,7 @@ proptest! {
         typed in r"((a|b|\.|\^|\||\(\?:[ab]([+*?]|\{2\})?\)|\((a\||ab|)\))([+*?]|\{2\}|\?\?)?){0,4}",
         values in prop::collection::vec("[ab]{0,4}", 20),
     ) {
-        if let Ok(expression) = Expression::new(&typed) {
+        if let Ok(expression) = Expression::new(&typed, &mut allowance::Allowance::default()) {
             let plain = Regex::new(&format!("^(?s:{typed})$")).unwrap();
             for value in values {
                 prop_assert_eq!(expression.matches(&value), plain.is_match(&value), "{}", value);

@@ -19,6 +19,7 @@ pub(in crate::http) fn failure(mut refusal: Reply, text: &str) -> Reply {
     let kind = match refusal.status() {
         StatusCode::BAD_REQUEST => "bad_data",
         StatusCode::SERVICE_UNAVAILABLE | StatusCode::CONFLICT => "unavailable",
+        StatusCode::FORBIDDEN => "forbidden",
         _ => "internal",
     };
     let mut json = JsonWriter::default();

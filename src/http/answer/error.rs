@@ -127,7 +127,7 @@ impl ApiError {
                     .to_owned()
             }
             ApiError::ParsersBusy => {
-                "other large or compressed bodies were parsed until it was too late for this one \
+                "large or compressed bodies, or selectors, were parsed until it was too late for this one \
                  (--limits.request-timeout); try again"
                     .to_owned()
             }
@@ -256,7 +256,7 @@ mod tests {
         check(
             &ApiError::ParsersBusy,
             503,
-            "other large or compressed bodies were parsed until it was too late for this one \
+            "large or compressed bodies, or selectors, were parsed until it was too late for this one \
              (--limits.request-timeout); try again",
         );
         check(

@@ -7,11 +7,12 @@ use crate::group::{Change, Outcome};
 use crate::http::answer::error::ApiError;
 use crate::http::answer::reply::{self, Reply};
 use crate::http::edge::{Call, Edge, Stamp};
-use crate::http::request::request_id;
+use crate::http::request::{request_id, selection};
 use crate::raft::Exported;
 
 /// Deletes all groups, and answers after that is committed; upstream only queues it.
 pub(crate) async fn wipe(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiError> {
+    selection::refuse_conditions(call.query())?;
     let id = request_id::of_wipe(call.head, &call.caller.principal);
     let applied = edge.replica.propose(id, Change::Wipe, edge.deadline(call)).await?;
     match applied.outcome {

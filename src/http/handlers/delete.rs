@@ -7,7 +7,7 @@ use crate::http::answer::error::ApiError;
 use crate::http::answer::reply::{self, Reply};
 use crate::http::edge::{Call, Edge, Stamp};
 use crate::http::request::path::PathLabels;
-use crate::http::request::{doubts, request_id};
+use crate::http::request::{doubts, request_id, selection};
 use crate::http::router::GroupRoute;
 use crate::http::spans;
 
@@ -17,6 +17,7 @@ pub(crate) async fn delete(
     call: Call<'_>,
     route: &GroupRoute,
 ) -> Result<Reply, ApiError> {
+    selection::refuse_conditions(call.query())?;
     let labels = PathLabels::parse(route, edge.options.utf8_names)?;
     let Ok(key) = labels.into_key() else {
         // No group can have such a key, so there is nothing to delete.

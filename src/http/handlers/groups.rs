@@ -12,12 +12,10 @@ use crate::http::budget::{Exhausted, Lease};
 use crate::http::edge::{Call, Edge, Stamp, offload};
 use crate::http::request::parameters::Parameters;
 use crate::http::request::request_id;
-use crate::http::request::selection::{self, MATCH, OLDER_THAN, Wanted, find};
+use crate::http::request::selection::{self, DRY_RUN, MATCH, OLDER_THAN, Wanted, find};
 use crate::period;
 use crate::raft::Consistency;
 use crate::telemetry::audit;
-
-const DRY_RUN: &str = "dry_run";
 
 /// The selected groups with their times, without their metrics.
 pub(crate) async fn list(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiError> {
@@ -51,8 +49,7 @@ pub(crate) async fn delete(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiErro
     });
     if let Some(reply) = would.await? {
         let reply = edge.stamp(reply, stamp);
-        // It has no entry in the log.
-        audit::note(|line| line.index = None);
+        audit::note(|line| (line.verb, line.index) = ("dry-run", None));
         return Ok(reply);
     }
     let id = request_id::of_selection(call.head, &call.caller.principal);

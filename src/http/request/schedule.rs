@@ -14,8 +14,8 @@ use crate::period;
 use crate::reload::Reloaded;
 use crate::telemetry::Metrics;
 
-const TTL: &str = "X-Pushgateway-TTL";
-const EXPECT_EVERY: &str = "X-Pushgateway-Expect-Every";
+pub(crate) const TTL: &str = "X-Pushgateway-TTL";
+pub(crate) const EXPECT_EVERY: &str = "X-Pushgateway-Expect-Every";
 
 /// What the client asks for.
 pub(crate) fn asked(headers: &HeaderMap) -> Result<Schedule, ApiError> {

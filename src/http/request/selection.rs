@@ -6,12 +6,13 @@ use super::parameters::Parameters;
 use crate::clock::UnixNanos;
 use crate::group::{Group, Selection, Selector, View};
 use crate::http::answer::error::ApiError;
-use crate::limits::SELECTION_TIME_MAX;
+use crate::limits::{SELECTION_STEPS_MAX, SELECTION_TIME_MAX};
 use crate::period;
 
 /// As Prometheus calls it, and as it is typed where brackets are in the way.
 pub(crate) const MATCH: [&str; 2] = ["match[]", "match"];
 pub(crate) const OLDER_THAN: &str = "older_than";
+pub(crate) const DRY_RUN: &str = "dry_run";
 
 /// A selection before it is known what time it is.
 pub(crate) struct Wanted {
@@ -27,6 +28,15 @@ pub(crate) fn parameters(query: Option<&str>) -> Parameters {
     };
     let pairs: Vec<_> = query.unwrap_or_default().split('&').map(spelt).collect();
     Parameters::of(Some(&pairs.join("&")))
+}
+
+/// For the deletions that know no conditions: passed over, these would cost what was meant to stay.
+pub(crate) fn refuse_conditions(query: Option<&str>) -> Result<(), ApiError> {
+    let holds_back = |(name, value): &(String, String)| {
+        name == OLDER_THAN || name == DRY_RUN && !matches!(&**value, "false" | "0")
+    };
+    let Some((name, _)) = parameters(query).0.into_iter().find(holds_back) else { return Ok(()) };
+    Err(ApiError::Query(format!("only DELETE /api/v1/groups knows {name}; nothing was deleted")))
 }
 
 impl Wanted {
@@ -61,13 +71,14 @@ impl Wanted {
 pub(crate) fn find<'a>(view: &'a View, selection: &Selection) -> Result<Vec<&'a Group>, ApiError> {
     let (begun, mut found) = (Instant::now(), Vec::new());
     for group in view.groups() {
-        found.extend(selection.has(group).then_some(group));
-        if begun.elapsed() > SELECTION_TIME_MAX {
-            return Err(ApiError::Query(format!(
-                "it takes more than {SELECTION_TIME_MAX:?} to find these groups: name the job first, \
-                 or make the regular expressions simpler"
-            )));
+        if selection.steps(group.key()) > SELECTION_STEPS_MAX
+            || begun.elapsed() > SELECTION_TIME_MAX
+        {
+            let text = "it takes too long to find these groups: name the job first, or make the \
+                        regular expressions simpler";
+            return Err(ApiError::Query(text.to_owned()));
         }
+        found.extend(selection.has(group).then_some(group));
     }
     Ok(found)
 }

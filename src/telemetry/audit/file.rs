@@ -59,7 +59,7 @@ impl Destination {
     /// Goes on to a new file if this one would grow too large, or was deleted.
     fn make_room(&mut self, bytes: u64) -> io::Result<()> {
         let (now, max) = (self.file()?.metadata()?, self.config.max_bytes);
-        if self.is_ours && now.nlink() == 0 {
+        if now.is_file() && now.nlink() == 0 {
             self.close();
         } else if self.is_ours && max > 0 && now.len() > 0 && now.len() + bytes > max {
             self.close();

@@ -28,7 +28,7 @@ pub(crate) struct Line {
     pub(crate) id: Option<String>,
     principal: Option<String>,
     address: Option<String>,
-    verb: &'static str,
+    pub(crate) verb: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     method: Option<String>,
     group: Option<BTreeMap<String, String>>,

@@ -75,6 +75,13 @@ fn it_rotates_by_signal_and_outlives_its_file() {
 }
 
 #[test]
+fn it_outlives_a_file_behind_a_link() {
+    let (gate, log) = audited(&["--audit.required"], |log| symlink("behind", log).unwrap());
+    fs::remove_file(log.with_file_name("behind")).unwrap();
+    assert_eq!((push(&gate, 1), jobs(&log)), (200, vec![1]));
+}
+
+#[test]
 fn a_full_disk_is_reported_and_every_line_is_written_or_counted() {
     let (gate, log) = audited(&[], full);
     assert_eq!(push(&gate, 1), 200);

@@ -165,3 +165,15 @@ fn the_replica_that_took_it_writes_the_line() {
         assert_eq!(line["replica"], follower, "{line}");
     }
 }
+
+#[test]
+fn a_line_tells_of_deadlines_and_that_a_dry_run_was_one() {
+    let (gate, log) = audited(&[], |_| ());
+    let headers = [("X-Pushgateway-TTL", "2h"), ("X-Pushgateway-Expect-Every", "1h")];
+    gate.send_with("PUT", "/metrics/job/a", &headers);
+    assert_has(&line(&log, 0), &json!({"details": {"ttl": ["2h"], "expect_every": ["1h"]}}));
+    gate.send("DELETE", "/api/v1/groups?match={job='a'}&dry_run", "");
+    let tried = line(&log, 1);
+    assert_has(&tried, &json!({"verb": "dry-run", "index": null}));
+    assert_eq!(tried["details"]["match[]"], json!(["{job='a'}"]));
+}

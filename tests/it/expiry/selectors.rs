@@ -102,3 +102,26 @@ fn ctl_lists_and_deletes_by_the_same_selectors() {
     assert!(code == 1 && said.contains("say what is to be deleted"), "{said}");
     assert_eq!(stored(&server), "xa1 xa2 x");
 }
+
+#[test]
+fn a_deletion_that_knows_no_conditions_does_not_pass_over_them() {
+    let server = Server::gate(&["--web.enable-admin-api"]);
+    push(&server, "x", &[]);
+    for (method, path) in [("DELETE", "/metrics/job/x"), ("PUT", "/api/v1/admin/wipe")] {
+        for query in ["dry_run=true", "older_than=7d"] {
+            assert_eq!(server.send(method, &format!("{path}?{query}"), "").status, 400);
+        }
+    }
+    assert_eq!(stored(&server), "x");
+    assert_eq!(server.send("DELETE", "/metrics/job/x?dry_run=false&other=1", "").status, 202);
+}
+
+#[test]
+fn what_would_take_seconds_for_one_long_value_does_not_enter_the_log() {
+    let server = Server::gate(&[]);
+    push(&server, &format!("long/v/{}", "ab".repeat(15_000)), &[]);
+    let delete = |selector| server.send("DELETE", &format!("/api/v1/groups?match={selector}"), "");
+    assert!(delete("v=~'.*a[ab]{2000}c.*'").text().contains("takes too long"));
+    assert_eq!(data(&delete("job='other',v=~'.*a[ab]{2000}c.*'"))["count"], 0);
+    assert_eq!(data(&delete("v=~'.*ba.*'"))["count"], 1);
+}
