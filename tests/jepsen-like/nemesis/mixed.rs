@@ -109,6 +109,21 @@ impl Mixed {
     }
 }
 
+/// Takes a cluster that the other binary has founded to this one. Only an upgraded cluster has a way back:
+/// a new one writes the newest format at once.
+pub(crate) fn upgrade(world: &mut World) -> Result<(), String> {
+    const UPGRADE: Holder = Holder::MAX - 1;
+    http::ask(world.place.web(0), "DELETE", "/metrics/job/none", b"", ASK_LIMIT)
+        .map_err(|err| format!("the first entry: {err}"))?;
+    for number in 0..world.founders {
+        rolling::stop(world, UPGRADE, number)?;
+        world.replicas[number].program = None;
+        world.revive(UPGRADE, &[number]);
+        world.await_well(WELL_LIMIT)?;
+    }
+    Ok(())
+}
+
 /// Waits until so many entries more are applied than now.
 fn await_entries(world: &World, entries: u64, limit: Duration) -> Option<()> {
     let applied = || world.status(world.leader()?).ok().map(|view| view.applied);
@@ -130,7 +145,7 @@ fn hand_over(world: &World, to: usize) -> Option<()> {
 }
 
 /// The other binary, which must not be the one under test.
-fn find_other() -> Result<PathBuf, Trouble> {
+pub(super) fn find_other() -> Result<PathBuf, Trouble> {
     let named = std::env::var_os(VARIABLE).filter(|path| !path.is_empty());
     let named = PathBuf::from(named.ok_or_else(|| Trouble::Lacking(OTHER.to_owned()))?);
     let read = |path: &Path| {

@@ -222,6 +222,7 @@ impl Fault {
     pub(crate) fn prepare(&self, setup: &mut Setup) {
         match self {
             Fault::Clock { .. } => setup.clock = true,
+            Fault::MixedVersions { .. } => setup.founded_by = mixed::find_other().ok(),
             Fault::Rotate => setup.mutual_tls = true,
             Fault::SyncError { .. } | Fault::SlowSync { .. } | Fault::ReadError { .. } => {
                 setup.shim = true;

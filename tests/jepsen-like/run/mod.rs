@@ -98,7 +98,11 @@ fn run_in(schedule: &Schedule, folder: &Path) -> Result<Report, String> {
     };
     schedule.steps.iter().for_each(|step| step.fault.prepare(&mut setup));
     let mut world = World::new(&setup, &logs)?;
-    if let Err(why) = world.await_well(FORM_LIMIT) {
+    let mut formed = world.await_well(FORM_LIMIT).map(drop);
+    if setup.founded_by.is_some() {
+        formed = formed.and_then(|()| mixed::upgrade(&mut world));
+    }
+    if let Err(why) = formed {
         keep(&mut world, folder);
         return Err(format!("no cluster was formed: {why}"));
     }

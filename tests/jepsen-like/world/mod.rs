@@ -46,6 +46,8 @@ pub(crate) struct Setup {
     pub(crate) clock: bool,
     pub(crate) shim: bool,
     pub(crate) mutual_tls: bool,
+    /// Another binary that the replicas begin with.
+    pub(crate) founded_by: Option<PathBuf>,
     /// A place in the code at which all replicas crash when they are started for the first time;
     /// then the power fails.
     pub(crate) first_crash: Option<String>,
@@ -154,6 +156,7 @@ impl World {
             let name = format!("g{}", number + 1);
             let disk = Disk::new(&world.folder.join(&name), world.no_disks.is_none())?;
             let mut replica = Replica::new(&name, disk, logs);
+            replica.program.clone_from(&setup.founded_by);
             let switch = Switch::new(&world.folder, &name);
             replica.environment = world.environment(number, shim.as_ref(), &switch);
             let bug = setup.bug.iter().map(|bug| ("QUORUMGATE_BUG".to_owned(), bug.clone()));
