@@ -15,7 +15,7 @@ use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::{ParseRules, parse_body, parse_protobuf, parse_text};
 use crate::group::{
     Batch, Change, GroupStore, GroupingKey, Mutation, Outcome, PushMode, PushRules, RequestId,
-    Restore, StateLimits, View, prepare_push,
+    Restore, Selection, Selector, StateLimits, View, prepare_push,
 };
 use crate::pb::client::{Histogram, LabelPair, Metric, MetricFamily, MetricType};
 use crate::peak::measured;
@@ -40,6 +40,8 @@ const STORED: PushRules<'_> =
 const PARSED_PER_BYTE: usize = 256;
 /// For what the shortest body needs, too.
 const PARSED_LEAST: usize = 4 << 10;
+/// What docs/expiry.md promises.
+const SELECTORS_MAX: usize = 32 << 20;
 
 /// Parses a body in the text format and follows it to the scrape.
 pub fn text(data: &[u8]) {
@@ -75,6 +77,17 @@ pub fn path(data: &[u8]) {
 /// Decodes a compressed body.
 pub fn body(data: &[u8]) {
     crate::http::fuzzing::body(data);
+}
+
+/// Reads a selector, and checks that every replica reads the same from the log.
+#[expect(clippy::missing_panics_doc, reason = "the module says when")]
+pub fn selector(data: &[u8]) {
+    let (parsed, memory) = measured(|| Selector::parse_all(&[&String::from_utf8_lossy(data)]));
+    assert!(memory.most <= SELECTORS_MAX, "a selector takes {memory:?}");
+    if let Ok(selectors) = parsed {
+        let change = Change::DeleteSelected(Selection { selectors, before: None });
+        apply(&mut GroupStore::new(HASH_KEY), [(1, change)]);
+    }
 }
 
 /// Checks what a body takes while it is parsed, and until it is committed.
@@ -299,6 +312,12 @@ mod tests {
     fn bodies() {
         replay("body", body);
     }
+
+    #[test]
+    fn selectors() {
+        replay("selector", selector);
+    }
+
     fn field(number: u32, message: &[u8]) -> Vec<u8> {
         let mut field = Vec::new();
         prost::encoding::encode_varint(u64::from(number) << 3 | 2, &mut field);
