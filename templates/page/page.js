@@ -229,6 +229,11 @@ async function remove(groups) {
 
 /** @param {HTMLElement} button */
 async function removeMatching(button) {
+  // A field's default is what the list was made for.
+  if (boxes(".fields input").some((field) => field.value.trim() !== field.defaultValue.trim())) {
+    say("The list is not yet of what you have typed. Look at it, and try again.");
+    return search(/** @type {HTMLFormElement} */ (one("form.fields")), 0);
+  }
   const { query, found } = button.dataset;
   if (!(await ask(`Delete all that match, ${found} at the moment?`, [one("#meant")]))) return;
   say(`Deleting ${found}…`, true);

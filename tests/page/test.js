@@ -332,7 +332,12 @@ describe("the page", () => {
     await sees(page, "{zone=<b>}`: a value needs quotes");
     await page.getByLabel("Selector").fill('{zone=~".+"}');
     await lists(page, "b c");
-    await page.getByLabel("Not pushed for").fill("7d");
+    // Faster than the list follows.
+    await page.getByLabel("Not pushed for").evaluate((/** @type {HTMLInputElement} */ field) => {
+      field.value = "7d";
+    });
+    await press(page, "Delete 2 groups…");
+    await sees(page, "not yet of what you have typed");
     await sees(page, "No group matches");
     await page.getByLabel("Not pushed for").fill("1ms");
     await press(page, "Delete 2 groups…");
