@@ -125,12 +125,25 @@ impl Edge {
         }
         spans::refused(error, &err);
         let err = &*shorten(&err, REFUSAL_BYTES_LOGGED);
+        let path = &*shorten(call.head.uri.path(), REFUSAL_BYTES_LOGGED / 4);
         match error {
             ApiError::Internal(_) => {
                 tracing::error!(%method, %logged_source, err, "request failed");
             }
-            ApiError::Rejected(_) => tracing::warn!(%method, %logged_source, err, "push rejected"),
-            _ => tracing::debug!(%method, %logged_source, err, "request refused"),
+            ApiError::Rejected(_) => {
+                tracing::warn!(%method, %logged_source, err, path, "push rejected");
+            }
+            // These mark no group, so nothing else tells which job it was.
+            ApiError::GroupingKey(_)
+            | ApiError::Encoding(_)
+            | ApiError::Parse(_)
+            | ApiError::BodyTooLarge(_)
+            | ApiError::TooManySeries(_)
+            | ApiError::Labels(_)
+            | ApiError::OverLimit(_) => {
+                tracing::warn!(%method, %logged_source, err, path, "request refused");
+            }
+            _ => tracing::debug!(%method, %logged_source, err, path, "request refused"),
         }
         error.reply()
     }

@@ -209,3 +209,10 @@ fn utf8_names() {
     let server = Server::gate(&["--push.enable-utf8-names"]);
     assert_says(&push(&server, &[], "a.b 1\n"), 400, "it goes in quotes");
 }
+
+#[test]
+fn the_log_names_a_push_that_marks_no_group() {
+    let server = Server::gate(&[]);
+    assert_eq!(server.send("PUT", "/metrics/job/nightly/zone/a", "m x y z\n").status, 400);
+    assert!(server.until_said("path=/metrics/job/nightly/zone/a").contains("line 1"));
+}
