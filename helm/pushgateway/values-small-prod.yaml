@@ -13,7 +13,7 @@ resources:
   limits: {memory: 512Mi}
 
 # An empty namespace is that of the release.
-serviceMonitor: {enabled: true, namespace: "", interval: 15s, scrapeTimeout: 10s}
+serviceMonitor: {enabled: true, namespace: "", interval: 15s}
 podMonitor: {enabled: true, namespace: ""}
 prometheusRule: {enabled: true, namespace: "", batchJobs: {enabled: true}}
 dashboards: {enabled: true, namespace: ""}

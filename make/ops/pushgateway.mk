@@ -40,6 +40,8 @@ pushgateway-metrics: ## print what was pushed
 
 pushgateway-health: ## fail unless pushes are accepted and no replica needs attention
 	@$(pgw_run) ctl status --check
+	@ready=$$($(call pgw_get,$(pgw_set),.status.readyReplicas)) && wanted=$$($(call pgw_get,$(pgw_set),.spec.replicas)) && \
+	{ [ "$${ready:-0}" = "$$wanted" ] || { echo "$${ready:-0} of $$wanted pods are ready" >&2; exit 1; }; }
 
 pushgateway-logs: ## follow the logs of all replicas
 	@$(pgw_kubectl) logs $(pgw_set) --all-pods --container=pushgateway --max-log-requests=7 $(LOGS_ARGS)
@@ -69,19 +71,23 @@ pushgateway-restart: ## restart the replicas, one at a time
 	@$(pgw_announce)
 	@$(pgw_kubectl) rollout restart $(pgw_set) && $(pgw_wait)
 
-# The cluster is told first: members that are just stopped still count, and may take the majority with them.
+# The cluster is told first, once the rest is known to be allowed:
+# members that are just stopped still count, and may take the majority with them.
 pushgateway-scale: ## have REPLICAS replicas
 	$(if $(filter <1> <3> <5> <7>,<$(REPLICAS)>),,$(error replicas vote: set REPLICAS to 1, 3, 5 or 7))
 	@$(pgw_announce)
+	@$(pgw_kubectl) scale $(pgw_set) --replicas=$(REPLICAS) --dry-run=server > /dev/null && \
+	$(pgw_kubectl) patch configmap/$(PUSHGATEWAY)-cluster --patch="data: {expect: '$(REPLICAS)'}" --dry-run=server > /dev/null
 	@listed() { seq 0 $$(($(REPLICAS) - 1)) | sed "s/.*/$(PUSHGATEWAY)-&$$1/" | paste -sd, -; } && \
 	peers=$$($(pgw_peers)) && first=$${peers%%,*} && join=$$(listed ".$${first#*.}") && \
 	$(pgw_kubectl) exec $(PUSHGATEWAY)-0 --container=pushgateway -- quorumgate ctl member keep "$$(listed)" && \
 	$(pgw_kubectl) patch configmap/$(PUSHGATEWAY)-cluster --patch="data: {join: '$$join', expect: '$(REPLICAS)'}"
 	@$(pgw_kubectl) scale $(pgw_set) --replicas=$(REPLICAS) && $(pgw_wait)
 
-pushgateway-backup: ## save all that is stored to FILE, or to one that is named by the time
+pushgateway-backup: ## save all that is stored to FILE; in a folder, or without it, named by the time
 	@$(pgw_announce)
-	@file=$(call pgw_word,FILE) && file=$${file:-$(PUSHGATEWAY)-$$(date -u +%Y%m%dT%H%M%SZ).snapshot} && \
+	@file=$(call pgw_word,FILE) && dated=$(PUSHGATEWAY)-$$(date -u +%Y%m%dT%H%M%SZ).snapshot && \
+	if [ -d "$$file" ]; then file=$${file%/}/$$dated; else file=$${file:-$$dated}; fi && \
 	trap 'rm -f -- "$$file.partial"' EXIT && \
 	$(pgw_run) ctl snapshot save - > "$$file.partial" && mv -- "$$file.partial" "$$file" && echo "$$file"
 

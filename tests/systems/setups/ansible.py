@@ -27,6 +27,10 @@ def play(arguments: str = "") -> str:
 def follow(place: Place) -> Iterator[str]:
     refused(MAKE, "has a scrapeConfigSelector")
     stack = Stack(place, release="any-stack")
+    sh("mkdir namesake && printf 'apiVersion: v2\\nname: pushgateway\\nversion: 0.3.0\\n' > namesake/Chart.yaml")
+    sh(f"helm install {place.name} namesake --namespace monitoring")
+    has(play("-e addon_pushgateway=false"), "changed=0")
+    sh(f"helm uninstall {place.name} --namespace monitoring")
     place.install_original(place.name)
     refused(MAKE, "cannot be upgraded")
     has(play("-e addon_pushgateway=false"), "changed=0")

@@ -81,6 +81,9 @@ def looking(place: Place) -> Iterator[str]:
     same(make("port-forward", f"KUBECTL={STAND_INS}/kubectl"), f"localhost:9091\n{place.scrape()}")
     change("backup", "FILE=a backup")
     has(sh("quorumgate ctl snapshot inspect 'a backup' | tr -s ' '"), "groups 5\n")
+    Path("backups").mkdir()
+    change("backup", "FILE=backups")
+    has(sh("quorumgate ctl snapshot inspect backups/pushgateway-*.snapshot | tr -s ' '"), "groups 5\n")
     yield "metrics, health, leader, status, logs, port-forward, backup"
 
 
@@ -106,6 +109,10 @@ def changing(place: Place) -> Iterator[str]:
     change("restart")
     assert before.isdisjoint(place.kubectl(uids).split())
     refused(f"{MAKE} pushgateway-scale REPLICAS=2", "1, 3, 5 or 7")
+    place.kubectl("create role looks --verb get,create --resource pods,pods/exec,configmaps,statefulsets")
+    place.kubectl("create rolebinding looks --role looks --user guest")
+    refused(f"{MAKE} pushgateway-scale REPLICAS=1 KUBECTL='kubectl --as guest'", "forbidden")
+    same(make("status").count("follower"), 2)
     for count in 5, 1:
         change("scale", f"REPLICAS={count}")
         place.await_whole(count)

@@ -13,6 +13,13 @@
       changed_when: false
       check_mode: false
 
+    - name: Read what is installed
+      ansible.builtin.command: "{{ pushgateway_helm }} get manifest {{ pushgateway_release | quote }}"
+      register: pushgateway_installed
+      when: pushgateway_found != {}
+      changed_when: false
+      check_mode: false
+
     - name: Install it
       ansible.builtin.import_tasks: present.yml
       when: addon_pushgateway | bool

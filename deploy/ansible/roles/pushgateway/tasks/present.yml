@@ -19,13 +19,6 @@
       Install or upgrade the Prometheus stack first, or set addon_prometheus_stack to false.
   when: addon_prometheus_stack | bool and pushgateway_prometheus.spec.scrapeConfigSelector is not defined
 
-- name: Read what is installed
-  ansible.builtin.command: "{{ pushgateway_helm }} get manifest {{ pushgateway_release | quote }}"
-  register: pushgateway_installed
-  when: pushgateway_is_ours | bool
-  changed_when: false
-  check_mode: false
-
 # Helm makes a revision of every upgrade, also of one that changes nothing.
 - name: Compare it with what is wanted
   ansible.builtin.command:

@@ -6,7 +6,10 @@ pushgateway_upgrade: >-
   --set replicaCount={{ pushgateway_replicas | quote }}
 
 pushgateway_found: "{{ pushgateway_releases.stdout | from_json | first | default({}) }}"
-pushgateway_is_ours: "{{ pushgateway_found.chart | default('') is match('pushgateway-[0-9]') }}"
+# Other charts are called pushgateway, too.
+pushgateway_is_ours: >-
+  {{ pushgateway_found.chart | default('') is match('pushgateway-[0-9]')
+  and 'name: QUORUMGATE_POD' in pushgateway_installed.stdout | default('') }}
 pushgateway_prometheus: "{{ (pushgateway_stack.stdout | default('{}') | from_json).get('items', []) | first | default({}) }}"
 
 pushgateway_wanted: "{{ pushgateway_own_values | combine(pushgateway_values, recursive=true) }}"
