@@ -14,6 +14,8 @@ FROM rust:${RUST_VERSION}-bookworm AS toolchain
 # The dependencies by themselves, for an empty program, so that a change in src/ does not compile them again.
 FROM toolchain AS dependencies
 WORKDIR /src
+# Optimised as a whole, the program takes longer to compile and is smaller.
+ENV CARGO_PROFILE_RELEASE_LTO=fat CARGO_PROFILE_RELEASE_CODEGEN_UNITS=1 CARGO_PROFILE_RELEASE_DEBUG=false
 # Machines with ARM processors have pages of 4, 16 or 64 KiB, and jemalloc runs on no larger ones than it was built for.
 RUN [ "$(uname -m)" != aarch64 ] || printf '[env]\nJEMALLOC_SYS_WITH_LG_PAGE = "16"\n' > "$CARGO_HOME/config.toml"
 COPY Cargo.toml Cargo.lock ./
