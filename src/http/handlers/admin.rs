@@ -12,7 +12,7 @@ use crate::raft::Exported;
 
 /// Deletes all groups, and answers after that is committed; upstream only queues it.
 pub(crate) async fn wipe(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiError> {
-    selection::refuse_conditions(call.query())?;
+    selection::refuse_dry_run(call.query())?;
     let id = request_id::of_wipe(call.head, &call.caller.principal);
     let applied = edge.replica.propose(id, Change::Wipe, edge.deadline(call)).await?;
     match applied.outcome {

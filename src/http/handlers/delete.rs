@@ -17,7 +17,7 @@ pub(crate) async fn delete(
     call: Call<'_>,
     route: &GroupRoute,
 ) -> Result<Reply, ApiError> {
-    selection::refuse_conditions(call.query())?;
+    selection::refuse_dry_run(call.query())?;
     let labels = PathLabels::parse(route, edge.options.utf8_names)?;
     let Ok(key) = labels.into_key() else {
         // No group can have such a key, so there is nothing to delete.

@@ -30,13 +30,13 @@ pub(crate) fn parameters(query: Option<&str>) -> Parameters {
     Parameters::of(Some(&pairs.join("&")))
 }
 
-/// For the deletions that know no conditions: passed over, these would cost what was meant to stay.
-pub(crate) fn refuse_conditions(query: Option<&str>) -> Result<(), ApiError> {
-    let holds_back = |(name, value): &(String, String)| {
-        name == OLDER_THAN || name == DRY_RUN && !matches!(&**value, "false" | "0")
-    };
-    let Some((name, _)) = parameters(query).0.into_iter().find(holds_back) else { return Ok(()) };
-    Err(ApiError::Query(format!("only DELETE /api/v1/groups knows {name}; nothing was deleted")))
+/// For the deletions that cannot be tried: whoever means to try must never delete.
+pub(crate) fn refuse_dry_run(query: Option<&str>) -> Result<(), ApiError> {
+    let says_no = |value: &str| matches!(&*value.to_ascii_lowercase(), "false" | "0");
+    if parameters(query).all(DRY_RUN).all(says_no) {
+        return Ok(());
+    }
+    Err(ApiError::Query(format!("only DELETE /api/v1/groups knows {DRY_RUN}; nothing was deleted")))
 }
 
 impl Wanted {
