@@ -2,6 +2,7 @@
 //! as can be, and to the store itself, and every answer is held against both.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use openraft::EntryPayload;
 
@@ -31,6 +32,16 @@ impl Shown {
             _ => now,
         };
         self.expires = (!ttl.is_zero()).then(|| from.plus(ttl).0);
+    }
+
+    /// What was delivered lives as long as it would without the header of a refused push, or longer.
+    fn renew_by_failure(&mut self, schedule: Schedule, now: UnixNanos) {
+        self.renew(Schedule { ttl: None, ..schedule }, now);
+        let shortens =
+            |ttl: Duration| !ttl.is_zero() && self.expires.is_none_or(|at| now.plus(ttl).0 < at);
+        if self.succeeded.is_none() || !schedule.ttl.is_some_and(shortens) {
+            self.renew(schedule, now);
+        }
     }
 
     /// Corrects what a wrong clock has set.
@@ -79,7 +90,7 @@ impl Model {
             Change::FailedPush { key, reason, .. } => {
                 let group = self.groups.entry(name(key)).or_default();
                 group.correct(at);
-                group.renew(schedule, now);
+                group.renew_by_failure(schedule, now);
                 let after = group.succeeded.unwrap_or(0) + FAILURE_AFTER_SUCCESS_NANOS;
                 group.failed = Some(at.max(after));
                 Outcome::Rejected(reason.clone())
