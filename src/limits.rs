@@ -178,6 +178,10 @@ pub const SELECTION_CLASSES_MAX: usize = 128;
 pub const SELECTION_STEPS_MAX: usize = 10_000_000;
 /// How long it may take to find what they match: every replica does so again, while pushes wait.
 pub const SELECTION_TIME_MAX: Duration = Duration::from_secs(3);
+/// Steps at worst for the groups that are created between that trial and the deletion.
+pub const SELECTION_UNTRIED_STEPS_MAX: usize = 100_000_000;
+/// Bytes of the states that a regular expression remembers while it matches.
+pub const EXPRESSION_CACHE_BYTES: usize = 2 * MIB;
 /// Bytes of one regular expression when it is compiled.
 pub const EXPRESSION_BYTES_MAX: usize = 2 * MIB;
 /// The same of an ordinary one.

@@ -21,11 +21,7 @@ impl Allowance {
 
     /// That expression has turned out to be a large one.
     pub(super) fn take_large(&mut self) -> Result<(), String> {
-        one_more(
-            &mut self.large,
-            SELECTION_LARGE_MAX,
-            r"large ones; [a-z0-9_] is far smaller than \w",
-        )
+        one_more(&mut self.large, SELECTION_LARGE_MAX, r"large ones; [a-z] is far smaller than \pL")
     }
 }
 
@@ -43,11 +39,7 @@ struct Classes<'a> {
 
 impl Classes<'_> {
     fn count(&mut self) -> Result<(), String> {
-        one_more(
-            self.taken,
-            SELECTION_CLASSES_MAX,
-            r"classes such as \w and \d, or [a-z] after (?i)",
-        )
+        one_more(self.taken, SELECTION_CLASSES_MAX, r"classes such as \pL, or [a-z] after (?i)")
     }
 }
 

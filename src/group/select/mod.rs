@@ -4,10 +4,13 @@
 //! a regular expression must match a whole value.
 
 mod allowance;
+mod dialect;
 mod expression;
 mod parse;
 #[cfg(test)]
 mod tests;
+
+use std::ops::Deref;
 
 use crate::clock::UnixNanos;
 use crate::group::key::{GroupingKey, JOB};
@@ -42,15 +45,87 @@ enum Value {
 }
 
 impl Selection {
-    /// Whether this group is among them.
+    /// Whether this group is among them. It compiles the regular expressions at each call: for more than
+    /// one group, use [`Selection::find`].
     pub fn has(&self, group: &Group) -> bool {
-        self.before.is_none_or(|before| group.last_push_at() < before)
-            && (self.selectors.is_empty() || self.selectors.iter().any(|s| s.matches(group.key())))
+        self.find([group], || true).is_some_and(|found| !found.is_empty())
+    }
+
+    /// The selected ones of these groups, in their order. `may_continue` is asked before each match, and
+    /// the result is `None` once it says no.
+    ///
+    /// Only one regular expression is compiled at a time, so memory does not grow with their number.
+    pub fn find<G: Deref<Target = Group>>(
+        &self,
+        groups: impl IntoIterator<Item = G>,
+        mut may_continue: impl FnMut() -> bool,
+    ) -> Option<Vec<G>> {
+        let is_old = |group: &G| self.before.is_none_or(|before| group.last_push_at() < before);
+        let old = groups.into_iter().filter(is_old);
+        let mut groups: Vec<_> = old.map(|group| (group, self.selectors.is_empty())).collect();
+        for selector in &self.selectors {
+            let mut candidates: Vec<_> = groups.iter_mut().filter(|(_, found)| !found).collect();
+            for matcher in selector.cheapest_first() {
+                if candidates.is_empty() {
+                    break;
+                }
+                let (mut accepts, mut stopped) = (matcher.compile(), false);
+                candidates.retain(|(group, _)| {
+                    stopped = stopped || !may_continue();
+                    !stopped && accepts(matcher.value_in(group.key()))
+                });
+                if stopped {
+                    return None;
+                }
+            }
+            for (_, found) in candidates {
+                *found = true;
+            }
+        }
+        Some(groups.into_iter().filter_map(|(group, found)| found.then_some(group)).collect())
     }
 
     /// How many steps its regular expressions take for this key at worst: a match cannot be interrupted.
     pub fn steps(&self, key: &GroupingKey) -> usize {
-        self.selectors.iter().map(|one| one.steps(key)).fold(0, usize::saturating_add)
+        let steps = self.expressions_for(key).map(|(expression, text)| expression.steps(text));
+        steps.fold(0, usize::saturating_add)
+    }
+
+    /// How many bytes of this key its regular expressions read at most.
+    pub(super) fn bytes_read(&self, key: &GroupingKey) -> usize {
+        self.expressions_for(key).map(|(_, text)| text.len()).sum()
+    }
+
+    /// Steps for each of those bytes at worst, and at least 1.
+    pub(super) fn steps_per_byte(&self) -> usize {
+        let matchers = self.selectors.iter().flat_map(|selector| &selector.0);
+        matchers.filter_map(Matcher::expression).map(Expression::states).fold(1, usize::max)
+    }
+
+    /// The regular expressions that may be matched against this key, each with the value that it reads.
+    fn expressions_for<'a>(
+        &'a self,
+        key: &'a GroupingKey,
+    ) -> impl Iterator<Item = (&'a Expression, &'a str)> {
+        let is_reached = |selector: &&Selector| {
+            let mut exact = selector.0.iter().filter(|matcher| matcher.expression().is_none());
+            exact.all(|matcher| matcher.compile()(matcher.value_in(key)))
+        };
+        let matchers = self.selectors.iter().filter(is_reached).flat_map(|selector| &selector.0);
+        matchers.filter_map(|matcher| Some((matcher.expression()?, matcher.value_in(key))))
+    }
+
+    /// The same selection without the groups of these jobs.
+    pub(crate) fn except_jobs<'a>(mut self, jobs: impl Iterator<Item = &'a str>) -> Selection {
+        if self.selectors.is_empty() {
+            self.selectors.push(Selector(Vec::new()));
+        }
+        for job in jobs {
+            let value = Value::Exact(job.to_owned());
+            let matcher = Matcher { label: JOB.to_owned(), negated: true, value };
+            self.selectors.iter_mut().for_each(|selector| selector.0.push(matcher.clone()));
+        }
+        self
     }
 
     pub(super) fn to_pb(&self) -> v1::Selection {
@@ -69,7 +144,7 @@ impl Selection {
     pub(super) fn from_pb(pb: v1::Selection) -> Option<Selection> {
         let matcher = |v1::Matcher { label, negated, value, is_expression }| {
             let value = if is_expression {
-                Value::Like(Expression::of_log(&value)?)
+                Value::Like(Expression::of_log(value)?)
             } else {
                 Value::Exact(value)
             };
@@ -83,26 +158,19 @@ impl Selection {
 }
 
 impl Selector {
+    #[cfg(test)]
     pub(crate) fn matches(&self, key: &GroupingKey) -> bool {
-        self.0.iter().all(|matcher| matcher.takes(key.get(&matcher.label).unwrap_or_default()))
+        self.0.iter().all(|matcher| matcher.compile()(matcher.value_in(key)))
     }
 
-    fn steps(&self, key: &GroupingKey) -> usize {
-        let mut steps = 0_usize;
-        for matcher in &self.0 {
-            let text = key.get(&matcher.label).unwrap_or_default();
-            match &matcher.value {
-                Value::Like(expression) => steps = steps.saturating_add(expression.steps(text)),
-                Value::Exact(_) if matcher.takes(text) => {}
-                Value::Exact(_) => break,
-            }
-        }
-        steps
+    fn cheapest_first(&self) -> impl Iterator<Item = &Matcher> {
+        let exact = self.0.iter().filter(|matcher| matcher.expression().is_none());
+        exact.chain(self.0.iter().filter(|matcher| matcher.expression().is_some()))
     }
 
     /// Whether it asks for no label to have a value, as when a script's variable was not set.
     pub fn is_open(&self) -> bool {
-        self.0.iter().all(|matcher| matcher.takes(""))
+        self.cheapest_first().all(|matcher| matcher.compile()(""))
     }
 
     /// The only job that it can match, if it names one.
@@ -115,11 +183,23 @@ impl Selector {
 }
 
 impl Matcher {
-    fn takes(&self, text: &str) -> bool {
-        let fits = match &self.value {
-            Value::Exact(exact) => exact == text,
-            Value::Like(expression) => expression.matches(text),
-        };
-        fits != self.negated
+    fn value_in<'a>(&self, key: &'a GroupingKey) -> &'a str {
+        key.get(&self.label).unwrap_or_default()
+    }
+
+    fn expression(&self) -> Option<&Expression> {
+        match &self.value {
+            Value::Like(expression) => Some(expression),
+            Value::Exact(_) => None,
+        }
+    }
+
+    /// A function that tells whether it accepts a value.
+    fn compile(&self) -> impl FnMut(&str) -> bool {
+        let mut compiled = self.expression().map(|expression| Box::new(expression.compile()));
+        move |text| {
+            let is_equal = matches!(&self.value, Value::Exact(exact) if exact == text);
+            compiled.as_mut().map_or(is_equal, |compiled| compiled.matches(text)) != self.negated
+        }
     }
 }

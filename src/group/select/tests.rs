@@ -25,6 +25,10 @@ fn selectors_match_as_those_of_prometheus() {
         (r#"{i=~"y|x"}"#, ""),
         (r#"{job=~"(?i)ä"}"#, "Ä/k.l=1"),
         (r#"{"k.l"=~"\\w+"}"#, "Ä/k.l=1"),
+        (r"job=~`\w+`,i=``", "a"),
+        (r"job=~`\pL`,i=``", "a Ä/k.l=1"),
+        (r"job=~`(?x) a b{1, 1} # a comment`", "ab/i=x1"),
+        (r"job=~`(?-u:\b)a(?-u:\b)`,i=``", "a"),
         (r#"{i=~"(?:\\w{2})?",job="a"}"#, "a a/i=x1"),
         (r#"{i=~"(?:[x1]+)?",job="a"}"#, "a a/i=x1"),
     ] {
@@ -47,11 +51,15 @@ fn what_is_no_selector_is_told_why() {
         (r#"{job="a"} or {job="b"}"#, "a } at the end"),
         (r#"{job=~"a\.b"}"#, "unknown escape"),
         (r#"{job=~"a)|(b"}"#, "unopened group"),
+        ("job=~`[[:alpah:]]`", "no class [:alpah:]"),
+        ("job=~`[a-`", "unclosed character class"),
+        (r"job=~`[a-\d]`", "range"),
+        (r"job=~`(a)\1`", "backreferences"),
         (r#"{job=~"(a{1000}){1000}"}"#, "too large"),
         (&r#"a=~"b","#.repeat(33), "32 regular expressions"),
         (&format!("a=~`(?i){}`", r"[\s\S]".repeat(1300)), "128 classes"),
         (&format!("a=~`(?i:{})`", "[ -\u{10ffff}]".repeat(900)), "128 classes"),
-        (&r"a=~`\w{20}`,".repeat(5), "4 large ones"),
+        (&r"a=~`\pL{40}`,".repeat(5), "4 large ones"),
         (&"a".repeat(20_000), "bytes together"),
     ] {
         let found = logged(text).unwrap_err();
@@ -63,10 +71,11 @@ fn what_is_no_selector_is_told_why() {
 fn selectors_take_bounded_memory_whether_they_are_taken_or_not() {
     let one = |part: &str, times| format!("a=~`{}`,", part.repeat(times));
     for (text, is_taken) in [
-        (one(r"\w", 4000), false),
+        (one(r"\pL", 2700), false),
         (one(r"[^\pL]", 128), false),
-        (one(r"\w{40}", 1).repeat(32), false),
-        (one(r"\w{40}", 1).repeat(4) + &one(r"\w+-", 4).repeat(28), true),
+        (one(r"\pL{40}", 1).repeat(32), false),
+        (one(r"\pL{40}", 1).repeat(4) + &one(r"\pL+-", 4).repeat(28), true),
+        (one(r"\w", 4000), true),
         (one("host-1234|", 800), true),
     ] {
         let (parsed, memory) = crate::peak::measured(|| Selector::parse_all(&[&text]));
@@ -91,7 +100,7 @@ proptest! {
         if let Ok(expression) = Expression::new(&typed, &mut allowance::Allowance::default()) {
             let plain = Regex::new(&format!("^(?s:{typed})$")).unwrap();
             for value in values {
-                prop_assert_eq!(expression.matches(&value), plain.is_match(&value), "{}", value);
+                prop_assert_eq!(expression.compile().matches(&value), plain.is_match(&value), "{}", value);
             }
         }
     }
