@@ -14,8 +14,8 @@ use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::{ParseRules, parse_body, parse_protobuf, parse_text};
 use crate::group::{
-    Batch, Change, GroupStore, GroupingKey, Mutation, Outcome, PushMode, PushRules, RequestId,
-    Restore, Selection, Selector, StateLimits, View, prepare_push,
+    Batch, Change, Deletion, Group, GroupStore, GroupingKey, Mutation, Outcome, PushMode,
+    PushRules, RequestId, Restore, Selection, Selector, StateLimits, View, prepare_push,
 };
 use crate::pb::client::{Histogram, LabelPair, Metric, MetricFamily, MetricType};
 use crate::peak::measured;
@@ -79,15 +79,46 @@ pub fn body(data: &[u8]) {
     crate::http::fuzzing::body(data);
 }
 
-/// Reads a selector, and checks that every replica reads the same from the log.
+/// Reads a selector, and deletes by it from a store with groups, as every replica does from the log.
 #[expect(clippy::missing_panics_doc, reason = "the module says when")]
 pub fn selector(data: &[u8]) {
-    let (parsed, memory) = measured(|| Selector::parse_all(&[&String::from_utf8_lossy(data)]));
+    let text = String::from_utf8_lossy(data);
+    let (parsed, memory) = measured(|| Selector::parse_all(&[&text]));
     assert!(memory.most <= SELECTORS_MAX, "a selector takes {memory:?}");
-    if let Ok(selectors) = parsed {
-        let change = Change::DeleteSelected(Selection { selectors, before: None });
-        apply(&mut GroupStore::new(HASH_KEY), [(1, change)]);
-    }
+    let Ok(selectors) = parsed else { return };
+    let mut store = populated();
+    // Every label that it names has a value somewhere, so that each of its expressions is matched.
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    let names: BTreeSet<_> =
+        words.filter(|it| it.starts_with(char::is_alphabetic)).take(8).collect();
+    let pushes = ["a", "web-0042.example.com:9100", "\u{e9}\n"].map(|value| {
+        let labels: Vec<_> = names.iter().chain(&["job"]).map(|name| (*name, value)).collect();
+        prepare_push(key(&labels), PushMode::Replace, Vec::new(), &STORED)
+    });
+    apply(&mut store, (1..).zip(pushes));
+    let (before, selection) = (store.view(), Selection { selectors, before: None });
+    let kept: Vec<_> = before.groups().filter(|it| !selection.has(it)).map(Group::key).collect();
+    let change = Change::DeleteGroups(Deletion::new(selection, &before).into());
+    let (_, memory) = measured(|| apply(&mut store, [(9, change)]));
+    assert!(memory.most <= SELECTORS_MAX, "matching takes {memory:?}");
+    assert!(store.view().groups().map(Group::key).eq(kept), "what is listed is what is deleted");
+}
+
+/// A store with a group of each type of metric, under names that inputs are likely to use.
+pub(crate) fn populated() -> GroupStore {
+    const BODIES: [(&str, &str); 3] = [
+        ("a", "# TYPE a counter\na{b=\"c\"} 1\nm 1\n"),
+        ("stored", "# TYPE h histogram\nh_bucket{le=\"1\"} 1\nh_sum 1\nh_count 1\n"),
+        ("stored/too", "# TYPE s summary\ns{quantile=\"0.5\"} 1\n# TYPE g gauge\ng 1\n"),
+    ];
+    let pushes = BODIES.map(|(job, body)| {
+        let families = parse_text(body.as_bytes(), &PUSHED).expect("it is a valid text");
+        prepare_push(key(&[("job", job)]), PushMode::Replace, families, &STORED)
+    });
+    let mut store = GroupStore::new(HASH_KEY);
+    let outcomes = apply(&mut store, (100..).zip(pushes));
+    assert!(outcomes.iter().all(|outcome| *outcome == Outcome::Applied), "{outcomes:?}");
+    store
 }
 
 /// Checks what a body takes while it is parsed, and until it is committed.
@@ -99,13 +130,13 @@ fn weigh(format: BodyFormat, body: &[u8]) {
     crate::http::fuzzing::weigh(format, body);
 }
 
-/// Pushes families to two groups, looks at the state in every way there is, and deletes it.
+/// Pushes families to two groups of a store that has data, looks at the state in every way there is, and deletes it.
 fn push_and_scrape(families: &[MetricFamily]) {
     let keys = [key(&[("job", "a")]), key(&[("job", "b"), ("instance", "i")])];
     let push =
         |key: &GroupingKey, mode| prepare_push(key.clone(), mode, families.to_vec(), &STORED);
     let [first, second] = &keys;
-    let mut store = GroupStore::new(HASH_KEY);
+    let mut store = populated();
     let outcomes = apply(
         &mut store,
         [
@@ -123,7 +154,10 @@ fn push_and_scrape(families: &[MetricFamily]) {
     );
     assert!(same, "the same push has the same outcome: {outcomes:?}");
     check_view(&store.view());
-    apply(&mut store, (4..).zip(keys.map(|key| Change::Delete { key })));
+    apply(
+        &mut store,
+        (4..).zip(keys.map(|key| Change::Delete { key }).into_iter().chain([Change::Wipe])),
+    );
     let view = store.view();
     assert_eq!((view.group_count(), view.series_count(), view.state_bytes()), (0, 0, 0));
     assert_eq!(view.exposition(&[], UTF8_TEXT, false).len, 0);

@@ -50,9 +50,18 @@ impl GroupStore {
             Change::FailedPush { key, reason, .. } => {
                 self.fail(terms, key, schedule, reason.clone())
             }
-            Change::Delete { key } => self.delete(key),
-            Change::Wipe => self.wipe(),
-            Change::DeleteSelected(selection) => self.delete_selected(*id, selection),
+            Change::Import(import) => self.import(terms, import),
+            Change::Delete { key } => {
+                self.remove(self.groups.get(key).into_iter().cloned().collect());
+                Outcome::Applied
+            }
+            Change::Wipe => {
+                self.remove(self.groups.iter().cloned().collect());
+                Outcome::Applied
+            }
+            Change::DeleteSelected(selection) => self.delete_selected(*id, selection, |_| false),
+            Change::DeleteGroups(deletion) => self.delete_groups(*id, deletion),
+            Change::Upgrade | Change::AnnounceHashKey(_) => Outcome::Applied,
             Change::Expire { until, most } => self.expire(terms.at, *until, *most),
         }
     }
@@ -80,9 +89,9 @@ impl GroupStore {
         let deadlines = before.after_success(schedule, terms.agreed_at.unwrap_or(terms.at));
         let with_overdue = deadlines.expected.map(|_| overdue::among(key, families));
         let families = with_overdue.as_deref().unwrap_or(families);
-        let plan = Plan::new(&self.hashes, &self.families, group, key, mode, families);
-        let Some(mut plan) = plan.filter(|_| key.is_exposable()) else {
-            return Outcome::Rejected(MALFORMED.to_owned());
+        let mut plan = match self.plan(group, key, mode, families) {
+            Ok(plan) => plan,
+            Err(malformed) => return malformed,
         };
         if before.expected.is_some() {
             plan.remove_unless_pushed(PUSH_OVERDUE);
@@ -97,12 +106,23 @@ impl GroupStore {
         Outcome::Applied
     }
 
-    fn checker(&self, format: BatchFormat) -> Checker<'_> {
+    pub(super) fn plan<'a>(
+        &self,
+        group: Option<Arc<Group>>,
+        key: &'a GroupingKey,
+        mode: PushMode,
+        families: &'a [PushedFamily],
+    ) -> Result<Plan<'a>, Outcome> {
+        let plan = Plan::new(&self.hashes, &self.families, group, key, mode, families);
+        plan.filter(|_| key.is_exposable()).ok_or_else(|| Outcome::Rejected(MALFORMED.to_owned()))
+    }
+
+    pub(super) fn checker(&self, format: BatchFormat) -> Checker<'_> {
         Checker { format, hashes: &self.hashes, families: &self.families, index: &self.index }
     }
 
     /// Which limit a push would exceed. What does not add to the state passes even above a limit.
-    fn exceeded(&self, terms: Terms, growth: &Growth) -> Option<String> {
+    pub(super) fn exceeded(&self, terms: Terms, growth: &Growth) -> Option<String> {
         let (totals, max) = (&self.totals, terms.limits);
         let checks = [
             ("groups", "groups", totals.groups, growth.groups, max.groups),
@@ -151,35 +171,13 @@ impl GroupStore {
         Outcome::Rejected(reason)
     }
 
-    pub(super) fn delete(&mut self, key: &GroupingKey) -> Outcome {
-        if let Some(group) = self.groups.remove(key) {
-            for family in &group.families {
-                self.drop_family(&group.key, family);
-            }
-            self.agenda.follow(Some(&group), None);
-            self.totals.groups -= 1;
-            self.totals.digest = self.totals.digest.minus(group.digest);
-            self.dirty.group(&group.key);
-        }
-        Outcome::Applied
-    }
-
-    fn wipe(&mut self) -> Outcome {
-        for group in self.groups.iter() {
-            let names = self.dirty.group(&group.key);
-            self.totals.digest = self.totals.digest.minus(group.digest);
-            for family in group.families.iter().filter(|f| !is_time_family(&f.name)) {
-                names.insert(Arc::clone(&family.name));
-                self.totals.digest = self.totals.digest.minus(family.digest);
-            }
-        }
-        (self.groups, self.families, self.index, self.agenda) = Default::default();
-        let totals = &mut self.totals;
-        (totals.groups, totals.family_items, totals.series, totals.state_bytes) = (0, 0, 0, 0);
-        Outcome::Applied
-    }
-
-    fn commit(&mut self, plan: Plan<'_>, mode: PushMode, at: UnixNanos, deadlines: Deadlines) {
+    pub(super) fn commit(
+        &mut self,
+        plan: Plan<'_>,
+        mode: PushMode,
+        at: UnixNanos,
+        deadlines: Deadlines,
+    ) {
         if let Some(group) = &plan.group {
             for old in &plan.removed {
                 self.drop_family(&group.key, old);
@@ -204,7 +202,12 @@ impl GroupStore {
         self.store_group(group, &hasher, changed_times);
     }
 
-    fn new_group(&mut self, key: &GroupingKey, hasher: &GroupHasher, times: GroupTimes) -> Group {
+    pub(super) fn new_group(
+        &mut self,
+        key: &GroupingKey,
+        hasher: &GroupHasher,
+        times: GroupTimes,
+    ) -> Group {
         let slot = self.next_slot;
         self.next_slot += 1;
         self.totals.groups += 1;
@@ -309,7 +312,7 @@ impl GroupStore {
     }
 
     /// Takes a family out of everything but its group.
-    fn drop_family(&mut self, key: &Arc<GroupingKey>, family: &StoredFamily) {
+    pub(super) fn drop_family(&mut self, key: &Arc<GroupingKey>, family: &StoredFamily) {
         for series in fingerprints(&family.metrics(), &self.hashes.series(&family.name)) {
             self.index.remove(series);
         }

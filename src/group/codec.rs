@@ -6,7 +6,9 @@ use bytes::Bytes;
 use prost::Message;
 
 use crate::clock::UnixNanos;
+use crate::group::deletion::Deletion;
 use crate::group::format::{BatchFormat, decode_hash_key};
+use crate::group::import::Import;
 use crate::group::key::GroupingKey;
 use crate::group::mutation::{
     Batch, Change, Mutation, PushMode, PushedFamily, RequestId, StateLimits, Terms,
@@ -125,6 +127,17 @@ pub(crate) fn encode_mutation(mutation: &Mutation) -> v1::Mutation {
         Change::Expire { until, most } => {
             Encoded::Expire(v1::Expire { until_nanos: until.0, most: *most })
         }
+        Change::Import(import) => Encoded::ImportGroup(v1::Import {
+            key: Some(encode_key(&import.key)),
+            families: import.families.iter().map(encode_family).collect(),
+            ttl_ms: import.schedule.ttl.map(millis),
+            ttl_by_rule_ms: millis(import.schedule.ttl_by_rule),
+            expect_every_ms: import.schedule.expect_every.map(millis),
+            replace: import.replace,
+        }),
+        Change::DeleteGroups(deletion) => Encoded::DeleteGroups(deletion.to_pb()),
+        Change::Upgrade => Encoded::Upgrade(v1::Upgrade {}),
+        Change::AnnounceHashKey(key) => Encoded::AnnounceHashKey(Bytes::copy_from_slice(key)),
     };
     v1::Mutation { request_id: Bytes::copy_from_slice(&mutation.id.0), change: Some(change) }
 }
@@ -166,11 +179,7 @@ fn decode_change(change: Encoded) -> Result<Change, DecodeError> {
                 Ok(v1::PushMode::Merge) => PushMode::Merge,
                 Err(_) => return Err(DecodeError::UnknownValue("push mode")),
             };
-            let families: Vec<PushedFamily> =
-                push.families.into_iter().map(decode_family).collect::<Result<_, _>>()?;
-            if !families.is_sorted_by(|a, b| a.name < b.name) {
-                return Err(DecodeError::Malformed("order of families"));
-            }
+            let families = decode_families(push.families)?;
             Change::Push { key: decode_key(push.key)?, mode, families, schedule: None }
         }
         Encoded::FailedPush(push) => {
@@ -183,11 +192,8 @@ fn decode_change(change: Encoded) -> Result<Change, DecodeError> {
                 Scheduled::Push(push) => Encoded::Push(push),
                 Scheduled::FailedPush(push) => Encoded::FailedPush(push),
             };
-            decode_change(push)?.scheduled(Schedule {
-                ttl: scheduled.ttl_ms.map(Duration::from_millis),
-                ttl_by_rule: Duration::from_millis(scheduled.ttl_by_rule_ms),
-                expect_every: scheduled.expect_every_ms.map(Duration::from_millis),
-            })
+            let v1::Scheduled { ttl_ms, ttl_by_rule_ms, expect_every_ms, .. } = scheduled;
+            decode_change(push)?.scheduled(decode_schedule(ttl_ms, ttl_by_rule_ms, expect_every_ms))
         }
         Encoded::Expire(v1::Expire { until_nanos, most }) => {
             Change::Expire { until: UnixNanos(until_nanos), most }
@@ -195,7 +201,36 @@ fn decode_change(change: Encoded) -> Result<Change, DecodeError> {
         Encoded::DeleteSelected(selection) => Change::DeleteSelected(
             Selection::from_pb(selection).ok_or(DecodeError::Malformed("selector"))?,
         ),
+        Encoded::ImportGroup(import) => Change::Import(Box::new(Import {
+            key: decode_key(import.key)?,
+            families: decode_families(import.families)?,
+            schedule: decode_schedule(import.ttl_ms, import.ttl_by_rule_ms, import.expect_every_ms),
+            replace: import.replace,
+        })),
+        Encoded::DeleteGroups(deletion) => Change::DeleteGroups(Box::new(
+            Deletion::from_pb(deletion).ok_or(DecodeError::Malformed("selector"))?,
+        )),
+        Encoded::Upgrade(v1::Upgrade {}) => Change::Upgrade,
+        Encoded::AnnounceHashKey(key) => Change::AnnounceHashKey(
+            decode_hash_key(&key).ok_or(DecodeError::Malformed("hash key"))?,
+        ),
     })
+}
+
+fn decode_schedule(ttl_ms: Option<u64>, by_rule_ms: u64, every_ms: Option<u64>) -> Schedule {
+    Schedule {
+        ttl: ttl_ms.map(Duration::from_millis),
+        ttl_by_rule: Duration::from_millis(by_rule_ms),
+        expect_every: every_ms.map(Duration::from_millis),
+    }
+}
+
+fn decode_families(families: Vec<v1::Family>) -> Result<Vec<PushedFamily>, DecodeError> {
+    let families: Vec<_> = families.into_iter().map(decode_family).collect::<Result<_, _>>()?;
+    if !families.is_sorted_by(|a, b| a.name < b.name) {
+        return Err(DecodeError::Malformed("order of families"));
+    }
+    Ok(families)
 }
 
 fn decode_key(key: Option<v1::GroupingKey>) -> Result<GroupingKey, DecodeError> {

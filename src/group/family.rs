@@ -111,6 +111,18 @@ impl Families {
         }
     }
 
+    /// Keeps only these members. A name that loses none keeps its rendered text.
+    pub(crate) fn retain(&mut self, keep: impl Fn(&Member) -> bool) {
+        let retained = |entry: &Arc<FamilyEntry>| {
+            if entry.members.iter().all(&keep) {
+                return Some(Arc::clone(entry));
+            }
+            let members: Vec<_> = entry.members.iter().filter(|it| keep(it)).cloned().collect();
+            (!members.is_empty()).then(|| Arc::new(Self::entry(entry.mark, members)))
+        };
+        self.list = Chunked::from_sorted(self.list.iter().filter_map(retained).collect());
+    }
+
     /// All names at once: those of one name are adjacent, in the order of groups.
     pub(crate) fn from_sorted(hashes: &Hashes, by_name: Vec<Vec<Member>>) -> Self {
         let entry = |members: Vec<Member>| {

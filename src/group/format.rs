@@ -8,6 +8,7 @@
 
 /// The format of a log entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
 pub enum BatchFormat {
     /// The texts of refusals, as versions up to 0.1 word them, are part of the digest up to their
     /// 256th byte.
@@ -17,11 +18,13 @@ pub enum BatchFormat {
     V2 = 2,
     /// Pushes with deadlines, their expiry, and deletions by selector.
     V3 = 3,
+    /// Imports, deletions that keep groups and bound their cost, and the announcement of a hash key.
+    V4 = 4,
 }
 
 impl BatchFormat {
     /// The newest that this version knows.
-    pub const NEWEST: BatchFormat = BatchFormat::V3;
+    pub const NEWEST: BatchFormat = BatchFormat::V4;
 
     /// Its number on disk and between replicas.
     pub fn number(self) -> u32 {
@@ -30,7 +33,7 @@ impl BatchFormat {
 
     /// The format with this number, if this version knows it.
     pub fn of_number(number: u32) -> Option<BatchFormat> {
-        [BatchFormat::V1, BatchFormat::V2, BatchFormat::V3]
+        [BatchFormat::V1, BatchFormat::V2, BatchFormat::V3, BatchFormat::V4]
             .into_iter()
             .find(|format| format.number() == number)
     }

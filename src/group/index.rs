@@ -14,7 +14,7 @@ type Shard = HashMap<Fingerprint, u64, BuildHasherDefault<Identity>>;
 
 /// The owner of each stored series: the slot of its group.
 ///
-/// Never iterated, so the order inside the maps is nobody's business.
+/// Nothing depends on the order inside the maps.
 #[derive(Debug, Clone)]
 pub(crate) struct SeriesIndex {
     shards: Vec<Shard>,
@@ -41,6 +41,14 @@ impl SeriesIndex {
     pub(crate) fn remove(&mut self, series: Fingerprint) {
         if let Some(shard) = self.shards.get_mut(series.shard(SHARDS)) {
             shard.remove(&series);
+        }
+    }
+
+    /// Keeps only the series of these slots, and frees the memory of the others.
+    pub(crate) fn retain(&mut self, keep: impl Fn(u64) -> bool) {
+        for shard in &mut self.shards {
+            shard.retain(|_, slot| keep(*slot));
+            shard.shrink_to_fit();
         }
     }
 

@@ -28,12 +28,14 @@ mod chunked;
 mod codec;
 mod consistency;
 mod deflate;
+mod deletion;
 mod dirty;
 mod examine;
 mod family;
 mod format;
 mod gather;
 mod hash;
+mod import;
 mod index;
 mod items;
 mod key;
@@ -45,6 +47,7 @@ mod push_path;
 mod recent;
 mod refusal;
 mod rekey;
+mod remove;
 mod render_cache;
 mod restore;
 mod sanitize;
@@ -59,14 +62,16 @@ mod usage;
 mod view;
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 pub use body::Exposition;
 pub use codec::DecodeError;
 pub(crate) use codec::{decode_mutation, encode_batch, encode_mutation};
+pub use deletion::Deletion;
 pub use dirty::Dirty;
 pub use format::{BatchFormat, HashKey};
 pub use gather::Wish;
+pub use import::{GROUP_EXISTS, Import};
 pub use items::Item;
 pub use key::GroupingKey;
 pub use mutation::{

@@ -4,7 +4,9 @@ use bytes::Bytes;
 use prost::Message as _;
 
 use crate::clock::UnixNanos;
+use crate::group::deletion::Deletion;
 use crate::group::format::{BatchFormat, HashKey};
+use crate::group::import::Import;
 use crate::group::key::GroupingKey;
 use crate::group::schedule::Schedule;
 use crate::group::select::Selection;
@@ -39,6 +41,7 @@ pub struct PushedFamily {
 
 /// One change that a client asks for.
 #[derive(Debug, Clone, PartialEq)]
+#[non_exhaustive]
 pub enum Change {
     /// Stores families under a key.
     Push {
@@ -76,6 +79,14 @@ pub enum Change {
         /// Of so many groups at most, the earliest first.
         most: u32,
     },
+    /// Stores a group of another gateway.
+    Import(Box<Import>),
+    /// Removes the groups that match when it is applied, except those that it keeps.
+    DeleteGroups(Box<Deletion>),
+    /// Changes no group, and needs the newest format: it ends the downgrade window.
+    Upgrade,
+    /// Changes nothing. A later entry brings this key, and replicas can rehash their state meanwhile.
+    AnnounceHashKey(HashKey),
 }
 
 /// A change and the request that asks for it.
@@ -105,46 +116,80 @@ impl Change {
         self
     }
 
-    /// Replaces the deadlines of a push.
+    /// Replaces the deadlines of a push or an import.
     pub fn set_schedule(&mut self, wanted: Schedule) {
-        if let Change::Push { schedule, .. } | Change::FailedPush { schedule, .. } = self {
-            *schedule = (wanted != Schedule::default()).then(|| Box::new(wanted));
+        match self {
+            Change::Push { schedule, .. } | Change::FailedPush { schedule, .. } => {
+                *schedule = (wanted != Schedule::default()).then(|| Box::new(wanted));
+            }
+            Change::Import(import) => import.schedule = wanted,
+            _ => {}
         }
     }
 
-    /// The deadlines of a push that has any.
+    /// The deadlines of a push or an import that has any.
     pub fn schedule(&self) -> Option<&Schedule> {
-        let (Change::Push { schedule, .. } | Change::FailedPush { schedule, .. }) = self else {
-            return None;
-        };
-        schedule.as_deref()
+        match self {
+            Change::Push { schedule, .. } | Change::FailedPush { schedule, .. } => {
+                schedule.as_deref()
+            }
+            Change::Import(import) => {
+                Some(&import.schedule).filter(|it| **it != Schedule::default())
+            }
+            _ => None,
+        }
+    }
+
+    /// The one group that it changes, if it names one.
+    pub fn key(&self) -> Option<&GroupingKey> {
+        match self {
+            Change::Push { key, .. } | Change::FailedPush { key, .. } | Change::Delete { key } => {
+                Some(key)
+            }
+            Change::Import(import) => Some(&import.key),
+            _ => None,
+        }
+    }
+
+    /// Whether it matches selectors against all groups.
+    pub(crate) fn selects(&self) -> bool {
+        matches!(self, Change::DeleteSelected(_) | Change::DeleteGroups(_))
     }
 
     /// Whether it may change any number of groups that it does not name.
     pub fn sweeps(&self) -> bool {
-        matches!(self, Change::DeleteSelected(_) | Change::Expire { .. })
+        self.selects() || matches!(self, Change::Expire { .. })
     }
 
     /// The oldest format that has it.
     pub fn format(&self) -> BatchFormat {
-        if self.sweeps() || self.schedule().is_some() { BatchFormat::V3 } else { BatchFormat::V1 }
+        match self {
+            Change::Import(_) | Change::DeleteGroups(_) | Change::AnnounceHashKey(_) => {
+                BatchFormat::V4
+            }
+            Change::Upgrade => BatchFormat::NEWEST,
+            _ if self.sweeps() || self.schedule().is_some() => BatchFormat::V3,
+            _ => BatchFormat::V1,
+        }
     }
 
     /// As [`Mutation::encoded_len`], of the change alone.
     pub fn encoded_len(&self) -> usize {
         let key_len =
             |key: &GroupingKey| FIELD + key.text_bytes() + key.labels().len().saturating_mul(FIELD);
+        let family = |f: &PushedFamily| 2 * FIELD + f.name.len() + f.help.len() + f.metrics.len();
+        let push_len = |key, families: &[PushedFamily]| {
+            key_len(key) + families.iter().map(family).sum::<usize>()
+        };
         match self {
-            Change::Push { key, families, .. } => {
-                let family =
-                    |f: &PushedFamily| 2 * FIELD + f.name.len() + f.help.len() + f.metrics.len();
-                key_len(key) + families.iter().map(family).sum::<usize>()
-            }
+            Change::Push { key, families, .. } => push_len(key, families),
+            Change::Import(import) => push_len(&import.key, &import.families),
             Change::FailedPush { key, reason, .. } => key_len(key) + FIELD + reason.len(),
             Change::Delete { key } => key_len(key),
-            Change::Wipe => 0,
+            Change::Wipe | Change::Upgrade => 0,
             Change::DeleteSelected(selection) => selection.to_pb().encoded_len(),
-            Change::Expire { .. } => FIELD,
+            Change::DeleteGroups(deletion) => deletion.to_pb().encoded_len(),
+            Change::Expire { .. } | Change::AnnounceHashKey(_) => FIELD,
         }
     }
 }

@@ -11,14 +11,18 @@ use crate::group::format::{BatchFormat, HashKey};
 use crate::group::hash::Hashes;
 use crate::group::index::SeriesIndex;
 use crate::group::items::Totals;
-use crate::group::mutation::{Batch, Outcome, RequestId, Terms};
+use crate::group::mutation::{Batch, Change, Outcome, RequestId, Terms};
 use crate::group::recent::{Recent, RecentIndex, remembered};
+use crate::group::remove;
 use crate::group::stored::Group;
 use crate::group::sweep::Swept;
 use crate::group::times::as_read;
 use crate::group::usage::JobUsage;
 use crate::group::view::View;
 use crate::trials::{self, Bug};
+
+/// Work, counted in series, that takes some milliseconds.
+const CHEAP_COST_MAX: u64 = 50_000;
 
 /// All groups, and what it takes to keep them consistent.
 #[derive(Debug, Clone)]
@@ -109,6 +113,22 @@ impl GroupStore {
         outcomes
     }
 
+    /// Whether applying this entry may take long although it is short: it rehashes the state, or changes
+    /// many or large groups.
+    pub(crate) fn is_expensive(&self, batch: &Batch) -> bool {
+        let mut changes = batch.mutations.iter().map(|mutation| &mutation.change);
+        if self.total_cost() <= CHEAP_COST_MAX {
+            return changes.any(Change::selects);
+        }
+        let mut sum = 0;
+        batch.terms.hash_key.is_some()
+            || changes.any(|change| {
+                let group = change.key().and_then(|key| self.groups.get(key));
+                sum += group.map_or(0, |group| remove::cost(group));
+                sum > CHEAP_COST_MAX || change.sweeps() || matches!(change, Change::Wipe)
+            })
+    }
+
     /// The state as it is now. Costs a few reference counts.
     pub fn view(&self) -> View {
         View::new(
@@ -140,7 +160,7 @@ impl GroupStore {
         self.totals.recent_indexes = self.recent.by_index().len() as u64;
     }
 
-    fn advance(&mut self, index: u64, at: UnixNanos) {
+    pub(super) fn advance(&mut self, index: u64, at: UnixNanos) {
         let totals = &mut self.totals;
         let before = self.hashes.base(totals.applied_index, totals.last_at);
         (totals.applied_index, totals.last_at) = (index, at);

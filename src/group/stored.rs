@@ -184,6 +184,11 @@ impl Group {
         self.deadlines.as_deref().copied().unwrap_or_default()
     }
 
+    /// Whether a push has given it a TTL, `never` included, or it expects a push.
+    pub fn is_scheduled(&self) -> bool {
+        self.deadlines.as_ref().is_some_and(|it| it.ttl.is_some() || it.expected.is_some())
+    }
+
     /// Why the last failed push failed, if that was after the state was loaded.
     pub fn failure_reason(&self) -> Option<&str> {
         self.failure.as_deref()

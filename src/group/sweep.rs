@@ -1,4 +1,4 @@
-//! Changes of many groups at once: those whose deadline has passed, and those that are selected.
+//! Expiry, and the record of the groups that an entry removed without naming them.
 
 use std::sync::Arc;
 
@@ -8,7 +8,6 @@ use crate::group::mutation::{Outcome, PushMode, RequestId};
 use crate::group::overdue;
 use crate::group::plan::Plan;
 use crate::group::schedule::{Deadlines, Expected};
-use crate::group::select::Selection;
 use crate::group::store::GroupStore;
 use crate::group::stored::Group;
 
@@ -38,31 +37,15 @@ impl GroupStore {
     pub(super) fn expire(&mut self, at: UnixNanos, until: UnixNanos, most: u32) -> Outcome {
         let due = self.agenda.iter().take_while(|(at, _)| *at <= until).take(most as usize);
         let due: Vec<_> = due.filter_map(|(_, key)| self.groups.get(key).cloned()).collect();
-        for group in due {
-            if group.deadlines().expires_at.is_some_and(|at| at <= until) {
-                self.sweep(&group.key);
-                self.swept.expired.push(Arc::clone(&group.key));
-            } else {
-                self.mark_overdue(&group, at);
-            }
+        let (expired, overdue): (Vec<_>, Vec<_>) = due
+            .into_iter()
+            .partition(|group| group.deadlines().expires_at.is_some_and(|at| at <= until));
+        for group in overdue {
+            self.mark_overdue(&group, at);
         }
+        self.swept.expired.extend(expired.iter().map(|group| Arc::clone(&group.key)));
+        self.remove(expired);
         Outcome::Applied
-    }
-
-    pub(super) fn delete_selected(&mut self, id: RequestId, selection: &Selection) -> Outcome {
-        let found = self.groups.iter().filter(|group| selection.has(group));
-        let gone: Gone = found.map(|group| Arc::clone(&group.key)).collect();
-        for key in gone.iter() {
-            self.sweep(key);
-        }
-        self.swept.selected.push((id, gone));
-        Outcome::Applied
-    }
-
-    fn sweep(&mut self, key: &GroupingKey) {
-        let before = self.totals;
-        let outcome = self.delete(key);
-        self.book_group(key, false, &outcome, &before);
     }
 
     /// The series is there already and keeps its size, so nothing has to be checked or booked.

@@ -78,19 +78,26 @@ impl Entry for JobUsage {
 }
 
 impl GroupStore {
-    /// Books a change on its job: it touched one group, so all that the totals moved by is the job's.
+    /// Books a push on its job: it touched one group, so all that the totals moved by is the job's.
+    /// Removals book themselves.
     pub(crate) fn book(&mut self, change: &Change, outcome: &Outcome, before: &Totals) {
-        let (key, is_push) = match change {
-            Change::Push { key, .. } | Change::FailedPush { key, .. } => (key, true),
-            Change::Delete { key } => (key, false),
-            Change::Wipe => {
-                self.jobs = Chunked::default();
-                return;
+        if let Some(key) = change.key().filter(|_| !matches!(change, Change::Delete { .. })) {
+            self.book_group(key, true, outcome, before);
+        }
+    }
+
+    /// Takes removed groups, which are in order, off their jobs.
+    pub(super) fn unbook(&mut self, removed: &[Arc<Group>]) {
+        let mut removed = removed.iter().peekable();
+        let remaining = self.jobs.iter().cloned().filter_map(|mut job| {
+            while let Some(group) = removed.next_if(|group| group.key.job() == job.job()) {
+                job.groups -= 1;
+                job.series -= group.series();
+                job.bytes -= group.bytes();
             }
-            // They book each of their groups.
-            Change::DeleteSelected(_) | Change::Expire { .. } => return,
-        };
-        self.book_group(key, is_push, outcome, before);
+            (job.groups > 0).then_some(job)
+        });
+        self.jobs = Chunked::from_sorted(remaining.collect());
     }
 
     pub(super) fn book_group(

@@ -14,9 +14,7 @@ use super::router::{Decision, Route, Router};
 use crate::clock::UnixNanos;
 use crate::exposition::media::BodyFormat;
 use crate::exposition::{ParseRules, parse_body};
-use crate::group::{
-    Batch, GroupStore, GroupingKey, Mutation, PushMode, RequestId, StateLimits, View,
-};
+use crate::group::{Batch, GroupingKey, Mutation, PushMode, RequestId, StateLimits, View};
 use crate::group::{PushRules, prepare_push};
 use crate::limits::Limits;
 use crate::peak::measured;
@@ -70,19 +68,20 @@ pub(crate) fn path(data: &[u8]) {
 
 /// Checks that the status page's button deletes the group it stands beside.
 fn delete_from_page(key: &GroupingKey, utf8_names: bool) {
-    let mut store = GroupStore::new([0; 16]);
+    let mut store = crate::fuzzing::populated();
     let rules = PushRules { labels_max: usize::MAX, own: &[] };
     let change = prepare_push(key.clone(), PushMode::Merge, Vec::new(), &rules);
     let mutations = vec![Mutation { id: RequestId([0; 16]), change }];
     let batch = Batch::new(UnixNanos(0), StateLimits::default(), mutations);
-    store.apply(1, &batch);
-    for path in status_page::delete_paths(&store.view(), utf8_names) {
+    store.apply(2, &batch);
+    let view = store.view();
+    for (path, group) in status_page::delete_paths(&view, utf8_names).iter().zip(view.groups()) {
         let named = match ROUTER.route("DELETE", &format!("/{path}"), None).decision {
             Decision::Handle(Route::Group(group)) => PathLabels::parse(&group, utf8_names).ok(),
             _ => None,
         };
         let named = named.and_then(|labels| labels.into_key().ok());
-        assert_eq!(named.as_ref(), Some(key), "{path} names the group");
+        assert_eq!(named.as_ref(), Some(group.key()), "{path} names the group");
     }
 }
 

@@ -22,9 +22,7 @@ pub(crate) enum Unavailable {
     #[error("{}, and {max:?} is accepted (max_staleness)", staleness(*.age))]
     TooStale { age: Option<Duration>, max: Duration },
     /// It needs a format of the log that is not written yet; nothing was proposed.
-    #[error(
-        "expiry, expected pushes and deletion by selector begin when the upgrade has ended: {0}"
-    )]
+    #[error("this request needs a log format that begins when the upgrade has ended: {0}")]
     NotUpgraded(String),
     /// The replica is stopping; nothing was proposed.
     #[error("this replica is shutting down")]

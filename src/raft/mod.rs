@@ -49,11 +49,13 @@ mod status;
 mod tests;
 mod transport;
 mod types;
+mod upgrade;
 
 pub(crate) use error::{Error, Unavailable};
 pub(crate) use export::Exported;
 pub(crate) use health::members::{MemberStatus, Role};
 pub(crate) use health::ready::{Check, Health};
+pub(crate) use leader::format::{UpgradePhase, UpgradeStatus};
 pub(crate) use members::autopilot::CleanUp;
 pub(crate) use members::places::Policy as VoterPolicy;
 pub(crate) use members::refused::Refused;

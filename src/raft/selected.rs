@@ -15,7 +15,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 impl Replica {
     /// The time from which ages count: one wrong clock must not make all groups look old.
     pub(crate) async fn agreed_time(&self, deadline: Instant) -> Result<UnixNanos, Unavailable> {
-        let unheard = "too few replicas have told this one their time";
+        let unheard = "too few replicas have reported their time to this one";
         loop {
             let running = self.running()?;
             match running.time.passed() {
@@ -25,7 +25,10 @@ impl Replica {
                         "members run an older version".to_owned(),
                     ));
                 }
-                None if Instant::now() < deadline => tokio::time::sleep(PAUSE).await,
+                None if Instant::now() < deadline => {
+                    running.watch.hurry();
+                    tokio::time::sleep(PAUSE).await;
+                }
                 None => return Err(Unavailable::NoQuorum(unheard.to_owned())),
             }
         }

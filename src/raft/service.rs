@@ -109,6 +109,7 @@ impl Service {
             term: metrics.current_term,
             unaudited: audit::forbids_changes(),
             clock_nanos: Some(running.time.clock.now().0),
+            upgraded_at_nanos: running.formats.window.upgraded_at().map(|at| at.0),
             last_log_index: running.last_index(),
             durable_index: running.durable_index(),
             applied_index,

@@ -5,6 +5,7 @@ use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
 use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
 
 use super::error::{Error, Kind, Subject, Verb};
@@ -45,6 +46,7 @@ pub(crate) struct Folder {
     path: PathBuf,
     /// Held for as long as the folder is in use; the lock ends with the process, however it ends.
     _lock: File,
+    notes_access: Mutex<()>,
 }
 
 pub(super) fn in_use(path: &Path) -> Error {
@@ -64,7 +66,9 @@ impl Folder {
         let mut options = OpenOptions::new();
         let file = options.create(true).truncate(false).write(true).open(&lock_path).map_err(io)?;
         match file.try_lock() {
-            Ok(()) => Ok(Folder { path: path.to_path_buf(), _lock: file }),
+            Ok(()) => {
+                Ok(Folder { path: path.to_path_buf(), _lock: file, notes_access: Mutex::default() })
+            }
             Err(TryLockError::WouldBlock) => Err(in_use(path)),
             Err(TryLockError::Error(e)) => Err(io(e)),
         }
@@ -242,6 +246,18 @@ impl Folder {
     /// Keeps notes of the replica that this folder belongs to.
     pub(crate) fn note(&self, of: &Identity, notes: &Notes) -> Result<(), Error> {
         notes::write(&self.path.join("NOTES"), of, notes)
+    }
+
+    /// Changes the notes. Tasks that run beside each other use this, so that none undoes another's change.
+    pub(crate) fn change_notes(
+        &self,
+        of: &Identity,
+        change: impl FnOnce(&mut Notes),
+    ) -> Result<(), Error> {
+        let _alone = self.notes_access.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut notes = self.notes(of)?;
+        change(&mut notes);
+        self.note(of, &notes)
     }
 
     /// Where the Raft log is.

@@ -63,7 +63,7 @@ use std::time::Duration;
 pub(crate) use error::{Error, Kind};
 pub(crate) use folder::{Folder, is_stored};
 pub(crate) use identity::{Identity, NO_CLUSTER};
-pub(crate) use notes::{Claim, Notes};
+pub(crate) use notes::{Claim, Notes, Upgraded};
 pub(crate) use panics::tolerating_panics;
 #[cfg(test)]
 pub(crate) use raft_log::{ByHand, Hands};

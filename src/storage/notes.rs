@@ -30,6 +30,16 @@ pub(crate) struct Claim {
     pub(crate) settled: bool,
 }
 
+/// Since when a version that supports a log format has used this disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Upgraded {
+    pub(crate) format: u32,
+    /// Nanoseconds since the Unix epoch.
+    pub(crate) at_nanos: i64,
+    /// The last Raft term in which that version ran.
+    pub(crate) term: u64,
+}
+
 /// What a replica keeps for itself.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Notes {
@@ -42,6 +52,7 @@ pub(crate) struct Notes {
     /// Not empty: who has taken the place of this cluster.
     pub(crate) replaced: String,
     pub(crate) claim: Claim,
+    pub(crate) upgraded: Option<Upgraded>,
 }
 
 /// Reads the notes of this replica; of another one they say nothing.
@@ -65,7 +76,14 @@ fn parse(content: &[u8], of: &Identity) -> Option<Notes> {
     let (groups, name, settled) = (fields.u64()?, text(&mut fields)?, fields.array()? == [1]);
     let before = (0..fields.u16()?).map(|_| fields.array()).collect::<Option<_>>()?;
     let claim = Claim { replaces: before, groups, name, settled };
-    Some(Notes { incarnation, expect, distrusted, replaced, claim })
+    let upgraded = upgraded(&mut fields);
+    Some(Notes { incarnation, expect, distrusted, replaced, claim, upgraded })
+}
+
+/// Older versions do not write it. Format 0 stands for none.
+fn upgraded(fields: &mut Fields<'_>) -> Option<Upgraded> {
+    let format = Some(u32::from_le_bytes(fields.array()?)).filter(|format| *format > 0)?;
+    Some(Upgraded { format, at_nanos: fields.u64()?.cast_signed(), term: fields.u64()? })
 }
 
 fn text(fields: &mut Fields<'_>) -> Option<String> {
@@ -74,7 +92,7 @@ fn text(fields: &mut Fields<'_>) -> Option<String> {
 
 /// Writes the file durably and atomically.
 pub(super) fn write(path: &Path, of: &Identity, notes: &Notes) -> Result<(), Error> {
-    let Notes { incarnation, expect, distrusted, replaced, claim } = notes;
+    let Notes { incarnation, expect, distrusted, replaced, claim, upgraded } = notes;
     let mut out = MAGIC.to_vec();
     out.extend_from_slice(&of.cluster);
     for number in [of.node, *incarnation, *expect] {
@@ -88,6 +106,10 @@ pub(super) fn write(path: &Path, of: &Identity, notes: &Notes) -> Result<(), Err
     let before = claim.replaces.len().min(REPLACED_MAX);
     out.extend_from_slice(&u16::try_from(before).unwrap_or(0).to_le_bytes());
     claim.replaces.iter().take(before).for_each(|id| out.extend_from_slice(id));
+    let upgraded = upgraded.unwrap_or(Upgraded { format: 0, at_nanos: 0, term: 0 });
+    out.extend_from_slice(&upgraded.format.to_le_bytes());
+    out.extend_from_slice(&upgraded.at_nanos.to_le_bytes());
+    out.extend_from_slice(&upgraded.term.to_le_bytes());
     codec::seal(&mut out);
     fsutil::replace_file(path, &out)
         .map_err(|err| Error::io(Subject::Notes, Verb::Write, path, &err))
@@ -114,7 +136,8 @@ mod tests {
             settled: true,
         };
         let (distrusted, replaced) = ("an old copy".to_owned(), "by gate-1".to_owned());
-        Notes { incarnation: 3, expect: 5, distrusted, replaced, claim }
+        let upgraded = Some(Upgraded { format: 4, at_nanos: 1 << 60, term: 7 });
+        Notes { incarnation: 3, expect: 5, distrusted, replaced, claim, upgraded }
     }
 
     #[test]

@@ -8,15 +8,17 @@ use proptest::prelude::*;
 use super::{RULES, id, key, post};
 use crate::clock::UnixNanos;
 use crate::group::{
-    Batch, BatchFormat, Change, GroupingKey, Mutation, PushMode, Schedule, Selection, Selector,
-    StateLimits, Terms, is_showable, prepare_push,
+    Batch, BatchFormat, Change, Deletion, GroupStore, GroupingKey, Import, Mutation, PushMode,
+    Schedule, Selection, Selector, StateLimits, Terms, is_showable, prepare_push,
 };
 use crate::pb::client::{
     Bucket, Gauge, Histogram, LabelPair, Metric, MetricFamily, MetricType, Quantile, Summary,
     Untyped,
 };
 
-fn pick<T: Clone + std::fmt::Debug + 'static>(from: &'static [T]) -> impl Strategy<Value = T> {
+fn pick<T: Clone + std::fmt::Debug + 'static>(
+    from: &'static [T],
+) -> impl Strategy<Value = T> + Clone {
     (0..from.len()).prop_map(|i| from[i].clone())
 }
 
@@ -146,7 +148,7 @@ fn family() -> impl Strategy<Value = MetricFamily> {
 const BEGIN: i64 = 1_700_000_000_000_000_000;
 
 /// While the batches last, or far beyond.
-fn moment() -> impl Strategy<Value = UnixNanos> {
+fn moment() -> impl Strategy<Value = UnixNanos> + Clone {
     prop_oneof![0..40_i64, Just(9999)].prop_map(|steps| UnixNanos(BEGIN + steps * 300_000_000))
 }
 
@@ -158,6 +160,19 @@ fn schedule() -> impl Strategy<Value = Schedule> {
         ttl_by_rule: rule.unwrap_or_default(),
         expect_every,
     })
+}
+
+pub(crate) fn import() -> impl Strategy<Value = Import> {
+    let key = pick(&["a", "b", "c", "a/instance=", "b/z=1"]).prop_map(key);
+    (key, vec(family(), 0..3), schedule(), any::<bool>()).prop_map(
+        |(key, families, schedule, replace)| {
+            let families = match prepare_push(key.clone(), PushMode::Replace, families, &RULES) {
+                Change::Push { families, .. } => families,
+                _ => Vec::new(),
+            };
+            Import { key, families, schedule, replace }
+        },
+    )
 }
 
 pub(crate) fn change() -> impl Strategy<Value = Change> {
@@ -173,6 +188,13 @@ pub(crate) fn change() -> impl Strategy<Value = Change> {
         (pick(&[r#"job="a""#, r#"z=~"1|2""#, r#"job!="b""#]), prop::option::of(moment())).prop_map(
             |(text, before)| Selection { selectors: Selector::parse_all(&[text]).unwrap(), before },
         );
+    let deletion = (selection.clone(), any::<bool>(), prop::option::of(pick(&["a", "c"])))
+        .prop_map(|(selection, keep_scheduled, keep_job)| {
+            let mut deletion = Deletion::new(selection, &GroupStore::new([0; 16]).view());
+            deletion.keep_scheduled = keep_scheduled;
+            deletion.keep_jobs.extend(keep_job.map(str::to_owned));
+            Change::DeleteGroups(deletion.into())
+        });
     // Most others are refused, and so expect no next one.
     let sound = pick(&["a", "b/z=1", "c"]).prop_map(|path| post(path, ""));
     let push = prop_oneof![3 => push, 1 => sound];
@@ -182,6 +204,9 @@ pub(crate) fn change() -> impl Strategy<Value = Change> {
         1 => selection.prop_map(Change::DeleteSelected),
         3 => grouping_key().prop_map(|key| Change::Delete { key }),
         1 => Just(Change::Wipe),
+        2 => deletion,
+        4 => import().prop_map(|import| Change::Import(import.into())),
+        1 => prop_oneof![Just(Change::Upgrade), Just(Change::AnnounceHashKey([2; 16]))],
     ]
 }
 
@@ -199,6 +224,7 @@ pub(crate) fn batches(len: std::ops::Range<usize>) -> impl Strategy<Value = Vec<
         (BatchFormat::V2, None),
         (BatchFormat::V2, Some([1; 16])),
         (BatchFormat::V3, Some([2; 16])),
+        (BatchFormat::V4, None),
     ]);
     let batch = (step, limits, form, vec(mutation, 0..5));
     vec(batch, len).prop_map(|batches| {

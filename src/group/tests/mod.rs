@@ -1,5 +1,6 @@
 //! Tests of the store as a whole.
 
+mod costs;
 mod deadlines;
 mod exposition;
 mod formats;
@@ -10,6 +11,7 @@ mod properties;
 mod push;
 mod recent;
 mod released;
+mod shortcuts;
 mod usage;
 
 use std::io::Read;

@@ -7,8 +7,8 @@ use crate::exposition::wire::{MetricsIter, encode_metrics};
 use crate::group::overdue;
 use crate::group::refusal::{Reasons, about_metric};
 use crate::group::{
-    Batch, BatchFormat, Change, Deadlines, GroupingKey, Outcome, PUSH_FAILURE_TIME, PUSH_OVERDUE,
-    PUSH_TIME, PushMode, PushedFamily, RequestId, Selection, View,
+    Batch, BatchFormat, Change, Deadlines, GROUP_EXISTS, GroupingKey, Import, Outcome,
+    PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME, PushMode, PushedFamily, RequestId, Selection, View,
 };
 use crate::pb::client::{Gauge, LabelPair, Metric, MetricType};
 
@@ -85,12 +85,15 @@ impl Model {
         };
         match change {
             Change::Expire { until, most } => self.expire(*until, *most),
-            Change::DeleteSelected(Selection { selectors, before }) => {
-                self.groups.retain(|key, group| {
-                    before.is_some_and(|before| group.succeeded.max(group.failed) >= before.0)
-                        || !selectors.iter().any(|selector| selector.matches(key))
-                });
+            Change::DeleteSelected(selection) => self.delete(selection, |_, _| false),
+            Change::DeleteGroups(it) => {
+                self.delete(&it.selection, |key, Deadlines { ttl, expected, .. }| {
+                    it.keep_jobs.contains(key.job())
+                        || it.keep_scheduled && (ttl.is_some() || expected.is_some())
+                })
             }
+            Change::Import(import) => return self.import(batch, import),
+            Change::Upgrade | Change::AnnounceHashKey(_) => {}
             Change::Wipe => self.groups.clear(),
             Change::Delete { key } => drop(self.groups.remove(key)),
             Change::FailedPush { key, reason, .. } => return fail(self, key, reason.clone()),
@@ -129,6 +132,30 @@ impl Model {
             }
         }
         Outcome::Applied
+    }
+
+    fn delete(&mut self, selection: &Selection, keeps: impl Fn(&GroupingKey, Deadlines) -> bool) {
+        self.groups.retain(|key, group| {
+            selection.before.is_some_and(|before| group.succeeded.max(group.failed) >= before.0)
+                || !selection.selectors.iter().any(|selector| selector.matches(key))
+                || keeps(key, group.deadlines)
+        });
+    }
+
+    /// A PUT to a group without deadlines, undone unless it succeeds.
+    fn import(&mut self, batch: &Batch, import: &Import) -> Outcome {
+        let before = self.groups.clone();
+        if let Some(group) = self.groups.get_mut(&import.key) {
+            if group.succeeded != 0 && !import.replace {
+                return Outcome::Rejected(GROUP_EXISTS.to_owned());
+            }
+            group.deadlines = Deadlines::default();
+        }
+        let outcome = self.change(batch, &import.to_push());
+        if outcome != Outcome::Applied {
+            self.groups = before;
+        }
+        outcome
     }
 
     fn expire(&mut self, until: UnixNanos, most: u32) {

@@ -16,7 +16,7 @@ fn restore(items: impl IntoIterator<Item = Item>) -> Result<GroupStore, RestoreE
     restore.finish()
 }
 
-fn assert_same(a: &GroupStore, b: &GroupStore) {
+pub(super) fn assert_same(a: &GroupStore, b: &GroupStore) {
     assert_index(b);
     let (a, b) = (a.view(), b.view());
     assert_eq!(a.digest(), b.digest());
@@ -160,13 +160,13 @@ fn a_later_format_is_refused_by_name() {
     for item in store.view().items() {
         let mut value = item.value.to_vec();
         if &item.key[..] == b"m" {
-            assert_eq!(value[..2], [8, 3]);
-            value[1] = 4;
+            assert_eq!(value[..2], [8, 4]);
+            value[1] = 5;
         }
         restore.push(&item.key, &value).unwrap();
     }
     let error = restore.finish().unwrap_err();
-    assert_eq!(error.to_string(), "the state has format 4, this version reads formats up to 3");
+    assert_eq!(error.to_string(), "the state has format 5, this version reads formats up to 4");
 }
 
 #[test]

@@ -6,7 +6,7 @@ use super::generate::batches;
 use super::*;
 use crate::group::{JobUsage, Restore};
 
-fn sizes(view: &View) -> Vec<(String, u64, u64, u64)> {
+pub(super) fn sizes(view: &View) -> Vec<(String, u64, u64, u64)> {
     let row = |job: &JobUsage| (job.job().to_owned(), job.groups, job.series, job.bytes);
     view.jobs().map(row).collect()
 }

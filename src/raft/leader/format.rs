@@ -1,64 +1,90 @@
 //! In which format the leader writes log entries.
 //!
-//! While a cluster is upgraded, its members know different formats. All of them must be able to read what
-//! is written, and for some time afterwards whoever was upgraded must be able to go back. So the leader
-//! writes the highest format that each member, learners included, knows, and a new one only when all
-//! have known it for a while, or when nothing was written before it.
+//! Every member, learners included, must be able to read what is written, and after an upgrade the
+//! operator must be able to roll back for a while. So a cluster stays with the format that it has until
+//! all members support the newest one and the downgrade window has ended.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
-use tokio::time::Instant;
 
-use crate::group::{BatchFormat, HashKey};
+use crate::clock::UnixNanos;
+use crate::group::{BatchFormat, Change};
 use crate::period;
 use crate::raft::leader::contact::commit_known_to;
 use crate::raft::leader::view::Leader;
-use crate::raft::peers::watch::Watch;
+use crate::raft::leader::window::Window;
+use crate::raft::peers::time::AgreedTime;
 use crate::raft::runtime::random::random;
 use crate::raft::runtime::seldom::Seldom;
 use crate::raft::state::machine::Machine;
-use crate::raft::state::store::Raft;
 
-/// How long a change that needs the newest format waits for a member that has never answered.
+/// How long a change waits for the version of a member that has never responded.
 const PATIENCE: Duration = Duration::from_secs(2);
+
+/// The end of the id of a cluster that was created with this format, like the version bits of a UUID. Every
+/// member has the id before the first entry is written.
+const FOUNDING_MARK: [u8; 4] = [b'q', b'g', 0, BatchFormat::NEWEST as u8];
+
+/// The id for a cluster that begins empty.
+pub(in crate::raft) fn new_cluster_id() -> [u8; 16] {
+    let mut id: [u8; 16] = random();
+    id[12..].copy_from_slice(&FOUNDING_MARK);
+    id
+}
 
 /// Decides on the format of entries.
 pub(in crate::raft) struct Formats {
-    raft: Raft,
-    me: u64,
     machine: Arc<Machine>,
-    watch: Arc<Watch>,
-    /// For how long all members must have known a format before it is written.
-    downgrade_window: Duration,
-    upgrade: Mutex<Upgrade>,
-    said: Seldom,
-}
-
-#[derive(Default)]
-struct Upgrade {
-    /// Since when all members know the newest format.
-    known_since: Option<Instant>,
-    /// Whether the cluster began with this version, so that there is none to go back to.
-    is_new: bool,
+    time: AgreedTime,
+    pub(in crate::raft) window: Window,
+    /// Whether the cluster was created with the newest format, so that there is no version to roll back to.
+    began_with_newest: bool,
+    warned: Seldom,
 }
 
 /// How far an upgrade is.
-pub(in crate::raft) struct Seen {
-    written: Option<BatchFormat>,
-    is_current: bool,
-    /// The newest that all members know.
-    known: BatchFormat,
-    /// A member that does not know the newest, and one that has not said.
-    older: Option<String>,
-    unheard: Option<String>,
-    /// Whether such an answer may come any moment.
-    is_asking: bool,
-    window_left: Duration,
-    /// Whether a new cluster has begun in an old format only because a member was late. An entry in the
-    /// newest is due then, since the next leader could not tell that from an upgrade.
-    pub(in crate::raft) is_overdue: bool,
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct UpgradeStatus {
+    /// The format in use.
+    pub(crate) format: BatchFormat,
+    pub(crate) phase: UpgradePhase,
+}
+
+/// What the newest format waits for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum UpgradePhase {
+    /// Nothing: it is in use, or will be from the next entry on.
+    Finished,
+    /// This member runs an older version.
+    OlderMember(String),
+    /// This member has not reported its version.
+    SilentMember(String),
+    /// The downgrade window: its end and the time left, once all members have reported their upgrade.
+    Window(Option<(UnixNanos, Duration)>),
+}
+
+impl UpgradePhase {
+    /// Why the newest format is not in use.
+    pub(crate) fn reason(&self) -> Option<String> {
+        Some(match self {
+            UpgradePhase::Finished => return None,
+            UpgradePhase::OlderMember(name) => format!("the member {name} runs an older version"),
+            UpgradePhase::SilentMember(name) => {
+                format!("the member {name} has not reported its version")
+            }
+            UpgradePhase::Window(end) => {
+                let left = end.map(|(_, left)| Duration::from_secs(left.as_secs() + 1));
+                let left = left.map(|left| format!(" for {} more", period::show(left)));
+                format!(
+                    "the downgrade window (--storage.downgrade-window) is open{}; `quorumgate ctl \
+                     upgrade finish` ends it",
+                    left.unwrap_or_default()
+                )
+            }
+        })
+    }
 }
 
 /// The format of the next entry.
@@ -82,51 +108,66 @@ impl Choice {
     }
 }
 
+/// Another member, and the newest format that it has reported.
+struct Peer {
+    id: u64,
+    name: String,
+    format: Option<u32>,
+}
+
 impl Formats {
     pub(in crate::raft) fn new(
-        raft: &Raft,
-        me: u64,
         machine: &Arc<Machine>,
-        watch: &Arc<Watch>,
-        downgrade_window: Duration,
+        time: &AgreedTime,
+        window: Window,
+        cluster: [u8; 16],
     ) -> Formats {
         Formats {
-            raft: raft.clone(),
-            me,
             machine: Arc::clone(machine),
-            watch: Arc::clone(watch),
-            downgrade_window,
-            upgrade: Mutex::default(),
-            said: Seldom::default(),
+            time: time.clone(),
+            window,
+            began_with_newest: cluster.ends_with(&FOUNDING_MARK),
+            warned: Seldom::default(),
         }
     }
 
-    /// The key for the state's hashes that an entry of this format is to bring.
-    pub(in crate::raft) fn hash_key(&self, format: BatchFormat) -> Option<HashKey> {
-        (format >= BatchFormat::V2 && !self.machine.has_hash_key()).then(random)
-    }
-
-    /// What can be written by this leader, or sent to it. `is_eager`: some change needs the newest format.
-    pub(in crate::raft) fn choose(&self, leader: &Leader, is_eager: bool) -> Choice {
-        let Some(seen) = self.look() else { return Choice::Newest };
-        let format = seen.written.unwrap_or(BatchFormat::V1).min(seen.known);
-        let why = match (seen.older, seen.unheard, leader) {
-            // An entry in an old format would cost a new cluster a whole window.
-            (_, _, Leader::Here(_)) if !seen.is_current && (is_eager || seen.written.is_none()) => {
+    /// The format in which these changes can be written here, or sent to the leader.
+    pub(in crate::raft) fn choose<'a>(
+        &self,
+        leader: &Leader,
+        changes: impl Iterator<Item = &'a Change> + Clone,
+    ) -> Choice {
+        let written = self.machine.newest_format();
+        if written == Some(BatchFormat::NEWEST) {
+            return Choice::Newest;
+        }
+        let at_least = written.unwrap_or(BatchFormat::V1);
+        let needs_newer = changes.clone().any(|change| change.format() > at_least);
+        let UpgradeStatus { format, phase } = match leader {
+            Leader::Unknown => return Choice::Newest,
+            Leader::At(peer) => match self.time.watch.batch_format_max(peer.id()) {
+                None if needs_newer => return Choice::Open,
+                Some(known) if known < BatchFormat::NEWEST.number() => UpgradeStatus {
+                    format: lowest([Some(known)].into_iter()),
+                    phase: UpgradePhase::OlderMember(peer.name().to_owned()),
+                },
+                _ => return Choice::Newest,
+            },
+            // A first entry in an old format would cost a new cluster a whole window.
+            Leader::Here(_)
+                if (needs_newer || written.is_none())
+                    && (!self.is_current() || self.is_asking()) =>
+            {
                 return Choice::Open;
             }
-            (Some(name), ..) => format!("the member {name} runs an older version"),
-            (None, _, Leader::At(_) | Leader::Unknown) => return Choice::Newest,
-            (None, Some(_), _) if is_eager && seen.is_asking => return Choice::Open,
-            (None, Some(name), _) => format!("the member {name} has not told its version"),
-            (None, None, _) if seen.window_left.is_zero() => return Choice::Newest,
-            (None, None, _) => format!(
-                "the way back to the version before is kept open for {} more; \
-                 --storage.downgrade-window=0 ends that",
-                period::show(Duration::from_secs(seen.window_left.as_secs() + 1))
-            ),
+            Leader::Here(_) => self.status(),
         };
-        if is_eager && self.said.is_due("upgrade") {
+        let ends_window = matches!(phase, UpgradePhase::Window(_))
+            && changes.clone().any(|change| matches!(change, Change::Upgrade));
+        let Some(why) = phase.reason().filter(|_| !ends_window) else { return Choice::Newest };
+        let loses_deadlines =
+            format < BatchFormat::V3 && { changes }.any(|c| c.schedule().is_some());
+        if loses_deadlines && self.warned.is_due("upgrade") {
             tracing::warn!(err = why, "groups get no deadlines until the upgrade has ended");
         }
         Choice::Older { format, why }
@@ -134,54 +175,55 @@ impl Formats {
 
     /// Whether all is applied that the leaders before this one have written.
     pub(in crate::raft) fn is_current(&self) -> bool {
-        let metrics = self.raft.metrics();
+        let metrics = self.time.raft.metrics();
         let metrics = metrics.borrow_watched();
         commit_known_to(&metrics.vote, metrics.last_applied).is_some()
     }
 
-    /// Notes how far the upgrade is; `None`: it has ended. Every replica looks all the time, so that
-    /// neither a quiet day nor another leader makes the window longer.
-    pub(in crate::raft) fn look(&self) -> Option<Seen> {
-        if self.machine.newest_format() == Some(BatchFormat::NEWEST) {
-            return None;
+    /// How far the upgrade is, as this replica sees it.
+    pub(in crate::raft) fn status(&self) -> UpgradeStatus {
+        let finished = UpgradeStatus { format: BatchFormat::NEWEST, phase: UpgradePhase::Finished };
+        let written = self.machine.newest_format();
+        if written == Some(BatchFormat::NEWEST) {
+            return finished;
         }
-        let (members, leads) = {
-            let metrics = self.raft.metrics();
-            let metrics = metrics.borrow_watched();
-            (Arc::clone(&metrics.membership_config), metrics.current_leader == Some(self.me))
+        let peers = self.peers();
+        let is_older = |peer: &&Peer| peer.format.is_some_and(|it| it < finished.format.number());
+        let silent = peers.iter().find(|peer| peer.format.is_none());
+        let phase = match (peers.iter().find(is_older), silent, written) {
+            (Some(older), ..) => UpgradePhase::OlderMember(older.name.clone()),
+            (None, _, None) if self.began_with_newest => return finished,
+            (None, Some(silent), _) => UpgradePhase::SilentMember(silent.name.clone()),
+            (None, None, None) => return finished,
+            (None, None, Some(_)) => match self.window.phase(peers.iter().map(|peer| peer.id)) {
+                UpgradePhase::Finished => return finished,
+                open => open,
+            },
         };
-        let (is_current, written) = (self.is_current(), self.machine.newest_format());
-        let others = members.nodes().filter(|(id, _)| **id != self.me);
-        let told: Vec<_> =
-            others.map(|(id, one)| (*id, one, self.watch.batch_format_max(*id))).collect();
-        let first = |is_it: fn(Option<u32>) -> bool| {
-            told.iter().find(|(.., known)| is_it(*known)).map(|(_, one, _)| one.name.clone())
-        };
-        let older = first(|known| known.is_some_and(|it| it < BatchFormat::NEWEST.number()));
-        let known = lowest(told.iter().map(|(.., known)| *known));
+        // Every member has to read what is written already, whether or not it responds.
+        let format = written.unwrap_or_else(|| lowest(peers.iter().map(|peer| peer.format)));
+        UpgradeStatus { format, phase }
+    }
 
-        let mut upgrade = self.upgrade.lock().unwrap_or_else(PoisonError::into_inner);
-        upgrade.is_new |= leads && is_current && written.is_none();
-        upgrade.is_new &= older.is_none();
-        let since = upgrade.known_since.unwrap_or_else(Instant::now);
-        upgrade.known_since = (known == BatchFormat::NEWEST).then_some(since);
-        let window = if upgrade.is_new { Duration::ZERO } else { self.downgrade_window };
-        (written < Some(BatchFormat::NEWEST)).then(|| Seen {
-            written,
-            is_current,
-            known,
-            older,
-            unheard: first(|known| known.is_none()),
-            is_asking: told.iter().any(|(id, .., known)| {
-                let silent = self.watch.hindered_since(*id);
-                known.is_none() && silent.is_none_or(|since| since.elapsed() < PATIENCE)
-            }),
-            window_left: window.saturating_sub(since.elapsed()),
-            is_overdue: upgrade.is_new
-                && leads
-                && written.is_some()
-                && known == BatchFormat::NEWEST,
+    /// Whether a member's first report of its version may come any moment.
+    fn is_asking(&self) -> bool {
+        self.peers().iter().any(|peer| {
+            let silent = self.time.watch.hindered_since(peer.id);
+            peer.format.is_none() && silent.is_none_or(|since| since.elapsed() < PATIENCE)
         })
+    }
+
+    fn peers(&self) -> Vec<Peer> {
+        let AgreedTime { raft, me, watch, .. } = &self.time;
+        let members = Arc::clone(&raft.metrics().borrow_watched().membership_config);
+        let others = members.nodes().filter(|(id, _)| *id != me);
+        others
+            .map(|(id, it)| Peer {
+                id: *id,
+                name: it.name.clone(),
+                format: watch.batch_format_max(*id),
+            })
+            .collect()
     }
 }
 

@@ -12,3 +12,4 @@ pub(super) mod heartbeat;
 pub(super) mod latency;
 pub(super) mod stall;
 pub(super) mod view;
+pub(super) mod window;

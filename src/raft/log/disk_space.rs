@@ -102,12 +102,15 @@ impl DiskSpace {
         mutation: &Mutation,
     ) -> Result<Option<Promise>, Unavailable> {
         match mutation.change {
-            Change::Push { .. } | Change::FailedPush { .. } => {
+            Change::Push { .. } | Change::FailedPush { .. } | Change::Import(_) => {
                 self.promise(mutation.encoded_len() as u64).map(Some)
             }
             Change::Delete { .. }
             | Change::Wipe
             | Change::DeleteSelected(_)
+            | Change::DeleteGroups(_)
+            | Change::Upgrade
+            | Change::AnnounceHashKey(_)
             | Change::Expire { .. } => Ok(None),
         }
     }

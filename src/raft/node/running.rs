@@ -1,10 +1,11 @@
 //! A replica that belongs to a cluster: Raft, and everything that works on it.
 
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
+use tokio::sync::RwLock;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
@@ -17,6 +18,7 @@ use crate::raft::leader::format::Formats;
 use crate::raft::leader::heartbeat;
 use crate::raft::leader::stall::Stall;
 use crate::raft::leader::view::LeaderView;
+use crate::raft::leader::window::{self, Window};
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::log::store::LogStore;
 use crate::raft::log::tail::LogTail;
@@ -33,9 +35,9 @@ use crate::raft::peers::time::AgreedTime;
 use crate::raft::peers::watch::Watch;
 use crate::raft::recovery::recovered::Recovered;
 use crate::raft::requests::committer::Committer;
-use crate::raft::requests::expiry;
 use crate::raft::requests::proposer::Proposer;
 use crate::raft::requests::reader::Reader;
+use crate::raft::requests::{expiry, upkeep};
 use crate::raft::runtime::blocking;
 use crate::raft::state::machine::Machine;
 use crate::raft::state::snapshots::Snapshots;
@@ -91,12 +93,13 @@ pub(in crate::raft) struct Running {
     pub(in crate::raft) snapshots: Arc<Snapshots>,
     pub(in crate::raft) writer: StateWriter,
     pub(in crate::raft) time: AgreedTime,
+    pub(in crate::raft) formats: Arc<Formats>,
     /// Times that another leader was seen.
     pub(in crate::raft) leader_changes: AtomicU64,
     pub(in crate::raft) begun: Instant,
     pub(in crate::raft) disk_space: Arc<DiskSpace>,
     housekeeping: Housekeeping,
-    tasks: [AbortHandle; 6],
+    tasks: [AbortHandle; 7],
     pub(in crate::raft) folder: Arc<Folder>,
 }
 
@@ -123,21 +126,27 @@ impl Running {
         let Options { transport, timing, voters, clean_up, limits, clock, metrics, .. } = options;
         let (me, cluster) = (recovered.identity.node, recovered.identity.cluster);
         let peers = Arc::new(Peers::new(transport, cluster, me, incarnation));
+        let stored = blocking::in_place(|| window::Stored::read(&recovered))?;
         let (raft, tail, followers) = raft_on(&recovered, timing, &peers).await?;
         let Recovered { identity, machine, log, meter, snapshots, writer, folder } = recovered;
 
         let disk_space = Arc::new(DiskSpace::new(limits.disk_free_bytes));
         let leader = LeaderView::new(raft.clone(), me, Arc::clone(&peers));
-        let watch = Arc::new(Watch::start(raft.clone(), me, &peers, &folder, &machine));
+        let watch =
+            Arc::new(Watch::start(raft.clone(), me, &peers, &folder, &machine, clock.clone()));
+        let time = AgreedTime { raft: raft.clone(), me, watch: Arc::clone(&watch), clock };
+        let window = Window::new(options.downgrade_window, &time, stored);
         let committer = Arc::new(Committer {
             raft: raft.clone(),
             leader: leader.clone(),
-            formats: Formats::new(&raft, me, &machine, &watch, options.downgrade_window),
+            formats: Arc::new(Formats::new(&machine, &time, window, cluster)),
             machine: Arc::clone(&machine),
-            time: AgreedTime { raft: raft.clone(), me, watch: Arc::clone(&watch), clock },
+            time,
             limits,
             disk_space: Arc::clone(&disk_space),
             metrics,
+            log_access: RwLock::default(),
+            lacks_time_since: Mutex::default(),
         });
         let proposer = Proposer::start(Arc::clone(&committer));
         let transfer = Transfer::new(raft.clone(), me, Arc::clone(&watch));
@@ -150,6 +159,7 @@ impl Running {
             heartbeat::start(raft.clone(), timing.heartbeat),
             stall.start(raft.clone()),
             expiry::start(Arc::clone(&committer), proposer.clone()),
+            upkeep::start(Arc::clone(&committer), proposer.clone()),
         ];
         let housekeeper = Housekeeper {
             raft: raft.clone(),
@@ -182,6 +192,7 @@ impl Running {
             snapshots,
             writer,
             time: committer.time.clone(),
+            formats: Arc::clone(&committer.formats),
             leader_changes: AtomicU64::new(0),
             begun: Instant::now(),
             disk_space,

@@ -1,7 +1,7 @@
 //! The time that a quorum of clocks agrees on.
 //!
-//! Deadlines are set and acted on by it, so that one clock that jumps, the leader's included, takes no
-//! group away early.
+//! Pushes are dated by it, and ages and deadlines are judged by it, so that one clock that jumps, the
+//! leader's included, removes no group early.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,8 +12,8 @@ use super::watch::Watch;
 use crate::clock::{Clock, UnixNanos};
 use crate::raft::state::store::Raft;
 
-/// A clock that is this close to the others counts as right, so that deadlines follow from push times.
-const CLOSE: Duration = Duration::from_secs(1);
+/// A clock that is this close to the others counts as right, and a smaller step of a clock is ignored.
+pub(super) const CLOSE: Duration = Duration::from_secs(1);
 
 /// Cheap to clone.
 #[derive(Clone)]
@@ -33,12 +33,16 @@ impl AgreedTime {
         *clocks.get(clocks.len().checked_sub(1)? / 2)?
     }
 
-    /// From when deadlines count, if not from what the own clock shows. In doubt the later time.
-    pub(in crate::raft) fn instead_of(&self, own: UnixNanos) -> Option<UnixNanos> {
+    /// The time for a log entry: this replica's clock if a quorum confirms it, and in doubt the later one.
+    /// `None`: too few were heard.
+    pub(in crate::raft) fn stamp(&self) -> Option<UnixNanos> {
+        let own = self.clock.now();
         let mut clocks = self.clocks(own, |(_, latest)| latest);
+        let quorum = clocks.len() / 2 + 1;
         clocks.retain(Option::is_some);
         clocks.sort_unstable();
-        clocks.get(clocks.len() / 2)?.filter(|at| at.since(own).max(own.since(*at)) > CLOSE)
+        let median = clocks.get(clocks.len() / 2)?.filter(|_| clocks.len() >= quorum)?;
+        Some(if distance(median, own) > CLOSE { median } else { own })
     }
 
     /// One for each voter.
@@ -48,7 +52,12 @@ impl AgreedTime {
         bound: fn((UnixNanos, UnixNanos)) -> UnixNanos,
     ) -> Vec<Option<UnixNanos>> {
         let members = Arc::clone(&self.raft.server_metrics().borrow_watched().membership_config);
-        let clock = |id| if id == self.me { Some(own) } else { self.watch.clock(id).map(bound) };
+        let clock =
+            |id| if id == self.me { Some(own) } else { self.watch.clock(id, own).map(bound) };
         members.membership().voter_ids().map(clock).collect()
     }
+}
+
+pub(super) fn distance(a: UnixNanos, b: UnixNanos) -> Duration {
+    a.since(b).max(b.since(a))
 }

@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, MissedTickBehavior};
 
-use crate::clock::UnixNanos;
+use crate::clock::{Clock, UnixNanos};
 use crate::pb::v1;
 use crate::raft::runtime::blocking::aside;
 use crate::raft::state::machine::Machine;
@@ -21,6 +21,7 @@ use crate::raft::types::Member;
 use crate::storage::{Folder, Known};
 
 use super::connections::Peers;
+use super::time::{CLOSE, distance};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The same while somebody waits.
@@ -37,9 +38,16 @@ const SILENT_FOR: Duration = Duration::from_secs(1);
 /// What a member last said.
 #[derive(Debug, Clone)]
 struct Report {
-    asked: Instant,
+    asked: Asked,
     at: Instant,
     answer: v1::IdentifyResponse,
+}
+
+/// When a member was asked, by both of this replica's clocks.
+#[derive(Debug, Clone, Copy)]
+struct Asked {
+    at: Instant,
+    wall_clock: UnixNanos,
 }
 
 #[derive(Debug, Default)]
@@ -68,11 +76,12 @@ impl Watch {
         peers: &Arc<Peers>,
         folder: &Arc<Folder>,
         machine: &Arc<Machine>,
+        clock: Clock,
     ) -> Watch {
         let told = Arc::new(Mutex::default());
         let (peers, folder) = (Arc::clone(peers), Arc::clone(folder));
         let machine = Arc::clone(machine);
-        let watcher = Watcher { raft, me, peers, folder, machine, told: Arc::clone(&told) };
+        let watcher = Watcher { raft, me, peers, folder, machine, clock, told: Arc::clone(&told) };
         let hurry = Arc::<Notify>::default();
         let task = tokio::spawn(watcher.run(Arc::clone(&hurry))).abort_handle();
         Watch { told, hurry, task }
@@ -156,12 +165,26 @@ impl Watch {
         told.values().flat_map(|told| &told.last).any(|last| last.answer.batch_format_max < format)
     }
 
-    /// What a member's clock shows now at least and at most, by what it said last, however long ago.
-    pub(super) fn clock(&self, node: u64) -> Option<(UnixNanos, UnixNanos)> {
+    /// Since when a member runs its version, as it reported last.
+    pub(in crate::raft) fn upgraded_at(&self, node: u64) -> Option<UnixNanos> {
+        lock(&self.told).get(&node)?.last.as_ref()?.answer.upgraded_at_nanos.map(UnixNanos)
+    }
+
+    /// The latest such time of any member.
+    pub(in crate::raft) fn latest_upgrade(&self) -> Option<UnixNanos> {
+        let told = lock(&self.told);
+        let reports = told.values().flat_map(|told| &told.last);
+        reports.filter_map(|last| last.answer.upgraded_at_nanos).max().map(UnixNanos)
+    }
+
+    /// What a member's clock shows at least and at most while this replica's shows `own`, extrapolated from
+    /// its last response. `None` if this replica's clock has stepped since: the member's may have, too.
+    pub(super) fn clock(&self, node: u64, own: UnixNanos) -> Option<(UnixNanos, UnixNanos)> {
         let told = lock(&self.told);
         let Report { asked, at, answer } = told.get(&node)?.last.as_ref()?;
-        let said = UnixNanos(answer.clock_nanos?);
-        Some((said.plus(at.elapsed()), said.plus(asked.elapsed())))
+        let (reported, elapsed) = (UnixNanos(answer.clock_nanos?), asked.at.elapsed());
+        let is_steady = distance(asked.wall_clock.plus(elapsed), own) <= CLOSE;
+        is_steady.then(|| (reported.plus(at.elapsed()), reported.plus(elapsed)))
     }
 
     /// Why a member takes no pushes from clients, if it says so.
@@ -192,6 +215,7 @@ struct Watcher {
     peers: Arc<Peers>,
     folder: Arc<Folder>,
     machine: Arc<Machine>,
+    clock: Clock,
     told: Arc<Mutex<BTreeMap<u64, Told>>>,
 }
 
@@ -216,7 +240,7 @@ impl Watcher {
             }
             let asking =
                 members.iter().map(|(id, member)| ask(&self.peers, &self.machine, *id, member));
-            let asked = Instant::now();
+            let asked = Asked { at: Instant::now(), wall_clock: self.clock.now() };
             let answers = join_all(asking).await;
             self.note(&members, asked, answers, committed, &known);
             if round % KEEP_ROUNDS == 0 {
@@ -237,7 +261,7 @@ impl Watcher {
     fn note(
         &self,
         members: &[(u64, Member)],
-        asked: Instant,
+        asked: Asked,
         answers: Vec<Result<v1::IdentifyResponse, CallError>>,
         committed: u64,
         known: &Known,
@@ -309,7 +333,7 @@ async fn ask(
 
 fn note(
     told: &mut Told,
-    asked: Instant,
+    asked: Asked,
     answer: Result<v1::IdentifyResponse, CallError>,
     committed: u64,
 ) {

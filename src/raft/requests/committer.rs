@@ -4,13 +4,17 @@
 //! Request ids stay the same throughout, so a change takes effect once even when an attempt that seemed
 //! to fail was committed after all.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use openraft::errors::{ClientWriteError, RaftError};
+use openraft::errors::{ClientWriteError, Fatal, RaftError};
+use openraft::impls::ProgressResponder;
+use openraft::raft::ClientWriteResult;
+use tokio::sync::RwLock;
 use tokio::time::{Instant, timeout_at};
 
-use crate::group::{BatchFormat, Schedule, StateLimits, Terms, encode_batch, encode_mutation};
+use crate::clock::UnixNanos;
+use crate::group::{BatchFormat, Mutation, StateLimits, Terms, encode_batch, encode_mutation};
 use crate::limits::Limits;
 use crate::pb::v1;
 use crate::raft::error::Unavailable;
@@ -21,28 +25,35 @@ use crate::raft::peers::time::AgreedTime;
 use crate::raft::state::machine::Machine;
 use crate::raft::state::store::Raft;
 use crate::raft::transport::CallError;
-use crate::raft::types::{Command, convert};
+use crate::raft::types::{Command, LogId, TypeConfig, convert};
 use crate::telemetry;
 use crate::telemetry::trace::key;
 use crate::trials::{self, Place};
 
 use super::attempt::{Attempt, Fate};
+use super::older_format::{fit, import_of};
 use super::trail::BatchSpan;
 use super::waiting::{Applied, Waiting};
 
 /// Pause before a proposal that found no leader is tried again.
 const RETRY_PAUSE: Duration = Duration::from_millis(5);
+/// How long changes that set no deadline wait for the clocks of the other voters.
+const CLOCK_PATIENCE: Duration = Duration::from_secs(2);
 
 /// Writes batches to the log, here or at the leader.
 pub(in crate::raft) struct Committer {
     pub(in crate::raft) raft: Raft,
     pub(in crate::raft) leader: LeaderView,
-    pub(in crate::raft) formats: Formats,
+    pub(in crate::raft) formats: Arc<Formats>,
     pub(in crate::raft) machine: Arc<Machine>,
     pub(in crate::raft) time: AgreedTime,
     pub(in crate::raft) limits: Limits,
     pub(in crate::raft) disk_space: Arc<DiskSpace>,
     pub(in crate::raft) metrics: telemetry::Metrics,
+    /// Shared by all writers but one that must know the state to which its entry is applied.
+    pub(in crate::raft) log_access: RwLock<()>,
+    /// Since when changes wait for the agreed time.
+    pub(in crate::raft) lacks_time_since: Mutex<Option<Instant>>,
 }
 
 impl Committer {
@@ -54,10 +65,10 @@ impl Committer {
         loop {
             waiting = without_expired(waiting, &detail);
             let leader = self.leader.current();
-            let is_eager = waiting.iter().any(|w| w.mutation.change.format() > BatchFormat::V1);
-            let choice = self.formats.choose(&leader, is_eager);
+            let choice = self.formats.choose(&leader, waiting.iter().map(|w| &w.mutation.change));
             if let Choice::Older { format, why } = &choice {
-                waiting = waiting.into_iter().filter_map(|one| within(one, *format, why)).collect();
+                waiting =
+                    waiting.into_iter().filter_map(|one| fit(one, *format, &leader, why)).collect();
             }
             let Some(deadline) = waiting.iter().map(|w| w.deadline).max() else { return };
             // What was forwarded is not forwarded again.
@@ -66,11 +77,10 @@ impl Committer {
             {
                 one.trail.heads_for(&leader);
             }
-            let attempt =
-                match choice.format().filter(|it| !self.lacks_time(&leader, *it, is_eager)) {
-                    Some(format) => self.attempt(leader, format, &waiting, deadline).await,
-                    None => self.not_yet(waiting.len()),
-                };
+            let attempt = match choice.format() {
+                Some(format) => self.attempt(leader, format, &waiting, deadline).await,
+                None => self.not_yet(waiting.len()),
+            };
             detail = attempt.detail;
             let mut left = Vec::new();
             for (mut one, fate) in waiting.into_iter().zip(attempt.fates) {
@@ -92,12 +102,32 @@ impl Committer {
         }
     }
 
-    /// Whether this replica would set or renew deadlines by its own clock alone, as just after its start.
-    fn lacks_time(&self, leader: &Leader, format: BatchFormat, is_eager: bool) -> bool {
-        matches!(leader, Leader::Here(_))
-            && format >= BatchFormat::V3
-            && (is_eager || self.machine.next_deadline().is_some() || !self.formats.is_current())
-            && self.time.passed().is_none()
+    /// What the entry for these changes is stamped with; `None`: the agreed time is not known yet.
+    fn terms(&self, format: BatchFormat, waiting: &[Waiting]) -> Option<Terms> {
+        let at = self.now(waiting)?;
+        let Limits { groups, series, state_bytes, .. } = self.limits;
+        let limits =
+            StateLimits { groups: groups as u64, series: series as u64, bytes: state_bytes };
+        let hash_key = self.machine.next_hash_key(format);
+        Some(Terms { format, hash_key, at, agreed_at: None, limits })
+    }
+
+    /// The agreed time. Just after a start or a step of the clock it is unknown, and changes wait for it.
+    /// If it stays unknown, those that set or renew no deadline get this replica's time.
+    fn now(&self, waiting: &[Waiting]) -> Option<UnixNanos> {
+        let mut since = self.lacks_time_since.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(agreed) = self.time.stamp() {
+            *since = None;
+            return Some(agreed);
+        }
+        let has_waited = since.get_or_insert_with(Instant::now).elapsed() > CLOCK_PATIENCE;
+        let sets_deadlines = waiting.iter().any(|w| w.mutation.change.schedule().is_some())
+            || self.machine.next_deadline().is_some()
+            || !self.formats.is_current();
+        // Versions before format 3 report no time.
+        let waits_in_vain = self.machine.newest_format() < Some(BatchFormat::V3)
+            && self.time.watch.knows_of_format_below(BatchFormat::V3.number());
+        (waits_in_vain || (has_waited && !sets_deadlines)).then(|| self.time.clock.now())
     }
 
     fn not_yet(&self, count: usize) -> Attempt {
@@ -150,11 +180,20 @@ impl Committer {
         waiting: &[Waiting],
         deadline: Instant,
     ) -> Attempt {
+        let Some(terms) = self.terms(format, waiting) else { return self.not_yet(waiting.len()) };
         let promises = waiting.iter().map(|w| self.disk_space.promise_for(&w.mutation));
         let promises: Vec<_> = promises.collect();
         let has_room = std::iter::zip(waiting, &promises).filter(|(_, promise)| promise.is_ok());
         let fitting: Vec<_> = has_room.map(|(w, _)| w).collect();
-        let written = self.write(format, &fitting, deadline).await;
+        let written = if fitting.is_empty() {
+            Attempt::again(0, false, "")
+        } else if format < BatchFormat::V4 && fitting.iter().any(|w| import_of(w).is_some()) {
+            Box::pin(self.write_with_imports(terms, &fitting, deadline)).await
+        } else if let Ok(_shared) = timeout_at(deadline, self.log_access.read()).await {
+            self.write(terms, &fitting, deadline).await.0
+        } else {
+            Attempt::again(fitting.len(), false, "the log does not keep up")
+        };
         let mut fates = written.fates.into_iter();
         let fate = |promise: Result<_, _>| match promise {
             Ok(_promise) => fates.next(),
@@ -163,61 +202,72 @@ impl Committer {
         Attempt { fates: promises.into_iter().filter_map(fate).collect(), detail: written.detail }
     }
 
-    async fn write(&self, format: BatchFormat, waiting: &[&Waiting], deadline: Instant) -> Attempt {
-        let count = waiting.len();
-        if count == 0 {
-            return Attempt { fates: Vec::new(), detail: String::new() };
-        }
-        let Limits { groups, series, state_bytes, .. } = self.limits;
-        let limits =
-            StateLimits { groups: groups as u64, series: series as u64, bytes: state_bytes };
-        let (at, hash_key) = (self.time.clock.now(), self.formats.hash_key(format));
-        let agreed_at = self.time.instead_of(at).filter(|_| format >= BatchFormat::V3);
-        let terms = Terms { format, hash_key, at, agreed_at, limits };
+    /// Writes one entry with these changes. With their fates comes its id, if it was applied.
+    pub(super) async fn write(
+        &self,
+        terms: Terms,
+        waiting: &[&Waiting],
+        deadline: Instant,
+    ) -> (Attempt, Option<LogId>) {
+        let mutations: Vec<_> = waiting.iter().map(|w| &w.mutation).collect();
+        self.append(terms, &mutations, waiting, None, deadline).await
+    }
+
+    /// The same for mutations that stand for these changes. With `after`, only in the term of that entry.
+    pub(super) async fn append(
+        &self,
+        terms: Terms,
+        mutations: &[&Mutation],
+        waiting: &[&Waiting],
+        after: Option<LogId>,
+        deadline: Instant,
+    ) -> (Attempt, Option<LogId>) {
+        let count = mutations.len();
         let mut batch = BatchSpan::of(waiting.iter().map(|w| &w.trail));
-        let bytes = encode_batch(&terms, waiting.iter().map(|w| &w.mutation));
+        let bytes = encode_batch(&terms, mutations.iter().copied());
         batch.span.number("quorumgate.changes", count).number(key::BYTES, bytes.len());
         let command = Command(bytes, batch.span.context().clone());
-        let written = timeout_at(deadline, self.raft.client_write(command)).await;
-        match written {
-            Ok(Ok(response)) => {
+        let failed = match timeout_at(deadline, self.client_write(command, after)).await {
+            Ok(Ok(Ok(response))) => {
                 let (index, term) = (response.log_id.index, response.log_id.leader_id.term);
                 batch.span.at(index, term);
                 batch.failure = None;
                 let outcomes = response.data.0.into_iter();
                 let applied = outcomes.map(|outcome| Applied { outcome, index, term });
                 let fates = applied.map(|applied| Fate::Decided(Ok(applied))).collect();
-                Attempt { fates, detail: String::new() }
+                return (Attempt { fates, detail: String::new() }, Some(response.log_id));
             }
-            Ok(Err(RaftError::Fatal(fatal))) => {
-                Attempt::failed(count, &Unavailable::Fatal(fatal.to_string()))
-            }
-            Ok(Err(RaftError::APIError(err))) => {
+            Ok(Ok(Err(err))) => {
                 let proposed = !matches!(err, ClientWriteError::ForwardToLeader(_));
                 if !proposed {
                     batch.discard();
                 }
                 Attempt::again(count, proposed, "the leader does not reach a quorum")
             }
+            Ok(Err(fatal)) => Attempt::failed(count, &Unavailable::Fatal(fatal.to_string())),
             Err(_elapsed) => {
                 Attempt::again(count, true, *batch.failure.insert("not committed in time"))
             }
-        }
+        };
+        (failed, None)
     }
-}
 
-/// Refuses what this format lacks. A push that has asked for nothing goes without the operator's rule.
-fn within(mut one: Waiting, format: BatchFormat, why: &str) -> Option<Waiting> {
-    let change = &mut one.mutation.change;
-    if change.format() <= format {
-        return Some(one);
+    async fn client_write(
+        &self,
+        command: Command,
+        after: Option<LogId>,
+    ) -> Result<ClientWriteResult<TypeConfig>, Fatal<TypeConfig>> {
+        let Some(after) = after else {
+            return match self.raft.client_write(command).await {
+                Ok(response) => Ok(Ok(response)),
+                Err(RaftError::APIError(err)) => Ok(Err(err)),
+                Err(RaftError::Fatal(fatal)) => Err(fatal),
+            };
+        };
+        let (responder, response) = ProgressResponder::complete_only();
+        self.raft.write(command).with_leader(after.leader_id).responder(responder).await?;
+        response.await.map_err(|_closed| Fatal::Stopped)
     }
-    if change.schedule().is_some_and(|schedule| !schedule.is_asked_for()) {
-        change.set_schedule(Schedule::default());
-        return Some(one);
-    }
-    one.decide(Err(Unavailable::NotUpgraded(why.to_owned())));
-    None
 }
 
 /// Whoever waited in vain learns what is known, and nothing more will be proposed for them.

@@ -44,8 +44,6 @@ fn is_due(committer: &Committer, now: UnixNanos) -> bool {
 }
 
 fn due(committer: &Committer) -> Option<UnixNanos> {
-    // With nothing to expire, the entry does no more than begin its format.
-    let begins_format = committer.formats.look().is_some_and(|seen| seen.is_overdue);
-    let now = committer.time.passed().filter(|now| begins_format || is_due(committer, *now))?;
+    let now = committer.time.passed().filter(|now| is_due(committer, *now))?;
     matches!(committer.leader.current(), Leader::Here(_)).then_some(now)
 }

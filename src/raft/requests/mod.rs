@@ -7,7 +7,9 @@
 pub(super) mod attempt;
 pub(super) mod committer;
 pub(super) mod expiry;
+mod older_format;
 pub(super) mod proposer;
 pub(super) mod reader;
 mod trail;
+pub(super) mod upkeep;
 pub(super) mod waiting;

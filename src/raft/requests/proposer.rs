@@ -25,6 +25,8 @@ const GRACE: Duration = Duration::from_millis(250);
 #[derive(Clone)]
 pub(in crate::raft) struct Proposer {
     queue: mpsc::Sender<Waiting>,
+    /// Deletions by selector are proposed one at a time, so that no push waits for more than one of them.
+    selection_turn: Arc<Semaphore>,
 }
 
 impl Proposer {
@@ -35,7 +37,11 @@ impl Proposer {
             let committer = Arc::clone(&committer);
             async move { committer.commit(batch).await }
         }));
-        Proposer { queue }
+        Proposer::of(queue)
+    }
+
+    fn of(queue: mpsc::Sender<Waiting>) -> Proposer {
+        Proposer { queue, selection_turn: Arc::new(Semaphore::new(1)) }
     }
 
     /// Commits one mutation and tells how it was applied.
@@ -70,6 +76,13 @@ impl Proposer {
         forwarded: bool,
         trail: Trail,
     ) -> Result<Applied, Unavailable> {
+        let busy =
+            |_| Unavailable::NoQuorum("other deletions by selector are under way".to_owned());
+        let _turn = if mutation.change.selects() {
+            Some(timeout_at(deadline, self.selection_turn.acquire()).await.map_err(busy)?)
+        } else {
+            None
+        };
         let (reply, answer) = oneshot::channel();
         let waiting = Waiting { mutation, deadline, forwarded, proposed: false, trail, reply };
         match timeout_at(deadline, self.queue.send(waiting)).await {
@@ -115,14 +128,17 @@ where
     }
 }
 
-/// Takes what is waiting, up to the size of one log entry, and tells which one was too large for it:
-/// small ones are not to wait until that has reached the others.
+/// Takes what is waiting, up to the size of one log entry, and tells which one did not fit: small
+/// changes are not to wait for a large one, or for a deletion by selector.
 fn collect(first: Waiting, queue: &mut mpsc::Receiver<Waiting>) -> (Vec<Waiting>, Option<Waiting>) {
-    let mut bytes = first.mutation.encoded_len();
+    let weight = |Waiting { mutation, .. }: &Waiting| {
+        if mutation.change.selects() { BATCH_BYTES_MAX } else { mutation.encoded_len() }
+    };
+    let mut bytes = weight(&first);
     let mut batch = vec![first];
     while batch.len() < BATCH_MUTATIONS_MAX && bytes < BATCH_BYTES_MAX {
         let Ok(next) = queue.try_recv() else { break };
-        bytes += next.mutation.encoded_len();
+        bytes += weight(&next);
         if bytes > BATCH_BYTES_MAX {
             return (batch, Some(next));
         }
@@ -168,7 +184,7 @@ mod tests {
         let (queue, mut waiting) = mpsc::channel(PROPOSE_QUEUE_LEN);
         let mutation = Mutation { id: RequestId([0; 16]), change: Change::Wipe };
         let deadline = Instant::now() + Duration::from_mins(1);
-        let proposer = Proposer { queue };
+        let proposer = Proposer::of(queue);
         let (answer, ()) = tokio::join!(proposer.propose(mutation, deadline), async {
             drop(waiting.recv().await);
         });

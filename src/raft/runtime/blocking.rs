@@ -16,6 +16,13 @@ pub(in crate::raft) fn in_place<T>(work: impl FnOnce() -> T) -> T {
     if has_threads() { tokio::task::block_in_place(work) } else { work() }
 }
 
+/// Frees something large without waiting for it.
+pub(in crate::raft) fn drop_in_background(large: impl Send + 'static) {
+    if has_threads() {
+        tokio::task::spawn_blocking(move || drop(large));
+    }
+}
+
 /// Does long work on a thread of its own. An error means that it panicked.
 pub(in crate::raft) async fn aside<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,

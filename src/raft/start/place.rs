@@ -6,6 +6,7 @@ use std::io;
 use tokio::time::{Duration, Instant};
 
 use crate::raft::error::Error;
+use crate::raft::leader::format::new_cluster_id;
 use crate::raft::peers::discovery::{Round, Seen, look};
 use crate::raft::peers::incarnations;
 use crate::raft::recovery::recovered::Recovered;
@@ -91,7 +92,7 @@ pub(super) async fn find(
             }
             Verdict::Form(members) => {
                 starting.wait_for(format!("forming a cluster of {}", members.len()));
-                let (id, claim) = (random(), Claim::default());
+                let (id, claim) = (new_cluster_id(), Claim::default());
                 become_member(starting, identity, id, claim, &round, First::Form(members)).await?;
                 return Ok(false);
             }

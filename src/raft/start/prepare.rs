@@ -7,6 +7,7 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::time::Instant;
 
 use crate::raft::error::{Error, Unavailable};
+use crate::raft::leader::format::new_cluster_id;
 use crate::raft::peers::discovery::Seen;
 use crate::raft::recovery::folder;
 use crate::raft::recovery::standing::Standing;
@@ -64,7 +65,7 @@ impl Replica {
 
 async fn start_alone(starting: Starting, mut identity: Identity) -> Result<(), Error> {
     if identity.cluster == NO_CLUSTER {
-        identity.cluster = random();
+        identity.cluster = new_cluster_id();
         starting.folder.identify(&identity)?;
     }
     let recovered = starting.recover(&identity).await?;
@@ -117,14 +118,11 @@ async fn live(
         let was_member = place::find(&starting, &mut identity, &cluster).await?;
         let Left { why, for_good } = stay(&starting, &identity, &cluster, was_member).await;
         tracing::warn!(reason = why, "this replica does not go on as it is");
-        let mut notes = starting.folder.notes(&identity)?;
-        match for_good {
-            None => {}
-            Some(ForGood::Distrusted) => notes.distrusted.clone_from(&why),
-            Some(ForGood::Replaced) => notes.replaced.clone_from(&why),
-        }
-        if for_good.is_some() {
-            starting.folder.note(&identity, &notes)?;
+        if let Some(for_good) = for_good {
+            starting.folder.change_notes(&identity, |notes| match for_good {
+                ForGood::Distrusted => notes.distrusted.clone_from(&why),
+                ForGood::Replaced => notes.replaced.clone_from(&why),
+            })?;
         }
         starting.wait_for(why);
         starting.replica.withdraw().await?;

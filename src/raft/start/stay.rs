@@ -14,7 +14,7 @@ use crate::raft::peers::discovery::{Round, Seen, look};
 use crate::raft::recovery::standing::Standing;
 use crate::raft::runtime::blocking;
 use crate::raft::types::Membership;
-use crate::storage::{Identity, Notes};
+use crate::storage::Identity;
 
 use super::join::{join, stay_known};
 use super::judge::case::{Case, Disk, Verdict};
@@ -234,9 +234,7 @@ async fn tell_voters(starting: &Starting, identity: &Identity) {
         want_voters(starting, expect).await;
     }
     // What is not noted is told again at the next start.
-    let noted = starting.folder.notes(identity).and_then(|notes| {
-        starting.folder.note(identity, &Notes { expect: expect as u64, ..notes })
-    });
+    let noted = starting.folder.change_notes(identity, |notes| notes.expect = expect as u64);
     if let Err(err) = noted {
         tracing::warn!(err = %err, "the wanted number of voters was not noted");
     }

@@ -1,4 +1,7 @@
 //! The applied state, shared by the one task that changes it and all who read it.
+//!
+//! No reader waits for an expensive entry: it is applied outside the lock, and until it is done readers get
+//! the state before it.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
@@ -10,20 +13,26 @@ use openraft::EntryPayload;
 
 use crate::clock::{Clock, UnixNanos};
 use crate::group::{
-    Batch, BatchFormat, Dirty, Gone, GroupStore, Outcome, RequestId, Swept, Terms, View,
+    Batch, BatchFormat, Change, Dirty, Gone, GroupStore, HashKey, Import, Mutation, Outcome,
+    RequestId, Swept, Terms, View,
 };
+use crate::raft::runtime::random::random;
 use crate::raft::runtime::{blocking, watch};
-use crate::raft::types::{Entry, Reply, StoredMembership};
+use crate::raft::types::{Entry, LogId, Reply, StoredMembership};
 use crate::telemetry;
 use crate::trials::{self, Bug, Place};
 
 use super::deletions::Deletions;
 use super::digests::Digests;
 use super::last_applied::LastApplied;
+use super::rehash::{QUICK_SERIES_MAX, Rehash};
 
 /// The state machine: the groups, and up to where the log has been applied to them.
 pub(in crate::raft) struct Machine {
     state: Mutex<State>,
+    /// Held while the store is out of `state`. Taken before `state`.
+    store_lent: Mutex<()>,
+    rehash: Rehash,
     /// Tells whoever waits how far the state is.
     applied: watch::Sender<Option<u64>>,
     /// The number of the newest format in the state, or 0; and whether its hashes have a key of their own.
@@ -35,16 +44,50 @@ pub(in crate::raft) struct Machine {
 }
 
 struct State {
-    store: GroupStore,
+    store: Store,
     last_applied: LastApplied,
     digests: Digests,
     deletions: Deletions,
 }
 
+enum Store {
+    Here(Box<GroupStore>),
+    /// An expensive entry is being applied to it. This is the state before that entry.
+    Lent(Box<View>),
+}
+
+impl Store {
+    fn view(&self) -> View {
+        match self {
+            Store::Here(store) => store.view(),
+            Store::Lent(view) => View::clone(view),
+        }
+    }
+
+    fn digest(&self) -> u128 {
+        match self {
+            Store::Here(store) => store.digest(),
+            Store::Lent(view) => view.digest(),
+        }
+    }
+
+    /// For the task that applies, or with `Machine::store_lent` held.
+    fn here(&mut self) -> &mut GroupStore {
+        let store = if let Store::Here(store) = self { Some(store) } else { None };
+        store.expect("the store is not lent")
+    }
+
+    fn lend(&mut self) -> Box<GroupStore> {
+        let lent = std::mem::replace(self, Store::Lent(Box::new(self.view())));
+        let store = if let Store::Here(store) = lent { Some(store) } else { None };
+        store.expect("one entry is applied at a time")
+    }
+}
+
 impl State {
     fn new(store: GroupStore, last_applied: LastApplied) -> State {
         let mut state = State {
-            store,
+            store: Store::Here(Box::new(store)),
             last_applied,
             digests: Digests::default(),
             deletions: Deletions::default(),
@@ -60,7 +103,7 @@ impl State {
     }
 }
 
-/// Bytes of a log entry from which on other tasks do not wait while it is applied.
+/// Bytes of a log entry from which on it counts as expensive.
 const LARGE: usize = 256 << 10;
 
 /// What has changed since the last time, up to one log entry.
@@ -80,6 +123,8 @@ impl Machine {
         let machine = Machine {
             next_deadline: AtomicI64::new(next_deadline(&store)),
             state: Mutex::new(State::new(store, last_applied)),
+            store_lent: Mutex::default(),
+            rehash: Rehash::default(),
             applied,
             newest_format: AtomicU32::new(0),
             has_hash_key: AtomicBool::new(false),
@@ -98,72 +143,127 @@ impl Machine {
     fn lock(&self) -> MutexGuard<'_, State> {
         // A panic while applying aborts the process, so there is no poisoned state to distrust.
         let lock = || self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        // Applying a large push takes its time, and heartbeats must not wait for it.
+        // Other tasks, such as heartbeats, must not wait with this one.
         self.state.try_lock().unwrap_or_else(|_| blocking::in_place(lock))
+    }
+
+    /// Waits for an expensive entry, if one is being applied, and keeps the next one from starting.
+    fn hold_store(&self) -> MutexGuard<'_, ()> {
+        self.store_lent.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether an expensive entry is being applied.
+    #[cfg(test)]
+    pub(in crate::raft) fn is_applying(&self) -> bool {
+        matches!(self.lock().store, Store::Lent(_))
     }
 
     /// Applies one committed entry. An entry that cannot be understood is an error and stops the
     /// replica: skipping it would let replicas drift apart.
     pub(in crate::raft) fn apply(&self, entry: &Entry) -> io::Result<Reply> {
-        match &entry.payload {
-            EntryPayload::Normal(command) if command.0.len() >= LARGE => {
-                blocking::in_place(|| self.apply_now(entry))
-            }
-            _ => self.apply_now(entry),
-        }
-    }
-
-    fn apply_now(&self, entry: &Entry) -> io::Result<Reply> {
-        let started = Instant::now();
+        let (started, index) = (Instant::now(), entry.log_id.index);
         trials::at(Place::ApplyBefore)?;
-        let batch = match &entry.payload {
-            EntryPayload::Normal(command) => Some(decode(entry.log_id.index, &command.0)?),
-            EntryPayload::Blank | EntryPayload::Membership(_) => None,
+        let outcomes = if let EntryPayload::Normal(command) = &entry.payload {
+            let outcomes = self.apply_batch(entry.log_id, &command.0)?;
+            self.metrics.observe_apply(started.elapsed());
+            outcomes
+        } else {
+            let mut state = self.lock();
+            if let EntryPayload::Membership(membership) = &entry.payload {
+                trials::at(Place::MembershipApply)?;
+                state.last_applied.membership =
+                    StoredMembership::new(Some(entry.log_id), membership.clone());
+            }
+            state.last_applied.log_id = Some(entry.log_id);
+            state.note_digest();
+            Vec::new()
         };
-        // Before the lock, since it takes long where much is stored, and nobody else changes the state.
-        let keyed = batch.as_ref().filter(|batch| batch.terms.hash_key.is_some());
-        let rekeyed = keyed
-            .filter(|_| !self.has_hash_key())
-            .and_then(|batch| blocking::in_place(|| self.view().rekeyed(&batch.terms)));
-        let mut state = self.lock();
-        if let Some(rekeyed) = rekeyed {
-            state.store.adopt(rekeyed);
-        }
-        state.last_applied.log_id = Some(entry.log_id);
-        if let EntryPayload::Membership(membership) = &entry.payload {
-            trials::at(Place::MembershipApply)?;
-            state.last_applied.membership =
-                StoredMembership::new(Some(entry.log_id), membership.clone());
-        }
-        let index = entry.log_id.index;
-        let outcomes = batch.map(|batch| {
-            let sweeps = batch.mutations.iter().any(|mutation| mutation.change.sweeps());
-            let mut apply = || self.apply_batch(&mut state, index, &batch);
-            if sweeps { blocking::in_place(apply) } else { apply() }
-        });
-        state.note_digest();
-        drop(state);
         trials::at(Place::ApplyAfter)?;
         self.applied.send_replace(Some(index));
-        let Some(outcomes) = outcomes else { return Ok(Reply::default()) };
-        self.metrics.observe_apply(started.elapsed());
         Ok(Reply(outcomes))
     }
 
-    fn apply_batch(&self, state: &mut State, index: u64, batch: &Batch) -> Vec<Outcome> {
-        let outcomes = state.store.apply(index, batch);
-        if self.newest_format() < Some(batch.terms.format) || batch.terms.hash_key.is_some() {
-            self.note_format(&state.store.view());
+    fn apply_batch(&self, id: LogId, bytes: &Bytes) -> io::Result<Vec<Outcome>> {
+        if bytes.len() >= LARGE {
+            return blocking::in_place(|| Ok(self.apply_unlocked(id, &decode(id.index, bytes)?)));
         }
-        self.next_deadline.store(next_deadline(&state.store), Ordering::Relaxed);
-        let Swept { expired, selected } = state.store.take_swept();
+        let batch = decode(id.index, bytes)?;
+        let mut state = self.lock();
+        if state.store.here().is_expensive(&batch) {
+            drop(state);
+            return Ok(blocking::in_place(|| self.apply_unlocked(id, &batch)));
+        }
+        let outcomes = state.store.here().apply(id.index, &batch);
+        self.publish(&mut state, id, &batch);
+        Ok(outcomes)
+    }
+
+    fn apply_unlocked(&self, id: LogId, batch: &Batch) -> Vec<Outcome> {
+        let _lent = self.hold_store();
+        let mut store = self.lock().store.lend();
+        let before = store.view();
+        if let Some(rekeyed) = self.rehash.finish(&before, &batch.terms) {
+            store.adopt(rekeyed);
+        }
+        let outcomes = store.apply(id.index, batch);
+        let mut state = self.lock();
+        state.store = Store::Here(store);
+        self.publish(&mut state, id, batch);
+        // It may be the last reference to everything that the entry has removed.
+        blocking::drop_in_background(before);
+        outcomes
+    }
+
+    /// Brings everything beside the store up to an entry that has just been applied to it.
+    fn publish(&self, state: &mut State, id: LogId, batch: &Batch) {
+        let store = state.store.here();
+        if self.newest_format() < Some(batch.terms.format) || batch.terms.hash_key.is_some() {
+            self.note_format(&store.view());
+        }
+        self.next_deadline.store(next_deadline(store), Ordering::Relaxed);
+        let Swept { expired, selected } = store.take_swept();
         for key in expired {
             self.metrics.observe_expired(key.job());
         }
         for (id, gone) in selected {
             state.deletions.note(id, gone);
         }
-        outcomes
+        for mutation in &batch.mutations {
+            if let Change::AnnounceHashKey(key) = mutation.change {
+                self.rehash.announce(key);
+            }
+        }
+        state.last_applied.log_id = Some(id);
+        state.note_digest();
+    }
+
+    /// See [`GroupStore::import_in_older_format`].
+    pub(in crate::raft) fn import_in_older_format(
+        &self,
+        terms: Terms,
+        id: RequestId,
+        import: &Import,
+    ) -> Result<(Terms, Vec<Mutation>), Outcome> {
+        let _lent = self.hold_store();
+        self.lock().store.here().import_in_older_format(terms, id, import)
+    }
+
+    pub(in crate::raft) fn rehash(&self) -> &Rehash {
+        &self.rehash
+    }
+
+    /// The hash key that an entry of this format is to bring: any while the state is small, else the
+    /// announced one once this replica has prepared for it.
+    pub(in crate::raft) fn next_hash_key(&self, format: BatchFormat) -> Option<HashKey> {
+        if format < BatchFormat::V2 || self.has_hash_key() {
+            return None;
+        }
+        self.rehash.ready().or_else(|| self.is_small().then(random))
+    }
+
+    /// Whether the state can be rehashed without holding up pushes.
+    pub(in crate::raft) fn is_small(&self) -> bool {
+        self.view().series_count() <= QUICK_SERIES_MAX
     }
 
     /// The earliest deadline of a group.
@@ -228,15 +328,15 @@ impl Machine {
 
     /// What the state database does not have yet. It is encoded later, while applying goes on.
     pub(super) fn take_changes(&self) -> Changes {
+        let _lent = self.hold_store();
         let mut state = self.lock();
-        Changes { last_applied: state.last_applied.clone(), dirty: state.store.take_dirty() }
+        Changes { last_applied: state.last_applied.clone(), dirty: state.store.here().take_dirty() }
     }
 
     /// Everything, for a state database that starts anew; later changes count from here.
     pub(super) fn restart_changes(&self) -> (View, LastApplied) {
-        let mut state = self.lock();
-        drop(state.store.take_dirty());
-        (state.store.view(), state.last_applied.clone())
+        let Changes { last_applied, dirty } = self.take_changes();
+        (dirty.into_view(), last_applied)
     }
 
     /// Replaces the whole state by one that was received.
@@ -244,7 +344,8 @@ impl Machine {
         let index = last_applied.index();
         self.note_format(&store.view());
         self.next_deadline.store(next_deadline(&store), Ordering::Relaxed);
-        *self.lock() = State::new(store, last_applied);
+        let replaced = std::mem::replace(&mut *self.lock(), State::new(store, last_applied));
+        blocking::drop_in_background(replaced);
         self.applied.send_replace(index);
     }
 }

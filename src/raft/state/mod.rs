@@ -7,6 +7,7 @@ mod deletions;
 mod digests;
 pub(super) mod last_applied;
 pub(super) mod machine;
+mod rehash;
 pub(super) mod snapshots;
 pub(super) mod store;
 pub(super) mod writer;

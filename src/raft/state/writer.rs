@@ -35,6 +35,9 @@ const RECREATE_PAUSE: Duration = Duration::from_secs(10);
 const WRITE_AMPLIFICATION: u64 = 3;
 /// Bytes of the state that are encoded at once while it is written from scratch.
 const REWRITE_BATCH_BYTES: usize = 1 << 20;
+/// With more items than this to remove at once, the database is rewritten instead: that takes no memory for
+/// their keys.
+const REMOVED_ITEMS_MAX: usize = 100_000;
 /// Orders waiting; they are rare, and each is answered or needs no answer.
 const ORDERS_MAX: usize = 16;
 
@@ -174,6 +177,11 @@ impl Thread {
         };
         if self.machine.last_applied().index() != self.taken {
             let changes = self.machine.take_changes();
+            if changes.dirty.removed_in_bulk() > REMOVED_ITEMS_MAX {
+                drop(changes);
+                (self.db, self.retry_at) = (None, Instant::now());
+                return self.recreate();
+            }
             self.pending.extend(changes.dirty.into_items());
             self.pending.extend([last_applied_item(&changes.last_applied)]);
             self.taken = changes.last_applied.index();

@@ -72,11 +72,11 @@ async fn a_format_is_written_once_all_members_know_it() {
         assert!(!cluster.replica(name).running().unwrap().machine.has_hash_key());
     }
     cluster.net.pass_for_old(&address(old), false);
-    hears(&cluster, leader, THREE, 3).await;
+    hears(&cluster, leader, THREE, 4).await;
     cluster.push(old, 4, "job", 2.0).await;
     cluster.agree(THREE).await;
     for name in THREE {
-        assert_eq!(written(&cluster, name), Some(BatchFormat::V3), "{name}");
+        assert_eq!(written(&cluster, name), Some(BatchFormat::NEWEST), "{name}");
         assert!(cluster.replica(name).running().unwrap().machine.has_hash_key());
     }
 }
@@ -101,7 +101,7 @@ async fn until_the_window_ends_the_format_before_is_written() {
     }
     let leader = cluster.leader_among(THREE).await;
     for name in THREE {
-        hears(&cluster, name, THREE, 3).await;
+        hears(&cluster, name, THREE, 4).await;
     }
     refuses_deadlines(&cluster, "--storage.downgrade-window").await;
     cluster.push(leader, 2, "job", 2.0).await;

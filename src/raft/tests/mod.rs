@@ -5,6 +5,7 @@ mod disagreement;
 mod disk;
 mod formats;
 mod leader;
+mod long_work;
 mod members;
 mod messages;
 mod net;

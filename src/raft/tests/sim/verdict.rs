@@ -118,6 +118,8 @@ impl Model {
                 self.groups.clear();
                 Outcome::Applied
             }
+            Change::Upgrade | Change::AnnounceHashKey(_) => Outcome::Applied,
+            other => panic!("no client asks for {other:?}"),
         }
     }
 }

@@ -1,0 +1,83 @@
+//! Each faster or older way to a state leads to the same state as the plain one.
+
+use std::collections::BTreeMap;
+
+use proptest::prelude::*;
+
+use super::generate::{batches, import};
+use super::model::picture;
+use super::persistence::assert_same;
+use super::usage::sizes;
+use super::*;
+use crate::group::Group;
+
+fn after(batches: &[Batch]) -> GroupStore {
+    let mut store = GroupStore::new(HASH_KEY);
+    for (batch, index) in batches.iter().zip(1..) {
+        let terms = Terms { hash_key: None, ..batch.terms };
+        store.apply(index, &Batch { terms, ..batch.clone() });
+    }
+    store
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(32))]
+
+    #[test]
+    fn one_pass_removes_what_removing_one_by_one_does(batches in batches(5..30), chosen: u32) {
+        let (mut plain, mut fast) = (after(&batches), after(&batches));
+        let some = |store: &GroupStore| -> Vec<Arc<Group>> {
+            let numbered = store.groups.iter().zip(0..);
+            numbered.filter(|(_, n)| chosen >> n & 1 == 1).map(|(it, _)| Arc::clone(it)).collect()
+        };
+        plain.remove_one_by_one(&some(&plain));
+        fast.remove_in_one_pass(some(&fast).into_iter().rev().collect());
+        assert_same(&plain, &fast);
+        prop_assert_eq!(sizes(&plain.view()), sizes(&fast.view()));
+        let dirty = |store: &mut GroupStore| BTreeMap::from_iter(store.take_dirty().into_items());
+        prop_assert_eq!(dirty(&mut plain), dirty(&mut fast));
+    }
+
+    #[test]
+    fn catching_up_is_rehashing_the_later_state(batches in batches(6..30)) {
+        let mut store = after(&batches[..3]);
+        let mut early = store.view().under([9; 16]);
+        for (batch, index) in batches[3..].iter().zip(4..) {
+            let terms = Terms { hash_key: None, ..batch.terms };
+            store.apply(index, &Batch { terms, ..batch.clone() });
+            if index % 4 == 0 {
+                early.catch_up(store.view());
+            }
+        }
+        early.catch_up(store.view());
+        let (mut plain, late) = (store.clone(), store.view().under([9; 16]));
+        plain.adopt(late);
+        store.adopt(early);
+        assert_same(&plain, &store);
+    }
+
+    #[test]
+    fn an_import_has_the_same_effect_in_format_3(batches in batches(5..30), import in import()) {
+        let (mut newest, mut older) = (after(&batches), after(&batches));
+        let last = batches.last().unwrap().terms;
+        let terms = Terms::new(UnixNanos(last.at.0 + 3600 * SECOND), last.limits);
+        let mutation = Mutation { id: id(999), change: Change::Import(import.clone().into()) };
+        let outcome = newest.apply(99, &Batch { terms, mutations: vec![mutation] }).pop();
+        let terms = Terms { format: BatchFormat::V3, ..terms };
+        match older.import_in_older_format(terms, id(999), &import) {
+            Ok((terms, mutations)) => {
+                prop_assert!(mutations.iter().all(|it| it.change.format() <= BatchFormat::V3));
+                prop_assert_eq!(older.apply(99, &Batch { terms, mutations }).pop(), outcome);
+                let again = older.import_in_older_format(terms, id(999), &import);
+                prop_assert_eq!(again, Err(Outcome::Applied), "a retry writes nothing");
+            }
+            Err(decided) => {
+                prop_assert_eq!(Some(decided), outcome);
+                prop_assert_eq!(picture(&older.view()), picture(&newest.view()));
+            }
+        }
+        prop_assert_eq!(samples(&older.view()), samples(&newest.view()));
+        let deadlines = |store: &GroupStore| store.view().group(&import.key).map(Group::deadlines);
+        prop_assert_eq!(deadlines(&older), deadlines(&newest));
+    }
+}

@@ -1,0 +1,114 @@
+//! The downgrade window.
+//!
+//! Each replica stores since when its data directory has been used by this version, by the agreed time, and
+//! reports that to its peers. The window begins at the latest of these times, so neither a restart nor a
+//! change of leader moves it.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use openraft::async_runtime::WatchReceiver;
+
+use super::format::UpgradePhase;
+use crate::clock::UnixNanos;
+use crate::group::BatchFormat;
+use crate::raft::error::Error;
+use crate::raft::peers::time::AgreedTime;
+use crate::raft::recovery::recovered::Recovered;
+use crate::raft::runtime::blocking;
+use crate::raft::runtime::seldom::Seldom;
+use crate::raft::types::convert;
+use crate::storage::{Folder, Identity, Upgraded};
+
+/// What a data directory holds about the window when Raft starts.
+pub(in crate::raft) struct Stored {
+    upgraded: Option<Upgraded>,
+    /// Whether it has no log yet, so that no older version has used it.
+    is_blank: bool,
+    folder: Arc<Folder>,
+    identity: Identity,
+}
+
+impl Stored {
+    /// A rollback voids the record. A member of a cluster that runs an older version drops it from the
+    /// file; a standalone replica leaves the file alone, and is noticed by its election.
+    pub(in crate::raft) fn read(recovered: &Recovered) -> Result<Stored, Error> {
+        let Recovered { folder, identity, log, machine, .. } = recovered;
+        let vote = log.vote().and_then(|bytes| convert::decode_vote(&bytes).ok());
+        let term = vote.map_or(0, |vote| vote.leader_id.term);
+        let is_alone = machine.last_applied().membership.nodes().count() == 1;
+        let upgraded = folder.notes(identity)?.upgraded.filter(|upgraded| {
+            upgraded.format == BatchFormat::NEWEST.number() && (!is_alone || upgraded.term >= term)
+        });
+        let (folder, identity) = (Arc::clone(folder), identity.clone());
+        Ok(Stored { upgraded, is_blank: !recovered.initialized(), folder, identity })
+    }
+}
+
+/// This replica's part in the downgrade window.
+pub(in crate::raft) struct Window {
+    length: Duration,
+    time: AgreedTime,
+    stored: Mutex<Stored>,
+    warned: Seldom,
+}
+
+impl Window {
+    pub(in crate::raft) fn new(length: Duration, time: &AgreedTime, stored: Stored) -> Window {
+        Window { length, time: time.clone(), stored: Mutex::new(stored), warned: Seldom::default() }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Stored> {
+        self.stored.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Since when this replica runs this version; `None`: that is not stored.
+    pub(in crate::raft) fn upgraded_at(&self) -> Option<UnixNanos> {
+        self.lock().upgraded.map(|upgraded| UnixNanos(upgraded.at_nanos))
+    }
+
+    /// The window of a cluster in which this replica and these peers all support the newest format.
+    pub(super) fn phase(&self, peers: impl Iterator<Item = u64>) -> UpgradePhase {
+        let begun = peers.map(|id| self.time.watch.upgraded_at(id)).chain([self.upgraded_at()]);
+        let begun = begun.collect::<Option<Vec<_>>>().and_then(|all| all.into_iter().max());
+        match begun.map(|begun| begun.plus(self.length)).zip(self.time.passed()) {
+            _ if self.length.is_zero() => UpgradePhase::Finished,
+            Some((end, now)) if end <= now => UpgradePhase::Finished,
+            known => UpgradePhase::Window(known.map(|(end, now)| (end, end.since(now)))),
+        }
+    }
+
+    /// Stores the time of this replica's upgrade as soon as there is an agreed time, and the current term.
+    pub(in crate::raft) async fn store(&self) {
+        let Some(upgraded) = self.record().filter(|it| Some(*it) != self.lock().upgraded) else {
+            return;
+        };
+        let (folder, identity) = {
+            let stored = self.lock();
+            (Arc::clone(&stored.folder), stored.identity.clone())
+        };
+        let write = move || folder.change_notes(&identity, |notes| notes.upgraded = Some(upgraded));
+        match blocking::aside(write).await {
+            Ok(Ok(())) => self.lock().upgraded = Some(upgraded),
+            Ok(Err(err)) if self.warned.is_due("store") => {
+                tracing::warn!(err = %err, "cannot store the start of the downgrade window");
+            }
+            _ => {}
+        }
+    }
+
+    fn record(&self) -> Option<Upgraded> {
+        let (format, watch) = (BatchFormat::NEWEST.number(), &self.time.watch);
+        let term = self.time.raft.metrics().borrow_watched().current_term;
+        // A replica that joins during the window does not extend it.
+        let joined = || {
+            let joins = self.lock().is_blank && !watch.knows_of_format_below(format);
+            joins.then(|| watch.latest_upgrade()).flatten()
+        };
+        let at = self.upgraded_at().or_else(|| {
+            let now = self.time.stamp()?;
+            Some(joined().unwrap_or(now))
+        });
+        Some(Upgraded { format, at_nanos: at?.0, term })
+    }
+}

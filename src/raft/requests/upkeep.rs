@@ -1,0 +1,70 @@
+//! The entries that no client asks for: the first one of a new format, and those that change the hash key.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::AbortHandle;
+use tokio::time::{Instant, sleep};
+
+use super::committer::Committer;
+use super::proposer::Proposer;
+use crate::group::{BatchFormat, Change, Mutation, RequestId};
+use crate::raft::leader::format::UpgradePhase;
+use crate::raft::leader::view::Leader;
+use crate::raft::runtime::blocking;
+use crate::raft::runtime::random::random;
+use crate::telemetry::trace::Context;
+
+const INTERVAL: Duration = Duration::from_millis(200);
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Starts the task. It ends when the state has the newest format and a hash key.
+pub(in crate::raft) fn start(committer: Arc<Committer>, proposer: Proposer) -> AbortHandle {
+    let run = async move {
+        let machine = &committer.machine;
+        let mut was_older = false;
+        while machine.newest_format() != Some(BatchFormat::NEWEST) || !machine.has_hash_key() {
+            let change = match machine.newest_format() {
+                None => None,
+                Some(BatchFormat::NEWEST) => rehash(&committer).await,
+                Some(_) => {
+                    was_older = true;
+                    upgrade(&committer).await
+                }
+            };
+            let leads = matches!(committer.leader.current(), Leader::Here(_));
+            if let Some(change) = change.filter(|_| leads) {
+                let mutation = Mutation { id: RequestId(random()), change };
+                let deadline = Instant::now() + TIMEOUT;
+                // A proposal that fails is made again in the next round.
+                drop(proposer.propose_as_leader(mutation, deadline, Context::default()).await);
+            }
+            sleep(INTERVAL).await;
+            if was_older && machine.newest_format() == Some(BatchFormat::NEWEST) {
+                was_older = false;
+                tracing::info!(format = BatchFormat::NEWEST.number(), "upgrade finished");
+            }
+        }
+        machine.rehash().discard();
+    };
+    tokio::spawn(run).abort_handle()
+}
+
+/// The entry that ends the downgrade window, once it is due.
+async fn upgrade(committer: &Committer) -> Option<Change> {
+    let formats = &committer.formats;
+    formats.window.store().await;
+    let is_due = formats.is_current() && formats.status().phase == UpgradePhase::Finished;
+    is_due.then_some(Change::Upgrade)
+}
+
+/// Announces a key, prepares for it, and then has an entry written that can carry it.
+async fn rehash(committer: &Committer) -> Option<Change> {
+    let machine = Arc::clone(&committer.machine);
+    if machine.rehash().announced().is_none() {
+        // A small state gets its key with the next entry.
+        return (!machine.is_small()).then(|| Change::AnnounceHashKey(random()));
+    }
+    let ready = blocking::aside(move || machine.rehash().prepare(|| machine.view()));
+    ready.await.ok()?.map(Change::AnnounceHashKey)
+}

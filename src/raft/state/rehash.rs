@@ -1,0 +1,88 @@
+//! Rehashes a large state in the background, so that the entry with the new hash key applies quickly.
+//!
+//! This only saves time. A replica that has prepared nothing, as after a restart, does all the work when it
+//! applies that entry, and reaches the same state.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use crate::group::{HashKey, Rekeyed, Terms, View};
+use crate::raft::runtime::blocking;
+
+/// Series that are rehashed in a fraction of a second.
+pub(super) const QUICK_SERIES_MAX: u64 = 50_000;
+/// After this many rounds of catching up, the rest is left to the entry however much it is.
+const ROUNDS_MAX: u32 = 10;
+
+/// The announced key, and the state under it.
+#[derive(Default)]
+pub(in crate::raft) struct Rehash {
+    progress: Mutex<Progress>,
+    /// Locked while it is being computed.
+    prepared: Mutex<Option<Rekeyed>>,
+}
+
+#[derive(Default)]
+struct Progress {
+    key: Option<HashKey>,
+    rounds: u32,
+    is_ready: bool,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Rehash {
+    pub(super) fn announce(&self, key: HashKey) {
+        let mut progress = lock(&self.progress);
+        if progress.key != Some(key) {
+            *progress = Progress { key: Some(key), ..Progress::default() };
+        }
+    }
+
+    /// The key that the log has announced last.
+    pub(in crate::raft) fn announced(&self) -> Option<HashKey> {
+        lock(&self.progress).key
+    }
+
+    /// The announced key, once little is left to do for it.
+    pub(super) fn ready(&self) -> Option<HashKey> {
+        let progress = lock(&self.progress);
+        progress.key.filter(|_| progress.is_ready)
+    }
+
+    /// Does one round: rehashes everything, or what has changed since the last round. Returns
+    /// [`Rehash::ready`].
+    pub(in crate::raft) fn prepare(&self, view: impl FnOnce() -> View) -> Option<HashKey> {
+        let mut prepared = lock(&self.prepared);
+        let (key, view) = (self.announced()?, Some(view()).filter(|it| !it.has_hash_key())?);
+        let series = if let Some(so_far) = prepared.as_mut().filter(|it| it.key() == Some(key)) {
+            so_far.catch_up(view)
+        } else {
+            *prepared = None;
+            *prepared = Some(view.under(key));
+            view.series_count()
+        };
+        let mut progress = lock(&self.progress);
+        if progress.key == Some(key) {
+            progress.rounds += 1;
+            progress.is_ready = series <= QUICK_SERIES_MAX || progress.rounds > ROUNDS_MAX;
+        }
+        drop(progress);
+        self.ready()
+    }
+
+    /// The state under the key that an entry brings, if it is to have it.
+    pub(super) fn finish(&self, view: &View, terms: &Terms) -> Option<Rekeyed> {
+        let key = terms.hash_key.filter(|_| !view.has_hash_key())?;
+        let prepared = lock(&self.prepared).take().filter(|it| it.key() == Some(key));
+        let Some(mut prepared) = prepared else { return view.rekeyed(terms) };
+        prepared.catch_up(view.clone());
+        Some(prepared)
+    }
+
+    /// Frees what was prepared in vain, as when a snapshot has brought the key.
+    pub(in crate::raft) fn discard(&self) {
+        blocking::drop_in_background(lock(&self.prepared).take());
+    }
+}
