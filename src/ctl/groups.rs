@@ -47,14 +47,42 @@ pub(super) async fn delete(asked: &Invocation) -> Result<Done, Failure> {
     if asked.json {
         return Ok(Done::well(table::json(&data)));
     }
-    let mut lines: Vec<_> = groups(&data).map(selector).collect();
+    let mut lines: Vec<_> = groups(&data).map(|group| selector(group) + &mark(group)).collect();
     let verb = if asked.dry_run { "would delete" } else { "deleted" };
     lines.push(match (data.get("warning").and_then(Value::as_str), lines.len()) {
         (Some(warning), _) => warning.to_owned(),
         (None, 1) => format!("{verb} 1 group"),
         (None, count) => format!("{verb} {count} groups"),
     });
-    Ok(Done::well(lines.join("\n") + "\n"))
+    let out = lines.join("\n") + "\n";
+    Ok(match note(&data) {
+        Some(note) => Done::but(out, 0, &note),
+        None => Done::well(out),
+    })
+}
+
+/// Why `--keep-scheduled` would keep a group of a dry run.
+fn mark(group: &Value) -> String {
+    let setting = |(field, label)| Some(format!("{label} {}", group.get(field)?.as_str()?));
+    let settings = [("ttl", "TTL"), ("expect_every", "push expected every")];
+    let settings: Vec<_> = settings.into_iter().filter_map(setting).collect();
+    if settings.is_empty() { String::new() } else { format!("  # {}", settings.join(", ")) }
+}
+
+/// What there is to say about scheduled groups.
+fn note(data: &Value) -> Option<String> {
+    let number = |name| data.get(name).and_then(Value::as_u64).filter(|number| *number > 0);
+    let marked = groups(data).filter(|group| group.get("scheduled").is_some()).count();
+    match (number("kept"), number("kept_until_upgraded")) {
+        (Some(kept), Some(others)) => Some(format!(
+            "groups kept: {kept}; {others} of them only because they share a job with a scheduled \
+             group, until the upgrade has ended"
+        )),
+        (Some(kept), None) => Some(format!("scheduled groups kept: {kept}")),
+        (None, _) => (marked > 0).then(|| {
+            format!("groups with a TTL or an expected push: {marked}; --keep-scheduled keeps them")
+        }),
+    }
 }
 
 fn path(asked: &Invocation) -> String {

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use http::header::HeaderName;
-use http::{Method, Request, StatusCode};
+use http::{HeaderMap, Method, Request, StatusCode};
 use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
@@ -21,6 +21,7 @@ pub(crate) type Headers<'a> = &'a [(HeaderName, &'a str)];
 pub(crate) struct Answer {
     pub(crate) status: StatusCode,
     pub(crate) index: Option<String>,
+    pub(crate) headers: HeaderMap,
     pub(crate) body: Bytes,
 }
 
@@ -114,7 +115,8 @@ impl Client {
             let body = body.map_err(|_| Lost::Unanswered("half an answer in time".to_owned()))?;
             let body = body.map_err(|err| Lost::Unanswered(broken(&err)))?.to_bytes();
             let index = head.headers.get(INDEX).and_then(|value| value.to_str().ok());
-            let answer = Answer { status: head.status, index: index.map(str::to_owned), body };
+            let index = index.map(str::to_owned);
+            let answer = Answer { status: head.status, index, headers: head.headers, body };
             self.kept = Some(connection);
             return Ok(answer);
         }

@@ -10,6 +10,7 @@ use super::admission::Admission;
 use super::answer::error::ApiError;
 use super::answer::reply::Reply;
 use super::edge::{Call, Edge};
+use super::request::parameters::Parameters;
 use super::request::path::PathLabels;
 use super::request::{schedule, selection};
 use super::router::{Decision, GroupVerb, MemberVerb, Route};
@@ -18,7 +19,8 @@ use crate::telemetry::audit::{self, Ending, Line, Record};
 use crate::telemetry::trace::Span;
 
 /// Of a query, only selectors and these are written: a proxy's token may stand beside them.
-const PARAMETERS: [&str; 4] = ["member", "address", "older_than", "dry_run"];
+const PARAMETERS: &[&str] =
+    &[selection::KEEP_SCHEDULED, "member", "address", "older_than", "dry_run"];
 
 /// What the log calls the requests of a route, if they have a name.
 fn verb(route: &Route) -> Option<&'static str> {
@@ -109,7 +111,9 @@ fn line_of(edge: &Edge, call: Call<'_>, route: Option<&Route>) -> Option<Line> {
         return Some(line);
     }
     line.detail("path", call.head.uri.path());
-    for (name, value) in selection::parameters(call.query()).0 {
+    for (name, value) in
+        selection::parameters(call.query()).unwrap_or_else(|_| Parameters::of(call.query())).0
+    {
         if selection::MATCH.contains(&name.as_str()) {
             line.detail(selection::MATCH[0], &value);
         } else if PARAMETERS.contains(&name.as_str()) {

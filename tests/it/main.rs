@@ -52,4 +52,5 @@ mod told;
 mod traces;
 #[cfg(feature = "trials")]
 mod trials;
+mod upgrade;
 mod usage;

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::{CONTENT_TYPE, HeaderName};
+use http::header::{CONTENT_TYPE, HeaderName, RETRY_AFTER};
 use http::{Method, StatusCode};
 use tokio::time::{Instant, sleep};
 
 use super::super::endpoint::Endpoint;
 use super::super::invocation::Invocation;
-use super::super::kept::Client;
+use super::super::kept::{Answer, Client};
 use super::Fate;
 use crate::clock::Clock;
 use crate::exposition::FamilyHeader;
@@ -23,6 +23,7 @@ use crate::period;
 /// Between two tries.
 pub(super) const PAUSE: Duration = Duration::from_millis(200);
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
+const IMPORT: HeaderName = HeaderName::from_static("x-quorumgate-import");
 const TTL: HeaderName = HeaderName::from_static("x-pushgateway-ttl");
 const EXPECT_EVERY: HeaderName = HeaderName::from_static("x-pushgateway-expect-every");
 /// The only form that has all that is stored: text knows no native histograms.
@@ -38,6 +39,12 @@ pub(super) struct Carrier {
     /// Names its pushes, so that one that is repeated is taken once. Another run has other names: else
     /// it would get the answers of this one, and a group that was deleted meanwhile would stay away.
     key: String,
+    /// The value of [`IMPORT`].
+    mode: &'static str,
+    /// Whether a group has waited in vain for the end of an upgrade, so that no other one waits.
+    is_upgrading: bool,
+    /// Whether a replica has taken an import for an ordinary push.
+    pub(super) met_older_version: bool,
 }
 
 impl Carrier {
@@ -47,6 +54,9 @@ impl Carrier {
             clients: asked.endpoints.iter().map(client).collect(),
             timeout: asked.timeout,
             key: format!("import-{}-{}", std::process::id(), Clock::System.now().0),
+            mode: if asked.replace { "replace" } else { "if-absent" },
+            is_upgrading: false,
+            met_older_version: false,
         }
     }
 
@@ -54,7 +64,11 @@ impl Carrier {
     pub(super) async fn carry(&mut self, group: &Group, utf8_names: bool) -> Result<Fate, String> {
         let path = format!("/{}", group.key().push_path(utf8_names));
         let (body, content_type) = (Bytes::from(body_of(group)), PROTOBUF.content_type());
-        let mut headers = vec![(CONTENT_TYPE, &*content_type), (IDEMPOTENCY_KEY, &*self.key)];
+        let mut headers = vec![
+            (CONTENT_TYPE, &*content_type),
+            (IDEMPOTENCY_KEY, &*self.key),
+            (IMPORT, self.mode),
+        ];
         let Deadlines { ttl, expected, .. } = group.deadlines();
         let (ttl, every) = (ttl.map(period::show), expected.map(|push| period::show(push.every)));
         headers.extend(ttl.as_deref().map(|ttl| (TTL, ttl)));
@@ -68,13 +82,27 @@ impl Carrier {
             };
             let until = deadline.min(Instant::now() + share);
             let answer = client.exchange(Method::PUT, &path, &headers, body.clone(), until).await;
+            let is_late = Instant::now() + PAUSE >= deadline;
             let why = match answer {
-                Ok(answer) if answer.status.is_success() => return Ok(Fate::Taken),
-                Ok(answer) if is_final(answer.status) => return Ok(Fate::Refused(answer.said())),
+                Ok(answer) if answer.status.is_success() => {
+                    self.met_older_version |= !answer.headers.contains_key(IMPORT);
+                    return Ok(Fate::Taken);
+                }
+                Ok(answer) if answer.status == StatusCode::PRECONDITION_FAILED => {
+                    return Ok(Fate::EXISTS);
+                }
+                Ok(answer) if is_about_group(&answer) => return Ok(Fate::Refused(answer.said())),
+                // Groups that need no newer log format can be imported meanwhile.
+                Ok(answer)
+                    if answer.status == StatusCode::CONFLICT && (is_late || self.is_upgrading) =>
+                {
+                    self.is_upgrading = true;
+                    return Ok(Fate::Postponed(format!("{endpoint}: {}", answer.said())));
+                }
                 Ok(answer) => answer.said(),
                 Err(lost) => lost.why(),
             };
-            if Instant::now() + PAUSE >= deadline {
+            if is_late {
                 return Err(format!("{endpoint}: {why}"));
             }
             self.clients.rotate_left(1);
@@ -83,9 +111,18 @@ impl Carrier {
     }
 }
 
-/// Whether a refusal is about the group, and not about the moment.
-fn is_final(status: StatusCode) -> bool {
-    !status.is_server_error() || status == StatusCode::INSUFFICIENT_STORAGE
+/// Whether an error is about the group, and not about the moment or the endpoint.
+fn is_about_group(answer: &Answer) -> bool {
+    let is_lasting = matches!(
+        answer.status,
+        StatusCode::BAD_REQUEST
+            | StatusCode::FORBIDDEN
+            | StatusCode::PAYLOAD_TOO_LARGE
+            | StatusCode::URI_TOO_LONG
+            | StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE
+            | StatusCode::INSUFFICIENT_STORAGE
+    );
+    is_lasting && !answer.headers.contains_key(RETRY_AFTER)
 }
 
 /// All that was pushed to a group, as one push.

@@ -1,7 +1,7 @@
 //! Bringing over the groups of a gateway that is stopped, as pushes to a running cluster.
 //!
-//! What the cluster has is looked at again every few seconds, since jobs may push meanwhile: a group of
-//! theirs is newer than the one that is brought.
+//! The cluster itself decides whether a group is absent, so no push that it has acknowledged is replaced.
+//! Looking at what it has, every few seconds, saves sending those groups, and serves a dry run.
 
 mod carrier;
 mod missing;
@@ -36,6 +36,12 @@ enum Fate {
     Taken,
     Skipped(&'static str),
     Refused(String),
+    /// It cannot be imported before the cluster's upgrade has ended.
+    Postponed(String),
+}
+
+impl Fate {
+    const EXISTS: Fate = Fate::Skipped("the cluster has it");
 }
 
 /// A group of the source.
@@ -52,14 +58,20 @@ pub(super) async fn import(asked: &Invocation) -> Result<Done, Failure> {
     let flags = Flags::ask(asked).await?;
     let item = |group| Item { group, series: series_of(group), fate: None };
     let mut items: Vec<Item<'_>> = source.view.groups().map(item).collect();
-    let stopped = bring(asked, &flags, &mut items).await.err();
-    Ok(told(asked, &flags, &items, stopped))
+    let mut carriers: Vec<Carrier> = (0..AT_ONCE).map(|_| Carrier::new(asked)).collect();
+    let stopped = bring(asked, &flags, &mut carriers, &mut items).await.err();
+    let met_older_version = carriers.iter().any(|carrier| carrier.met_older_version);
+    Ok(report(asked, &items, stopped, met_older_version))
 }
 
 /// Decides about one group after the other, until there is no cluster any more to push to.
-async fn bring(asked: &Invocation, flags: &Flags, items: &mut [Item<'_>]) -> Result<(), String> {
+async fn bring(
+    asked: &Invocation,
+    flags: &Flags,
+    carriers: &mut [Carrier],
+    items: &mut [Item<'_>],
+) -> Result<(), String> {
     let mut missing = Missing::new(items.iter().map(|item| Arc::clone(&item.series)));
-    let mut carriers: Vec<Carrier> = (0..AT_ONCE).map(|_| Carrier::new(asked)).collect();
     let utf8_names = flags.is_on("push.enable-utf8-names");
     for block in items.chunks_mut(BLOCK) {
         if !asked.replace {
@@ -91,7 +103,7 @@ fn decided(group: &Group, is_there: bool, utf8_names: bool) -> Option<Fate> {
         return Some(Fate::Skipped("no push of it has ever succeeded"));
     }
     if is_there {
-        return Some(Fate::Skipped("the cluster has it"));
+        return Some(Fate::EXISTS);
     }
     // The path of its push would be that of another group.
     let foreign = group.key().labels().find(|(name, _)| !is_legacy_label_name(name));
@@ -99,7 +111,12 @@ fn decided(group: &Group, is_there: bool, utf8_names: bool) -> Option<Fate> {
     Some(Fate::Refused(format!("the label {name:?} needs --push.enable-utf8-names")))
 }
 
-fn told(asked: &Invocation, flags: &Flags, items: &[Item<'_>], stopped: Option<String>) -> Done {
+fn report(
+    asked: &Invocation,
+    items: &[Item<'_>],
+    stopped: Option<String>,
+    met_older_version: bool,
+) -> Done {
     let count = |is: fn(&Fate) -> bool| {
         items.iter().filter(|item| item.fate.as_ref().is_some_and(is)).count()
     };
@@ -122,7 +139,11 @@ fn told(asked: &Invocation, flags: &Flags, items: &[Item<'_>], stopped: Option<S
         let rows = columns(&["RESULT", "GROUP", "WHY"], &rows);
         format!("{rows}\n{taken} {word}, {skipped} skipped, {refused} refused\n")
     };
-    if let Some(why) = stopped {
+    let postponed = items.iter().find_map(|item| match &item.fate {
+        Some(Fate::Postponed(why)) => Some(why.clone()),
+        _ => None,
+    });
+    if let Some(why) = stopped.or(postponed) {
         let all = items.len();
         let why = format!("{why}; {left} of {all} groups are still to come: run it again");
         return Done::but(out, 1, &why);
@@ -130,9 +151,10 @@ fn told(asked: &Invocation, flags: &Flags, items: &[Item<'_>], stopped: Option<S
     if refused > 0 {
         return Done::but(out, 3, &format!("{refused} of {} groups were refused", items.len()));
     }
-    if taken > 0 && !asked.dry_run && flags.is_on("push.disable-consistency-check") {
-        let why = "the cluster does not say what it refuses (--push.disable-consistency-check): look \
-                   for groups whose push_failure_time_seconds is new";
+    if met_older_version {
+        let why = "a replica of an older version took groups as ordinary pushes: these may have replaced \
+                   newer ones, kept an earlier TTL, or, with --push.disable-consistency-check, failed \
+                   without notice";
         return Done::but(out, 0, why);
     }
     Done::well(out)
@@ -144,6 +166,7 @@ fn shown<'a>(fate: &'a Fate, taken: &'a str) -> (&'a str, &'a str) {
         Fate::Taken => (taken, ""),
         Fate::Skipped(why) => ("skipped", why),
         Fate::Refused(why) => ("refused", why),
+        Fate::Postponed(why) => ("left", why),
     }
 }
 

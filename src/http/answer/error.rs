@@ -43,6 +43,8 @@ pub(crate) enum ApiError {
     Labels(String),
     /// The push contradicts itself or what is stored.
     Rejected(String),
+    /// An import is for an absent group, and the group exists.
+    GroupExists,
     /// The push would exceed a limit on everything stored.
     OverLimit(String),
     /// Too many requests are being served; the number is the limit.
@@ -74,6 +76,7 @@ impl ApiError {
             | ApiError::Parse(_)
             | ApiError::Labels(_)
             | ApiError::Rejected(_) => StatusCode::BAD_REQUEST,
+            ApiError::GroupExists => StatusCode::PRECONDITION_FAILED,
             ApiError::BodyTooSlow | ApiError::BodyInTheWay => StatusCode::REQUEST_TIMEOUT,
             ApiError::BodyTooLarge(_) | ApiError::TooManySeries(_) => StatusCode::PAYLOAD_TOO_LARGE,
             ApiError::OverLimit(_) | ApiError::Unavailable(Unavailable::DiskFull { .. }) => {
@@ -109,6 +112,7 @@ impl ApiError {
             | ApiError::Labels(text)
             | ApiError::OverLimit(text) => text.clone(),
             ApiError::Denied(denial) => denial.to_string(),
+            ApiError::GroupExists => "not imported: the group exists".to_owned(),
             ApiError::BodyBroken => "unexpected EOF".to_owned(),
             ApiError::BodyTooSlow => {
                 "the body was sent too slowly (--limits.body-timeout)".to_owned()
@@ -171,6 +175,7 @@ impl ApiError {
             | ApiError::BodyCrumbled
             | ApiError::Parse(_)
             | ApiError::Rejected(_)
+            | ApiError::GroupExists
             | ApiError::Unavailable(Unavailable::NotUpgraded(_))
             | ApiError::Internal(_) => None,
             ApiError::BodyTooSlow | ApiError::BodyInTheWay => Some(Refusal::BodyTooSlow),
@@ -198,7 +203,8 @@ impl ApiError {
     pub(crate) fn reply(&self) -> Reply {
         let mut reply: Response<_> = reply::line(self.status(), &self.text());
         let headers = reply.headers_mut();
-        if self.status() == StatusCode::SERVICE_UNAVAILABLE {
+        let is_disk_full = matches!(self, ApiError::Unavailable(Unavailable::DiskFull { .. }));
+        if self.status() == StatusCode::SERVICE_UNAVAILABLE || is_disk_full {
             headers.insert(RETRY_AFTER, HeaderValue::from_static("1"));
         }
         if let ApiError::Denied(Denial::Unauthorized(scheme)) = self {

@@ -3,7 +3,7 @@
 use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
 
 use crate::clock::{UnixNanos, rfc3339};
-use crate::group::{Change, Group, GroupingKey, Selection};
+use crate::group::{Change, Group, GroupingKey, Outcome, View};
 use crate::http::answer::document::{answer, begin_success};
 use crate::http::answer::error::ApiError;
 use crate::http::answer::gojson::JsonWriter;
@@ -12,59 +12,71 @@ use crate::http::budget::{Exhausted, Lease};
 use crate::http::edge::{Call, Edge, Stamp, offload};
 use crate::http::request::parameters::Parameters;
 use crate::http::request::request_id;
-use crate::http::request::selection::{self, DRY_RUN, MATCH, OLDER_THAN, Wanted, find};
+use crate::http::request::schedule::TtlRules;
+use crate::http::request::selection::{
+    self, DRY_RUN, Found, KEEP_SCHEDULED, MATCH, OLDER_THAN, Scope, Wanted, is_scheduled,
+};
 use crate::period;
 use crate::raft::Consistency;
 use crate::telemetry::audit;
 
 /// The selected groups with their times, without their metrics.
 pub(crate) async fn list(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiError> {
-    let parameters = selection::parameters(call.query());
+    let parameters = selection::parameters(call.query())?;
     let limit = parameters.number("limit")?.unwrap_or(usize::MAX);
     let wanted = wanted(edge, call, parameters, &["limit", "consistency", "max_staleness"]).await?;
-    let selection = now(edge, call, wanted).await?;
+    let now = now(edge, call, &wanted).await?;
     let reading = edge.read(call).await?;
     let (stamp, lease) = (Stamp::of(&reading), edge.answer_lease());
-    let listed = in_turn(edge, call, move || {
-        let found = find(&reading.view, &selection)?;
-        document(None, found.len(), found.into_iter().take(limit), write_facts, lease)
+    let listed = with_found(edge, call, (wanted, now), reading.view, move |found, rules| {
+        let groups = found.groups.iter().take(limit);
+        document(Summary::of(None, &found), groups, |json, it| write_facts(json, it, rules), lease)
     });
     Ok(edge.stamp(listed.await?, stamp))
 }
 
 /// Deletes the groups that match when the entry is applied, and lists them.
 pub(crate) async fn delete(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiError> {
-    let (parameters, deadline) = (selection::parameters(call.query()), edge.deadline(call));
+    let (parameters, deadline) = (selection::parameters(call.query())?, edge.deadline(call));
     let dry_run = is_dry_run(call, &parameters)?;
     let wanted = wanted(edge, call, parameters, &[DRY_RUN]).await?;
     wanted.check_for_deletion()?;
     call.caller.check_deletion(&wanted.selectors).map_err(ApiError::Denied)?;
-    let selection = now(edge, call, wanted).await?;
+    let now = now(edge, call, &wanted).await?;
     // Each is tried first, so that none enters the log that would hold up every replica.
     let reading = edge.replica.read(Consistency::Linearizable, deadline).await?;
-    let (stamp, tried, lease) = (Stamp::of(&reading), selection.clone(), edge.answer_lease());
-    let would = in_turn(edge, call, move || {
-        let keys = find(&reading.view, &tried)?.into_iter().map(Group::key);
-        dry_run.then(|| document(Some(true), keys.len(), keys, write_labels, lease)).transpose()
+    let (stamp, lease) = (Stamp::of(&reading), edge.answer_lease());
+    let tried = with_found(edge, call, (wanted, now), reading.view, move |found, rules| {
+        let summary = Summary::of(Some(dry_run), &found);
+        let write = |json: &mut JsonWriter, group: &&Group| {
+            write_labels(json, group.key());
+            write_schedule(json, group, rules);
+        };
+        let plan = dry_run.then(|| document(summary, found.groups.iter(), write, lease));
+        Ok((plan.transpose()?, summary, found.deletion))
     });
-    if let Some(reply) = would.await? {
+    let (plan, summary, deletion) = tried.await?;
+    if let Some(reply) = plan {
         let reply = edge.stamp(reply, stamp);
         audit::note(|line| (line.verb, line.index) = ("dry-run", None));
         return Ok(reply);
     }
     let id = request_id::of_selection(call.head, &call.caller.principal);
-    let applied = edge.replica.propose(id, Change::DeleteSelected(selection), deadline).await?;
+    let applied = edge.replica.propose(id, Change::DeleteGroups(deletion.into()), deadline).await?;
+    if let Outcome::OverLimit(text) = applied.outcome {
+        return Err(ApiError::Query(text));
+    }
     let gone = edge.replica.deleted(id, applied.index, deadline).await;
     let (count, lease) = (gone.as_ref().map(|gone| gone.len()), edge.answer_lease());
     if let Some(count) = count {
         audit::note(|line| line.detail("groups", &count.to_string()));
     }
     tracing::info!(index = applied.index, groups = count, "deleted groups by selector");
+    let summary = Summary { count, ..summary };
     let listed = offload(true, move || {
-        let keys = gone.as_ref()?.iter().map(|key| &**key);
-        document(Some(false), keys.len(), keys, write_labels, lease).ok()
+        document(summary, gone.as_ref()?.iter().map(|key| &**key), write_labels, lease).ok()
     });
-    Ok(edge.stamp(listed.await?.unwrap_or_else(|| unlisted(count)), Stamp::after(&applied)))
+    Ok(edge.stamp(listed.await?.unwrap_or_else(|| unlisted(summary)), Stamp::after(&applied)))
 }
 
 /// Whoever means to try must never delete, however that was said.
@@ -75,11 +87,7 @@ fn is_dry_run(call: Call<'_>, parameters: &Parameters) -> Result<bool, ApiError>
         let text = "parameters belong in the URL, not in a body; with curl, add -G";
         return Err(ApiError::Query(text.to_owned()));
     }
-    match parameters.only(DRY_RUN)?.map(str::to_ascii_lowercase).as_deref() {
-        None | Some("false" | "0") => Ok(false),
-        Some("true" | "1" | "") => Ok(true),
-        Some(_) => Err(ApiError::Query(format!("{DRY_RUN} must be true or false"))),
-    }
+    parameters.switch(DRY_RUN)
 }
 
 async fn wanted(
@@ -88,16 +96,29 @@ async fn wanted(
     parameters: Parameters,
     others: &[&str],
 ) -> Result<Wanted, ApiError> {
-    parameters.none_but(&[&MATCH[..], &[OLDER_THAN], others].concat())?;
+    parameters.none_but(&[&MATCH[..], &[OLDER_THAN, KEEP_SCHEDULED], others].concat())?;
     in_turn(edge, call, move || Wanted::of(&parameters)).await
 }
 
-async fn now(edge: &Edge, call: Call<'_>, wanted: Wanted) -> Result<Selection, ApiError> {
-    let now = match wanted.older_than {
+async fn now(edge: &Edge, call: Call<'_>, wanted: &Wanted) -> Result<UnixNanos, ApiError> {
+    Ok(match wanted.older_than {
         Some(_) => edge.replica.agreed_time(edge.read_deadline(call)).await?,
         None => UnixNanos::default(),
-    };
-    Ok(wanted.at(now))
+    })
+}
+
+/// Finds the groups that are wanted at this time, and hands them to `then`.
+async fn with_found<T: Send + 'static>(
+    edge: &Edge,
+    call: Call<'_>,
+    (wanted, now): (Wanted, UnixNanos),
+    view: View,
+    then: impl FnOnce(Found<'_>, &TtlRules) -> Result<T, ApiError> + Send + 'static,
+) -> Result<T, ApiError> {
+    let (rules, format) = (edge.options.ttl.clone(), edge.replica.log_format());
+    let work =
+        move || then(wanted.find(Scope { view: &view, now, rules: &rules, format })?, &rules);
+    in_turn(edge, call, work).await
 }
 
 /// Regular expressions cost time and memory as large bodies do, so they take turns with these.
@@ -114,8 +135,24 @@ pub(super) async fn in_turn<T: Send + 'static>(
     offload(true, work).await?
 }
 
+/// What a response says before its list.
+#[derive(Clone, Copy)]
+struct Summary {
+    dry_run: Option<bool>,
+    count: Option<usize>,
+    kept: Option<usize>,
+    postponed: usize,
+}
+
+impl Summary {
+    fn of(dry_run: Option<bool>, found: &Found<'_>) -> Summary {
+        let Found { groups, kept, postponed, .. } = found;
+        Summary { dry_run, count: Some(groups.len()), kept: *kept, postponed: *postponed }
+    }
+}
+
 /// Leaves the writer within `data`.
-fn begin(dry_run: Option<bool>, count: Option<usize>) -> JsonWriter {
+fn begin(Summary { dry_run, count, kept, postponed }: Summary) -> JsonWriter {
     let mut json = JsonWriter::default();
     begin_success(&mut json);
     json.begin_object();
@@ -123,9 +160,12 @@ fn begin(dry_run: Option<bool>, count: Option<usize>) -> JsonWriter {
         json.key(DRY_RUN);
         json.boolean(dry_run);
     }
-    if let Some(count) = count {
-        json.key("count");
-        json.integer(count as u64);
+    let postponed = Some(postponed).filter(|postponed| *postponed > 0);
+    for (name, number) in [("count", count), ("kept", kept), ("kept_until_upgraded", postponed)] {
+        if let Some(number) = number {
+            json.key(name);
+            json.integer(number as u64);
+        }
     }
     json
 }
@@ -137,13 +177,12 @@ fn end(mut json: JsonWriter) -> Reply {
 }
 
 fn document<T>(
-    dry_run: Option<bool>,
-    count: usize,
+    summary: Summary,
     groups: impl Iterator<Item = T>,
-    write: fn(&mut JsonWriter, T),
+    write: impl Fn(&mut JsonWriter, T),
     mut lease: Lease,
 ) -> Result<Reply, ApiError> {
-    let mut json = begin(dry_run, Some(count));
+    let mut json = begin(summary);
     json.key("groups");
     json.begin_array();
     for group in groups {
@@ -159,9 +198,9 @@ fn document<T>(
 }
 
 /// What is done must not be answered as a failure.
-fn unlisted(count: Option<usize>) -> Reply {
-    let mut json = begin(Some(false), count);
-    let why = match count {
+fn unlisted(summary: Summary) -> Reply {
+    let mut json = begin(summary);
+    let why = match summary.count {
         Some(_) => "deleted, but there is no memory for the list (--limits.answer-bytes)",
         None => "deleted, but this replica does not know which groups went",
     };
@@ -174,7 +213,25 @@ fn write_labels(json: &mut JsonWriter, key: &GroupingKey) {
     json.strings(key.labels());
 }
 
-fn write_facts(json: &mut JsonWriter, group: &Group) {
+/// Marks a group that `keep_scheduled` keeps, and says why.
+fn write_schedule(json: &mut JsonWriter, group: &Group, rules: &TtlRules) {
+    if !is_scheduled(group, rules) {
+        return;
+    }
+    json.key("scheduled");
+    json.boolean(true);
+    let deadlines = group.deadlines();
+    match deadlines.ttl {
+        Some(ttl) if !ttl.is_zero() => json.member_string("ttl", &period::show(ttl)),
+        None if !rules.says_never(group.key().job()) => {}
+        _ => json.member_string("ttl", "never"),
+    }
+    if let Some(expected) = deadlines.expected {
+        json.member_string("expect_every", &period::show(expected.every));
+    }
+}
+
+fn write_facts(json: &mut JsonWriter, group: &Group, rules: &TtlRules) {
     write_labels(json, group.key());
     json.member_string("last_push", &rfc3339(group.last_push_at()));
     json.key("last_push_successful");
@@ -185,8 +242,8 @@ fn write_facts(json: &mut JsonWriter, group: &Group) {
     if let Some(at) = deadlines.expires_at {
         json.member_string("expires_at", &rfc3339(at));
     }
+    write_schedule(json, group, rules);
     if let Some(expected) = deadlines.expected {
-        json.member_string("expect_every", &period::show(expected.every));
         json.member_string("expected_by", &rfc3339(expected.by));
         json.key("overdue");
         json.boolean(expected.overdue);

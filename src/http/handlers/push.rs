@@ -8,12 +8,13 @@ use tokio::time::Instant;
 
 use crate::exposition::media::{BodyFormat, body_format};
 use crate::exposition::{ParseError, ParseRules, Understood, understand};
-use crate::group::{Change, Outcome, PushMode, PushRules, is_showable, prepare_push};
+use crate::group::{Change, GROUP_EXISTS, Outcome, PushMode, PushRules, is_showable, prepare_push};
 use crate::http::answer::error::ApiError;
 use crate::http::answer::reply::{self, Reply};
 use crate::http::budget::Lease;
 use crate::http::edge::{Call, Edge, Stamp, offload};
 use crate::http::request::body::{BodyReader, Decoded, Encoded};
+use crate::http::request::import::{IMPORT, ImportMode};
 use crate::http::request::path::PathLabels;
 use crate::http::request::weight::{label_bytes, parsed_bytes};
 use crate::http::request::{doubts, request_id, schedule};
@@ -38,11 +39,13 @@ pub(crate) async fn push(
     let labels = PathLabels::parse(route, options.utf8_names)?;
     labels.check_limits(&options.limits)?;
     let mut schedule = schedule::asked(&call.head.headers)?;
+    let mode = if route.verb == GroupVerb::Put { PushMode::Replace } else { PushMode::Merge };
+    let import = ImportMode::of(&call.head.headers, mode)?;
     let encoded = spans::end(Span::step("read body"), body.read_all().await)?;
     let content_type = call.head.headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
     let pushed = Pushed {
         labels,
-        mode: if route.verb == GroupVerb::Put { PushMode::Replace } else { PushMode::Merge },
+        mode,
         format: body_format(content_type),
         rules: ParseRules::new(&options.limits, options.utf8_names),
         limits: options.limits.clone(),
@@ -53,26 +56,33 @@ pub(crate) async fn push(
     // The lease is held until the change is committed: until then it is in memory.
     let (mut change, _lease, mut warnings) =
         Box::pin(pushed.prepare(edge, encoded, deadline)).await?;
-    if let Change::Push { key, .. } | Change::FailedPush { key, .. } = &change {
+    if let Some(key) = change.key() {
         schedule.ttl_by_rule = options.ttl.of(key.job());
     }
     change.set_schedule(schedule);
+    if let Some(import) = import {
+        change = import.import(change)?;
+    }
 
     let id = request_id::of_group_change(call.head, &call.caller.principal, route);
     let applied = edge.replica.propose(id, change, deadline).await?;
     let stamp = Stamp::after(&applied);
     let success = if options.checked { StatusCode::OK } else { StatusCode::ACCEPTED };
-    let reply = match applied.outcome {
+    let mut reply = match applied.outcome {
         Outcome::Applied => {
             warnings.extend(doubts::of_slashes(call.head.uri.path()));
             call.accept(success, &warnings)
         }
+        Outcome::Rejected(reason) if reason == GROUP_EXISTS => {
+            edge.refuse(call, &ApiError::GroupExists)
+        }
         Outcome::Rejected(reason) => {
             let refusal = edge.refuse(call, &ApiError::Rejected(reason));
-            if options.checked { refusal } else { reply::empty(success) }
+            if options.checked || import.is_some() { refusal } else { reply::empty(success) }
         }
         Outcome::OverLimit(text) => edge.refuse(call, &ApiError::OverLimit(text)),
     };
+    reply.headers_mut().extend(call.head.headers.get(IMPORT).map(|mode| (IMPORT, mode.clone())));
     Ok(edge.stamp(reply, stamp))
 }
 

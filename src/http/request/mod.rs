@@ -6,6 +6,7 @@ pub(super) mod consistency;
 pub(super) mod decode;
 pub(super) mod doubts;
 mod gobase64;
+pub(super) mod import;
 pub(super) mod parameters;
 pub(super) mod path;
 pub(super) mod request_id;

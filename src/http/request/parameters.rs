@@ -30,6 +30,15 @@ impl Parameters {
         all.next().map_or(Ok(first), |_| Err(ApiError::Query(format!("{name} is there twice"))))
     }
 
+    /// A parameter that is true or false. Without a value it is true.
+    pub(crate) fn switch(&self, name: &str) -> Result<bool, ApiError> {
+        match self.only(name)?.map(str::to_ascii_lowercase).as_deref() {
+            None | Some("false" | "0") => Ok(false),
+            Some("true" | "1" | "") => Ok(true),
+            Some(_) => Err(ApiError::Query(format!("{name} must be true or false"))),
+        }
+    }
+
     /// For where a misspelt name would do harm.
     pub(crate) fn none_but(&self, known: &[&str]) -> Result<(), ApiError> {
         let unknown = self.0.iter().find(|(name, _)| !known.contains(&name.as_str()));

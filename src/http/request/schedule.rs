@@ -74,10 +74,18 @@ impl TtlRules {
         Ok(TtlRules { default, file: Some(file) })
     }
 
-    /// By the first rule that fits. No time: for ever.
+    /// By the first rule that fits, or else the default. No time: for ever.
     pub(crate) fn of(&self, job: &str) -> Duration {
-        let Some(file) = self.file.as_ref().map(Reloaded::current) else { return self.default };
-        let rule = file.rules.iter().flatten().find(|rule| rule.job.matches(job));
-        rule.map_or(self.default, |rule| rule.ttl)
+        self.by_rule(job).unwrap_or(self.default)
+    }
+
+    /// Whether a rule gives this job the TTL `never`.
+    pub(crate) fn says_never(&self, job: &str) -> bool {
+        self.by_rule(job).is_some_and(|ttl| ttl.is_zero())
+    }
+
+    fn by_rule(&self, job: &str) -> Option<Duration> {
+        let file = self.file.as_ref()?.current();
+        file.rules.iter().flatten().find(|rule| rule.job.matches(job)).map(|rule| rule.ttl)
     }
 }

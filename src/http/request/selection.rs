@@ -1,10 +1,12 @@
-//! Which groups a query asks for: `match[]` and `older_than`.
+//! Which groups a query asks for: `match[]`, `older_than` and `keep_scheduled`.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use super::parameters::Parameters;
+use super::schedule::TtlRules;
 use crate::clock::UnixNanos;
-use crate::group::{Group, Selection, Selector, View};
+use crate::group::{BatchFormat, Deletion, Group, Selection, Selector, View};
 use crate::http::answer::error::ApiError;
 use crate::limits::{SELECTION_STEPS_MAX, SELECTION_TIME_MAX};
 use crate::period;
@@ -12,28 +14,65 @@ use crate::period;
 /// As Prometheus calls it, and as it is typed where brackets are in the way.
 pub(crate) const MATCH: [&str; 2] = ["match[]", "match"];
 pub(crate) const OLDER_THAN: &str = "older_than";
+pub(crate) const KEEP_SCHEDULED: &str = "keep_scheduled";
 pub(crate) const DRY_RUN: &str = "dry_run";
+
+/// Every encoder of forms escapes these, so a value with one of them was typed.
+const TYPED: [char; 8] = ['=', '{', '}', '"', '`', '|', '^', '\\'];
 
 /// A selection before it is known what time it is.
 pub(crate) struct Wanted {
     pub(crate) selectors: Vec<Selector>,
     pub(crate) older_than: Option<Duration>,
+    keep_scheduled: bool,
+}
+
+/// What a selection is resolved against.
+#[derive(Clone, Copy)]
+pub(crate) struct Scope<'a> {
+    pub(crate) view: &'a View,
+    /// The agreed time, if the selection has an age.
+    pub(crate) now: UnixNanos,
+    pub(crate) rules: &'a TtlRules,
+    /// The log format in use.
+    pub(crate) format: BatchFormat,
+}
+
+/// The selected groups of a view.
+pub(crate) struct Found<'a> {
+    /// In order, without those that are kept.
+    pub(crate) groups: Vec<&'a Group>,
+    /// How many `keep_scheduled` leaves out; `None`: it was not asked for.
+    pub(crate) kept: Option<usize>,
+    /// How many of those are left out only because the log format cannot keep single groups of a job.
+    pub(crate) postponed: usize,
+    /// The change that deletes them.
+    pub(crate) deletion: Deletion,
 }
 
 /// A plus is a blank in what a form has encoded, and a plus in a selector that stands there as typed.
-pub(crate) fn parameters(query: Option<&str>) -> Parameters {
+pub(crate) fn parameters(query: Option<&str>) -> Result<Parameters, ApiError> {
     let spelt = |pair: &str| match pair.split_once('=') {
-        Some((_, value)) if value.contains(['=', '{']) => pair.replace('+', "%2B"),
-        _ => pair.to_owned(),
+        Some((_, value)) if value.contains(TYPED) => Ok(pair.replace('+', "%2B")),
+        // Some encoders leave `!~` as it is, and some clients escape the quotes of a typed URL.
+        Some((_, value))
+            if value.contains('+') && value.contains("!~") && !value.contains("%3D") =>
+        {
+            Err(ApiError::Query(
+                "a + in this selector may stand for a blank or a plus: write %20 or %2B".to_owned(),
+            ))
+        }
+        _ => Ok(pair.to_owned()),
     };
-    let pairs: Vec<_> = query.unwrap_or_default().split('&').map(spelt).collect();
-    Parameters::of(Some(&pairs.join("&")))
+    let pairs: Vec<_> =
+        query.unwrap_or_default().split('&').map(spelt).collect::<Result<_, _>>()?;
+    Ok(Parameters::of(Some(&pairs.join("&"))))
 }
 
 /// For the deletions that cannot be tried: whoever means to try must never delete.
 pub(crate) fn refuse_dry_run(query: Option<&str>) -> Result<(), ApiError> {
     let says_no = |value: &str| matches!(&*value.to_ascii_lowercase(), "false" | "0");
-    if parameters(query).all(DRY_RUN).all(says_no) {
+    if Parameters::of(query).all(DRY_RUN).all(says_no) {
         return Ok(());
     }
     Err(ApiError::Query(format!("only DELETE /api/v1/groups knows {DRY_RUN}; nothing was deleted")))
@@ -47,6 +86,7 @@ impl Wanted {
         Ok(Wanted {
             older_than: older_than.map_err(|why| ApiError::Query(format!("{OLDER_THAN} {why}")))?,
             selectors: Selector::parse_all(&texts).map_err(ApiError::Query)?,
+            keep_scheduled: parameters.switch(KEEP_SCHEDULED)?,
         })
     }
 
@@ -62,23 +102,48 @@ impl Wanted {
         Err(ApiError::Query(format!(r#"{why}; all groups are {{job=~".+"}}"#)))
     }
 
-    pub(crate) fn at(self, now: UnixNanos) -> Selection {
-        Selection { selectors: self.selectors, before: self.older_than.map(|age| now.minus(age)) }
+    /// Finds the groups, unless that takes too long.
+    pub(crate) fn find(self, scope: Scope<'_>) -> Result<Found<'_>, ApiError> {
+        let Scope { view, now, rules, format } = scope;
+        let before = self.older_than.map(|age| now.minus(age));
+        let selection = Selection { selectors: self.selectors, before };
+        let matched = find(view, &selection)?;
+        let mut deletion = Deletion::new(selection, view);
+        if !self.keep_scheduled {
+            return Ok(Found { groups: matched, kept: None, postponed: 0, deletion });
+        }
+        let (kept, mut groups): (Vec<&Group>, Vec<&Group>) =
+            matched.iter().partition(|group| is_scheduled(group, rules));
+        let jobs: BTreeSet<_> = kept.iter().map(|group| group.key().job()).collect();
+        let unscheduled = groups.len();
+        // Format 3 can leave out whole jobs only. A group that gets a schedule meanwhile is not old then.
+        if format == BatchFormat::V3 && self.older_than.is_some_and(|age| !age.is_zero()) {
+            deletion = Deletion::new(deletion.selection.except_jobs(jobs.into_iter()), view);
+            groups = find(view, &deletion.selection)?;
+        } else {
+            deletion.keep_scheduled = true;
+            deletion.keep_jobs =
+                jobs.into_iter().filter(|job| rules.says_never(job)).map(str::to_owned).collect();
+        }
+        let (kept, postponed) = (Some(matched.len() - groups.len()), unscheduled - groups.len());
+        Ok(Found { groups, kept, postponed, deletion })
     }
 }
 
-/// The selected groups in order, unless it takes too long to find them.
-pub(crate) fn find<'a>(view: &'a View, selection: &Selection) -> Result<Vec<&'a Group>, ApiError> {
-    let (begun, mut found) = (Instant::now(), Vec::new());
-    for group in view.groups() {
-        if selection.steps(group.key()) > SELECTION_STEPS_MAX
-            || begun.elapsed() > SELECTION_TIME_MAX
-        {
-            let text = "it takes too long to find these groups: name the job first, or make the \
-                        regular expressions simpler";
-            return Err(ApiError::Query(text.to_owned()));
-        }
-        found.extend(selection.has(group).then_some(group));
-    }
-    Ok(found)
+/// Whether `keep_scheduled` keeps this group.
+pub(crate) fn is_scheduled(group: &Group, rules: &TtlRules) -> bool {
+    group.is_scheduled() || rules.says_never(group.key().job())
+}
+
+fn find<'a>(view: &'a View, selection: &Selection) -> Result<Vec<&'a Group>, ApiError> {
+    let begun = Instant::now();
+    let has_time = || begun.elapsed() <= SELECTION_TIME_MAX;
+    let is_affordable = view
+        .groups()
+        .all(|group| selection.steps(group.key()) <= SELECTION_STEPS_MAX && has_time());
+    is_affordable.then(|| selection.find(view.groups(), has_time)).flatten().ok_or_else(|| {
+        let text = "it takes too long to find these groups: name the job first, or make the \
+                    regular expressions simpler";
+        ApiError::Query(text.to_owned())
+    })
 }

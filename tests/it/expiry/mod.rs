@@ -1,6 +1,9 @@
 //! What is pushed and forgotten: deadlines, and groups by selector.
 
+mod cleanup;
+mod clocks;
 mod deadlines;
+mod expressions;
 mod selectors;
 
 use serde_json::Value;

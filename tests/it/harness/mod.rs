@@ -68,3 +68,14 @@ pub(crate) fn eventually<T>(limit: Duration, what: &str, probe: impl FnMut() -> 
     support::eventually(limit, probe)
         .unwrap_or_else(|| panic!("waited {limit:?} in vain for {what}"))
 }
+
+/// The library that gives a process another clock; without it, as for a `dependency`.
+pub(crate) fn faketime() -> Option<PathBuf> {
+    let architectures = std::fs::read_dir("/usr/lib").into_iter().flatten().flatten();
+    let mut libraries = architectures.map(|it| it.path().join("faketime/libfaketimeMT.so.1"));
+    let found = libraries.find(|library| library.exists());
+    if found.is_none() {
+        lacks("libfaketime");
+    }
+    found
+}

@@ -1,5 +1,7 @@
 //! `ctl group import`: what one gateway has stored, in another cluster.
 
+mod conflicts;
+
 use std::path::Path;
 
 use serde_json::Value;
@@ -153,7 +155,7 @@ fn what_the_cluster_has_stays_and_what_it_refuses_is_named() {
     push(&to, "/metrics/job/both", "newer 2\n");
     push(&to, "/metrics/job/own", "# TYPE typed gauge\ntyped 1\n");
     let url = url(&to);
-    // Also the second time: that a push was refused leaves a group with its time, and nothing else.
+    // The second run meets the same refusals.
     for taken in [1, 0] {
         let output = ctl(&[&import(&data, &url)[..], &["-o", "json"]].concat());
         assert_eq!(output.status.code(), Some(3));

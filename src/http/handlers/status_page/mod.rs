@@ -72,15 +72,21 @@ pub(crate) async fn status_page(edge: &Edge, call: Call<'_>) -> Result<Reply, Ap
     let parameters = Parameters::of(call.query());
     let nonce = format!("{:032x}", rand::random::<u128>());
     let policy = policy(&nonce);
-    let (view, confirmed) = newest(edge, call).await;
+    let deadline = edge.read_deadline(call).min(Instant::now() + PAGE_QUORUM_WAIT);
+    let (view, confirmed) = newest(edge, deadline).await;
+    let (now, clock_error) = match edge.replica.agreed_time(deadline).await {
+        Ok(now) => (now, None),
+        Err(error) => (Clock::System.now(), Some(error.into())),
+    };
+    let log_format = edge.replica.log_format();
     let cluster = ClusterPanel::of(edge.replica.status());
     let options = edge.options.clone();
     let host = call.head.headers.get(HOST).and_then(|host| host.to_str().ok());
     let base = commands::base(&options, host);
     let has_selector = parameters.text("match").is_some();
     let render = move || {
-        let now = Clock::System.now();
-        let scene = Scene { view: &view, options: &options, parameters, base, now };
+        let (view, options) = (&view, &options);
+        let scene = Scene { view, options, parameters, base, now, clock_error, log_format };
         let content = content(&scene)?;
         let nonce = scene.parameters.text("bare").is_none().then_some(nonce.as_str());
         let status = if content.found { StatusCode::OK } else { StatusCode::NOT_FOUND };
@@ -117,8 +123,7 @@ fn policy(nonce: &str) -> String {
 }
 
 /// The state, and whether a quorum has confirmed it.
-async fn newest(edge: &Edge, call: Call<'_>) -> (View, bool) {
-    let deadline = edge.read_deadline(call).min(Instant::now() + PAGE_QUORUM_WAIT);
+async fn newest(edge: &Edge, deadline: Instant) -> (View, bool) {
     match edge.replica.read(Consistency::Linearizable, deadline).await {
         Ok(reading) => (reading.view, true),
         Err(_) => (edge.replica.view(), false),

@@ -1,7 +1,7 @@
 //! What every view is made from, and what it comes to.
 
 use crate::clock::UnixNanos;
-use crate::group::View;
+use crate::group::{BatchFormat, View};
 use crate::http::answer::error::ApiError;
 use crate::http::options::Options;
 use crate::http::request::parameters::Parameters;
@@ -12,7 +12,11 @@ pub(super) struct Scene<'a> {
     pub(super) parameters: Parameters,
     /// Where clients reach the gateway, for commands.
     pub(super) base: String,
+    /// The agreed time, or this replica's if `clock_error` is set.
     pub(super) now: UnixNanos,
+    /// Why there is no agreed time.
+    pub(super) clock_error: Option<ApiError>,
+    pub(super) log_format: BatchFormat,
 }
 
 /// A view without the frame that all have.

@@ -53,7 +53,8 @@ const GROUP_A: &str = "view=group&l.job=a";
 
 fn shown(view: &View, query: &str, options: &Options) -> Result<Content, ApiError> {
     let (parameters, base) = (Parameters::of(Some(query)), commands::base(options, None));
-    content(&Scene { view, options, parameters, base, now: view.last_at() })
+    let (now, log_format) = (view.last_at(), crate::group::BatchFormat::NEWEST);
+    content(&Scene { view, options, parameters, base, now, clock_error: None, log_format })
 }
 
 fn html(view: &View, query: &str) -> String {

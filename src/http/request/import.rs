@@ -1,0 +1,46 @@
+//! The header that makes a PUT an import.
+
+use http::HeaderMap;
+use http::header::HeaderName;
+
+use crate::group::{Change, Import, PushMode};
+use crate::http::answer::error::ApiError;
+
+/// The response to an import repeats it, so a client can tell a version that ignores it.
+pub(crate) const IMPORT: HeaderName = HeaderName::from_static("x-quorumgate-import");
+
+/// What an import does to a group that exists.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ImportMode {
+    IfAbsent,
+    Replace,
+}
+
+impl ImportMode {
+    /// `None`: the request is an ordinary push.
+    pub(crate) fn of(headers: &HeaderMap, mode: PushMode) -> Result<Option<ImportMode>, ApiError> {
+        let mut values = headers.get_all(IMPORT).into_iter().map(http::HeaderValue::as_bytes);
+        match (values.next(), values.next(), mode) {
+            (None, ..) => Ok(None),
+            (Some(b"if-absent"), None, PushMode::Replace) => Ok(Some(ImportMode::IfAbsent)),
+            (Some(b"replace"), None, PushMode::Replace) => Ok(Some(ImportMode::Replace)),
+            _ => Err(ApiError::Query(
+                "the header X-Quorumgate-Import needs a PUT and one value: if-absent or replace"
+                    .to_owned(),
+            )),
+        }
+    }
+
+    /// The import that stores what this push would. An invalid one does not mark its group as failed.
+    pub(crate) fn import(self, push: Change) -> Result<Change, ApiError> {
+        let (schedule, replace) =
+            (push.schedule().copied().unwrap_or_default(), self == ImportMode::Replace);
+        match push {
+            Change::Push { key, families, .. } => {
+                Ok(Change::Import(Box::new(Import { key, families, schedule, replace })))
+            }
+            Change::FailedPush { reason, .. } => Err(ApiError::Rejected(reason)),
+            other => Ok(other),
+        }
+    }
+}

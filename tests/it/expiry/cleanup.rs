@@ -1,0 +1,64 @@
+//! Deletion by age, and the groups that it is to keep.
+
+use serde_json::json;
+
+use super::{EVERY, TTL, ctl, data, names, push, stored};
+use crate::harness::eventually;
+use crate::harness::process::{PATIENCE, Server};
+use crate::upgrade::in_window;
+
+/// Waits until this many groups have the age that the tests delete by.
+fn until_old(server: &Server, selector: &str, count: usize) {
+    eventually(PATIENCE, "the groups to age", || {
+        let old =
+            server.send("GET", &format!("/api/v1/groups?match={selector}&older_than=1ms"), "");
+        (data(&old)["count"] == count).then_some(())
+    });
+}
+
+#[test]
+fn a_dry_run_marks_scheduled_groups_and_the_option_keeps_them() {
+    let home = tempfile::tempdir().unwrap();
+    let rules = "rules: [{job: release, ttl: never}, {job: ruled, ttl: 1d}]";
+    std::fs::write(home.path().join("ttl.yml"), rules).unwrap();
+    let server = Server::gate_in(home.path(), &["--ttl.config.file=ttl.yml"]);
+    push(&server, "j/i/forever", &[(TTL, "never")]);
+    push(&server, "j/i/monthly", &[(EVERY, "32d")]);
+    for group in ["j/i/stale", "release", "ruled"] {
+        push(&server, group, &[]);
+    }
+    until_old(&server, "job!=''", 5);
+
+    let plan = data(&server.send("DELETE", "/api/v1/groups?older_than=1ms&dry_run", ""));
+    let labels = json!({"i": "forever", "job": "j"});
+    assert_eq!(plan["groups"][0], json!({"labels": labels, "scheduled": true, "ttl": "never"}));
+    let (code, plan) = ctl(&server, &["group", "delete", "--older-than=1ms", "--dry-run"]);
+    let expected = "{job=\"j\",i=\"forever\"}  # TTL never\n\
+        {job=\"j\",i=\"monthly\"}  # push expected every 32d\n{job=\"j\",i=\"stale\"}\n\
+        {job=\"release\"}  # TTL never\n{job=\"ruled\"}\nwould delete 5 groups\n";
+    assert!(code == 0 && plan.starts_with(expected) && plan.contains("--keep-scheduled"), "{plan}");
+    let page =
+        |more| server.send("GET", &format!("/?view=cleanup&older_than=1ms{more}"), "").text();
+    assert_eq!(page("").matches(">scheduled<").count(), 3);
+    assert!(page("&keep_scheduled=1").contains("Delete 2 groups"));
+
+    let (code, said) = ctl(&server, &["group", "delete", "--older-than=1ms", "--keep-scheduled"]);
+    assert!(code == 0 && said.contains("deleted 2 groups") && said.contains("kept: 3"), "{said}");
+    assert_eq!(stored(&server), "jforever jmonthly release");
+}
+
+#[test]
+fn during_the_downgrade_window_whole_jobs_are_kept() {
+    let (_home, server) = in_window("format-3", &[]);
+    push(&server, "ta/i/forever", &[(TTL, "never")]);
+    for group in ["ta/i/stale", "tb"] {
+        push(&server, group, &[]);
+    }
+    until_old(&server, "job=~'t[ab]'", 3);
+    let target = "/api/v1/groups?match=job=~'t[ab]'&keep_scheduled=true";
+    assert_eq!(server.send("DELETE", target, "").status, 409);
+    let deleted = server.send("DELETE", &format!("{target}&older_than=1ms"), "");
+    assert_eq!((&*names(&deleted), &data(&deleted)["kept_until_upgraded"]), ("tb", &json!(1)));
+    let deleted = server.send("DELETE", "/api/v1/groups?match=job='ta'", "");
+    assert_eq!(names(&deleted), "taforever tastale");
+}

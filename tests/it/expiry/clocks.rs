@@ -1,0 +1,63 @@
+//! Ages and deadlines go by the time that the cluster agrees on, whatever single clocks do.
+
+use super::{TTL, names, push, stored};
+use crate::harness::cluster::{Cluster, THREE};
+use crate::harness::process::PATIENCE;
+use crate::harness::{eventually, faketime};
+
+/// Three replicas, each of which reads the offset of its clock from a file in its working directory.
+fn with_settable_clocks() -> Option<Cluster> {
+    let library = faketime()?;
+    let variables = [
+        ("LD_PRELOAD", library.to_str().unwrap()),
+        ("FAKETIME_TIMESTAMP_FILE", "clock"),
+        ("FAKETIME_NO_CACHE", "1"),
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
+    ];
+    let cluster = Cluster::prepared(THREE, &[]).within(&variables);
+    for name in THREE {
+        set_clock(&cluster, name, "+0");
+    }
+    Some(cluster.formed())
+}
+
+fn set_clock(cluster: &Cluster, name: &str, offset: &str) {
+    let (new, file) =
+        (cluster.disk(name).with_file_name("new"), cluster.disk(name).with_file_name("clock"));
+    std::fs::create_dir_all(file.parent().unwrap()).unwrap();
+    std::fs::write(&new, format!("{offset}\n")).unwrap();
+    std::fs::rename(new, file).unwrap();
+}
+
+#[test]
+fn a_push_just_after_all_clocks_have_stepped_lives_for_its_ttl() {
+    let Some(cluster) = with_settable_clocks() else { return };
+    let server = cluster.server(cluster.leader());
+    push(server, "before", &[(TTL, "90m")]);
+    for name in THREE {
+        set_clock(&cluster, name, "+2h");
+    }
+    push(server, "later", &[(TTL, "1h")]);
+    // Dated by the old time, `later` would expire first.
+    eventually(PATIENCE, "the step to take effect", || {
+        (!stored(server).contains("before")).then_some(())
+    });
+    assert_eq!(stored(server), "later");
+}
+
+#[test]
+fn one_wrong_clock_makes_no_group_old_for_the_api_or_the_web_ui() {
+    let Some(cluster) = with_settable_clocks() else { return };
+    let leader = cluster.leader();
+    let server = cluster.server(leader);
+    push(server, "first", &[(TTL, "30d")]);
+    set_clock(&cluster, leader, "-8d");
+    push(server, "fresh", &[]);
+    for offset in ["+0", "+8d"] {
+        set_clock(&cluster, leader, offset);
+        let page = server.send("GET", "/?view=cleanup&older_than=7d", "").text();
+        assert!(page.contains("No group matches"), "{offset}");
+        assert_eq!(names(&server.send("DELETE", "/api/v1/groups?older_than=7d", "")), "");
+    }
+    assert_eq!(stored(server), "first fresh");
+}

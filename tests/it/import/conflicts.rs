@@ -1,0 +1,151 @@
+//! An import beside what the cluster has, and beside errors that pass.
+
+use std::io::{Read as _, Write as _};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Once};
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use super::{counts, import, url};
+use crate::ctl::{ctl, done_json, json};
+use crate::harness::http;
+use crate::harness::process::Server;
+use crate::upgrade::in_window;
+
+const TTL: &str = "X-Pushgateway-TTL";
+const EVERY: &str = "X-Pushgateway-Expect-Every";
+
+type Pushes<'a> = &'a [(&'a str, &'a [(&'a str, &'a str)])];
+
+fn push_each(server: &Server, value: u32, pushes: Pushes<'_>) {
+    for (job, headers) in pushes {
+        let body = format!("imported {value}\n");
+        let push = http::request("PUT", &format!("/metrics/job/{job}"), headers, body.as_bytes());
+        assert_eq!(http::exchange(server.addr(), &push).unwrap().status, 200);
+    }
+}
+
+/// The data directory of a stopped gateway with these groups.
+fn source(pushes: Pushes<'_>) -> (TempDir, String) {
+    let home = tempfile::tempdir().unwrap();
+    let mut server = Server::gate_in(home.path(), &[]);
+    push_each(&server, 1, pushes);
+    server.signal("TERM");
+    server.wait();
+    let data = home.path().join("data").display().to_string();
+    (home, data)
+}
+
+/// A gateway with the newest format, and one in the downgrade window of each of these.
+fn targets(formats: &[&str]) -> Vec<(TempDir, Server)> {
+    let home = tempfile::tempdir().unwrap();
+    let server = Server::gate_in(home.path(), &[]);
+    formats.iter().map(|format| in_window(format, &[])).chain([(home, server)]).collect()
+}
+
+/// A proxy that calls `before_put` with each PUT, and sends its result, if any, in place of the gateway's.
+fn proxy(
+    to: SocketAddr,
+    before_put: impl Fn() -> Option<String> + Send + Sync + 'static,
+) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let (url, before_put) =
+        (format!("http://{}", listener.local_addr().unwrap()), Arc::new(before_put));
+    std::thread::spawn(move || {
+        for mut client in listener.incoming().flatten() {
+            let (mut server, before_put) =
+                (TcpStream::connect(to).unwrap(), Arc::clone(&before_put));
+            let (mut from, mut back) = (server.try_clone().unwrap(), client.try_clone().unwrap());
+            std::thread::spawn(move || std::io::copy(&mut from, &mut back));
+            std::thread::spawn(move || {
+                let mut bytes = vec![0; 1 << 16];
+                while let Ok(len @ 1..) = client.read(&mut bytes) {
+                    if let Some(response) = bytes.starts_with(b"PUT ").then(&*before_put).flatten()
+                    {
+                        return client.write_all(response.as_bytes());
+                    }
+                    server.write_all(&bytes[..len])?;
+                }
+                Ok(())
+            });
+        }
+    });
+    url
+}
+
+#[test]
+fn a_push_that_comes_just_before_the_import_of_its_group_stays() {
+    let (_home, source) = source(&[("ia", &[]), ("ib", &[])]);
+    for (_home, target) in targets(&["format-1", "format-3"]) {
+        let (addr, once) = (target.addr(), Once::new());
+        let endpoint = proxy(addr, move || {
+            once.call_once(|| {
+                assert_eq!(http::send(addr, "PUT", "/metrics/job/ib", b"imported 2\n").status, 200);
+            });
+            None
+        });
+        assert_eq!(counts(&done_json(&import(&source, &endpoint))), [1, 1, 0, 0]);
+        let metrics = target.send("GET", "/metrics", "").text();
+        let expected =
+            "\nimported{instance=\"\",job=\"ia\"} 1\nimported{instance=\"\",job=\"ib\"} 2\n";
+        assert!(metrics.contains(expected), "{metrics}");
+    }
+}
+
+#[test]
+fn a_group_has_the_expiry_settings_of_its_source_and_no_others() {
+    let (_home, source) = source(&[
+        ("ia", &[]),
+        ("ib", &[]),
+        ("ic", &[(TTL, "never")]),
+        ("id", &[(TTL, "90d"), (EVERY, "25h")]),
+    ]);
+    let both: &[_] = &[(TTL, "1h"), (EVERY, "1m")];
+    for (_home, target) in targets(&["format-3"]) {
+        let settings = |job: &str| {
+            let listed = target.send("GET", &format!("/api/v1/groups?match=job='{job}'"), "");
+            let listed: Value = serde_json::from_slice(&listed.body).unwrap();
+            let group = &listed["data"]["groups"][0];
+            json!([group["ttl"], group["expect_every"], group["expires_at"].is_string()])
+        };
+        let failed = http::request("PUT", "/metrics/job/ia", both, b"m 1\nm 2\n");
+        assert_eq!(http::exchange(target.addr(), &failed).unwrap().status, 400);
+        push_each(&target, 2, &[("ib", both), ("ic", both), ("id", both)]);
+        let url = url(&target);
+        assert_eq!(counts(&done_json(&import(&source, &url))), [1, 3, 0, 0]);
+        assert_eq!(settings("ia"), json!([null, null, false]));
+        done_json(&[&import(&source, &url)[..], &["--replace"]].concat());
+        assert_eq!(settings("ib"), json!([null, null, false]));
+        assert_eq!(settings("ic"), json!(["never", null, false]));
+        assert_eq!(settings("id"), json!(["90d", "1d1h", true]));
+        let metrics = target.send("GET", "/metrics", "").text();
+        assert!(!metrics.contains("push_overdue{instance=\"\",job=\"ib\"}"), "{metrics}");
+    }
+}
+
+/// The proxy makes up the errors: a real rate limiter or full disk would not pass on cue.
+#[test]
+fn temporary_errors_are_retried() {
+    let (_home, source) = source(&[("ia", &[])]);
+    let (target, attempts) = (Server::gate(&[]), AtomicUsize::new(0));
+    let errors =
+        ["408 Timeout", "429 Slow down", "409 Conflict", "404 None", "507 Full\r\nRetry-After: 1"];
+    let endpoint = proxy(target.addr(), move || {
+        let error = errors.get(attempts.fetch_add(1, Ordering::Relaxed))?;
+        Some(format!("HTTP/1.1 {error}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"))
+    });
+    let report = done_json(&[&import(&source, &endpoint)[..], &["--timeout=60s"]].concat());
+    assert_eq!(counts(&report), [1, 0, 0, 0]);
+}
+
+#[test]
+fn a_group_whose_ttl_the_log_format_lacks_is_left_for_later() {
+    let (_home, source) = source(&[("ia", &[(TTL, "1h")]), ("ib", &[])]);
+    let (_home, target) = in_window("format-1", &[]);
+    let output =
+        ctl(&[&import(&source, &url(&target))[..], &["--timeout=2s", "-o", "json"]].concat());
+    assert_eq!((output.status.code(), counts(&json(&output))), (Some(1), [1, 0, 0, 1]));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("ctl upgrade finish"), "{output:?}");
+}

@@ -1,0 +1,127 @@
+//! The log format in use, and the downgrade window.
+
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::ctl::{done, fails};
+use crate::harness::cluster::{Cluster, THREE};
+use crate::harness::eventually;
+use crate::harness::process::{PATIENCE, Server};
+use crate::released::unpacked;
+
+const TTL: (&str, &str) = ("X-Pushgateway-TTL", "1h");
+
+/// A single replica on the data of a released version.
+pub(crate) fn in_window(format: &str, flags: &[&str]) -> (TempDir, Server) {
+    let home = unpacked(format);
+    std::fs::rename(home.path().join("one"), home.path().join("data")).unwrap();
+    let server = Server::gate_in(home.path(), flags);
+    (home, server)
+}
+
+fn upgrade(server: &Server) -> Value {
+    let status = server.send("GET", "/api/v1/cluster", "");
+    serde_json::from_slice::<Value>(&status.body).unwrap()["data"]["upgrade"].take()
+}
+
+fn window_end(server: &Server) -> String {
+    eventually(PATIENCE, "the window to begin", || {
+        upgrade(server)["downgrade_window_ends_at"].as_str().map(str::to_owned)
+    })
+}
+
+#[test]
+fn a_new_cluster_uses_the_newest_format_although_a_member_is_down_at_its_first_push() {
+    let mut cluster = Cluster::of(THREE, &[]);
+    for name in THREE {
+        cluster.kill(name);
+    }
+    for name in ["g1", "g2"] {
+        cluster.start(name);
+    }
+    cluster.until_ready(&["g1", "g2"]);
+    cluster.push("g1", "first", "m 1\n");
+    let pushed = cluster.server("g2").send_with("PUT", "/metrics/job/j", &[TTL]);
+    assert_eq!(pushed.status, 200, "{}", pushed.text());
+    assert_eq!(upgrade(cluster.server("g1"))["log_format"], 4);
+}
+
+#[test]
+fn the_window_survives_restarts_is_shown_and_ends_by_a_command() {
+    let (home, mut server) = in_window("format-1", &[]);
+    let end = window_end(&server);
+    server.kill();
+    let server = Server::gate_in(home.path(), &[]);
+    assert_eq!(window_end(&server), end);
+
+    let endpoint = format!("--endpoint=http://{}", server.addr());
+    let status = done(&["status", &endpoint]);
+    assert!(
+        status.contains("1 (this version: 4)") && status.contains("ctl upgrade finish"),
+        "{status}"
+    );
+    assert_eq!(server.metric("quorumgate_log_format"), Some(1.0));
+    let left = server.metric("quorumgate_downgrade_window_remaining_seconds").unwrap();
+    assert!((86_000.0..=86_401.0).contains(&left), "{left}");
+
+    let plan = done(&["upgrade", "finish", "--dry-run", &endpoint]);
+    assert!(plan.contains("from 1 to 4") && plan.contains("roll back"), "{plan}");
+    assert_eq!(server.send_with("PUT", "/metrics/job/j", &[TTL]).status, 409);
+    done(&["upgrade", "finish", &endpoint]);
+    assert_eq!(server.send_with("PUT", "/metrics/job/j", &[TTL]).status, 200);
+    assert_eq!(server.metric("quorumgate_log_format"), Some(4.0));
+    assert_eq!(server.metric("quorumgate_downgrade_window_remaining_seconds"), Some(0.0));
+    assert!(done(&["upgrade", "finish", &endpoint]).contains("already"));
+}
+
+#[test]
+fn a_window_that_has_passed_stays_closed_without_any_push() {
+    let (home, mut server) = in_window("format-1", &["--storage.downgrade-window=200ms"]);
+    eventually(PATIENCE, "the window to end", || {
+        (server.send("GET", "/-/metrics", "").metric("quorumgate_log_format") == Some(4.0))
+            .then_some(())
+    });
+    // The entry that ends it follows within a moment.
+    eventually(PATIENCE, "the first entry of the format", || {
+        server.stderr().contains("upgrade finished").then_some(())
+    });
+    server.kill();
+    let server = Server::gate_in(home.path(), &[]);
+    assert_eq!(server.send_with("PUT", "/metrics/job/j", &[TTL]).status, 200);
+}
+
+#[test]
+fn in_a_cluster_the_window_has_one_end_and_a_silent_member_costs_no_feature() {
+    let released = unpacked("format-3");
+    let mut cluster = Cluster::prepared(THREE, &[]);
+    let restore = ["snapshot", "restore", "--cluster.name=g1", "--storage.path"];
+    let (disk, snapshot) = (cluster.disk("g1"), released.path().join("one.snapshot"));
+    done(&[&restore[..], &[disk.to_str().unwrap(), snapshot.to_str().unwrap()]].concat());
+    cluster = cluster.formed();
+    cluster.until_voters(THREE, THREE);
+    let end = window_end(cluster.server("g1"));
+    for name in THREE {
+        cluster.kill(name);
+    }
+    for name in ["g2", "g3"] {
+        cluster.start(name);
+    }
+    cluster.until_ready(&["g2", "g3"]);
+    assert_eq!(cluster.server("g2").send_with("PUT", "/metrics/job/j", &[TTL]).status, 200);
+    let endpoint = format!("--endpoint=http://{}", cluster.server("g2").addr());
+    let error = fails(1, &["upgrade", "finish", &endpoint]);
+    assert!(error.contains("g1 has not reported its version"), "{error}");
+
+    cluster.start("g1");
+    for name in THREE {
+        assert_eq!(window_end(cluster.server(name)), end, "{name}");
+        assert_eq!(upgrade(cluster.server(name))["log_format"], 3);
+    }
+    done(&["upgrade", "finish", &endpoint]);
+    for name in THREE {
+        eventually(PATIENCE, "the new format", || {
+            (upgrade(cluster.server(name))["log_format"] == 4).then_some(())
+        });
+    }
+    cluster.agree(THREE);
+}
