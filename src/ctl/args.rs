@@ -112,6 +112,7 @@ fn invocation(
         replace: false,
         selectors: Vec::new(),
         older_than: None,
+        keep_scheduled: false,
         dry_run: false,
         check: false,
     };

@@ -89,6 +89,7 @@ fn path(asked: &Invocation) -> String {
     let operand = Some(&asked.operand).filter(|operand| !operand.is_empty());
     let pairs = (operand.into_iter().chain(&asked.selectors).map(|text| ("match", &**text)))
         .chain(asked.older_than.as_deref().map(|age| ("older_than", age)))
+        .chain(asked.keep_scheduled.then_some(("keep_scheduled", "true")))
         .chain(asked.dry_run.then_some(("dry_run", "true")))
         .map(|(name, value)| format!("{name}={}", utf8_percent_encode(value, NON_ALPHANUMERIC)));
     format!("/api/v1/groups?{}", pairs.collect::<Vec<_>>().join("&"))

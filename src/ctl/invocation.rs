@@ -112,6 +112,16 @@ static FLAGS: &[Flag<Invocation>] = &[
         set: |to, value| period::parse(value).map(|_| to.older_than = Some(value.to_owned())),
     },
     Flag {
+        name: "--keep-scheduled",
+        short: "",
+        value: "",
+        help: "Leave out groups that have their own TTL (also never) or an expected push.",
+        set: |to, _| {
+            to.keep_scheduled = true;
+            Ok(())
+        },
+    },
+    Flag {
         name: "--dry-run",
         short: "",
         value: "",
@@ -228,6 +238,7 @@ pub(super) struct Invocation {
     pub(super) replace: bool,
     pub(super) selectors: Vec<String>,
     pub(super) older_than: Option<String>,
+    pub(super) keep_scheduled: bool,
     pub(super) dry_run: bool,
     pub(super) check: bool,
 }

@@ -211,22 +211,40 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         words: "ctl group list",
         operand: Operand::Maybe("SELECTOR"),
-        flags: &["--endpoint", "--timeout", "--match", "--older-than", "--output"],
+        flags: &[
+            "--endpoint",
+            "--timeout",
+            "--match",
+            "--older-than",
+            "--keep-scheduled",
+            "--output",
+        ],
         help: "List groups with their last push, when they expire (X-Pushgateway-TTL), and when their \
                next push is due or overdue (X-Pushgateway-Expect-Every). SELECTOR is one of \
                Prometheus, on the labels of the grouping key.",
-        examples: &["ctl group list", r#"ctl group list '{job=~"ci-.*"}' --older-than 7d"#],
+        examples: &[
+            "ctl group list",
+            r#"ctl group list '{job=~"ci-.*"}' --older-than 7d --keep-scheduled"#,
+        ],
         action: Action::ListGroups,
     },
     Verb {
         words: "ctl group delete",
         operand: Operand::Maybe("SELECTOR"),
-        flags: &["--endpoint", "--timeout", "--match", "--older-than", "--dry-run", "--output"],
+        flags: &[
+            "--endpoint",
+            "--timeout",
+            "--match",
+            "--older-than",
+            "--keep-scheduled",
+            "--dry-run",
+            "--output",
+        ],
         help: "Delete at once all groups that match, and list them. It needs a selector, an age or \
                both, and does not ask: try it with --dry-run.",
         examples: &[
             r#"ctl group delete '{job="ci",instance=~"runner-.*"}' --dry-run"#,
-            "ctl group delete --older-than 7d",
+            "ctl group delete --older-than 7d --keep-scheduled",
         ],
         action: Action::DeleteGroups,
     },
