@@ -13,6 +13,17 @@ pub(crate) fn members_of(cluster: &Value) -> &[Value] {
     cluster.get("members").and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
+/// How many voters the cluster wants; 0: any number, or the replica is too old to report it.
+pub(super) fn voters_wanted(cluster: &Value) -> usize {
+    let wanted = cluster.get("voters_wanted").and_then(Value::as_u64);
+    wanted.and_then(|wanted| usize::try_from(wanted).ok()).unwrap_or(0)
+}
+
+/// A number of voters, with the wanted number if there is one.
+pub(super) fn voters_of(voters: usize, wanted: usize) -> String {
+    if wanted == 0 { voters.to_string() } else { format!("{voters} of {wanted}") }
+}
+
 async fn cluster(asked: &Invocation) -> Result<Value, Failure> {
     client::data(&client::read(asked, CLUSTER).await?)
 }
@@ -43,6 +54,8 @@ pub(crate) fn troubles(cluster: &Value) -> &[Value] {
 }
 
 fn shown(cluster: &Value) -> String {
+    let voters =
+        members_of(cluster).iter().filter(|member| field(member, "voter") == "yes").count();
     let mut told = pairs(&[
         ("cluster", field(cluster, "cluster_id")),
         ("told by", field(cluster, "replica")),
@@ -51,6 +64,7 @@ fn shown(cluster: &Value) -> String {
         ("applied index", field(cluster, "applied_index")),
         ("digest", field(cluster, "digest")),
         ("healthy", field(cluster, "healthy")),
+        ("voters", voters_of(voters, voters_wanted(cluster))),
         ("failure tolerance", field(cluster, "failure_tolerance")),
     ]);
     if !members_of(cluster).is_empty() {

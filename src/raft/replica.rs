@@ -17,7 +17,7 @@ use super::error::{Error, Unavailable};
 use super::health::ready::{self, Health};
 use super::health::trouble::Finding;
 use super::health::voice::Voice;
-use super::health::{explain, troubles};
+use super::health::{explain, log_troubles, troubles};
 use super::members::refused::Refused;
 use super::members::transfer::Cause;
 use super::members::wish::Wish;
@@ -380,7 +380,8 @@ impl Replica {
             let (mut voice, mut ticks) = (Voice::default(), tokio::time::interval(TELL_INTERVAL));
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
             while replica.is_at(&running) && !replica.is_stopping() {
-                voice.tell(&replica.troubles(&running), Instant::now());
+                let failure = replica.inner.failure.borrow().clone();
+                log_troubles(&mut voice, &running, failure.as_deref(), &replica.lobby());
                 ticks.tick().await;
             }
         });

@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 
 use crate::telemetry::{StateGauges, Trouble};
 
-use super::health::members::{MemberStatus, applied_here, members};
+use super::health::members::{MemberStatus, applied_here, members, voters_wanted};
 use super::health::trouble::Finding;
 use super::node::lobby::Lobby;
 use super::node::running::Running;
@@ -41,6 +41,8 @@ pub(crate) struct ClusterStatus {
     pub(crate) log: Option<LogStatus>,
     /// Whether a quorum follows a leader.
     pub(crate) healthy: bool,
+    /// How many voters the cluster wants; 0: any number, or this replica has no cluster yet.
+    pub(crate) voters_wanted: u64,
     /// Voters that may fail before nothing is accepted any more.
     pub(crate) failure_tolerance: u64,
     /// What this replica waits for, if it has no cluster.
@@ -87,6 +89,7 @@ pub(super) fn of(running: &Running, troubles: Vec<Finding>) -> ClusterStatus {
         checkpoint: running.machine.checkpoint(),
         log: Some(log),
         healthy,
+        voters_wanted: voters_wanted(running, &metrics) as u64,
         failure_tolerance: if healthy { tolerance as u64 } else { 0 },
         waits_for: None,
         troubles,
@@ -105,6 +108,7 @@ pub(super) fn without_cluster(lobby: &Lobby) -> ClusterStatus {
         checkpoint: None,
         log: None,
         healthy: false,
+        voters_wanted: 0,
         failure_tolerance: 0,
         waits_for: Some(lobby.waits_for.clone()),
         troubles: vec![Finding::without_cluster(&lobby.waits_for)],
@@ -132,6 +136,7 @@ pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
         members: count(|_| true),
         voters: count(|member| member.voter),
         voters_reachable: count(|member| member.voter && member.follows),
+        voters_wanted: voters_wanted(running, &metrics) as u64,
         uncommitted: running.stall.lasts(),
         troubles: troubles.iter().map(|found| found.trouble).collect(),
         staleness: running.staleness(),

@@ -72,6 +72,40 @@ QuorumgateQuorumAtRisk:
       quorumgate_cluster_voters{@a}: 3x20
       quorumgate_is_leader{@a}: 0+0x20
 
+QuorumgateTooFewVoters:
+  - when: one of three wanted voters is a member
+    at: 16m
+    series:
+      quorumgate_cluster_voters{@a}: 1x20
+      quorumgate_cluster_voters_wanted{@a}: 3x20
+      quorumgate_is_leader{@a}: 1x20
+    says: quorumgate is 2 short of its wanted number of voters.
+    labels: {job: quorumgate}
+  - when: the cluster scales up
+    at: 16m
+    series:
+      quorumgate_cluster_voters{@a}: 3x5 5x15
+      quorumgate_cluster_voters_wanted{@a}: 5x20
+      quorumgate_is_leader{@a}: 1x20
+  - when: the cluster scales down
+    at: 16m
+    series:
+      quorumgate_cluster_voters{@a}: 3x5 1x15
+      quorumgate_cluster_voters_wanted{@a}: 1x20
+      quorumgate_is_leader{@a}: 1x20
+  - when: any number is wanted
+    at: 16m
+    series:
+      quorumgate_cluster_voters{@a}: 1x20
+      quorumgate_cluster_voters_wanted{@a}: 0+0x20
+      quorumgate_is_leader{@a}: 1x20
+  - when: only a removed replica has the old membership
+    at: 16m
+    series:
+      quorumgate_cluster_voters{@a}: 3x20
+      quorumgate_cluster_voters_wanted{@a}: 5x20
+      quorumgate_is_leader{@a}: 0+0x20
+
 QuorumgateReplicaDown:
   - when: Prometheus and the leader both miss it
     at: 6m

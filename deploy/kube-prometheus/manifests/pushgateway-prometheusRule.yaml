@@ -49,6 +49,19 @@ spec:
       for: 15m
       labels:
         severity: critical
+    - alert: QuorumgateTooFewVoters
+      annotations:
+        description: '{{ $labels.job }} is {{ $value }} short of its wanted number of voters.'
+        runbook_url: docs/runbooks.md#quorumgatetoofewvoters
+        summary: The cluster has fewer voters than it wants.
+      expr: |-
+        max by (namespace, job) (
+          quorumgate_cluster_voters_wanted{job="monitoring/pushgateway"} - quorumgate_cluster_voters{job="monitoring/pushgateway"} > 0
+          and quorumgate_is_leader{job="monitoring/pushgateway"} == 1
+        )
+      for: 15m
+      labels:
+        severity: warning
     - alert: QuorumgateReplicaDown
       annotations:
         description: '{{ or $labels.instance "A replica" }} of {{ $labels.job }} does not answer, or does not follow.'

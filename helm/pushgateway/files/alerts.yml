@@ -39,6 +39,20 @@ groups:
           description: '{{ $labels.job }} needs each of the {{ $value }} voters that it has left.'
           runbook_url: docs/runbooks.md#quorumgatequorumatrisk
 
+      # A voter that was removed or never joined is not down, so no other alert covers it.
+      - alert: QuorumgateTooFewVoters
+        expr: |-
+          max by (namespace, job) (
+            quorumgate_cluster_voters_wanted{job="quorumgate"} - quorumgate_cluster_voters{job="quorumgate"} > 0
+            and quorumgate_is_leader{job="quorumgate"} == 1
+          )
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster has fewer voters than it wants.
+          description: '{{ $labels.job }} is {{ $value }} short of its wanted number of voters.'
+          runbook_url: docs/runbooks.md#quorumgatetoofewvoters
+
       # A pod that is gone has no `up` any more, so the leader is asked as well.
       - alert: QuorumgateReplicaDown
         expr: |-

@@ -62,6 +62,8 @@ fn write_status(json: &mut JsonWriter, status: &ClusterStatus) {
     }
     json.key("healthy");
     json.boolean(status.healthy);
+    json.key("voters_wanted");
+    json.integer(status.voters_wanted);
     json.key("failure_tolerance");
     json.integer(status.failure_tolerance);
     if let Some(waits_for) = &status.waits_for {

@@ -125,6 +125,11 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
     })
 }
 
+/// How many voters the cluster wants; 0: any number.
+pub(in crate::raft) fn voters_wanted(running: &Running, metrics: &Metrics) -> usize {
+    running.members.wanted(metrics.membership_config.membership())
+}
+
 /// Up to where the log is applied here, and what that came to.
 pub(in crate::raft) fn applied_here(running: &Running) -> (u64, u128) {
     let (view, last_applied) = running.machine.view_at();

@@ -11,6 +11,8 @@ pub(super) mod voice;
 
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::node::lobby::Lobby;
 use crate::raft::node::running::Running;
@@ -18,8 +20,9 @@ use crate::raft::types::Metrics;
 use crate::telemetry::audit;
 use crate::trials::{Bug, bug};
 
-use self::members::members;
+use self::members::{members, voters_wanted};
 use self::trouble::{Facts, Finding, Room, diagnose, who_is_there};
+use self::voice::Voice;
 
 /// How long pushes may fail before it is said that nothing is accepted: longer than most elections.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(2);
@@ -30,6 +33,18 @@ pub(super) fn troubles(running: &Running, failure: Option<&str>, lobby: &Lobby) 
         return Vec::new();
     }
     diagnose(&facts(running, failure, lobby), SILENCE_MAX)
+}
+
+/// Logs the conditions of [`troubles`], and their recovery.
+pub(super) fn log_troubles(
+    voice: &mut Voice,
+    running: &Running,
+    failure: Option<&str>,
+    lobby: &Lobby,
+) {
+    if !bug(Bug::SilentSigns) {
+        voice.tell(&facts(running, failure, lobby), Instant::now());
+    }
 }
 
 /// Why a request has found no quorum.
@@ -65,11 +80,14 @@ fn facts(running: &Running, failure: Option<&str>, lobby: &Lobby) -> Facts {
         removed: lobby.removed.as_ref().map(|told| (told.by.clone(), told.remedy.clone())),
         joins,
         members: members(running, &metrics),
+        voters_wanted: voters_wanted(running, &metrics),
         leader: metrics.current_leader,
+        is_leader: leads,
         silence: running.leaderless_for().unwrap_or_else(|| running.begun.elapsed()),
         uncommitted,
         is_slow,
         differing: running.watch.differing(),
+        agreeing: running.watch.agreeing(),
         behind: running.staleness().filter(|_| !leads),
         room: room(running, &running.disk_space, &metrics),
         is_unaudited: audit::forbids_changes(),

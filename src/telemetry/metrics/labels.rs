@@ -192,12 +192,14 @@ pub(crate) enum Trouble {
     Removed,
     /// One commit after the other takes long.
     Slow,
+    /// The cluster has fewer voters than it wants.
+    TooFewVoters,
     /// Its audit log is required, and cannot be written.
     Unaudited,
 }
 
 impl Trouble {
-    pub(super) const ALL: [Trouble; 14] = [
+    pub(super) const ALL: [Trouble; 15] = [
         Trouble::Behind,
         Trouble::Disagrees,
         Trouble::DiskFull,
@@ -211,6 +213,7 @@ impl Trouble {
         Trouble::NoRoom,
         Trouble::Removed,
         Trouble::Slow,
+        Trouble::TooFewVoters,
         Trouble::Unaudited,
     ];
 
@@ -230,6 +233,7 @@ impl Trouble {
             Trouble::NoRoom => "no_room",
             Trouble::Removed => "removed",
             Trouble::Slow => "slow",
+            Trouble::TooFewVoters => "too_few_voters",
             Trouble::Unaudited => "unaudited",
         }
     }
@@ -244,6 +248,7 @@ impl Trouble {
                 | Trouble::MemberDown
                 | Trouble::MemberRefuses
                 | Trouble::Slow
+                | Trouble::TooFewVoters
         )
     }
 

@@ -48,6 +48,8 @@ pub(crate) struct StateGauges {
     pub(crate) voters: u64,
     /// Voters that follow as far as this replica knows, itself included.
     pub(crate) voters_reachable: u64,
+    /// How many voters the cluster wants; 0: any number.
+    pub(crate) voters_wanted: u64,
     /// How old the applied state can be at most; none when that cannot be told.
     pub(crate) staleness: Option<Duration>,
     /// Groups stored.

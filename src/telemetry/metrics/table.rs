@@ -118,6 +118,11 @@ static TABLE: &[Row] = &[
         |s| one_gauge(Some(double(s.state.voters_reachable))),
     ),
     gauge(
+        "quorumgate_cluster_voters_wanted",
+        "Voters that the cluster wants; 0 for any number.",
+        |s| one_gauge(Some(double(s.state.voters_wanted))),
+    ),
+    gauge(
         "quorumgate_config_last_reload_successful",
         "Whether a configuration is in force as its files have it (1) or an earlier one (0).",
         |s| named("config", &s.inner.reloaded),

@@ -80,8 +80,8 @@ fn the_status_tells_of_every_member_also_of_a_learner_that_cannot_keep_up() {
     for at in THREE {
         let status = cluster.status(at);
         let mut told = keys(&status);
-        // Only once there is one.
-        told.retain(|key| *key != "checkpoint");
+        // These are only present when there is something to report.
+        told.retain(|key| !["checkpoint", "troubles"].contains(key));
         let expected = [
             "applied_index",
             "cluster_id",
@@ -93,9 +93,11 @@ fn the_status_tells_of_every_member_also_of_a_learner_that_cannot_keep_up() {
             "members",
             "replica",
             "term",
+            "voters_wanted",
         ];
         assert_eq!(told, expected, "{status}");
         assert_eq!((&status["replica"], &status["leader"]), (&(*at).into(), &leader.into()));
+        assert_eq!(status["troubles"][0]["reason"], "too_few_voters", "{status}");
         assert!(status["term"].as_u64() > Some(0), "{status}");
         let members = members(&cluster, at);
         assert_eq!(members.len(), 4);

@@ -1,5 +1,7 @@
 //! What is wrong with a replica's place in its cluster, and what to do about it. Pure.
 
+pub(super) mod resolved;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
@@ -63,8 +65,12 @@ pub(super) struct Facts {
     pub(super) joins: Option<String>,
     /// As this replica sees them, itself included.
     pub(super) members: Vec<MemberStatus>,
+    /// How many voters the cluster wants; 0: any number.
+    pub(super) voters_wanted: usize,
     /// Whom it takes for the leader.
     pub(super) leader: Option<u64>,
+    /// Whether that is this replica.
+    pub(super) is_leader: bool,
     /// How long ago a quorum followed a leader, as far as it knows.
     pub(super) silence: Duration,
     /// For how long nothing was committed although something waits.
@@ -73,6 +79,8 @@ pub(super) struct Facts {
     pub(super) is_slow: bool,
     /// The members that have another state at the same log index.
     pub(super) differing: BTreeSet<u64>,
+    /// The members that have the same state at the same log index.
+    pub(super) agreeing: BTreeSet<u64>,
     /// How far its state is behind; `None`: it cannot tell.
     pub(super) behind: Option<Duration>,
     pub(super) room: Room,
@@ -139,6 +147,7 @@ pub(super) fn diagnose(facts: &Facts, patience: Duration) -> Vec<Finding> {
     found.extend(disagreement(facts));
     if !found.iter().any(|finding| finding.trouble.is_critical()) {
         found.extend(missing(facts));
+        found.extend(too_few_voters(facts));
         found.extend(refusing(facts));
         found.extend(facts.is_slow.then(slow));
     }
@@ -235,6 +244,23 @@ fn missing(facts: &Facts) -> Option<Finding> {
     let removal = gone.map(|gone| format!("`quorumgate ctl member remove {}`", gone.name));
     let remedy = remedy(facts, &removal.unwrap_or_default());
     Some(Finding::new(Trouble::MemberDown, text.join("; "), remedy))
+}
+
+/// Voters that were removed or never joined; `missing` covers those that are members.
+fn too_few_voters(facts: &Facts) -> Option<Finding> {
+    let (count, wanted) = (voters(facts).count(), facts.voters_wanted);
+    (count < wanted).then(|| {
+        let names: Vec<_> = facts.members.iter().map(|member| member.name.as_str()).collect();
+        Finding::new(
+            Trouble::TooFewVoters,
+            format!("voters {count} of {wanted}: the cluster has fewer voters than it wants"),
+            format!(
+                "start the missing replicas; if the cluster is meant to be smaller: `quorumgate ctl \
+                 member keep {}`",
+                names.join(",")
+            ),
+        )
+    })
 }
 
 /// Balancers pass them by, so who asks through one would never hear of them.

@@ -1,5 +1,6 @@
 use super::*;
 use crate::raft::health::members::Role;
+use crate::raft::health::voice::Voice;
 
 const PATIENCE: Duration = Duration::from_secs(2);
 const NOW: UnixNanos = UnixNanos(1_700_000_100_000_000_000);
@@ -44,13 +45,16 @@ fn of(members: [MemberStatus; 3]) -> Facts {
         removed: None,
         joins: None,
         members: members.into(),
+        voters_wanted: 3,
         leader: Some(1),
+        is_leader: false,
         silence: Duration::ZERO,
         uncommitted: Duration::ZERO,
         is_slow: false,
         is_unaudited: false,
         refusing: BTreeMap::new(),
         differing: BTreeSet::new(),
+        agreeing: [2, 3].into(),
         behind: Some(Duration::ZERO),
         room: Room::Enough,
         way_out: String::new(),
@@ -158,4 +162,79 @@ fn what_concerns_the_replica_itself_comes_alone() {
     // Pushes work there, through the leader that it hears.
     check(&Facts { silence: PATIENCE, ..alone.clone() }, "behind", &["does not have the state"]);
     check(&Facts { silence: PATIENCE, leader: None, ..alone }, "no_cluster", &["no label"]);
+}
+
+#[test]
+fn fewer_voters_than_wanted_are_a_warning() {
+    let wanting = |voters_wanted| Facts { voters_wanted, ..of([1, 2, 3].map(member)) };
+    check(&wanting(5), "too_few_voters", &["voters 3 of 5", "member keep gate-1,gate-2,gate-3`"]);
+    for wanted in [0, 1, 3] {
+        assert_eq!(told(&wanting(wanted)), vec![], "{wanted} wanted");
+    }
+    let learner = MemberStatus { voter: false, ..member(3) };
+    check(&of([member(1), member(2), learner]), "too_few_voters", &["voters 2 of 3"]);
+}
+
+#[test]
+fn a_condition_that_is_superseded_or_unknown_is_not_resolved() {
+    let well = || of([1, 2, 3].map(member));
+    let one_down = || Facts { agreeing: [2].into(), ..of([member(1), member(2), gone(3)]) };
+    let two_down = || of([member(1), gone(2), gone(3)]);
+    let no_quorum = || Facts { silence: PATIENCE * 2, leader: None, ..two_down() };
+    let no_leader = || Facts { silence: PATIENCE * 2, leader: None, ..well() };
+    let room = |room| Facts { room, ..well() };
+    let removed = Some((String::new(), String::new()));
+    for (trouble, raised, hidden) in [
+        (Trouble::MemberDown, one_down(), no_quorum()),
+        (Trouble::MemberDown, one_down(), Facts { removed, ..well() }),
+        (Trouble::MemberDown, one_down(), Facts { is_unaudited: true, ..one_down() }),
+        (Trouble::NoQuorum, no_quorum(), no_leader()),
+        (Trouble::NoQuorum, no_quorum(), two_down()),
+        (Trouble::NoLeader, no_leader(), no_quorum()),
+        (Trouble::LeaderUnreachable, of([gone(1), member(2), member(3)]), no_leader()),
+        (Trouble::Slow, Facts { is_slow: true, ..well() }, no_quorum()),
+        (
+            Trouble::Behind,
+            Facts { behind: Some(BEHIND_MAX * 2), ..well() },
+            Facts { behind: None, ..well() },
+        ),
+        (Trouble::DiskFull, room(Room::Elsewhere), room(Room::Nowhere)),
+        (Trouble::NoRoom, room(Room::Nowhere), no_leader()),
+        (Trouble::MemberRefuses, Facts { refusing: [(3, "full")].into(), ..well() }, one_down()),
+        (Trouble::Disagrees, Facts { differing: [3].into(), ..well() }, one_down()),
+        (
+            Trouble::TooFewVoters,
+            Facts { voters_wanted: 5, ..well() },
+            Facts { voters_wanted: 5, ..no_leader() },
+        ),
+    ] {
+        let (mut voice, begin) = (Voice::default(), tokio::time::Instant::now());
+        let mut resolves = |facts: &Facts, second| {
+            let (_, resolved) = voice.update(facts, begin + Duration::from_secs(second));
+            resolved.iter().any(|(ended, _)| *ended == trouble)
+        };
+        let steps = [(&raised, 0), (&raised, 2), (&hidden, 3), (&well(), 4), (&well(), 5)]
+            .map(|(facts, second)| resolves(facts, second));
+        assert_eq!(steps, [false, false, false, true, false], "{trouble:?}");
+    }
+}
+
+#[test]
+fn a_condition_is_logged_once_a_minute_and_when_it_ends() {
+    let (well, down) = (of([1, 2, 3].map(member)), of([member(1), member(2), gone(3)]));
+    let (mut voice, begin) = (Voice::default(), tokio::time::Instant::now());
+    for (facts, second, is_logged, lasted) in [
+        (&down, 0, false, None),
+        (&down, 2, true, None),
+        (&down, 61, false, None),
+        (&down, 62, true, None),
+        (&well, 120, false, Some(120)),
+        // Too short to be logged.
+        (&down, 126, false, None),
+        (&well, 127, false, None),
+    ] {
+        let (due, resolved) = voice.update(facts, begin + Duration::from_secs(second));
+        let resolved = resolved.first().map(|(_, lasted)| lasted.as_secs());
+        assert_eq!((!due.is_empty(), resolved), (is_logged, lasted), "at {second} s");
+    }
 }
