@@ -210,7 +210,7 @@ fn cluster(settings: &Settings) -> Result<Option<ClusterConfig>, String> {
         let (host, port) = split_host_port(address).map_err(|why| invalid(&why))?;
         if flag != "cluster.listen-address" && (host.is_empty() || port == 0) {
             return Err(invalid(
-                "replicas connect to it, so it needs a host and a port, as in gate-0:9092",
+                "replicas connect to it, so it needs a host and a port, as in gate-1:9092",
             ));
         }
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::certs::Order;
 use super::container::Served;
-use super::credentials::Credentials;
+use super::credentials::{Credentials, Environment};
 use super::endpoint::Endpoint;
 use super::flags::{self, Given, Split};
 use super::invocation::{Invocation, all_flags};
@@ -34,10 +34,11 @@ pub(super) struct Usage {
 
 /// Reads the command line, without the program's name.
 ///
-/// `served` is where a server is that this is for when no endpoint is given.
+/// `served` is the container's server, used when neither a flag nor `environment` names an endpoint.
 pub(super) fn parse(
     args: impl Iterator<Item = OsString>,
     served: Option<Served>,
+    environment: &Environment,
 ) -> Result<Asked, Usage> {
     let usage = |text: String, words: &str| Usage {
         text: super::one_line(&text),
@@ -61,7 +62,7 @@ pub(super) fn parse(
     if help {
         return Ok(Asked::Help(help::of_verb(verb)));
     }
-    let invocation = invocation(verb, &words, &flags, served);
+    let invocation = invocation(verb, &words, &flags, served, environment);
     let invocation = invocation.map_err(|text| usage(text, verb.words))?;
     Ok(Asked::Run(Box::new(invocation)))
 }
@@ -81,6 +82,7 @@ fn invocation(
     words: &[String],
     flags: &[Given<Invocation>],
     served: Option<Served>,
+    environment: &Environment,
 ) -> Result<Invocation, String> {
     let operands = words.get(verb.words.split(' ').count()..).unwrap_or_default();
     let operand = match (verb.operand, operands) {
@@ -115,6 +117,7 @@ fn invocation(
         keep_scheduled: false,
         dry_run: false,
         check: false,
+        stale: false,
     };
     for (flag, value) in flags {
         if !verb.takes(flag.name) {
@@ -122,14 +125,37 @@ fn invocation(
         }
         flag.apply(&mut invocation, value)?;
     }
-    if verb.flags.contains(&"--storage.path") && invocation.storage_path.as_os_str().is_empty() {
-        return Err("--storage.path is missing".to_owned());
+    let is_offline = !invocation.storage_path.as_os_str().is_empty();
+    match (is_offline, verb.takes("--endpoint")) {
+        (true, _) if invocation.stale || !invocation.endpoints.is_empty() => {
+            let why =
+                "--storage.path reads a stopped replica; --endpoint and --stale need a running one";
+            return Err(why.to_owned());
+        }
+        (false, true) => default_endpoints(&mut invocation, served, environment)?,
+        (false, false) if verb.takes("--storage.path") => {
+            return Err("--storage.path is missing".to_owned());
+        }
+        _ => {}
     }
-    if invocation.endpoints.is_empty() && verb.takes("--endpoint") {
-        let is_probe = matches!(verb.action, Action::Health(_)) || invocation.metrics_at.is_some();
+    Ok(invocation)
+}
+
+/// Without `--endpoint`, uses the variable, then the container's server, then localhost.
+fn default_endpoints(
+    invocation: &mut Invocation,
+    served: Option<Served>,
+    environment: &Environment,
+) -> Result<(), String> {
+    if invocation.endpoints.is_empty() {
+        invocation.endpoints = Endpoint::from_environment(environment)?;
+    }
+    if invocation.endpoints.is_empty() {
+        let is_probe =
+            matches!(invocation.action, Action::Health(_)) || invocation.metrics_at.is_some();
         invocation.served = if is_probe { served.map(Served::for_probes) } else { served };
         let url = invocation.served.as_ref().map_or(ENDPOINT, |served| &served.url);
         invocation.endpoints.push(Endpoint::parse(url)?);
     }
-    Ok(invocation)
+    Ok(())
 }

@@ -7,13 +7,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::StreamExt as _;
+use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::client::Opened;
 use super::invocation::Invocation;
+use super::overwrite::Overwrite;
 use super::peers::{Cluster, Shut};
 use super::target::{Part, Target};
-use super::{Done, Failure, client, saved, snapshot};
+use super::{Done, Failure, client, saved};
 use crate::pb::v1;
 use crate::raft::{Answers, Lane, offline};
 
@@ -26,13 +28,18 @@ pub(super) async fn save(asked: &Invocation, out: &mut dyn Write) -> Result<Done
         folder.map_or_else(|| PathBuf::from(&asked.operand), |dir| dir.join(saved::name()));
     let here = |err: io::Error| Failure::Here(format!("{}: {err}", wanted.display()));
     let target = match Target::of(&wanted).map_err(here)? {
+        Target::File(path) => path,
+        _ if asked.dry_run => return Ok(Overwrite::default().dry_run(asked, &wanted)),
         Target::Output => return hand_on(asked, out, Failure::Output).await,
         Target::Stream(path) => {
             let mut stream = OpenOptions::new().write(true).open(path).map_err(here)?;
             return hand_on(asked, &mut stream, here).await;
         }
-        Target::File(path) => path,
     };
+    let plan = || Overwrite::plan(asked, &target, folder).map_err(here);
+    if asked.dry_run {
+        return Ok(plan()?.dry_run(asked, &target));
+    }
     let mut source = open(asked).await?;
     let mut part = Part::beside(&target).map_err(here)?;
     while let Some(bytes) = source.next(asked.timeout).await? {
@@ -40,11 +47,13 @@ pub(super) async fn save(asked: &Invocation, out: &mut dyn Write) -> Result<Done
     }
     part.file.sync_all().map_err(here)?;
     let inspected = offline::inspect(&part.path)?;
-    part.publish(&target).map_err(here)?;
-    if let (Some(folder), Some(count)) = (folder, asked.keep) {
-        saved::drop_older(folder, &target, count).map_err(here)?;
+    let mut overwrite = plan()?;
+    if !asked.force {
+        overwrite.protect_backups(&inspected.facts).map_err(here)?;
     }
-    Ok(Done::well(snapshot::described(asked, &target, &inspected)))
+    part.publish(&target).map_err(here)?;
+    overwrite.delete_old().map_err(here)?;
+    Ok(overwrite.done(asked, &target, &inspected))
 }
 
 /// For who has no file here, such as in a container. Only its end is verified: whoever keeps it can
@@ -75,13 +84,28 @@ enum Source {
     Peer(Answers<v1::SnapshotChunk>),
     /// The admin API.
     Api(Box<Opened>),
+    /// The data directory of a stopped replica.
+    Disk(mpsc::Receiver<Bytes>),
 }
 
 async fn open(asked: &Invocation) -> Result<Source, Failure> {
-    let cluster = Cluster::find(&asked.endpoints, asked.timeout).await?;
+    if asked.endpoints.is_empty() {
+        let stopped = offline::Sight::of_stopped(&asked.storage_path)?;
+        return Ok(Source::Disk(stopped.remains().export().blocks));
+    }
+    let mut cluster = match Cluster::find(&asked.endpoints, asked.timeout).await {
+        Err(Failure::NoCluster(why)) if asked.stale => {
+            let remedy = "to save what its disk holds, stop the replica and use --storage.path";
+            return Err(Failure::NoCluster(format!("{why}; {remedy}")));
+        }
+        found => found?,
+    };
+    if asked.stale {
+        cluster.ask_only_the_endpoint();
+    }
     // Less than this side waits, so that it hears why there is none.
     let timeout_ms = u32::try_from(asked.timeout.as_millis() * 9 / 10).unwrap_or(u32::MAX);
-    let request = v1::ExportSnapshotRequest { timeout_ms };
+    let request = v1::ExportSnapshotRequest { timeout_ms, stale: asked.stale };
     let exported =
         cluster.ask(Lane::Snapshot, |door| door.export_snapshot(cluster.call(), request));
     let why = match exported.await {
@@ -89,7 +113,8 @@ async fn open(asked: &Invocation) -> Result<Source, Failure> {
         Err(Shut::Unreachable(why)) => why,
         Err(Shut::Failed(failure)) => return Err(failure),
     };
-    let opened = client::get(asked, "/api/v1/admin/snapshot").await?;
+    let query = if asked.stale { "?consistency=stale" } else { "" };
+    let opened = client::get(asked, &format!("/api/v1/admin/snapshot{query}")).await?;
     if opened.response.status().is_success() {
         return Ok(Source::Api(Box::new(opened)));
     }
@@ -110,6 +135,7 @@ impl Source {
                 Ok(Some(Ok(chunk))) => Ok(Some(chunk.data)),
             },
             Source::Api(opened) => opened.next().await,
+            Source::Disk(blocks) => Ok(blocks.recv().await),
         };
         next.map_err(|text| Failure::Here(format!("the snapshot was cut short: {text}")))
     }

@@ -12,7 +12,7 @@ use tempfile::NamedTempFile;
 use super::flags::Flag;
 use super::invocation::Invocation;
 use super::target::{behind_links, folder_of, give_to_readers_of};
-use super::{Done, table};
+use super::{DRY_RUN, Done, table};
 use crate::clock::{UnixNanos, rfc3339};
 use crate::tls::issue::{self, CA_DAYS, Holder, Issued};
 
@@ -80,37 +80,77 @@ pub(super) fn make(asked: &Invocation) -> Result<Done, String> {
         Holder::Server(_) => files("server"),
         Holder::Client(name) => files(&format!("client-{name}")),
     };
-    fs::create_dir_all(folder).map_err(of_folder)?;
     // Two at once would make two CAs.
-    let opened = fs::File::open(folder).map_err(of_folder)?;
-    let _unsupported = opened.lock();
-    if let Some(there) = [&cert, &key].into_iter().find(|file| file.exists() && !asked.force) {
-        return Err(format!("{} is there already; --force renews it", there.display()));
+    let _lock = if asked.dry_run { None } else { Some(locked(folder).map_err(of_folder)?) };
+    let existing = [&cert, &key].into_iter().filter(|file| file.exists());
+    let replace: Vec<_> = existing.map(|file| file.display().to_string()).collect();
+    if let Some(there) = replace.first().filter(|_| !asked.force) {
+        return Err(format!("{there} is there already; --force renews it"));
     }
     // A link that leads nowhere may be to a CA on a volume that is not mounted.
-    if [&ca, &ca_key].iter().all(|file| file.symlink_metadata().is_err()) {
-        if cert.exists() || key.exists() {
-            return Err(format!(
-                "{} and its key are missing, and nobody would trust a new CA: bring them back to \
-                 renew {}, or take another folder",
-                ca.display(),
-                cert.display()
-            ));
-        }
-        let authority = issue::authority().map_err(|err| err.to_string())?;
-        keep(&authority, &ca, &ca_key).map_err(of_folder)?;
+    let new_ca = [&ca, &ca_key].iter().all(|file| file.symlink_metadata().is_err());
+    if new_ca && !replace.is_empty() {
+        return Err(format!(
+            "{} and its key are missing, and nobody would trust a new CA: bring them back to \
+             renew {}, or take another folder",
+            ca.display(),
+            cert.display()
+        ));
     }
-    let issued = issue::certificate(&ca, &ca_key, holder, days.unwrap_or(DAYS))?;
-    keep(&issued, &cert, &key).map_err(of_folder)?;
-    let [ca, cert, key] = [ca, cert, key].map(|path| path.display().to_string());
-    let end = rfc3339(UnixNanos(issued.end.saturating_mul(1_000_000_000)));
-    Ok(Done::well(if asked.json {
-        table::json(
-            &json!({ "ca_file": ca, "cert_file": cert, "key_file": key, "valid_until": end }),
-        )
+    let issue = || issue::certificate(&ca, &ca_key, holder, days.unwrap_or(DAYS));
+    let end = if asked.dry_run {
+        // Shows whether the existing CA can sign.
+        (!new_ca).then(issue).transpose()?;
+        None
     } else {
-        table::pairs(&[("CA", ca), ("certificate", cert), ("key", key), ("valid until", end)])
-    }))
+        if new_ca {
+            let authority = issue::authority().map_err(|err| err.to_string())?;
+            keep(&authority, &ca, &ca_key).map_err(of_folder)?;
+        }
+        let issued = issue()?;
+        keep(&issued, &cert, &key).map_err(of_folder)?;
+        Some(rfc3339(UnixNanos(issued.end.saturating_mul(1_000_000_000))))
+    };
+    Ok(Done::well(described(asked, [&ca, &cert, &key], new_ca, replace, end)))
+}
+
+/// Creates the directory and locks it, where the file system supports locks.
+fn locked(directory: &Path) -> io::Result<fs::File> {
+    fs::create_dir_all(directory)?;
+    let opened = fs::File::open(directory)?;
+    let _unsupported = opened.lock();
+    Ok(opened)
+}
+
+/// The files, and which of them are replaced. A dry run has no `end`.
+fn described(
+    asked: &Invocation,
+    files: [&Path; 3],
+    new_ca: bool,
+    replace: Vec<String>,
+    end: Option<String>,
+) -> String {
+    let [ca, cert, key] = files.map(|path| path.display().to_string());
+    if asked.json {
+        return table::json(&json!({
+            "ca_file": ca,
+            "cert_file": cert,
+            "key_file": key,
+            "valid_until": end,
+            "dry_run": asked.dry_run,
+            "plan": { "new_ca": new_ca, "replace": replace },
+        }));
+    }
+    let (verb, last) = if asked.dry_run {
+        ("would replace", format!("\n{DRY_RUN}\n"))
+    } else {
+        ("replaced", String::new())
+    };
+    let mut rows = vec![("CA", ca), ("certificate", cert), ("key", key)];
+    rows.extend(end.map(|end| ("valid until", end)));
+    rows.extend(new_ca.then(|| ("new CA", "yes".to_owned())));
+    rows.extend(replace.into_iter().map(|file| (verb, file)));
+    table::pairs(&rows) + &last
 }
 
 /// Neither file gets its name before both are written.

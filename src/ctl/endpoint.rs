@@ -10,9 +10,12 @@ use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::access::Access;
+use super::credentials::Environment;
 use super::one_line;
 use crate::tls::{Wire, client};
 
+/// Stands for `--endpoint` when that flag is not given.
+const VARIABLE: &str = "QUORUMGATE_ENDPOINT";
 /// How long a connection that has failed may take to say why.
 const ENDING: Duration = Duration::from_secs(1);
 
@@ -63,6 +66,22 @@ impl Endpoint {
             scheme,
             access: Access::default(),
         })
+    }
+
+    /// Reads URLs that are separated by commas.
+    pub(crate) fn parse_list(urls: &str) -> Result<Vec<Endpoint>, String> {
+        urls.split(',').map(str::trim).filter(|url| !url.is_empty()).map(Endpoint::parse).collect()
+    }
+
+    /// The endpoints in `QUORUMGATE_ENDPOINT`; none if it is unset or empty. Any other value without a
+    /// valid URL is an error, because the default endpoint may belong to another cluster.
+    pub(crate) fn from_environment(environment: &Environment) -> Result<Vec<Endpoint>, String> {
+        let Some(urls) = environment.get(VARIABLE)? else { return Ok(Vec::new()) };
+        // The value is not shown: it may contain a password.
+        match Endpoint::parse_list(urls) {
+            Ok(endpoints) if endpoints.is_empty() => Err(format!("{VARIABLE} contains no URL")),
+            parsed => parsed.map_err(|why| format!("invalid value for {VARIABLE}: {why}")),
+        }
     }
 
     fn host(&self) -> &str {

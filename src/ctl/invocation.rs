@@ -24,11 +24,10 @@ static FLAGS: &[Flag<Invocation>] = &[
         value: "URL",
         help: "Where a replica serves: `http://host:9091` or https, with its route prefix if it has one. \
                Several, separated by commas or repeated: the next is tried when one does not \
-               answer. Default http://localhost:9091, and in a container where its server listens.",
+               answer. Default: QUORUMGATE_ENDPOINT; without it http://localhost:9091, or in a \
+               container the address of its server.",
         set: |to, value| {
-            for url in value.split(',').map(str::trim).filter(|url| !url.is_empty()) {
-                to.endpoints.push(Endpoint::parse(url)?);
-            }
+            to.endpoints.extend(Endpoint::parse_list(value)?);
             Ok(())
         },
     },
@@ -125,7 +124,7 @@ static FLAGS: &[Flag<Invocation>] = &[
         name: "--dry-run",
         short: "",
         value: "",
-        help: "Change nothing, and list what would be pushed or deleted.",
+        help: "Print what the command would do, and change nothing.",
         set: |to, _| {
             to.dry_run = true;
             Ok(())
@@ -140,6 +139,17 @@ static FLAGS: &[Flag<Invocation>] = &[
         set: |to, value| {
             let count = value.parse().ok().filter(|count| *count > 0);
             to.keep = Some(count.ok_or("must be a number above 0")?);
+            Ok(())
+        },
+    },
+    Flag {
+        name: "--stale",
+        short: "",
+        value: "",
+        help: "Save the state that the endpoint's replica has, without a quorum. It may lack \
+               acknowledged pushes.",
+        set: |to, _| {
+            to.stale = true;
             Ok(())
         },
     },
@@ -167,7 +177,7 @@ static FLAGS: &[Flag<Invocation>] = &[
         name: "--force",
         short: "",
         value: "",
-        help: "Set aside what the folder holds, or renew a certificate, instead of refusing.",
+        help: "Override the safety check described above.",
         set: |to, _| {
             to.force = true;
             Ok(())
@@ -241,6 +251,7 @@ pub(super) struct Invocation {
     pub(super) keep_scheduled: bool,
     pub(super) dry_run: bool,
     pub(super) check: bool,
+    pub(super) stale: bool,
 }
 
 impl AsMut<Credentials> for Invocation {

@@ -21,10 +21,13 @@ mod groups;
 pub(crate) mod help;
 mod import;
 mod invocation;
+mod keep;
 pub(crate) mod kept;
 pub(crate) mod members;
+mod overwrite;
 mod peers;
 mod recover;
+mod removal;
 mod saved;
 mod secrets;
 mod serving;
@@ -46,6 +49,9 @@ pub use self::target::drop_unfinished;
 pub(crate) use self::target::is_output;
 use self::verbs::Action;
 use crate::raft::offline;
+
+/// The last line of a dry run.
+const DRY_RUN: &str = "dry run: nothing was changed";
 
 /// What the process says, and its exit code.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -73,7 +79,7 @@ pub fn run(
     environment: &Environment,
     out: &mut dyn Write,
 ) -> Answer {
-    match args::parse(args, container::Served::by(first_process)) {
+    match args::parse(args, container::Served::by(first_process), environment) {
         Ok(Asked::Help(out)) => Answer { out, err: String::new(), code: 0 },
         Ok(Asked::Run(mut invocation)) => follow(&mut invocation, environment, out),
         Err(usage) => {
@@ -122,7 +128,8 @@ fn perform(asked: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
             Action::Metrics => serving::metrics(asked, out).await,
             Action::Check => serving::check(asked).await,
             Action::Members => cluster::members(asked).await,
-            Action::Keep => members::keep(asked).await,
+            Action::Keep => keep::keep(asked, out).await,
+            Action::Remove => members::remove(asked, out).await,
             Action::Change(change) => members::change(asked, change).await,
             Action::Digest => digest::digest(asked).await,
             Action::ListGroups => groups::list(asked).await,

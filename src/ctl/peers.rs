@@ -100,6 +100,13 @@ impl Cluster {
         self.doors = members.map(|member| member.address.clone()).collect();
     }
 
+    /// Asks only the replica that described the cluster from now on.
+    pub(super) fn ask_only_the_endpoint(&mut self) {
+        let mut others = self.members();
+        others.retain(|member| member.name != field(&self.told, "replica"));
+        self.doors.retain(|door| others.iter().all(|other| other.address != *door));
+    }
+
     pub(super) fn members(&self) -> Vec<Member> {
         members_of(&self.told).iter().filter_map(member).collect()
     }

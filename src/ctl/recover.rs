@@ -5,7 +5,7 @@ use serde_json::json;
 use super::invocation::Invocation;
 use super::snapshot::{document, facts_rows, members, shown};
 use super::table::pairs;
-use super::{Done, Failure, table};
+use super::{DRY_RUN, Done, Failure, table};
 use crate::raft::offline::{Remains, Sight};
 
 const WARNING: &str = "\
@@ -16,9 +16,14 @@ WARNING: this is for a cluster whose quorum is gone for good.
     folders before they are started again; with their old data they are refused.
   - Do this on ONE replica: the one with the highest term below, and of several the
     one with the highest index.
+  - Save this disk first: `quorumgate ctl snapshot save FILE --storage.path DIR`.
 ";
 
 pub(super) fn recover(asked: &Invocation) -> Result<Done, Failure> {
+    if asked.dry_run {
+        let plan = described(asked, Sight::of(&asked.storage_path)?.remains());
+        return Ok(Done::well(if asked.json { plan } else { format!("{plan}\n{DRY_RUN}\n") }));
+    }
     if !asked.force_new_cluster {
         let sight = Sight::of(&asked.storage_path)?;
         let why = "nothing was changed: --force-new-cluster makes it a cluster of its own";
@@ -27,13 +32,14 @@ pub(super) fn recover(asked: &Invocation) -> Result<Done, Failure> {
     let remains = Remains::read(&asked.storage_path)?;
     let found = described(asked, &remains);
     let made = remains.force_new_cluster()?;
-    let out =
-        if asked.json { shown(asked, &made) } else { format!("{found}\n{}", shown(asked, &made)) };
-    Ok(Done::well(out))
+    let made = shown(asked, &made, None);
+    Ok(Done::well(if asked.json { made } else { format!("{found}\n{made}") }))
 }
 
 fn described(asked: &Invocation, remains: &Remains) -> String {
     let Remains { identity, facts, committed, term, .. } = remains;
+    let others = facts.members.iter().filter(|member| member.id != identity.node);
+    let others: Vec<&str> = others.map(|member| member.name.as_str()).collect();
     if asked.json {
         let document = table::with(
             document(facts),
@@ -42,6 +48,7 @@ fn described(asked: &Invocation, remains: &Remains) -> String {
                 ("node", json!(format!("{:016x}", identity.node))),
                 ("committed_index", json!(committed)),
                 ("voted_term", json!(term)),
+                ("plan", json!({ "keep": [identity.name], "remove": others })),
             ],
         );
         return table::json(&document);
@@ -53,5 +60,9 @@ fn described(asked: &Invocation, remains: &Remains) -> String {
     rows.extend(facts_rows(facts));
     rows.push(("known committed", committed.to_string()));
     rows.push(("voted term", term.to_string()));
-    format!("{WARNING}\n{}\n{}", pairs(&rows), members(facts))
+    let mut plan =
+        vec![("keep", format!("{}, as the only member of a new cluster", identity.name))];
+    plan.extend(others.into_iter().map(|name| ("remove", name.to_owned())));
+    plan.push(("move", "the current data to set-aside-N".to_owned()));
+    format!("{WARNING}\n{}\n{}\n{}", pairs(&rows), members(facts), pairs(&plan))
 }

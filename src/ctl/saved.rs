@@ -43,12 +43,12 @@ pub(super) fn newest(folder: &Path) -> io::Result<Option<PathBuf>> {
     Ok(all(folder)?.pop())
 }
 
-/// Removes the oldest files, until there are no more than these. `new` stays, whatever the clock said.
-pub(super) fn drop_older(folder: &Path, new: &Path, count: usize) -> io::Result<()> {
+/// The oldest files, without which there are `count` including `new`. `new` stays, whatever the clock said.
+pub(super) fn surplus(folder: &Path, new: &Path, count: usize) -> io::Result<Vec<PathBuf>> {
     let mut others = all(folder)?;
     others.retain(|path| path != new);
-    let surplus = (others.len() + 1).saturating_sub(count);
-    others.iter().take(surplus).try_for_each(fs::remove_file)
+    others.truncate((others.len() + 1).saturating_sub(count));
+    Ok(others)
 }
 
 #[cfg(test)]
@@ -67,7 +67,9 @@ mod tests {
             fs::write(folder.path().join(name), "").unwrap();
         }
         // Saved last, by a clock that was set back.
-        drop_older(folder.path(), &folder.path().join(&old), 2).unwrap();
+        for path in surplus(folder.path(), &folder.path().join(&old), 2).unwrap() {
+            fs::remove_file(path).unwrap();
+        }
         let mut left: Vec<_> =
             fs::read_dir(folder.path()).unwrap().map(|e| e.unwrap().file_name()).collect();
         left.sort();

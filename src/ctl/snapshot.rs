@@ -6,24 +6,30 @@ use serde_json::{Value, json};
 
 use super::invocation::Invocation;
 use super::table::{columns, pairs};
-use super::{Done, Failure, cluster_id, saved, table};
+use super::{DRY_RUN, Done, Failure, cluster_id, saved, table};
 use crate::raft::offline::{self, Facts, Inspected, Made};
 
 pub(super) fn inspect(asked: &Invocation) -> Result<Done, Failure> {
     let file = Path::new(&asked.operand);
     let inspected = offline::inspect(file)?;
-    Ok(Done::well(described(asked, file, &inspected)))
+    Ok(Done::well(if asked.json {
+        table::json(&file_document(file, &inspected))
+    } else {
+        file_table(file, &inspected)
+    }))
 }
 
-/// What is in a file.
-pub(super) fn described(asked: &Invocation, file: &Path, inspected: &Inspected) -> String {
-    let (file, facts, bytes) = (file.display().to_string(), &inspected.facts, inspected.bytes);
-    if asked.json {
-        let more = [("file", json!(file)), ("bytes", json!(bytes))];
-        let document = table::with(document(facts), more);
-        return table::json(&document);
-    }
-    let mut rows = vec![("file", file), ("bytes", bytes.to_string())];
+/// What is in a file, as a document.
+pub(super) fn file_document(file: &Path, Inspected { facts, bytes, .. }: &Inspected) -> Value {
+    table::with(
+        document(facts),
+        [("file", json!(file.display().to_string())), ("bytes", json!(bytes))],
+    )
+}
+
+/// What is in a file, as a table.
+pub(super) fn file_table(file: &Path, Inspected { facts, bytes, .. }: &Inspected) -> String {
+    let mut rows = vec![("file", file.display().to_string()), ("bytes", bytes.to_string())];
     rows.extend(facts_rows(facts));
     format!("{}\n{}", pairs(&rows), members(facts))
 }
@@ -86,7 +92,10 @@ pub(super) fn restore(asked: &Invocation) -> Result<Done, Failure> {
     let name = asked.name.clone();
     let name =
         name.unwrap_or_else(|| rustix::system::uname().nodename().to_string_lossy().into_owned());
-    if asked.if_new && offline::is_used(&asked.storage_path)? {
+    let is_used = |path| {
+        if asked.dry_run { offline::would_set_aside(path, true) } else { offline::is_used(path) }
+    };
+    if asked.if_new && is_used(&asked.storage_path)? {
         let path = asked.storage_path.display();
         return Ok(Done::but(
             String::new(),
@@ -94,8 +103,12 @@ pub(super) fn restore(asked: &Invocation) -> Result<Done, Failure> {
             &format!("{path} holds data already: nothing to do"),
         ));
     }
-    let made = offline::restore(&file(asked)?, &asked.storage_path, &name, asked.force)?;
-    let out = shown(asked, &made);
+    let file = file(asked)?;
+    if asked.dry_run {
+        return plan_restore(asked, &file, &name);
+    }
+    let made = offline::restore(&file, &asked.storage_path, &name, asked.force)?;
+    let out = shown(asked, &made, Some(&file));
     if asked.json || asked.name.is_some() {
         return Ok(Done::well(out));
     }
@@ -103,6 +116,35 @@ pub(super) fn restore(asked: &Invocation) -> Result<Done, Failure> {
         "{out}It is called {name}, as this machine, whatever --cluster.name it is started with. For\n\
          another name, restore again with --force and --cluster.name.\n"
     )))
+}
+
+/// Verifies the file and checks the data directory, without changing either.
+fn plan_restore(asked: &Invocation, file: &Path, name: &str) -> Result<Done, Failure> {
+    let view = offline::Stored::read(file)?.view;
+    let sets_aside = offline::would_set_aside(&asked.storage_path, asked.force)?;
+    let [file, path] = [file, &asked.storage_path].map(|path| path.display().to_string());
+    let (groups, series) = (view.group_count(), view.series_count());
+    if asked.json {
+        return Ok(Done::well(table::json(&json!({
+            "dry_run": true,
+            "file": file,
+            "storage_path": path,
+            "name": name,
+            "groups": groups,
+            "series": series,
+            "plan": { "set_aside": sets_aside },
+        }))));
+    }
+    let existing = if sets_aside { "would be moved to set-aside-N" } else { "none" };
+    let rows = [
+        ("file", file),
+        ("storage path", path),
+        ("replica", name.to_owned()),
+        ("groups", groups.to_string()),
+        ("series", series.to_string()),
+        ("existing data", existing.to_owned()),
+    ];
+    Ok(Done::well(format!("{}\n{DRY_RUN}\n", pairs(&rows))))
 }
 
 /// The file that is meant.
@@ -118,8 +160,9 @@ fn file(asked: &Invocation) -> Result<PathBuf, Failure> {
     newest.map_err(|why| Failure::Here(format!("{}: {why}", path.display())))
 }
 
-/// A replica that was made.
-pub(super) fn shown(asked: &Invocation, made: &Made) -> String {
+/// A replica that was made, from `file` if it was restored.
+pub(super) fn shown(asked: &Invocation, made: &Made, file: Option<&Path>) -> String {
+    let file = file.map(|file| file.display().to_string());
     let path = asked.storage_path.display().to_string();
     let aside = made.aside.as_ref().map(|aside| aside.display().to_string());
     if asked.json {
@@ -130,6 +173,7 @@ pub(super) fn shown(asked: &Invocation, made: &Made) -> String {
                 ("name", json!(made.name)),
                 ("node", json!(format!("{:016x}", made.node))),
                 ("set_aside", json!(aside)),
+                ("file", json!(file)),
             ],
         );
         return table::json(&document);
@@ -139,6 +183,7 @@ pub(super) fn shown(asked: &Invocation, made: &Made) -> String {
         ("replica", format!("{} (node {:016x})", made.name, made.node)),
     ];
     rows.extend(facts_rows(&made.facts));
+    rows.extend(file.map(|file| ("file", file)));
     if let Some(aside) = aside {
         rows.push(("set aside", aside));
     }

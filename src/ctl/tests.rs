@@ -10,7 +10,7 @@ use super::verbs::{Action, VERBS};
 use super::*;
 
 fn invocation(line: &str) -> Invocation {
-    match parse(line.split_whitespace().map(OsString::from), None) {
+    match parse(line.split_whitespace().map(OsString::from), None, &Environment::default()) {
         Ok(Asked::Run(invocation)) => *invocation,
         other => panic!("{line}: {other:?}"),
     }
@@ -24,7 +24,7 @@ fn answer(line: &str) -> Answer {
 fn reads_flags_wherever_they_stand() {
     let asked = invocation("ctl -o json member remove --timeout=2s gate-1 --endpoint a:1,b:2");
     assert_eq!(asked.operand, "gate-1");
-    assert!(asked.json && matches!(asked.action, Action::Change(_)));
+    assert!(asked.json && asked.action == Action::Remove);
     assert_eq!(asked.timeout.as_secs(), 2);
     assert_eq!(asked.endpoints.len(), 2);
     let asked = invocation("ctl status --endpoint a:1 --endpoint http://b:2/x/");
@@ -35,6 +35,32 @@ fn reads_flags_wherever_they_stand() {
     assert_eq!(invocation("ctl member remove -- -x").operand, "-x");
     assert!(invocation("ctl snapshot restore f --storage.path d --force").force);
     assert!(invocation("recover --storage.path=d --force-new-cluster").force_new_cluster);
+}
+
+#[test]
+fn the_endpoint_variable_ranks_between_the_flag_and_the_container() {
+    let endpoints = |line: &str, variable: &str| {
+        let environment = [("QUORUMGATE_ENDPOINT".into(), variable.into())].into_iter().collect();
+        let served = container::Served::by(b"quorumgate\0--web.listen-address=:80\0");
+        match parse(line.split(' ').map(OsString::from), served, &environment) {
+            Ok(Asked::Run(asked)) => {
+                let hosts: Vec<_> = asked.endpoints.iter().map(|e| e.authority.as_str()).collect();
+                (hosts.join(" "), asked.served.is_some())
+            }
+            other => panic!("{line}: {other:?}"),
+        }
+    };
+    for (line, variable, hosts, uses_container) in [
+        ("ctl status", "a:1, http://b:2", "a:1 b:2", false),
+        ("ctl healthy", "a:1", "a:1", false),
+        ("ctl status --endpoint=", "a:1", "a:1", false),
+        ("ctl status --endpoint c:3", "ftp://a", "c:3", false),
+        ("ctl status", "", "localhost:80", true),
+        ("ctl snapshot save f --storage.path d", "ftp://a", "", false),
+        ("ctl secret", "ftp://a", "", false),
+    ] {
+        assert_eq!(endpoints(line, variable), (hosts.to_owned(), uses_container), "{line}");
+    }
 }
 
 #[test]
@@ -61,6 +87,8 @@ fn bad_usage_is_one_line_and_code_2() {
         ("ctl status --endpoint ftp://a", "http://"),
         ("ctl snapshot restore f", "--storage.path is missing"),
         ("ctl snapshot restore f --storage.path d --force=yes", "flag --force takes no value"),
+        ("ctl snapshot save f --storage.path d --endpoint a:1", "need a running one"),
+        ("ctl snapshot save f --storage.path d --stale", "need a running one"),
         ("recover", "--storage.path is missing"),
         ("recover x --storage.path d", "unexpected \"x\""),
     ] {

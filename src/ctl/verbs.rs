@@ -11,6 +11,8 @@ pub(super) enum Action {
     Members,
     /// Removes all members but some.
     Keep,
+    /// Removes one member.
+    Remove,
     /// Asks for a change of the membership.
     Change(Change),
     Digest,
@@ -57,6 +59,15 @@ pub(super) const LEAD: Change = Change {
     parameter: "member",
     done: "{} leads",
     done_bare: "another voter leads",
+};
+
+/// Removes a member.
+pub(super) const REMOVE: Change = Change {
+    what: What::Remove,
+    path: "/api/v1/admin/member/remove",
+    parameter: "member",
+    done: "removed {}",
+    done_bare: "",
 };
 
 /// A verb: its words, its operand, its flags beside those that all of its kind have.
@@ -136,7 +147,7 @@ pub(super) static VERBS: &[Verb] = &[
         flags: ONLINE,
         help: "Push a group to the first endpoint, read it back at every one, and delete it. Exit \
                code 3 when one lacks it.",
-        examples: &["ctl check", "ctl check --endpoint http://gate:9091,http://gate-0:9091"],
+        examples: &["ctl check", "ctl check --endpoint http://gate:9091,http://gate-1:9091"],
         action: Action::Check,
     },
     Verb {
@@ -153,7 +164,7 @@ pub(super) static VERBS: &[Verb] = &[
         flags: ONLINE,
         help: "Take in the replica that waits at this address (its --cluster.advertise-address). \
                It becomes a voter by itself once it has caught up.",
-        examples: &["ctl member add gate-3:9092"],
+        examples: &["ctl member add gate-4:9092"],
         action: Action::Change(Change {
             what: What::Add,
             path: "/api/v1/admin/member/add",
@@ -165,25 +176,35 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         words: "ctl member remove",
         operand: Operand::One("NAME-OR-ID"),
-        flags: ONLINE,
-        help: "Take a member out, dead or alive. Refused when the rest would have no quorum.",
-        examples: &["ctl member remove gate-2", "ctl member remove 5a0c6ae1f3b2d907"],
-        action: Action::Change(Change {
-            what: What::Remove,
-            path: "/api/v1/admin/member/remove",
-            parameter: "member",
-            done: "removed {}",
-            done_bare: "",
-        }),
+        flags: &["--endpoint", "--timeout", "--dry-run", "--force", "--output"],
+        help: "Remove a member, running or not. Refused when the other voters would have no quorum. \
+               Refused without --force when the member is a reachable voter, another voter is down, \
+               and one more failure would then end the quorum. The cluster wants as many voters as \
+               before; to scale down, use `ctl member keep`.",
+        examples: &["ctl member remove gate-3 --dry-run", "ctl member remove 5a0c6ae1f3b2d907"],
+        action: Action::Remove,
     },
     Verb {
         words: "ctl member keep",
         operand: Operand::One("NAME,..."),
-        flags: &["--endpoint", "--timeout", "--drain", "--allow-absent", "--output"],
-        help: "Have the cluster want as many voters as are named here, before it grows or shrinks, and \
-               take out every other member. Those that go say that they are not ready and serve on for \
-               --drain, so that no client notices.",
-        examples: &["ctl member keep gate-0,gate-1,gate-2"],
+        flags: &[
+            "--endpoint",
+            "--timeout",
+            "--drain",
+            "--allow-absent",
+            "--dry-run",
+            "--force",
+            "--output",
+        ],
+        help: "Set the wanted number of voters to the number of names, and remove all other members. \
+               Run it before scaling up or down. Members that are removed report that they are not \
+               ready and keep serving for --drain, so that no client notices. Refused without --force \
+               when it would remove a reachable voter and fewer than a majority of the names are \
+               members.",
+        examples: &[
+            "ctl member keep gate-1,gate-2,gate-3 --dry-run",
+            "ctl member keep gate-1,gate-2,gate-3,gate-4,gate-5",
+        ],
         action: Action::Keep,
     },
     Verb {
@@ -191,7 +212,7 @@ pub(super) static VERBS: &[Verb] = &[
         operand: Operand::One("NAME-OR-ID"),
         flags: ONLINE,
         help: "Make a learner a voter now. Refused while it does not answer or has not caught up.",
-        examples: &["ctl member promote gate-3"],
+        examples: &["ctl member promote gate-4"],
         action: Action::Change(Change {
             what: What::Promote,
             path: "/api/v1/admin/member/promote",
@@ -259,7 +280,7 @@ pub(super) static VERBS: &[Verb] = &[
                begins at 0. A push that finds no quorum is repeated for --timeout. Exit code 3 when \
                some groups were refused; the others are there.",
         examples: &[
-            "ctl group import /var/lib/quorumgate --endpoint http://gate-0:9091",
+            "ctl group import /var/lib/quorumgate --endpoint http://gate-1:9091",
             "ctl group import backup.snapshot --dry-run",
         ],
         action: Action::Import,
@@ -267,15 +288,29 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         words: "ctl snapshot save",
         operand: Operand::One("FILE"),
-        flags: &["--endpoint", "--timeout", "--keep", "--output"],
+        flags: &[
+            "--endpoint",
+            "--timeout",
+            "--keep",
+            "--stale",
+            "--storage.path",
+            "--dry-run",
+            "--force",
+            "--output",
+        ],
         help: "Write all that is stored to a file, not older than any push acknowledged before. \
                The file is verified before it gets its name. In a folder it is named by the time; \
                `-` is the standard output. A device or a pipe is written to as it stands, and \
-               verified at its end only.",
+               verified at its end only. Without a quorum, use --stale for a running replica or \
+               --storage.path for a stopped one. Without --force, a Pushgateway's persistence file is \
+               never replaced, and an empty snapshot neither replaces nor deletes a backup that holds \
+               groups of another cluster.",
         examples: &[
             "ctl snapshot save backup.snapshot",
             "ctl snapshot save /backup/ --keep 7",
             "ctl snapshot save -",
+            "ctl snapshot save survivor.snapshot --stale",
+            "ctl snapshot save survivor.snapshot --storage.path data",
         ],
         action: Action::Save,
     },
@@ -290,11 +325,19 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         words: "ctl snapshot restore",
         operand: Operand::One("FILE"),
-        flags: &["--storage.path", "--cluster.name", "--force", "--if-new", "--output"],
+        flags: &[
+            "--storage.path",
+            "--cluster.name",
+            "--dry-run",
+            "--force",
+            "--if-new",
+            "--output",
+        ],
         help: "Make an empty storage folder that of a replica whose state is the file's: the only \
                member of a new cluster. Start it with the usual flags, and let others join. The \
                persistence file of a Pushgateway will do, too; of a folder, the newest file that \
-               `ctl snapshot save` has named.",
+               `ctl snapshot save` has named. A data directory that holds data is refused; --force \
+               moves that data to set-aside-N inside it.",
         examples: &[
             "ctl snapshot restore backup.snapshot --storage.path data",
             "ctl snapshot restore /backup/ --storage.path data",
@@ -314,7 +357,7 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         words: "ctl certs",
         operand: Operand::One("DIR"),
-        flags: &["--server", "--client", "--days", "--force", "--output"],
+        flags: &["--server", "--client", "--days", "--dry-run", "--force", "--output"],
         help: "Make a certificate with its key, and a CA if the folder has none. Without --server and \
                --client it is the one that all replicas of a cluster show each other; each cluster \
                needs a folder of its own. --force renews a certificate, and never touches the CA.",
@@ -353,13 +396,13 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         words: "recover",
         operand: Operand::None,
-        flags: &["--storage.path", "--force-new-cluster", "--output"],
+        flags: &["--storage.path", "--force-new-cluster", "--dry-run", "--output"],
         help: "For a cluster that has lost its quorum for good: make one stopped replica's folder \
                a new cluster of its own, with all that its log holds. Pushes that only the others \
                had are lost, and some that were never acknowledged may appear. Without \
-               --force-new-cluster it only shows what is there.",
+               --force-new-cluster it only prints the plan, and exits with 2 unless --dry-run is given.",
         examples: &[
-            "recover --storage.path data",
+            "recover --storage.path data --dry-run",
             "recover --force-new-cluster --storage.path data",
         ],
         action: Action::Recover,

@@ -10,7 +10,7 @@ use super::settings::{LoadSettings, Settings, Thresholds, all_flags};
 use crate::ctl::credentials::Credentials;
 use crate::ctl::endpoint::Endpoint;
 use crate::ctl::flags::{self, Flag, Split};
-use crate::ctl::one_line;
+use crate::ctl::{Environment, one_line};
 
 /// What the command line asks for.
 #[derive(Debug)]
@@ -33,7 +33,10 @@ pub(crate) fn command() -> clap::Command {
 }
 
 /// Reads the command line, the first word of which is `drill`.
-pub(super) fn parse(args: impl Iterator<Item = OsString>) -> Result<Asked, String> {
+pub(super) fn parse(
+    args: impl Iterator<Item = OsString>,
+    environment: &Environment,
+) -> Result<Asked, String> {
     let Split { words, flags, help } =
         flags::split(args, &all_flags()).map_err(|text| one_line(&text))?;
     if help {
@@ -70,6 +73,9 @@ pub(super) fn parse(args: impl Iterator<Item = OsString>) -> Result<Asked, Strin
     };
     for (flag, value) in &flags {
         flag.apply(&mut settings, value).map_err(|text| one_line(&text))?;
+    }
+    if settings.local.is_none() && settings.endpoints.is_empty() {
+        settings.endpoints = Endpoint::from_environment(environment)?;
     }
     settings.complete()?;
     Ok(Asked::Run(Box::new(settings)))

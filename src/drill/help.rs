@@ -13,7 +13,7 @@ endpoint.";
 /// Command lines to begin with.
 pub(super) const EXAMPLES: &[&str] = &[
     "drill --local 3 --fault kill --rounds 10 --html drill.html",
-    "drill --endpoint gate-0:9091,gate-1:9091,gate-2:9091",
+    "drill --endpoint gate-1:9091,gate-2:9091,gate-3:9091",
     "drill --endpoint http://gate:9091 --fault manual --wait 5m",
     "drill --local 3 --fault all --json drill.json --max-gap 1s",
 ];

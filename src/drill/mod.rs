@@ -48,7 +48,7 @@ pub fn is_command(first: &OsStr) -> bool {
 /// Does what the arguments say. Says how it goes on standard error, the rest is in the answer: exit
 /// code 0 passed, 1 failed, 2 bad usage or not run.
 pub fn run(args: impl Iterator<Item = OsString>, environment: &Environment) -> Answer {
-    let mut settings = match args::parse(args) {
+    let mut settings = match args::parse(args, environment) {
         Ok(Asked::Help(out)) => return Answer { out, err: String::new(), code: 0 },
         Ok(Asked::Run(settings)) => settings,
         Err(text) => return not_run(&format!("{text}, try quorumgate drill --help")),

@@ -78,12 +78,10 @@ static FLAGS: &[Flag<Settings>] = &[
         value: "URL",
         help: "Where clients reach the cluster: `http://host:9091`, the address of a load balancer \
                or those of all replicas, separated by commas or repeated. With those of all \
-               replicas the drill can tell who was away, and compares all of them. Default \
-               http://localhost:9091.",
+               replicas the drill can tell who was away, and compares all of them. Default: \
+               QUORUMGATE_ENDPOINT; without it http://localhost:9091.",
         set: |to, value| {
-            for url in value.split(',').map(str::trim).filter(|url| !url.is_empty()) {
-                to.endpoints.push(Endpoint::parse(url)?);
-            }
+            to.endpoints.extend(Endpoint::parse_list(value)?);
             Ok(())
         },
     },

@@ -31,7 +31,7 @@ use super::{Environment, abandoned, run};
 use crate::clock::UnixNanos;
 
 fn settings(line: &str) -> Settings {
-    match parse(line.split_whitespace().map(OsString::from)) {
+    match parse(line.split_whitespace().map(OsString::from), &Environment::default()) {
         Ok(Asked::Run(settings)) => *settings,
         other => panic!("{line}: {other:?}"),
     }
@@ -39,6 +39,18 @@ fn settings(line: &str) -> Settings {
 
 fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
+}
+
+#[test]
+fn the_endpoint_variable_applies_without_endpoint_and_local() {
+    let environment = [("QUORUMGATE_ENDPOINT".into(), "a:1,b:2".into())].into_iter().collect();
+    for (line, count) in [("drill", 2), ("drill --endpoint c:3", 1), ("drill --local 3", 0)] {
+        let parsed = parse(line.split(' ').map(OsString::from), &environment);
+        assert!(
+            matches!(parsed, Ok(Asked::Run(drill)) if drill.endpoints.len() == count),
+            "{line}"
+        );
+    }
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Hands out what is stored, as a snapshot file that nobody keeps here.
 
 use std::io;
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::mpsc;
@@ -12,6 +13,7 @@ use crate::storage::Encoder;
 use super::error::Unavailable;
 use super::replica::{Consistency, Replica};
 use super::state::last_applied::LastApplied;
+use super::state::machine::Machine;
 
 /// Blocks of a snapshot that are made ahead of the network.
 const BLOCKS_AHEAD: usize = 2;
@@ -22,6 +24,8 @@ pub(crate) struct Exported {
     /// Of the last log entry in it.
     pub(crate) index: u64,
     pub(crate) term: u64,
+    /// The maximum age of a stale export, if it is known.
+    pub(crate) age: Option<Duration>,
     pub(crate) blocks: mpsc::Receiver<Bytes>,
 }
 
@@ -29,9 +33,21 @@ impl Replica {
     /// Hands out what is stored, not older than any change acknowledged before the call.
     pub(crate) async fn export(&self, deadline: Instant) -> Result<Exported, Unavailable> {
         self.read(Consistency::Linearizable, deadline).await?;
+        Ok(Exported { age: None, ..self.export_stale()? })
+    }
+
+    /// Exports the state that this replica has applied, however old. Needs no quorum.
+    pub(crate) fn export_stale(&self) -> Result<Exported, Unavailable> {
         let running = self.running()?;
-        let (view, last_applied) = running.machine.view_at();
-        let cluster = running.identity.cluster;
+        let age = running.staleness();
+        Ok(Exported { age, ..Exported::of(&running.machine, running.identity.cluster) })
+    }
+}
+
+impl Exported {
+    /// Starts to encode the current state of a state machine. Needs a Tokio runtime.
+    pub(super) fn of(machine: &Machine, cluster: [u8; 16]) -> Exported {
+        let (view, last_applied) = machine.view_at();
         let (index, term) = last_applied.index_and_term();
         let (sender, blocks) = mpsc::channel(BLOCKS_AHEAD);
         // It ends with the file, or when nobody receives any more.
@@ -43,7 +59,7 @@ impl Replica {
                 }
             }
         });
-        Ok(Exported { index, term, blocks })
+        Exported { index, term, age: None, blocks }
     }
 }
 

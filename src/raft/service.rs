@@ -302,7 +302,7 @@ impl Service {
         Ok(v1::LeaveResponse {})
     }
 
-    /// What is stored as a snapshot file, not older than any change acknowledged before the call.
+    /// What is stored as a snapshot file; unless `stale`, not older than any change acknowledged before.
     pub(crate) async fn export_snapshot(
         &self,
         route: Route,
@@ -310,7 +310,11 @@ impl Service {
     ) -> Result<Answers<v1::SnapshotChunk>, CallError> {
         self.admit_any(route)?;
         let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
-        let exported = self.replica.export(deadline).await;
+        let exported = if request.stale {
+            self.replica.export_stale()
+        } else {
+            self.replica.export(deadline).await
+        };
         let Exported { blocks, .. } = exported.map_err(|err| CallError::Failed(err.to_string()))?;
         let chunks = stream::unfold(blocks, |mut blocks| async move {
             let data = blocks.recv().await?;

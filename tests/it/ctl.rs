@@ -176,7 +176,7 @@ fn verbs_tell_and_change_a_cluster() {
 
     // One goes, another one comes.
     let text = done(&["member", "remove", "c", "--endpoint", &a.url()]);
-    assert_eq!(text, "removed c\n");
+    assert!(text.ends_with("\nremoved c\n"), "{text}");
     let [a, _, c] = &mut nodes;
     c.server = None;
     until_healthy(a, 2);

@@ -43,6 +43,7 @@ mod push_cost;
 mod readers;
 mod released;
 mod revision;
+mod safety;
 #[path = "../support/mod.rs"]
 mod support;
 mod surroundings;

@@ -7,6 +7,7 @@ use crate::group::{Change, Outcome};
 use crate::http::answer::error::ApiError;
 use crate::http::answer::reply::{self, Reply};
 use crate::http::edge::{Call, Edge, Stamp};
+use crate::http::request::parameters::Parameters;
 use crate::http::request::{request_id, selection};
 use crate::raft::Exported;
 
@@ -25,12 +26,16 @@ pub(crate) async fn wipe(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiError>
     }
 }
 
-/// The state as a snapshot file.
+/// The state as a snapshot file. With `?consistency=stale`, this replica's state, without a quorum.
 pub(crate) async fn snapshot(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiError> {
-    let exported = edge.replica.export(edge.read_deadline(call)).await?;
-    let Exported { index, term, blocks } = exported;
+    // Only the request can ask for it: `--read.consistency=stale` must not make backups stale.
+    let exported = match Parameters::of(call.query()).text("consistency") {
+        Some("stale") => edge.replica.export_stale()?,
+        _ => edge.replica.export(edge.read_deadline(call)).await?,
+    };
+    let Exported { index, term, age, blocks } = exported;
     let mut reply = reply::streamed(StatusCode::OK, blocks);
     let octets = HeaderValue::from_static("application/octet-stream");
     reply.headers_mut().insert(CONTENT_TYPE, octets);
-    Ok(edge.stamp(reply, Stamp { index, term, age: None }))
+    Ok(edge.stamp(reply, Stamp { index, term, age }))
 }

@@ -24,6 +24,11 @@ pub(super) enum FileKind {
     Scrape,
 }
 
+/// Whether a file is the persistence file of a Pushgateway.
+pub(crate) fn is_pushgateway_file(path: &Path) -> bool {
+    FileKind::of(path) == Some(FileKind::Pushgateway)
+}
+
 impl FileKind {
     /// `None`: whoever reads it says what is wrong.
     pub(super) fn of(path: &Path) -> Option<FileKind> {

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use crate::group::{Restore, View};
 use crate::raft::error::Error as ReplicaError;
+use crate::raft::export::Exported;
 use crate::raft::log::store::known_committed;
 use crate::raft::recovery::content::{Content, Picture, made_good};
 use crate::raft::state::last_applied::LastApplied;
@@ -70,6 +71,11 @@ impl Remains {
     /// All that was pushed.
     pub(super) fn view(&self) -> View {
         self.machine.view()
+    }
+
+    /// The state as a snapshot file of the old cluster. Needs a Tokio runtime.
+    pub(crate) fn export(&self) -> Exported {
+        Exported::of(&self.machine, self.identity.cluster)
     }
 
     /// Makes it the only voter of a new cluster, under a new node id and with all that its log says.

@@ -3,7 +3,8 @@
 use std::fs::File;
 use std::path::Path;
 
-use crate::storage::{Scratch, hold_still};
+use crate::raft::error::Error as ReplicaError;
+use crate::storage::{Kind, Scratch, hold_still};
 
 use super::error::Error;
 use super::recover::{Remains, check_is_folder};
@@ -25,6 +26,16 @@ impl Sight {
             Error::OfCopy(err.to_string().replace(&*copy, &path))
         })?;
         Ok(Sight { remains, _lock: lock })
+    }
+
+    /// The same, with [`Error::InUse`] if the replica is running.
+    pub(crate) fn of_stopped(path: &Path) -> Result<Sight, Error> {
+        Sight::of(path).map_err(|err| match err {
+            Error::Replica(ReplicaError::Storage(err)) if err.kind == Kind::InUse => {
+                Error::InUse { path: path.to_path_buf() }
+            }
+            err => err,
+        })
     }
 
     pub(crate) fn remains(&self) -> &Remains {

@@ -7,7 +7,7 @@ use std::path::Path;
 use crate::group::{GroupStore, Restore};
 use crate::persistence::Past;
 use crate::raft::state::last_applied::LastApplied;
-use crate::storage::{Folder, Identity, NO_CLUSTER, SnapshotFile};
+use crate::storage::{self, Folder, Identity, NO_CLUSTER, Scratch, SnapshotFile, hold_still};
 
 use super::error::Error;
 use super::facts::{Facts, Made};
@@ -109,15 +109,7 @@ pub(crate) fn restore(file: &Path, path: &Path, name: &str, force: bool) -> Resu
         Ok(Some(identity)) => clusters_of(&folder, identity)?,
         _ => Vec::new(),
     };
-    let old = match found {
-        Ok(None) => Old::None,
-        _ if force => Old::SetAside,
-        Ok(Some(identity)) => {
-            let whose = format!(" (of the replica {})", identity.name);
-            return Err(Error::Occupied { path: path.to_path_buf(), whose });
-        }
-        Err(_) => return Err(Error::Occupied { path: path.to_path_buf(), whose: String::new() }),
-    };
+    let old = old_content(found, path, force)?;
     let identity = new_identity(name);
     let mut start = source.start(&identity)?;
     // The others of the cluster that this folder was of may come back as well.
@@ -125,6 +117,32 @@ pub(crate) fn restore(file: &Path, path: &Path, name: &str, force: bool) -> Resu
         start.replaces.get_or_insert_default().extend(before);
     }
     rebuild(&folder, old, identity, start)
+}
+
+/// Whether [`restore`] would move data in `path` aside, or the error with which it would refuse the
+/// directory. Reads a copy, and changes nothing.
+pub(crate) fn would_set_aside(path: &Path, force: bool) -> Result<bool, Error> {
+    if !path.exists() {
+        return Ok(false);
+    }
+    let _lock = hold_still(path)?;
+    let copy = Scratch::of(path)?;
+    let found = Folder::lock(copy.path())?.identity();
+    Ok(old_content(found, path, force)? == Old::SetAside)
+}
+
+fn old_content(
+    found: Result<Option<Identity>, storage::Error>,
+    path: &Path,
+    force: bool,
+) -> Result<Old, Error> {
+    let whose = match found {
+        Ok(None) => return Ok(Old::None),
+        _ if force => return Ok(Old::SetAside),
+        Ok(Some(identity)) => format!(" (of the replica {})", identity.name),
+        Err(_) => String::new(),
+    };
+    Err(Error::Occupied { path: path.to_path_buf(), whose })
 }
 
 /// Makes the folder at `path`, if it is a new one, that of a replica with what a Pushgateway has left

@@ -3,8 +3,6 @@
 use std::path::Path;
 
 use crate::group::View;
-use crate::raft::error::Error as ReplicaError;
-use crate::storage::Kind;
 
 use super::error::Error;
 use super::rebuild::new_identity;
@@ -26,12 +24,7 @@ impl Stored {
             let start = Source::open(source)?.start(&new_identity(""))?;
             return Ok(Stored { view: start.store.view(), _folder: None });
         }
-        let sight = Sight::of(source).map_err(|err| match err {
-            Error::Replica(ReplicaError::Storage(err)) if err.kind == Kind::InUse => {
-                Error::InUse { path: source.to_path_buf() }
-            }
-            err => err,
-        })?;
+        let sight = Sight::of_stopped(source)?;
         Ok(Stored { view: sight.remains().view(), _folder: Some(sight) })
     }
 }

@@ -92,10 +92,10 @@ fn a_cluster_shrinks_by_one_command_and_grows_again_on_the_old_disks() {
         }
         let done = shrink.wait_with_output().unwrap();
         assert!(done.status.success());
-        assert_eq!(String::from_utf8(done.stdout).unwrap(), "removed g4, g5\n");
+        assert!(done.stdout.ends_with(b"\nremoved g4, g5\n"), "{done:?}");
         cluster.until_voters(stay, stay);
         let again = gate_command().args(keep).output().unwrap();
-        assert_eq!(String::from_utf8(again.stdout).unwrap(), "nobody to remove\n");
+        assert!(again.stdout.ends_with(b"\nnobody to remove\n"), "{again:?}");
         for name in &FIVE[3..] {
             cluster.stop(name);
         }

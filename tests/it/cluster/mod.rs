@@ -19,5 +19,6 @@ mod signs;
 mod slow_link;
 mod slow_names;
 mod status;
+mod survivor;
 mod vip;
 mod voters;

@@ -1,0 +1,113 @@
+//! The files that `ctl snapshot save` replaces or deletes, and the checks that protect backups.
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use serde_json::{Value, json};
+
+use super::invocation::Invocation;
+use super::{DRY_RUN, Done, saved, snapshot, table};
+use crate::raft::offline::{self, Facts, Inspected};
+
+/// The existing files that a new snapshot displaces.
+#[derive(Default)]
+pub(super) struct Overwrite {
+    replace: Option<PathBuf>,
+    /// Because of `--keep`.
+    delete: Vec<PathBuf>,
+    /// How many backups `--keep` does not delete, because they are protected.
+    spared: usize,
+}
+
+impl Overwrite {
+    /// Plans to save to `target`, which is in `directory` if the operator named one.
+    pub(super) fn plan(
+        asked: &Invocation,
+        target: &Path,
+        directory: Option<&Path>,
+    ) -> io::Result<Overwrite> {
+        if !asked.force && offline::is_pushgateway_file(target) {
+            return Err(refusal("it is the persistence file of a Pushgateway"));
+        }
+        let delete = match directory.zip(asked.keep) {
+            Some((directory, count)) => saved::surplus(directory, target, count)?,
+            None => Vec::new(),
+        };
+        Ok(Overwrite { replace: target.exists().then(|| target.to_path_buf()), delete, spared: 0 })
+    }
+
+    /// After a cluster has lost its disks and started empty, the old backups are the only copy of its
+    /// data. Refuses to replace such a backup with the `new` snapshot, and exempts it from `--keep`.
+    pub(super) fn protect_backups(&mut self, new: &Facts) -> io::Result<()> {
+        let is_protected = |path: &Path| {
+            new.groups == 0
+                && offline::inspect(path)
+                    .is_ok_and(|old| old.facts.groups > 0 && old.facts.cluster != new.cluster)
+        };
+        if self.replace.as_deref().is_some_and(is_protected) {
+            return Err(refusal(
+                "it holds groups of another cluster, and the new snapshot is empty",
+            ));
+        }
+        let planned = self.delete.len();
+        self.delete.retain(|path| !is_protected(path));
+        self.spared = planned - self.delete.len();
+        Ok(())
+    }
+
+    pub(super) fn delete_old(&self) -> io::Result<()> {
+        self.delete.iter().try_for_each(fs::remove_file)
+    }
+
+    /// The result of `--dry-run`.
+    pub(super) fn dry_run(&self, asked: &Invocation, target: &Path) -> Done {
+        let file = target.display().to_string();
+        if asked.json {
+            return Done::well(self.json(json!({ "dry_run": true, "file": file })));
+        }
+        let lines = self.lines("would replace", "would delete");
+        Done::well(format!("would write {file}\n{lines}{DRY_RUN}\n"))
+    }
+
+    /// The result of a real run.
+    pub(super) fn done(&self, asked: &Invocation, target: &Path, new: &Inspected) -> Done {
+        let out = if asked.json {
+            self.json(snapshot::file_document(target, new))
+        } else {
+            let lines = self.lines("replaced", "deleted");
+            let gap = if lines.is_empty() { "" } else { "\n" };
+            format!("{}{gap}{lines}", snapshot::file_table(target, new))
+        };
+        if self.spared == 0 {
+            return Done::well(out);
+        }
+        let why = format!(
+            "the new snapshot is empty, so --keep did not delete {} with groups of another cluster; \
+             --force deletes them",
+            if self.spared == 1 {
+                "1 backup".to_owned()
+            } else {
+                format!("{} backups", self.spared)
+            }
+        );
+        Done::but(out, 0, &why)
+    }
+
+    fn lines(&self, replace: &str, delete: &str) -> String {
+        let replaced = self.replace.iter().map(|path| (replace, path));
+        let all = replaced.chain(self.delete.iter().map(|path| (delete, path)));
+        all.map(|(verb, path)| format!("{verb} {}\n", path.display())).collect::<Vec<_>>().concat()
+    }
+
+    fn json(&self, document: Value) -> String {
+        let delete: Vec<_> = self.delete.iter().map(|path| path.display().to_string()).collect();
+        let plan = json!({ "replace": self.replace.is_some(), "delete": delete });
+        table::json(&table::with(document, [("plan", plan)]))
+    }
+}
+
+fn refusal(why: &str) -> io::Error {
+    io::Error::other(format!(
+        "not replaced: {why}; to load the file use `ctl snapshot restore`, to replace it use --force"
+    ))
+}

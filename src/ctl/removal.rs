@@ -1,0 +1,233 @@
+//! The plan of a command that removes members: its output, and the checks that catch operator mistakes.
+
+use std::collections::BTreeSet;
+use std::io::Write;
+
+use serde_json::{Value, json};
+
+use super::invocation::Invocation;
+use super::peers::{Cluster, Member};
+use super::{Done, Failure, table};
+
+/// Which members stay and which are removed, by one replica's view of the cluster.
+pub(super) struct Removal {
+    cluster_id: String,
+    endpoint: String,
+    pub(super) keep: Vec<Member>,
+    /// In the order of removal.
+    pub(super) remove: Vec<Member>,
+    /// Names that the operator wants to keep and that no member has.
+    unknown: Vec<String>,
+    /// The wanted number of voters afterwards; 0: any number, or the replica does not report it.
+    wanted: usize,
+}
+
+impl Removal {
+    /// The plan of `ctl member remove`.
+    pub(super) fn of_member(cluster: &Cluster, id: u64) -> Removal {
+        Removal::new(cluster, |member| member.id != id)
+    }
+
+    /// The plan of `ctl member keep`.
+    pub(super) fn of_all_but(cluster: &Cluster, names: &BTreeSet<&str>) -> Removal {
+        let plan = Removal::new(cluster, |member| names.contains(member.name.as_str()));
+        let unknown = names.iter().filter(|name| plan.keep.iter().all(|kept| kept.name != **name));
+        let unknown = unknown.map(|name| (*name).to_owned()).collect();
+        Removal { unknown, wanted: names.len(), ..plan }
+    }
+
+    fn new(cluster: &Cluster, stays: impl Fn(&Member) -> bool) -> Removal {
+        let (keep, mut remove): (Vec<_>, Vec<_>) = cluster.members().into_iter().partition(stays);
+        // Unreachable members and learners first: each removal makes the next one safer.
+        remove.sort_by_key(|member| (member.reachable, member.voter));
+        Removal {
+            cluster_id: table::field(&cluster.told, "cluster_id"),
+            endpoint: cluster.endpoint.clone(),
+            keep,
+            remove,
+            unknown: Vec::new(),
+            wanted: super::cluster::voters_wanted(&cluster.told),
+        }
+    }
+
+    pub(super) fn removed_names(&self) -> Vec<&str> {
+        names(&self.remove, |_| true)
+    }
+
+    /// The voters that stay: how many are reachable, and how many there are.
+    fn voters_left(&self) -> (usize, usize) {
+        let voters = self.keep.iter().filter(|member| member.voter);
+        (voters.clone().filter(|member| member.reachable).count(), voters.count())
+    }
+
+    fn reachable_voters_removed(&self) -> Vec<&str> {
+        names(&self.remove, |member| member.voter && member.reachable)
+    }
+
+    fn refuse(&self, text: String) -> Result<(), Failure> {
+        Err(Failure::Refused { endpoint: self.endpoint.clone(), text })
+    }
+
+    /// Refuses a removal after which the cluster would have no quorum.
+    pub(super) fn check_quorum(&self) -> Result<(), Failure> {
+        match self.voters_left() {
+            _ if self.remove.is_empty() => Ok(()),
+            (_, 0) => self.refuse(
+                "none of the members that are to stay votes: nobody would be left".to_owned(),
+            ),
+            (up, all) if up > all / 2 => Ok(()),
+            (up, all) => self.refuse(format!(
+                "{up} of the {all} voters that are to stay answer: nothing would be accepted any more"
+            )),
+        }
+    }
+
+    /// Refuses to remove reachable voters for a list of names that looks mistyped.
+    pub(super) fn check_names(&self) -> Result<(), Failure> {
+        let (known, removed) = (self.wanted - self.unknown.len(), self.reachable_voters_removed());
+        if removed.is_empty() || known > self.wanted / 2 {
+            return Ok(());
+        }
+        self.refuse(format!(
+            "only {known} of the {} names are members (unknown: {}), and reachable voters would be \
+             removed ({}); correct the names, or use --force",
+            self.wanted,
+            self.unknown.join(", "),
+            removed.join(", ")
+        ))
+    }
+
+    /// Refuses to use up the failure tolerance on a reachable voter while another voter is down: the
+    /// operator probably meant the one that is down.
+    pub(super) fn check_not_the_wrong_voter(&self) -> Result<(), Failure> {
+        let ((up, all), removed) = (self.voters_left(), self.reachable_voters_removed());
+        let down = names(&self.keep, |member| member.voter && !member.reachable);
+        if removed.is_empty() || down.is_empty() || up != all / 2 + 1 {
+            return Ok(());
+        }
+        self.refuse(format!(
+            "{} is a reachable voter, and one more failure would end the quorum without it; first start \
+             or remove the voters that are down ({}), or use --force",
+            removed.join(", "),
+            down.join(", ")
+        ))
+    }
+
+    /// Prints the plan before anything is changed. With `-o json` it is part of the result instead.
+    pub(super) fn print(&self, asked: &Invocation, out: &mut dyn Write) {
+        if !asked.json {
+            // A closed pipe must not cancel the command. Other errors recur when the result is written.
+            writeln!(out, "{}", self.text()).and_then(|()| out.flush()).unwrap_or(());
+        }
+    }
+
+    fn text(&self) -> String {
+        let mut rows = vec![("cluster", format!("{} at {}", self.cluster_id, self.endpoint))];
+        rows.extend(self.keep.iter().map(|member| ("keep", described(member))));
+        rows.extend(self.remove.iter().map(|member| ("remove", described(member))));
+        rows.extend(self.unknown.iter().map(|name| ("not a member", name.clone())));
+        let (_, voters) = self.voters_left();
+        rows.push(("voters afterwards", super::cluster::voters_of(voters, self.wanted)));
+        let mut text = table::pairs(&rows);
+        if voters < self.wanted && self.unknown.is_empty() && !self.remove.is_empty() {
+            text.push_str(
+                "The cluster warns until it has as many voters as it wants; `ctl member keep` sets that \
+                 number.\n",
+            );
+        }
+        text
+    }
+
+    /// The result of `--dry-run`.
+    pub(super) fn dry_run(&self, asked: &Invocation) -> Done {
+        self.done(asked, super::DRY_RUN, json!({ "dry_run": true }))
+    }
+
+    /// The result: a line of text below the plan, or `document` with the plan added.
+    pub(super) fn done(&self, asked: &Invocation, text: &str, document: Value) -> Done {
+        if !asked.json {
+            return Done::well(format!("{text}\n"));
+        }
+        let plan = json!({
+            "cluster_id": self.cluster_id,
+            "keep": names(&self.keep, |_| true),
+            "remove": self.removed_names(),
+            "not_members": self.unknown,
+            "voters": self.voters_left().1,
+            "voters_wanted": self.wanted,
+        });
+        Done::well(table::json(&table::with(document, [("plan", plan)])))
+    }
+}
+
+fn names(members: &[Member], selects: impl Fn(&Member) -> bool) -> Vec<&str> {
+    members.iter().filter(|member| selects(member)).map(|member| member.name.as_str()).collect()
+}
+
+fn described(member: &Member) -> String {
+    let role = if member.voter { "voter" } else { "learner" };
+    let state = if member.reachable { "reachable" } else { "unreachable" };
+    format!("{} ({role}, {state})", member.name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `+` is a reachable voter, `-` an unreachable one, `l` a reachable learner.
+    fn plan(keep: &str, remove: &str, unknown: usize) -> Removal {
+        let members = |kinds: &str| {
+            let member = |kind| Member {
+                id: 0,
+                name: String::new(),
+                address: String::new(),
+                voter: kind != 'l',
+                reachable: kind != '-',
+            };
+            kinds.chars().map(member).collect()
+        };
+        Removal {
+            cluster_id: String::new(),
+            endpoint: String::new(),
+            keep: members(keep),
+            remove: members(remove),
+            unknown: vec![String::new(); unknown],
+            wanted: keep.len() + unknown,
+        }
+    }
+
+    #[test]
+    fn reachable_voters_are_removed_only_if_most_names_are_members() {
+        for (keep, remove, unknown, allowed) in [
+            ("+", "++", 2, false),
+            ("+", "+", 1, false),
+            ("++", "+", 3, false),
+            // Replacing one member, scaling down, and scaling up.
+            ("++", "+", 1, true),
+            ("+l", "++", 1, true),
+            ("+++", "++", 0, true),
+            ("+", "++", 0, true),
+            ("+", "", 6, true),
+            // No reachable voter is removed.
+            ("++", "-l", 3, true),
+        ] {
+            let checked = plan(keep, remove, unknown).check_names();
+            assert_eq!(checked.is_ok(), allowed, "{keep} without {remove}, {unknown} unknown");
+        }
+    }
+
+    #[test]
+    fn a_reachable_voter_stays_if_one_that_is_down_was_probably_meant() {
+        for (keep, remove, allowed) in [
+            ("+++-", "+", false),
+            ("++-", "+", false),
+            ("+++-", "-", true),
+            ("++-", "l", true),
+            ("++", "+", true),
+            ("+++++-", "+", true),
+        ] {
+            let checked = plan(keep, remove, 0).check_not_the_wrong_voter();
+            assert_eq!(checked.is_ok(), allowed, "{keep} without {remove}");
+        }
+    }
+}

@@ -1,0 +1,27 @@
+//! Commands that remove members or data print their plan, refuse likely mistakes, and act on the cluster
+//! that the operator named.
+
+mod endpoint;
+mod files;
+mod members;
+
+use crate::ctl::{done, fails};
+
+/// The output of a `ctl` command line that must succeed.
+fn succeeds(line: &str) -> String {
+    done(&line.split(' ').collect::<Vec<_>>())
+}
+
+/// The error of a `ctl` command line that must exit with 1.
+fn refused(line: &str) -> String {
+    fails(1, &line.split(' ').collect::<Vec<_>>())
+}
+
+/// Asserts that the output has these parts, however its columns are aligned.
+#[track_caller]
+fn shows(output: &str, parts: &[&str]) {
+    let words = output.split_whitespace().collect::<Vec<_>>().join(" ");
+    for part in parts {
+        assert!(words.contains(part), "{part:?} is missing in:\n{output}");
+    }
+}
