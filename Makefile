@@ -147,6 +147,11 @@ bench-traces: ## count with valgrind what traces cost a push, beside the program
 	$(if $(PROGRAM),,$(CARGO) build $(RELEASE))
 	tests/cost/run $(or $(PROGRAM),target/release/quorumgate) $(BASE) $(BENCH_ARGS)
 
+.PHONY: bench-entries
+bench-entries: test-deps ## apply the most expensive log entries to 100,000 groups under a memory limit
+	$(if $(PROGRAM),,$(CARGO) build $(RELEASE))
+	$(PYTHON) tests/cost/entries $(or $(PROGRAM),target/release/quorumgate) $(BASE) $(BENCH_ARGS)
+
 .PHONY: verify
 verify: ## everything that a change must pass; writes nothing
 	$(CARGO) fmt --check
