@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::invocation::Invocation;
 use super::table::{columns, field, pairs};
-use super::{Done, Failure, client, table};
+use super::{Done, Failure, client, table, upgrade};
 
 pub(crate) const CLUSTER: &str = "/api/v1/cluster";
 
@@ -56,7 +56,7 @@ pub(crate) fn troubles(cluster: &Value) -> &[Value] {
 fn shown(cluster: &Value) -> String {
     let voters =
         members_of(cluster).iter().filter(|member| field(member, "voter") == "yes").count();
-    let mut told = pairs(&[
+    let mut rows = vec![
         ("cluster", field(cluster, "cluster_id")),
         ("told by", field(cluster, "replica")),
         ("leader", field(cluster, "leader")),
@@ -66,7 +66,9 @@ fn shown(cluster: &Value) -> String {
         ("healthy", field(cluster, "healthy")),
         ("voters", voters_of(voters, voters_wanted(cluster))),
         ("failure tolerance", field(cluster, "failure_tolerance")),
-    ]);
+    ];
+    rows.extend(upgrade::rows(cluster));
+    let mut told = pairs(&rows);
     if !members_of(cluster).is_empty() {
         told = format!("{told}\n{}", listed(cluster));
     }

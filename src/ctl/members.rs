@@ -83,7 +83,7 @@ pub(crate) async fn transfer_lead(
 }
 
 /// Has a change made. Who told where.
-async fn make(
+pub(super) async fn make(
     cluster: Cluster,
     endpoints: &[Endpoint],
     timeout: Duration,
@@ -125,6 +125,7 @@ async fn wanted(cluster: &Cluster, what: What, operand: &str) -> Result<Asked, S
         What::Add => Asked::Join(invited(cluster, operand).await?),
         What::Remove => Asked::Remove(member()?),
         What::Promote => Asked::Promote(member()?),
+        What::FinishUpgrade => Asked::FinishUpgrade(true),
         What::Lead if operand.is_empty() => Asked::TransferLeader(0),
         What::Lead => Asked::TransferLeader(member()?),
     })

@@ -15,6 +15,8 @@ pub(super) enum Action {
     Remove,
     /// Asks for a change of the membership.
     Change(Change),
+    /// Ends the downgrade window.
+    FinishUpgrade,
     Digest,
     /// Pushes what another gateway has stored.
     Import,
@@ -37,6 +39,7 @@ pub(super) enum What {
     Remove,
     Promote,
     Lead,
+    FinishUpgrade,
 }
 
 /// A change of the membership, and the request of the admin API that stands for it.
@@ -68,6 +71,15 @@ pub(super) const REMOVE: Change = Change {
     parameter: "member",
     done: "removed {}",
     done_bare: "",
+};
+
+/// Ends the downgrade window.
+pub(super) const FINISH_UPGRADE: Change = Change {
+    what: What::FinishUpgrade,
+    path: "/api/v1/admin/upgrade/finish",
+    parameter: "",
+    done: "",
+    done_bare: "the upgrade has finished",
 };
 
 /// A verb: its words, its operand, its flags beside those that all of its kind have.
@@ -228,6 +240,16 @@ pub(super) static VERBS: &[Verb] = &[
         help: "Hand the lead to this voter, or to the one that knows most.",
         examples: &["ctl leader transfer", "ctl leader transfer gate-1"],
         action: Action::Change(LEAD),
+    },
+    Verb {
+        words: "ctl upgrade finish",
+        operand: Operand::None,
+        flags: &["--endpoint", "--timeout", "--dry-run", "--output"],
+        help: "End the downgrade window now: the cluster starts to write the newest log format, and the \
+               previous version can no longer open its data. Refused unless every member runs this \
+               version. `ctl status` shows the format in use and the end of the window.",
+        examples: &["ctl upgrade finish --dry-run", "ctl upgrade finish"],
+        action: Action::FinishUpgrade,
     },
     Verb {
         words: "ctl group list",

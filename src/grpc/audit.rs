@@ -44,6 +44,7 @@ pub(super) fn begin_change(
         Change::Remove(node) => ("member-remove", id(node)),
         Change::TransferLeader(0) => ("leader-transfer", Vec::new()),
         Change::TransferLeader(node) => ("leader-transfer", id(node)),
+        Change::FinishUpgrade(_) => ("upgrade-finish", Vec::new()),
         Change::WantVoters(count) => ("member-count", vec![("voters", count.to_string())]),
     };
     let record = begin(verb, route, request);

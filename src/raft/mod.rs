@@ -49,7 +49,6 @@ mod status;
 mod tests;
 mod transport;
 mod types;
-mod upgrade;
 
 pub(crate) use error::{Error, Unavailable};
 pub(crate) use export::Exported;

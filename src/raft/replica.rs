@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, MissedTickBehavior};
 
-use crate::group::{Change, Mutation, RequestId, View};
+use crate::group::{BatchFormat, Change, Mutation, RequestId, View};
 use crate::pb::v1::change_members_request::Change as Asked;
 use crate::telemetry::trace::Span;
 use crate::telemetry::{StateGauges, Trouble};
@@ -18,6 +18,7 @@ use super::health::ready::{self, Health};
 use super::health::trouble::Finding;
 use super::health::voice::Voice;
 use super::health::{explain, log_troubles, troubles};
+use super::leader::format::UpgradeStatus;
 use super::members::refused::Refused;
 use super::members::transfer::Cause;
 use super::members::wish::Wish;
@@ -54,6 +55,8 @@ pub(crate) enum MemberChange {
     Promote(u64),
     /// Have a voter lead; `None`: any other.
     Lead(Option<u64>),
+    /// End the downgrade window.
+    FinishUpgrade,
 }
 
 /// A picture of the state.
@@ -286,6 +289,16 @@ impl Replica {
         true
     }
 
+    /// How far the upgrade is; `None`: this replica has no cluster.
+    pub(crate) fn upgrade(&self) -> Option<UpgradeStatus> {
+        Some(self.maybe_running()?.formats.status())
+    }
+
+    /// The format of the next log entry, as far as this replica knows.
+    pub(crate) fn log_format(&self) -> BatchFormat {
+        self.upgrade().map_or(BatchFormat::NEWEST, |upgrade| upgrade.format)
+    }
+
     /// The cluster as this replica sees it, also without a leader.
     pub(crate) fn status(&self) -> ClusterStatus {
         match self.maybe_running() {
@@ -321,6 +334,7 @@ impl Replica {
             MemberChange::Remove(id) => Asked::Remove(id),
             MemberChange::Promote(id) => Asked::Promote(id),
             MemberChange::Lead(to) => Asked::TransferLeader(to.unwrap_or(0)),
+            MemberChange::FinishUpgrade => Asked::FinishUpgrade(true),
             MemberChange::Add { address } => Asked::Join(running.members.invite(&address).await?),
         };
         running.members.change(Wish::of_operator(change), deadline).await

@@ -1,11 +1,13 @@
 //! The cluster as one replica sees it.
 
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use crate::telemetry::{StateGauges, Trouble};
 
 use super::health::members::{MemberStatus, applied_here, members, voters_wanted};
 use super::health::trouble::Finding;
+use super::leader::format::UpgradePhase;
 use super::node::lobby::Lobby;
 use super::node::running::Running;
 
@@ -120,7 +122,7 @@ pub(super) fn without_cluster(lobby: &Lobby) -> ClusterStatus {
 pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
     let (view, metrics, log) =
         (running.machine.view(), running.metrics(), running.log.stats().ok());
-    let snapshot = running.snapshots.newest();
+    let (snapshot, upgrade) = (running.snapshots.newest(), running.formats.status());
     let members = members(running, &metrics);
     let count = |wanted: fn(&MemberStatus) -> bool| {
         members.iter().filter(|member| wanted(member)).count() as u64
@@ -153,6 +155,12 @@ pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
         snapshot_last_bytes: snapshot.map(|file| file.bytes),
         disk_free_bytes: running.disk_space.free(),
         disk_reserve_bytes: running.disk_space.reserve(),
+        log_format: Some(upgrade.format.number()),
+        downgrade_window_left: match upgrade.phase {
+            UpgradePhase::Finished => Some(Duration::ZERO),
+            UpgradePhase::Window(known) => known.map(|(_, left)| left),
+            UpgradePhase::OlderMember(_) | UpgradePhase::SilentMember(_) => None,
+        },
         state_db_up: running.writer.is_up(),
     }
 }

@@ -3,13 +3,17 @@
 use http::StatusCode;
 
 use crate::clock::rfc3339;
+use crate::group::BatchFormat;
 use crate::http::answer::document::{answer, begin_success};
 use crate::http::answer::error::ApiError;
 use crate::http::answer::gojson::JsonWriter;
 use crate::http::answer::reply::{self, Reply};
 use crate::http::edge::{Call, Edge};
+use crate::http::request::selection;
 use crate::http::router::{MemberVerb, url};
-use crate::raft::{ClusterStatus, MemberChange, MemberStatus, Refused, Role};
+use crate::raft::{
+    ClusterStatus, MemberChange, MemberStatus, Refused, Role, UpgradePhase, UpgradeStatus,
+};
 use crate::telemetry::audit::{self, Ending};
 
 /// The cluster as this replica sees it. Needs no leader, since it is asked for in trouble.
@@ -19,6 +23,9 @@ pub(crate) fn status(edge: &Edge) -> Reply {
     begin_success(&mut json);
     json.begin_object();
     write_status(&mut json, &status);
+    if let Some(upgrade) = edge.replica.upgrade() {
+        write_upgrade(&mut json, &upgrade);
+    }
     if let Some(socket) = &edge.options.socket {
         json.member_string("socket", &socket.to_string_lossy());
     }
@@ -92,6 +99,28 @@ fn write_status(json: &mut JsonWriter, status: &ClusterStatus) {
     json.end_array();
 }
 
+fn write_upgrade(json: &mut JsonWriter, UpgradeStatus { format, phase }: &UpgradeStatus) {
+    json.key("upgrade");
+    json.begin_object();
+    for (name, format) in [("log_format", *format), ("newest_log_format", BatchFormat::NEWEST)] {
+        json.key(name);
+        json.integer(format.number().into());
+    }
+    let state = match phase {
+        UpgradePhase::Finished => "finished",
+        UpgradePhase::OlderMember(_) | UpgradePhase::SilentMember(_) => "waiting_for_member",
+        UpgradePhase::Window(_) => "downgrade_window",
+    };
+    json.member_string("state", state);
+    if let Some(reason) = phase.reason() {
+        json.member_string("waiting_for", &reason);
+    }
+    if let UpgradePhase::Window(Some((end, _))) = phase {
+        json.member_string("downgrade_window_ends_at", &rfc3339(*end));
+    }
+    json.end_object();
+}
+
 fn write_member(json: &mut JsonWriter, member: &MemberStatus) {
     json.member_string("name", &member.name);
     // Ids use all 64 bits, more than a number of JSON keeps.
@@ -137,6 +166,7 @@ pub(crate) async fn change(
     let parameter = |name: &str| {
         parameters.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
     };
+    selection::refuse_dry_run(call.query())?;
     let named = parameter("member").unwrap_or_default();
     let change = match verb {
         MemberVerb::Add => match parameter("address").filter(|address| !address.is_empty()) {
@@ -145,6 +175,7 @@ pub(crate) async fn change(
         },
         MemberVerb::Lead if named.is_empty() => MemberChange::Lead(None),
         MemberVerb::Lead => MemberChange::Lead(Some(member(edge, named)?)),
+        MemberVerb::FinishUpgrade => MemberChange::FinishUpgrade,
         MemberVerb::Remove => MemberChange::Remove(member(edge, named)?),
         MemberVerb::Promote => MemberChange::Promote(member(edge, named)?),
     };

@@ -75,7 +75,7 @@ pub(crate) fn refuse_dry_run(query: Option<&str>) -> Result<(), ApiError> {
     if Parameters::of(query).all(DRY_RUN).all(says_no) {
         return Ok(());
     }
-    Err(ApiError::Query(format!("only DELETE /api/v1/groups knows {DRY_RUN}; nothing was deleted")))
+    Err(ApiError::Query(format!("only DELETE /api/v1/groups knows {DRY_RUN}; nothing was changed")))
 }
 
 impl Wanted {

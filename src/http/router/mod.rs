@@ -17,6 +17,7 @@ const MEMBER_VERBS: &[(&str, MemberVerb)] = &[
     ("/api/v1/admin/member/remove", MemberVerb::Remove),
     ("/api/v1/admin/member/promote", MemberVerb::Promote),
     ("/api/v1/admin/leader/transfer", MemberVerb::Lead),
+    ("/api/v1/admin/upgrade/finish", MemberVerb::FinishUpgrade),
 ];
 
 /// What a request is for.
@@ -77,6 +78,7 @@ pub(super) enum MemberVerb {
     Promote,
     /// Hands the lead over.
     Lead,
+    FinishUpgrade,
 }
 
 /// The verb of a change of one group.

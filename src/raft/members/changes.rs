@@ -13,11 +13,14 @@ use openraft::{ChangeMembers, Instant as _, Precondition};
 use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::{Instant, timeout};
 
+use crate::group;
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
+use crate::raft::error::Unavailable;
 use crate::raft::leader::view::{Leader, LeaderView};
 use crate::raft::peers::connections::Peers;
 use crate::raft::peers::followers::{ALIVE_FOR, silence};
+use crate::raft::requests::proposer::Proposer;
 use crate::raft::state::store::Raft;
 use crate::raft::types::{Member, Membership, Metrics, NodeId, TypeConfig, name_of};
 use crate::telemetry::trace::Span;
@@ -49,6 +52,7 @@ pub(super) struct Inner {
     pub(super) peers: Arc<Peers>,
     leader: LeaderView,
     transfer: Transfer,
+    proposer: Proposer,
     pub(super) policy: Policy,
     pub(super) absent: Absent,
     pub(super) invited: Invited,
@@ -61,11 +65,23 @@ impl Members {
         peers: &Arc<Peers>,
         leader: LeaderView,
         transfer: Transfer,
+        proposer: Proposer,
         policy: Policy,
     ) -> Members {
         let (me, peers) = (peers.me(), Arc::clone(peers));
         let (absent, invited, changing) = (Absent::default(), Invited::default(), Mutex::default());
-        let inner = Inner { raft, me, peers, leader, transfer, policy, absent, invited, changing };
+        let inner = Inner {
+            raft,
+            me,
+            peers,
+            leader,
+            transfer,
+            proposer,
+            policy,
+            absent,
+            invited,
+            changing,
+        };
         Members { inner: Arc::new(inner) }
     }
 
@@ -131,6 +147,14 @@ impl Members {
             Change::TransferLeader(0) => self.inner.transfer.hand_over(Cause::Asked).await,
             Change::TransferLeader(id) => self.inner.transfer.have_lead(&metrics, id).await,
             Change::WantVoters(voters) => self.want(&metrics, voters as usize).await,
+            Change::FinishUpgrade(_) => {
+                let deadline = Instant::now() + CHANGE_TIMEOUT;
+                let proposed = self.inner.proposer.propose_own(group::Change::Upgrade, deadline);
+                proposed.await.map_err(|unavailable| match unavailable {
+                    Unavailable::NotUpgraded(why) => Refused::Never(why),
+                    other => Refused::Now(other.to_string()),
+                })
+            }
         }
     }
 

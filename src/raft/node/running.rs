@@ -150,7 +150,14 @@ impl Running {
         });
         let proposer = Proposer::start(Arc::clone(&committer));
         let transfer = Transfer::new(raft.clone(), me, Arc::clone(&watch));
-        let members = Members::new(raft.clone(), &peers, leader.clone(), transfer.clone(), voters);
+        let members = Members::new(
+            raft.clone(),
+            &peers,
+            leader.clone(),
+            transfer.clone(),
+            proposer.clone(),
+            voters,
+        );
         let (candidacy, stall) = (Candidacy::new(timing.election), Stall::default());
         let tasks = [
             autopilot::start(members.clone(), clean_up),

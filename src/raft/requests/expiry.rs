@@ -9,11 +9,9 @@ use tokio::time::{Instant, sleep};
 use super::committer::Committer;
 use super::proposer::Proposer;
 use crate::clock::UnixNanos;
-use crate::group::{Change, Mutation, RequestId};
+use crate::group::Change;
 use crate::limits::EXPIRED_AT_ONCE;
 use crate::raft::leader::view::Leader;
-use crate::raft::runtime::random::random;
-use crate::telemetry::trace::Context;
 
 const INTERVAL: Duration = Duration::from_millis(200);
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -27,9 +25,7 @@ pub(in crate::raft) fn start(committer: Arc<Committer>, proposer: Proposer) -> A
                 continue;
             };
             let change = Change::Expire { until, most: EXPIRED_AT_ONCE };
-            let mutation = Mutation { id: RequestId(random()), change };
-            let deadline = Instant::now() + PATIENCE;
-            let done = proposer.propose_as_leader(mutation, deadline, Context::default()).await;
+            let done = proposer.propose_own(change, Instant::now() + PATIENCE).await;
             // A backlog is worked off at once, while a trickle shares its entries.
             if done.is_err() || !is_due(&committer, until) {
                 sleep(INTERVAL).await;

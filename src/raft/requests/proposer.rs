@@ -9,9 +9,10 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use crate::group::Mutation;
+use crate::group::{Change, Mutation, RequestId};
 use crate::limits::{BATCH_BYTES_MAX, BATCH_MUTATIONS_MAX, BATCHES_IN_FLIGHT, PROPOSE_QUEUE_LEN};
 use crate::raft::error::Unavailable;
+use crate::raft::runtime::random::random;
 use crate::telemetry::trace::{Context, Span};
 
 use super::committer::Committer;
@@ -67,6 +68,16 @@ impl Proposer {
         let result = self.enqueue(mutation, deadline, true, Trail::below(&span)).await;
         trail::conclude(&span, &result);
         result
+    }
+
+    /// Commits a change that the leader itself has decided on.
+    pub(in crate::raft) async fn propose_own(
+        &self,
+        change: Change,
+        deadline: Instant,
+    ) -> Result<(), Unavailable> {
+        let mutation = Mutation { id: RequestId(random()), change };
+        self.propose_as_leader(mutation, deadline, Context::default()).await.map(drop)
     }
 
     async fn enqueue(
@@ -150,7 +161,7 @@ fn collect(first: Waiting, queue: &mut mpsc::Receiver<Waiting>) -> (Vec<Waiting>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::group::{Change, GroupingKey, RequestId};
+    use crate::group::GroupingKey;
 
     fn waiting() -> Waiting {
         let mutation = Mutation { id: RequestId([0; 16]), change: Change::Wipe };

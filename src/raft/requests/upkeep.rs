@@ -8,12 +8,11 @@ use tokio::time::{Instant, sleep};
 
 use super::committer::Committer;
 use super::proposer::Proposer;
-use crate::group::{BatchFormat, Change, Mutation, RequestId};
+use crate::group::{BatchFormat, Change};
 use crate::raft::leader::format::UpgradePhase;
 use crate::raft::leader::view::Leader;
 use crate::raft::runtime::blocking;
 use crate::raft::runtime::random::random;
-use crate::telemetry::trace::Context;
 
 const INTERVAL: Duration = Duration::from_millis(200);
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -22,28 +21,25 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 pub(in crate::raft) fn start(committer: Arc<Committer>, proposer: Proposer) -> AbortHandle {
     let run = async move {
         let machine = &committer.machine;
-        let mut was_older = false;
-        while machine.newest_format() != Some(BatchFormat::NEWEST) || !machine.has_hash_key() {
-            let change = match machine.newest_format() {
-                None => None,
-                Some(BatchFormat::NEWEST) => rehash(&committer).await,
-                Some(_) => {
-                    was_older = true;
-                    upgrade(&committer).await
-                }
-            };
+        let next_round = async |change: Option<Change>| {
             let leads = matches!(committer.leader.current(), Leader::Here(_));
             if let Some(change) = change.filter(|_| leads) {
-                let mutation = Mutation { id: RequestId(random()), change };
-                let deadline = Instant::now() + TIMEOUT;
                 // A proposal that fails is made again in the next round.
-                drop(proposer.propose_as_leader(mutation, deadline, Context::default()).await);
+                drop(proposer.propose_own(change, Instant::now() + TIMEOUT).await);
             }
             sleep(INTERVAL).await;
-            if was_older && machine.newest_format() == Some(BatchFormat::NEWEST) {
-                was_older = false;
-                tracing::info!(format = BatchFormat::NEWEST.number(), "upgrade finished");
+        };
+        while machine.newest_format().is_none() {
+            sleep(INTERVAL).await;
+        }
+        if machine.newest_format() != Some(BatchFormat::NEWEST) {
+            while machine.newest_format() != Some(BatchFormat::NEWEST) {
+                next_round(upgrade(&committer).await).await;
             }
+            tracing::info!(format = BatchFormat::NEWEST.number(), "upgrade finished");
+        }
+        while !machine.has_hash_key() {
+            next_round(rehash(&committer).await).await;
         }
         machine.rehash().discard();
     };

@@ -52,6 +52,10 @@ pub(crate) struct StateGauges {
     pub(crate) voters_wanted: u64,
     /// How old the applied state can be at most; none when that cannot be told.
     pub(crate) staleness: Option<Duration>,
+    /// The format of log entries in use; none without a cluster.
+    pub(crate) log_format: Option<u32>,
+    /// What is left of the downgrade window; none before it has begun.
+    pub(crate) downgrade_window_left: Option<Duration>,
     /// Groups stored.
     pub(crate) groups: u64,
     /// Series stored, those of the push times included.

@@ -138,6 +138,11 @@ static TABLE: &[Row] = &[
     gauge("quorumgate_disk_reserve_bytes", "Free bytes below which pushes are refused.", |s| {
         one_gauge(s.state.disk_free_bytes.map(|_| double(s.state.disk_reserve_bytes)))
     }),
+    gauge(
+        "quorumgate_downgrade_window_remaining_seconds",
+        "Seconds until a rollback is no longer possible; 0 after that, no value before the window begins.",
+        |s| one_gauge(s.state.downgrade_window_left.map(|left| left.as_secs_f64())),
+    ),
     gauge("quorumgate_families", "Distinct metric family names stored.", |s| {
         one_gauge(Some(double(s.state.families)))
     }),
@@ -184,6 +189,11 @@ static TABLE: &[Row] = &[
     gauge("quorumgate_log_entries", "Entries of the Raft log that are not purged.", |s| {
         one_gauge(Some(double(s.state.log_entries)))
     }),
+    gauge(
+        "quorumgate_log_format",
+        "Format of the Raft log entries that the cluster writes.",
+        |s| one_gauge(s.state.log_format.map(f64::from)),
+    ),
     histogram(
         "quorumgate_log_fsync_duration_seconds",
         "Time in seconds to bring appended Raft log entries to the disk.",
