@@ -1,6 +1,7 @@
 //! The rules of the house that the compiler does not check: who may name whom, sizes, words.
 
 mod paths;
+mod source;
 
 use std::path::{Path, PathBuf};
 
@@ -20,7 +21,7 @@ const LAYERS: &[(&str, &[&str], &[&str])] = &[
     ("exposition", &["limits", "pb", "clock"], &["prost"]),
     ("group", &["limits", "pb", "clock", "trials", "exposition"], &["prost"]),
     ("persistence", &["pb", "clock", "exposition", "group"], &["prost"]),
-    ("storage", &["limits", "trials"], &["sled", "raft_engine"]),
+    ("storage", &["limits", "clock", "trials"], &["sled", "raft_engine"]),
     (
         "telemetry",
         &["limits", "pb", "clock", "exposition"],
@@ -127,16 +128,22 @@ fn files_below(folder: &Path, ending: &str) -> Vec<PathBuf> {
     files.filter(|path| path.extension().is_some_and(|e| e == ending)).collect()
 }
 
-/// The code of a file without its tests and comments.
-fn code_of(path: &Path) -> String {
-    let text = std::fs::read_to_string(path).unwrap();
-    let before_tests = text.split("#[cfg(test)]\nmod ").next().unwrap();
-    let lines = before_tests.lines().map(|line| line.split("//").next().unwrap());
-    lines.collect::<Vec<_>>().join("\n")
+/// Whether a path has a component of this name below the root of the repository.
+fn has_component(path: &Path, name: &str) -> bool {
+    path.strip_prefix(root()).unwrap().components().any(|part| part.as_os_str() == name)
 }
 
-fn is_test_file(path: &Path) -> bool {
-    path.components().any(|c| c.as_os_str() == "tests" || c.as_os_str() == "tests.rs")
+/// The files below `src/` that are not tests, with their text.
+fn sources() -> Vec<(PathBuf, String)> {
+    let mut files = files_below(&root().join("src"), "rs");
+    files.retain(|path| !has_component(path, "tests") && !path.ends_with("tests.rs"));
+    assert!(files.len() > 100, "only {} source files were found", files.len());
+    files.into_iter().map(with_text).collect()
+}
+
+fn with_text(path: PathBuf) -> (PathBuf, String) {
+    let text = std::fs::read_to_string(&path).unwrap();
+    (path, text)
 }
 
 fn layer_of(path: &Path) -> String {
@@ -171,9 +178,15 @@ fn faults(layer: &str, depth: usize, code: &str) -> Vec<String> {
         }
     }
     for guarded in GUARDED.iter().filter(|guarded| !crates.contains(guarded)) {
+        // A log target in a string does not use the crate.
+        let code = &code.replace(&format!("\"{guarded}::"), "\"");
         if paths::named(code, guarded).iter().any(|path| is_of_crate(path, guarded, code)) {
             wrong.push(format!("`{layer}` may not name `{guarded}`"));
         }
+    }
+    let reads_clock = |path: &String| is_within(path, "crate::clock::Clock");
+    if layer == "storage" && paths::named(code, "crate").iter().any(reads_clock) {
+        wrong.push("`storage` may use timestamps, but may not read the clock".to_owned());
     }
     if PURE_LAYERS.contains(&layer) {
         for path in paths::named(code, "std") {
@@ -222,8 +235,8 @@ fn depth_of(path: &Path) -> usize {
 #[test]
 fn arrows_point_down() {
     let mut wrong = Vec::new();
-    for path in files_below(&root().join("src"), "rs").into_iter().filter(|p| !is_test_file(p)) {
-        for fault in faults(&layer_of(&path), depth_of(&path), &code_of(&path)) {
+    for (path, text) in sources() {
+        for fault in faults(&layer_of(&path), depth_of(&path), &source::code(&text)) {
             wrong.push(format!("{}: {fault}", path.display()));
         }
     }
@@ -243,6 +256,7 @@ fn arrows_that_point_up_are_found() {
         ("group", "use super::super::{clock, raft};"),
         ("storage", "use tokio::time::sleep;"),
         ("storage", "use ::tokio::time::sleep;"),
+        ("storage", "use crate::clock::{Clock, UnixNanos};"),
         ("storage", "use tokio;"),
         ("storage", "use tokio as runtime;"),
         ("storage", "extern crate tokio;"),
@@ -270,19 +284,29 @@ fn arrows_that_point_up_are_found() {
         ("group", "let tokio = 1; a(tokio, my::tokio::b)"),
         ("raft", "use super::super::group::Group; use tokio::{fs, time::Instant};"),
         ("storage", "use std::fs; use std::time::Instant;"),
+        ("storage", "use crate::clock::UnixNanos;"),
+        ("telemetry", "target == \"sled::pagecache\""),
     ] {
         assert_eq!(faults(layer, 2, code), Vec::<String>::new(), "`{layer}`: {code}");
     }
 }
 
 #[test]
+fn a_layer_violation_is_found_at_the_end_of_every_file() {
+    for (path, text) in sources() {
+        let planted = source::code(&format!("{text}\nuse crate::*;"));
+        let found = faults(&layer_of(&path), depth_of(&path), &planted);
+        assert!(found.iter().any(|fault| fault.ends_with("`*`")), "{}", path.display());
+    }
+}
+
+#[test]
 fn files_stay_small() {
     let mut wrong = Vec::new();
-    for path in files_below(&root().join("src"), "rs").into_iter().filter(|p| !is_test_file(p)) {
-        let text = std::fs::read_to_string(&path).unwrap();
-        let lines = text.split("#[cfg(test)]\nmod ").next().unwrap().lines().count();
+    for (path, text) in sources() {
+        let lines = source::non_test_lines(&text).len();
         if lines > FILE_LINES_MAX {
-            wrong.push(format!("{}: {lines} lines before its tests", path.display()));
+            wrong.push(format!("{}: {lines} lines without its tests", path.display()));
         }
     }
     assert!(wrong.is_empty(), "split these files:\n{}", wrong.join("\n"));
@@ -299,9 +323,7 @@ fn nothing_is_left_unfinished() {
         }
         for ending in ["rs", "md", "py", "toml"] {
             for path in files_below(&folder, ending) {
-                if path.ends_with("tests/it/tidy/mod.rs")
-                    || path.components().any(|c| c.as_os_str() == "target")
-                {
+                if path.ends_with("tests/it/tidy/mod.rs") || has_component(&path, "target") {
                     continue;
                 }
                 // The one thing that a machine may lack for good.
@@ -323,8 +345,7 @@ fn documents() -> Vec<(PathBuf, String)> {
     let mut documents = files_below(&root().join("docs"), "md");
     let names = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md"];
     documents.extend(names.map(|name| root().join(name)));
-    let text = |path: PathBuf| (path.clone(), std::fs::read_to_string(path).unwrap());
-    documents.into_iter().map(text).collect()
+    documents.into_iter().map(with_text).collect()
 }
 
 #[test]
