@@ -1,8 +1,10 @@
 //! What people do with disks, names and lists: the stories in `tests/life`, each with real processes.
 
 use std::net::TcpListener;
-use std::process::Command;
+use std::process::{Command, Output};
 use std::sync::atomic::{AtomicU16, Ordering};
+
+use crate::support::process::program;
 
 /// Where the first story looks for free ports: below those that are given to whoever asks for any.
 const PORTS_FROM: u16 = 20_000;
@@ -22,19 +24,41 @@ fn ports() -> u16 {
     }
 }
 
-fn told(story: &str) {
-    let told = Command::new(format!("tests/life/{story}"))
-        .env("QUORUMGATE", env!("CARGO_BIN_EXE_quorumgate"))
-        .env("LIFE_PORT", ports().to_string())
-        .output()
-        .unwrap();
-    let account = String::from_utf8_lossy(&told.stdout);
-    assert!(told.status.success(), "{story}:\n{account}{}", String::from_utf8_lossy(&told.stderr));
+/// Runs a script that uses `tests/life/lib.sh`. Returns whether it passed, and its output.
+fn run(script: &mut Command) -> (bool, String) {
+    script.env("QUORUMGATE", program()).env("LIFE_PORT", ports().to_string());
+    let Output { status, stdout, stderr } = script.output().unwrap();
+    (status.success(), String::from_utf8_lossy(&[stdout, stderr].concat()).into_owned())
+}
+
+fn passes(story: &str) {
+    let (passed, output) = run(&mut Command::new(format!("tests/life/{story}")));
+    assert!(passed, "{story}:\n{output}");
+}
+
+#[test]
+fn a_failed_step_fails_the_story() {
+    for (steps, expected) in [
+        ("recover 1", "failed: \"$Q\" recover"),
+        ("cp -r \"$D/1\" \"$D/2\"", "failed: cp -r"),
+        ("push 1 job", "gate-1 did not acknowledge job"),
+        ("lead 1", "failed: curl"),
+        ("member 1 --no-such-flag; until_ready 1", "gate-1 has exited"),
+        ("member 1 --no-such-flag; until_waiting 1", "gate-1 has exited"),
+        ("member 1 --no-such-flag; one_truth waiting 1", "gate-1 has exited"),
+        ("member 1; until_waiting 1; PATIENCE=1; until_ready 1", "gate-1 to be ready"),
+        ("single 1; until_ready 1; PATIENCE=1; until_waiting 1", "gate-1 to wait"),
+        ("single 1; until_ready 1; kill -9 \"${PID[1]}\"; stop 1", "WRONG"),
+    ] {
+        let script = format!(". tests/life/lib.sh; {steps}; exit 0");
+        let (passed, output) = run(Command::new("bash").args(["-c", &script]));
+        assert!(!passed && output.contains(expected), "{steps}:\n{output}");
+    }
 }
 
 macro_rules! stories {
     ($($name:ident: $story:literal,)*) => {
-        $(#[test] fn $name() { told($story); })*
+        $(#[test] fn $name() { passes($story); })*
 
         #[test]
         fn every_story_is_told() {

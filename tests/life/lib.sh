@@ -1,14 +1,26 @@
-# What the stories beside this file share. Each tells what it does, with real processes, and ends with exit
-# status 0 if the cluster stayed one. QUORUMGATE is the program; LIFE_PORT is below ten free ports of
-# 127.0.0.1, and so is that plus 100.
+# Shared by the stories in this directory. Each runs real processes and exits 0 if there was no split brain.
+# Any failed command fails the story. QUORUMGATE is the binary; LIFE_PORT is the first of ten free ports of
+# 127.0.0.1, and so is LIFE_PORT + 100.
+set -Eeuo pipefail
 Q=${QUORUMGATE:-target/release/quorumgate}
 P=${LIFE_PORT:-19590}
 D=$(mktemp -d -t life.XXXXXX)
+PATIENCE=60 # seconds to wait for a condition
 peer() { echo "127.0.0.1:$((P + 100 + $1))"; }
+url() { echo "http://127.0.0.1:$((P + $1))"; }
 JOIN=$(peer 1),$(peer 2),$(peer 3)
-declare -A PID
+declare -A PID=()
 acknowledged=()
-trap '{ for pid in "${PID[@]}"; do kill -9 "$pid"; done; wait; } 2> /dev/null; rm -r "$D"' EXIT
+
+fail() { echo "WRONG: $*" >&2; exit 1; }
+clean_up() {
+  local status=$? pid
+  { for pid in "${PID[@]}"; do kill -9 "$pid" || true; done; wait; } 2> /dev/null
+  [ "$status" = 0 ] || find "$D" -maxdepth 1 -name '*.log' -exec tail -v -n 10 {} + >&2
+  rm -r "$D"
+}
+trap 'fail "line $LINENO failed: $BASH_COMMAND"' ERR
+trap clean_up EXIT
 
 single() { # N: runs alone, without the flags of a cluster
   "$Q" --storage.path="$D/$1" --web.listen-address=127.0.0.1:$((P + $1)) --cluster.name=gate-"$1" >> "$D/$1.log" 2>&1 &
@@ -21,55 +33,102 @@ member() { # N [FLAG...]
     --cluster.shutdown-delay=0s "$@" >> "$D/$n.log" 2>&1 &
   PID[$n]=$!
 }
-end_by() { # SIGNAL N...
-  local n signal=$1; shift
-  for n in "$@"; do kill "-$signal" "${PID[$n]}"; done
-  for n in "$@"; do wait "${PID[$n]}"; unset "PID[$n]"; done 2> /dev/null
-}
-stop() { end_by TERM "$@"; }
-crash() { end_by KILL "$@"; }
-ready() { curl -s -m 2 -o /dev/null -w '%{http_code}' "http://127.0.0.1:$((P + $1))/-/ready"; }
-why() { curl -s -m 2 "http://127.0.0.1:$((P + $1))/-/ready"; }
-until_ready() {
-  local n _
-  for n in "$@"; do for _ in $(seq 100); do [ "$(ready "$n")" = 200 ] && break; sleep 0.1; done; done
-}
-push() { # N JOB: remembers the job if the push was acknowledged
-  local code
-  code=$(echo 'm 1' |
-    curl -s -m 12 -o /dev/null -w '%{http_code}' --data-binary @- "http://127.0.0.1:$((P + $1))/metrics/job/$2")
-  echo "push $2 at gate-$1: $code"
-  [ "$code" = 200 ] && acknowledged+=("$2")
-}
-lead() { curl -s -m 5 -o /dev/null -X PUT "http://127.0.0.1:$((P + 1))/api/v1/admin/leader/transfer?member=gate-$1"; }
+recover() { "$Q" recover --force-new-cluster --storage.path "$D/$1" > /dev/null; }
 
-# Waits until the same replicas are ready for some seconds: on a busy machine all of it takes longer.
+end_by() { # SIGNAL EXPECTED_STATUS N...
+  local n status signal=$1 expected=$2; shift 2
+  all_running
+  for n in "$@"; do kill "-$signal" "${PID[$n]}"; done
+  for n in "$@"; do
+    status=0
+    wait "${PID[$n]}" 2> /dev/null || status=$?
+    unset "PID[$n]"
+    [ "$status" = "$expected" ] || fail "gate-$n exited with status $status after SIG$signal"
+  done
+}
+stop() { end_by TERM 0 "$@"; }
+crash() { end_by KILL 137 "$@"; }
+
+has_exited() { ! kill -0 "${PID[$1]}" 2> /dev/null; }
+all_running() { # every replica that was started and not stopped
+  local n
+  for n in "${!PID[@]}"; do if has_exited "$n"; then fail "gate-$n has exited"; fi; done
+}
+# The status of /-/ready, or 000 without a response.
+ready() { curl -s -m 2 -o /dev/null -w '%{http_code}' "$(url "$1")/-/ready" || true; }
+why() { curl -sS -m 12 "$(url "$1")/-/ready"; }
+scrape() { curl -fsS -m 12 "$(url "$1")/metrics"; }
+is_ready() { [ "$(ready "$1")" = 200 ]; }
+responds() { # PATTERN N...: whether the status of /-/ready matches at any of them
+  local n pattern=$1; shift
+  all_running
+  for n in "$@"; do if [[ $(ready "$n") =~ $pattern ]]; then return 0; fi; done
+  return 1
+}
+
+eventually() { # DESCRIPTION COMMAND...
+  local what=$1 deadline=$((SECONDS + PATIENCE)); shift
+  until "$@"; do
+    [ "$SECONDS" -lt "$deadline" ] || fail "timed out waiting for $what"
+    sleep 0.1
+  done
+}
+until_ready() { local n; for n in "$@"; do eventually "gate-$n to be ready" responds 200 "$n"; done; }
+until_waiting() { local n; for n in "$@"; do eventually "gate-$n to wait" responds 503 "$n"; done; }
+until_answering() { local n; for n in "$@"; do eventually "gate-$n to respond" responds '200|503' "$n"; done; }
+until_any_ready() { eventually "one of $* to be ready" responds 200 "$@"; }
+until_refused() { # N: the replica refuses to start
+  local status=0
+  eventually "gate-$1 to exit" has_exited "$1"
+  wait "${PID[$1]}" || status=$?
+  unset "PID[$1]"
+  [ "$status" = 1 ] || fail "gate-$1 exited with status $status, not 1"
+}
+
+try_push() { # N JOB: may be rejected; remembers the job if the push was acknowledged
+  local code
+  code=$(curl -s -m 12 -o /dev/null -w '%{http_code}' --data-binary $'m 1\n' "$(url "$1")/metrics/job/$2" || true)
+  echo "push $2 at gate-$1: $code"
+  if [ "$code" = 200 ]; then acknowledged+=("$2"); fi
+}
+push() { # N JOB: must be acknowledged
+  local before=${#acknowledged[@]}
+  try_push "$@"
+  [ "${#acknowledged[@]}" != "$before" ] || fail "gate-$1 did not acknowledge $2"
+}
+lead() { curl -fsS -m 12 -o /dev/null -X PUT "$(url 1)/api/v1/admin/leader/transfer?member=gate-$1"; }
+
+# Waits until the same replicas have been ready for six seconds.
 until_settled() { # N...
   local n _ now last='' same=0
-  for _ in $(seq 40); do
+  for _ in $(seq "$PATIENCE"); do
+    until_answering "$@"
     now=$(for n in "$@"; do ready "$n"; done)
     if [ "$now" = "$last" ]; then same=$((same + 1)); else same=0; fi
-    [ "$same" = 6 ] && return
+    if [ "$same" = 6 ]; then return; fi
     last=$now
     sleep 1
   done
+  fail "the readiness of $* keeps changing"
 }
 
-# What one replica acknowledged, each that says it is ready shows; and if it should serve, some replica does.
+# Every replica is running, and every ready one shows all acknowledged pushes. With `serving`, at least one
+# accepts a push and is ready.
 one_truth() { # serving|waiting N...
-  local n job shown bad=0 before=${#acknowledged[@]} expect=$1; shift
+  local n job shown checked=0 before expect=$1; shift
+  before=${#acknowledged[@]}
   until_settled "$@"
-  for n in "$@"; do push "$n" "last-$n"; done
-  if [ "$expect" = serving ] && [ "${#acknowledged[@]}" = "$before" ]; then echo "WRONG: no replica takes a push"; bad=1; fi
+  for n in "$@"; do try_push "$n" "last-$n"; done
+  if [ "$expect" = serving ] && [ "${#acknowledged[@]}" = "$before" ]; then fail "no replica accepts a push"; fi
   sleep 1
   for n in "$@"; do
-    if [ "$(ready "$n")" != 200 ]; then echo "gate-$n waits: $(why "$n" | tr '\n' ' ' | cut -c1-600)"; continue; fi
-    shown=$(curl -s -m 12 "http://127.0.0.1:$((P + n))/metrics")
+    until_answering "$n"
+    if ! is_ready "$n"; then echo "gate-$n waits: $(why "$n" | tr '\n' ' ' | cut -c1-600)"; continue; fi
+    shown=$(scrape "$n")
+    checked=$((checked + 1))
     for job in "${acknowledged[@]}"; do
-      grep -q "^m{.*job=\"$job\"" <<< "$shown" && continue
-      echo "WRONG: gate-$n is ready and does not show $job, which was acknowledged"
-      bad=1
+      grep -q "^m{.*job=\"$job\"" <<< "$shown" || fail "gate-$n is ready and does not show $job, which was acknowledged"
     done
   done
-  return $bad
+  if [ "$expect" = serving ] && [ "$checked" = 0 ]; then fail "no replica is ready"; fi
 }
