@@ -1,17 +1,27 @@
 //! `kill -9` during `quorumgate recover`: the folder is what it was, or what it is to become, and the
 //! command can be given again.
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::os::unix::process::ExitStatusExt as _;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::process::{PATIENCE, Server, gate_command};
 use crate::harness::{eventually, say};
+use crate::support::files_below;
 use crate::support::tools::copy_folder;
 
 /// Moments at which it is killed, from its beginning to its end.
 const MOMENTS: u32 = 16;
+const SIGKILL: i32 = 9;
+
+/// The names and sizes of the files in a data directory.
+fn listing(data: &Path) -> BTreeSet<(PathBuf, u64)> {
+    let files = files_below(data).into_iter();
+    files.map(|file| (file.clone(), file.metadata().unwrap().len())).collect()
+}
 
 fn recover(data: &Path) -> Command {
     let mut command = gate_command();
@@ -56,19 +66,31 @@ fn a_recovery_that_is_killed_can_be_repeated() {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     assert_eq!(shown(&whole), before);
 
-    let mut killed = 0;
+    let (mut killed, mut killed_after_writing) = (0, 0);
     for moment in 0..MOMENTS {
         let folder = fresh(&moment.to_string());
         let data = folder.join("data");
+        let untouched = listing(&data);
         let mut child = recover(&data).spawn().unwrap();
         std::thread::sleep(takes * moment / MOMENTS + Duration::from_millis(1));
         child.kill().unwrap();
-        killed += u32::from(!child.wait().unwrap().success());
+        let first = child.wait_with_output().unwrap();
+        if first.status.signal() == Some(SIGKILL) {
+            killed += 1;
+            killed_after_writing += u32::from(listing(&data) != untouched);
+        } else {
+            assert!(first.status.success(), "recover failed before the kill: {first:?}");
+        }
         // Whatever there is of it now, the same command brings it to its end.
         let again = recover(&data).output().unwrap();
         let said = String::from_utf8_lossy(&again.stderr).into_owned();
         assert!(again.status.success(), "killed at {moment} of {MOMENTS}: {said}");
         assert_eq!(shown(&folder), before, "killed at {moment} of {MOMENTS}");
     }
-    say(&format!("recover was killed {killed} times before its end, which takes {takes:?}"));
+    let summary = format!(
+        "{killed} of {MOMENTS} kills hit recover, {killed_after_writing} after it had begun to \
+         write; a full run takes {takes:?}"
+    );
+    assert!(killed_after_writing > 0, "{summary}");
+    say(&summary);
 }
