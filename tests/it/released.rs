@@ -2,23 +2,29 @@
 //!
 //! `tests/data/released/` has what each format's first version wrote, all of whose processes were killed:
 //! the folder of a single replica and a backup of it, the folders of three replicas, and what their
-//! `/metrics` answered before.
+//! `/metrics` and, from format 3 on, `/api/v1/groups` answered before.
+//!
+//! The replicas run on the real clock. The first deadline in the data that has not passed is an expected
+//! push on 2106-12-06, and its groups expire on 2116-12-03, so the recorded responses hold until 2106.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::harness::eventually;
 use crate::harness::process::{PATIENCE, Server, gate_command};
+use crate::support::root;
 
-const FORMATS: &[&str] = &["format-1"];
+const FORMATS: &[&str] = &["format-1", "format-3"];
 
 pub(crate) fn unpacked(format: &str) -> TempDir {
-    let packed = format!("{}/tests/data/released/{format}.tar.gz", env!("CARGO_MANIFEST_DIR"));
+    let compression = if format == "format-1" { "gz" } else { "xz" };
+    let packed = root().join(format!("tests/data/released/{format}.tar.{compression}"));
     let folder = tempfile::tempdir().unwrap();
-    let tar = Command::new("tar").arg("-xzf").arg(packed).current_dir(folder.path()).status();
+    let tar = Command::new("tar").arg("-xf").arg(packed).current_dir(folder.path()).status();
     assert!(tar.unwrap().success());
     folder
 }
@@ -28,11 +34,58 @@ fn lines(metrics: &str) -> BTreeSet<&str> {
     metrics.lines().filter(|line| !line.starts_with("pushgateway_build_info{")).collect()
 }
 
-fn shows(server: &Server, expected: &Path) {
-    let expected = std::fs::read_to_string(expected).unwrap();
+/// Compares the server's responses with `NAME.metrics` and `NAME.groups`, where `recorded` is `NAME`.
+fn shows(server: &Server, format: &str, recorded: &Path) {
+    let read = |extension| std::fs::read_to_string(recorded.with_extension(extension)).unwrap();
+    let expected = read("metrics");
     let metrics = server.send("GET", "/metrics", "").text();
     assert!(lines(&expected).len() > 50);
-    assert_eq!(lines(&metrics), lines(&expected));
+    assert_eq!(lines(&metrics), lines(&expected), "{format}");
+    // The version that wrote format 1 did not have this route.
+    if format != "format-1" {
+        let expected: Value = serde_json::from_str(&read("groups")).unwrap();
+        let groups = server.send("GET", "/api/v1/groups", "");
+        let groups = serde_json::from_slice(&groups.body).unwrap();
+        assert!(expected["data"]["groups"].as_array().unwrap().len() > 50);
+        assert_eq!(changed_field(&expected, &groups), None, "{format}");
+    }
+}
+
+/// The first field of `old` that is missing from `new` or has another value there. New fields are allowed,
+/// new labels are not.
+fn changed_field(old: &Value, new: &Value) -> Option<String> {
+    match (old, new) {
+        (Value::Object(old), Value::Object(new)) => old.iter().find_map(|(name, old)| {
+            let change = match new.get(name) {
+                None => Some(" is missing".to_owned()),
+                Some(new) if name == "labels" && new != old => {
+                    Some(format!(" is {new}, not {old}"))
+                }
+                Some(new) => changed_field(old, new),
+            };
+            change.map(|change| format!(".{name}{change}"))
+        }),
+        (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
+            let mut pairs = old.iter().zip(new).enumerate();
+            pairs.find_map(|(at, (old, new))| Some(format!("[{at}]{}", changed_field(old, new)?)))
+        }
+        _ => (old != new).then(|| format!(" is {new}, not {old}")),
+    }
+}
+
+#[test]
+fn only_new_fields_are_allowed() {
+    let old = json!([{"labels": {"job": "a"}, "series": 1}]);
+    let extended = json!([{"labels": {"job": "a"}, "series": 1, "new": 2}]);
+    assert_eq!(changed_field(&old, &extended), None);
+    for changed in [
+        json!([{"labels": {"job": "a"}, "series": 2}]),
+        json!([{"labels": {"job": "a"}}]),
+        json!([{"labels": {"job": "a", "new": "b"}, "series": 1}]),
+        json!([]),
+    ] {
+        assert!(changed_field(&old, &changed).is_some(), "{changed}");
+    }
 }
 
 fn takes_pushes(server: &Server) {
@@ -46,7 +99,7 @@ fn a_single_replica_goes_on() {
         let folder = unpacked(format);
         let path = format!("--storage.path={}", folder.path().join("one").display());
         let server = Server::gate_bare(folder.path(), &["--web.listen-address=127.0.0.1:0", &path]);
-        shows(&server, &folder.path().join("one.metrics"));
+        shows(&server, format, &folder.path().join("one"));
         takes_pushes(&server);
     }
 }
@@ -60,7 +113,7 @@ fn a_backup_is_restored() {
         assert!(restored.status.success(), "{restored:?}");
         let flags = ["--web.listen-address=127.0.0.1:0", "--storage.path=new"];
         let server = Server::gate_bare(folder.path(), &flags);
-        shows(&server, &folder.path().join("one.metrics"));
+        shows(&server, format, &folder.path().join("one"));
         takes_pushes(&server);
     }
 }
@@ -88,7 +141,7 @@ fn three_replicas_go_on() {
             eventually(PATIENCE, "a replica to be ready", || {
                 (server.send("GET", "/-/ready", "").status == 200).then_some(())
             });
-            shows(server, &folder.path().join("three.metrics"));
+            shows(server, format, &folder.path().join("three"));
         }
         servers.iter().for_each(takes_pushes);
     }
