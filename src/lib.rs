@@ -54,3 +54,8 @@ pub mod service_manager;
 pub fn storage_tolerates_panics() -> bool {
     storage::tolerating_panics()
 }
+
+/// Whether the data directory, or a part of it, was removed: the process is about to exit with that error.
+pub fn storage_is_gone() -> bool {
+    storage::removal_detected()
+}

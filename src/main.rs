@@ -61,6 +61,7 @@ fn begin() -> ExitCode {
     };
     server::start_telemetry(&config.log);
     telemetry::install_panic_hook(quorumgate::storage_tolerates_panics);
+    telemetry::mute_libraries_while(quorumgate::storage_is_gone);
     let begun = quorumgate::trials::begin().map_err(|unknown| {
         tracing::error!(err = unknown, "quorumgate cannot start");
     });

@@ -393,9 +393,10 @@ impl Replica {
             let Ok(running) = replica.running() else { return };
             let (mut voice, mut ticks) = (Voice::default(), tokio::time::interval(TELL_INTERVAL));
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-            while replica.is_at(&running) && !replica.is_stopping() {
-                let failure = replica.inner.failure.borrow().clone();
-                log_troubles(&mut voice, &running, failure.as_deref(), &replica.lobby());
+            // A failure is logged once, when the process exits.
+            let has_failed = || replica.inner.failure.borrow().is_some();
+            while replica.is_at(&running) && !replica.is_stopping() && !has_failed() {
+                log_troubles(&mut voice, &running, &replica.lobby());
                 ticks.tick().await;
             }
         });

@@ -92,10 +92,10 @@ impl Error {
         Error { kind, subject, verb, path: path.to_path_buf(), detail: one_line(detail) }
     }
 
-    /// Whether something written may not be on the disk although the system took it: that ends the
-    /// process.
+    /// Whether something written may not be on the disk although the system took it, because a sync
+    /// failed or its directory is gone: that ends the process.
     pub(crate) fn is_failed_sync(&self) -> bool {
-        self.verb == Verb::Sync
+        self.verb == Verb::Sync || self.kind == Kind::Gone
     }
 
     fn line(&self) -> String {

@@ -14,7 +14,7 @@ use super::identity::{self, Identity};
 use super::notes::{self, Notes};
 use super::slots::Slots;
 use super::witness::{self, Known};
-use super::{fsutil, high_water};
+use super::{fsutil, high_water, removal};
 use crate::trials::{self, Place};
 
 /// Stands in the folder while its content is being moved aside.
@@ -79,15 +79,13 @@ impl Folder {
         &self.path
     }
 
-    /// Fails once the folder, or what says whose it is, was removed or moved away.
+    /// Fails once the directory, or a part that a running replica needs, was removed or moved. The state
+    /// database is not such a part: it is rebuilt.
     pub(crate) fn check_in_place(&self) -> Result<(), Error> {
-        let path = self.path.join("IDENTITY");
-        // What cannot be told may be there.
-        if fs::exists(&path).unwrap_or(true) {
-            return Ok(());
-        }
-        let detail = "it was removed or moved while this process worked there";
-        Err(Error::new(Kind::Gone, Subject::Folder, Verb::Read, &path, detail))
+        let identity = self.path.join("IDENTITY");
+        [self.path.clone(), identity, self.raft_log(), self.high_water(), self.snapshots()]
+            .iter()
+            .try_for_each(|path| removal::check_exists(path))
     }
 
     /// When it was first used.

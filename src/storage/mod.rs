@@ -49,6 +49,7 @@ mod panics;
 #[cfg(test)]
 pub(crate) mod power;
 mod raft_log;
+mod removal;
 mod scratch;
 mod slots;
 mod snapshots;
@@ -68,6 +69,7 @@ pub(crate) use panics::tolerating_panics;
 #[cfg(test)]
 pub(crate) use raft_log::{ByHand, Hands};
 pub(crate) use raft_log::{Damage, Done, LostTail, Options, RaftLog, Record, Recovered};
+pub(crate) use removal::{check_in_place, removal_detected};
 pub(crate) use scratch::{Scratch, drop_scratch, hold_still};
 pub(crate) use snapshots::{
     Encoder, Incoming, Newest, SNAPSHOT_END_BYTES, SnapshotFile, Snapshots, begins_snapshot,

@@ -5,7 +5,7 @@
 //! [`catching`], and the hook asks [`tolerating_panics`] on the thread that panicked.
 
 use std::any::Any;
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -17,7 +17,11 @@ const SLED_THREADS: &str = "sled-";
 
 thread_local! {
     static THREAD: Cell<usize> = const { Cell::new(0) };
+    static CONDITION: RefCell<Option<Condition>> = const { RefCell::new(None) };
 }
+
+/// Decides, at the moment of a panic, whether it is tolerated.
+type Condition = Box<dyn Fn() -> bool>;
 
 /// Whose panics are answered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,6 +49,11 @@ impl Scope {
 /// Whether a panic on the calling thread is expected and answered, so that a panic hook must not
 /// end the process for it.
 pub(crate) fn tolerating_panics() -> bool {
+    // The thread may be panicking in the destructor of a thread-local.
+    let holds = CONDITION.try_with(|condition| condition.borrow().as_ref().is_some_and(|c| c()));
+    if holds == Ok(true) {
+        return true;
+    }
     let others = match std::thread::current().name() {
         None => &RAFT_ENGINE,
         Some(name) if name.starts_with(SLED_THREADS) => &SLED,
@@ -59,8 +68,19 @@ pub(super) fn catching<T>(scope: Scope, work: impl FnOnce() -> T) -> Result<T, S
     catch_unwind(AssertUnwindSafe(work)).map_err(|payload| message(payload.as_ref()))
 }
 
+/// Like [`catching`] for the calling thread, but the hook only tolerates a panic if `condition` holds then.
+pub(super) fn catching_if<T>(
+    condition: impl Fn() -> bool + 'static,
+    work: impl FnOnce() -> T,
+) -> Result<T, String> {
+    let outer = CONDITION.replace(Some(Box::new(condition)));
+    let result = catch_unwind(AssertUnwindSafe(work));
+    CONDITION.set(outer);
+    result.map_err(|payload| message(payload.as_ref()))
+}
+
 /// What a panic said.
-pub(super) fn message(payload: &(dyn Any + Send)) -> String {
+fn message(payload: &(dyn Any + Send)) -> String {
     let text = payload
         .downcast_ref::<&str>()
         .copied()
@@ -101,6 +121,14 @@ mod tests {
         let caught = catching(Scope::Thread, || panic!("page {} is gone", 7));
         assert_eq!(caught, Err::<(), _>("page 7 is gone".to_owned()));
         assert_eq!(THREAD.get(), 0);
+    }
+
+    #[test]
+    fn a_conditional_panic_is_tolerated_only_while_the_condition_holds() {
+        assert_eq!(catching_if(|| true, tolerating_panics), Ok(true));
+        assert_eq!(catching_if(|| false, tolerating_panics), Ok(false));
+        assert_eq!(catching_if(|| true, || panic!("gone")), Err::<(), _>("gone".to_owned()));
+        assert!(!tolerating_panics());
     }
 
     /// Asks on a thread of that name, or of none.

@@ -15,7 +15,7 @@ pub(crate) mod trace;
 pub use audit::{AuditConfig, flush_audit_log};
 pub use build_info::BuildInfo;
 pub(crate) use log::init_with_traces;
-pub use log::{LogConfig, LogFormat, LogLevel, init, settle};
+pub use log::{LogConfig, LogFormat, LogLevel, init, mute_libraries_while, settle};
 pub use metrics::own_families;
 pub(crate) use metrics::{Handler, Metrics, Refusal, StateGauges, Trouble};
 pub use panic::install_panic_hook;

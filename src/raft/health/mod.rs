@@ -36,14 +36,9 @@ pub(super) fn troubles(running: &Running, failure: Option<&str>, lobby: &Lobby) 
 }
 
 /// Logs the conditions of [`troubles`], and their recovery.
-pub(super) fn log_troubles(
-    voice: &mut Voice,
-    running: &Running,
-    failure: Option<&str>,
-    lobby: &Lobby,
-) {
+pub(super) fn log_troubles(voice: &mut Voice, running: &Running, lobby: &Lobby) {
     if !bug(Bug::SilentSigns) {
-        voice.tell(&facts(running, failure, lobby), Instant::now());
+        voice.tell(&facts(running, None, lobby), Instant::now());
     }
 }
 

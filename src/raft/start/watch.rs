@@ -15,6 +15,7 @@ use crate::raft::node::running::Running;
 use crate::raft::replica::Replica;
 use crate::raft::runtime::blocking;
 use crate::raft::types::name_of;
+use crate::storage;
 
 /// How often the folder is looked for.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -46,7 +47,8 @@ async fn until_it_ends(running: &Running) -> Error {
             note_leader(running, leader, term, led_in);
         }
         led_in = leader.map(|_| term).or(led_in);
-        let folder = || blocking::in_place(|| running.folder.check_in_place());
+        let check = || storage::check_in_place(&running.folder, &running.log);
+        let folder = || blocking::in_place(check);
         if let Err(fatal) = state {
             return folder().map_or_else(Error::Storage, |()| Error::Raft(fatal.to_string()));
         }

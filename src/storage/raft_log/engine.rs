@@ -17,7 +17,6 @@
 
 use std::fs;
 use std::io;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -55,14 +54,14 @@ pub(super) struct LogEngine {
     dir: PathBuf,
     /// One past the last entry that a compaction may have moved; 0 if there are none to care about.
     moved_end: AtomicU64,
-    /// An fsync has failed.
+    /// An fsync has failed, or the files are gone.
     broken: AtomicBool,
 }
 
 /// A batch that failed.
 pub(super) struct Failure {
     pub(super) cause: io::Error,
-    /// The engine panicked, as it does when an fsync fails: it must not be asked for anything more.
+    /// An fsync has failed or the files are gone: the engine must not be asked for anything more.
     pub(super) fatal: bool,
 }
 
@@ -196,21 +195,18 @@ impl LogEngine {
     pub(super) fn write(&self, batch: &mut Batch, sync: bool) -> Result<(), Failure> {
         let large = batch.bytes > BUFFER_KEPT_MAX;
         (batch.records, batch.bytes) = (0, 0);
-        let written = self.changing(|| {
-            self.engine.write(&mut batch.items, sync)?;
-            // As bad as a failed fsync: nobody may be told that it is durable.
-            assert!(
-                self.files.is_in_place(),
-                "the storage folder is gone: {} was removed, moved or replaced while this process worked \
-                 there",
-                self.dir.display()
-            );
-            Ok(())
-        });
+        let written = self.changing(|| self.engine.write(&mut batch.items, sync));
         if large {
             batch.items = LogBatch::default();
         }
-        written
+        written?;
+        // As bad as a failed fsync: the batch must not be reported as durable.
+        self.files.check_newest().map_err(|gone| self.give_up(io::Error::other(gone)))
+    }
+
+    /// Fails if a file of the log was removed, moved or replaced.
+    pub(super) fn check_in_place(&self) -> Result<(), Error> {
+        self.files.check_all()
     }
 
     /// Reads and checks one entry. Only for the reader thread.
@@ -259,18 +255,22 @@ impl LogEngine {
         self.broken.load(Ordering::Relaxed)
     }
 
-    /// Runs something that may sync. It does not tolerate panics: that of a failed sync is to end the
-    /// process. Only where nothing ends it is it answered here.
+    /// Runs something that may sync. The panic of a failed sync is to end the process, so it is only
+    /// answered here where no hook does that. raft-engine also panics when it creates a file in a directory
+    /// that is gone: that panic is tolerated and becomes an error.
     fn changing<T>(&self, work: impl FnOnce() -> raft_engine::Result<T>) -> Result<T, Failure> {
-        match catch_unwind(AssertUnwindSafe(work)) {
+        let files = Arc::clone(&self.files);
+        match panics::catching_if(move || files.check_all().is_err(), work) {
             Ok(result) => result.map_err(|e| Failure { cause: to_io(&e), fatal: false }),
-            Err(payload) => {
-                self.broken.store(true, Ordering::Relaxed);
-                let why = panics::message(payload.as_ref());
-                let cause = io::Error::other(format!("the log's engine gave up: {why}"));
-                Err(Failure { cause, fatal: true })
+            Err(why) => {
+                Err(self.give_up(io::Error::other(format!("the log's engine gave up: {why}"))))
             }
         }
+    }
+
+    fn give_up(&self, cause: io::Error) -> Failure {
+        self.broken.store(true, Ordering::Relaxed);
+        Failure { cause, fatal: true }
     }
 
     /// An error about an entry.

@@ -1,6 +1,6 @@
 //! raft-engine's way to its files: the system's, with a look at what is written and synced.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
@@ -10,7 +10,8 @@ use std::sync::{Arc, Mutex};
 
 use raft_engine::env::{DefaultFileSystem, FileSystem, Handle, Permission, WriteExt};
 
-use super::super::{fsutil, lock};
+use super::super::error::Error;
+use super::super::{fsutil, lock, removal};
 use crate::trials::{self, Bug};
 
 type SystemHandle = <DefaultFileSystem as FileSystem>::Handle;
@@ -24,6 +25,8 @@ const APPENDED: &str = "raftlog";
 pub(super) struct Files {
     /// The newest one that entries are appended to, and its name.
     newest: Mutex<Option<(Arc<File>, PathBuf)>>,
+    /// Those that raft-engine has opened and still needs.
+    needed: Mutex<BTreeSet<PathBuf>>,
     /// Those that raft-engine does not need any more, oldest first.
     stale: Mutex<VecDeque<PathBuf>>,
 }
@@ -57,16 +60,32 @@ impl Files {
         if path.extension().is_some_and(|extension| extension == APPENDED) {
             *lock(&self.newest) = Some((Arc::clone(&content), path.clone()));
         }
+        lock(&self.needed).insert(path.clone());
         Ok(LogFile { system: Arc::new(system), content, path, unread: AtomicI32::new(0) })
     }
 
-    /// Whether the file that is written to still has its name. If not, a sync of it succeeds all the same,
-    /// and the next start finds nothing.
-    pub(super) fn is_in_place(&self) -> bool {
-        lock(&self.newest).as_ref().is_none_or(|(file, path)| {
-            // What cannot be told may be there.
-            let has_name = file.metadata().map_or(true, |file| file.nlink() > 0);
-            has_name && fs::exists(path).unwrap_or(true)
+    /// Fails if the path of the file that is appended to no longer leads to that file. A sync of it would
+    /// still succeed, and the next start would not find the entries.
+    pub(super) fn check_newest(&self) -> Result<(), Error> {
+        let Some((file, path)) = lock(&self.newest).clone() else { return Ok(()) };
+        match (file.metadata(), fs::metadata(&path)) {
+            (Ok(open), Ok(named)) if (open.dev(), open.ino()) != (named.dev(), named.ino()) => {
+                Err(removal::report(&path))
+            }
+            (_, Err(e)) if e.kind() == io::ErrorKind::NotFound => Err(removal::report(&path)),
+            // Any other error does not prove that it is gone.
+            _ => Ok(()),
+        }
+    }
+
+    /// Fails if any file that is still needed was removed or moved.
+    pub(super) fn check_all(&self) -> Result<(), Error> {
+        self.check_newest()?;
+        let needed = lock(&self.needed).clone();
+        needed.iter().try_for_each(|path| match removal::check_exists(path) {
+            // Log compaction has deleted it meanwhile.
+            Err(_) if !lock(&self.needed).contains(path) => Ok(()),
+            checked => checked,
         })
     }
 
@@ -103,11 +122,13 @@ impl FileSystem for Files {
     /// Only notes it: raft-engine asks once, holds up others meanwhile, and gives up what follows if it
     /// fails.
     fn delete<P: AsRef<Path>>(&self, path: P) -> io::Result<()> {
+        lock(&self.needed).remove(path.as_ref());
         lock(&self.stale).push_back(path.as_ref().to_path_buf());
         Ok(())
     }
 
     fn rename<P: AsRef<Path>>(&self, from: P, to: P) -> io::Result<()> {
+        lock(&self.needed).remove(from.as_ref());
         fsutil::rename(from.as_ref(), to.as_ref())
     }
 

@@ -198,6 +198,12 @@ impl RaftLog {
         lock(&self.shared.live).reclaim_error.clone()
     }
 
+    /// Fails if a file of the open log was removed, moved or replaced. May block.
+    pub(super) fn check_in_place(&self) -> Result<(), Error> {
+        let reader = lock(&self.reader).clone();
+        reader.map_or(Ok(()), |reader| reader.check_in_place())
+    }
+
     /// Figures for the operator. Looks at the files, so it may block.
     pub(crate) fn stats(&self) -> Result<Stats, Error> {
         let bytes_on_disk =

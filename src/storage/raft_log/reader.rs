@@ -47,6 +47,11 @@ impl Reader {
         self.ask(|answer| Request::Verify { range, answer })
     }
 
+    /// Fails if a file of the log was removed, moved or replaced.
+    pub(super) fn check_in_place(&self) -> Result<(), Error> {
+        self.engine.check_in_place()
+    }
+
     fn ask<T>(&self, request: impl FnOnce(SyncSender<T>) -> Request) -> Result<T, Error> {
         let (answer, answered) = sync_channel(1);
         let sent = self.requests.as_ref().and_then(|r| r.send(request(answer)).ok());

@@ -34,7 +34,7 @@ pub(crate) use self::format::{SNAPSHOT_END_BYTES, begins_snapshot, ends_snapshot
 pub(crate) use self::reader::Items;
 pub(crate) use self::writer::{Encoder, Incoming, SnapshotWriter};
 use super::error::{Error, Kind, Subject, Verb};
-use super::{SECOND_LOOK_AFTER, fsutil};
+use super::{SECOND_LOOK_AFTER, fsutil, removal};
 use crate::clock::UnixNanos;
 use crate::trials::{self, Bug, Place};
 
@@ -146,9 +146,15 @@ impl Snapshots {
         self.dir.join(format!("{index:020}-{term:020}.snapshot"))
     }
 
+    /// A missing directory is fatal; other write errors only postpone the snapshot.
+    fn write_error(&self, path: &Path, cause: &io::Error) -> Error {
+        let gone = removal::check_exists(&self.dir).err();
+        gone.unwrap_or_else(|| Error::io(Subject::Snapshot, Verb::Write, path, cause))
+    }
+
     /// Gives a finished temporary file its name, durably.
     fn publish(&self, temporary: &Path, file: &SnapshotFile) -> Result<(), Error> {
-        let io = |e| Error::io(Subject::Snapshot, Verb::Write, &file.path, &e);
+        let io = |e| self.write_error(&file.path, &e);
         trials::at(Place::SnapshotRenameBefore).map_err(io)?;
         fsutil::rename(temporary, &file.path).map_err(io)?;
         trials::at(Place::SnapshotRenameAfter).map_err(io)?;

@@ -28,7 +28,7 @@ impl Temporary {
         let number = snapshots.next_temporary.fetch_add(1, Ordering::Relaxed);
         let path = snapshots.dir.join(format!("{number}.tmp"));
         let file = File::options().write(true).create(true).truncate(true).open(&path);
-        let file = file.map_err(|e| Error::io(Subject::Snapshot, Verb::Write, &path, &e))?;
+        let file = file.map_err(|e| snapshots.write_error(&path, &e))?;
         Ok(Temporary { file, path, written: 0 })
     }
 

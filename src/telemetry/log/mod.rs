@@ -126,6 +126,18 @@ static SERVED: OnceLock<()> = OnceLock::new();
 /// How long the end of the process waits for who reads its last lines.
 const LAST_LINES: Duration = Duration::from_secs(1);
 
+static MUTE_LIBRARIES: OnceLock<fn() -> bool> = OnceLock::new();
+
+/// Drops the log lines of libraries while `condition` holds. It is for a failure that the process reports
+/// itself, and whose consequences they would log many times.
+pub fn mute_libraries_while(condition: fn() -> bool) {
+    MUTE_LIBRARIES.get_or_init(|| condition);
+}
+
+fn is_muted(target: &str) -> bool {
+    !is_ours(target) && MUTE_LIBRARIES.get().is_some_and(|condition| condition())
+}
+
 /// Starts logging. The first call counts: a process has one log.
 pub fn init(config: &LogConfig) {
     install(config, subscriber(config, || Lines));
@@ -259,9 +271,12 @@ where
         mut writer: Writer<'_>,
         event: &tracing::Event<'_>,
     ) -> fmt::Result {
+        let metadata = event.metadata();
+        if is_muted(metadata.target()) {
+            return Ok(());
+        }
         let mut fields = Fields::default();
         event.record(&mut fields);
-        let metadata = event.metadata();
         let caller = caller(metadata.target(), metadata.file(), metadata.line());
         let level = LogLevel::of(*metadata.level());
         let mut line = Line::new(self.0, Clock::System.now(), level, &caller, &fields.message);
@@ -276,11 +291,14 @@ where
     }
 }
 
+fn is_ours(target: &str) -> bool {
+    target == OUR_TARGET || target.starts_with(concat!(env!("CARGO_CRATE_NAME"), "::"))
+}
+
 /// Where a line comes from: our file, or the module of a library, whose files have endless paths.
 fn caller(target: &str, file: Option<&str>, line: Option<u32>) -> String {
-    let ours = target == OUR_TARGET || target.starts_with(concat!(env!("CARGO_CRATE_NAME"), "::"));
     let place = match file {
-        Some(file) if ours => file.strip_prefix("src/").unwrap_or(file),
+        Some(file) if is_ours(target) => file.strip_prefix("src/").unwrap_or(file),
         _ => target,
     };
     match line {
@@ -320,7 +338,7 @@ impl ::log::Log for LogBridge {
     }
 
     fn log(&self, record: &::log::Record<'_>) {
-        if !self.enabled(record.metadata()) || is_noise(record) {
+        if !self.enabled(record.metadata()) || is_noise(record) || is_muted(record.target()) {
             return;
         }
         if is_torn_end(record) {

@@ -1,29 +1,120 @@
-//! A storage folder that is removed while a replica works there.
+//! The data directory, or a part of it, is removed under a running replica.
 
-use super::FLAGS;
+use std::fs;
+use std::path::Path;
+use std::process::ExitStatus;
+
+use super::load::Book;
+use super::{check, push_some};
+use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::http;
-use crate::harness::process::Server;
+use crate::harness::process::{PATIENCE, Server};
+use crate::support::tools::copy_folder;
+use crate::support::{eventually, files_below};
+
+/// Under load, snapshots are written and the log is compacted all the time.
+const FLAGS: &[&str] = &["--storage.snapshot-entries=5", "--limits.disk-free-bytes=8MiB"];
+
+/// A description, whether the Raft log is affected, and what is done to the data directory.
+type Removal = (&'static str, bool, fn(&Path));
+
+const REMOVALS: &[Removal] = &[
+    ("removed", true, remove),
+    ("renamed", true, rename),
+    ("replaced by a copy", true, |data| {
+        rename(data);
+        eventually(PATIENCE, || copy_folder(&data.with_extension("moved"), data).ok()).unwrap();
+    }),
+    ("without raft-log", true, |data| remove(&data.join("raft-log"))),
+    ("with an empty raft-log", true, |data| {
+        for file in files_below(&data.join("raft-log")) {
+            remove(&file);
+        }
+    }),
+    ("without IDENTITY", false, |data| remove(&data.join("IDENTITY"))),
+    ("without high-water", false, |data| remove(&data.join("high-water"))),
+    ("without snapshots", false, |data| remove(&data.join("snapshots"))),
+];
+
+/// Retries, because the replica may create files meanwhile.
+fn remove(path: &Path) {
+    let attempt = || if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
+    eventually(PATIENCE, || attempt().ok()).unwrap();
+}
+
+fn rename(data: &Path) {
+    fs::rename(data, data.with_extension("moved")).unwrap();
+}
+
+fn exits_with_one_error(server: &mut Server, case: &str) {
+    let status = server.wait();
+    assert_one_error(status, &server.stderr(), case);
+}
+
+fn assert_one_error(status: ExitStatus, log: &str, case: &str) {
+    assert_eq!(status.code(), Some(1), "{case}: {status}\n{log}");
+    let mut errors: Vec<_> = log.lines().filter(|line| line.contains("level=error")).collect();
+    if case == "removed" {
+        // Removing a tree is not atomic: for a moment, only the state database may be missing.
+        errors.retain(|line| !line.contains("the state database failed"));
+    }
+    assert_eq!(errors.len(), 1, "{case}:\n{log}");
+    assert!(errors[0].contains("the storage folder is gone: "), "{case}: {}", errors[0]);
+}
 
 #[test]
-fn a_removed_folder_ends_the_process_before_it_acknowledges_anything() {
-    for removed in ["data", "data/IDENTITY"] {
+fn an_idle_replica_exits_with_one_error() {
+    for (case, _, removal) in REMOVALS {
         let folder = tempfile::tempdir().unwrap();
         let mut server = Server::gate_in(folder.path(), FLAGS);
-        assert_eq!(server.send("PUT", "/metrics/job/before", "a 1\n").status, 200);
-        let path = folder.path().join(removed);
-        if path.is_dir() {
-            std::fs::remove_dir_all(path).unwrap();
-            let push = http::request("PUT", "/metrics/job/after", &[], b"a 1\n");
-            let answer = http::exchange(server.addr(), &push);
-            assert!(!answer.is_ok_and(|answer| answer.status == 200), "acknowledged");
-        } else {
-            std::fs::remove_file(path).unwrap();
-        }
-        let status = server.wait();
-        let said = server.stderr();
-        assert!(!status.success(), "{said}");
-        let errors: Vec<_> = said.lines().filter(|line| line.contains("level=error")).collect();
-        assert_eq!(errors.len(), 1, "{said}");
-        assert!(errors[0].contains("the storage folder is gone: "), "{}", errors[0]);
+        removal(&folder.path().join("data"));
+        exits_with_one_error(&mut server, case);
     }
+}
+
+#[test]
+fn a_busy_replica_exits_with_one_error_and_acknowledges_nothing_without_its_log() {
+    for (case, affects_log, removal) in REMOVALS {
+        let folder = tempfile::tempdir().unwrap();
+        let mut server = Server::gate_in(folder.path(), FLAGS);
+        let load = push_some(&server, Book::default(), 10);
+        removal(&folder.path().join("data"));
+        if *affects_log {
+            let push = http::request("PUT", "/metrics/job/after", &[], b"a 1\n");
+            let response = http::exchange(server.addr(), &push);
+            assert!(!response.is_ok_and(|response| response.status == 200), "{case}: acknowledged");
+        }
+        exits_with_one_error(&mut server, case);
+        load.finish();
+    }
+}
+
+#[test]
+fn a_cluster_member_exits_with_one_error_and_the_others_continue() {
+    for (case, pick) in
+        [("leader", Cluster::leader as fn(&_) -> _), ("follower", Cluster::follower)]
+    {
+        let mut cluster = Cluster::of(THREE, FLAGS);
+        let member = pick(&cluster);
+        let other = THREE.iter().find(|name| **name != member).unwrap();
+        let load = push_some(cluster.server(other), Book::default(), 10);
+        rename(&cluster.disk(member));
+        let (status, log) = cluster.until_stopped(member);
+        assert_one_error(status, &log, case);
+        cluster.push(other, "job/after", "a 1\n");
+        check(cluster.server(other), &load.finish());
+    }
+}
+
+/// The snapshots and the log hold everything that it does.
+#[test]
+fn a_replica_keeps_serving_without_its_state_database() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut server = Server::gate_in(folder.path(), FLAGS);
+    let load = push_some(&server, Book::default(), 10);
+    remove(&folder.path().join("data/state"));
+    server.until_said("the state database failed");
+    let book = push_some(&server, load.finish(), 10).finish();
+    server.kill();
+    check(&Server::gate_in(folder.path(), FLAGS), &book);
 }

@@ -1,0 +1,35 @@
+//! Noticing that the data directory, or a part of it, was removed under a running replica.
+
+use std::fs;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::error::{Error, Kind, Subject, Verb};
+use super::{Folder, RaftLog};
+
+static DETECTED: AtomicBool = AtomicBool::new(false);
+
+/// Whether something was found missing, and no [`check_in_place`] has passed since.
+pub(crate) fn removal_detected() -> bool {
+    DETECTED.load(Ordering::Relaxed)
+}
+
+/// Fails if anything that a running replica needs was removed, moved or replaced. May block.
+pub(crate) fn check_in_place(folder: &Folder, log: &RaftLog) -> Result<(), Error> {
+    folder.check_in_place()?;
+    log.check_in_place()?;
+    DETECTED.store(false, Ordering::Relaxed);
+    Ok(())
+}
+
+/// Fails if `path` does not exist. Any other error does not prove that it is gone, and is ignored.
+pub(super) fn check_exists(path: &Path) -> Result<(), Error> {
+    if fs::exists(path).unwrap_or(true) { Ok(()) } else { Err(report(path)) }
+}
+
+/// Records that `path` is gone, and returns the error for it.
+pub(super) fn report(path: &Path) -> Error {
+    DETECTED.store(true, Ordering::Relaxed);
+    let detail = "it was removed, moved or replaced while this process worked there";
+    Error::new(Kind::Gone, Subject::Folder, Verb::Read, path, detail)
+}
