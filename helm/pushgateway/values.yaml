@@ -353,6 +353,13 @@ readiness:
     timeoutSeconds: 5
     failureThreshold: 2
 
+# Keeps surviving replicas in the Service while the cluster has no quorum, so that scrapes continue.
+# README.md describes the trade-offs.
+staleReads:
+  enabled: false
+  # How long after the last contact with a leader a replica serves scrapes; at most 24h.
+  maxStaleness: 1h
+
 serviceAccount:
   create: true
   name: ""

@@ -204,10 +204,7 @@ async fn dispatch(
         }
         Route::Group(group) => push::push(edge, call, body, group).await,
         Route::Healthy => Ok(lifecycle::probed(call, lifecycle::healthy(&edge.replica.health()))),
-        Route::Ready => {
-            let ready = lifecycle::ready(&edge.replica.health(), call.query());
-            Ok(lifecycle::probed(call, ready))
-        }
+        Route::Ready => Ok(lifecycle::probed(call, lifecycle::readiness(edge, call.query()))),
         Route::Quit => Ok(lifecycle::quit(edge, call)),
         Route::QuitHelp => Ok(lifecycle::quit_help()),
         Route::StatusPage => Box::pin(status_page::status_page(edge, call)).await,

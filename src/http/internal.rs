@@ -73,7 +73,7 @@ async fn answer(edge: &Edge, request: Request<Incoming>) -> Reply {
     if is("/-/healthy") {
         lifecycle::healthy(&edge.replica.health())
     } else if is("/-/ready") {
-        lifecycle::ready(&edge.replica.health(), head.uri.query())
+        lifecycle::readiness(edge, head.uri.query())
     } else if is("/-/metrics") {
         scrape::own_metrics(edge, &head).await.unwrap_or_else(|error| error.reply())
     } else {

@@ -12,13 +12,14 @@ import monitoring
 import objects
 import scaling
 import security
+import stale_reads
 import tools
 import validity
 from registry import CHECKS, Action, Break
 from rendering import Chart, Wrong, helm
 
 # Each registers its checks.
-MODULES = (validity, community, manual, scaling, access, objects, tools, security, monitoring)
+MODULES = (validity, community, manual, scaling, access, objects, tools, security, monitoring, stale_reads)
 
 
 def problem(action: Callable[[], None]) -> str:

@@ -47,6 +47,18 @@ subPath: {{ . }}
 {{- end }}
 {{- end }}
 
+{{- define "pushgateway.readinessProbe" -}}
+{{- $probe := deepCopy .Values.readiness.probe }}
+{{- if (.Values.staleReads).enabled }}
+{{- $path := ($probe.httpGet).path | default "" }}
+{{- if or (not (contains "/-/ready" $path)) $probe.tcpSocket $probe.exec $probe.grpc }}
+{{- fail "\n\nstaleReads: the readiness probe must be an httpGet of /-/ready. Remove your readiness.probe, or set staleReads.enabled to false.\n" }}
+{{- end }}
+{{- $_ := set $probe.httpGet "path" (printf "%s%sconsistency=stale" $path (contains "?" $path | ternary "&" "?")) }}
+{{- end }}
+{{- include "pushgateway.probe" (dict "root" . "probe" $probe) }}
+{{- end }}
+
 {{- define "pushgateway.affinity" -}}
 {{- $kind := default "soft" .Values.podAntiAffinity }}
 {{- $term := dict

@@ -82,6 +82,10 @@ cluster.tls.allowed-name: {{ quote . }}
 - --audit.required
 {{- end }}
 {{- end }}
+{{- if (.Values.staleReads).enabled }}
+- --read.consistency=stale
+- --read.max-staleness={{ .Values.staleReads.maxStaleness | default "1h" }}
+{{- end }}
 {{- with (.Values.ttl).default }}
 - --ttl.default={{ . }}
 {{- end }}

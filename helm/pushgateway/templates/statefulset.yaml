@@ -109,7 +109,7 @@ spec:
           {{- end }}
           {{- if .Values.readiness.enabled }}
           readinessProbe:
-            {{- include "pushgateway.probe" (dict "root" . "probe" .Values.readiness.probe) | nindent 12 }}
+            {{- include "pushgateway.readinessProbe" . | nindent 12 }}
           {{- end }}
           {{- with .Values.lifecycle }}
           lifecycle:

@@ -7,7 +7,9 @@ use http::{Method, StatusCode};
 
 use crate::http::answer::reply::{self, Reply};
 use crate::http::edge::{Call, Edge};
-use crate::raft::{Check, Health};
+use crate::http::request::consistency::consistency;
+use crate::http::router::url;
+use crate::raft::{Check, Consistency, Health};
 
 /// Whether the process is alive and its storage works.
 pub(crate) fn healthy(health: &Health) -> Reply {
@@ -17,8 +19,23 @@ pub(crate) fn healthy(health: &Health) -> Reply {
     }
 }
 
-/// Whether this replica can take requests. `?verbose` lists every check.
-pub(crate) fn ready(health: &Health, query: Option<&str>) -> Reply {
+/// Whether this replica can take requests, or with `?consistency=stale` at least stale reads.
+///
+/// `--read.consistency` has no effect here: a probe must opt in.
+pub(crate) fn readiness(edge: &Edge, query: Option<&str>) -> Reply {
+    let opts_in = url::query_pairs(query.unwrap_or_default())
+        .into_iter()
+        .any(|(name, value)| name == "consistency" && value == "stale");
+    let health = match opts_in.then(|| consistency(query, &edge.options)) {
+        Some(Ok(Consistency::Stale(max))) => edge.replica.health_for_stale_reads(max),
+        Some(Err(error)) => return error.reply(),
+        Some(Ok(Consistency::Linearizable)) | None => edge.replica.health(),
+    };
+    ready(&health, query)
+}
+
+/// The response to a readiness probe. `?verbose` lists every check.
+fn ready(health: &Health, query: Option<&str>) -> Reply {
     let verbose = query.is_some_and(|query| {
         query.split('&').any(|part| part.split('=').next() == Some("verbose"))
     });

@@ -6,6 +6,7 @@
 
 pub(super) mod members;
 pub(super) mod ready;
+mod stale;
 pub(super) mod trouble;
 pub(super) mod voice;
 

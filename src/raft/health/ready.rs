@@ -33,7 +33,7 @@ pub(crate) struct Health {
     pub(crate) ready: Vec<Check>,
 }
 
-fn check(name: &'static str, result: Result<String, String>) -> Check {
+pub(super) fn check(name: &'static str, result: Result<String, String>) -> Check {
     let ok = result.is_ok();
     Check { name, ok, detail: result.unwrap_or_else(|detail| detail) }
 }

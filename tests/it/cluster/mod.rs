@@ -18,6 +18,7 @@ mod rolling;
 mod signs;
 mod slow_link;
 mod slow_names;
+mod stale_readiness;
 mod status;
 mod survivor;
 mod vip;

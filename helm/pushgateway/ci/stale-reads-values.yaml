@@ -1,0 +1,6 @@
+# Scrapes continue without a quorum.
+staleReads:
+  enabled: true
+  maxStaleness: 30m
+serviceMonitor:
+  enabled: true
