@@ -94,7 +94,7 @@ impl Error {
 
     /// Whether something written may not be on the disk although the system took it, because a sync
     /// failed or its directory is gone: that ends the process.
-    pub(crate) fn is_failed_sync(&self) -> bool {
+    pub(crate) fn is_fatal(&self) -> bool {
         self.verb == Verb::Sync || self.kind == Kind::Gone
     }
 

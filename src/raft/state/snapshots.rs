@@ -87,7 +87,7 @@ impl Snapshots {
     /// that and comes back.
     pub(super) fn put_off(&self, err: io::Error) -> io::Result<Snapshot> {
         let cause = err.get_ref().and_then(|err| err.downcast_ref::<storage::Error>());
-        if cause.is_some_and(storage::Error::is_failed_sync) {
+        if cause.is_some_and(storage::Error::is_fatal) {
             return Err(err);
         }
         tracing::error!(
