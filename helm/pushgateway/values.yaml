@@ -85,6 +85,8 @@ cleanup:
   enabled: false
   schedule: "0 2 * * *"
   olderThan: 7d
+  # Keeps groups that have their own TTL, such as `never`, or an expected push.
+  keepScheduled: true
   match: '{job=~".+"}'
 
 # What a first replica is made of, if its volume is new: a backup, or what a Pushgateway has stored.

@@ -118,3 +118,15 @@ def restored(chart: Chart) -> None:
     chart.refuses({"restore": claim}, "Set replicaCount to 1")
     expect(chart.renders({"restore": None}), "it cannot be taken back with restore=null")
     chart.refuses({"replicaCount": 1, "restore": {"file": "metrics"}}, "Set restore.existingClaim")
+
+
+@check(
+    "the clean-up keeps scheduled groups unless it is told not to",
+    ("templates/cleanup.yaml", 'dig "keepScheduled" true', 'dig "keepScheduled" false'),
+)
+def keeps_scheduled(chart: Chart) -> None:
+    # None stands for the values of a release that was installed before there was such a value.
+    for keep, wanted in ((True, True), (None, True), (False, False)):
+        values: Values = {"cleanup": {"enabled": True, "keepScheduled": keep}}
+        arguments = tools(chart.render(values))["CronJob"]["spec"]["containers"][0]["args"]
+        expect(("--keep-scheduled" in arguments) == wanted, f"{values}: {arguments}")

@@ -55,6 +55,7 @@ spec:
             - 7d
             - --endpoint
             - http://pushgateway-0.pushgateway-headless:9091,http://pushgateway-1.pushgateway-headless:9091,http://pushgateway-2.pushgateway-headless:9091
+            - --keep-scheduled
             resources:
               limits:
                 cpu: 200m

@@ -1,6 +1,9 @@
 {{- $cleanup := .Values.cleanup | default dict }}
 {{- if $cleanup.enabled }}
 {{- $args := list "group" "delete" $cleanup.match "--older-than" $cleanup.olderThan "--endpoint" (include "pushgateway.endpoints" .) }}
+{{- if dig "keepScheduled" true $cleanup }}
+{{- $args = append $args "--keep-scheduled" }}
+{{- end }}
 {{- /* The name of a CronJob may have 52 characters. */}}
 {{- $name := printf "%s-cleanup" (include "pushgateway.fullname" . | trunc 44 | trimSuffix "-") }}
 apiVersion: batch/v1
