@@ -51,6 +51,8 @@ pub(in crate::raft) fn of(
     leaves: Option<&'static str>,
     lobby: &Lobby,
 ) -> Health {
+    // Read before the facts, so that a silence that is too long always has its finding.
+    let silence = running.leaderless_for();
     let facts = facts(running, failure.as_deref(), lobby);
     let found = diagnose(&facts, LEADERLESS_MAX);
     let told = |troubles: &[Trouble]| {
@@ -70,7 +72,7 @@ pub(in crate::raft) fn of(
     let mut ready = vec![
         check("raft", healthy.clone().map(|()| "running".to_owned())),
         check("member", member(running, told(&[Trouble::Removed, Trouble::NoCluster]))),
-        check("leader", leader(running, &found)),
+        check("leader", leader(running, silence, &found)),
         check("caught-up", apart.map_or_else(|| caught_up(running), Err)),
         check("disk", disk),
     ];
@@ -101,9 +103,12 @@ fn member(running: &Running, trouble: Option<String>) -> Result<String, String> 
     }
 }
 
-fn leader(running: &Running, found: &[Finding]) -> Result<String, String> {
+fn leader(
+    running: &Running,
+    silence: Option<Duration>,
+    found: &[Finding],
+) -> Result<String, String> {
     let metrics = running.metrics();
-    let silence = running.leaderless_for();
     let is_silent = silence.is_none_or(|silence| silence > LEADERLESS_MAX);
     // A leader that can commit nothing in its term does not know what else is committed.
     let is_old = running.staleness().is_none_or(|age| age > BEHIND_MAX);
