@@ -298,9 +298,10 @@ pub(super) static VERBS: &[Verb] = &[
         help: "Push to the cluster all groups that another gateway has stored. SOURCE is the storage \
                folder of a stopped replica, a file of `ctl snapshot save`, or the persistence file of \
                a Pushgateway; it stays as it is. A group that the cluster has already is skipped. \
+               Groups keep their TTL and expected interval, both of which count from the import. \
                push_time_seconds becomes the time of the import, and push_failure_time_seconds \
-               begins at 0. A push that finds no quorum is repeated for --timeout. Exit code 3 when \
-               some groups were refused; the others are there.",
+               begins at 0. Temporary errors are retried for --timeout. Exit code 3 when some groups \
+               were refused; the others are there.",
         examples: &[
             "ctl group import /var/lib/quorumgate --endpoint http://gate-1:9091",
             "ctl group import backup.snapshot --dry-run",

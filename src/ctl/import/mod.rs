@@ -34,6 +34,8 @@ const AT_ONCE: usize = 16;
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Fate {
     Taken,
+    /// In a dry run: it would be taken, in the place of a group that the cluster has.
+    Replaces,
     Skipped(&'static str),
     Refused(String),
     /// It cannot be imported before the cluster's upgrade has ended.
@@ -73,15 +75,19 @@ async fn bring(
 ) -> Result<(), String> {
     let mut missing = Missing::new(items.iter().map(|item| Arc::clone(&item.series)));
     let utf8_names = flags.is_on("push.enable-utf8-names");
+    let mut can_look = true;
     for block in items.chunks_mut(BLOCK) {
         if !asked.replace {
             missing.look(asked, flags).await.map_err(|failure| failure.to_string())?;
+        } else if asked.dry_run && can_look {
+            // Replacing needs no permission to read, so its plan does not either.
+            can_look = missing.look(asked, flags).await.is_ok();
         }
         for item in &mut *block {
-            let is_there = !asked.replace && !missing.has(&item.series);
-            item.fate = decided(item.group, is_there, utf8_names);
+            let is_there = !missing.has(&item.series);
+            item.fate = decided(item.group, is_there && !asked.replace, utf8_names);
             if item.fate.is_none() && asked.dry_run {
-                item.fate = Some(Fate::Taken);
+                item.fate = Some(if is_there { Fate::Replaces } else { Fate::Taken });
             }
         }
         let rest = RefCell::new(block.iter_mut().filter(|item| item.fate.is_none()));
@@ -120,7 +126,7 @@ fn report(
     let count = |is: fn(&Fate) -> bool| {
         items.iter().filter(|item| item.fate.as_ref().is_some_and(is)).count()
     };
-    let taken = count(|fate| *fate == Fate::Taken);
+    let taken = count(|fate| matches!(fate, Fate::Taken | Fate::Replaces));
     let skipped = count(|fate| matches!(fate, Fate::Skipped(_)));
     let refused = count(|fate| matches!(fate, Fate::Refused(_)));
     let left = items.len() - taken - skipped - refused;
@@ -164,6 +170,7 @@ fn report(
 fn shown<'a>(fate: &'a Fate, taken: &'a str) -> (&'a str, &'a str) {
     match fate {
         Fate::Taken => (taken, ""),
+        Fate::Replaces => (taken, "it replaces the group that the cluster has"),
         Fate::Skipped(why) => ("skipped", why),
         Fate::Refused(why) => ("refused", why),
         Fate::Postponed(why) => ("left", why),

@@ -232,7 +232,8 @@ mod tests {
         assert_eq!(reply.headers()["content-type"], "text/plain; charset=utf-8");
         assert_eq!(reply.headers()["x-content-type-options"], "nosniff");
         let retry_after = reply.headers().get("retry-after").map(|value| value.to_str().unwrap());
-        assert_eq!(retry_after, (status == 503).then_some("1"), "{error:?}");
+        let is_temporary = status == 503 || text.starts_with("disk nearly full");
+        assert_eq!(retry_after, is_temporary.then_some("1"), "{error:?}");
         assert_eq!(error.refusal().is_none(), status == 400 || status == 500, "{error:?}");
         assert_eq!(reply::testing::body(reply), format!("{text}\n"));
     }

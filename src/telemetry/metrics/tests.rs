@@ -10,6 +10,8 @@ fn state() -> StateGauges {
         jobs: [("a".to_owned(), JobFigures::default())].into(),
         snapshot_age: Some(Duration::from_millis(1500)),
         snapshot_last_bytes: Some(99),
+        log_format: Some(4),
+        downgrade_window_left: Some(Duration::ZERO),
         staleness: Some(Duration::from_millis(50)),
         disk_free_bytes: Some(1 << 40),
         state_db_up: true,

@@ -8,7 +8,7 @@ use std::sync::{Arc, Once};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::{counts, import, url};
+use super::{counts, import, results, url};
 use crate::ctl::{ctl, done_json, json};
 use crate::harness::http;
 use crate::harness::process::Server;
@@ -116,6 +116,8 @@ fn a_group_has_the_expiry_settings_of_its_source_and_no_others() {
         let url = url(&target);
         assert_eq!(counts(&done_json(&import(&source, &url))), [1, 3, 0, 0]);
         assert_eq!(settings("ia"), json!([null, null, false]));
+        let plan = done_json(&[&import(&source, &url)[..], &["--replace", "--dry-run"]].concat());
+        assert!(results(&plan, "ib")[0].1.contains("replaces"), "{plan}");
         done_json(&[&import(&source, &url)[..], &["--replace"]].concat());
         assert_eq!(settings("ib"), json!([null, null, false]));
         assert_eq!(settings("ic"), json!(["never", null, false]));
