@@ -180,6 +180,8 @@ pub const SELECTION_STEPS_MAX: usize = 10_000_000;
 pub const SELECTION_TIME_MAX: Duration = Duration::from_secs(3);
 /// Steps at worst for the groups that are created between that trial and the deletion.
 pub const SELECTION_UNTRIED_STEPS_MAX: usize = 100_000_000;
+/// Bytes of the names of jobs that a deletion in log format 3 leaves out, counted once for each selector.
+pub const SELECTION_EXCEPTED_BYTES_MAX: usize = 128 * KIB;
 /// Bytes of the states that a regular expression remembers while it matches.
 pub const EXPRESSION_CACHE_BYTES: usize = 2 * MIB;
 /// Bytes of one regular expression when it is compiled.

@@ -60,7 +60,7 @@ impl GroupStore {
                 Outcome::Applied
             }
             Change::DeleteSelected(selection) => self.delete_selected(*id, selection, |_| false),
-            Change::DeleteGroups(deletion) => self.delete_groups(*id, deletion),
+            Change::DeleteGroups(deletion) => self.delete_groups(*id, terms.at, deletion),
             Change::Upgrade | Change::AnnounceHashKey(_) => Outcome::Applied,
             Change::Expire { until, most } => self.expire(terms.at, *until, *most),
         }

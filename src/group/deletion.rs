@@ -74,8 +74,15 @@ impl Deletion {
 }
 
 impl GroupStore {
-    pub(super) fn delete_groups(&mut self, id: RequestId, deletion: &Deletion) -> Outcome {
-        let untried = self.groups.iter().filter(|it| it.created_at() > deletion.tried_until);
+    pub(super) fn delete_groups(
+        &mut self,
+        id: RequestId,
+        now: UnixNanos,
+        deletion: &Deletion,
+    ) -> Outcome {
+        // A group from the future was dated by a wrong clock, before the trial.
+        let is_untried = |at| deletion.tried_until < at && at <= now;
+        let untried = self.groups.iter().filter(|it| is_untried(it.created_at()));
         let bytes: u64 = untried.map(|it| deletion.selection.bytes_read(it.key()) as u64).sum();
         if bytes > deletion.untried_bytes_max {
             return Outcome::OverLimit(

@@ -45,9 +45,7 @@ impl Expression {
         if hir.properties().look_set().contains_word_unicode() {
             return Err(r"write the boundary of a word as (?-u:\b)".to_owned());
         }
-        let whole =
-            Hir::concat(vec![Hir::look(Look::Start), bracketed(&hir), Hir::look(Look::End)]);
-        let spelt_out = whole.to_string();
+        let spelt_out = spell_out(&hir);
         let fits = |bytes| nfa(&spelt_out, bytes, EXPRESSION_DEPTH_MAX).is_some();
         if !fits(EXPRESSION_SMALL_BYTES) {
             allowance.take_large()?;
@@ -57,6 +55,12 @@ impl Expression {
         }
         let longest = hir.properties().maximum_len().unwrap_or(usize::MAX);
         Ok(Expression { spelt_out, states: states(&hir), longest })
+    }
+
+    /// Matches exactly these texts, in one step for each byte.
+    pub(super) fn any_of<'a>(texts: impl Iterator<Item = &'a str>) -> Expression {
+        let hir = Hir::alternation(texts.map(|text| Hir::literal(text.as_bytes())).collect());
+        Expression { spelt_out: spell_out(&hir), states: 1, longest: usize::MAX }
     }
 
     /// `None`: no version would have written it.
@@ -120,15 +124,26 @@ fn states(hir: &Hir) -> usize {
     }
 }
 
-/// Puts a repeated repetition in parentheses, or `(?:a+)?` would be printed as `a+?`. All other groups are
-/// dropped: replicas of format 3 compile them as captures.
+/// Anchored at both ends, and without captures, for which replicas of format 3 would need much memory.
+fn spell_out(hir: &Hir) -> String {
+    let whole = Hir::concat(vec![Hir::look(Look::Start), bracketed(hir), Hir::look(Look::End)]);
+    // No literal is mistaken for a group: its parenthesis would be escaped, and so would its question mark.
+    whole.to_string().replace("(?P<repeated>", "(?:")
+}
+
+/// Drops all groups, and puts a repeated repetition into one named `repeated`: without parentheses,
+/// `(?:a+)?` would be printed as `a+?`.
 fn bracketed(hir: &Hir) -> Hir {
     let all = |parts: &[Hir]| parts.iter().map(bracketed).collect();
     match hir.kind() {
         HirKind::Repetition(repetition) => {
             let mut sub = bracketed(&repetition.sub);
             if matches!(sub.kind(), HirKind::Repetition(_)) {
-                sub = Hir::capture(Capture { index: 1, name: None, sub: Box::new(sub) });
+                sub = Hir::capture(Capture {
+                    index: 1,
+                    name: Some("repeated".into()),
+                    sub: Box::new(sub),
+                });
             }
             Hir::repetition(Repetition { sub: Box::new(sub), ..*repetition })
         }

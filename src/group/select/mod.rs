@@ -10,11 +10,13 @@ mod parse;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::ops::Deref;
 
 use crate::clock::UnixNanos;
 use crate::group::key::{GroupingKey, JOB};
 use crate::group::stored::Group;
+use crate::limits::{SELECTION_EXCEPTED_BYTES_MAX, SELECTION_EXPRESSIONS_MAX};
 use crate::pb::v1;
 use expression::Expression;
 
@@ -115,17 +117,24 @@ impl Selection {
         matchers.filter_map(|matcher| Some((matcher.expression()?, matcher.value_in(key))))
     }
 
-    /// The same selection without the groups of these jobs.
-    pub(crate) fn except_jobs<'a>(mut self, jobs: impl Iterator<Item = &'a str>) -> Selection {
-        if self.selectors.is_empty() {
-            self.selectors.push(Selector(Vec::new()));
+    /// The same selection without the groups of these jobs; `None`: it would be too large.
+    pub(crate) fn except_jobs(&self, jobs: &BTreeSet<&str>) -> Option<Selection> {
+        let mut selection = self.clone();
+        if jobs.is_empty() {
+            return Some(selection);
         }
-        for job in jobs {
-            let value = Value::Exact(job.to_owned());
-            let matcher = Matcher { label: JOB.to_owned(), negated: true, value };
-            self.selectors.iter_mut().for_each(|selector| selector.0.push(matcher.clone()));
+        if selection.selectors.is_empty() {
+            selection.selectors.push(Selector(Vec::new()));
         }
-        self
+        let (copies, bytes) =
+            (selection.selectors.len(), jobs.iter().map(|job| job.len() + 1).sum::<usize>());
+        if copies > SELECTION_EXPRESSIONS_MAX || copies * bytes > SELECTION_EXCEPTED_BYTES_MAX {
+            return None;
+        }
+        let value = Value::Like(Expression::any_of(jobs.iter().copied()));
+        let matcher = Matcher { label: JOB.to_owned(), negated: true, value };
+        selection.selectors.iter_mut().for_each(|selector| selector.0.push(matcher.clone()));
+        Some(selection)
     }
 
     pub(super) fn to_pb(&self) -> v1::Selection {

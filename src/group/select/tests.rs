@@ -84,6 +84,30 @@ fn selectors_take_bounded_memory_whether_they_are_taken_or_not() {
     }
 }
 
+#[test]
+fn the_log_gets_no_capture_groups() {
+    let expression =
+        Expression::new(r"(a(.+)?)+|\(\?P<repeated>", &mut allowance::Allowance::default())
+            .unwrap();
+    let hir = regex_syntax::parse(expression.spelt_out()).unwrap();
+    assert_eq!(hir.properties().explicit_captures_len(), 0, "{}", expression.spelt_out());
+    assert!(expression.compile().matches("(?P<repeated>"));
+}
+
+#[test]
+fn thousands_of_jobs_can_be_left_out_but_not_of_many_selectors() {
+    let names: Vec<_> = (0..5000).map(|n| format!("monthly.report-{n}")).collect();
+    let jobs = names.iter().map(String::as_str).collect();
+    let except = Selection::default().except_jobs(&jobs).unwrap();
+    let (read, memory) = crate::peak::measured(|| Selection::from_pb(except.to_pb()).unwrap());
+    assert!(memory.most < 32 << 20, "{memory:?}");
+    let matches = |job| read.selectors[0].matches(&key(job));
+    let found = ["monthly.report-42", "monthly.report-42x", "monthly-report-42"].map(matches);
+    assert_eq!(found, [false, true, true]);
+    let many = Selection { selectors: Selector::parse_all(&["a='b'"; 2]).unwrap(), before: None };
+    assert_eq!(many.except_jobs(&jobs), None);
+}
+
 proptest! {
     #[test]
     fn a_value_is_selected_as_it_is_shown(value in any::<Vec<char>>()) {

@@ -147,3 +147,15 @@ fn an_entry_is_expensive_by_what_it_touches() {
         assert_eq!(fixture.store.is_expensive(&entry([change.clone()])), expected, "{change:?}");
     }
 }
+
+#[test]
+fn groups_that_a_wrong_clock_has_dated_ahead_count_as_tried() {
+    let mut store = GroupStore::new(HASH_KEY);
+    let ahead = entry([put(&format!("j/v={}", "ab".repeat(50_000)), "m 1\n")]);
+    store.apply(1, &ahead);
+    let terms = Terms { at: UnixNanos(SECOND), ..ahead.terms };
+    store.apply(2, &Batch { terms, mutations: Vec::new() });
+    let deletion = Deletion::new(selection(r#"v=~"c[ab]{0,9000}""#), &store.view());
+    let mutations = vec![Mutation { id: id(3), change: Change::DeleteGroups(deletion.into()) }];
+    assert_eq!(store.apply(3, &Batch { terms, mutations }), [Outcome::Applied]);
+}

@@ -90,7 +90,7 @@ impl Model {
                 self.delete(&it.selection, |key, Deadlines { ttl, expected, .. }| {
                     it.keep_jobs.contains(key.job())
                         || it.keep_scheduled && (ttl.is_some() || expected.is_some())
-                })
+                });
             }
             Change::Import(import) => return self.import(batch, import),
             Change::Upgrade | Change::AnnounceHashKey(_) => {}

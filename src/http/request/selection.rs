@@ -117,8 +117,9 @@ impl Wanted {
         let jobs: BTreeSet<_> = kept.iter().map(|group| group.key().job()).collect();
         let unscheduled = groups.len();
         // Format 3 can leave out whole jobs only. A group that gets a schedule meanwhile is not old then.
-        if format == BatchFormat::V3 && self.older_than.is_some_and(|age| !age.is_zero()) {
-            deletion = Deletion::new(deletion.selection.except_jobs(jobs.into_iter()), view);
+        let by_job = format == BatchFormat::V3 && self.older_than.is_some_and(|age| !age.is_zero());
+        if let Some(selection) = by_job.then(|| deletion.selection.except_jobs(&jobs)).flatten() {
+            deletion = Deletion::new(selection, view);
             groups = find(view, &deletion.selection)?;
         } else {
             deletion.keep_scheduled = true;

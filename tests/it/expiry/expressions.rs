@@ -35,7 +35,7 @@ fn expressions_select_what_prometheus_selects() {
     let values_of = |labels: &Value| labels["v"].as_str().map(str::to_owned);
     let expressions = r"[a-z--]+ [a&&b]+ [a~~b]+ [a-z--b]+ [[a]] [[a]b] []a]+ [^]a]+ [\w-.]+ [\w--a]+ [a\-]+ [-a]
         [a-] [:a] [[:alpha:]-]+ [[:^alpha:]] [\d\W]+ [^\W] [\x2d-\x{2e}] [\055] [^^] \w+ \d a\sb \S+ \D (?i)\w (?i)[^k]
-        a{2,\x203} a{,2} a{01} a{2} a{1,} a{1,2}? \<a\> a\b.* a\B.* a\b{start} \Qa.b\E \Qa{,2} \Qa\E+ \141 \pL
+        a{2,\x203} a{,2} a{01} a{2} a{1,} a{1,2}? \<a\> a\b.* a\B.* a\b{start} \Qa.b\E \Qa{,2}\E \Qa\E+ \141 \pL
         \p{^L} \P{^Nd} [\pN-] (?P<n>a)b (?U)a+ (?:a+)? a| .*\z";
     for expression in expressions.split_whitespace().map(|it| it.replace(r"\x20", " ")) {
         let selector = format!("{{v=~`{expression}`}}");
