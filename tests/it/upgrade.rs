@@ -5,8 +5,8 @@ use tempfile::TempDir;
 
 use crate::ctl::{done, fails};
 use crate::harness::cluster::{Cluster, THREE};
-use crate::harness::eventually;
 use crate::harness::process::{PATIENCE, Server};
+use crate::harness::{eventually, faketime};
 use crate::released::unpacked;
 
 const TTL: (&str, &str) = ("X-Pushgateway-TTL", "1h");
@@ -40,7 +40,7 @@ fn a_new_cluster_uses_the_newest_format_although_a_member_is_down_at_its_first_p
         cluster.start(name);
     }
     cluster.until_ready(&["g1", "g2"]);
-    cluster.push("g1", "first", "m 1\n");
+    cluster.push("g1", "job/first", "m 1\n");
     let pushed = cluster.server("g2").send_with("PUT", "/metrics/job/j", &[TTL]);
     assert_eq!(pushed.status, 200, "{}", pushed.text());
     assert_eq!(upgrade(cluster.server("g1"))["log_format"], 4);
@@ -110,12 +110,21 @@ fn in_a_cluster_the_window_has_one_end_and_a_silent_member_costs_no_feature() {
     assert_eq!(cluster.server("g2").send_with("PUT", "/metrics/job/j", &[TTL]).status, 200);
     let endpoint = format!("--endpoint=http://{}", cluster.server("g2").addr());
     let error = fails(1, &["upgrade", "finish", &endpoint]);
-    assert!(error.contains("g1 has not reported its version"), "{error}");
+    assert!(error.contains("g1 does not respond"), "{error}");
 
     cluster.start("g1");
     for name in THREE {
         assert_eq!(window_end(cluster.server(name)), end, "{name}");
         assert_eq!(upgrade(cluster.server(name))["log_format"], 3);
+    }
+    cluster.kill("g3");
+    eventually(PATIENCE, "g3 to be missed", || {
+        (upgrade(cluster.server("g2"))["state"] == "waiting_for_member").then_some(())
+    });
+    assert!(fails(1, &["upgrade", "finish", &endpoint]).contains("g3 does not respond"));
+    cluster.start("g3");
+    for name in THREE {
+        window_end(cluster.server(name));
     }
     done(&["upgrade", "finish", &endpoint]);
     for name in THREE {
@@ -124,4 +133,18 @@ fn in_a_cluster_the_window_has_one_end_and_a_silent_member_costs_no_feature() {
         });
     }
     cluster.agree(THREE);
+}
+
+#[test]
+fn a_clock_that_is_behind_at_the_upgrade_does_not_date_the_window_before_the_data() {
+    let Some(library) = faketime() else { return };
+    let home = unpacked("format-3");
+    std::fs::rename(home.path().join("one"), home.path().join("data")).unwrap();
+    let variables = [
+        ("LD_PRELOAD", library.to_str().unwrap()),
+        ("FAKETIME", "@2020-01-01 00:00:00"),
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
+    ];
+    let end = window_end(&Server::gate_with(home.path(), &[], &variables));
+    assert!(end.starts_with("2026-"), "{end}");
 }

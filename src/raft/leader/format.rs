@@ -40,7 +40,7 @@ pub(in crate::raft) struct Formats {
     time: AgreedTime,
     pub(in crate::raft) window: Window,
     /// Whether the cluster was created with the newest format, so that there is no version to roll back to.
-    began_with_newest: bool,
+    pub(in crate::raft) began_with_newest: bool,
     warned: Seldom,
 }
 
@@ -59,7 +59,7 @@ pub(crate) enum UpgradePhase {
     Finished,
     /// This member runs an older version.
     OlderMember(String),
-    /// This member has not reported its version.
+    /// This member does not respond; it may be down for a rollback.
     SilentMember(String),
     /// The downgrade window: its end and the time left, once all members have reported their upgrade.
     Window(Option<(UnixNanos, Duration)>),
@@ -72,14 +72,14 @@ impl UpgradePhase {
             UpgradePhase::Finished => return None,
             UpgradePhase::OlderMember(name) => format!("the member {name} runs an older version"),
             UpgradePhase::SilentMember(name) => {
-                format!("the member {name} has not reported its version")
+                format!("the member {name} does not respond, so its version is unknown")
             }
             UpgradePhase::Window(end) => {
                 let left = end.map(|(_, left)| Duration::from_secs(left.as_secs() + 1));
                 let left = left.map(|left| format!(" for {} more", period::show(left)));
                 format!(
-                    "the downgrade window (--storage.downgrade-window) is open{}; `quorumgate ctl \
-                     upgrade finish` ends it",
+                    "the downgrade window is open{}; `quorumgate ctl upgrade finish` or \
+                     --storage.downgrade-window=0 ends it",
                     left.unwrap_or_default()
                 )
             }
@@ -108,7 +108,7 @@ impl Choice {
     }
 }
 
-/// Another member, and the newest format that it has reported.
+/// Another member, and the newest format that it supports, as far as that is known.
 struct Peer {
     id: u64,
     name: String,
@@ -194,14 +194,14 @@ impl Formats {
             (Some(older), ..) => UpgradePhase::OlderMember(older.name.clone()),
             (None, _, None) if self.began_with_newest => return finished,
             (None, Some(silent), _) => UpgradePhase::SilentMember(silent.name.clone()),
-            (None, None, None) => return finished,
-            (None, None, Some(_)) => match self.window.phase(peers.iter().map(|peer| peer.id)) {
+            (None, None, _) => match self.window.phase(peers.iter().map(|peer| peer.id)) {
                 UpgradePhase::Finished => return finished,
                 open => open,
             },
         };
         // Every member has to read what is written already, whether or not it responds.
-        let format = written.unwrap_or_else(|| lowest(peers.iter().map(|peer| peer.format)));
+        let known = || lowest(peers.iter().map(|peer| peer.format)).min(BatchFormat::V3);
+        let format = written.unwrap_or_else(known);
         UpgradeStatus { format, phase }
     }
 
@@ -221,7 +221,9 @@ impl Formats {
             .map(|(id, it)| Peer {
                 id: *id,
                 name: it.name.clone(),
-                format: watch.batch_format_max(*id),
+                format: watch.batch_format_max(*id).filter(|format| {
+                    *format < BatchFormat::NEWEST.number() || watch.report(*id).is_ok()
+                }),
             })
             .collect()
     }

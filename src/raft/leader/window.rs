@@ -20,28 +20,49 @@ use crate::raft::runtime::seldom::Seldom;
 use crate::raft::types::convert;
 use crate::storage::{Folder, Identity, Upgraded};
 
+const NOT_STORED: &str = "cannot store the start of the downgrade window";
+
 /// What a data directory holds about the window when Raft starts.
 pub(in crate::raft) struct Stored {
     upgraded: Option<Upgraded>,
     /// Whether it has no log yet, so that no older version has used it.
     is_blank: bool,
+    /// The term that this start leads to at least, and the time of the last entry that was loaded.
+    term: u64,
+    last_entry_at: UnixNanos,
     folder: Arc<Folder>,
     identity: Identity,
 }
 
 impl Stored {
     /// A rollback voids the record. A member of a cluster that runs an older version drops it from the
-    /// file; a standalone replica leaves the file alone, and is noticed by its election.
+    /// file. A standalone replica leaves the file alone, and is noticed by its election: so each start of
+    /// this version records the term of its own election beforehand.
     pub(in crate::raft) fn read(recovered: &Recovered) -> Result<Stored, Error> {
         let Recovered { folder, identity, log, machine, .. } = recovered;
         let vote = log.vote().and_then(|bytes| convert::decode_vote(&bytes).ok());
-        let term = vote.map_or(0, |vote| vote.leader_id.term);
+        let last_term = vote.map_or(0, |vote| vote.leader_id.term);
         let is_alone = machine.last_applied().membership.nodes().count() == 1;
-        let upgraded = folder.notes(identity)?.upgraded.filter(|upgraded| {
-            upgraded.format == BatchFormat::NEWEST.number() && (!is_alone || upgraded.term >= term)
-        });
-        let (folder, identity) = (Arc::clone(folder), identity.clone());
-        Ok(Stored { upgraded, is_blank: !recovered.initialized(), folder, identity })
+        let is_valid = |it: &Upgraded| {
+            let is_open = machine.newest_format() < Some(BatchFormat::NEWEST);
+            let was_rolled_back = is_alone && it.term < last_term;
+            is_open && it.format == BatchFormat::NEWEST.number() && !was_rolled_back
+        };
+        let (term, upgraded) = (last_term + 1, folder.notes(identity)?.upgraded.filter(is_valid));
+        let upgraded = upgraded.map(|upgraded| Upgraded { term, ..upgraded });
+        if upgraded.is_some()
+            && let Err(err) = folder.change_notes(identity, |notes| notes.upgraded = upgraded)
+        {
+            tracing::warn!(err = %err, "{NOT_STORED}");
+        }
+        Ok(Stored {
+            upgraded,
+            is_blank: !recovered.initialized(),
+            term,
+            last_entry_at: machine.view().last_at(),
+            folder: Arc::clone(folder),
+            identity: identity.clone(),
+        })
     }
 }
 
@@ -91,7 +112,7 @@ impl Window {
         match blocking::aside(write).await {
             Ok(Ok(())) => self.lock().upgraded = Some(upgraded),
             Ok(Err(err)) if self.warned.is_due("store") => {
-                tracing::warn!(err = %err, "cannot store the start of the downgrade window");
+                tracing::warn!(err = %err, "{NOT_STORED}");
             }
             _ => {}
         }
@@ -100,15 +121,17 @@ impl Window {
     fn record(&self) -> Option<Upgraded> {
         let (format, watch) = (BatchFormat::NEWEST.number(), &self.time.watch);
         let term = self.time.raft.metrics().borrow_watched().current_term;
+        let Stored { is_blank, term: first_term, last_entry_at, .. } = *self.lock();
         // A replica that joins during the window does not extend it.
         let joined = || {
-            let joins = self.lock().is_blank && !watch.knows_of_format_below(format);
+            let joins = is_blank && !watch.knows_of_format_below(format);
             joins.then(|| watch.latest_upgrade()).flatten()
         };
         let at = self.upgraded_at().or_else(|| {
-            let now = self.time.stamp()?;
-            Some(joined().unwrap_or(now))
+            // Not before the last entry: a clock that is behind must not shorten the window.
+            let (_, now) = self.time.medians()?;
+            Some(joined().unwrap_or_else(|| now.max(last_entry_at)))
         });
-        Some(Upgraded { format, at_nanos: at?.0, term })
+        Some(Upgraded { format, at_nanos: at?.0, term: term.max(first_term) })
     }
 }

@@ -117,37 +117,49 @@ async fn raft_on(
     Ok((raft, tail, followers))
 }
 
+/// What writes to the log of this Raft. It starts to watch the other members.
+fn committer_on(
+    recovered: &Recovered,
+    options: &Options,
+    raft: &Raft,
+    peers: &Arc<Peers>,
+    stored: window::Stored,
+) -> Committer {
+    let Recovered { identity, machine, folder, .. } = recovered;
+    let (me, clock) = (identity.node, options.clock.clone());
+    let watch = Arc::new(Watch::start(raft.clone(), me, peers, folder, machine, clock.clone()));
+    let time = AgreedTime { raft: raft.clone(), me, watch, clock };
+    let window = Window::new(options.downgrade_window, &time, stored);
+    Committer {
+        raft: raft.clone(),
+        leader: LeaderView::new(raft.clone(), me, Arc::clone(peers)),
+        formats: Arc::new(Formats::new(machine, &time, window, identity.cluster)),
+        machine: Arc::clone(machine),
+        time,
+        limits: options.limits.clone(),
+        disk_space: Arc::new(DiskSpace::new(options.limits.disk_free_bytes)),
+        metrics: options.metrics.clone(),
+        log_access: RwLock::default(),
+        lacks_time_since: Mutex::default(),
+    }
+}
+
 impl Running {
     pub(in crate::raft) async fn start(
         recovered: Recovered,
         options: Options,
         incarnation: u64,
     ) -> Result<Running, Error> {
-        let Options { transport, timing, voters, clean_up, limits, clock, metrics, .. } = options;
+        let Options { timing, voters, clean_up, .. } = options;
         let (me, cluster) = (recovered.identity.node, recovered.identity.cluster);
-        let peers = Arc::new(Peers::new(transport, cluster, me, incarnation));
+        let peers = Arc::new(Peers::new(Arc::clone(&options.transport), cluster, me, incarnation));
         let stored = blocking::in_place(|| window::Stored::read(&recovered))?;
         let (raft, tail, followers) = raft_on(&recovered, timing, &peers).await?;
+        let committer = Arc::new(committer_on(&recovered, &options, &raft, &peers, stored));
         let Recovered { identity, machine, log, meter, snapshots, writer, folder } = recovered;
 
-        let disk_space = Arc::new(DiskSpace::new(limits.disk_free_bytes));
-        let leader = LeaderView::new(raft.clone(), me, Arc::clone(&peers));
-        let watch =
-            Arc::new(Watch::start(raft.clone(), me, &peers, &folder, &machine, clock.clone()));
-        let time = AgreedTime { raft: raft.clone(), me, watch: Arc::clone(&watch), clock };
-        let window = Window::new(options.downgrade_window, &time, stored);
-        let committer = Arc::new(Committer {
-            raft: raft.clone(),
-            leader: leader.clone(),
-            formats: Arc::new(Formats::new(&machine, &time, window, cluster)),
-            machine: Arc::clone(&machine),
-            time,
-            limits,
-            disk_space: Arc::clone(&disk_space),
-            metrics,
-            log_access: RwLock::default(),
-            lacks_time_since: Mutex::default(),
-        });
+        let (leader, watch) = (committer.leader.clone(), Arc::clone(&committer.time.watch));
+        let disk_space = Arc::clone(&committer.disk_space);
         let proposer = Proposer::start(Arc::clone(&committer));
         let transfer = Transfer::new(raft.clone(), me, Arc::clone(&watch));
         let members = Members::new(

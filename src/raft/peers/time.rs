@@ -33,16 +33,20 @@ impl AgreedTime {
         *clocks.get(clocks.len().checked_sub(1)? / 2)?
     }
 
-    /// The time for a log entry: this replica's clock if a quorum confirms it, and in doubt the later one.
-    /// `None`: too few were heard.
-    pub(in crate::raft) fn stamp(&self) -> Option<UnixNanos> {
+    /// The earliest and the latest time that can be the agreed one; `None`: too few were heard. They differ
+    /// only where an even number of clocks is split. A time close to this replica's counts as that.
+    pub(in crate::raft) fn medians(&self) -> Option<(UnixNanos, UnixNanos)> {
         let own = self.clock.now();
-        let mut clocks = self.clocks(own, |(_, latest)| latest);
-        let quorum = clocks.len() / 2 + 1;
-        clocks.retain(Option::is_some);
-        clocks.sort_unstable();
-        let median = clocks.get(clocks.len() / 2)?.filter(|_| clocks.len() >= quorum)?;
-        Some(if distance(median, own) > CLOSE { median } else { own })
+        let clocks = self.clocks(own, |(_, latest)| latest);
+        let mut known: Vec<_> = clocks.iter().flatten().copied().collect();
+        if known.len() <= clocks.len() / 2 {
+            return None;
+        }
+        known.sort_unstable();
+        let median = |at: usize| {
+            known.get(at).map(|time| if distance(*time, own) > CLOSE { *time } else { own })
+        };
+        median((known.len() - 1) / 2).zip(median(known.len() / 2))
     }
 
     /// One for each voter.

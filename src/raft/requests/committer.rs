@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::clock::UnixNanos;
 use crate::group::{BatchFormat, Mutation, StateLimits, Terms, encode_batch, encode_mutation};
-use crate::limits::Limits;
+use crate::limits::{CLOCK_BEHIND_MAX, Limits};
 use crate::pb::v1;
 use crate::raft::error::Unavailable;
 use crate::raft::leader::format::{Choice, Formats};
@@ -104,19 +104,24 @@ impl Committer {
 
     /// What the entry for these changes is stamped with; `None`: the agreed time is not known yet.
     fn terms(&self, format: BatchFormat, waiting: &[Waiting]) -> Option<Terms> {
-        let at = self.now(waiting)?;
+        let (early, late) = self.now(waiting)?;
+        // Where clocks are split, one that is behind the last entry is wrong. Else the earlier one dates the
+        // push and the later one its deadlines, so that neither an alert comes late nor an expiry early.
+        let is_behind = || self.machine.view().last_at().since(early) > CLOCK_BEHIND_MAX;
+        let at = if early == late || is_behind() { late } else { early };
+        let agreed_at = Some(late).filter(|late| *late != at && format >= BatchFormat::V3);
         let Limits { groups, series, state_bytes, .. } = self.limits;
         let limits =
             StateLimits { groups: groups as u64, series: series as u64, bytes: state_bytes };
         let hash_key = self.machine.next_hash_key(format);
-        Some(Terms { format, hash_key, at, agreed_at: None, limits })
+        Some(Terms { format, hash_key, at, agreed_at, limits })
     }
 
-    /// The agreed time. Just after a start or a step of the clock it is unknown, and changes wait for it.
+    /// See [`AgreedTime::medians`]. Just after a start or a step of the clock it is unknown, and changes wait for it.
     /// If it stays unknown, those that set or renew no deadline get this replica's time.
-    fn now(&self, waiting: &[Waiting]) -> Option<UnixNanos> {
+    fn now(&self, waiting: &[Waiting]) -> Option<(UnixNanos, UnixNanos)> {
         let mut since = self.lacks_time_since.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(agreed) = self.time.stamp() {
+        if let Some(agreed) = self.time.medians() {
             *since = None;
             return Some(agreed);
         }
@@ -127,7 +132,8 @@ impl Committer {
         // Versions before format 3 report no time.
         let waits_in_vain = self.machine.newest_format() < Some(BatchFormat::V3)
             && self.time.watch.knows_of_format_below(BatchFormat::V3.number());
-        (waits_in_vain || (has_waited && !sets_deadlines)).then(|| self.time.clock.now())
+        let own = self.time.clock.now();
+        (waits_in_vain || (has_waited && !sets_deadlines)).then_some((own, own))
     }
 
     fn not_yet(&self, count: usize) -> Attempt {

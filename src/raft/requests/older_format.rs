@@ -27,10 +27,6 @@ pub(super) fn fit(
     let needed = match change {
         _ if change.format() <= format => format,
         Change::Import(import) if matches!(leader, Leader::Here(_)) => import.to_push().format(),
-        Change::Import(import) if import.replace && import.to_push().format() <= format => {
-            *change = import.to_push();
-            format
-        }
         Change::DeleteGroups(deletion) if format >= BatchFormat::V3 && !deletion.keeps_any() => {
             *change = Change::DeleteSelected(deletion.selection.clone());
             format

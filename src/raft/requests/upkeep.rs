@@ -29,7 +29,7 @@ pub(in crate::raft) fn start(committer: Arc<Committer>, proposer: Proposer) -> A
             }
             sleep(INTERVAL).await;
         };
-        while machine.newest_format().is_none() {
+        while machine.newest_format().is_none() && committer.formats.began_with_newest {
             sleep(INTERVAL).await;
         }
         if machine.newest_format() != Some(BatchFormat::NEWEST) {

@@ -1,6 +1,6 @@
 //! Expensive entries hold up neither readers nor, where that can be avoided, pushes.
 
-use std::sync::mpsc::channel;
+use std::sync::mpsc::sync_channel;
 
 use bytes::Bytes;
 use openraft::EntryPayload;
@@ -39,7 +39,7 @@ fn readers_get_the_state_before_an_expensive_entry_until_it_is_applied() {
     let before = machine.digest();
     let mut wipe = batch(3, Change::Wipe);
     wipe.terms = Terms { hash_key: Some([8; 16]), ..wipe.terms };
-    let ((has_begun, begun), (release, released)) = (channel(), channel::<()>());
+    let ((has_begun, begun), (release, released)) = (sync_channel(1), sync_channel::<()>(1));
     std::thread::scope(|scope| {
         // The entry needs what this thread holds, so it lasts until the test releases it.
         scope.spawn(move || {

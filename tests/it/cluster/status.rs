@@ -93,6 +93,7 @@ fn the_status_tells_of_every_member_also_of_a_learner_that_cannot_keep_up() {
             "members",
             "replica",
             "term",
+            "upgrade",
             "voters_wanted",
         ];
         assert_eq!(told, expected, "{status}");

@@ -61,3 +61,26 @@ fn one_wrong_clock_makes_no_group_old_for_the_api_or_the_web_ui() {
     }
     assert_eq!(stored(server), "first fresh");
 }
+
+#[test]
+fn with_one_voter_down_a_wrong_clock_of_either_other_one_dates_no_push() {
+    let Some(mut cluster) = with_settable_clocks() else { return };
+    let leader = cluster.leader();
+    let [follower, down] =
+        [1, 2].map(|n| *THREE.iter().filter(|it| **it != leader).nth(n - 1).unwrap());
+    cluster.kill(down);
+    let server = cluster.server(leader);
+    let pushed_at = |job: &str| {
+        push(server, job, &[]);
+        let series = format!("push_time_seconds{{instance=\"\",job=\"{job}\"}}");
+        server.send("GET", "/metrics", "").metric(&series).unwrap()
+    };
+    let first = pushed_at("first");
+    // Each step of the leader's clock makes it forget the clock of the voter that is down.
+    for (own, other) in [("-8d", "+0"), ("+0", "+8d")] {
+        set_clock(&cluster, follower, other);
+        set_clock(&cluster, leader, own);
+        let later = pushed_at("later") - first;
+        assert!((0.0..3600.0).contains(&later), "{own}, {other}: {later}");
+    }
+}
