@@ -14,10 +14,12 @@ fn the_endpoint_variable_names_the_cluster_unless_the_flag_does() {
     }
     let shell = Keyring::new();
     // First, and without a password: a binary that ignores the variable fails before it connects.
-    shell.refuses("QUORUMGATE_ENDPOINT=, ctl status --user me", "ENDPOINT contains no URL");
+    shell.refuses("QUORUMGATE_ENDPOINT=, ctl status --user me", "ENDPOINT: it contains no URL");
     let delete = r#"ctl group delete {job="j"}"#;
     let error = shell.run(&format!("QUORUMGATE_ENDPOINT=me:hunter2@{named} {delete}")).unwrap_err();
     assert!(error.contains("QUORUMGATE_ENDPOINT") && !error.contains("hunter2"), "{error}");
+    // As from a variable that is not set.
+    shell.refuses(&format!("QUORUMGATE_ENDPOINT={named} {delete} --endpoint="), "no URL");
     assert_eq!(groups(), [true, true]);
 
     shell.run(&format!("QUORUMGATE_ENDPOINT={named} {delete} --endpoint {other}")).unwrap();
