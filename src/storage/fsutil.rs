@@ -23,7 +23,10 @@ pub(crate) fn synced(path: &Path, sync: impl FnOnce() -> io::Result<()>) -> io::
 pub(crate) fn forget_cached(path: &Path) -> io::Result<()> {
     let file = File::open(path)?;
     synced(path, || file.sync_data())?;
-    Ok(rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed)?)
+    // macOS has no such call.
+    #[cfg(target_os = "linux")]
+    rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed)?;
+    Ok(())
 }
 
 /// Tells simulated disks that a part of a file, or all of a new one, is about to be overwritten; `old`
