@@ -2,39 +2,45 @@
 
 CARGO ?= cargo
 export CARGO_TERM_COLOR ?= auto
-# What is to be run for long, is measured and is broken on purpose.
+# What is shipped and measured.
 RELEASE := --release --features jemalloc
-# Tests that need root are named by everybody's run, and made by root's.
-AS_ROOT := $(if $(filter 0,$(shell id -u)),--include-ignored)
+# Optimised too, and built in less than half the time: for trying it out, and for tests under load.
+QUICK := --profile quick --features jemalloc
+QUICK_BIN := $(abspath $(or $(CARGO_TARGET_DIR),target))/quick/quorumgate
 PYTHON := PYTHONPATH=tests/support $(or $(CARGO_TARGET_DIR),target)/test-deps/python/bin/python -B
 # Unlike `cargo build`, this has nothing left to compile after `make test`.
 BUILD_FOR_TESTS := $(CARGO) test --quiet --test it --no-run
 
 .PHONY: help
 help: ## list the recipes
-	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/\1\t\2/p' $(MAKEFILE_LIST) | expand -t 16
+	@awk -F ':.*## ' '/^[a-z-]*:.*## / { printf "%-16s%s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: run
 run: ## build and serve on :9091, data in ./data
-	$(CARGO) run $(RELEASE) --
+	$(CARGO) run $(QUICK) --
 
 .PHONY: cluster
 cluster: ## build and serve three replicas on :9091, :9092 and :9093, data in ./data/cluster
-	$(CARGO) build $(RELEASE)
+	$(CARGO) build $(QUICK)
 	scripts/cluster
 
 .PHONY: drill
 drill: ## kill the leader of three replicas on this machine ten times; the page is target/drill.html
-	$(CARGO) build $(RELEASE)
-	target/release/quorumgate drill --local 3 --rounds 10 --html target/drill.html $(DRILL_ARGS)
+	$(CARGO) build $(QUICK)
+	$(QUICK_BIN) drill --local 3 --rounds 10 --html target/drill.html $(DRILL_ARGS)
 
 .PHONY: test-deps
-test-deps: ## fetch what the tests need, as they do by themselves
+test-deps: ## fetch what test-all and the other suites need; as root it installs system packages
 	scripts/install-test-deps
 
 .PHONY: test
-test: test-deps ## run all tests
-	$(CARGO) test -- $(AS_ROOT)
+test: ## run the core tests: a few minutes, no root, no network, nothing installed
+	@scripts/test core
+
+.PHONY: test-all
+test-all: test-deps ## run the tests that `make test` leaves out, with an optimised binary
+	$(CARGO) test --quiet $(QUICK) --test jepsen-like --no-run
+	@QUORUMGATE_BIN=$(or $(QUORUMGATE_BIN),$(QUICK_BIN)) scripts/test rest
 
 .PHONY: package-test
 package-test: ## install the program as from elsewhere, by the packaged crate and by the repository
@@ -63,7 +69,7 @@ bench-page: test-deps ## measure the web page with 100,000 groups
 
 .PHONY: jepsen-short
 jepsen-short: test-deps ## break it for four minutes: the most productive faults (as root)
-	$(CARGO) test --quiet $(RELEASE) --test jepsen-like -- short
+	$(CARGO) test --quiet $(QUICK) --test jepsen-like -- short
 
 .PHONY: jepsen
 jepsen: ## break it with every fault on its own, then by crashes at places in the code: 40 minutes
@@ -157,7 +163,7 @@ verify: ## everything that a change must pass; writes nothing
 	$(CARGO) fmt --check
 	$(CARGO) clippy --quiet --all-targets -- -D warnings
 	$(CARGO) clippy --quiet --all-targets --features jemalloc,trials -- -D warnings
-	$(MAKE) --no-print-directory lint-scripts test
+	$(MAKE) --no-print-directory lint-scripts test test-all
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --quiet --no-deps --document-private-items
 
 .PHONY: deny

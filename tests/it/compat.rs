@@ -278,7 +278,7 @@ fn write_recorded(path: &std::path::Path, text: &str, recorded: &[(usize, String
 fn run_section(area: &str, section: &Section, record: Record, report: &mut Report) {
     let only = std::env::var("COMPAT_ONLY").unwrap_or_default();
     let flags: Vec<&str> = section.flags.iter().map(String::as_str).collect();
-    let reference = Original::find().is_none_or(|o| o.is_reference());
+    let reference = Original::reference().is_some();
     assert!(
         reference || record != Record::Original,
         "only answers of {} are recorded",

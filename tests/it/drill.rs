@@ -12,7 +12,7 @@ use tempfile::TempDir;
 
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::process::{Server, gate_command};
-use crate::harness::{eventually, http, process::PATIENCE, say};
+use crate::harness::{eventually, http, process::PATIENCE};
 use crate::support::process::signal;
 
 /// A slow machine takes long over everything; what counts is that nothing is lost.
@@ -140,7 +140,7 @@ fn what_takes_root_is_drilled_or_said_to_be_skipped() {
         };
         match (of_fault("rounds"), of_fault("skipped")) {
             (Some(round), None) => assert_ne!(round["leader_before"], round["leader_after"]),
-            (None, Some(skipped)) => say(&format!("SKIPPED: {fault}: {}", skipped["why"])),
+            (None, Some(skipped)) => crate::harness::skip(&format!("{fault}: {}", skipped["why"])),
             other => panic!("{fault}: {other:?}"),
         }
     }

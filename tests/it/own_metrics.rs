@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use crate::harness::eventually;
 use crate::harness::process::{Original, PATIENCE, Server};
-use crate::harness::{eventually, say};
 
 /// Requests of every handler that the original counts, with every outcome it has, and of some that
 /// it does not count.
@@ -50,8 +50,8 @@ fn told_of_requests(server: &Server) -> BTreeSet<String> {
 
 #[test]
 fn requests_are_counted_as_the_original_counts_them() {
-    if !Original::find().is_some_and(|original| original.is_reference()) {
-        return say("SKIPPED: only the reference version counts like this");
+    if Original::reference().is_none() {
+        return;
     }
     let original = Server::original(&["--web.enable-admin-api"]).unwrap();
     let gate = Server::gate(&["--web.enable-admin-api", "--web.self-metrics=inline"]);

@@ -21,10 +21,9 @@ use crate::support::root;
 const FORMATS: &[&str] = &["format-1", "format-3"];
 
 pub(crate) fn unpacked(format: &str) -> TempDir {
-    let compression = if format == "format-1" { "gz" } else { "xz" };
-    let packed = root().join(format!("tests/data/released/{format}.tar.{compression}"));
+    let packed = root().join(format!("tests/data/released/{format}.tar.gz"));
     let folder = tempfile::tempdir().unwrap();
-    let tar = Command::new("tar").arg("-xf").arg(packed).current_dir(folder.path()).status();
+    let tar = Command::new("tar").arg("-xzf").arg(packed).current_dir(folder.path()).status();
     assert!(tar.unwrap().success());
     folder
 }

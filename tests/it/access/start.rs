@@ -78,7 +78,7 @@ pub(super) fn assert_refused(site: &Site, file: &str, part: &str) -> String {
 }
 
 fn assert_original_says(site: &Site, part: &str) {
-    if let Some(original) = Original::find().filter(Original::is_reference) {
+    if let Some(original) = Original::reference() {
         let any_port = ([127, 0, 0, 1], 0).into();
         Run::start(original.command(any_port, &[&site.flag("web")])).until_said(part);
     }

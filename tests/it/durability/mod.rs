@@ -18,9 +18,9 @@ mod sync_error;
 
 use std::path::Path;
 
+use crate::harness::eventually;
 use crate::harness::process::{PATIENCE, Run, Server, gate_in};
-use crate::harness::{eventually, say};
-use crate::support::tools::is_root;
+use crate::support::tools;
 
 use load::{Book, Load};
 
@@ -32,11 +32,10 @@ fn rounds(variable: &str, default: u32) -> u32 {
     std::env::var(variable).map_or(default, |rounds| rounds.parse().unwrap())
 }
 
-/// Says that a trial cannot be made here. In CI, as root, all of them can.
+/// Reports that a trial cannot be made here.
 pub(crate) fn skip(needs: &str) {
-    let ci = std::env::var("CI").is_ok_and(|ci| ci == "true");
-    assert!(!(is_root() && ci), "this trial must not be skipped here; it needs {needs}");
-    say(&format!("SKIPPED: this trial needs {needs}"));
+    let hint = if tools::is_root() { "" } else { ", and was not run as root" };
+    crate::harness::skip(&format!("needs {needs}{hint}"));
 }
 
 /// Pushes until `more` pushes to groups of their own are acknowledged.

@@ -29,7 +29,7 @@ fn taken<B: AsRef<[u8]>>(headers: &[(&str, &str)], bodies: &[B], said: &str) -> 
 /// Each is refused with the original's text, and in the next line with its cause.
 fn refused(cases: &[(&[u8], &str)]) {
     let server = Server::gate(&[]);
-    let is_reference = crate::harness::process::Original::find().is_some_and(|o| o.is_reference());
+    let is_reference = crate::harness::process::Original::reference().is_some();
     let original = Server::original(&[]).filter(|_| is_reference);
     for (body, cause) in cases {
         let answer = push(&server, &[], body);

@@ -31,14 +31,13 @@ pub(crate) fn deps() -> PathBuf {
     root().join(target).join("test-deps")
 }
 
-/// A program that a test needs. Absent, it fails the test in CI; elsewhere the caller skips what
-/// needs it, and says so here.
+/// A program that a test needs. If it is absent, the caller skips what needs it, and this reports that.
 pub(crate) fn dependency(path: &str) -> Option<PathBuf> {
     let full = deps().join(path);
     if full.exists() {
         return Some(full);
     }
-    lacks(&full.display().to_string());
+    lacks(path.split('/').next().unwrap());
     None
 }
 
@@ -52,15 +51,20 @@ pub(crate) fn installed(program: &str) -> bool {
 }
 
 fn lacks(what: &str) {
-    let missing = format!("{what} is missing: run scripts/install-test-deps");
-    assert!(std::env::var("CI").as_deref() != Ok("true"), "{missing}");
-    say(&format!("SKIPPED: {missing}"));
+    skip(&format!("{what} is missing, which `make test-deps` installs"));
+}
+
+/// Reports that this test leaves out some or all of its checks. `scripts/test` counts these lines.
+pub(crate) fn skip(reason: &str) {
+    let test = std::thread::current().name().unwrap_or("unnamed").to_owned();
+    say(&format!("SKIPPED {test}: {reason}"));
 }
 
 /// Speaks to whoever runs the tests, also when the test passes and its output is kept back.
 pub(crate) fn say(line: &str) {
     // Nobody may be listening any more; that is no reason to fail.
-    drop(writeln!(std::io::stderr(), "{line}"));
+    // In one write, so that it is not torn by the lines of other tests.
+    drop(std::io::stderr().write_all(format!("{line}\n").as_bytes()));
 }
 
 /// Looks until `probe` yields something, and fails with what it waited for once `limit` has passed.

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use super::{dependency, deps, eventually, http, say};
+use super::{dependency, deps, eventually, http, say, skip};
 use crate::support::process::{self, Process};
 
 /// How long a process may take to start or to stop.
@@ -156,10 +156,8 @@ impl Server {
 
     /// The original Pushgateway, or nothing where it is not installed or does not know the flags.
     pub(crate) fn original(flags: &[&str]) -> Option<Server> {
-        let original = Original::find()?;
-        if !original.is_reference() && flags.iter().any(|f| f.contains("utf8")) {
-            return None;
-        }
+        let needs_reference = flags.iter().any(|flag| flag.contains("utf8"));
+        let original = if needs_reference { Original::reference() } else { Original::find() }?;
         // Between choosing a free port and its use by the child another process may take it.
         Some(eventually(PATIENCE, "the original to listen", || original.start(flags)))
     }
@@ -258,13 +256,22 @@ impl Original {
     pub(crate) const REFERENCE: &'static str = "1.11.2";
 
     pub(crate) fn find() -> Option<Original> {
-        let newer = deps().join("pushgateway-1.11");
-        let folder = if newer.exists() { newer } else { dependency("pushgateway-1.5")? };
+        let older = deps().join("pushgateway-1.5");
+        let folder = if older.exists() { older } else { dependency("pushgateway-1.11")? };
         let program = folder.join("usr/bin/prometheus-pushgateway");
         let said = Command::new(&program).arg("--version").output().unwrap();
         let said = String::from_utf8_lossy(&[said.stdout, said.stderr].concat()).into_owned();
         let version = said.split_whitespace().nth(2).unwrap_or_default().to_owned();
         Some(Original { program, assets: folder.join("usr/share/prometheus/pushgateway"), version })
+    }
+
+    /// The original, if it is the version whose answers are recorded; else the skip is reported.
+    pub(crate) fn reference() -> Option<Original> {
+        let found = Original::find()?;
+        if !found.is_reference() {
+            skip(&format!("the Pushgateway is {}, not {}", found.version, Original::REFERENCE));
+        }
+        Some(found).filter(Original::is_reference)
     }
 
     /// Whether this is the very version whose answers are recorded.

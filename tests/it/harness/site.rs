@@ -58,8 +58,7 @@ impl Site {
 
     /// The original, if it is the version of reference, and then quorumgate.
     pub(crate) fn servers(&self) -> Vec<Server> {
-        let reference = Original::find().filter(Original::is_reference);
-        let original = reference.and_then(|_| Server::original(&[&self.flag("web")]));
+        let original = Original::reference().and_then(|_| Server::original(&[&self.flag("web")]));
         original.into_iter().chain([self.gate(&[])]).collect()
     }
 
