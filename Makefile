@@ -4,7 +4,7 @@ CARGO ?= cargo
 export CARGO_TERM_COLOR ?= auto
 # What is shipped and measured.
 RELEASE := --release --features jemalloc
-# Optimised too, and built in less than half the time: for trying it out, and for tests under load.
+# Optimised less, and compiled sooner: for trying it out, and for tests under load.
 QUICK := --profile quick --features jemalloc
 QUICK_BIN := $(abspath $(or $(CARGO_TARGET_DIR),target))/quick/quorumgate
 PYTHON := PYTHONPATH=tests/support $(or $(CARGO_TARGET_DIR),target)/test-deps/python/bin/python -B
@@ -159,11 +159,14 @@ bench-entries: test-deps ## apply the most expensive log entries to 100,000 grou
 	$(PYTHON) tests/cost/entries $(or $(PROGRAM),target/release/quorumgate) $(BASE) $(BENCH_ARGS)
 
 .PHONY: verify
-verify: ## everything that a change must pass; writes nothing
+verify: lint test test-all ## everything that a change must pass; writes nothing
+
+.PHONY: lint
+lint: ## check formatting, lints and the documentation
 	$(CARGO) fmt --check
 	$(CARGO) clippy --quiet --all-targets -- -D warnings
 	$(CARGO) clippy --quiet --all-targets --features jemalloc,trials -- -D warnings
-	$(MAKE) --no-print-directory lint-scripts test test-all
+	$(MAKE) --no-print-directory lint-scripts
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --quiet --no-deps --document-private-items
 
 .PHONY: deny
