@@ -17,6 +17,7 @@ use crate::group::{
     Batch, Change, Deletion, Group, GroupStore, GroupingKey, Mutation, Outcome, PushMode,
     PushRules, RequestId, Restore, Selection, Selector, StateLimits, View, prepare_push,
 };
+use crate::http::fuzzing::populated;
 use crate::pb::client::{Histogram, LabelPair, Metric, MetricFamily, MetricType};
 use crate::peak::measured;
 
@@ -86,7 +87,7 @@ pub fn selector(data: &[u8]) {
     let (parsed, memory) = measured(|| Selector::parse_all(&[&text]));
     assert!(memory.most <= SELECTORS_MAX, "a selector takes {memory:?}");
     let Ok(selectors) = parsed else { return };
-    let mut store = populated();
+    let mut store = populated(HASH_KEY);
     // Every label that it names has a value somewhere, so that each of its expressions is matched.
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let names: BTreeSet<_> =
@@ -104,23 +105,6 @@ pub fn selector(data: &[u8]) {
     assert!(store.view().groups().map(Group::key).eq(kept), "what is listed is what is deleted");
 }
 
-/// A store with a group of each type of metric, under names that inputs are likely to use.
-pub(crate) fn populated() -> GroupStore {
-    const BODIES: [(&str, &str); 3] = [
-        ("a", "# TYPE a counter\na{b=\"c\"} 1\nm 1\n"),
-        ("stored", "# TYPE h histogram\nh_bucket{le=\"1\"} 1\nh_sum 1\nh_count 1\n"),
-        ("stored/too", "# TYPE s summary\ns{quantile=\"0.5\"} 1\n# TYPE g gauge\ng 1\n"),
-    ];
-    let pushes = BODIES.map(|(job, body)| {
-        let families = parse_text(body.as_bytes(), &PUSHED).expect("it is a valid text");
-        prepare_push(key(&[("job", job)]), PushMode::Replace, families, &STORED)
-    });
-    let mut store = GroupStore::new(HASH_KEY);
-    let outcomes = apply(&mut store, (100..).zip(pushes));
-    assert!(outcomes.iter().all(|outcome| *outcome == Outcome::Applied), "{outcomes:?}");
-    store
-}
-
 /// Checks what a body takes while it is parsed, and until it is committed.
 fn weigh(format: BodyFormat, body: &[u8]) {
     let (_, memory) = measured(|| parse_body(format, body, &ParseRules::UNLIMITED));
@@ -136,7 +120,7 @@ fn push_and_scrape(families: &[MetricFamily]) {
     let push =
         |key: &GroupingKey, mode| prepare_push(key.clone(), mode, families.to_vec(), &STORED);
     let [first, second] = &keys;
-    let mut store = populated();
+    let mut store = populated(HASH_KEY);
     let outcomes = apply(
         &mut store,
         [

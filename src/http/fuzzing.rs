@@ -15,7 +15,7 @@ use crate::clock::UnixNanos;
 use crate::exposition::media::BodyFormat;
 use crate::exposition::{ParseRules, parse_body};
 use crate::group::{Batch, GroupingKey, Mutation, PushMode, RequestId, StateLimits, View};
-use crate::group::{PushRules, prepare_push};
+use crate::group::{GroupStore, PushRules, prepare_push};
 use crate::limits::Limits;
 use crate::peak::measured;
 
@@ -66,9 +66,29 @@ pub(crate) fn path(data: &[u8]) {
     }
 }
 
+/// A store with a group of each type of metric, under names that inputs are likely to use.
+pub(crate) fn populated(hash_key: [u8; 16]) -> GroupStore {
+    const BODIES: [(u8, &str, &str); 3] = [
+        (101, "a", "# TYPE a counter\na{b=\"c\"} 1\nm 1\n"),
+        (102, "stored", "# TYPE h histogram\nh_bucket{le=\"1\"} 1\nh_sum 1\nh_count 1\n"),
+        (103, "stored/too", "# TYPE s summary\ns{quantile=\"0.5\"} 1\n# TYPE g gauge\ng 1\n"),
+    ];
+    let mutations = BODIES.map(|(id, job, body)| {
+        let families = parse_body(BodyFormat::Text, body.as_bytes(), &ParseRules::UNLIMITED);
+        let key = GroupingKey::new([("job".to_owned(), job.to_owned())]);
+        let rules = PushRules { labels_max: usize::MAX, own: &[] };
+        let change = prepare_push(key, PushMode::Replace, families.expect("it is valid"), &rules);
+        Mutation { id: RequestId([id; 16]), change }
+    });
+    let mut store = GroupStore::new(hash_key);
+    store.apply(1, &Batch::new(UnixNanos(0), StateLimits::default(), mutations.into()));
+    assert_eq!(store.view().series_count(), 11, "all pushes are stored");
+    store
+}
+
 /// Checks that the status page's button deletes the group it stands beside.
 fn delete_from_page(key: &GroupingKey, utf8_names: bool) {
-    let mut store = crate::fuzzing::populated();
+    let mut store = populated([0; 16]);
     let rules = PushRules { labels_max: usize::MAX, own: &[] };
     let change = prepare_push(key.clone(), PushMode::Merge, Vec::new(), &rules);
     let mutations = vec![Mutation { id: RequestId([0; 16]), change }];

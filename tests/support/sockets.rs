@@ -6,10 +6,10 @@ use std::path::Path;
 /// The number of the socket with these ends; nothing once it is closed.
 pub(crate) fn inode(local: SocketAddr, remote: SocketAddr) -> Option<String> {
     let table = std::fs::read_to_string("/proc/net/tcp").unwrap();
-    let ends = (hexadecimal(local)?, hexadecimal(remote)?);
-    let mut rows = table.lines().map(|row| row.split_whitespace().collect::<Vec<_>>());
-    let row = rows.find(|row| row.len() > 9 && row[1] == ends.0 && row[2] == ends.1)?;
-    Some(row[9].to_owned()).filter(|inode| inode != "0")
+    // Other tests leave many thousands of rows, so only the one that is wanted is split.
+    let (_, rest) =
+        table.split_once(&format!(": {} {} ", hexadecimal(local)?, hexadecimal(remote)?))?;
+    rest.split_whitespace().nth(6).filter(|inode| *inode != "0").map(str::to_owned)
 }
 
 /// An address as the kernel's table has it.
