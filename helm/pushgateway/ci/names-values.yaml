@@ -7,4 +7,5 @@ cleanup:
   enabled: true
   schedule: "@hourly"
   olderThan: 12h
+  keepScheduled: false
   match: '{job=~"ci-.*"}'
