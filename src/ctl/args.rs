@@ -125,6 +125,11 @@ fn invocation(
         }
         flag.apply(&mut invocation, value)?;
     }
+    // As from a variable that is not set: the default endpoint may belong to another cluster.
+    let names_endpoint = flags.iter().any(|(flag, _)| flag.name == "--endpoint");
+    if names_endpoint && invocation.endpoints.is_empty() && verb.takes("--dry-run") {
+        return Err(format!("--endpoint contains no URL, and `{}` does not guess one", verb.words));
+    }
     let is_offline = !invocation.storage_path.as_os_str().is_empty();
     match (is_offline, verb.takes("--endpoint")) {
         (true, _) if invocation.stale || !invocation.endpoints.is_empty() => {

@@ -70,10 +70,7 @@ impl Endpoint {
 
     /// Reads URLs that are separated by commas.
     pub(crate) fn parse_list(urls: &str) -> Result<Vec<Endpoint>, String> {
-        let mut urls = urls.split(',').map(str::trim).filter(|url| !url.is_empty()).peekable();
-        // As from a variable that is not set: the default endpoint may belong to another cluster.
-        urls.peek().ok_or("it contains no URL")?;
-        urls.map(Endpoint::parse).collect()
+        urls.split(',').map(str::trim).filter(|url| !url.is_empty()).map(Endpoint::parse).collect()
     }
 
     /// The endpoints in `QUORUMGATE_ENDPOINT`; none if it is unset or empty. Any other value without a
@@ -81,7 +78,10 @@ impl Endpoint {
     pub(crate) fn from_environment(environment: &Environment) -> Result<Vec<Endpoint>, String> {
         let Some(urls) = environment.get(VARIABLE)? else { return Ok(Vec::new()) };
         // The value is not shown: it may contain a password.
-        Endpoint::parse_list(urls).map_err(|why| format!("invalid value for {VARIABLE}: {why}"))
+        match Endpoint::parse_list(urls) {
+            Ok(endpoints) if endpoints.is_empty() => Err(format!("{VARIABLE} contains no URL")),
+            parsed => parsed.map_err(|why| format!("invalid value for {VARIABLE}: {why}")),
+        }
     }
 
     fn host(&self) -> &str {

@@ -53,6 +53,7 @@ fn the_endpoint_variable_ranks_between_the_flag_and_the_container() {
     for (line, variable, hosts, uses_container) in [
         ("ctl status", "a:1, http://b:2", "a:1 b:2", false),
         ("ctl healthy", "a:1", "a:1", false),
+        ("ctl status --endpoint=", "a:1", "a:1", false),
         ("ctl status --endpoint c:3", "ftp://a", "c:3", false),
         ("ctl status", "", "localhost:80", true),
         ("ctl snapshot save f --storage.path d", "ftp://a", "", false),

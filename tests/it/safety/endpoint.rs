@@ -14,7 +14,7 @@ fn the_endpoint_variable_names_the_cluster_unless_the_flag_does() {
     }
     let shell = Keyring::new();
     // First, and without a password: a binary that ignores the variable fails before it connects.
-    shell.refuses("QUORUMGATE_ENDPOINT=, ctl status --user me", "ENDPOINT: it contains no URL");
+    shell.refuses("QUORUMGATE_ENDPOINT=, ctl status --user me", "ENDPOINT contains no URL");
     let delete = r#"ctl group delete {job="j"}"#;
     let error = shell.run(&format!("QUORUMGATE_ENDPOINT=me:hunter2@{named} {delete}")).unwrap_err();
     assert!(error.contains("QUORUMGATE_ENDPOINT") && !error.contains("hunter2"), "{error}");
