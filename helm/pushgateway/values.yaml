@@ -29,6 +29,13 @@ replicaCount: 3
 extraArgs: []
 extraVars: []
 
+# --cluster.label: replicas with different labels never join or fence each other. A --cluster.label in extraArgs takes
+# precedence. A running cluster changes its label in two upgrades, the first with `enabled: false`; see README.md.
+clusterLabel:
+  enabled: true
+  # When empty, NAMESPACE/NAME: the pod's namespace and the name of the StatefulSet.
+  value: ""
+
 # On this port the replicas talk to each other; nobody else needs it.
 peerPort: 9092
 
@@ -97,6 +104,9 @@ restore:
   volume: {}
   # Its place in that volume. When empty, the newest backup.
   file: ""
+  # Passes --replace-cluster: the restored cluster replaces the one that the backup came from, and fences its members.
+  # Set it to false for a copy, for a Pushgateway's file, and for an image that does not have the flag.
+  replaceCluster: true
 
 ## Access
 

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from functools import partial
 
 import access
+import cluster_label
 import community
 import manual
 import monitoring
@@ -19,7 +20,19 @@ from registry import CHECKS, Action, Break
 from rendering import Chart, Wrong, helm
 
 # Each registers its checks.
-MODULES = (validity, community, manual, scaling, access, objects, tools, security, monitoring, stale_reads)
+MODULES = (
+    validity,
+    community,
+    manual,
+    scaling,
+    cluster_label,
+    access,
+    objects,
+    tools,
+    security,
+    monitoring,
+    stale_reads,
+)
 
 
 def problem(action: Callable[[], None]) -> str:

@@ -58,13 +58,14 @@ def names(chart: Chart) -> None:
             expect(flag in seen, f"of {count}: {flag} is not among {seen}")
 
 
-def resolved(release: Release, argument: str, pod: str) -> str:
+def resolved(release: Release, argument: str, pod: str, namespace: str = "default") -> str:
     """An argument as the kubelet passes it."""
+    fields = {"metadata.name": pod, "metadata.namespace": namespace}
     values = {}
     for variable in replica(release)["env"]:
         source = variable["valueFrom"]
         if "fieldRef" in source:
-            values[variable["name"]] = pod
+            values[variable["name"]] = fields[source["fieldRef"]["fieldPath"]]
         else:
             reference = source["configMapKeyRef"]
             values[variable["name"]] = release.one("ConfigMap", reference["name"])["data"].get(reference["key"])

@@ -108,7 +108,7 @@ def restored(chart: Chart) -> None:
         pod = release.one("StatefulSet")["spec"]["template"]["spec"]
         *before, restore = pod["initContainers"]
         expect(before == [first], f"it does not come last: {before}")
-        command = ["ctl", "snapshot", "restore", file, "--if-new", "--storage.path", folder]
+        command = ["ctl", "snapshot", "restore", file, "--if-new", "--storage.path", folder, "--replace-cluster"]
         expect(restore["args"] == command, f"{values}: it runs {restore['args']}")
         *mounts, old = restore["volumeMounts"]
         expect(mounts == pod["containers"][0]["volumeMounts"], f"it writes to {mounts}")
@@ -118,6 +118,21 @@ def restored(chart: Chart) -> None:
     chart.refuses({"restore": claim}, "Set replicaCount to 1")
     expect(chart.renders({"restore": None}), "it cannot be taken back with restore=null")
     chart.refuses({"replicaCount": 1, "restore": {"file": "metrics"}}, "Set restore.existingClaim")
+
+
+@check(
+    "a restore replaces the backup's cluster unless restore.replaceCluster is false",
+    ("templates/_backup.tpl", 'ne (toString .Values.restore.replaceCluster) "false"', "true"),
+    ("templates/_backup.tpl", 'ne (toString .Values.restore.replaceCluster) "false"', ".Values.restore.replaceCluster"),
+    ("values.yaml", "replaceCluster: true", "replaceCluster: false"),
+)
+def replaces_cluster(chart: Chart) -> None:
+    # None stands for the values of a release that was installed before there was such a value.
+    cases: list[tuple[Values, bool]] = [({}, True), ({"replaceCluster": None}, True), ({"replaceCluster": False}, False)]
+    for values, wanted in cases:
+        release = chart.render({"replicaCount": 1, "restore": {"existingClaim": "old", **values}})
+        arguments = release.one("StatefulSet")["spec"]["template"]["spec"]["initContainers"][0]["args"]
+        expect(("--replace-cluster" in arguments) == wanted, f"{values}: {arguments}")
 
 
 @check(

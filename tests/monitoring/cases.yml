@@ -152,6 +152,11 @@ QuorumgateReplicaNotServing:
     series:
       quorumgate_trouble{@a,reason="no_quorum",severity="critical"}: 1x6
       quorumgate_has_leader{@a}: 0+0x6
+  - when: it rejects a foreign replica, which is only a warning
+    at: 6m
+    series:
+      quorumgate_trouble{@a,reason="foreign_replica",severity="warning"}: 1x6
+      quorumgate_has_leader{@a}: 1x6
 
 QuorumgateReplicaLags:
   - when: it stays behind
@@ -184,6 +189,24 @@ QuorumgateReplicasDisagree:
     at: 20m
     series:
       quorumgate_replicas_disagree{@a}: 0 1 1 0+0x20
+
+QuorumgateForeignReplica:
+  - when: the contact lasts
+    at: 6m
+    series:
+      quorumgate_trouble{@a,reason="foreign_replica",severity="warning"}: 1x6
+      quorumgate_trouble{@b,reason="foreign_replica",severity="warning"}: 0+0x6
+    says: a rejects a replica of another cluster. If clients reach both clusters, this is a split brain.
+    labels: {job: quorumgate, instance: a, reason: foreign_replica}
+  - when: a pod address is reused for a moment, twice
+    at: 6m
+    series:
+      quorumgate_trouble{@a,reason="foreign_replica",severity="warning"}: 0 1 1 0 0 1 1
+  - when: another warning holds
+    at: 6m
+    series:
+      quorumgate_trouble{@a,reason="foreign_replica",severity="warning"}: 0+0x6
+      quorumgate_trouble{@a,reason="behind",severity="warning"}: 1x6
 
 QuorumgateLeaderFlaps:
   - when: it changes each minute

@@ -77,12 +77,17 @@ spec:
         - --cluster.join=$(QUORUMGATE_JOIN)
         - --cluster.bootstrap-expect=$(QUORUMGATE_EXPECT)
         - --cluster.rejoin
+        - --cluster.label=$(QUORUMGATE_NAMESPACE)/pushgateway
         - --cluster.shutdown-delay=35s
         env:
         - name: QUORUMGATE_POD
           valueFrom:
             fieldRef:
               fieldPath: metadata.name
+        - name: QUORUMGATE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
         - name: QUORUMGATE_JOIN
           valueFrom:
             configMapKeyRef:

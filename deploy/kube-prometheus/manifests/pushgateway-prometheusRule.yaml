@@ -112,6 +112,15 @@ spec:
       for: 5m
       labels:
         severity: critical
+    - alert: QuorumgateForeignReplica
+      annotations:
+        description: '{{ $labels.instance }} rejects a replica of another cluster. If clients reach both clusters, this is a split brain.'
+        runbook_url: docs/runbooks.md#quorumgateforeignreplica
+        summary: A replica is in contact with a replica of another cluster.
+      expr: quorumgate_trouble{job="monitoring/pushgateway",reason="foreign_replica"} == 1
+      for: 5m
+      labels:
+        severity: warning
     - alert: QuorumgateLeaderFlaps
       annotations:
         description: '{{ $labels.job }} had more than 10 leaders in 15 minutes.'

@@ -77,6 +77,7 @@ spec:
         - --cluster.join=$(QUORUMGATE_JOIN)
         - --cluster.bootstrap-expect=$(QUORUMGATE_EXPECT)
         - --cluster.rejoin
+        - --cluster.label=$(QUORUMGATE_NAMESPACE)/pushgateway
         - --web.enable-lifecycle
         - --persistence.file=/data/metrics
         - --persistence.interval=5m
@@ -85,6 +86,10 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.name
+        - name: QUORUMGATE_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
         - name: QUORUMGATE_JOIN
           valueFrom:
             configMapKeyRef:

@@ -5,3 +5,4 @@ restore:
   volume:
     csi: {driver: nfs.csi.k8s.io, volumeAttributes: {server: files.example.com, share: /old}}
   file: metrics.store
+  replaceCluster: false

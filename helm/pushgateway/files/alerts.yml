@@ -105,6 +105,16 @@ groups:
           description: 'Digests in {{ $labels.job }} differ at the same index, and that lasts or recurs.'
           runbook_url: docs/runbooks.md#quorumgatereplicasdisagree
 
+      # A reused pod address raises the condition for less than a minute: until DNS follows, and 15 s more.
+      - alert: QuorumgateForeignReplica
+        expr: quorumgate_trouble{job="quorumgate",reason="foreign_replica"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A replica is in contact with a replica of another cluster.
+          description: '{{ $labels.instance }} rejects a replica of another cluster. If clients reach both clusters, this is a split brain.'
+          runbook_url: docs/runbooks.md#quorumgateforeignreplica
+
       # More than a rolling restart of seven replicas makes.
       - alert: QuorumgateLeaderFlaps
         expr: max by (namespace, job) (increase(quorumgate_leader_changes_total{job="quorumgate"}[15m])) > 10

@@ -13,6 +13,9 @@
 {{- define "pushgateway.restoreContainer" -}}
 {{- $file := printf "/restore/%s" (.Values.restore.file | default "" | trimPrefix "/") }}
 {{- $args := list "snapshot" "restore" $file "--if-new" "--storage.path" (include "pushgateway.storagePath" .) }}
+{{- if ne (toString .Values.restore.replaceCluster) "false" }}
+{{- $args = append $args "--replace-cluster" }}
+{{- end }}
 {{- $mounts := list (include "pushgateway.storageMount" . | fromYaml) (dict "name" "restore" "mountPath" "/restore" "readOnly" true) }}
 {{- include "pushgateway.ctl" (dict "root" . "name" "restore" "args" $args "mounts" $mounts) }}
 {{- end }}

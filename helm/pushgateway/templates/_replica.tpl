@@ -17,9 +17,35 @@
 - {{ . }}
 {{- end }}
 {{- end }}
+{{- with include "pushgateway.clusterLabel" . }}
+{{- if not (hasKey $given "--cluster.label") }}
+- {{ printf "--cluster.label=%s" . | quote }}
+{{- end }}
+{{- end }}
 {{- range .Values.extraArgs }}
 - {{ toString . | quote }}
 {{- end }}
+{{- end }}
+
+{{- /*
+The chart's --cluster.label, or nothing. The namespace is the pod's, so that rendered manifests can be applied to any.
+The full name, unlike the release name, also differs between two aliases of this chart in one release.
+After `--reuse-values` from an older chart there is no `clusterLabel`, which means the default.
+*/}}
+{{- define "pushgateway.clusterLabel" -}}
+{{- $label := .Values.clusterLabel | default dict }}
+{{- if ne (toString $label.enabled) "false" }}
+{{- if $label.value }}
+{{- $label.value }}
+{{- else if not (include "pushgateway.opaqueArg" .) }}
+{{- printf "$(QUORUMGATE_NAMESPACE)/%s" (include "pushgateway.fullname" .) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* The first of extraArgs that can expand to a flag which the chart cannot see: @FILE or $(VARIABLE). */}}
+{{- define "pushgateway.opaqueArg" -}}
+{{- regexFind "(?m)^(@|\\$\\().*$" (join "\n" .Values.extraArgs) }}
 {{- end }}
 
 {{- define "pushgateway.storagePath" -}}

@@ -6,6 +6,11 @@
 {{- if not .Values.persistentVolume.enabled }}
 - persistentVolume.enabled is off, so all that was pushed is lost when most of the pods are deleted at once.
 {{- end }}
+{{- $labelWanted := ne (toString (.Values.clusterLabel).enabled) "false" }}
+{{- $labelGiven := regexMatch "(?m)^--cluster\\.label(=|$)" (join "\n" .Values.extraArgs) }}
+{{- if and $labelWanted (not $labelGiven) (not (include "pushgateway.clusterLabel" .)) }}
+- The chart sets no --cluster.label, because an @FILE or $(VARIABLE) in extraArgs may hold one. If it does, set clusterLabel.enabled to false; otherwise set clusterLabel.value.
+{{- end }}
 {{- $evictable := include "pushgateway.evictable" . | int }}
 {{- if gt $evictable (include "pushgateway.minority" . | int) }}
 - podDisruptionBudget would let {{ $evictable }} of {{ .Values.replicaCount }} replicas be evicted at once, and the rest could store nothing. So it is one at a time; delete it from your values.
