@@ -39,6 +39,7 @@ x-replica: &replica
     --cluster.listen-address=:9092
     --cluster.join=gate-0:9092,gate-1:9092,gate-2:9092
     --cluster.bootstrap-expect=3
+    "--cluster.label=${GATE_CLUSTER_LABEL-${COMPOSE_PROJECT_NAME}}"
     --web.internal-listen-address=:9093
     ${GATE_WEB_CONFIG:+--web.config.file=/config/${GATE_WEB_CONFIG:-}}
     ${GATE_AUTH_CONFIG:+--auth.config.file=/config/${GATE_AUTH_CONFIG:-}}

@@ -94,4 +94,17 @@ def traces_profile(_: Site) -> None:
     assert settings["exporters"]["otlp"]["endpoint"].partition(":")[0] in found, settings
 
 
-CHECKS = (up_to_date, panels, dashboards_profile, traces_profile)
+def cluster_label(_: Site) -> None:
+    """the replicas of docker-compose.yml have the project's name as their label, unless GATE_CLUSTER_LABEL is set"""
+    for variables, wanted in (
+        ((), "quorumgate"),
+        (("COMPOSE_PROJECT_NAME=staging",), "staging"),
+        (("GATE_CLUSTER_LABEL=team a",), "team a"),
+        (("GATE_CLUSTER_LABEL=",), ""),
+    ):
+        found = services(*variables)
+        for name in ("gate-0", "gate-1", "gate-2"):
+            assert f"--cluster.label={wanted}" in found[name]["command"], f"{variables}: {found[name]['command']}"
+
+
+CHECKS = (up_to_date, panels, dashboards_profile, traces_profile, cluster_label)
