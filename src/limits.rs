@@ -118,6 +118,9 @@ pub const BATCHES_IN_FLIGHT: usize = 4;
 pub const READ_QUEUE_LEN: usize = 4096;
 /// Connections to other replicas that are kept: three to each member, and some to those that join.
 pub const PEER_CONNECTIONS_MAX: usize = 64;
+/// Set-aside directories that may hold the only copy of a push. With so many, a replica whose log has
+/// diverged waits for the operator instead of adding one.
+pub const SET_ASIDE_KEPT_MAX: usize = 3;
 /// Connections that others have to the port between replicas; one more is closed at once. The largest
 /// cluster needs a sixth of it, and operators' tools a few.
 pub const PEER_CONNECTIONS_ACCEPTED_MAX: usize = 256;

@@ -109,6 +109,7 @@ fn invocation(
         name: None,
         force: false,
         if_new: false,
+        replace_cluster: false,
         force_new_cluster: false,
         allow_absent: false,
         replace: false,

@@ -195,6 +195,18 @@ static FLAGS: &[Flag<Invocation>] = &[
         },
     },
     Flag {
+        name: "--replace-cluster",
+        short: "",
+        value: "",
+        help: "Replace the cluster that the backup comes from: after its first push, the new cluster \
+               fences the old members in its --cluster.join. Without this flag it is a copy, which \
+               never stops a running cluster.",
+        set: |to, _| {
+            to.replace_cluster = true;
+            Ok(())
+        },
+    },
+    Flag {
         name: "--force-new-cluster",
         short: "",
         value: "",
@@ -243,6 +255,7 @@ pub(super) struct Invocation {
     pub(super) name: Option<String>,
     pub(super) force: bool,
     pub(super) if_new: bool,
+    pub(super) replace_cluster: bool,
     pub(super) force_new_cluster: bool,
     pub(super) allow_absent: bool,
     pub(super) replace: bool,

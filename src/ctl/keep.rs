@@ -9,7 +9,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::invocation::Invocation;
-use super::members::{RETRY_PAUSE, submit};
+use super::members::{RETRY_PAUSE, submit, submit_request};
 use super::peers::{Cluster, Member, Shut};
 use super::removal::Removal;
 use super::table::field;
@@ -43,7 +43,7 @@ pub(super) async fn keep(asked: &Invocation, out: &mut dyn Write) -> Result<Done
         return Ok(plan.dry_run(asked));
     }
     if plan.remove.is_empty() {
-        let remark = want(&cluster, names.len()).await;
+        let remark = want(&cluster, &names).await;
         return Ok(Done {
             remark,
             ..plan.done(asked, "nobody to remove", json!({ "removed": [] }))
@@ -52,7 +52,7 @@ pub(super) async fn keep(asked: &Invocation, out: &mut dyn Write) -> Result<Done
     // A removed member would not find the leader.
     cluster.ask_only(&plan.keep);
     // Before any removal, or a learner would be promoted to fill the gap.
-    let remark = want(&cluster, names.len()).await;
+    let remark = want(&cluster, &names).await;
     drain_and_remove(&cluster, &plan, asked.drain).await?;
     let removed = plan.removed_names();
     let text = format!("removed {}", removed.join(", "));
@@ -83,9 +83,14 @@ async fn drain_and_remove(
 
 /// Has the cluster want so many voters. What there is to say if it does not is no failure: an older
 /// version knows no such number, and nothing must keep a cluster that is down from being mended.
-async fn want(cluster: &Cluster, voters: usize) -> Option<(u8, String)> {
-    let voters = u32::try_from(voters).unwrap_or(u32::MAX);
-    let why = match submit(cluster, &Asked::WantVoters(voters)).await {
+async fn want(cluster: &Cluster, names: &BTreeSet<&str>) -> Option<(u8, String)> {
+    let voters = u32::try_from(names.len()).unwrap_or(u32::MAX);
+    let request = v1::ChangeMembersRequest {
+        change: Some(Asked::WantVoters(voters)),
+        label: String::new(),
+        keep: names.iter().map(|name| (*name).to_owned()).collect(),
+    };
+    let why = match submit_request(cluster, &request).await {
         Ok(()) => return None,
         Err(Shut::Failed(failure)) => failure.to_string(),
         Err(Shut::Unreachable(why)) => why,

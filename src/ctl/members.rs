@@ -126,6 +126,7 @@ async fn wanted(cluster: &Cluster, what: What, operand: &str) -> Result<Asked, S
         What::Remove => Asked::Remove(member()?),
         What::Promote => Asked::Promote(member()?),
         What::FinishUpgrade => Asked::FinishUpgrade(true),
+        What::Unfence => Asked::Unfence(true),
         What::Lead if operand.is_empty() => Asked::TransferLeader(0),
         What::Lead => Asked::TransferLeader(member()?),
     })
@@ -142,18 +143,26 @@ async fn invited(cluster: &Cluster, address: &str) -> Result<v1::Member, Shut> {
         let text = format!("{} at {address} belongs to a cluster already", who.name);
         return Err(Shut::Failed(Failure::Here(text)));
     }
-    Ok(v1::Member { node_id: who.node_id, name: who.name, address: who.address, voters_wanted: 0 })
+    let v1::IdentifyResponse { node_id, name, address, .. } = who;
+    Ok(v1::Member { node_id, name, address, ..v1::Member::default() })
 }
 
 /// Asks for a change until it is made, refused for good, or out of time.
 pub(super) async fn submit(cluster: &Cluster, change: &Asked) -> Result<(), Shut> {
+    let request = v1::ChangeMembersRequest { change: Some(change.clone()), ..Default::default() };
+    submit_request(cluster, &request).await
+}
+
+/// The same for a request with more than the change.
+pub(super) async fn submit_request(
+    cluster: &Cluster,
+    request: &v1::ChangeMembersRequest,
+) -> Result<(), Shut> {
     // Each question may take all of that time: whoever gives up too early cannot know whether it was
     // done.
     let call = cluster.call();
     let deadline = Instant::now() + call.timeout;
     loop {
-        let request =
-            v1::ChangeMembersRequest { change: Some(change.clone()), label: String::new() };
         let answer =
             cluster.ask(Lane::Control, |door| door.change_members(call, request.clone())).await?;
         if answer.refused.is_empty() {

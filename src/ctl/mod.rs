@@ -37,6 +37,7 @@ mod target;
 #[cfg(test)]
 mod tests;
 pub(crate) mod tree;
+mod unfence;
 mod upgrade;
 mod verbs;
 
@@ -133,6 +134,7 @@ fn perform(asked: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
             Action::Remove => members::remove(asked, out).await,
             Action::Change(change) => members::change(asked, change).await,
             Action::FinishUpgrade => upgrade::finish(asked).await,
+            Action::Unfence => unfence::unfence(asked).await,
             Action::Digest => digest::digest(asked).await,
             Action::ListGroups => groups::list(asked).await,
             Action::DeleteGroups => groups::delete(asked).await,

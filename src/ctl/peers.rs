@@ -79,7 +79,7 @@ impl Cluster {
         Err(Failure::NoCluster(waiting.join("; ")))
     }
 
-    fn of(told: Value, endpoint: &Endpoint, timeout: Duration) -> Cluster {
+    pub(super) fn of(told: Value, endpoint: &Endpoint, timeout: Duration) -> Cluster {
         let id = u128::from_str_radix(&field(&told, "cluster_id"), 16).unwrap_or(0).to_be_bytes();
         let doors = match told.get("socket").and_then(Value::as_str) {
             Some(socket) => vec![format!("unix:{socket}")],
@@ -179,7 +179,9 @@ fn doors(told: &Value) -> Vec<String> {
     let mut members: Vec<Member> = members_of(told).iter().filter_map(member).collect();
     members.retain(|member| member.reachable && !member.address.is_empty());
     members.sort_by_key(|member| member.name != leader);
-    members.into_iter().map(|member| member.address).collect()
+    // A fenced replica lists no members.
+    let own = told.get("address").and_then(Value::as_str).map(str::to_owned);
+    members.into_iter().map(|member| member.address).chain(own).collect()
 }
 
 fn member(told: &Value) -> Option<Member> {

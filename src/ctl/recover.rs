@@ -12,8 +12,9 @@ const WARNING: &str = "\
 WARNING: this is for a cluster whose quorum is gone for good.
   - What only the lost replicas had, acknowledged or not, is lost.
   - Entries of this log that were never acknowledged become part of the state.
-  - The other old members belong to the old cluster: never to this one. Wipe their
-    folders before they are started again; with their old data they are refused.
+  - The other old members belong to the old cluster: never to this one. Move their
+    data directories away before they start again, and keep those: they may hold
+    pushes that this disk lacks.
   - Do this on ONE replica: the one with the highest term below, and of several the
     one with the highest index.
   - Save this disk first: `quorumgate ctl snapshot save FILE --storage.path DIR`.

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::invocation::Invocation;
 use super::table::{columns, pairs};
 use super::{DRY_RUN, Done, Failure, cluster_id, saved, table};
-use crate::raft::offline::{self, Facts, Inspected, Made};
+use crate::raft::offline::{self, Facts, Inspected, Made, RestoreOptions};
 
 pub(super) fn inspect(asked: &Invocation) -> Result<Done, Failure> {
     let file = Path::new(&asked.operand);
@@ -107,7 +107,8 @@ pub(super) fn restore(asked: &Invocation) -> Result<Done, Failure> {
     if asked.dry_run {
         return plan_restore(asked, &file, &name);
     }
-    let made = offline::restore(&file, &asked.storage_path, &name, asked.force)?;
+    let options = RestoreOptions { force: asked.force, replace_cluster: asked.replace_cluster };
+    let made = offline::restore(&file, &asked.storage_path, &name, options)?;
     let out = shown(asked, &made, Some(&file));
     if asked.json || asked.name.is_some() {
         return Ok(Done::well(out));
@@ -132,7 +133,7 @@ fn plan_restore(asked: &Invocation, file: &Path, name: &str) -> Result<Done, Fai
             "name": name,
             "groups": groups,
             "series": series,
-            "plan": { "set_aside": sets_aside },
+            "plan": { "set_aside": sets_aside, "replace_cluster": asked.replace_cluster },
         }))));
     }
     let existing = if sets_aside { "would be moved to set-aside-N" } else { "none" };
@@ -143,6 +144,7 @@ fn plan_restore(asked: &Invocation, file: &Path, name: &str) -> Result<Done, Fai
         ("groups", groups.to_string()),
         ("series", series.to_string()),
         ("existing data", existing.to_owned()),
+        ("old cluster", if asked.replace_cluster { "replaced" } else { "not replaced" }.to_owned()),
     ];
     Ok(Done::well(format!("{}\n{DRY_RUN}\n", pairs(&rows))))
 }

@@ -17,6 +17,7 @@ pub(super) enum Action {
     Change(Change),
     /// Ends the downgrade window.
     FinishUpgrade,
+    Unfence,
     Digest,
     /// Pushes what another gateway has stored.
     Import,
@@ -40,6 +41,7 @@ pub(super) enum What {
     Promote,
     Lead,
     FinishUpgrade,
+    Unfence,
 }
 
 /// A change of the membership, and the request of the admin API that stands for it.
@@ -80,6 +82,15 @@ pub(super) const FINISH_UPGRADE: Change = Change {
     parameter: "",
     done: "",
     done_bare: "the upgrade has finished",
+};
+
+/// Lifts a fence.
+pub(super) const UNFENCE: Change = Change {
+    what: What::Unfence,
+    path: "/api/v1/admin/unfence",
+    parameter: "",
+    done: "",
+    done_bare: "",
 };
 
 /// A verb: its words, its operand, its flags beside those that all of its kind have.
@@ -252,6 +263,17 @@ pub(super) static VERBS: &[Verb] = &[
         action: Action::FinishUpgrade,
     },
     Verb {
+        words: "ctl unfence",
+        operand: Operand::None,
+        flags: &["--endpoint", "--timeout", "--dry-run", "--output"],
+        help: "Lift a fence that was a mistake, on the first endpoint that is fenced; the other members \
+               of its cluster follow. The cluster then serves again with its own data, so stop the \
+               other cluster first if clients reach both. Give a replica's own address, not that of a \
+               load balancer.",
+        examples: &["ctl unfence --dry-run", "ctl unfence --endpoint http://gate-1:9091"],
+        action: Action::Unfence,
+    },
+    Verb {
         words: "ctl group list",
         operand: Operand::Maybe("SELECTOR"),
         flags: &[
@@ -354,16 +376,17 @@ pub(super) static VERBS: &[Verb] = &[
             "--dry-run",
             "--force",
             "--if-new",
+            "--replace-cluster",
             "--output",
         ],
         help: "Make an empty storage folder that of a replica whose state is the file's: the only \
                member of a new cluster. Start it with the usual flags, and let others join. The \
                persistence file of a Pushgateway will do, too; of a folder, the newest file that \
                `ctl snapshot save` has named. A data directory that holds data is refused; --force \
-               moves that data to set-aside-N inside it.",
+               moves that data to set-aside-N inside it. For disaster recovery, add --replace-cluster.",
         examples: &[
             "ctl snapshot restore backup.snapshot --storage.path data",
-            "ctl snapshot restore /backup/ --storage.path data",
+            "ctl snapshot restore /backup/ --storage.path data --replace-cluster",
         ],
         action: Action::Restore,
     },

@@ -45,6 +45,7 @@ pub(super) fn begin_change(
         Change::TransferLeader(0) => ("leader-transfer", Vec::new()),
         Change::TransferLeader(node) => ("leader-transfer", id(node)),
         Change::FinishUpgrade(_) => ("upgrade-finish", Vec::new()),
+        Change::Unfence(_) => ("unfence", Vec::new()),
         Change::WantVoters(count) => ("member-count", vec![("voters", count.to_string())]),
     };
     let record = begin(verb, route, request);

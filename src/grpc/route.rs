@@ -11,6 +11,7 @@ const CLUSTER: &str = "quorumgate-cluster";
 const FROM: &str = "quorumgate-from";
 const TO: &str = "quorumgate-to";
 const INCARNATION: &str = "quorumgate-incarnation";
+const PROCESS: &str = "quorumgate-process";
 
 pub(super) fn write(route: Route, headers: &mut MetadataMap) {
     let cluster = match route.cluster {
@@ -22,6 +23,7 @@ pub(super) fn write(route: Route, headers: &mut MetadataMap) {
         (FROM, route.from.to_string()),
         (TO, route.to.to_string()),
         (INCARNATION, route.incarnation.to_string()),
+        (PROCESS, route.process.to_string()),
     ] {
         let value = MetadataValue::from_str(&value).expect("digits are valid in a header");
         headers.insert(name, value);
@@ -39,9 +41,10 @@ pub(super) fn read(headers: &MetadataMap) -> Result<Route, Status> {
         "" => [0; 16],
         id => u128::from_str_radix(id, 16).map_err(|_| wrong(CLUSTER))?.to_be_bytes(),
     };
-    // A released version sends none.
-    let incarnation = if headers.contains_key(INCARNATION) { number(INCARNATION)? } else { 0 };
-    Ok(Route { cluster, from: number(FROM)?, to: number(TO)?, incarnation })
+    // Older versions do not send these.
+    let optional = |name| if headers.contains_key(name) { number(name) } else { Ok(0) };
+    let (incarnation, process) = (optional(INCARNATION)?, optional(PROCESS)?);
+    Ok(Route { cluster, from: number(FROM)?, to: number(TO)?, incarnation, process })
 }
 
 #[cfg(test)]
@@ -52,7 +55,7 @@ mod tests {
     fn what_is_written_is_read() {
         for route in [
             Route::default(),
-            Route { cluster: [0xf1; 16], from: u64::MAX, to: 7, incarnation: 3 },
+            Route { cluster: [0xf1; 16], from: u64::MAX, to: 7, incarnation: 3, process: 4 },
             Route { cluster: [1; 16], from: 1, ..Route::default() },
         ] {
             let mut headers = MetadataMap::new();
@@ -60,8 +63,9 @@ mod tests {
             assert_eq!(read(&headers).unwrap(), route);
         }
         let mut headers = MetadataMap::new();
-        write(Route { from: 1, incarnation: 9, ..Route::default() }, &mut headers);
+        write(Route { from: 1, incarnation: 9, process: 4, ..Route::default() }, &mut headers);
         headers.remove(INCARNATION);
+        headers.remove(PROCESS);
         assert_eq!(read(&headers).unwrap(), Route { from: 1, ..Route::default() });
         let missing = read(&MetadataMap::new()).unwrap_err();
         assert!(missing.message().contains("quorumgate-cluster is missing"), "{missing}");

@@ -35,6 +35,7 @@ fn verb(route: &Route) -> Option<&'static str> {
         Route::ApiMember(MemberVerb::Remove) => "member-remove",
         Route::ApiMember(MemberVerb::Promote) => "member-promote",
         Route::ApiMember(MemberVerb::FinishUpgrade) => "upgrade-finish",
+        Route::ApiMember(MemberVerb::Unfence) => "unfence",
         Route::ApiMember(MemberVerb::Lead) => "leader-transfer",
         _ => return None,
     })

@@ -12,7 +12,7 @@
 //!
 //! | folder | what |
 //! |---|---|
-//! | `start` | from a storage folder to a running replica |
+//! | `start` | start-up and fencing |
 //! | `health` | what is wrong, and what to do about it |
 //! | `node` | this replica from within |
 //! | `members`, `requests` | who belongs to the cluster; what clients ask for |
@@ -31,6 +31,7 @@ mod error;
 mod export;
 mod health;
 mod leader;
+mod local;
 mod log;
 mod members;
 mod node;
@@ -47,6 +48,7 @@ mod state;
 mod status;
 #[cfg(test)]
 mod tests;
+mod timings;
 mod transport;
 mod types;
 
@@ -61,12 +63,13 @@ pub(crate) use members::refused::Refused;
 pub(crate) use node::engine::Timing;
 pub(crate) use node::housekeeping::Policy as SnapshotPolicy;
 pub(crate) use node::running::Options as RunOptions;
+pub(crate) use node::state::ClusterOptions;
 pub(crate) use recovery::folder::Options as StorageOptions;
 pub(crate) use replica::{Consistency, MemberChange, Reading, Replica};
 pub(crate) use requests::waiting::Applied;
 pub(crate) use runtime::seldom::Seldom;
 pub(crate) use service::Service;
-pub(crate) use start::options::{ClusterOptions, Options};
+pub(crate) use start::options::Options;
 pub(crate) use status::ClusterStatus;
 pub(crate) use transport::{
     Answer, Answers, Call, CallError, Lane, Peer, Requests, Route, Transport,

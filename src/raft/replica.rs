@@ -1,16 +1,18 @@
 //! The handle of this process's replica: all that the edges see of the layers below.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::group::{BatchFormat, Change, Mutation, RequestId, View};
+use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change as Asked;
+use crate::storage::Folder;
+use crate::telemetry::StateGauges;
 use crate::telemetry::trace::Span;
-use crate::telemetry::{StateGauges, Trouble};
 use crate::trials::{self, Bug};
 
 use super::error::{Error, Unavailable};
@@ -19,12 +21,13 @@ use super::health::trouble::Finding;
 use super::health::voice::Voice;
 use super::health::{explain, log_troubles, troubles};
 use super::leader::format::UpgradeStatus;
+use super::local::Local;
 use super::members::refused::Refused;
 use super::members::transfer::Cause;
 use super::members::wish::Wish;
-use super::node::lobby::Lobby;
 use super::node::running::Running;
-use super::peers::discovery::Seen;
+use super::node::state::NodeState;
+use super::peers::table::PeerTable;
 use super::requests::reader::ReadIndex;
 use super::requests::waiting::Applied;
 use super::runtime::{blocking, watch};
@@ -57,6 +60,8 @@ pub(crate) enum MemberChange {
     Lead(Option<u64>),
     /// End the downgrade window.
     FinishUpgrade,
+    /// Lift the fence of this replica.
+    Unfence,
 }
 
 /// A picture of the state.
@@ -77,14 +82,15 @@ pub(crate) struct Replica {
 }
 
 struct Inner {
-    lobby: Mutex<Lobby>,
+    local: Local,
+    peer_table: Arc<PeerTable>,
     /// Gone while this replica waits for a place.
     running: RwLock<Option<Arc<Running>>>,
     /// Whether it is on its way from one place to another.
     withdraws: AtomicBool,
     /// Held while Raft is being started.
     starts: tokio::sync::Mutex<()>,
-    /// What looks for a place and watches over it.
+    /// The task of the supervisor.
     life: Mutex<Option<AbortHandle>>,
     /// Tells whoever waits that it runs.
     runs: watch::Sender<bool>,
@@ -96,9 +102,10 @@ struct Inner {
 }
 
 impl Replica {
-    pub(super) fn new(me: Seen) -> Replica {
+    pub(super) fn new(state: NodeState, folder: Arc<Folder>) -> Replica {
         let inner = Inner {
-            lobby: Mutex::new(Lobby::new(me)),
+            local: Local::new(state, folder),
+            peer_table: Arc::default(),
             running: RwLock::default(),
             withdraws: AtomicBool::new(false),
             starts: tokio::sync::Mutex::default(),
@@ -111,16 +118,21 @@ impl Replica {
         Replica { inner: Arc::new(inner) }
     }
 
-    fn lock_lobby(&self) -> MutexGuard<'_, Lobby> {
-        self.inner.lobby.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn local(&self) -> &Local {
+        &self.inner.local
     }
 
-    pub(super) fn lobby(&self) -> Lobby {
-        self.lock_lobby().clone()
+    pub(super) fn peer_table(&self) -> &Arc<PeerTable> {
+        &self.inner.peer_table
     }
 
-    pub(super) fn change_lobby(&self, change: impl FnOnce(&mut Lobby)) {
-        change(&mut self.lock_lobby());
+    /// What this replica reports about itself to peers.
+    pub(super) fn describe(&self) -> v1::IdentifyResponse {
+        let Some(running) = self.maybe_running() else {
+            return self.state().describe(self.peer_table());
+        };
+        let ready = self.health().ready.iter().all(|check| check.ok);
+        v1::IdentifyResponse { ready, ..self.state().describe_running(&running) }
     }
 
     /// The replica belongs to a cluster from now on.
@@ -140,8 +152,10 @@ impl Replica {
         self.inner.starts.lock().await
     }
 
-    /// Has this task end with the replica.
-    pub(super) fn set_life(&self, task: AbortHandle) {
+    /// Runs a task until the replica stops. The task's result ends the process.
+    pub(super) fn supervise(&self, task: impl Future<Output = Error> + Send + 'static) {
+        let replica = self.clone();
+        let task = tokio::spawn(async move { replica.fail(&task.await) }).abort_handle();
         *self.inner.life.lock().unwrap_or_else(PoisonError::into_inner) = Some(task);
     }
 
@@ -153,7 +167,6 @@ impl Replica {
         metrics.running_state.map_err(|fatal| Error::Raft(fatal.to_string()))?;
         self.inner.withdraws.store(true, Ordering::Relaxed);
         self.inner.runs.send_replace(false);
-        self.change_lobby(|lobby| lobby.me.incarnation = 0);
         running.shutdown().await?;
         *self.inner.running.write().unwrap_or_else(PoisonError::into_inner) = None;
         self.inner.withdraws.store(false, Ordering::Relaxed);
@@ -169,7 +182,7 @@ impl Replica {
     }
 
     pub(super) fn running(&self) -> Result<Arc<Running>, Unavailable> {
-        let waits_for = || Unavailable::Starting(self.lock_lobby().waits_for.clone());
+        let waits_for = || Unavailable::Starting(self.state().waits_for());
         self.maybe_running().ok_or_else(waits_for)
     }
 
@@ -189,7 +202,7 @@ impl Replica {
 
     /// The name of this replica in its cluster.
     pub(crate) fn name(&self) -> String {
-        self.lock_lobby().me.member.name.clone()
+        self.state().identity.name.clone()
     }
 
     /// Whether there are other members.
@@ -206,6 +219,7 @@ impl Replica {
         deadline: Instant,
     ) -> Result<Applied, Unavailable> {
         let running = self.started(deadline).await?;
+        self.mark_served();
         let mutation = Mutation { id, change };
         let proposed = running.proposer.propose(mutation, deadline).await;
         proposed.map_err(|err| self.explained(&running, err))
@@ -251,7 +265,7 @@ impl Replica {
             (false, false) => None,
         };
         match self.running() {
-            Ok(running) => ready::of(&running, failure, leaves, &self.lobby()),
+            Ok(running) => ready::of(&running, failure, leaves, &self.state()),
             Err(starting) => ready::starting(&starting.to_string(), failure),
         }
     }
@@ -303,19 +317,19 @@ impl Replica {
     pub(crate) fn status(&self) -> ClusterStatus {
         match self.maybe_running() {
             Some(running) => status::of(&running, self.troubles(&running)),
-            None => status::without_cluster(&self.lobby()),
+            None => status::without_cluster(&self.state(), self.peer_table()),
         }
     }
 
     /// What is wrong, the worst first.
     fn troubles(&self, running: &Running) -> Vec<Finding> {
         let failure = self.inner.failure.borrow().clone();
-        troubles(running, failure.as_deref(), &self.lobby())
+        troubles(running, failure.as_deref(), &self.state())
     }
 
     /// Says what is wrong when it is for want of a quorum.
     fn explained(&self, running: &Running, unavailable: Unavailable) -> Unavailable {
-        let why = || explain(running, &self.lobby());
+        let why = || explain(running, &self.state());
         match unavailable {
             Unavailable::NoQuorum(detail) => Unavailable::NoQuorum(format!("{}; {detail}", why())),
             Unavailable::Timeout(detail) => Unavailable::Timeout(format!("{}; {detail}", why())),
@@ -329,26 +343,35 @@ impl Replica {
         change: MemberChange,
         deadline: Instant,
     ) -> Result<(), Refused> {
-        let running = self.running().map_err(|err| Refused::Now(err.to_string()))?;
+        let running = || self.running().map_err(|err| Refused::Now(err.to_string()));
         let change = match change {
+            MemberChange::Unfence => return self.unfence(),
             MemberChange::Remove(id) => Asked::Remove(id),
             MemberChange::Promote(id) => Asked::Promote(id),
             MemberChange::Lead(to) => Asked::TransferLeader(to.unwrap_or(0)),
             MemberChange::FinishUpgrade => Asked::FinishUpgrade(true),
-            MemberChange::Add { address } => Asked::Join(running.members.invite(&address).await?),
+            MemberChange::Add { address } => {
+                Asked::Join(running()?.members.invite(&address).await?)
+            }
         };
-        running.members.change(Wish::of_operator(change), deadline).await
+        running()?.members.change(Wish::of_operator(change), deadline).await
     }
 
     /// The figures that only this layer knows, for the replica's own metrics.
     pub(crate) fn gauges(&self) -> StateGauges {
-        match self.maybe_running() {
-            // Sizes on disk are asked of the disk.
-            Some(running) => {
-                blocking::in_place(|| status::gauges(&running, &self.troubles(&running)))
-            }
-            None => StateGauges { troubles: vec![Trouble::NoCluster], ..StateGauges::default() },
-        }
+        // Sizes on disk are asked of the disk.
+        blocking::in_place(|| {
+            let gauges = match self.maybe_running() {
+                Some(running) => status::gauges(&running, &self.troubles(&running)),
+                None => {
+                    let troubles = self.status().troubles.iter().map(|it| it.trouble).collect();
+                    StateGauges { troubles, ..StateGauges::default() }
+                }
+            };
+            let usage = self.local().folder.set_aside_usage();
+            let (set_aside_directories, set_aside_bytes) = (usage.directories, usage.bytes);
+            StateGauges { set_aside_directories, set_aside_bytes, ..gauges }
+        })
     }
 
     /// Waits until the replica cannot go on, which is so only after a failure of the disk.
@@ -396,7 +419,7 @@ impl Replica {
             // A failure is logged once, when the process exits.
             let has_failed = || replica.inner.failure.borrow().is_some();
             while replica.is_at(&running) && !replica.is_stopping() && !has_failed() {
-                log_troubles(&mut voice, &running, &replica.lobby());
+                log_troubles(&mut voice, &running, &replica.state());
                 ticks.tick().await;
             }
         });

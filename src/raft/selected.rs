@@ -20,13 +20,13 @@ impl Replica {
             let running = self.running()?;
             match running.time.passed() {
                 Some(now) => return Ok(now),
-                None if running.watch.knows_of_format_below(BatchFormat::V3.number()) => {
+                None if running.peer_table.knows_of_format_below(BatchFormat::V3.number()) => {
                     return Err(Unavailable::NotUpgraded(
                         "members run an older version".to_owned(),
                     ));
                 }
                 None if Instant::now() < deadline => {
-                    running.watch.hurry();
+                    running.peer_table.hurry();
                     tokio::time::sleep(PAUSE).await;
                 }
                 None => return Err(Unavailable::NoQuorum(unheard.to_owned())),

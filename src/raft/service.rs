@@ -11,8 +11,6 @@ use tokio::time::Instant;
 use crate::group::decode_mutation;
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
-use crate::storage::NO_CLUSTER;
-use crate::telemetry::audit;
 use crate::telemetry::trace::{Context, Span, key};
 
 use super::error::Unavailable;
@@ -24,8 +22,8 @@ use super::log::sample::Sample;
 use super::members::refused::{self, Refused};
 use super::members::wish::Wish;
 use super::node::running::Running;
-use super::peers::discovery::sample_from_pb;
 use super::peers::followers::QUORUM_AGE_UNKNOWN;
+use super::peers::info::{labels_differ, sample_from_pb};
 use super::peers::snapshot_transfer;
 use super::replica::Replica;
 use super::requests::attempt;
@@ -56,13 +54,13 @@ impl Service {
 
     /// The running replica, if the call is meant for it or, by node id 0, for whoever is here.
     fn admit_any(&self, route: Route) -> Result<Arc<Running>, CallError> {
+        let table = self.replica.peer_table();
+        if !table.admits(route.process) {
+            let text = "the caller has not identified itself as a replica of this cluster";
+            return Err(CallError::Refused(text.to_owned()));
+        }
         let running = self.replica.running().map_err(|why| {
-            self.replica.change_lobby(|lobby| {
-                // Only who has it for a member knows its node id.
-                if route.to == lobby.me.node && route.cluster != NO_CLUSTER {
-                    lobby.invited_to = Some(route.cluster);
-                }
-            });
+            table.record_invitation(route);
             CallError::Refused(format!("this replica has no cluster yet: {why}"))
         })?;
         let identity = &running.identity;
@@ -88,47 +86,25 @@ impl Service {
         route: Route,
         asked: &v1::IdentifyRequest,
     ) -> v1::IdentifyResponse {
-        let lobby = self.replica.lobby();
-        let Ok(running) = self.replica.running() else { return lobby.identify(route.from) };
-        if route.from == running.identity.node {
-            // Whoever works on a copy of this disk asks here, whether or not it can be asked.
-            running.incarnations.admits(route.from, route.incarnation);
+        let (mut about, table) = (self.replica.describe(), self.replica.peer_table());
+        table.record_call(route, asked);
+        // An empty replica of an older version joins only under its own label, as in a rollback.
+        if asked.sender.is_none() && table.is_unlabelled(route.from) {
+            about.label.clear();
         }
-        let metrics = running.metrics();
-        let (applied_index, digest) = running.machine.digest();
+        let Ok(running) = self.replica.running() else {
+            let known_index = self.replica.state().known_index(route.from);
+            return v1::IdentifyResponse { known_index, ..about };
+        };
         let (newest, contradicts) = compared(&running, asked);
         v1::IdentifyResponse {
-            cluster_id: running.identity.cluster.to_vec().into(),
-            initialized: running.initialized(),
-            members: Some(convert::membership_to_pb(metrics.membership_config.membership())),
-            leader_id: metrics.current_leader.unwrap_or(0),
-            // Rounded up: it must not seem newer than it is.
-            quorum_age_ms: running
-                .leaderless_for()
-                .map_or(QUORUM_AGE_UNKNOWN, |age| convert::millis(age + Duration::from_millis(1))),
-            term: metrics.current_term,
-            unaudited: audit::forbids_changes(),
-            clock_nanos: Some(running.time.clock.now().0),
-            upgraded_at_nanos: running.formats.window.upgraded_at().map(|at| at.0),
-            last_log_index: running.last_index(),
-            durable_index: running.durable_index(),
-            applied_index,
-            digest,
             agrees: running.machine.agrees(asked.applied_index, &asked.digest),
-            agrees_with: running.watch.agreeing().into_iter().collect(),
-            differs_from: running.watch.differing().into_iter().collect(),
             known_index: running.known_index(route.from),
-            disk_short: !running.disk_space.is_roomy(),
-            ready: self.replica.health().ready.iter().all(|check| check.ok),
             incarnation_met: running.incarnations.of(route.from),
             committed: newest.map(|sample| convert::log_id_to_pb(&sample.id)),
             committed_crc: newest.map_or(0, |sample| sample.crc),
             contradicts,
-            cannot_follow: running.cannot_follow().unwrap_or_default(),
-            disk_full: running.disk_space.check().is_err(),
-            uncommitted_ms: convert::millis(running.stall.lasts()),
-            commits_slowly: running.stall.is_slow(),
-            ..lobby.about()
+            ..about
         }
     }
 
@@ -234,6 +210,7 @@ impl Service {
     ) -> Result<v1::ProposeResponse, CallError> {
         let running = self.admit(route)?;
         let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
+        self.replica.mark_served();
         let (leader, traces) = (&running.proposer, &request.traces);
         let proposed = request.mutations.into_iter().enumerate().map(|(at, mutation)| async move {
             let mutation = decode_mutation(mutation).map_err(senseless)?;
@@ -268,13 +245,16 @@ impl Service {
         route: Route,
         request: v1::ChangeMembersRequest,
     ) -> Result<v1::ChangeMembersResponse, CallError> {
+        if matches!(request.change, Some(Change::Unfence(_))) {
+            return Ok(refused::response(self.replica.unfence()));
+        }
         // Whoever asks to join does not know whom it asks.
         let running = self.admit_any(route)?;
         let change = request.change.ok_or_else(|| senseless("a change of nothing"))?;
-        let label = self.replica.lobby().me.label;
+        let label = self.replica.state().options.label.clone();
         // Whoever passes it on to the leader has compared them, and operators may know better.
         let joins = matches!(change, Change::Join(_)) && (route.from, route.to) != (0, 0);
-        if joins && route.to == 0 && request.label != label {
+        if joins && route.to == 0 && labels_differ(&request.label, &label) {
             let text = format!("this cluster has the --cluster.label {label:?}");
             return Ok(refused::response(Err(Refused::Never(text))));
         }
@@ -282,7 +262,7 @@ impl Service {
         if let Change::Join(v1::Member { node_id, address, .. }) = &change {
             running.peers.met_one(*node_id, address);
         }
-        let wish = Wish::from_node(route.from, change);
+        let wish = Wish::from_node(route.from, change).keeping(request.keep);
         let patience = if joins { JOIN_TIMEOUT } else { CHANGE_TIMEOUT };
         let changed = match route.to {
             0 => running.members.change(wish, Instant::now() + patience).await,

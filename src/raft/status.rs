@@ -8,8 +8,9 @@ use crate::telemetry::{StateGauges, Trouble};
 use super::health::members::{MemberStatus, applied_here, members, voters_wanted};
 use super::health::trouble::Finding;
 use super::leader::format::UpgradePhase;
-use super::node::lobby::Lobby;
 use super::node::running::Running;
+use super::node::state::NodeState;
+use super::peers::table::PeerTable;
 
 /// How far the log of one replica has come. What is purged and what a snapshot has is applied, too; of
 /// a leader, what is applied and committed is in its log. A follower may have it from a snapshot.
@@ -49,6 +50,8 @@ pub(crate) struct ClusterStatus {
     pub(crate) failure_tolerance: u64,
     /// What this replica waits for, if it has no cluster.
     pub(crate) waits_for: Option<String>,
+    /// Its peer address, if it has a fence that an operator can lift.
+    pub(crate) fenced_at: Option<String>,
     /// What is wrong, the worst first.
     pub(crate) troubles: Vec<Finding>,
     pub(crate) members: Vec<MemberStatus>,
@@ -94,15 +97,18 @@ pub(super) fn of(running: &Running, troubles: Vec<Finding>) -> ClusterStatus {
         voters_wanted: voters_wanted(running, &metrics) as u64,
         failure_tolerance: if healthy { tolerance as u64 } else { 0 },
         waits_for: None,
+        fenced_at: None,
         troubles,
         members,
     }
 }
 
-pub(super) fn without_cluster(lobby: &Lobby) -> ClusterStatus {
+pub(super) fn without_cluster(state: &NodeState, peers: &PeerTable) -> ClusterStatus {
+    let mut troubles = vec![Finding::without_cluster(&state.waits_for())];
+    troubles.extend(Finding::of_foreign(&peers.foreign()));
     ClusterStatus {
-        replica: lobby.me.member.name.clone(),
-        cluster_id: lobby.standing.as_ref().map(|standing| standing.cluster),
+        replica: state.identity.name.clone(),
+        cluster_id: state.standing().map(|_| state.identity.cluster),
         leader: None,
         term: 0,
         applied_index: 0,
@@ -112,8 +118,9 @@ pub(super) fn without_cluster(lobby: &Lobby) -> ClusterStatus {
         healthy: false,
         voters_wanted: 0,
         failure_tolerance: 0,
-        waits_for: Some(lobby.waits_for.clone()),
-        troubles: vec![Finding::without_cluster(&lobby.waits_for)],
+        waits_for: Some(state.waits_for()),
+        fenced_at: state.fenced_by().map(|_| state.options.address.clone()),
+        troubles,
         members: Vec::new(),
     }
 }
@@ -162,5 +169,6 @@ pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
             UpgradePhase::OlderMember(_) | UpgradePhase::SilentMember(_) => None,
         },
         state_db_up: running.writer.is_up(),
+        ..StateGauges::default()
     }
 }

@@ -31,6 +31,8 @@ pub(crate) struct Route {
     pub(crate) to: u64,
     /// Which of the lives of its disk the sender is; 0: it does not say.
     pub(crate) incarnation: u64,
+    /// The sender's process id, as in its `Identify` response; 0: a tool, or an older version.
+    pub(crate) process: u64,
 }
 
 /// How a call is made.

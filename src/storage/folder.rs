@@ -158,19 +158,6 @@ impl Folder {
         Ok(aside)
     }
 
-    /// Lets what was moved aside take the place of what a replica was that was removed before: its
-    /// cluster has all of it, and a disk must not fill up with every time that a cluster shrinks.
-    pub(crate) fn set_aside_as_removed(&self, aside: &Path) -> Result<PathBuf, Error> {
-        let path = self.path.join("set-aside-removed");
-        let io = |e| Error::io(Subject::Folder, Verb::Write, &path, &e);
-        match fs::remove_dir_all(&path) {
-            Err(err) if err.kind() != io::ErrorKind::NotFound => return Err(io(err)),
-            _ => {}
-        }
-        fsutil::rename(aside, &path).map_err(io)?;
-        Ok(path)
-    }
-
     /// Refuses where a part of the content cannot be moved: halfway, the rest would wait for somebody
     /// to move it by hand.
     pub(super) fn check_movable(&self) -> Result<(), Error> {

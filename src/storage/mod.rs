@@ -51,6 +51,7 @@ pub(crate) mod power;
 mod raft_log;
 mod removal;
 mod scratch;
+mod set_aside;
 mod slots;
 mod snapshots;
 mod state_db;
@@ -64,7 +65,7 @@ use std::time::Duration;
 pub(crate) use error::{Error, Kind};
 pub(crate) use folder::{Folder, is_stored};
 pub(crate) use identity::{Identity, NO_CLUSTER};
-pub(crate) use notes::{Claim, Notes, Upgraded};
+pub(crate) use notes::{Fence, FenceKind, Lineage, MembershipSpan, Notes, Party, Upgraded};
 pub(crate) use panics::tolerating_panics;
 #[cfg(test)]
 pub(crate) use raft_log::{ByHand, Hands};

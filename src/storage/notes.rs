@@ -12,22 +12,83 @@ use super::fsutil;
 use super::identity::Identity;
 
 const MAGIC: &[u8; 8] = b"QG-NOTES";
-/// Clusters that are remembered as replaced.
-const REPLACED_MAX: usize = 64;
+/// Entries that are stored of each list.
+const LIST_MAX: usize = 64;
 /// Longer texts are cut.
 const TEXT_BYTES_MAX: usize = 4096;
+/// Stored for older versions, which keep a replica fenced while this text is not empty.
+const REPLACED: &str = "an operator has replaced the cluster of this disk";
 
-/// Where a cluster comes from. It never changes once the cluster is settled.
+/// Where a cluster comes from. Its members share this.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct Claim {
-    /// The clusters that this one took the place of, the newest first.
-    pub(crate) replaces: Vec<[u8; 16]>,
+pub(crate) struct Lineage {
+    /// The clusters that it was recovered or restored from, the newest first.
+    pub(crate) sources: Vec<[u8; 16]>,
+    /// Whether an operator made it to replace its sources; otherwise it is a copy.
+    pub(crate) replaces_sources: bool,
+    /// Whether no client has changed it since it was created.
+    pub(crate) unserved: bool,
+    /// The clusters whose fence an operator has lifted.
+    pub(crate) overridden: Vec<[u8; 16]>,
     /// Groups that it held when it was settled.
     pub(crate) groups: u64,
     /// The replica that it began on.
     pub(crate) name: String,
-    /// Whether it goes on, whoever turns up later with a cluster of one.
+    /// Not set: a standalone gateway that has never run with a peer port.
     pub(crate) settled: bool,
+}
+
+impl Lineage {
+    /// Combines what two members of one cluster know. Members of an older version may know less.
+    pub(crate) fn merge(self, other: Lineage) -> Lineage {
+        let rank = |it: &Lineage| (it.settled, it.sources.len(), it.groups, it.name.clone());
+        let (mut best, rest) =
+            if rank(&other) > rank(&self) { (other, self) } else { (self, other) };
+        best.replaces_sources |= rest.replaces_sources;
+        best.unserved &= rest.unserved;
+        best.overridden.extend(rest.overridden);
+        best.overridden.sort_unstable();
+        best.overridden.dedup();
+        best.overridden.truncate(LIST_MAX);
+        best
+    }
+}
+
+/// Another replica, as a fence or a message names it.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct Party {
+    pub(crate) cluster: [u8; 16],
+    pub(crate) name: String,
+    pub(crate) address: String,
+    pub(crate) label: String,
+}
+
+/// Why a fence outlasts a restart.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FenceKind {
+    /// An operator has replaced this cluster with the other one.
+    Replaced = 1,
+    /// This replica met a live cluster before it had served.
+    Yielded = 2,
+    /// This disk is a clone of the disk of a running replica.
+    Duplicate = 3,
+}
+
+/// A fence that outlasts a restart.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Fence {
+    pub(crate) kind: FenceKind,
+    /// Empty if an older version stored the fence.
+    pub(crate) by: Party,
+}
+
+/// A membership, and the committed log indexes at which it is known to be in effect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct MembershipSpan {
+    /// Of the entry that holds it.
+    pub(crate) first: u64,
+    pub(crate) last: u64,
+    pub(crate) hash: u64,
 }
 
 /// Since when a version that supports a log format has used this disk.
@@ -49,10 +110,13 @@ pub(crate) struct Notes {
     pub(crate) expect: u64,
     /// Not empty: why this disk must not be gone on with.
     pub(crate) distrusted: String,
-    /// Not empty: who has taken the place of this cluster.
-    pub(crate) replaced: String,
-    pub(crate) claim: Claim,
+    pub(crate) fence: Option<Fence>,
+    pub(crate) lineage: Lineage,
     pub(crate) upgraded: Option<Upgraded>,
+    /// A hash of the --cluster.join with which Raft last started; 0: unknown.
+    pub(crate) join_hash: u64,
+    /// The last committed memberships, the oldest first.
+    pub(crate) memberships: Vec<MembershipSpan>,
 }
 
 /// Reads the notes of this replica; of another one they say nothing.
@@ -74,16 +138,48 @@ fn parse(content: &[u8], of: &Identity) -> Option<Notes> {
     let (incarnation, expect) = (fields.u64()?, fields.u64()?);
     let (distrusted, replaced) = (text(&mut fields)?, text(&mut fields)?);
     let (groups, name, settled) = (fields.u64()?, text(&mut fields)?, fields.array()? == [1]);
-    let before = (0..fields.u16()?).map(|_| fields.array()).collect::<Option<_>>()?;
-    let claim = Claim { replaces: before, groups, name, settled };
+    let sources = list(&mut fields, Fields::array)?;
     let upgraded = upgraded(&mut fields);
-    Some(Notes { incarnation, expect, distrusted, replaced, claim, upgraded })
+    // What the fields of an older version imply.
+    let unserved = incarnation == 0 && !sources.is_empty();
+    let lineage = Lineage { sources, unserved, groups, name, settled, ..Lineage::default() };
+    let fence = Fence { kind: FenceKind::Replaced, by: Party::default() };
+    let fence = (!replaced.is_empty()).then_some(fence);
+    let older =
+        Notes { incarnation, expect, distrusted, fence, lineage, upgraded, ..Notes::default() };
+    Some(with_fencing(older.clone(), &mut fields).unwrap_or(older))
+}
+
+/// Adds the fields after `upgraded`, which older versions do not write.
+fn with_fencing(mut notes: Notes, fields: &mut Fields<'_>) -> Option<Notes> {
+    let [replaces_sources, unserved, kind] = fields.array()?;
+    notes.lineage.replaces_sources = replaces_sources == 1;
+    notes.lineage.unserved = unserved == 1;
+    let cluster = fields.array()?;
+    let by = Party { cluster, name: text(fields)?, address: text(fields)?, label: text(fields)? };
+    let kinds = [FenceKind::Replaced, FenceKind::Yielded, FenceKind::Duplicate];
+    let kind = kinds.into_iter().find(|known| *known as u8 == kind);
+    notes.fence = kind.map(|kind| Fence { kind, by });
+    notes.lineage.overridden = list(fields, Fields::array)?;
+    notes.join_hash = fields.u64()?;
+    notes.memberships = list(fields, |fields| {
+        Some(MembershipSpan { first: fields.u64()?, last: fields.u64()?, hash: fields.u64()? })
+    })?;
+    Some(notes)
+}
+
+fn list<'a, T>(
+    fields: &mut Fields<'a>,
+    item: impl Fn(&mut Fields<'a>) -> Option<T>,
+) -> Option<Vec<T>> {
+    (0..fields.u16()?).map(|_| item(fields)).collect()
 }
 
 /// Older versions do not write it. Format 0 stands for none.
 fn upgraded(fields: &mut Fields<'_>) -> Option<Upgraded> {
-    let format = Some(u32::from_le_bytes(fields.array()?)).filter(|format| *format > 0)?;
-    Some(Upgraded { format, at_nanos: fields.u64()?.cast_signed(), term: fields.u64()? })
+    let format = u32::from_le_bytes(fields.array()?);
+    let upgraded = Upgraded { format, at_nanos: fields.u64()?.cast_signed(), term: fields.u64()? };
+    (format > 0).then_some(upgraded)
 }
 
 fn text(fields: &mut Fields<'_>) -> Option<String> {
@@ -92,27 +188,44 @@ fn text(fields: &mut Fields<'_>) -> Option<String> {
 
 /// Writes the file durably and atomically.
 pub(super) fn write(path: &Path, of: &Identity, notes: &Notes) -> Result<(), Error> {
-    let Notes { incarnation, expect, distrusted, replaced, claim, upgraded } = notes;
+    let Notes { incarnation, expect, distrusted, fence, lineage, upgraded, .. } = notes;
+    let kind = fence.as_ref().map(|fence| fence.kind);
     let mut out = MAGIC.to_vec();
     out.extend_from_slice(&of.cluster);
     for number in [of.node, *incarnation, *expect] {
         out.extend_from_slice(&number.to_le_bytes());
     }
     put_text(&mut out, distrusted);
-    put_text(&mut out, replaced);
-    out.extend_from_slice(&claim.groups.to_le_bytes());
-    put_text(&mut out, &claim.name);
-    out.push(claim.settled.into());
-    let before = claim.replaces.len().min(REPLACED_MAX);
-    out.extend_from_slice(&u16::try_from(before).unwrap_or(0).to_le_bytes());
-    claim.replaces.iter().take(before).for_each(|id| out.extend_from_slice(id));
+    put_text(&mut out, if kind == Some(FenceKind::Replaced) { REPLACED } else { "" });
+    out.extend_from_slice(&lineage.groups.to_le_bytes());
+    put_text(&mut out, &lineage.name);
+    out.push(lineage.settled.into());
+    put_list(&mut out, &lineage.sources, |id| id.to_vec());
     let upgraded = upgraded.unwrap_or(Upgraded { format: 0, at_nanos: 0, term: 0 });
     out.extend_from_slice(&upgraded.format.to_le_bytes());
     out.extend_from_slice(&upgraded.at_nanos.to_le_bytes());
     out.extend_from_slice(&upgraded.term.to_le_bytes());
+    let kind = kind.map_or(0, |kind| kind as u8);
+    out.extend([lineage.replaces_sources.into(), lineage.unserved.into(), kind]);
+    let by = fence.as_ref().map(|fence| fence.by.clone()).unwrap_or_default();
+    out.extend_from_slice(&by.cluster);
+    for text in [&by.name, &by.address, &by.label] {
+        put_text(&mut out, text);
+    }
+    put_list(&mut out, &lineage.overridden, |id| id.to_vec());
+    out.extend_from_slice(&notes.join_hash.to_le_bytes());
+    put_list(&mut out, &notes.memberships, |span| {
+        [span.first, span.last, span.hash].map(u64::to_le_bytes).concat()
+    });
     codec::seal(&mut out);
     fsutil::replace_file(path, &out)
         .map_err(|err| Error::io(Subject::Notes, Verb::Write, path, &err))
+}
+
+fn put_list<T>(out: &mut Vec<u8>, items: &[T], bytes: impl Fn(&T) -> Vec<u8>) {
+    let count = items.len().min(LIST_MAX);
+    out.extend_from_slice(&u16::try_from(count).unwrap_or(0).to_le_bytes());
+    out.extend(items.iter().take(count).flat_map(bytes));
 }
 
 fn put_text(out: &mut Vec<u8>, text: &str) {
@@ -129,15 +242,27 @@ mod tests {
     }
 
     fn notes() -> Notes {
-        let claim = Claim {
-            replaces: vec![[1; 16], [2; 16]],
+        let lineage = Lineage {
+            sources: vec![[1; 16], [2; 16]],
+            replaces_sources: true,
+            unserved: true,
+            overridden: vec![[3; 16]],
             groups: 12,
             name: "gate-0".to_owned(),
             settled: true,
         };
-        let (distrusted, replaced) = ("an old copy".to_owned(), "by gate-1".to_owned());
-        let upgraded = Some(Upgraded { format: 4, at_nanos: 1 << 60, term: 7 });
-        Notes { incarnation: 3, expect: 5, distrusted, replaced, claim, upgraded }
+        let [name, address, label] = ["gate-1", "gate-1:9092", "prod"].map(str::to_owned);
+        let by = Party { cluster: [4; 16], name, address, label };
+        Notes {
+            incarnation: 3,
+            expect: 5,
+            distrusted: "an old copy".to_owned(),
+            fence: Some(Fence { kind: FenceKind::Yielded, by }),
+            lineage,
+            upgraded: Some(Upgraded { format: 4, at_nanos: 1 << 60, term: 7 }),
+            join_hash: 99,
+            memberships: vec![MembershipSpan { first: 3, last: 40, hash: 17 }],
+        }
     }
 
     #[test]
@@ -170,11 +295,33 @@ mod tests {
         }
         let mut long = notes();
         long.distrusted = "ä".repeat(TEXT_BYTES_MAX);
-        long.claim.replaces = vec![[9; 16]; 1000];
+        long.lineage.sources = vec![[9; 16]; 1000];
         write(&path, &identity(), &long).unwrap();
         let kept = read(&path, &identity()).unwrap();
         assert_eq!(kept.distrusted.len(), TEXT_BYTES_MAX);
-        assert_eq!(kept.claim.replaces.len(), REPLACED_MAX);
+        assert_eq!(kept.lineage.sources.len(), LIST_MAX);
+    }
+
+    /// The fields of f562ca8, which drops all later ones when it rewrites the file.
+    #[test]
+    fn an_older_versions_notes_keep_their_fence_and_replace_no_cluster() {
+        let older = |incarnation: u64, replaced: &str| {
+            let mut out = [&MAGIC[..], &identity().cluster].concat();
+            out.extend([identity().node, incarnation, 3].into_iter().flat_map(u64::to_le_bytes));
+            put_text(&mut out, "");
+            put_text(&mut out, replaced);
+            out.extend(12_u64.to_le_bytes());
+            put_text(&mut out, "gate-0");
+            out.push(1);
+            put_list(&mut out, &[[1_u8; 16]], |id| id.to_vec());
+            codec::seal(&mut out);
+            parse(&out, &identity()).unwrap()
+        };
+        let (unstarted, fenced) = (older(0, ""), older(5, "recovered by gate-1"));
+        assert!(unstarted.lineage.unserved && unstarted.fence.is_none());
+        assert!(!fenced.lineage.unserved && !fenced.lineage.replaces_sources);
+        assert_eq!(fenced.lineage.sources, [[1; 16]]);
+        assert_eq!(fenced.fence.unwrap().kind, FenceKind::Replaced);
     }
 
     /// A later version adds fields at the end.

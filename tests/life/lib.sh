@@ -26,14 +26,20 @@ single() { # N: runs alone, without the flags of a cluster
   "$Q" --storage.path="$D/$1" --web.listen-address=127.0.0.1:$((P + $1)) --cluster.name=gate-"$1" >> "$D/$1.log" 2>&1 &
   PID[$1]=$!
 }
-member() { # N [FLAG...]
+peers() { local n all=; for n in "$@"; do all+=",$(peer "$n")"; done; echo "${all#,}"; }
+member() { # N [FLAG...]: NAME, AT (the number of its peer port), JOIN and EXPECT override the defaults
   local n=$1; shift
-  "$Q" --storage.path="$D/$n" --web.listen-address=127.0.0.1:$((P + n)) --cluster.name=gate-"$n" --web.enable-admin-api \
-    --cluster.listen-address="$(peer "$n")" --cluster.join="$JOIN" --cluster.bootstrap-expect="${EXPECT:-3}" \
+  "$Q" --storage.path="$D/$n" --web.listen-address=127.0.0.1:$((P + n)) --cluster.name="${NAME:-gate-$n}" \
+    --web.enable-admin-api --cluster.listen-address="$(peer "${AT:-$n}")" --cluster.join="$JOIN" --cluster.bootstrap-expect="${EXPECT:-3}" \
     --cluster.shutdown-delay=0s "$@" >> "$D/$n.log" 2>&1 &
   PID[$n]=$!
 }
 recover() { "$Q" recover --force-new-cluster --storage.path "$D/$1" > /dev/null; }
+ctl() { "$Q" ctl "${@:2}" --endpoint "$(url "$1")"; } # N SUBCOMMAND...
+save() { ctl "$1" snapshot save "$D/backup" > /dev/null; }
+restore() { # N [FLAG...]
+  "$Q" ctl snapshot restore "$D/backup" --storage.path "$D/$1" --cluster.name "${NAME:-gate-$1}" "${@:2}" > /dev/null
+}
 
 end_by() { # SIGNAL EXPECTED_STATUS N...
   local n status signal=$1 expected=$2; shift 2
@@ -59,6 +65,11 @@ ready() { curl -s -m 2 -o /dev/null -w '%{http_code}' "$(url "$1")/-/ready" || t
 why() { curl -sS -m 12 "$(url "$1")/-/ready"; }
 scrape() { curl -fsS -m 12 "$(url "$1")/metrics"; }
 is_ready() { [ "$(ready "$1")" = 200 ]; }
+says() { grep -q -- "$2" <<< "$(why "$1")"; } # N PATTERN
+shows() { grep -q "^m{.*job=\"$2\"" <<< "$(scrape "$1")"; } # N JOB
+lacks() { ! shows "$@"; }
+self_metric() { curl -fsS -m 12 "$(url "$1")/-/metrics" | awk -v name="$2" '$1 == name { print $2 }'; } # N SERIES
+sees_stranger() { [ "$(self_metric "$1" 'quorumgate_trouble{reason="foreign_replica"}')" = 1 ]; }
 responds() { # PATTERN N...: whether the status of /-/ready matches at any of them
   local n pattern=$1; shift
   all_running
@@ -77,6 +88,15 @@ until_ready() { local n; for n in "$@"; do eventually "gate-$n to be ready" resp
 until_waiting() { local n; for n in "$@"; do eventually "gate-$n to wait" responds 503 "$n"; done; }
 until_answering() { local n; for n in "$@"; do eventually "gate-$n to respond" responds '200|503' "$n"; done; }
 until_any_ready() { eventually "one of $* to be ready" responds 200 "$@"; }
+until_says() { until_answering "$1"; eventually "gate-$1 to say: $2" says "$@"; } # N PATTERN
+until_seeing_stranger() { # N...: in its metric and in its log
+  local n
+  for n in "$@"; do
+    until_answering "$n"
+    eventually "gate-$n to report a foreign replica" sees_stranger "$n"
+    eventually "gate-$n to log a foreign replica" grep -q 'belongs to another cluster' "$D/$n.log"
+  done
+}
 until_refused() { # N: the replica refuses to start
   local status=0
   eventually "gate-$1 to exit" has_exited "$1"

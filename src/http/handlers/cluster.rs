@@ -76,6 +76,11 @@ fn write_status(json: &mut JsonWriter, status: &ClusterStatus) {
     if let Some(waits_for) = &status.waits_for {
         json.member_string("waits_for", waits_for);
     }
+    if let Some(address) = &status.fenced_at {
+        json.key("fenced");
+        json.boolean(true);
+        json.member_string("address", address);
+    }
     if !status.troubles.is_empty() {
         json.key("troubles");
         json.begin_array();
@@ -176,6 +181,7 @@ pub(crate) async fn change(
         MemberVerb::Lead if named.is_empty() => MemberChange::Lead(None),
         MemberVerb::Lead => MemberChange::Lead(Some(member(edge, named)?)),
         MemberVerb::FinishUpgrade => MemberChange::FinishUpgrade,
+        MemberVerb::Unfence => MemberChange::Unfence,
         MemberVerb::Remove => MemberChange::Remove(member(edge, named)?),
         MemberVerb::Promote => MemberChange::Promote(member(edge, named)?),
     };

@@ -18,6 +18,7 @@ const MEMBER_VERBS: &[(&str, MemberVerb)] = &[
     ("/api/v1/admin/member/promote", MemberVerb::Promote),
     ("/api/v1/admin/leader/transfer", MemberVerb::Lead),
     ("/api/v1/admin/upgrade/finish", MemberVerb::FinishUpgrade),
+    ("/api/v1/admin/unfence", MemberVerb::Unfence),
 ];
 
 /// What a request is for.
@@ -79,6 +80,7 @@ pub(super) enum MemberVerb {
     /// Hands the lead over.
     Lead,
     FinishUpgrade,
+    Unfence,
 }
 
 /// The verb of a change of one group.

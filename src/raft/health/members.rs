@@ -82,7 +82,7 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
     let is_me = id == running.identity.node;
     let leads = metrics.current_leader == Some(running.identity.node);
     let last = metrics.last_log_index.unwrap_or(0);
-    let told = running.watch.report(id);
+    let told = running.peer_table.report(id);
     let reachable = is_me || told.is_ok() || (leads && alive(metrics, id));
     let hindrance = match &told {
         _ if is_me => running.cannot_follow(),
@@ -96,7 +96,7 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
         (Err(_), None) => None,
     };
     let voter = membership.voter_ids().any(|voter| voter == id);
-    let since = running.watch.hindered_since(id).filter(|_| !is_me && hindrance.is_some());
+    let since = running.peer_table.hindered_since(id).filter(|_| !is_me && hindrance.is_some());
     Some(MemberStatus {
         name: member.name.clone(),
         id,

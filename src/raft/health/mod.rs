@@ -15,8 +15,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::raft::log::disk_space::DiskSpace;
-use crate::raft::node::lobby::Lobby;
+use crate::raft::node::reason::Problem;
 use crate::raft::node::running::Running;
+use crate::raft::node::state::NodeState;
 use crate::raft::types::Metrics;
 use crate::telemetry::audit;
 use crate::trials::{Bug, bug};
@@ -29,23 +30,27 @@ use self::voice::Voice;
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(2);
 
 /// What is wrong with a running replica and its cluster, the worst first.
-pub(super) fn troubles(running: &Running, failure: Option<&str>, lobby: &Lobby) -> Vec<Finding> {
+pub(super) fn troubles(
+    running: &Running,
+    failure: Option<&str>,
+    state: &NodeState,
+) -> Vec<Finding> {
     if bug(Bug::SilentSigns) {
         return Vec::new();
     }
-    diagnose(&facts(running, failure, lobby), SILENCE_MAX)
+    diagnose(&facts(running, failure, state), SILENCE_MAX)
 }
 
 /// Logs the conditions of [`troubles`], and their recovery.
-pub(super) fn log_troubles(voice: &mut Voice, running: &Running, lobby: &Lobby) {
+pub(super) fn log_troubles(voice: &mut Voice, running: &Running, state: &NodeState) {
     if !bug(Bug::SilentSigns) {
-        voice.tell(&facts(running, None, lobby), Instant::now());
+        voice.tell(&facts(running, None, state), Instant::now());
     }
 }
 
 /// Why a request has found no quorum.
-pub(super) fn explain(running: &Running, lobby: &Lobby) -> String {
-    let facts = facts(running, None, lobby);
+pub(super) fn explain(running: &Running, state: &NodeState) -> String {
+    let facts = facts(running, None, state);
     let worst = diagnose(&facts, Duration::ZERO).into_iter().next();
     let told = worst.filter(|finding| finding.trouble.is_critical()).map(|finding| {
         let text = finding.to_string();
@@ -55,17 +60,17 @@ pub(super) fn explain(running: &Running, lobby: &Lobby) -> String {
     told.unwrap_or_else(|| who_is_there(&facts))
 }
 
-fn facts(running: &Running, failure: Option<&str>, lobby: &Lobby) -> Facts {
+fn facts(running: &Running, failure: Option<&str>, state: &NodeState) -> Facts {
     let metrics = running.metrics();
     let me = running.identity.node;
     let leads = metrics.current_leader == Some(me);
     let is_member = metrics.membership_config.membership().get_node(&me).is_some();
-    let joins = (!is_member).then(|| match lobby.refused.as_str() {
+    let joins = (!is_member).then(|| match running.join_error().as_str() {
         "" => "this replica is not a member of its cluster yet".to_owned(),
         why => format!("this replica is not a member of its cluster yet: {why}"),
     });
     let (uncommitted, is_slow) = match metrics.current_leader.filter(|_| !leads) {
-        Some(leader) => running.watch.stall_at(leader),
+        Some(leader) => running.peer_table.stall_at(leader),
         None => (running.stall.lasts(), running.stall.is_slow()),
     };
     let stopped = metrics.running_state.as_ref().err().map(ToString::to_string);
@@ -73,7 +78,10 @@ fn facts(running: &Running, failure: Option<&str>, lobby: &Lobby) -> Facts {
     Facts {
         now: running.time.clock.now(),
         failure: failure.map(str::to_owned).or(stopped),
-        removed: lobby.removed.as_ref().map(|told| (told.by.clone(), told.remedy.clone())),
+        removed: match state.problem() {
+            Some(Problem::Removed(by)) => Some((by.clone(), state.removal_remedy())),
+            _ => None,
+        },
         joins,
         members: members(running, &metrics),
         voters_wanted: voters_wanted(running, &metrics),
@@ -82,20 +90,26 @@ fn facts(running: &Running, failure: Option<&str>, lobby: &Lobby) -> Facts {
         silence: running.leaderless_for().unwrap_or_else(|| running.begun.elapsed()),
         uncommitted,
         is_slow,
-        differing: running.watch.differing(),
-        agreeing: running.watch.agreeing(),
+        differing: running.peer_table.differing(),
+        agreeing: running.peer_table.agreeing(),
         behind: running.staleness().filter(|_| !leads),
         room: room(running, &running.disk_space, &metrics),
         is_unaudited: audit::forbids_changes(),
-        refusing: others.filter_map(|(id, _)| Some((*id, running.watch.refuses(*id)?))).collect(),
-        way_out: lobby.way_out.clone(),
+        refusing: others
+            .filter_map(|(id, _)| Some((*id, running.peer_table.refuses(*id)?)))
+            .collect(),
+        way_out: match state.problem() {
+            Some(Problem::Unrecoverable(recovery)) => recovery.to_string(),
+            _ => String::new(),
+        },
+        foreign: running.peer_table.foreign(),
     }
 }
 
 fn room(running: &Running, here: &DiskSpace, metrics: &Metrics) -> Room {
     let is_full = here.check().is_err();
     let leader_is_full = match metrics.current_leader {
-        Some(leader) if leader != running.identity.node => running.watch.is_full(leader),
+        Some(leader) if leader != running.identity.node => running.peer_table.is_full(leader),
         _ => is_full,
     };
     let (mine, others) = (here.is_roomy(), running.others_have_room());

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::raft::node::lobby::Lobby;
 use crate::raft::node::running::Running;
+use crate::raft::node::state::NodeState;
 use crate::telemetry::Trouble;
 
 use super::facts;
@@ -49,11 +49,11 @@ pub(in crate::raft) fn of(
     running: &Running,
     failure: Option<String>,
     leaves: Option<&'static str>,
-    lobby: &Lobby,
+    state: &NodeState,
 ) -> Health {
     // Read before the facts, so that a silence that is too long always has its finding.
     let silence = running.leaderless_for();
-    let facts = facts(running, failure.as_deref(), lobby);
+    let facts = facts(running, failure.as_deref(), state);
     let found = diagnose(&facts, LEADERLESS_MAX);
     let told = |troubles: &[Trouble]| {
         found.iter().find(|f| troubles.contains(&f.trouble)).map(Finding::to_string)
@@ -67,7 +67,8 @@ pub(in crate::raft) fn of(
         None => Ok(told(&[Trouble::NoRoom]).unwrap_or_else(|| "enough space".to_owned())),
     };
     // Of two sides that disagree, that of the leader serves.
-    let is_like = |node| node == running.identity.node || running.watch.agreeing().contains(&node);
+    let is_like =
+        |node| node == running.identity.node || running.peer_table.agreeing().contains(&node);
     let apart = told(&[Trouble::Disagrees]).filter(|_| !facts.leader.is_some_and(is_like));
     let mut ready = vec![
         check("raft", healthy.clone().map(|()| "running".to_owned())),

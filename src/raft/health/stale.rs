@@ -25,7 +25,7 @@ impl Replica {
         if health.ready.iter().all(|check| check.ok) {
             return health;
         }
-        let found = troubles(&running, None, &self.lobby());
+        let found = troubles(&running, None, &self.state());
         let has = |trouble| found.iter().any(|finding| finding.trouble == trouble);
         if !has(Trouble::NoQuorum) || has(Trouble::Disagrees) {
             return health;

@@ -145,7 +145,7 @@ impl Formats {
         let needs_newer = changes.clone().any(|change| change.format() > at_least);
         let UpgradeStatus { format, phase } = match leader {
             Leader::Unknown => return Choice::Newest,
-            Leader::At(peer) => match self.time.watch.batch_format_max(peer.id()) {
+            Leader::At(peer) => match self.time.peer_table.batch_format_max(peer.id()) {
                 None if needs_newer => return Choice::Open,
                 Some(known) if known < BatchFormat::NEWEST.number() => UpgradeStatus {
                     format: lowest([Some(known)].into_iter()),
@@ -208,21 +208,21 @@ impl Formats {
     /// Whether a member's first report of its version may come any moment.
     fn is_asking(&self) -> bool {
         self.peers().iter().any(|peer| {
-            let silent = self.time.watch.hindered_since(peer.id);
+            let silent = self.time.peer_table.hindered_since(peer.id);
             peer.format.is_none() && silent.is_none_or(|since| since.elapsed() < PATIENCE)
         })
     }
 
     fn peers(&self) -> Vec<Peer> {
-        let AgreedTime { raft, me, watch, .. } = &self.time;
+        let AgreedTime { raft, me, peer_table, .. } = &self.time;
         let members = Arc::clone(&raft.metrics().borrow_watched().membership_config);
         let others = members.nodes().filter(|(id, _)| *id != me);
         others
             .map(|(id, it)| Peer {
                 id: *id,
                 name: it.name.clone(),
-                format: watch.batch_format_max(*id).filter(|format| {
-                    *format < BatchFormat::NEWEST.number() || watch.report(*id).is_ok()
+                format: peer_table.batch_format_max(*id).filter(|format| {
+                    *format < BatchFormat::NEWEST.number() || peer_table.report(*id).is_ok()
                 }),
             })
             .collect()

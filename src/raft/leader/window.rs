@@ -90,7 +90,8 @@ impl Window {
 
     /// The window of a cluster in which this replica and these peers all support the newest format.
     pub(super) fn phase(&self, peers: impl Iterator<Item = u64>) -> UpgradePhase {
-        let begun = peers.map(|id| self.time.watch.upgraded_at(id)).chain([self.upgraded_at()]);
+        let begun =
+            peers.map(|id| self.time.peer_table.upgraded_at(id)).chain([self.upgraded_at()]);
         let begun = begun.collect::<Option<Vec<_>>>().and_then(|all| all.into_iter().max());
         match begun.map(|begun| begun.plus(self.length)).zip(self.time.passed()) {
             _ if self.length.is_zero() => UpgradePhase::Finished,
@@ -119,13 +120,13 @@ impl Window {
     }
 
     fn record(&self) -> Option<Upgraded> {
-        let (format, watch) = (BatchFormat::NEWEST.number(), &self.time.watch);
+        let (format, peer_table) = (BatchFormat::NEWEST.number(), &self.time.peer_table);
         let term = self.time.raft.metrics().borrow_watched().current_term;
         let Stored { is_blank, term: first_term, last_entry_at, .. } = *self.lock();
         // A replica that joins during the window does not extend it.
         let joined = || {
-            let joins = is_blank && !watch.knows_of_format_below(format);
-            joins.then(|| watch.latest_upgrade()).flatten()
+            let joins = is_blank && !peer_table.knows_of_format_below(format);
+            joins.then(|| peer_table.latest_upgrade()).flatten()
         };
         let at = self.upgraded_at().or_else(|| {
             // Not before the last entry: a clock that is behind must not shorten the window.

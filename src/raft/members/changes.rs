@@ -107,6 +107,7 @@ impl Members {
                     let request = v1::ChangeMembersRequest {
                         change: Some(wish.change.clone()),
                         label: String::new(),
+                        keep: wish.keep.clone(),
                     };
                     let changed = peer.change_members(CHANGE_TIMEOUT, request, wish.by_operator);
                     match changed.await {
@@ -134,7 +135,7 @@ impl Members {
         &self,
         wish: impl Into<Wish>,
     ) -> Result<(), Refused> {
-        let Wish { change, by_operator } = wish.into();
+        let Wish { change, by_operator, keep } = wish.into();
         let _turn = self.turn().await?;
         let metrics = self.metrics();
         if metrics.current_leader != Some(self.inner.me) {
@@ -146,7 +147,8 @@ impl Members {
             Change::Remove(id) => self.remove(&metrics, id).await,
             Change::TransferLeader(0) => self.inner.transfer.hand_over(Cause::Asked).await,
             Change::TransferLeader(id) => self.inner.transfer.have_lead(&metrics, id).await,
-            Change::WantVoters(voters) => self.want(&metrics, voters as usize).await,
+            Change::WantVoters(voters) => self.want(&metrics, voters as usize, keep).await,
+            Change::Unfence(_) => Err(Refused::Never("this replica is not fenced".to_owned())),
             Change::FinishUpgrade(_) => {
                 let deadline = Instant::now() + CHANGE_TIMEOUT;
                 let proposed = self.inner.proposer.propose_own(group::Change::Upgrade, deadline);

@@ -38,7 +38,7 @@ impl Members {
             node_id: who.node_id,
             name: who.name,
             address: who.address,
-            voters_wanted: 0,
+            ..v1::Member::default()
         })
     }
 
@@ -56,7 +56,9 @@ impl Members {
         } else {
             self.wanted(membership)
         };
-        let member = Member { name, address, voters_wanted: wanted };
+        let kept_names = membership.nodes().map(|(_, member)| &member.kept_names).max();
+        let kept_names = kept_names.cloned().unwrap_or_default();
+        let member = Member { name, address, voters_wanted: wanted, kept_names };
         let known = membership.get_node(&id);
         if known.is_some_and(|known| member.is_known_as(known))
             && (!by_operator || wanted == said(membership))

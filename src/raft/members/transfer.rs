@@ -8,7 +8,7 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::time::{Instant, timeout_at};
 
 use crate::raft::peers::followers::{ALIVE_FOR, alive, silence};
-use crate::raft::peers::watch::Watch;
+use crate::raft::peers::table::PeerTable;
 use crate::raft::state::store::Raft;
 use crate::raft::types::{Metrics, name_of};
 use crate::telemetry::trace::{Span, key};
@@ -47,14 +47,14 @@ impl Cause {
 pub(in crate::raft) struct Transfer {
     raft: Raft,
     me: u64,
-    watch: Arc<Watch>,
+    peer_table: Arc<PeerTable>,
     /// The last term whose leader has given the lead away, and why.
     last: Arc<Mutex<Option<(u64, Cause)>>>,
 }
 
 impl Transfer {
-    pub(in crate::raft) fn new(raft: Raft, me: u64, watch: Arc<Watch>) -> Transfer {
-        Transfer { raft, me, watch, last: Arc::default() }
+    pub(in crate::raft) fn new(raft: Raft, me: u64, peer_table: Arc<PeerTable>) -> Transfer {
+        Transfer { raft, me, peer_table, last: Arc::default() }
     }
 
     /// Notes that the leader of this term gives the lead away.
@@ -77,7 +77,7 @@ impl Transfer {
 
     /// Whether a member would refuse pushes as a leader, or soon give the lead back.
     fn lacks_room(&self, id: u64) -> bool {
-        self.watch.report(id).is_ok_and(|told| told.disk_short)
+        self.peer_table.report(id).is_ok_and(|told| told.disk_short)
     }
 
     fn metrics(&self) -> Metrics {
@@ -100,7 +100,7 @@ impl Transfer {
     /// Of the other voters that are alive, ready and have room on their disks, the one that knows most;
     /// `None` where this replica does not lead.
     pub(super) fn successor_with_room(&self) -> Option<u64> {
-        self.successor(|id| self.watch.has_room(id))
+        self.successor(|id| self.peer_table.has_room(id))
     }
 
     fn successor(&self, fits: impl Fn(u64) -> bool) -> Option<u64> {

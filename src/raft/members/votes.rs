@@ -27,15 +27,25 @@ impl Members {
         !matches!(place_for(&me.name, &voters, self.wanted(membership), None), Err(Waits::Full(_)))
     }
 
-    pub(super) async fn want(&self, metrics: &Metrics, voters: usize) -> Result<(), Refused> {
-        if !(1..=MEMBERS_MAX).contains(&voters) {
+    /// Sets the wanted number of voters, and their names unless `keep` is empty.
+    pub(super) async fn want(
+        &self,
+        metrics: &Metrics,
+        voters: usize,
+        keep: Vec<String>,
+    ) -> Result<(), Refused> {
+        if !(1..=MEMBERS_MAX).contains(&voters) || keep.len() > MEMBERS_MAX {
             return Err(Refused::Never(format!("a cluster has 1 to {MEMBERS_MAX} voters")));
         }
         let membership = metrics.membership_config.membership();
-        if said(membership) == voters {
+        let knows_names = keep.is_empty() || membership.nodes().any(|(_, m)| m.kept_names == keep);
+        if said(membership) == voters && knows_names {
             return Ok(());
         }
-        let carry = carried(membership.nodes(), voters);
+        let mut carry = carried(membership.nodes(), voters);
+        if !keep.is_empty() {
+            carry.values_mut().for_each(|member| member.kept_names.clone_from(&keep));
+        }
         self.submit(metrics, ChangeMembers::SetNodes(carry)).await?;
         tracing::info!(voters, "the cluster wants another number of voters");
         Ok(())
@@ -95,7 +105,7 @@ impl Members {
         let metrics = self.metrics();
         let membership = metrics.membership_config.membership();
         match said(membership) {
-            0 => self.want(&metrics, self.wanted(membership)).await,
+            0 => self.want(&metrics, self.wanted(membership), Vec::new()).await,
             _ => Ok(()),
         }
     }

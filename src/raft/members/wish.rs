@@ -7,12 +7,18 @@ use crate::pb::v1::change_members_request::Change;
 pub(in crate::raft) struct Wish {
     pub(super) change: Change,
     pub(super) by_operator: bool,
+    /// With a wanted number of voters: their names, if the operator gave them.
+    pub(super) keep: Vec<String>,
 }
 
 impl Wish {
     /// As a call says that comes from this node; 0: from none, so from an operator's tool.
     pub(in crate::raft) fn from_node(node: u64, change: Change) -> Wish {
-        Wish { change, by_operator: node == 0 }
+        Wish { change, by_operator: node == 0, keep: Vec::new() }
+    }
+
+    pub(in crate::raft) fn keeping(self, keep: Vec<String>) -> Wish {
+        Wish { keep, ..self }
     }
 
     /// As an operator asks for it.
@@ -23,6 +29,6 @@ impl Wish {
 
 impl From<Change> for Wish {
     fn from(change: Change) -> Wish {
-        Wish { change, by_operator: false }
+        Wish { change, by_operator: false, keep: Vec::new() }
     }
 }

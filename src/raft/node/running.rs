@@ -1,7 +1,7 @@
 //! A replica that belongs to a cluster: Raft, and everything that works on it.
 
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
@@ -31,8 +31,8 @@ use crate::raft::peers::connections::Peers;
 use crate::raft::peers::followers::{Followers, matched};
 use crate::raft::peers::incarnations::Incarnations;
 use crate::raft::peers::network::Network;
+use crate::raft::peers::table::PeerTable;
 use crate::raft::peers::time::AgreedTime;
-use crate::raft::peers::watch::Watch;
 use crate::raft::recovery::recovered::Recovered;
 use crate::raft::requests::committer::Committer;
 use crate::raft::requests::proposer::Proposer;
@@ -43,7 +43,7 @@ use crate::raft::state::machine::Machine;
 use crate::raft::state::snapshots::Snapshots;
 use crate::raft::state::store::Raft;
 use crate::raft::state::writer::StateWriter;
-use crate::raft::transport::Transport;
+use crate::raft::transport::{Route, Transport};
 use crate::raft::types::{Member, Metrics};
 use crate::storage::{Folder, Identity, RaftLog};
 use crate::telemetry;
@@ -82,7 +82,7 @@ pub(in crate::raft) struct Running {
     pub(in crate::raft) reader: Reader,
     pub(in crate::raft) members: Members,
     pub(in crate::raft) transfer: Transfer,
-    pub(in crate::raft) watch: Arc<Watch>,
+    pub(in crate::raft) peer_table: Arc<PeerTable>,
     pub(in crate::raft) contact: Arc<Contact>,
     pub(in crate::raft) incarnations: Arc<Incarnations>,
     followers: Arc<Followers>,
@@ -100,6 +100,8 @@ pub(in crate::raft) struct Running {
     pub(in crate::raft) disk_space: Arc<DiskSpace>,
     housekeeping: Housekeeping,
     tasks: [AbortHandle; 7],
+    /// Why the last request to join was rejected; empty if it was not.
+    join_error: Mutex<String>,
     pub(in crate::raft) folder: Arc<Folder>,
 }
 
@@ -117,18 +119,17 @@ async fn raft_on(
     Ok((raft, tail, followers))
 }
 
-/// What writes to the log of this Raft. It starts to watch the other members.
+/// What writes to the log of this Raft.
 fn committer_on(
     recovered: &Recovered,
     options: &Options,
     raft: &Raft,
-    peers: &Arc<Peers>,
+    (peers, peer_table): (&Arc<Peers>, Arc<PeerTable>),
     stored: window::Stored,
 ) -> Committer {
-    let Recovered { identity, machine, folder, .. } = recovered;
+    let Recovered { identity, machine, .. } = recovered;
     let (me, clock) = (identity.node, options.clock.clone());
-    let watch = Arc::new(Watch::start(raft.clone(), me, peers, folder, machine, clock.clone()));
-    let time = AgreedTime { raft: raft.clone(), me, watch, clock };
+    let time = AgreedTime { raft: raft.clone(), me, peer_table, clock };
     let window = Window::new(options.downgrade_window, &time, stored);
     Committer {
         raft: raft.clone(),
@@ -148,20 +149,21 @@ impl Running {
     pub(in crate::raft) async fn start(
         recovered: Recovered,
         options: Options,
-        incarnation: u64,
+        route: Route,
+        peer_table: Arc<PeerTable>,
     ) -> Result<Running, Error> {
         let Options { timing, voters, clean_up, .. } = options;
-        let (me, cluster) = (recovered.identity.node, recovered.identity.cluster);
-        let peers = Arc::new(Peers::new(Arc::clone(&options.transport), cluster, me, incarnation));
+        let me = recovered.identity.node;
+        let peers = Arc::new(Peers::new(Arc::clone(&options.transport), route));
         let stored = blocking::in_place(|| window::Stored::read(&recovered))?;
         let (raft, tail, followers) = raft_on(&recovered, timing, &peers).await?;
-        let committer = Arc::new(committer_on(&recovered, &options, &raft, &peers, stored));
+        let others = (&peers, Arc::clone(&peer_table));
+        let committer = Arc::new(committer_on(&recovered, &options, &raft, others, stored));
         let Recovered { identity, machine, log, meter, snapshots, writer, folder } = recovered;
 
-        let (leader, watch) = (committer.leader.clone(), Arc::clone(&committer.time.watch));
-        let disk_space = Arc::clone(&committer.disk_space);
+        let (leader, disk_space) = (committer.leader.clone(), Arc::clone(&committer.disk_space));
         let proposer = Proposer::start(Arc::clone(&committer));
-        let transfer = Transfer::new(raft.clone(), me, Arc::clone(&watch));
+        let transfer = Transfer::new(raft.clone(), me, Arc::clone(&peer_table));
         let members = Members::new(
             raft.clone(),
             &peers,
@@ -200,7 +202,7 @@ impl Running {
             proposer,
             members,
             transfer,
-            watch,
+            peer_table,
             contact: Arc::new(Contact::default()),
             incarnations: Arc::default(),
             followers,
@@ -217,6 +219,7 @@ impl Running {
             disk_space,
             housekeeping: housekeeper.start(),
             tasks,
+            join_error: Mutex::default(),
             folder,
         })
     }
@@ -236,6 +239,14 @@ impl Running {
         trials::at(Place::InitializeAfter).map_err(|err| failed(&err))
     }
 
+    pub(in crate::raft) fn join_error(&self) -> String {
+        self.join_error.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub(in crate::raft) fn set_join_error(&self, error: String) {
+        *self.join_error.lock().unwrap_or_else(PoisonError::into_inner) = error;
+    }
+
     /// Whether this replica is the only voter.
     pub(in crate::raft) fn is_alone(&self) -> bool {
         self.metrics().membership_config.membership().voter_ids().eq([self.identity.node])
@@ -248,7 +259,7 @@ impl Running {
     }
 
     pub(in crate::raft) fn metrics(&self) -> Metrics {
-        // Cloned, since a borrowed watch value must not be held across an await.
+        // Cloned, since a borrowed peer_table value must not be held across an await.
         self.raft.metrics().borrow_watched().clone()
     }
 
@@ -277,7 +288,7 @@ impl Running {
         let metrics = self.metrics();
         let committed = metrics.local_committed.map_or(0, |id| id.index);
         let matched = matched(&metrics, node).map_or(0, |id| id.index.min(committed));
-        matched.max(self.watch.known_index(node))
+        matched.max(self.peer_table.known_index(node))
     }
 
     /// Whether another voter takes requests and has space on its disk.
@@ -285,7 +296,7 @@ impl Running {
         let metrics = self.metrics();
         let others = metrics.membership_config.membership().voter_ids();
         let mut others = others.filter(|id| *id != self.identity.node);
-        others.any(|id| self.watch.has_room(id))
+        others.any(|id| self.peer_table.has_room(id))
     }
 
     /// Why this replica takes no entries from a leader, if that is so.
@@ -349,7 +360,6 @@ impl Running {
     /// disk does not take it.
     pub(in crate::raft) async fn shutdown(&self) -> Result<(), Error> {
         self.tasks.iter().for_each(AbortHandle::abort);
-        self.watch.stop();
         self.housekeeping.stop().await;
         let stopped = tokio::time::timeout(RAFT_STOP_TIMEOUT, self.raft.shutdown()).await;
         if !matches!(stopped, Ok(Ok(()))) {

@@ -51,5 +51,6 @@ pub(super) fn start(past: Past, identity: &Identity) -> Start {
     }
     drop(store.take_dirty());
     let leader = LeaderId::new(TERM, identity.node);
-    Start { store, applied: LogId::new(leader.to_committed(), last), term: TERM, replaces: None }
+    let applied = LogId::new(leader.to_committed(), last);
+    Start { store, applied, term: TERM, sources: None, replaces_sources: false }
 }

@@ -24,7 +24,9 @@ pub(crate) use facts::{Facts, Made};
 pub(crate) use file_kind::is_pushgateway_file;
 pub(crate) use recover::Remains;
 pub(crate) use sight::Sight;
-pub(crate) use snapshot::{Inspected, inherit, inspect, is_used, restore, would_set_aside};
+pub(crate) use snapshot::{
+    Inspected, RestoreOptions, inherit, inspect, is_used, restore, would_set_aside,
+};
 pub(crate) use stored::Stored;
 
 pub(crate) use crate::storage::{SNAPSHOT_END_BYTES, drop_scratch, ends_snapshot, is_stored};

@@ -14,7 +14,7 @@ use crate::raft::state::last_applied::LastApplied;
 use crate::raft::state::snapshots::Snapshots;
 use crate::raft::types::{LeaderId, LogId, Member, Membership, StoredMembership, Vote, convert};
 use crate::storage::{
-    Claim, Done, Folder, Identity, Notes, Options as LogOptions, RaftLog, SnapshotFile,
+    Done, Folder, Identity, Lineage, Notes, Options as LogOptions, RaftLog, SnapshotFile,
     Snapshots as SnapshotFolder,
 };
 
@@ -29,8 +29,10 @@ pub(super) struct Start {
     pub(super) applied: LogId,
     /// The highest term that anybody is known to have voted in.
     pub(super) term: u64,
-    /// The clusters that it takes the place of; `None`: of none, and it may have to wait for another.
-    pub(super) replaces: Option<Vec<[u8; 16]>>,
+    /// The clusters that it comes from; `None`: it continues a Pushgateway, as a standalone gateway.
+    pub(super) sources: Option<Vec<[u8; 16]>>,
+    /// Whether it replaces them; otherwise it is a copy.
+    pub(super) replaces_sources: bool,
 }
 
 /// What to do with what is in the folder.
@@ -73,7 +75,7 @@ fn told_where(mut err: crate::storage::Error, aside: Option<&PathBuf>) -> Error 
 
 /// Writes complete content, durably, its identity last.
 fn write(new: &Folder, identity: &Identity, start: Start) -> Result<Facts, Error> {
-    let Start { store, applied, term, replaces } = start;
+    let Start { store, applied, term, sources, replaces_sources } = start;
     new.prepare()?;
     begin_log(new, identity, applied, term.max(applied.leader_id.term))?;
 
@@ -91,13 +93,16 @@ fn write(new: &Folder, identity: &Identity, start: Start) -> Result<Facts, Error
     let written = snapshots.write(&view, &last_applied);
     let written = written
         .map_err(|source| ReplicaError::Decode { what: "the state into a snapshot", source })?;
-    let claim = Claim {
-        settled: replaces.is_some(),
-        replaces: replaces.unwrap_or_default(),
+    let lineage = Lineage {
+        settled: sources.is_some(),
+        unserved: sources.is_some(),
+        sources: sources.unwrap_or_default(),
+        replaces_sources,
+        overridden: Vec::new(),
         groups: view.group_count(),
         name: identity.name.clone(),
     };
-    new.note(identity, &Notes { claim, ..Notes::default() })?;
+    new.note(identity, &Notes { lineage, ..Notes::default() })?;
     // Read again before anything is moved: it is all that the new replica will have.
     SnapshotFile::verify(&written.path)?;
     new.identify(identity)?;

@@ -82,7 +82,7 @@ impl Remains {
     pub(crate) fn force_new_cluster(self) -> Result<Made, Error> {
         let Remains { folder, identity, term, machine, applied, .. } = self;
         let _owner = Owner::of(folder.path());
-        let replaces = Some(clusters_of(&folder, &identity)?);
+        let sources = Some(clusters_of(&folder, &identity)?);
         let identity = new_identity(&identity.name);
         let mut items = Restore::new(identity.cluster);
         let inconsistent = |err: crate::group::RestoreError| {
@@ -93,7 +93,8 @@ impl Remains {
         }
         drop(machine);
         let store = items.finish_under_new_key().map_err(inconsistent)?;
-        rebuild(&folder, Old::SetAside, identity, Start { store, applied, term, replaces })
+        let start = Start { store, applied, term, sources, replaces_sources: true };
+        rebuild(&folder, Old::SetAside, identity, start)
     }
 }
 

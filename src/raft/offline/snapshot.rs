@@ -81,14 +81,15 @@ impl Source {
             items_of(&file, identity.cluster)?.finish_under_new_key();
         let store = store.map_err(|err| state(err.to_string()))?;
         // Its replicas may come back with the disks that they had.
-        let replaces = Some(facts.cluster.into_iter().collect());
-        Ok(Start { store, applied, term: applied.leader_id.term, replaces })
+        let sources = Some(facts.cluster.into_iter().collect());
+        Ok(Start { store, applied, term: applied.leader_id.term, sources, replaces_sources: false })
     }
 }
 
-/// The cluster of a folder, and those that it took the place of.
+/// The cluster of a data directory, and those that it replaced; not those that it is only a copy of.
 pub(super) fn clusters_of(folder: &Folder, identity: &Identity) -> Result<Vec<[u8; 16]>, Error> {
-    let before = folder.notes(identity)?.claim.replaces;
+    let lineage = folder.notes(identity)?.lineage;
+    let before = if lineage.replaces_sources { lineage.sources } else { Vec::new() };
     Ok([identity.cluster].into_iter().chain(before).filter(|id| *id != NO_CLUSTER).collect())
 }
 
@@ -98,9 +99,22 @@ pub(crate) fn is_used(path: &Path) -> Result<bool, Error> {
     Ok(path.is_dir() && !matches!(Folder::lock(path)?.identity(), Ok(None)))
 }
 
-/// Makes the folder at `path` that of a replica whose state is the file's, the only member of a new
-/// cluster. What is in the folder is refused, or set aside with `force`.
-pub(crate) fn restore(file: &Path, path: &Path, name: &str, force: bool) -> Result<Made, Error> {
+/// How a file is restored.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct RestoreOptions {
+    /// Set existing data aside instead of rejecting the directory.
+    pub(crate) force: bool,
+    /// The new cluster replaces the one that the file or the directory comes from.
+    pub(crate) replace_cluster: bool,
+}
+
+/// Restores a file into the data directory at `path`, as the only member of a new cluster.
+pub(crate) fn restore(
+    file: &Path,
+    path: &Path,
+    name: &str,
+    RestoreOptions { force, replace_cluster }: RestoreOptions,
+) -> Result<Made, Error> {
     let source = Source::open(file)?;
     let _owner = Owner::of(path);
     let folder = Folder::lock(path)?;
@@ -114,8 +128,9 @@ pub(crate) fn restore(file: &Path, path: &Path, name: &str, force: bool) -> Resu
     let mut start = source.start(&identity)?;
     // The others of the cluster that this folder was of may come back as well.
     if !before.is_empty() {
-        start.replaces.get_or_insert_default().extend(before);
+        start.sources.get_or_insert_default().extend(before);
     }
+    start.replaces_sources = replace_cluster;
     rebuild(&folder, old, identity, start)
 }
 

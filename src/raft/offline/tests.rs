@@ -30,6 +30,10 @@ fn texts(view: &View) -> Vec<u8> {
     view.exposition(&[], crate::exposition::negotiate::negotiate(""), false).to_vec()
 }
 
+fn forcing(force: bool) -> RestoreOptions {
+    RestoreOptions { force, replace_cluster: false }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_snapshot_file_becomes_a_cluster_of_its_own() {
     let (folder, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
@@ -42,7 +46,7 @@ async fn a_snapshot_file_becomes_a_cluster_of_its_own() {
     assert_eq!(inspected.facts.members.len(), 1);
 
     let data = other.path().join("data");
-    let made = restore(&file, &data, "new", false).unwrap();
+    let made = restore(&file, &data, "new", forcing(false)).unwrap();
     assert_ne!(Some(made.cluster), inspected.facts.cluster);
     assert_ne!(made.facts.digest, old.view.digest(), "the digest is keyed by the cluster");
     assert_eq!(made.aside, None);
@@ -58,9 +62,9 @@ async fn a_snapshot_file_becomes_a_cluster_of_its_own() {
     assert_eq!(newest(&restored).await.view.group_count(), 18);
     let_go(restored, &other).await;
 
-    let refused = restore(&file, &data, "new", false).unwrap_err();
+    let refused = restore(&file, &data, "new", forcing(false)).unwrap_err();
     assert!(matches!(refused, Error::Occupied { .. }), "{refused}");
-    let made = restore(&file, &data, "newer", true).unwrap();
+    let made = restore(&file, &data, "newer", forcing(true)).unwrap();
     assert!(made.aside.unwrap().join("IDENTITY").exists());
     let restored = start(&other, 5).await;
     assert_eq!(newest(&restored).await.view.group_count(), 17);
@@ -79,7 +83,7 @@ async fn any_flipped_bit_of_a_file_is_noticed() {
         std::fs::write(&file, bad).unwrap();
         assert!(inspect(&file).is_err(), "{offset}");
         let data = folder.path().join("other");
-        assert!(restore(&file, &data, "x", false).is_err() && !data.exists(), "{offset}");
+        assert!(restore(&file, &data, "x", forcing(false)).is_err() && !data.exists(), "{offset}");
     }
     std::fs::write(&file, &good[..good.len() - 1]).unwrap();
     assert!(inspect(&file).is_err());

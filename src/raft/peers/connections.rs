@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use crate::limits::{PEER_CONNECT_TIMEOUT, PEER_CONNECTIONS_MAX, PEER_LOOKUP_TIMEOUT};
 use crate::raft::transport::{Answer, Call, CallError, Lane, Peer, Route, Transport};
 
-use super::discovery::Seen;
+use super::info::PeerInfo;
 
 /// A connection is not given up before this time: whoever refuses may go on with it, and is not to be
 /// connected to at every call.
@@ -43,13 +43,8 @@ struct Connection {
 }
 
 impl Peers {
-    pub(in crate::raft) fn new(
-        transport: Arc<dyn Transport>,
-        cluster: [u8; 16],
-        node: u64,
-        incarnation: u64,
-    ) -> Peers {
-        let route = Route { cluster, from: node, to: 0, incarnation };
+    /// `route` names this replica as the sender.
+    pub(in crate::raft) fn new(transport: Arc<dyn Transport>, route: Route) -> Peers {
         Peers { transport, route, open: Mutex::default(), met: Mutex::default() }
     }
 
@@ -97,7 +92,7 @@ impl Peers {
     }
 
     /// Remembers where members of the cluster are, whatever addresses the cluster has of them.
-    pub(in crate::raft) fn met<'a>(&self, seen: impl Iterator<Item = &'a Seen>) {
+    pub(in crate::raft) fn met<'a>(&self, seen: impl Iterator<Item = &'a PeerInfo>) {
         let members = seen.filter(|seen| seen.cluster == self.route.cluster);
         members.for_each(|seen| self.met_one(seen.node, &seen.member.address));
     }

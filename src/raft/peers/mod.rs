@@ -5,12 +5,16 @@
 
 mod appends;
 pub(super) mod connections;
-pub(super) mod discovery;
 mod elections;
 mod failures;
 pub(super) mod followers;
+mod health;
 pub(super) mod incarnations;
+pub(super) mod info;
 pub(super) mod network;
+pub(super) mod prober;
+mod resolve;
+pub(super) mod round;
 pub(super) mod snapshot_transfer;
+pub(super) mod table;
 pub(super) mod time;
-pub(super) mod watch;

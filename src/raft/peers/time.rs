@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
 
-use super::watch::Watch;
+use super::table::PeerTable;
 use crate::clock::{Clock, UnixNanos};
 use crate::raft::state::store::Raft;
 
@@ -20,7 +20,7 @@ pub(super) const CLOSE: Duration = Duration::from_secs(1);
 pub(in crate::raft) struct AgreedTime {
     pub(in crate::raft) raft: Raft,
     pub(in crate::raft) me: u64,
-    pub(in crate::raft) watch: Arc<Watch>,
+    pub(in crate::raft) peer_table: Arc<PeerTable>,
     pub(in crate::raft) clock: Clock,
 }
 
@@ -57,7 +57,7 @@ impl AgreedTime {
     ) -> Vec<Option<UnixNanos>> {
         let members = Arc::clone(&self.raft.server_metrics().borrow_watched().membership_config);
         let clock =
-            |id| if id == self.me { Some(own) } else { self.watch.clock(id, own).map(bound) };
+            |id| if id == self.me { Some(own) } else { self.peer_table.clock(id, own).map(bound) };
         members.membership().voter_ids().map(clock).collect()
     }
 }

@@ -3,6 +3,7 @@
 use crate::raft::error::Error;
 use crate::raft::log::sample::Sample;
 use crate::raft::log::store::known_committed;
+use crate::raft::state::history::History;
 use crate::raft::types::Membership;
 use crate::storage::{Folder, Known};
 
@@ -11,7 +12,6 @@ use super::recovered::Recovered;
 /// What a replica that has been a member is, before it goes on.
 #[derive(Debug, Clone, Default)]
 pub(in crate::raft) struct Standing {
-    pub(in crate::raft) cluster: [u8; 16],
     pub(in crate::raft) last_index: u64,
     /// Up to where that is known to be committed.
     pub(in crate::raft) durable_index: u64,
@@ -21,10 +21,8 @@ pub(in crate::raft) struct Standing {
     pub(in crate::raft) was_member: bool,
     /// What it knows to be durable on its peers.
     pub(in crate::raft) known: Known,
-    /// Not empty: why this disk must not be gone on with.
-    pub(in crate::raft) distrusted: String,
-    /// Of the Raft that ran on this disk last; 0: nothing was noted.
-    pub(in crate::raft) incarnation: u64,
+    /// The committed memberships since the stored state.
+    pub(in crate::raft) history: History,
     /// The newest entry with changes that is known to be committed.
     pub(in crate::raft) committed: Option<Sample>,
     pub(in crate::raft) groups: u64,
@@ -34,19 +32,21 @@ impl Standing {
     pub(in crate::raft) fn of(recovered: &Recovered, folder: &Folder) -> Result<Standing, Error> {
         let last_applied = recovered.machine.last_applied();
         let mut memberships = recovered.memberships()?;
-        let was_member = was_member(recovered, &memberships)?;
-        let membership = memberships.pop().map(|(_, newest)| newest).unwrap_or_default();
+        let committed = known_committed(&recovered.log)
+            .map_err(|source| Error::Decode { what: "a log entry", source })?
+            .map(|id| id.index)
+            .max(last_applied.index());
+        let was_member = was_member(recovered.identity.node, &memberships, committed);
         let last_index = recovered.log.last_index().max(last_applied.index()).unwrap_or(0);
-        let notes = folder.notes(&recovered.identity)?;
+        let history = history_of(&memberships, committed.min(Some(last_index)));
+        let membership = memberships.pop().map(|(_, newest)| newest).unwrap_or_default();
         Ok(Standing {
-            cluster: recovered.identity.cluster,
             last_index,
             durable_index: last_applied.index().unwrap_or(0).min(last_index),
             membership,
             was_member,
             known: folder.known()?,
-            distrusted: notes.distrusted,
-            incarnation: notes.incarnation,
+            history,
             committed: Sample::newest(&recovered.log)
                 .map_err(|source| Error::Decode { what: "a log entry", source })?,
             groups: recovered.machine.view().group_count(),
@@ -64,16 +64,22 @@ impl Standing {
     }
 }
 
+fn history_of(memberships: &[(u64, Membership)], committed: Option<u64>) -> History {
+    let mut history = History::default();
+    let ends = memberships.iter().skip(1).map(|(next, _)| next.saturating_sub(1)).chain([u64::MAX]);
+    for ((first, membership), end) in memberships.iter().zip(ends) {
+        if let Some(committed) = committed.filter(|committed| committed >= first) {
+            history.add(*first, end.min(committed), membership);
+        }
+    }
+    history
+}
+
 /// Whether this replica was a member for certain: by a membership that is committed, or since there
 /// is a cluster; or its disk knows that it is none any more.
-fn was_member(recovered: &Recovered, memberships: &[(u64, Membership)]) -> Result<bool, Error> {
-    let me = recovered.identity.node;
+fn was_member(me: u64, memberships: &[(u64, Membership)], committed: Option<u64>) -> bool {
     let is_in = |membership: &Membership| membership.get_node(&me).is_some();
-    let Some(((index, newest), before)) = memberships.split_last() else { return Ok(false) };
-    let committed = known_committed(&recovered.log)
-        .map_err(|source| Error::Decode { what: "a log entry", source })?
-        .map(|id| id.index)
-        .max(recovered.machine.last_applied().index());
+    let Some(((index, newest), before)) = memberships.split_last() else { return false };
     let certain = *index == 0 || Some(*index) <= committed;
-    Ok(certain || !is_in(newest) || before.iter().any(|(_, membership)| is_in(membership)))
+    certain || !is_in(newest) || before.iter().any(|(_, membership)| is_in(membership))
 }

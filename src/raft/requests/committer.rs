@@ -131,13 +131,13 @@ impl Committer {
             || !self.formats.is_current();
         // Versions before format 3 report no time.
         let waits_in_vain = self.machine.newest_format() < Some(BatchFormat::V3)
-            && self.time.watch.knows_of_format_below(BatchFormat::V3.number());
+            && self.time.peer_table.knows_of_format_below(BatchFormat::V3.number());
         let own = self.time.clock.now();
         (waits_in_vain || (has_waited && !sets_deadlines)).then_some((own, own))
     }
 
     fn not_yet(&self, count: usize) -> Attempt {
-        self.time.watch.hurry();
+        self.time.peer_table.hurry();
         Attempt::again(count, false, "the leader has not heard the others")
     }
 

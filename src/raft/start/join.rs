@@ -1,178 +1,167 @@
-//! Becomes a member of a running cluster, and has it know where this replica is.
+//! Makes a running replica a member, and keeps its address and the wanted number of voters up to date.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
 use tokio::time::Instant;
 
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
+use crate::raft::members::refused::Refused;
+use crate::raft::node::reason::Problem;
 use crate::raft::node::running::Running;
-use crate::raft::peers::discovery::{Seen, look};
 use crate::raft::replica::Replica;
 use crate::raft::runtime::seldom::Seldom;
-use crate::raft::transport::{Call, Lane, Route, Transport};
+use crate::raft::timings::{JOIN_INTERVAL, JOIN_TIMEOUT, PROBE_INTERVAL};
+use crate::raft::transport::Lane;
 use crate::raft::types::{Member, Metrics};
 
-/// How often a replica that is not a member yet asks to become one.
-const JOIN_INTERVAL: Duration = Duration::from_millis(500);
-/// How long one such question may take.
-const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Why a member asks again that seems to be known.
-const MISSED: &str = "the leader looks for this replica elsewhere";
-
-/// Asks to become a member until this replica is one, at the address that it has now, and will stay
-/// one: what is not committed may be gone again. Who was one and is none any more was removed, and
-/// does not ask.
-pub(super) async fn join(
-    replica: &Replica,
-    transport: &dyn Transport,
-    peers: &[String],
-    mut was_member: bool,
-) {
+/// Runs for as long as Raft does. A replica that was a member and is none now was removed, and does not
+/// ask to join.
+pub(super) async fn announce(replica: Replica, was_member: bool) {
     let Ok(running) = replica.running() else { return };
-    let (me, said) = (replica.lobby().me, Seldom::default());
-    loop {
-        let metrics = running.metrics();
-        let members = metrics.committed_membership_config.membership();
-        let lacks = match members.get_node(&me.node) {
-            Some(known) if me.member.is_known_as(known) => return,
-            Some(_) => {
-                was_member = true;
-                Some("the cluster does not know this replica's address yet")
-            }
-            None if replica.lobby().is_missed => Some(MISSED),
-            // It was removed, or has not been told yet.
-            None if was_member => None,
-            None => Some("not a member of the cluster yet"),
-        };
-        let ask = async {
-            if let Some(lacks) = lacks {
-                let tell =
-                    |why: &str| replica.change_lobby(|lobby| why.clone_into(&mut lobby.refused));
-                ask_to_join(&running, transport, peers, &me, (lacks, &said), tell).await;
-            }
-            tokio::time::sleep(JOIN_INTERVAL).await;
-        };
-        // Whoever is taken in and removed again before the next look must know that it was a member.
-        tokio::select! {
-            biased;
-            () = until_known(&running, &me) => return,
-            () = ask => {}
-        }
-    }
-}
-
-/// Has the cluster know where this replica is, also after a copy of its disk has told another address.
-pub(super) async fn stay_known(replica: &Replica, transport: &dyn Transport, peers: &[String]) {
-    let said = Seldom::default();
-    while let Ok(running) = replica.running() {
-        let me = replica.lobby().me;
-        let is_elsewhere =
-            |known: Option<&Member>| known.is_some_and(|k| !me.member.is_known_as(k));
-        tokio::select! {
-            biased;
-            () = until(&running, is_elsewhere, &me) => join(replica, transport, peers, true).await,
-            () = until_missed(replica) => {
-                ask_to_join(&running, transport, peers, &me, (MISSED, &said), |_| {}).await;
-                tokio::time::sleep(JOIN_INTERVAL).await;
-            }
-        }
-    }
-}
-
-/// Waits until a leader looks for this replica elsewhere.
-async fn until_missed(replica: &Replica) {
-    while !replica.lobby().is_missed {
-        tokio::time::sleep(JOIN_INTERVAL).await;
-    }
-}
-
-/// Waits until this replica is a member at the address that it has now, as far as it has been told.
-async fn until_known(running: &Running, me: &Seen) {
-    until(running, |known| known.is_some_and(|known| me.member.is_known_as(known)), me).await;
-}
-
-/// Waits until the committed members have this replica as `wanted`.
-async fn until(running: &Running, wanted: impl Fn(Option<&Member>) -> bool, me: &Seen) {
-    let mut metrics = running.raft.metrics();
-    let is_so = |metrics: &Metrics| {
-        wanted(metrics.committed_membership_config.membership().get_node(&me.node))
+    let state = replica.state();
+    let (name, address) = (state.identity.name.clone(), state.options.address.clone());
+    let me = Member { name, address, ..Member::default() };
+    let joiner = Joiner { replica: &replica, running: &running, me, logged: Seldom::default() };
+    let voters = async {
+        joiner.until_known(true).await;
+        update_wanted_voters(&replica, &running).await;
     };
-    while !is_so(&metrics.borrow_watched()) {
-        if metrics.changed().await.is_err() {
-            // Raft has ended; whoever waits must not spin.
-            std::future::pending::<()>().await;
+    tokio::join!(biased; joiner.stay_member(was_member), voters);
+}
+
+struct Joiner<'a> {
+    replica: &'a Replica,
+    running: &'a Running,
+    me: Member,
+    logged: Seldom,
+}
+
+impl Joiner<'_> {
+    /// Goes by the committed membership: an entry that is not committed may be lost again.
+    async fn stay_member(&self, mut was_member: bool) {
+        loop {
+            let metrics = self.running.metrics();
+            let members = metrics.committed_membership_config.membership();
+            let known = members.get_node(&self.running.identity.node);
+            was_member |= known.is_some();
+            let is_known = known.is_some_and(|known| self.me.is_known_as(known));
+            let why = if self.replica.state().problem() == Some(&Problem::WrongAddress) {
+                Some("the leader has another address for this replica")
+            } else if known.is_some() {
+                (!is_known).then_some("the cluster does not know this replica's address yet")
+            } else {
+                (!was_member).then_some("not a member of the cluster yet")
+            };
+            let attempt = async {
+                if let Some(why) = why {
+                    self.ask(why).await;
+                }
+                tokio::time::sleep(JOIN_INTERVAL).await;
+            };
+            // A replica that is added and removed again during an attempt must know that it was a member.
+            tokio::select! {
+                biased;
+                () = self.until_known(!is_known) => was_member = true,
+                () = attempt => {}
+            }
         }
+    }
+
+    /// Waits until the committed membership has this replica at its address, or no longer has.
+    async fn until_known(&self, wanted: bool) {
+        let mut metrics = self.running.raft.metrics();
+        let is_known = |metrics: &Metrics| {
+            let members = metrics.committed_membership_config.membership();
+            members.get_node(&self.running.identity.node).is_some_and(|it| self.me.is_known_as(it))
+        };
+        while is_known(&metrics.borrow_watched()) != wanted {
+            if metrics.changed().await.is_err() {
+                // Raft has ended; the caller must not spin.
+                std::future::pending::<()>().await;
+            }
+        }
+    }
+
+    /// Asks one replica after the other, until one has had the leader make the change. They know the leader;
+    /// a replica at a new address may be the one that the leader cannot reach.
+    async fn ask(&self, why: &str) {
+        let (running, node) = (self.running, self.running.identity.node);
+        let Member { name, address, .. } = self.me.clone();
+        let change =
+            Change::Join(v1::Member { node_id: node, name, address, ..Default::default() });
+        let report = |address: &str, detail: &str| {
+            if !detail.is_empty() && self.logged.is_due(detail) {
+                tracing::warn!(address, detail, "{why}");
+            }
+        };
+        if running.metrics().current_leader == Some(node) {
+            let changed = running.members.change(change, Instant::now() + JOIN_TIMEOUT).await;
+            let error = changed.err().map(|err| err.to_string()).unwrap_or_default();
+            report(&self.me.address, &error);
+            return running.set_join_error(error);
+        }
+        let mut has_response = false;
+        for (address, label) in self.targets() {
+            let call = running.peers.call(0, JOIN_TIMEOUT);
+            let request =
+                v1::ChangeMembersRequest { change: Some(change.clone()), label, keep: vec![] };
+            let response = running
+                .peers
+                .ask(&address, Lane::Control, |peer| peer.change_members(call, request));
+            let response = response.await;
+            // That one replica is down says less than what another has answered.
+            let is_informative = response.is_ok() || !has_response;
+            has_response |= response.is_ok();
+            let error = response.map_or_else(|err| err.to_string(), |response| response.refused);
+            report(&address, &error);
+            let is_done = error.is_empty();
+            if is_informative {
+                running.set_join_error(error);
+            }
+            if is_done {
+                return;
+            }
+        }
+    }
+
+    /// The addresses to ask, each with the label to send. Older versions demand their own label, also
+    /// while one is being added.
+    fn targets(&self) -> Vec<(String, String)> {
+        let (running, label) = (self.running, self.replica.state().options.label.clone());
+        let peers = running.peer_table.cluster_peers();
+        running.peers.met(peers.iter());
+        let metrics = running.metrics();
+        let members = metrics.membership_config.membership().nodes();
+        let members = members.filter(|(id, _)| **id != running.identity.node);
+        let members = members.map(|(_, member)| (member.address.clone(), label.clone()));
+        let mut seen = BTreeSet::new();
+        let all = peers.into_iter().map(|peer| (peer.reached_at, peer.label)).chain(members);
+        all.filter(|(address, _)| seen.insert(address.clone())).collect()
     }
 }
 
-/// Asks one after the other, until one has had the leader do it. Who leads is for them to know: whoever
-/// comes back at another address may be the one that the leader does not reach. `tell` gets each reason as
-/// it comes, and an empty one for success.
-async fn ask_to_join(
-    running: &Running,
-    transport: &dyn Transport,
-    peers: &[String],
-    me: &Seen,
-    (lacks, said): (&str, &Seldom),
-    tell: impl Fn(&str),
-) {
-    let Member { name, address, .. } = me.member.clone();
-    let change = Change::Join(v1::Member { node_id: me.node, name, address, voters_wanted: 0 });
-    let metrics = running.metrics();
-    if metrics.current_leader == Some(me.node) {
-        let deadline = Instant::now() + JOIN_TIMEOUT;
-        let changed = running.members.change(change, deadline).await;
-        let refused = changed.map_or_else(|refused| refused.to_string(), |()| String::new());
-        if !refused.is_empty() && said.is_due(&refused) {
-            tracing::warn!(detail = refused, "{lacks}");
-        }
-        return tell(&refused);
+/// If `--cluster.bootstrap-expect` has changed since the last start, updates the wanted number of voters
+/// once. The flag of a new member does not count.
+async fn update_wanted_voters(replica: &Replica, running: &Running) {
+    let (expect, before) = (running.members.policy().expect as u64, replica.state().notes.expect);
+    if expect == 0 || before == expect {
+        return;
     }
-    let round = look(transport, peers, me).await;
-    // All may have moved, and then nobody can be elected by the addresses that the members have.
-    running.peers.met(round.seen.values());
-    let members = metrics.membership_config.membership().nodes();
-    let members = members.filter(|(id, _)| **id != me.node).map(|(_, m)| m.address.clone());
-    let (mut asked, mut has_answer, mut last) = (BTreeSet::new(), false, String::new());
-    for address in round.initialized_at.into_iter().chain(members) {
-        if !asked.insert(address.clone()) {
-            continue;
+    let change = Change::WantVoters(u32::try_from(expect).unwrap_or(u32::MAX));
+    while before > 0
+        && let Err(err) =
+            running.members.change(change.clone(), Instant::now() + JOIN_TIMEOUT).await
+    {
+        if let Refused::Never(err) = err {
+            tracing::warn!(err, "the cluster wants as many voters as before");
+            break;
         }
-        let route = Route {
-            cluster: running.identity.cluster,
-            from: me.node,
-            to: 0,
-            incarnation: me.incarnation,
-        };
-        let call = Call { route, timeout: JOIN_TIMEOUT };
-        let request =
-            v1::ChangeMembersRequest { change: Some(change.clone()), label: me.label.clone() };
-        let asked =
-            running.peers.ask(&address, Lane::Control, |peer| peer.change_members(call, request));
-        let answer = asked.await;
-        // That one is away says less than what another has answered.
-        let says_more = answer.is_ok();
-        has_answer |= says_more;
-        let refused = match answer {
-            Ok(answer) => answer.refused,
-            Err(err) => err.to_string(),
-        };
-        if refused.is_empty() {
-            return tell(&refused);
-        }
-        if said.is_due(&refused) {
-            tracing::warn!(address, detail = refused, "{lacks}");
-        }
-        if says_more {
-            tell(&refused);
-        }
-        last = refused;
+        tokio::time::sleep(PROBE_INTERVAL).await;
     }
-    if !has_answer {
-        tell(&last);
+    // What is not stored is sent again at the next start.
+    if let Err(err) = replica.change_notes(|notes| notes.expect = expect) {
+        tracing::warn!(err = %err, "the wanted number of voters was not stored");
     }
 }

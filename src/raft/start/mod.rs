@@ -1,20 +1,23 @@
-//! From a storage folder to a running replica: alone, as the member that it has been, or as a new one.
+//! From a data directory to a running replica, and the fences that stop it again.
 //!
 //! ```text
-//!  prepare ──► place: look around ──► judge ──► Raft runs ──► stay: join, look on ──► judge
-//!                ▲                                                                     │
-//!                └────────── another process or another cluster goes before ───────────┘
+//!  Loading ──► Discovering ──► Joining ──► Running
+//!     ▲           ▲   │                       │
+//!     │           │   ▼                       │
+//!     └────────── Fenced ◄────────────────────┘
 //! ```
 //!
-//! Promises: a cluster that exists is joined and never formed again beside it; of two sides that see each
-//! other one goes on, and the other says why it waits. Never: does a disk vote that may have forgotten
-//! something.
+//! `supervisor` repeats one step: probe the peers, call `rules::decide`, carry out its action.
+//!
+//! Promises: a cluster with a quorum stops only for a successor that an operator made; an existing
+//! cluster is joined, and not formed again; a replica that waits says why. Never: does a disk vote that may
+//! have forgotten something.
 
+mod failure;
 mod join;
-mod judge;
+mod monitor;
 pub(super) mod options;
-mod place;
 mod prepare;
+mod rules;
 mod starting;
-mod stay;
-mod watch;
+mod supervisor;

@@ -1,6 +1,6 @@
 //! From a storage folder to a running replica: the first steps, and which way it takes then.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
@@ -8,18 +8,19 @@ use tokio::time::Instant;
 
 use crate::raft::error::{Error, Unavailable};
 use crate::raft::leader::format::new_cluster_id;
-use crate::raft::peers::discovery::Seen;
+use crate::raft::node::state::{ClusterOptions, Disk, NodeState, Phase};
+use crate::raft::peers::incarnations;
 use crate::raft::recovery::folder;
 use crate::raft::recovery::standing::Standing;
 use crate::raft::replica::{Consistency, Replica};
 use crate::raft::runtime::random::random;
 use crate::raft::types::Member;
-use crate::storage::{Identity, NO_CLUSTER};
+use crate::storage::{Known, NO_CLUSTER};
 
-use super::options::{ClusterOptions, Options};
-use super::place;
+use super::monitor::Monitor;
+use super::options::Options;
 use super::starting::{First, Starting, blocking};
-use super::stay::{ForGood, Left, stay};
+use super::supervisor::Supervisor;
 
 /// How often a start that takes long says how far it is.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
@@ -36,52 +37,63 @@ impl Replica {
             let storage = storage.clone();
             blocking(move || folder::lock(&storage)).await?
         };
-        let address = cluster.as_ref().map(|cluster| cluster.address.clone()).unwrap_or_default();
-        let member = Member { name: identity.name.clone(), address, ..Member::default() };
-        let expect = cluster.as_ref().map_or(1, |cluster| cluster.expect);
-        let replica = Replica::new(Seen {
-            adopted: identity.cluster != NO_CLUSTER,
+        let has_cluster = identity.cluster != NO_CLUSTER;
+        let state = NodeState {
+            options: cluster
+                .clone()
+                .unwrap_or_else(|| ClusterOptions { expect: 1, ..Default::default() }),
+            path: storage.path.clone(),
             process: random::<u64>().max(1),
-            label: cluster.as_ref().map(|cluster| cluster.label.clone()).unwrap_or_default(),
-            ..Seen::blank(identity.node, member, expect)
-        });
-        if identity.cluster != NO_CLUSTER {
-            let known = folder.known()?;
-            replica.change_lobby(|lobby| lobby.witness = Some((identity.cluster, known)));
-        }
+            notes: folder.notes(&identity)?,
+            identity,
+            disk: Disk::Unread(if has_cluster { folder.known()? } else { Known::new() }),
+            irreplaceable: 0,
+            phase: Phase::Loading,
+            since: Instant::now(),
+        };
+        let replica = Replica::new(state, Arc::clone(&folder));
         let starting = Starting { replica: replica.clone(), folder, storage, run };
         let rest = async move {
-            match cluster {
-                None => start_alone(starting, identity).await,
-                Some(cluster) => {
-                    start_among_others(starting, identity, cluster);
-                    Ok(())
-                }
+            if cluster.is_none() {
+                return start_alone(starting).await;
             }
+            // In a task of its own: reading a large state takes long, and probes need a response meanwhile.
+            let replica = starting.replica.clone();
+            replica.supervise(Supervisor::new(starting).run());
+            Ok(())
         };
         Ok((replica, rest))
     }
 }
 
-async fn start_alone(starting: Starting, mut identity: Identity) -> Result<(), Error> {
+async fn start_alone(starting: Starting) -> Result<(), Error> {
+    let Starting { replica, folder, .. } = &starting;
+    let mut identity = replica.state().identity.clone();
     if identity.cluster == NO_CLUSTER {
         identity.cluster = new_cluster_id();
-        starting.folder.identify(&identity)?;
+        replica.replace_identity(identity.clone(), || folder.identify(&identity))?;
     }
     let recovered = starting.recover(&identity).await?;
-    let standing = Standing::of(&recovered, &starting.folder)?;
-    if !standing.is_alone(identity.node) && recovered.initialized() {
+    let (standing, initialized) = (Standing::of(&recovered, folder)?, recovered.initialized());
+    if !standing.is_alone(identity.node) && initialized {
         return Err(Error::Member(members_of(&standing)));
     }
-    let initialized = recovered.initialized();
-    let first = if initialized {
-        First::LeadAlone
-    } else {
-        let me = starting.replica.lobby().me;
-        First::Form(BTreeMap::from([(me.node, me.member)]))
-    };
-    starting.begin(recovered, first).await?;
-    until_ready(&starting.replica).await
+    starting.note_standalone_run(&recovered)?;
+    // With an incarnation, entries in the log do not count as having served.
+    replica.change_notes(|notes| {
+        if notes.lineage.unserved && notes.incarnation == 0 {
+            notes.incarnation = incarnations::next(0, random());
+        }
+    })?;
+    let me = Member { name: identity.name, ..Member::default() };
+    let first =
+        if initialized { First::LeadAlone } else { First::Form([(identity.node, me)].into()) };
+    starting.begin(recovered, first, true).await?;
+    if standing.membership.nodes().count() > 1 {
+        // It was the only voter of a cluster, and its learners are still probed.
+        replica.supervise(Monitor::new(&starting).run());
+    }
+    until_ready(replica).await
 }
 
 /// How many voters there are, and who.
@@ -93,40 +105,6 @@ fn members_of(standing: &Standing) -> String {
         .map(|member| member.name.as_str())
         .collect();
     format!("{} ({})", voters.len(), voters.join(", "))
-}
-
-/// Goes on in a task of its own: reading a large state takes long, and whoever asks for this replica's
-/// health meanwhile must have an answer.
-fn start_among_others(starting: Starting, identity: Identity, cluster: ClusterOptions) {
-    let replica = starting.replica.clone();
-    let life = tokio::spawn(async move {
-        let replica = starting.replica.clone();
-        if let Err(err) = live(starting, identity, cluster).await {
-            replica.fail(&err);
-        }
-    });
-    replica.set_life(life.abort_handle());
-}
-
-/// Finds a place, and another one each time that this one is lost.
-async fn live(
-    starting: Starting,
-    mut identity: Identity,
-    cluster: ClusterOptions,
-) -> Result<(), Error> {
-    loop {
-        let was_member = place::find(&starting, &mut identity, &cluster).await?;
-        let Left { why, for_good } = stay(&starting, &identity, &cluster, was_member).await;
-        tracing::warn!(reason = why, "this replica does not go on as it is");
-        if let Some(for_good) = for_good {
-            starting.folder.change_notes(&identity, |notes| match for_good {
-                ForGood::Distrusted => notes.distrusted.clone_from(&why),
-                ForGood::Replaced => notes.replaced.clone_from(&why),
-            })?;
-        }
-        starting.wait_for(why);
-        starting.replica.withdraw().await?;
-    }
 }
 
 async fn until_ready(replica: &Replica) -> Result<(), Error> {

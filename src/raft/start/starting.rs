@@ -1,19 +1,22 @@
 //! What every way to start a replica has in common.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::collections::BTreeMap;
 use std::sync::Arc;
+
+use tokio::time::Instant;
 
 use crate::raft::error::Error;
 use crate::raft::node::running::{self, Running};
+use crate::raft::node::state::{Disk, Phase, Watchdog};
 use crate::raft::recovery::folder;
 use crate::raft::recovery::recovered::Recovered;
 use crate::raft::replica::Replica;
 use crate::raft::runtime::blocking::aside;
-use crate::raft::types::{Member, NodeId};
-use crate::storage::{Folder, Identity};
+use crate::raft::transport::Route;
+use crate::raft::types::Member;
+use crate::storage::{Folder, Identity, Known};
 
-use super::watch;
+use super::failure;
 
 /// The first thing that Raft does.
 pub(super) enum First {
@@ -32,16 +35,6 @@ pub(super) struct Starting {
 }
 
 impl Starting {
-    /// Tells peers and operator what this replica waits for.
-    pub(super) fn wait_for(&self, text: String) {
-        self.replica.change_lobby(|lobby| {
-            if lobby.waits_for != text {
-                tracing::info!(detail = text, "waiting");
-                lobby.waits_for = text;
-            }
-        });
-    }
-
     /// Reads the state from the disk.
     pub(super) async fn recover(&self, identity: &Identity) -> Result<Recovered, Error> {
         #[cfg(test)]
@@ -53,47 +46,57 @@ impl Starting {
         blocking(move || Recovered::open(folder, identity, &storage, &metrics)).await
     }
 
-    /// Starts Raft on it, and lets the replica answer for its cluster. Whoever is stopped meanwhile waits
-    /// for that, since nobody else could end what was half started.
-    pub(super) async fn begin(&self, recovered: Recovered, first: First) -> Result<(), Error> {
-        let incarnation = self.replica.lobby().me.incarnation;
-        let (replica, run) = (self.replica.clone(), self.run.clone());
+    /// An older version does not store that a restored disk has run as a standalone gateway, but then its
+    /// log has entries.
+    pub(super) fn note_standalone_run(&self, recovered: &Recovered) -> Result<(), Error> {
+        let has_run = recovered.log.last_index().is_some();
+        Ok(self.replica.change_notes(|notes| {
+            notes.lineage.unserved &= notes.incarnation > 0 || !has_run;
+        })?)
+    }
+
+    /// Starts Raft, and lets the replica answer for its cluster. A stop waits for that, since it could not
+    /// end what is half started.
+    pub(super) async fn begin(
+        &self,
+        recovered: Recovered,
+        first: First,
+        was_member: bool,
+    ) -> Result<(), Error> {
+        let (replica, run, state) = (self.replica.clone(), self.run.clone(), self.replica.state());
+        let Identity { cluster, node: from, .. } = state.identity;
+        let (incarnation, process) = (state.incarnation(), state.process);
+        let route = Route { cluster, from, to: 0, incarnation, process };
+        let known = self.folder.known().unwrap_or_else(|err| {
+            tracing::warn!(err = %err, "the stored indexes of the other replicas are unreadable");
+            Known::new()
+        });
+        let table = Arc::clone(replica.peer_table());
+        table.reset_members(&known);
         let begun = tokio::spawn(async move {
             let _turn = replica.turn().await;
             if replica.is_stopping() {
                 return Err(Error::Ended("it was stopped while it started".to_owned()));
             }
-            let running = Running::start(recovered, run, incarnation).await?;
+            let running = Running::start(recovered, run, route, table).await?;
             match first {
                 First::Follow => {}
                 First::LeadAlone => running.lead_alone().await?,
                 First::Form(members) => running.form(members).await?,
             }
             replica.set_running(running);
-            watch::watch(&replica);
+            let now = Instant::now();
+            let watchdog =
+                Watchdog { is_suspect: false, was_member, last_contact: now, problem: None };
+            replica.change_state(|state| {
+                (state.disk, state.phase, state.since) =
+                    (Disk::InUse, Phase::Running(watchdog), now);
+            });
+            failure::watch(&replica);
             replica.tell_troubles();
             Ok(())
         });
         begun.await.map_err(|err| Error::Raft(err.to_string()))?
-    }
-
-    /// Begins anew under another node id: this one has been told to others. Tells where the old data is.
-    pub(super) fn renew(&self, identity: &mut Identity, name: &str) -> Result<PathBuf, Error> {
-        let aside = self.folder.set_aside()?;
-        *identity = folder::new_identity(name);
-        self.folder.initialise(identity)?;
-        let node = identity.node;
-        tracing::warn!(node = %NodeId(node), name, aside = %aside.display(), "began anew; the old data is kept aside");
-        self.replica.change_lobby(|lobby| {
-            lobby.standing = None;
-            lobby.me.node = node;
-            lobby.me.member.name.clone_from(&identity.name);
-            lobby.me.adopted = false;
-            lobby.me.incarnation = 0;
-            lobby.me.sees = BTreeSet::from([node]);
-            lobby.invited_to = None;
-        });
-        Ok(aside)
     }
 }
 

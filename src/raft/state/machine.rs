@@ -24,6 +24,7 @@ use crate::trials::{self, Bug, Place};
 
 use super::deletions::Deletions;
 use super::digests::Digests;
+use super::history::History;
 use super::last_applied::LastApplied;
 use super::rehash::{QUICK_SERIES_MAX, Rehash};
 
@@ -48,6 +49,8 @@ struct State {
     last_applied: LastApplied,
     digests: Digests,
     deletions: Deletions,
+    /// The memberships that were applied to this state.
+    history: History,
 }
 
 enum Store {
@@ -91,9 +94,17 @@ impl State {
             last_applied,
             digests: Digests::default(),
             deletions: Deletions::default(),
+            history: History::default(),
         };
         state.note_digest();
         state
+    }
+
+    fn note_membership(&mut self) {
+        let LastApplied { log_id, membership } = &self.last_applied;
+        if let Some((first, last)) = membership.log_id().zip(*log_id) {
+            self.history.add(first.index, last.index, membership.membership());
+        }
     }
 
     fn note_digest(&mut self) {
@@ -152,6 +163,13 @@ impl Machine {
         self.store_lent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// The applied memberships, as far as this process has seen them.
+    pub(in crate::raft) fn history(&self) -> History {
+        let mut state = self.lock();
+        state.note_membership();
+        state.history.clone()
+    }
+
     /// Whether an expensive entry is being applied.
     #[cfg(test)]
     pub(in crate::raft) fn is_applying(&self) -> bool {
@@ -171,6 +189,7 @@ impl Machine {
             let mut state = self.lock();
             if let EntryPayload::Membership(membership) = &entry.payload {
                 trials::at(Place::MembershipApply)?;
+                state.note_membership();
                 state.last_applied.membership =
                     StoredMembership::new(Some(entry.log_id), membership.clone());
             }

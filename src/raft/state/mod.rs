@@ -5,6 +5,7 @@
 
 mod deletions;
 mod digests;
+pub(super) mod history;
 pub(super) mod last_applied;
 pub(super) mod machine;
 mod rehash;

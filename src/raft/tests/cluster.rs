@@ -14,10 +14,11 @@ use crate::raft::health::members::Role;
 use crate::raft::members::places::Policy as VoterPolicy;
 use crate::raft::node::engine::Timing;
 use crate::raft::node::running;
+use crate::raft::node::state::ClusterOptions;
 use crate::raft::recovery::folder;
 use crate::raft::replica::{Consistency, Reading, Replica};
 use crate::raft::service::Service;
-use crate::raft::start::options::{ClusterOptions, Options};
+use crate::raft::start::options::Options;
 use crate::storage::Folder;
 
 /// How long anything in these stories may take.

@@ -12,7 +12,7 @@ fn lead_astray(replica: &Replica, mark: u8) {
 }
 
 fn nodes(cluster: &Cluster) -> Vec<u64> {
-    THREE.iter().map(|name| cluster.replica(name).lobby().me.node).collect()
+    THREE.iter().map(|name| cluster.replica(name).state().identity.node).collect()
 }
 
 /// With a push that all have applied, and which of them leads.

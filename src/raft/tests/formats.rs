@@ -15,10 +15,10 @@ fn written(cluster: &Cluster, name: &str) -> Option<BatchFormat> {
 /// Waits until a replica has heard which format others know.
 async fn hears(cluster: &Cluster, at: &str, others: &[&str], format: u32) {
     let running = cluster.replica(at).running().unwrap();
-    let node = |name: &&str| cluster.replica(name).lobby().me.node;
+    let node = |name: &&str| cluster.replica(name).state().identity.node;
     let others: Vec<u64> = others.iter().filter(|other| **other != at).map(node).collect();
     eventually("word of the others", || {
-        let known = |node: &u64| running.watch.batch_format_max(*node) == Some(format);
+        let known = |node: &u64| running.peer_table.batch_format_max(*node) == Some(format);
         others.iter().all(known).then_some(())
     })
     .await;

@@ -157,7 +157,7 @@ async fn a_learner_that_is_gone_is_not_made_a_voter() {
             node_id: 99,
             name: "z".to_owned(),
             address: address("z"),
-            voters_wanted: 0,
+            ..v1::Member::default()
         };
         replica.running().unwrap().members.change(Change::Join(gone), soon()).await.unwrap();
         let shortly = Instant::now() + Duration::from_secs(1);
@@ -187,7 +187,7 @@ async fn a_lone_leader_needs_no_answers() {
         node_id: me + 1,
         name: "a".to_owned(),
         address: address("b"),
-        voters_wanted: 0,
+        ..v1::Member::default()
     };
     let members = &cluster.replica("a").running().unwrap().members;
     let refused = members.change_as_leader(Change::Join(joins)).await;
@@ -290,8 +290,12 @@ async fn a_learner_that_comes_again_and_again_takes_its_own_place() {
     let cluster = Cluster::of(&["a"], 20_000).await;
     let members = &cluster.replica("a").running().unwrap().members;
     for node_id in 100..100 + 2 * MEMBERS_MAX as u64 {
-        let joins =
-            v1::Member { node_id, name: "z".to_owned(), address: address("z"), voters_wanted: 0 };
+        let joins = v1::Member {
+            node_id,
+            name: "z".to_owned(),
+            address: address("z"),
+            ..v1::Member::default()
+        };
         members.change(Change::Join(joins), soon()).await.unwrap();
     }
     assert_eq!(cluster.members_of("a").len(), 2);

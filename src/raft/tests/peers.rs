@@ -9,7 +9,7 @@ use super::net::Net;
 use crate::limits::{PEER_CONNECT_TIMEOUT, PEER_LOOKUP_TIMEOUT};
 use crate::pb::v1;
 use crate::raft::peers::connections::Peers;
-use crate::raft::transport::{CallError, Lane};
+use crate::raft::transport::{CallError, Lane, Route};
 
 const NAME: &str = "gate:1";
 
@@ -26,7 +26,10 @@ async fn a_connection_to_who_refuses_is_made_anew_and_not_at_every_call() {
     let cluster = Cluster::of(THREE, 20_000).await;
     let status = cluster.replica("a").status();
     let meant = status.members.iter().find(|member| member.name == "b").unwrap().id;
-    let peers = Peers::new(cluster.net.at("127.0.0.9:1"), status.cluster_id.unwrap(), 9, 0);
+    let peers = Peers::new(
+        cluster.net.at("127.0.0.9:1"),
+        Route { cluster: status.cluster_id.unwrap(), from: 9, ..Route::default() },
+    );
     cluster.net.name(NAME, &address("a"));
     let begun = Instant::now();
     for _ in 0..200 {
@@ -60,7 +63,10 @@ async fn a_connection_to_who_is_no_replica_is_made_anew() {
         ("127.0.0.9:2", CallError::Lost("503 Service Unavailable".to_owned())),
         ("127.0.0.9:3", CallError::Failed("unknown service".to_owned())),
     ] {
-        let peers = Peers::new(cluster.net.at("127.0.0.9:1"), status.cluster_id.unwrap(), 9, 0);
+        let peers = Peers::new(
+            cluster.net.at("127.0.0.9:1"),
+            Route { cluster: status.cluster_id.unwrap(), from: 9, ..Route::default() },
+        );
         cluster.net.put_stranger(stranger, answer.clone());
         cluster.net.name(NAME, stranger);
         assert_eq!(ask(&peers, meant).await.unwrap_err(), answer);
@@ -78,7 +84,8 @@ async fn a_connection_to_who_is_no_replica_is_made_anew() {
 async fn a_connection_that_never_brings_an_answer_is_made_anew_in_time() {
     let net = Net::default();
     net.put_stranger(NAME, CallError::Timeout);
-    let peers = Peers::new(net.at("127.0.0.9:1"), [1; 16], 9, 0);
+    let peers =
+        Peers::new(net.at("127.0.0.9:1"), Route { cluster: [1; 16], from: 9, ..Route::default() });
     let begun = Instant::now();
     while net.connections_to(NAME) < 2 {
         assert_eq!(ask(&peers, 5).await.unwrap_err(), CallError::Timeout);

@@ -42,7 +42,7 @@ async fn a_call_for_another_cluster_or_another_replica_is_refused() {
         cluster: before.cluster_id.unwrap(),
         from: id_of(other),
         to: id_of(leader),
-        incarnation: 0,
+        ..Route::default()
     };
     for (route, reason) in [
         (Route { cluster: [1; 16], ..meant }, "belongs to another cluster"),

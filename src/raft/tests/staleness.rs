@@ -89,7 +89,7 @@ async fn a_leader_that_was_replaced_is_not_confirmed_by_late_answers() {
     eventually("word of the commit", || (stopped(others[1], Lane::Log) > words).then_some(()))
         .await;
     cluster.net.release(&address(others[1]), &address(old));
-    let id = cluster.replica(others[1]).lobby().me.node;
+    let id = cluster.replica(others[1]).state().identity.node;
     eventually("the late answer to arrive", || {
         let metrics = cluster.replica(old).running().unwrap().metrics();
         let matched = metrics.replication?.get(&id).copied().flatten();

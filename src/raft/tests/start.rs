@@ -115,7 +115,7 @@ async fn a_damaged_log_is_kept_while_no_quorum_does_without_it() {
     cluster.cut_log(damaged);
     cluster.start(damaged).await;
     eventually("it to wait for a leader", || {
-        let waits_for = cluster.replica(damaged).lobby().waits_for;
+        let waits_for = cluster.replica(damaged).state().waits_for();
         waits_for.contains("once its cluster has a leader").then_some(())
     })
     .await;

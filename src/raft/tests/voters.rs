@@ -43,7 +43,7 @@ fn detail(cluster: &Cluster, at: &str, name: &str) -> Option<String> {
 
 fn joins(node_id: u64, name: &str) -> Change {
     let (name, address) = (name.to_owned(), address("z"));
-    Change::Join(v1::Member { node_id, name, address, voters_wanted: 0 })
+    Change::Join(v1::Member { node_id, name, address, ..v1::Member::default() })
 }
 
 async fn id_of(cluster: &Cluster, at: &str, name: &str) -> u64 {
@@ -119,7 +119,7 @@ async fn who_is_taken_in_by_an_operator_has_a_place() {
         let replica = cluster.replica(follower);
         let route =
             Route { cluster: replica.status().cluster_id.unwrap(), from, ..Route::default() };
-        let request = v1::ChangeMembersRequest { change: Some(change), label: String::new() };
+        let request = v1::ChangeMembersRequest { change: Some(change), ..Default::default() };
         let service = Service::new(replica.clone());
         async move { service.change_members(route, request).await.unwrap().refused }
     };

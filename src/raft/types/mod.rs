@@ -76,6 +76,8 @@ pub(crate) struct Member {
     /// How many voters the cluster wants: the same for all members of a membership, and 0 where it was
     /// not said, as of a replica that speaks for itself.
     pub(crate) voters_wanted: usize,
+    /// The names last given to `ctl member keep`, carried like `voters_wanted`.
+    pub(crate) kept_names: Vec<String>,
 }
 
 impl Member {

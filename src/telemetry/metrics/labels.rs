@@ -174,6 +174,8 @@ pub(crate) enum Trouble {
     DiskFull,
     /// Its process cannot go on.
     Failed,
+    /// A replica of another cluster answers at a peer address, or calls this one.
+    ForeignReplica,
     /// It does not reach the leader, which others follow.
     LeaderUnreachable,
     /// A voter does not follow; the others are enough.
@@ -199,11 +201,12 @@ pub(crate) enum Trouble {
 }
 
 impl Trouble {
-    pub(super) const ALL: [Trouble; 15] = [
+    pub(super) const ALL: [Trouble; 16] = [
         Trouble::Behind,
         Trouble::Disagrees,
         Trouble::DiskFull,
         Trouble::Failed,
+        Trouble::ForeignReplica,
         Trouble::LeaderUnreachable,
         Trouble::MemberDown,
         Trouble::MemberRefuses,
@@ -224,6 +227,7 @@ impl Trouble {
             Trouble::Disagrees => "disagrees",
             Trouble::DiskFull => "disk_full",
             Trouble::Failed => "failed",
+            Trouble::ForeignReplica => "foreign_replica",
             Trouble::LeaderUnreachable => "leader_unreachable",
             Trouble::MemberDown => "member_down",
             Trouble::MemberRefuses => "member_refuses",
@@ -245,6 +249,7 @@ impl Trouble {
             Trouble::Behind
                 | Trouble::Disagrees
                 | Trouble::DiskFull
+                | Trouble::ForeignReplica
                 | Trouble::MemberDown
                 | Trouble::MemberRefuses
                 | Trouble::Slow

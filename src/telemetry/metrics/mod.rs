@@ -82,6 +82,9 @@ pub(crate) struct StateGauges {
     pub(crate) disk_reserve_bytes: u64,
     /// Whether the state database takes writes.
     pub(crate) state_db_up: bool,
+    /// The `set-aside-*` directories, and what they occupy.
+    pub(crate) set_aside_directories: u64,
+    pub(crate) set_aside_bytes: u64,
 }
 
 /// What one job costs.

@@ -245,6 +245,14 @@ static TABLE: &[Row] = &[
     gauge("quorumgate_series", "Series stored, those of the push times included.", |s| {
         one_gauge(Some(double(s.state.series)))
     }),
+    gauge("quorumgate_set_aside_bytes", "Bytes of old data in set-aside directories.", |s| {
+        one_gauge(Some(double(s.state.set_aside_bytes)))
+    }),
+    gauge(
+        "quorumgate_set_aside_directories",
+        "Directories with old data that was set aside.",
+        |s| one_gauge(Some(double(s.state.set_aside_directories))),
+    ),
     gauge(
         "quorumgate_snapshot_age_seconds",
         "Time in seconds since the newest snapshot was finished.",

@@ -1,7 +1,7 @@
-//! Two replicas that are told of each other and take requests belong to one cluster, but for the time
-//! that it takes to notice.
+//! No new cluster serves beside a live one whose replicas it knows, but for the time that it takes to
+//! notice. Two clusters that began apart both keep serving.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::case::Case;
@@ -22,9 +22,11 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
     let number = |replica: &str| replica.strip_prefix('g')?.parse::<u32>().ok()?.checked_sub(1);
     let mut last: BTreeMap<u32, &Sighting> = BTreeMap::new();
     let mut since: BTreeMap<(u32, u32), u64> = BTreeMap::new();
+    let mut begun: BTreeSet<&str> = BTreeSet::new();
     for now in case.evidence.sightings.iter().filter(|seen| seen.at < estate.put_right) {
         let Some(me) = number(&now.replica) else { continue };
         last.insert(me, now);
+        let is_new = now.ready && begun.insert(&now.cluster);
         for (other, seen) in last.iter().filter(|(other, _)| **other != me) {
             let pair = (me.min(*other), me.max(*other));
             let know = now.knows >> other & seen.knows >> me & 1 == 1;
@@ -33,7 +35,10 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
                 since.remove(&pair);
                 continue;
             }
-            let first = *since.entry(pair).or_insert(now.at);
+            if is_new {
+                since.insert(pair, now.at);
+            }
+            let Some(first) = since.get(&pair).copied() else { continue };
             if now.at - first > NOTICED_WITHIN {
                 let [from, to] = [first, now.at].map(Duration::from_nanos);
                 return Finding::Fail(format!(

@@ -1,6 +1,6 @@
-//! After an operator's work, when everybody runs with the flags that all have: whoever is ready shows
-//! the same, with every push that any replica takes, and pushes are taken if a majority of the disks
-//! of the last cluster is whole.
+//! After an operator's work, when everybody runs with the flags that all have: the ready replicas of a
+//! cluster show the same, with every push that one of them takes, and pushes are taken if a majority of
+//! the disks of the last cluster is whole.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,15 +14,21 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
         return Finding::Skipped("no operator was at work".to_owned());
     };
     let ready: Vec<&Stand> = estate.stands.iter().filter(|stand| stand.ready).collect();
-    if let Some(one) = ready.iter().find(|stand| !stand.lacks.is_empty()) {
-        let (replica, lacks) = (&one.replica, one.lacks.join(", "));
-        return Finding::Fail(format!("{replica} is ready and lacks what was taken by {lacks}"));
-    }
-    if let [first, others @ ..] = &ready[..]
-        && let Some(other) = others.iter().find(|other| other.bytes != first.bytes)
-    {
-        let (a, b) = (&first.replica, &other.replica);
-        return Finding::Fail(format!("{a} and {b} are ready, and show different things"));
+    for one in &ready {
+        let is_elsewhere = |name: &&String| {
+            ready.iter().any(|other| other.replica == **name && other.cluster != one.cluster)
+        };
+        if let Some(taker) = one.lacks.iter().find(|name| !is_elsewhere(name)) {
+            let replica = &one.replica;
+            return Finding::Fail(format!(
+                "{replica} is ready and lacks what was taken by {taker}"
+            ));
+        }
+        let mut members = ready.iter().filter(|other| other.cluster == one.cluster);
+        if let Some(other) = members.find(|other| other.bytes != one.bytes) {
+            let (a, b) = (&one.replica, &other.replica);
+            return Finding::Fail(format!("{a} and {b} are ready, and show different things"));
+        }
     }
     if estate.stands.iter().any(|stand| stand.takes) {
         return Finding::Pass;

@@ -139,6 +139,7 @@ impl World {
         let name = self.name(number);
         let args =
             ["ctl", "snapshot", "restore", &file, "--storage.path", &data, "--cluster.name", name];
+        let args = [&args[..], &["--replace-cluster"]].concat();
         tools::run(&program.display().to_string(), &args).map(drop)
     }
 
@@ -184,9 +185,9 @@ impl World {
         let mut stands = Vec::new();
         eventually(LEVEL_LIMIT, || {
             stands = meant.iter().map(|number| self.stand(*number, &taken)).collect();
-            let mut ready = stands.iter().filter(|stand: &&Stand| stand.ready);
-            let first = ready.next().map(|stand| stand.bytes);
-            ready.all(|stand| Some(stand.bytes) == first).then_some(())
+            let ready = || stands.iter().filter(|stand: &&Stand| stand.ready);
+            let agree = |a: &Stand, b: &Stand| a.cluster != b.cluster || a.bytes == b.bytes;
+            ready().all(|a| ready().all(|b| agree(a, b))).then_some(())
         });
         stands
     }

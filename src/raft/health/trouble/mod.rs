@@ -8,6 +8,9 @@ use std::time::Duration;
 
 use crate::clock::UnixNanos;
 use crate::raft::leader::latency::SLOW;
+use crate::raft::node::messages;
+use crate::raft::peers::info::Mismatch;
+use crate::storage::Party;
 use crate::telemetry::Trouble;
 
 use super::members::MemberStatus;
@@ -29,6 +32,12 @@ impl Finding {
     /// Of a replica that waits for a cluster; the reason says what to do as well.
     pub(in crate::raft) fn without_cluster(waits_for: &str) -> Finding {
         Finding::new(Trouble::NoCluster, waits_for, "")
+    }
+
+    /// Of the replicas of other clusters that were heard lately, if there are any.
+    pub(in crate::raft) fn of_foreign(replicas: &[(Party, Mismatch)]) -> Option<Finding> {
+        let (text, remedy) = messages::foreign(replicas);
+        (!replicas.is_empty()).then(|| Finding::new(Trouble::ForeignReplica, text, remedy))
     }
 
     fn new(trouble: Trouble, text: impl Into<String>, remedy: impl Into<String>) -> Finding {
@@ -90,6 +99,8 @@ pub(super) struct Facts {
     pub(super) refusing: BTreeMap<u64, &'static str>,
     /// What is left to do if no leader can come from the disks that there are; else empty.
     pub(super) way_out: String,
+    /// The replicas of other clusters that were heard lately.
+    pub(super) foreign: Vec<(Party, Mismatch)>,
 }
 
 /// What is wrong, the worst first. A silence that may be an election is overlooked for as long as
@@ -151,6 +162,7 @@ pub(super) fn diagnose(facts: &Facts, patience: Duration) -> Vec<Finding> {
         found.extend(refusing(facts));
         found.extend(facts.is_slow.then(slow));
     }
+    found.extend(Finding::of_foreign(&facts.foreign));
     found
 }
 

@@ -38,6 +38,7 @@ pub(in crate::raft::health) fn is_resolved(
         && facts.uncommitted <= SILENCE_MAX;
     match trouble {
         Trouble::Failed | Trouble::Removed | Trouble::NoCluster => true,
+        Trouble::ForeignReplica => facts.foreign.is_empty(),
         Trouble::NoLeader => has_leader,
         Trouble::NoQuorum => commits,
         Trouble::LeaderUnreachable => reaches_leader,

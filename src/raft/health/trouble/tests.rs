@@ -58,6 +58,7 @@ fn of(members: [MemberStatus; 3]) -> Facts {
         behind: Some(Duration::ZERO),
         room: Room::Enough,
         way_out: String::new(),
+        foreign: Vec::new(),
     }
 }
 

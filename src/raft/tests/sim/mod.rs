@@ -208,7 +208,7 @@ async fn heal(world: &World, history: &History) -> Duration {
 /// Whether all replicas run, are ready, and know each other as the voters.
 fn is_whole(world: &World) -> bool {
     let replicas: Vec<_> = (0..NODES).filter_map(|index| world.replica(index)).collect();
-    let nodes: BTreeSet<u64> = replicas.iter().map(|(r, _)| r.lobby().me.node).collect();
+    let nodes: BTreeSet<u64> = replicas.iter().map(|(r, _)| r.state().identity.node).collect();
     nodes.len() == NODES
         && replicas.iter().all(|(replica, _)| {
             let members = replica.status().members;
@@ -231,8 +231,7 @@ async fn until(world: &World, patience: Duration, what: &str, is: impl Fn() -> b
 fn state(world: &World, index: usize) -> String {
     let Some((replica, _)) = world.replica(index) else { return format!("{index}: down") };
     let metrics = replica.running().map(|running| running.metrics().to_string());
-    let lobby = replica.lobby().waits_for;
-    format!("{index}: {:?}; {lobby}; {metrics:?}", replica.health())
+    format!("{index}: {:?}; {metrics:?}", replica.health())
 }
 
 /// Runs seeds on as many threads as there are processors, until one fails.

@@ -18,10 +18,11 @@ use crate::raft::members::places::Policy as VoterPolicy;
 use crate::raft::node::engine::Timing;
 use crate::raft::node::housekeeping::Policy;
 use crate::raft::node::running;
+use crate::raft::node::state::ClusterOptions;
 use crate::raft::recovery::folder;
 use crate::raft::replica::Replica;
 use crate::raft::service::Service;
-use crate::raft::start::options::{ClusterOptions, Options};
+use crate::raft::start::options::Options;
 use crate::storage::power::{self, Cut};
 use crate::storage::testing;
 use crate::telemetry::Metrics;
@@ -41,6 +42,7 @@ pub(super) struct Node {
     pub(super) join: Vec<String>,
     /// Its `--cluster.bootstrap-expect`.
     pub(super) expect: usize,
+    pub(super) label: &'static str,
     pub(super) replica: Option<Replica>,
     pub(super) life: Life,
     pub(super) lives: u64,
@@ -69,6 +71,7 @@ impl Node {
             address,
             join: (0..NODES).map(self::address).collect(),
             expect: NODES,
+            label: "",
             replica: None,
             life: Life::new(disk.clone()),
             lives: 0,
@@ -210,7 +213,7 @@ impl World {
             join: node.join.clone(),
             expect: node.expect,
             rejoin: true,
-            label: String::new(),
+            label: node.label.to_owned(),
         };
         let by_hand = HandsOn::new(node.life.clone(), Arc::clone(&node.pace));
         let storage = folder::Options {

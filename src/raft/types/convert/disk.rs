@@ -62,6 +62,7 @@ pub(in crate::raft) fn membership_to_pb(membership: &Membership) -> v1::Membersh
         name: member.name.clone(),
         address: member.address.clone(),
         voters_wanted: u32::try_from(member.voters_wanted).unwrap_or(u32::MAX),
+        kept_names: member.kept_names.clone(),
     });
     v1::Membership {
         configs: configs.map(|c| v1::VoterSet { node_ids: c.iter().copied().collect() }).collect(),
@@ -76,8 +77,8 @@ pub(in crate::raft) fn membership_from_pb(pb: v1::Membership) -> io::Result<Memb
         .members
         .into_iter()
         .map(|m| {
-            let voters_wanted = m.voters_wanted as usize;
-            (m.node_id, Member { name: m.name, address: m.address, voters_wanted })
+            let v1::Member { node_id, name, address, voters_wanted, kept_names } = m;
+            (node_id, Member { name, address, voters_wanted: voters_wanted as usize, kept_names })
         })
         .collect();
     if configs.is_empty() && members.is_empty() {

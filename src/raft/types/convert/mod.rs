@@ -11,7 +11,7 @@ pub(in crate::raft) use disk::{
     stored_membership_to_pb, vote_from_pb, vote_to_pb,
 };
 pub(in crate::raft) use wire::{
-    append_from_pb, append_result_from_pb, append_result_to_pb, append_to_pb, claim_from_pb,
-    claim_to_pb, millis, transfer_from_pb, transfer_reply_from_pb, transfer_reply_to_pb,
-    transfer_to_pb, vote_reply_from_pb, vote_reply_to_pb, vote_request_from_pb, vote_request_to_pb,
+    append_from_pb, append_result_from_pb, append_result_to_pb, append_to_pb, millis,
+    transfer_from_pb, transfer_reply_from_pb, transfer_reply_to_pb, transfer_to_pb,
+    vote_reply_from_pb, vote_reply_to_pb, vote_request_from_pb, vote_request_to_pb,
 };

@@ -10,7 +10,6 @@ use openraft::raft::{
 
 use crate::pb::v1;
 use crate::raft::types::{AppendResult, LogId, TypeConfig, Vote, traces};
-use crate::storage::Claim;
 use crate::telemetry::trace::Context;
 
 use super::disk::{
@@ -23,18 +22,6 @@ fn required_vote(pb: Option<&v1::Vote>) -> io::Result<Vote> {
 
 fn log_ids(pb: Option<&v1::LogId>) -> Option<LogId> {
     pb.map(log_id_from_pb)
-}
-
-pub(in crate::raft) fn claim_to_pb(claim: &Claim) -> v1::Claim {
-    let Claim { replaces, groups, name, settled } = claim;
-    let replaces = replaces.iter().map(|id| id.to_vec().into()).collect();
-    v1::Claim { replaces, groups: *groups, name: name.clone(), settled: *settled }
-}
-
-pub(in crate::raft) fn claim_from_pb(pb: v1::Claim) -> Claim {
-    let v1::Claim { replaces, groups, name, settled } = pb;
-    let replaces = replaces.iter().filter_map(|id| id.as_ref().try_into().ok()).collect();
-    Claim { replaces, groups, name, settled }
 }
 
 pub(in crate::raft) fn vote_request_to_pb(

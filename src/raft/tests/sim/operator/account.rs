@@ -86,8 +86,7 @@ impl Account {
         for index in 0..self.world.count() {
             let Some((replica, _)) = self.world.replica(index) else { continue };
             let Ok(running) = replica.running() else {
-                let me = replica.lobby().me;
-                if !me.adopted && me.cluster == NO_CLUSTER {
+                if replica.state().identity.cluster == NO_CLUSTER {
                     self.held.remove(&index);
                 }
                 continue;

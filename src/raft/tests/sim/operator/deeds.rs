@@ -8,7 +8,7 @@ use super::super::net::{Closed, Weather, between};
 use super::super::story::tell;
 use super::super::world::{NODES, Node, World, address};
 use super::account::{Account, Held};
-use crate::raft::offline::{Remains, inspect, restore};
+use crate::raft::offline::{Remains, RestoreOptions, inspect, restore};
 use crate::storage::power::Cut;
 use crate::storage::testing::copy_dir;
 use crate::storage::{Folder, Identity};
@@ -201,7 +201,7 @@ impl Operator {
             (nodes[index].disk.clone(), nodes[index].name)
         };
         let before = Folder::lock(&disk).unwrap().identity().unwrap();
-        restore(&file, &disk, name, true).unwrap();
+        restore(&file, &disk, name, RestoreOptions { force: true, replace_cluster: true }).unwrap();
         tell(format!("{} gets a snapshot of {source} at {}", self.name(index), facts.index));
         let before = before.map(|Identity { cluster, .. }| cluster);
         let replaces: Vec<_> = facts.cluster.into_iter().chain(before).collect();
@@ -249,7 +249,7 @@ impl Operator {
 }
 
 /// The newest snapshot file below a storage folder.
-fn newest_snapshot(disk: &Path) -> Option<PathBuf> {
+pub(super) fn newest_snapshot(disk: &Path) -> Option<PathBuf> {
     let files = std::fs::read_dir(disk.join("snapshots")).ok()?;
     let files = files.map(|file| file.unwrap().path());
     files.filter(|file| file.extension().is_none_or(|end| end != "tmp")).max()

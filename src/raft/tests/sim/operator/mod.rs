@@ -2,6 +2,7 @@
 
 mod account;
 mod deeds;
+mod neighbour;
 mod sides;
 
 use std::collections::BTreeSet;

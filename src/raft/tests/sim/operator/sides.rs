@@ -10,17 +10,16 @@ use super::super::world::World;
 use crate::raft::log::sample::Sample;
 use crate::raft::replica::Replica;
 
-/// How long two that see each other may both be ready: each looks around every five seconds, and twice
-/// before it gives way.
+/// How long two that see each other may both be ready: each compares logs every five seconds, and twice
+/// before it stops.
 const TOLERATED: Duration = Duration::from_secs(16);
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// Copies of a disk have gone apart, perhaps so that no majority agrees.
 const CONTRADICTION: &str = "with other entries in one place";
 /// One of these is in every text that says what to do.
-const STEPS: [&str; 8] = [
+const STEPS: [&str; 7] = [
     "quorumgate",
     "move ",
-    "empty its folder",
     "start its other members",
     "start the members",
     "stop one",
@@ -89,8 +88,17 @@ fn disagreeing(world: &World) -> Vec<((Side, Side), String)> {
     found
 }
 
-/// What two replicas differ in that must not serve side by side.
+/// Whether a replica reports the other as one of another cluster.
+fn reports(replica: &Replica, other: &Replica) -> bool {
+    let address = &other.state().options.address;
+    replica.peer_table().foreign().iter().any(|(party, _)| party.address == *address)
+}
+
+/// What two replicas differ in that must not serve side by side. Two clusters may, if both report it.
 fn differ(a: &Replica, b: &Replica) -> Option<String> {
+    if reports(a, b) && reports(b, a) {
+        return None;
+    }
     let (Ok(a), Ok(b)) = (a.running(), b.running()) else { return None };
     if a.identity.cluster != b.identity.cluster {
         return Some("of different clusters".to_owned());

@@ -5,29 +5,25 @@
 
 use std::collections::BTreeSet;
 
-use crate::raft::peers::discovery::{Round, Seen};
-use crate::raft::types::Membership;
+use crate::raft::peers::info::PeerInfo;
+use crate::raft::peers::round::Round;
 
-/// Why this replica must not go on: most voters differ from it, and agree with each other.
-pub(super) fn outvoted(me: &Seen, membership: &Membership, round: &Round) -> Option<String> {
+/// A peer that differs from this replica, if most voters do and agree with that peer.
+pub(super) fn outvoted(round: &Round) -> Option<&PeerInfo> {
+    let me = &round.me;
     // The entry that it lacks may be the one that says where a member is, so that only that one compares.
     let says_so =
-        |node: &u64| round.seen.get(node).is_some_and(|s| s.differs_from.contains(&me.node));
+        |node: &u64| round.peers.get(node).is_some_and(|it| it.differs_from.contains(&me.node));
     let differs = |node: &u64| me.differs_from.contains(node) || says_so(node);
-    let has_quorum = |other: &&Seen| {
+    let has_quorum = |other: &&PeerInfo| {
         // An old copy of a disk may take itself for all of the cluster.
         let voters: BTreeSet<u64> =
-            membership.voter_ids().chain(other.membership.voter_ids()).collect();
+            me.membership.voter_ids().chain(other.membership.voter_ids()).collect();
         let is_with_it = |node: &u64| *node == other.node || other.agrees_with.contains(node);
-        // Who lags behind the place where two have parted agrees with both.
+        // A replica that lags behind the index where two have diverged agrees with both.
         voters.iter().filter(|node| is_with_it(node) && differs(node)).count() * 2 > voters.len()
     };
-    let others = round.seen.values().filter(|seen| seen.cluster == me.cluster);
-    let other = others.filter(|seen| me.differs_from.contains(&seen.node)).find(has_quorum)?;
-    Some(format!(
-        "{} and a quorum with it have another state than this replica at the same log index",
-        other.member.name
-    ))
+    round.witnesses().filter(|peer| me.differs_from.contains(&peer.node)).find(has_quorum)
 }
 
 #[cfg(test)]
@@ -35,7 +31,8 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::raft::types::Member;
+    use crate::raft::peers::info::Contact;
+    use crate::raft::types::{Member, Membership};
 
     /// The state of a replica that lags so far that it agrees with everybody.
     const LAGS: u64 = 0;
@@ -50,14 +47,15 @@ mod tests {
                 |node: &u64| states[&me] == LAGS || [states[&me], LAGS].contains(&states[node]);
             let (agrees_with, differs_from) = others(me).partition(is_like);
             let membership = membership.clone();
-            Seen { membership, agrees_with, differs_from, ..Seen::blank(me, Member::default(), 0) }
+            let (node, contact) = (me, Contact::Listed);
+            PeerInfo { node, contact, membership, agrees_with, differs_from, ..PeerInfo::default() }
         };
         let gives_way = |me: &u64| {
-            let all = others(*me).map(|node| (node, seen(node))).collect();
-            let (mut me, round) = (seen(*me), Round { seen: all, ..Round::default() });
-            let gives_way = outvoted(&me, &membership, &round).is_some();
-            me.differs_from.pop_first();
-            assert_eq!(outvoted(&me, &membership, &round).is_some(), gives_way, "by hearsay");
+            let mut round = Round::new(seen(*me), tokio::time::Instant::now());
+            round.peers = others(*me).map(|node| (node, seen(node))).collect();
+            let gives_way = outvoted(&round).is_some();
+            round.me.differs_from.pop_first();
+            assert_eq!(outvoted(&round).is_some(), gives_way, "by hearsay");
             gives_way
         };
         states.keys().copied().filter(gives_way).collect()

@@ -1,0 +1,48 @@
+//! `ctl unfence`: lifts a fence that was a mistake.
+
+use std::slice;
+
+use serde_json::{Value, json};
+
+use super::cluster::CLUSTER;
+use super::invocation::Invocation;
+use super::members::make;
+use super::peers::Cluster;
+use super::table::{self, field};
+use super::verbs::UNFENCE;
+use super::{DRY_RUN, Done, Failure, client};
+
+/// Lifts the fence of the first endpoint that has one.
+pub(super) async fn unfence(asked: &Invocation) -> Result<Done, Failure> {
+    let (mut silent, mut unfenced) = (Vec::new(), Vec::new());
+    for endpoint in &asked.endpoints {
+        let status = match client::ask(endpoint, CLUSTER, asked.timeout).await {
+            Ok(answer) => client::data(&answer)?,
+            Err(why) => {
+                silent.push(why);
+                continue;
+            }
+        };
+        if status.get("fenced").and_then(Value::as_bool) != Some(true) {
+            unfenced.push(endpoint.shown.as_str());
+            continue;
+        }
+        let (replica, reason) = (field(&status, "replica"), field(&status, "waits_for"));
+        if !asked.dry_run {
+            let cluster = Cluster::of(status, endpoint, asked.timeout);
+            make(cluster, slice::from_ref(endpoint), asked.timeout, &UNFENCE, "").await?;
+        }
+        return Ok(Done::well(if asked.json {
+            table::json(&json!({ "replica": replica, "reason": reason, "dry_run": asked.dry_run }))
+        } else if asked.dry_run {
+            format!("{replica} is fenced: {reason}\n{DRY_RUN}\n")
+        } else {
+            format!("lifted the fence of {replica}; the other members of its cluster follow\n")
+        }));
+    }
+    if unfenced.is_empty() {
+        return Err(Failure::NoAnswer(silent.join("; ")));
+    }
+    let text = "no fence to lift; `quorumgate ctl status` shows what a replica waits for";
+    Err(Failure::Refused { endpoint: unfenced.join(", "), text: text.to_owned() })
+}

@@ -1,0 +1,116 @@
+//! What this replica reports about itself, in responses to probes and in its own probes.
+
+use std::time::Duration;
+
+use crate::group::BatchFormat;
+use crate::pb::v1;
+use crate::raft::peers::followers::QUORUM_AGE_UNKNOWN;
+use crate::raft::peers::info::lineage_to_pb;
+use crate::raft::peers::table::PeerTable;
+use crate::raft::types::{Membership, convert};
+use crate::storage::NO_CLUSTER;
+use crate::telemetry::{BuildInfo, audit};
+
+use super::running::Running;
+use super::state::{Disk, NodeState, Phase};
+
+impl NodeState {
+    /// Describes a replica whose Raft does not run.
+    pub(in crate::raft) fn describe(&self, table: &PeerTable) -> v1::IdentifyResponse {
+        let (listed, mut sees) = table.listed();
+        sees.insert(self.identity.node);
+        let has_cluster = self.identity.cluster != NO_CLUSTER;
+        let holds_cluster = has_cluster && !matches!(self.disk, Disk::Empty);
+        let distrusted = match (&self.phase, &self.disk) {
+            (Phase::Fenced { .. }, _) => self.waits_for(),
+            (_, Disk::Corrupt(why)) => why.clone(),
+            _ => String::new(),
+        };
+        let standing = self.standing();
+        let committed = standing.and_then(|standing| standing.committed);
+        v1::IdentifyResponse {
+            node_id: self.identity.node,
+            name: self.identity.name.clone(),
+            address: self.options.address.clone(),
+            process: self.process,
+            label: self.options.label.clone(),
+            bootstrap_expect: u32::try_from(self.options.expect).unwrap_or(u32::MAX),
+            version: BuildInfo::current().version.to_owned(),
+            batch_format_max: BatchFormat::NEWEST.number(),
+            sees: sees.into_iter().collect(),
+            listed,
+            cluster_id: if holds_cluster { self.identity.cluster.to_vec() } else { vec![] }.into(),
+            adopted: has_cluster,
+            claim: Some(lineage_to_pb(&self.lineage())),
+            history: self.history().to_pb(),
+            loading: self.phase == Phase::Loading,
+            provisional: standing.is_some_and(|it| self.is_provisional(&it.membership)),
+            incarnation: self.incarnation(),
+            lives: self.notes.incarnation,
+            distrusted,
+            cannot_follow: self.waits_for(),
+            initialized: standing.is_some(),
+            members: standing.map(|standing| convert::membership_to_pb(&standing.membership)),
+            last_log_index: standing.map_or(0, |standing| standing.last_index),
+            durable_index: standing.map_or(0, |standing| standing.durable_index),
+            committed: committed.map(|sample| convert::log_id_to_pb(&sample.id)),
+            committed_crc: committed.map_or(0, |sample| sample.crc),
+            ..v1::IdentifyResponse::default()
+        }
+    }
+
+    /// Describes a replica whose Raft runs.
+    pub(in crate::raft) fn describe_running(&self, running: &Running) -> v1::IdentifyResponse {
+        let (metrics, table) = (running.metrics(), &running.peer_table);
+        let membership = metrics.membership_config.membership();
+        let (applied_index, digest) = running.machine.digest();
+        let history = running.machine.history().with(&self.notes.memberships);
+        v1::IdentifyResponse {
+            cluster_id: running.identity.cluster.to_vec().into(),
+            initialized: running.initialized(),
+            members: Some(convert::membership_to_pb(membership)),
+            history: history.to_pb(),
+            provisional: self.is_provisional(membership),
+            leader_id: metrics.current_leader.unwrap_or(0),
+            // Rounded up: it must not seem newer than it is.
+            quorum_age_ms: running
+                .leaderless_for()
+                .map_or(QUORUM_AGE_UNKNOWN, |age| convert::millis(age + Duration::from_millis(1))),
+            term: metrics.current_term,
+            unaudited: audit::forbids_changes(),
+            clock_nanos: Some(running.time.clock.now().0),
+            upgraded_at_nanos: running.formats.window.upgraded_at().map(|at| at.0),
+            last_log_index: running.last_index(),
+            durable_index: running.durable_index(),
+            applied_index,
+            digest,
+            agrees_with: table.agreeing().into_iter().collect(),
+            differs_from: table.differing().into_iter().collect(),
+            disk_short: !running.disk_space.is_roomy(),
+            cannot_follow: running.cannot_follow().unwrap_or_default(),
+            disk_full: running.disk_space.check().is_err(),
+            uncommitted_ms: convert::millis(running.stall.lasts()),
+            commits_slowly: running.stall.is_slow(),
+            ..self.describe(table)
+        }
+    }
+
+    /// What a replica whose Raft does not run knows to be durable on a peer.
+    pub(in crate::raft) fn known_index(&self, node: u64) -> u64 {
+        match &self.disk {
+            Disk::Unread(known) => known.get(&node),
+            Disk::Intact(standing) => standing.known.get(&node),
+            Disk::Empty | Disk::Corrupt(_) | Disk::InUse => None,
+        }
+        .map_or(0, |index| *index)
+    }
+
+    /// Whether its cluster may still yield to another one: it has never served, or it is a gateway that
+    /// starts with a new list of peers. Several replicas that formed a cluster together never yield.
+    pub(in crate::raft) fn is_provisional(&self, membership: &Membership) -> bool {
+        let lineage = self.lineage();
+        let is_founded_together = lineage.sources.is_empty() && membership.nodes().count() != 1;
+        let is_standalone = self.standing().is_some() && !lineage.settled;
+        lineage.unserved && !is_founded_together || is_standalone || self.is_relisted()
+    }
+}

@@ -1,0 +1,351 @@
+//! The sentences for the reasons of `reason.rs`: what is the case, and what the operator can do.
+//!
+//! No sentence advises deleting data: a directory may hold the only copy of an acknowledged push.
+
+use std::fmt;
+
+use crate::raft::peers::info::Mismatch;
+use crate::raft::peers::round::{Cause, Silent};
+use crate::raft::timings::{CALL_WAIT, JOIN_GIVE_UP, SILENCE_WAIT};
+use crate::storage::{Fence, FenceKind, NO_CLUSTER, Party};
+
+use super::reason::{Bootstrap, Distrust, Obstacle, Reason, Recovery, Reset, Unconfirmed};
+use super::state::{Disk, NodeState, Phase};
+
+const START_MEMBERS: &str = "start its other members, with their disks";
+const UNFENCE: &str = "`quorumgate ctl unfence`";
+
+impl NodeState {
+    /// Why Raft does not run.
+    pub(in crate::raft) fn waits_for(&self) -> String {
+        match &self.phase {
+            Phase::Loading => "reading the data directory".to_owned(),
+            Phase::Discovering(reason) | Phase::Fenced { reason, .. } => self.explain(reason),
+            Phase::Joining | Phase::Running(_) => "starting Raft".to_owned(),
+        }
+    }
+
+    /// What to do about a running replica that was removed.
+    pub(in crate::raft) fn removal_remedy(&self) -> String {
+        if self.options.rejoins() {
+            return "stop it; if it is to stay, it rejoins by itself within minutes".to_owned();
+        }
+        format!("stop it; to have it join again, {}", self.move_away())
+    }
+
+    fn explain(&self, reason: &Reason) -> String {
+        match reason {
+            Reason::Stored(fence) => self.stored_fence(fence),
+            Reason::Duplicate(by) => format!(
+                "a copy of this disk is in use by {}: stop one of the two; to add a replica, {}",
+                at(by),
+                self.move_away()
+            ),
+            Reason::Superseded(peer) => {
+                format!(
+                    "{peer} follows another process on a copy of this disk: stop one of the two"
+                )
+            }
+            Reason::ServedCopy(by) => format!(
+                "{} runs a restored copy of this cluster, has accepted pushes, and lists this replica. \
+                 To continue with that copy, {}; to continue with this cluster, stop the copy or run \
+                 {UNFENCE}",
+                at(by),
+                self.hand_over()
+            ),
+            Reason::Contender(by) => format!(
+                "{} belongs to another cluster, which takes precedence if it elects a leader; to \
+                 continue with this disk instead, stop it or run {UNFENCE}",
+                at(by)
+            ),
+            Reason::Undecided(by) => format!(
+                "{} belongs to another cluster; waiting up to {CALL_WAIT:?} to see whether its \
+                 --cluster.join lists this replica",
+                at(by)
+            ),
+            Reason::PeerLoading(peer) => {
+                format!("waiting for {peer} of --cluster.join to read its data directory")
+            }
+            Reason::Unanswered(silent) => format!(
+                "waiting up to {SILENCE_WAIT:?} for the peers of --cluster.join, in case one of them \
+                 holds a cluster that takes precedence{}",
+                if silent.is_empty() { String::new() } else { format!("; {}", no_answer(silent)) }
+            ),
+            Reason::AwaitingCalls => {
+                format!(
+                    "waiting {CALL_WAIT:?} for calls from an existing cluster before running alone"
+                )
+            }
+            Reason::AnonymousCaller => "a cluster of an older version calls this address: add its \
+                members to --cluster.join to join it, or use another address"
+                .to_owned(),
+            Reason::Untrusted(why, obstacle) => self.untrusted(why, obstacle),
+            Reason::Contradicted(peer) => {
+                format!("{peer} follows a leader with other log entries: {START_MEMBERS}")
+            }
+            Reason::Removed(peer) => self.removed(peer),
+            Reason::MembersChanged => {
+                format!("its cluster has other members by now, and no leader yet: {START_MEMBERS}")
+            }
+            Reason::Unconfirmed(unconfirmed) => unconfirmed.to_string(),
+            Reason::ClusterGone => {
+                format!("cannot join: no member of the cluster has answered for {JOIN_GIVE_UP:?}")
+            }
+            Reason::SeveralClusters => {
+                "the peers belong to different clusters; correct --cluster.join".to_owned()
+            }
+            Reason::Leaderless(peer) => leaderless(peer),
+            Reason::NotNamed(by) => not_named(by),
+            Reason::Bootstrap(why) => bootstrap(why, self.options.expect),
+        }
+    }
+
+    fn stored_fence(&self, Fence { kind, by }: &Fence) -> String {
+        let other = at(by);
+        match kind {
+            FenceKind::Replaced => {
+                let id = u128::from_be_bytes(by.cluster);
+                let successor = if by.cluster == NO_CLUSTER {
+                    "another cluster".to_owned()
+                } else {
+                    format!("{id:032x} by {other}")
+                };
+                format!(
+                    "fenced: the cluster of this disk was recovered as {successor}. To join that one, \
+                     {}; if the replacement was a mistake, stop it and run {UNFENCE}",
+                    self.hand_over()
+                )
+            }
+            FenceKind::Yielded if matches!(self.disk, Disk::Empty) => format!(
+                "the cluster of {other} counts this replica as a member, and has no leader: \
+                 {START_MEMBERS}; to form a new cluster here instead, run {UNFENCE}"
+            ),
+            FenceKind::Yielded => format!(
+                "fenced: {} has a cluster of its own with {} groups, but the cluster of {other} is live \
+                 and takes precedence. To join that one, {}; to continue with this disk instead, stop \
+                 that cluster and run {UNFENCE}",
+                self.identity.name,
+                self.standing().map_or(0, |standing| standing.groups),
+                self.hand_over()
+            ),
+            FenceKind::Duplicate => format!(
+                "fenced: a copy of this disk is in use by {other}. To add a replica, {}; if the replica \
+                 has moved here, stop the other process and run {UNFENCE}; to run a separate cluster, \
+                 give each cluster its own --cluster.label",
+                self.move_away()
+            ),
+        }
+    }
+
+    fn untrusted(&self, why: &Distrust, obstacle: &Obstacle) -> String {
+        let waits = "this replica rejoins once its cluster has a leader";
+        match obstacle {
+            Obstacle::NoPeers => {
+                format!("{why}: {}, with the other members in --cluster.join", self.move_away())
+            }
+            Obstacle::NoLeader(Some(recovery)) => format!("{waits}: {why}. {recovery}"),
+            Obstacle::NoLeader(None) => format!("{waits}: {why}; {START_MEMBERS}"),
+            Obstacle::SetAsideLimit => format!(
+                "{why}. This replica rejoins once fewer than {} set-aside directories are in {}: move \
+                 them to another disk, and keep them, since they may hold pushes that the cluster lacks",
+                self.irreplaceable,
+                self.path.display()
+            ),
+        }
+    }
+
+    fn removed(&self, peer: &str) -> String {
+        let removed = format!("this replica was removed from its cluster, as {peer} reports");
+        if self.options.rejoins() {
+            return format!("{removed}, and rejoins once that has a leader: {START_MEMBERS}");
+        }
+        format!("{removed}; to join again, {}", self.move_away())
+    }
+
+    fn move_away(&self) -> String {
+        format!("move {} away and start this replica again", self.path.display())
+    }
+
+    /// How to give up a disk that may hold the only copy of some pushes.
+    fn hand_over(&self) -> String {
+        let path = quoted(&self.path.to_string_lossy());
+        format!(
+            "stop this replica, copy its groups with `quorumgate ctl group import {path} --endpoint \
+             URL`, then move the directory away, keep it, and start this replica again"
+        )
+    }
+}
+
+/// The health condition of foreign replicas: its text and its remedy.
+pub(in crate::raft) fn foreign(replicas: &[(Party, Mismatch)]) -> (String, &'static str) {
+    let text = join(replicas, |(party, mismatch)| mismatched(party, *mismatch));
+    let remedy = "it is rejected; correct --cluster.join or the DNS record that leads there, or stop it. \
+                  If clients reach both clusters, continue with one and import the other's groups";
+    (text, remedy)
+}
+
+fn mismatched(party: &Party, mismatch: Mismatch) -> String {
+    let detail = match mismatch {
+        Mismatch::Label => format!("it has the --cluster.label {:?}", party.label),
+        Mismatch::ClusterId => format!("id {:032x}", u128::from_be_bytes(party.cluster)),
+        Mismatch::History => "a clone of this one, or its source".to_owned(),
+    };
+    format!("{} belongs to another cluster ({detail})", at(party))
+}
+
+fn leaderless(peer: &str) -> String {
+    format!(
+        "{peer} belongs to a cluster that has no leader: {START_MEMBERS}; if those are permanently lost, \
+         `quorumgate recover` continues from the disk of {peer}; to start without its pushes, move its \
+         data directory away"
+    )
+}
+
+fn not_named(by: &Party) -> String {
+    format!(
+        "{} belongs to a cluster that does not name this replica, and not all of --cluster.join leads \
+         to it: correct that list; to join that cluster, give this replica its --cluster.label, or name \
+         it in `quorumgate ctl member keep`",
+        at(by)
+    )
+}
+
+fn bootstrap(why: &Bootstrap, expect: usize) -> String {
+    let rest = |here: &[String], silent: &[Silent]| match (silent.is_empty(), here.len()) {
+        (false, _) => no_answer(silent),
+        (true, 1) => "--cluster.join leads to this replica only".to_owned(),
+        (true, _) => "--cluster.join leads to no others".to_owned(),
+    };
+    match why {
+        Bootstrap::NotExpected { here, silent } => format!(
+            "no peer belongs to a cluster to join, and without --cluster.bootstrap-expect none is \
+             formed; {}",
+            rest(here, silent)
+        ),
+        Bootstrap::Count { here, silent } if here.len() < expect => {
+            let (count, names) = (here.len(), here.join(", "));
+            format!("{count} of {expect} replicas are here: {names}; {}", rest(here, silent))
+        }
+        Bootstrap::Count { here, .. } => format!(
+            "{} replicas are here, not {expect}: {}. Stop those that do not belong, or correct \
+             --cluster.bootstrap-expect",
+            here.len(),
+            here.join(", ")
+        ),
+        Bootstrap::SameName(members) => format!(
+            "several replicas have the same name (--cluster.name): {}; a data directory keeps its first \
+             name, so give another one together with a new directory",
+            join(members, |member| format!("{} at {}", member.name, member.address))
+        ),
+        Bootstrap::OtherExpect(peer, theirs) => {
+            format!("{peer} expects {theirs} replicas (--cluster.bootstrap-expect), not {expect}")
+        }
+        Bootstrap::Silent(silent) => no_answer(silent),
+        Bootstrap::Blind(peer) => format!("{peer} does not see all of --cluster.join yet"),
+        Bootstrap::Adopted(peer) => format!(
+            "waiting for {peer} to form the cluster or to take a new node id; if that lasts, move its \
+             data directory away"
+        ),
+        Bootstrap::Founder(peer) => format!("waiting for {peer} to form the cluster"),
+    }
+}
+
+impl fmt::Display for Distrust {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Distrust::Corrupt(text) | Distrust::Stored(text) => f.write_str(text),
+            Distrust::Outdated { last_index, known_index, peer } => write!(
+                f,
+                "the log ends at entry {last_index}, but {peer} knows that entry {known_index} was \
+                 durable here: this disk is an old copy"
+            ),
+            Distrust::Superseded(peer) => {
+                write!(f, "{peer} has seen a later process on a copy of this disk")
+            }
+            Distrust::Contradicted(peer) => write!(
+                f,
+                "{peer} and a quorum have other entries in place of some that were committed here: an \
+                 old copy of a disk has led meanwhile"
+            ),
+            Distrust::Outvoted(peer) => write!(
+                f,
+                "{peer} and a quorum have another state than this replica at the same log index"
+            ),
+        }
+    }
+}
+
+impl fmt::Display for Reset {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Reset::Untrusted(why) => write!(f, "its disk cannot be trusted: {why}"),
+            Reset::Removed(peer) => write!(f, "it was removed from its cluster, as {peer} reports"),
+            Reset::KnownNodeId => f.write_str("peers know its node id, and it holds no log"),
+            Reset::Unused => f.write_str("its own cluster is empty, and an existing one names it"),
+        }
+    }
+}
+
+impl fmt::Display for Recovery {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Recovery { replica, last_index } = self;
+        write!(
+            f,
+            "Too few disks are usable to elect a leader: stop all replicas, run `quorumgate recover \
+             --force-new-cluster` on the disk of {replica}, whose entry {last_index} is the newest, and \
+             start that one first"
+        )
+    }
+}
+
+impl fmt::Display for Unconfirmed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Unconfirmed { confirmed, needed, silent, strangers, recovery } = self;
+        let strangers =
+            strangers.iter().map(|party| format!("{}: not of this cluster", party.name));
+        let others: Vec<_> = strangers.chain(silent.iter().map(Silent::to_string)).collect();
+        write!(
+            f,
+            "{confirmed} of {needed} other voters have confirmed this disk ({}); if they are \
+             permanently lost, `quorumgate recover` continues without them",
+            others.join("; ")
+        )?;
+        recovery.as_ref().map_or(Ok(()), |recovery| write!(f, ". {recovery}"))
+    }
+}
+
+impl fmt::Display for Silent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.name != self.address {
+            write!(f, "{} at ", self.name)?;
+        }
+        let cause = match &self.cause {
+            Cause::Lookup(err) => err.clone(),
+            Cause::Call(err) => err.at_first_call(),
+            Cause::Foreign(party, mismatch) => mismatched(party, *mismatch),
+        };
+        write!(f, "{}: {cause}", self.address)
+    }
+}
+
+fn no_answer(silent: &[Silent]) -> String {
+    format!("no answer: {}", join(silent, Silent::to_string))
+}
+
+fn at(party: &Party) -> String {
+    format!("{} at {}", party.name, party.address)
+}
+
+fn join<T>(items: &[T], text: impl Fn(&T) -> String) -> String {
+    items.iter().map(text).collect::<Vec<_>>().join("; ")
+}
+
+/// As one word for a shell.
+fn quoted(text: &str) -> String {
+    let is_plain = |c: char| c.is_alphanumeric() || "/._-".contains(c);
+    if text.chars().all(is_plain) {
+        text.to_owned()
+    } else {
+        format!("'{}'", text.replace('\'', r"'\''"))
+    }
+}

@@ -1,0 +1,258 @@
+//! What a replica reports about itself in an `Identify` call.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::pb::v1;
+use crate::raft::log::sample::Sample;
+use crate::raft::state::history::History;
+use crate::raft::timings::LEADER_WITHIN;
+use crate::raft::transport::CallError;
+use crate::raft::types::{Member, Membership, convert};
+use crate::storage::{Lineage, NO_CLUSTER, Party};
+
+/// How a peer was heard.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::raft) enum Contact {
+    /// It probed this replica. What it knows about this replica is then missing.
+    #[default]
+    Called,
+    /// It answered at the address of a member.
+    Answered,
+    /// It answered at an address of `--cluster.join`.
+    Listed,
+}
+
+/// Why a peer belongs to another cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::raft) enum Mismatch {
+    /// Both have a label, and the labels differ.
+    Label,
+    ClusterId,
+    /// It has the same cluster id, but is in a clone that has diverged.
+    History,
+}
+
+/// A replica as its peers see it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent fields of the response")]
+pub(in crate::raft) struct PeerInfo {
+    pub(in crate::raft) contact: Contact,
+    /// The address at which it answered, or the one that it advertises.
+    pub(in crate::raft) reached_at: String,
+    pub(in crate::raft) node: u64,
+    /// Random, for each process; 0: an older version.
+    pub(in crate::raft) process: u64,
+    pub(in crate::raft) member: Member,
+    pub(in crate::raft) label: String,
+    /// Its `--cluster.bootstrap-expect`.
+    pub(in crate::raft) expect: usize,
+
+    pub(in crate::raft) cluster: [u8; 16],
+    pub(in crate::raft) lineage: Lineage,
+    pub(in crate::raft) history: History,
+    /// Empty if it has none.
+    pub(in crate::raft) membership: Membership,
+    /// Whether it holds a part of its cluster's log.
+    pub(in crate::raft) initialized: bool,
+    /// Whether a cluster may know its node id.
+    pub(in crate::raft) adopted: bool,
+    /// Whether it has a cluster, and is still reading its disk.
+    pub(in crate::raft) is_loading: bool,
+    /// Whether it does not run on what its disk holds.
+    pub(in crate::raft) is_fenced: bool,
+    /// Whether its cluster may still yield to another one.
+    pub(in crate::raft) is_provisional: bool,
+
+    pub(in crate::raft) has_leader: bool,
+    pub(in crate::raft) is_leader: bool,
+    /// How long ago a quorum followed a leader, as far as it knows.
+    pub(in crate::raft) quorum_age: Duration,
+    pub(in crate::raft) last_index: u64,
+    /// The newest entry with changes that it knows to be committed.
+    pub(in crate::raft) committed: Option<Sample>,
+    /// Of the Raft that runs there; 0: none does.
+    pub(in crate::raft) incarnation: u64,
+    /// Of the Raft that last ran on its disk.
+    pub(in crate::raft) last_incarnation: u64,
+    /// The members whose state equals its own at the same log index.
+    pub(in crate::raft) agrees_with: BTreeSet<u64>,
+    /// The members whose state differs.
+    pub(in crate::raft) differs_from: BTreeSet<u64>,
+    /// The node ids without a cluster that it sees, its own included.
+    pub(in crate::raft) sees: BTreeSet<u64>,
+
+    /// Whether its `--cluster.join` leads to this replica.
+    pub(in crate::raft) lists_me: bool,
+    /// The highest index that it knows to be durable on this replica.
+    pub(in crate::raft) known_index: u64,
+    /// The highest incarnation of this replica's node that it has seen.
+    pub(in crate::raft) incarnation_met: u64,
+    /// Whether its log and this replica's have different committed entries at one index.
+    pub(in crate::raft) contradicts: bool,
+}
+
+impl PeerInfo {
+    /// Reads a response. `me` is the replica that received it.
+    pub(in crate::raft) fn from_pb(
+        pb: &v1::IdentifyResponse,
+        me: &PeerInfo,
+    ) -> Result<PeerInfo, CallError> {
+        let cluster = match pb.cluster_id.as_ref() {
+            [] => NO_CLUSTER,
+            id => id.try_into().map_err(|_| CallError::Failed("a malformed cluster id".into()))?,
+        };
+        let membership = convert::membership_from_pb(pb.members.clone().unwrap_or_default())
+            .map_err(|err| CallError::Failed(err.to_string()))?;
+        let claim = pb.claim.clone().unwrap_or_default();
+        let mut lineage = lineage_from_pb(&claim, pb.lives);
+        lineage.settled |= membership.nodes().any(|(_, member)| !member.address.is_empty());
+        let is_fenced = !pb.distrusted.is_empty();
+        // What the response of an older version implies is added to the newer fields.
+        let is_unread = !pb.initialized && pb.incarnation == 0 && !is_fenced;
+        let is_older = claim.served.is_none();
+        Ok(PeerInfo {
+            contact: Contact::Called,
+            reached_at: pb.address.clone(),
+            node: pb.node_id,
+            process: pb.process,
+            member: Member {
+                name: pb.name.clone(),
+                address: pb.address.clone(),
+                ..Member::default()
+            },
+            label: pb.label.clone(),
+            expect: pb.bootstrap_expect as usize,
+            cluster,
+            history: History::from_pb(&pb.history),
+            membership,
+            initialized: pb.initialized,
+            adopted: pb.adopted,
+            is_loading: cluster != NO_CLUSTER && (pb.loading || is_unread),
+            is_fenced,
+            is_provisional: pb.provisional || is_older && (!lineage.settled || lineage.unserved),
+            lineage,
+            has_leader: pb.leader_id != 0,
+            is_leader: pb.leader_id == pb.node_id,
+            quorum_age: Duration::from_millis(pb.quorum_age_ms.into()),
+            last_index: pb.last_log_index,
+            committed: sample_from_pb(pb.committed.as_ref(), pb.committed_crc),
+            incarnation: pb.incarnation,
+            last_incarnation: pb.lives,
+            agrees_with: pb.agrees_with.iter().copied().collect(),
+            differs_from: pb.differs_from.iter().copied().collect(),
+            sees: pb.sees.iter().copied().collect(),
+            lists_me: pb.listed.contains(&me.process) || ids(&pb.rivals).contains(&me.cluster),
+            known_index: pb.known_index,
+            incarnation_met: pb.incarnation_met,
+            contradicts: pb.contradicts,
+        })
+    }
+
+    /// Why this peer and `me` are in different clusters, if they are.
+    pub(in crate::raft) fn mismatch(&self, me: &PeerInfo) -> Option<Mismatch> {
+        if labels_differ(&self.label, &me.label) {
+            Some(Mismatch::Label)
+        } else if self.cluster == NO_CLUSTER || me.cluster == NO_CLUSTER {
+            None
+        } else if self.cluster != me.cluster {
+            Some(Mismatch::ClusterId)
+        } else {
+            self.history.diverges_from(&me.history).then_some(Mismatch::History)
+        }
+    }
+
+    /// Whether a quorum has followed its leader within this time.
+    pub(in crate::raft) fn is_led_within(&self, time: Duration) -> bool {
+        self.has_leader && self.quorum_age < time
+    }
+
+    pub(in crate::raft) fn is_led(&self) -> bool {
+        self.is_led_within(LEADER_WITHIN)
+    }
+
+    /// Whether Raft runs there. The oldest version does not report it, and always runs.
+    pub(in crate::raft) fn is_running(&self) -> bool {
+        self.incarnation > 0 || self.process == 0
+    }
+
+    pub(in crate::raft) fn is_only_voter(&self) -> bool {
+        self.membership.voter_ids().eq([self.node])
+    }
+
+    pub(in crate::raft) fn party(&self) -> Party {
+        let Member { name, address, .. } = self.member.clone();
+        Party { cluster: self.cluster, name, address, label: self.label.clone() }
+    }
+}
+
+/// An unset label matches every label, so that one can be added by a rolling restart.
+pub(in crate::raft) fn labels_differ(one: &str, other: &str) -> bool {
+    !one.is_empty() && !other.is_empty() && one != other
+}
+
+pub(in crate::raft) fn sample_from_pb(id: Option<&v1::LogId>, crc: u32) -> Option<Sample> {
+    id.map(|id| Sample { id: convert::log_id_from_pb(id), crc })
+}
+
+/// Older versions fence themselves for any cluster in `replaces`, so a copy's sources go elsewhere.
+pub(in crate::raft) fn lineage_to_pb(lineage: &Lineage) -> v1::Claim {
+    let bytes = |ids: &[[u8; 16]]| ids.iter().map(|id| Bytes::copy_from_slice(id)).collect();
+    let (sources, none) = (bytes(&lineage.sources), Vec::new());
+    let (replaces, copy_of) =
+        if lineage.replaces_sources { (sources, none) } else { (none, sources) };
+    v1::Claim {
+        replaces,
+        copy_of,
+        groups: lineage.groups,
+        name: lineage.name.clone(),
+        settled: lineage.settled,
+        served: Some(!lineage.unserved),
+        overridden: bytes(&lineage.overridden),
+    }
+}
+
+/// An older version does not tell `recover` from a plain restore: both count as copies.
+fn lineage_from_pb(pb: &v1::Claim, last_incarnation: u64) -> Lineage {
+    let never_started = last_incarnation == 0 && !pb.replaces.is_empty();
+    Lineage {
+        sources: [ids(&pb.replaces), ids(&pb.copy_of)].concat(),
+        replaces_sources: pb.served.is_some() && !pb.replaces.is_empty(),
+        unserved: pb.served.map_or(never_started, |served| !served),
+        overridden: ids(&pb.overridden),
+        groups: pb.groups,
+        name: pb.name.clone(),
+        settled: pb.settled,
+    }
+}
+
+fn ids(all: &[Bytes]) -> Vec<[u8; 16]> {
+    all.iter().filter_map(|id| id.as_ref().try_into().ok()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_replacement_is_announced_to_older_versions() {
+        for replaces_sources in [false, true] {
+            let lineage =
+                Lineage { sources: vec![[1; 16]], replaces_sources, ..Lineage::default() };
+            let pb = lineage_to_pb(&lineage);
+            assert_eq!(pb.replaces.is_empty(), !replaces_sources);
+            assert_eq!(lineage_from_pb(&pb, 0), lineage);
+        }
+    }
+
+    #[test]
+    fn a_restore_by_an_older_version_is_a_copy_that_has_served_once_it_was_started() {
+        let older = v1::Claim { replaces: vec![vec![1; 16].into()], ..v1::Claim::default() };
+        assert!(lineage_from_pb(&older, 0).unserved);
+        let started = lineage_from_pb(&older, 1);
+        assert!(!started.unserved && !started.replaces_sources);
+        assert_eq!(started.sources, [[1; 16]]);
+    }
+}

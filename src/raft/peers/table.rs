@@ -1,0 +1,176 @@
+//! The table of peers: what each process and each member last reported. The prober and incoming probes
+//! fill it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use prost::Message as _;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use crate::pb::v1;
+use crate::raft::timings::{CALL_WAIT, FOREIGN_FOR};
+use crate::raft::transport::Route;
+use crate::storage::{NO_CLUSTER, Party};
+
+use super::health::MemberHealth;
+use super::info::{Contact, Mismatch, PeerInfo};
+use super::round::Round;
+
+/// Processes that are remembered; the one that was heard longest ago is forgotten first.
+const PROCESSES_MAX: usize = 128;
+/// A caller with a longer description is not remembered. Real ones have a few KiB at most.
+const SENDER_BYTES_MAX: usize = 64 << 10;
+
+struct Process {
+    info: PeerInfo,
+    heard: Instant,
+    mismatch: Option<Mismatch>,
+}
+
+#[derive(Default)]
+pub(super) struct Entries {
+    /// This replica, as of its last probe.
+    local: PeerInfo,
+    processes: BTreeMap<u64, Process>,
+    /// The other members of the running Raft, by node id.
+    pub(super) members: BTreeMap<u64, MemberHealth>,
+    /// The processes at the addresses of `--cluster.join` in the last probe.
+    listed: Vec<u64>,
+    /// The node ids among those that have no cluster.
+    empty: BTreeSet<u64>,
+    /// A node id of this replica, and the cluster that has called it by that.
+    invitation: Option<(u64, [u8; 16])>,
+    anonymous_call: Option<Instant>,
+}
+
+/// What this replica knows of its peers. The queries about members are in `health.rs`.
+#[derive(Default)]
+pub(in crate::raft) struct PeerTable {
+    entries: Mutex<Entries>,
+    hurry: Notify,
+}
+
+impl PeerTable {
+    pub(super) fn lock(&self) -> MutexGuard<'_, Entries> {
+        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Asks for the next probe to come soon.
+    pub(in crate::raft) fn hurry(&self) {
+        self.hurry.notify_one();
+    }
+
+    pub(in crate::raft) async fn hurried(&self) {
+        self.hurry.notified().await;
+    }
+
+    /// Sets what peers are compared with.
+    pub(in crate::raft) fn set_local(&self, me: &PeerInfo) {
+        let mut entries = self.lock();
+        entries.processes.values_mut().for_each(|known| known.mismatch = known.info.mismatch(me));
+        entries.local = me.clone();
+    }
+
+    pub(super) fn record_peer(&self, info: PeerInfo) {
+        let mut entries = self.lock();
+        if info.process == entries.local.process {
+            return;
+        }
+        // The oldest version has no process id.
+        let key = if info.process == 0 { info.node } else { info.process };
+        let mismatch = info.mismatch(&entries.local);
+        entries.processes.insert(key, Process { info, heard: Instant::now(), mismatch });
+        if entries.processes.len() > PROCESSES_MAX {
+            let oldest = entries.processes.iter().min_by_key(|(_, known)| known.heard);
+            let oldest = oldest.map_or(key, |(oldest, _)| *oldest);
+            entries.processes.remove(&oldest);
+        }
+    }
+
+    /// Records an incoming probe.
+    pub(in crate::raft) fn record_call(&self, route: Route, request: &v1::IdentifyRequest) {
+        let sender = request.sender.as_ref().filter(|it| it.encoded_len() <= SENDER_BYTES_MAX);
+        let Some(sender) = sender else {
+            // Only a member's probe of another member has both.
+            if route.cluster != NO_CLUSTER && route.to != 0 && route.process == 0 {
+                self.lock().anonymous_call = Some(Instant::now());
+            }
+            return;
+        };
+        let info = PeerInfo::from_pb(sender, &self.lock().local);
+        if let Ok(info) = info {
+            self.record_peer(info);
+        }
+    }
+
+    /// Records that a cluster has called this replica, which does not run, by a node id.
+    pub(in crate::raft) fn record_invitation(&self, route: Route) {
+        let mut entries = self.lock();
+        if route.to == entries.local.node && route.cluster != NO_CLUSTER {
+            entries.invitation = Some((route.to, route.cluster));
+        }
+    }
+
+    /// Adds the recent callers to a round, and records which peers it found.
+    pub(super) fn complete(&self, round: &mut Round) {
+        let mut entries = self.lock();
+        for Process { info, heard, mismatch } in entries.processes.values() {
+            let is_usable = matches!(mismatch, None | Some(Mismatch::ClusterId));
+            if is_usable && info.contact == Contact::Called && heard.elapsed() < CALL_WAIT {
+                let quorum_age = info.quorum_age + heard.elapsed();
+                round.add(PeerInfo { quorum_age, ..info.clone() });
+            }
+        }
+        let invitation = entries.invitation.filter(|(node, _)| *node == round.me.node);
+        round.invited_to = invitation.map(|(_, cluster)| cluster);
+        round.has_anonymous_caller =
+            entries.anonymous_call.is_some_and(|at| at.elapsed() < CALL_WAIT);
+        entries.listed = round.listed().map(|peer| peer.process).collect();
+        entries.empty = round.listed().filter(|p| !p.initialized).map(|peer| peer.node).collect();
+    }
+
+    /// The processes at the addresses of `--cluster.join`, and the node ids there without a cluster.
+    pub(in crate::raft) fn listed(&self) -> (Vec<u64>, BTreeSet<u64>) {
+        let entries = self.lock();
+        (entries.listed.clone(), entries.empty.clone())
+    }
+
+    /// Whether a caller has identified itself, and has neither another label nor a diverged history.
+    /// Tools and older versions have no process id, and are checked by their cluster id alone.
+    pub(in crate::raft) fn admits(&self, process: u64) -> bool {
+        let entries = self.lock();
+        let mismatch = entries.processes.get(&process).map(|known| known.mismatch);
+        process == 0 || matches!(mismatch, Some(None | Some(Mismatch::ClusterId)))
+    }
+
+    /// Whether a probe has found this node without a label.
+    pub(in crate::raft) fn is_unlabelled(&self, node: u64) -> bool {
+        self.lock().processes.values().any(|it| it.info.node == node && it.info.label.is_empty())
+    }
+
+    /// The replicas of other clusters that were heard lately, one for each address.
+    pub(in crate::raft) fn foreign(&self) -> Vec<(Party, Mismatch)> {
+        let entries = self.lock();
+        let mut latest: BTreeMap<&str, &Process> = BTreeMap::new();
+        for known in entries.processes.values().filter(|p| p.heard.elapsed() < FOREIGN_FOR) {
+            let slot = latest.entry(&known.info.member.address).or_insert(known);
+            if slot.heard < known.heard {
+                *slot = known;
+            }
+        }
+        latest.values().filter_map(|known| Some((known.info.party(), known.mismatch?))).collect()
+    }
+
+    /// The replicas that hold this replica's cluster and were heard lately.
+    pub(in crate::raft) fn cluster_peers(&self) -> Vec<PeerInfo> {
+        let entries = self.lock();
+        let recent = entries.processes.values().filter(|known| {
+            let is_of_cluster = known.mismatch.is_none() && known.info.initialized;
+            is_of_cluster
+                && known.info.node != entries.local.node
+                && known.heard.elapsed() < CALL_WAIT
+        });
+        recent.map(|known| known.info.clone()).collect()
+    }
+}

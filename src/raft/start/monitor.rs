@@ -1,0 +1,195 @@
+//! Paces the prober, and stores what a replica must remember of its probes.
+
+use std::io;
+use std::sync::Arc;
+
+use crate::pb::v1;
+use crate::raft::error::Error;
+use crate::raft::log::sample::Sample;
+use crate::raft::node::running::Running;
+use crate::raft::peers::info::PeerInfo;
+use crate::raft::peers::prober::{Live, Probe, Prober};
+use crate::raft::peers::round::Round;
+use crate::raft::recovery::recovered::Recovered;
+use crate::raft::replica::Replica;
+use crate::raft::runtime::blocking;
+use crate::raft::runtime::seldom::Seldom;
+use crate::raft::state::history::History;
+use crate::raft::timings::{
+    CURRENT_LEADER_WITHIN, DISCOVERY_INTERVAL, FULL_PROBE_EVERY, HURRIED_INTERVAL, PROBE_INTERVAL,
+};
+use crate::storage::{self, Known, Lineage, RaftLog};
+
+use super::starting::Starting;
+
+pub(super) struct Monitor {
+    replica: Replica,
+    prober: Prober,
+    /// Probes since Raft was started.
+    probes: u64,
+    /// The peers' durable indexes, as they were last stored.
+    stored: Known,
+    /// A disk that does not answer must not delay the probes.
+    storing: Option<tokio::task::JoinHandle<()>>,
+    failures: Arc<Seldom>,
+}
+
+impl Monitor {
+    pub(super) fn new(Starting { replica, run, .. }: &Starting) -> Monitor {
+        let (table, join) =
+            (Arc::clone(replica.peer_table()), replica.state().options.join.clone());
+        Monitor {
+            replica: replica.clone(),
+            prober: Prober::new(Arc::clone(&run.transport), table, join),
+            probes: 0,
+            stored: Known::new(),
+            storing: None,
+            failures: Arc::default(),
+        }
+    }
+
+    pub(super) fn learn_addresses(&mut self, round: &Round, cluster: [u8; 16]) {
+        self.prober.learn_addresses(round, cluster);
+    }
+
+    /// Probes without deciding anything, until an error ends the process.
+    pub(super) async fn run(mut self) -> Error {
+        loop {
+            match self.probe(None).await {
+                Ok(round) => self.pause(&round).await,
+                Err(err) => return err,
+            }
+        }
+    }
+
+    /// Probes all peers. `recovered` is the intact disk of a replica whose Raft does not run.
+    pub(super) async fn probe(&mut self, recovered: Option<&Recovered>) -> Result<Round, Error> {
+        let running = self.replica.running().ok();
+        let running = running.as_deref();
+        self.probes = if running.is_some() { self.probes + 1 } else { 0 };
+        let sender = self.replica.describe();
+        let mut me = read(&sender)?;
+        let is_suspect = self.replica.state().watchdog().is_some_and(|it| it.is_suspect);
+        let is_full = self.probes.is_multiple_of(FULL_PROBE_EVERY)
+            || is_suspect
+            || !me.differs_from.is_empty()
+            || !me.is_led_within(PROBE_INTERVAL);
+        if let Some(running) = running.filter(|_| is_full) {
+            // An unreadable log is reported where it is needed.
+            me.committed = blocking::in_place(|| Sample::newest(&running.log)).unwrap_or_default();
+        }
+        let (committed, live) = (me.committed, running.map(live));
+        let mut round = self.prober.probe(Probe { sender, me, is_full, live }).await;
+        if round.me.cluster != storage::NO_CLUSTER {
+            self.prober.learn_addresses(&round, round.me.cluster);
+        }
+        self.adopt_lineage(&round);
+        // The log now has whatever the leader knew to be here when it answered.
+        round.me = PeerInfo { committed, ..read(&self.replica.describe())? };
+        if let Some(recovered) = recovered {
+            mark_contradictions(&recovered.log, &mut round)
+                .map_err(|source| Error::Decode { what: "a log entry", source })?;
+        }
+        match running {
+            Some(running) => self.observe(running, &mut round),
+            None => self.replica.count_set_aside(),
+        }
+        Ok(round)
+    }
+
+    /// Waits until the next probe is due.
+    pub(super) async fn pause(&self, round: &Round) {
+        if self.replica.running().is_err() {
+            return tokio::time::sleep(DISCOVERY_INTERVAL).await;
+        }
+        // Raft reports the members a moment after its start.
+        let knows_members = round.me.membership.nodes().next().is_some();
+        let interval = if knows_members { PROBE_INTERVAL } else { DISCOVERY_INTERVAL };
+        tokio::select! {
+            biased;
+            () = tokio::time::sleep_until(round.asked + interval) => {}
+            () = self.replica.peer_table().hurried() => tokio::time::sleep(HURRIED_INTERVAL).await,
+        }
+    }
+
+    /// Learns from the other members that the cluster has served, or that a fence was lifted.
+    fn adopt_lineage(&self, round: &Round) {
+        let peers = round.of_cluster(round.me.cluster).filter(|peer| peer.initialized);
+        let theirs = peers.map(|peer| peer.lineage.clone()).reduce(Lineage::merge);
+        let Some(theirs) = theirs.filter(|_| round.me.cluster != storage::NO_CLUSTER) else {
+            return;
+        };
+        let changed = self.replica.change_notes(|notes| {
+            notes.lineage = notes.lineage.clone().merge(theirs.clone());
+        });
+        report(&self.failures, changed);
+    }
+
+    fn observe(&mut self, running: &Running, round: &mut Round) {
+        if round.is_full {
+            let _unreadable = mark_contradictions(&running.log, round);
+        }
+        if !round.me.is_led_within(PROBE_INTERVAL) {
+            // All may have moved, and then no leader can be elected by the addresses in the log.
+            running.peers.met(round.of_cluster(round.me.cluster).filter(|it| it.incarnation > 0));
+        }
+        if self.storing.as_ref().is_some_and(|task| !task.is_finished()) {
+            return;
+        }
+        let known = Some(running.peer_table.known_indexes())
+            .filter(|known| *known != self.stored && self.probes % FULL_PROBE_EVERY == 1);
+        // The log itself shows for how long the newest membership has been in effect.
+        let stored = self.replica.state().notes.memberships.last().map(|span| span.first);
+        let history = Some(round.me.history.clone()).filter(|it| it.newest() != stored);
+        if known.is_none() && history.is_none() {
+            return;
+        }
+        self.stored = known.clone().unwrap_or_else(|| self.stored.clone());
+        let (replica, failures) = (self.replica.clone(), Arc::clone(&self.failures));
+        let (folder, node) = (Arc::clone(&running.folder), round.me.node);
+        let store = move || {
+            if replica.state().identity.node == node {
+                report(&failures, known.map_or(Ok(()), |known| folder.remember(&known)));
+                if let Some(History(spans)) = history {
+                    report(&failures, replica.change_notes(|it| it.memberships.clone_from(&spans)));
+                }
+            }
+        };
+        self.storing = Some(tokio::spawn(async { drop(blocking::aside(store).await) }));
+    }
+}
+
+fn live(running: &Running) -> Live<'_> {
+    Live {
+        connections: &running.peers,
+        machine: &running.machine,
+        clock: &running.time.clock,
+        committed: running.metrics().local_committed.map_or(0, |id| id.index),
+    }
+}
+
+fn read(description: &v1::IdentifyResponse) -> Result<PeerInfo, Error> {
+    PeerInfo::from_pb(description, &PeerInfo::default()).map_err(|err| Error::Raft(err.to_string()))
+}
+
+/// What is not stored now is stored after a later probe.
+fn report(failures: &Seldom, result: Result<(), storage::Error>) {
+    if let Some(err) = result.err().filter(|err| failures.is_due(&err.to_string())) {
+        tracing::warn!(err = %err, "cannot store what is known about the cluster");
+    }
+}
+
+/// Compares what the peers have committed with this log, where that is not compacted.
+fn mark_contradictions(log: &RaftLog, round: &mut Round) -> io::Result<()> {
+    let committed = round.me.committed.map_or(0, |newest| newest.id.index);
+    for peer in round.peers.values_mut().filter(|peer| peer.cluster == round.me.cluster) {
+        // A leader has all that is committed, unless an old copy of a disk has helped to elect it.
+        peer.contradicts |= peer.is_leader
+            && peer.is_led_within(CURRENT_LEADER_WITHIN)
+            && peer.last_index < committed;
+        if let Some(theirs) = peer.committed {
+            peer.contradicts |= blocking::in_place(|| theirs.is_contradicted_by(log))?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,181 @@
+//! When a replica stops or waits for another cluster.
+//!
+//! Only a successor that an operator made stops a cluster that has served. Otherwise the provisional side
+//! yields: see `NodeState::is_provisional`.
+
+use std::cmp::Reverse;
+
+use crate::raft::node::reason::{Reason, Reset};
+use crate::raft::peers::info::{Contact, PeerInfo, labels_differ};
+use crate::raft::timings::{CALL_WAIT, SILENCE_WAIT};
+use crate::storage::{Fence, FenceKind, NO_CLUSTER};
+use crate::trials::{self, Bug};
+
+use super::identity::{has_member_named, is_configured_for};
+use super::{Action, Input};
+
+/// A successor that has served fences the old members that it lists, across restarts.
+pub(super) fn replaced(input: &Input<'_>) -> Option<Action> {
+    let stored = stored_fence(input, FenceKind::Replaced);
+    stored.or_else(|| {
+        let mut successors = descendants(input).filter(|peer| peer.lineage.replaces_sources);
+        let successor = successors.find(|peer| !peer.lineage.unserved && peer.lists_me)?;
+        Some(store_fence(FenceKind::Replaced, successor))
+    })
+}
+
+/// While their own cluster is down, old members do not start beside a served copy that lists them.
+pub(super) fn served_copy(input: &Input<'_>) -> Option<Action> {
+    if input.is_running() || input.round.of_cluster(input.me.cluster).any(PeerInfo::is_led) {
+        return None;
+    }
+    let mut copies = descendants(input).filter(|peer| !peer.lineage.unserved && !peer.is_fenced);
+    let copy = copies.find(|peer| peer.lists_me)?;
+    Some(Action::Fence(Reason::ServedCopy(copy.party())))
+}
+
+/// A provisional cluster that has met a live one stays fenced, until nothing is left of that one.
+pub(super) fn yielded(input: &Input<'_>) -> Option<Action> {
+    let fence = input.state.notes.fence.as_ref()?;
+    let still_yields = input.me.is_provisional || !input.me.initialized;
+    stored_fence(input, FenceKind::Yielded)
+        .filter(|_| still_yields && !is_dissolved(input, fence.by.cluster))
+}
+
+/// A provisional cluster yields to a live one that takes precedence, and waits while one may elect a leader.
+pub(super) fn contender(input: &Input<'_>) -> Option<Action> {
+    if !input.me.is_provisional {
+        return None;
+    }
+    let contenders = || others(input).filter(|peer| !peer.is_fenced && has_precedence(input, peer));
+    if let Some(live) = contenders().find(|peer| input.is_live(peer)) {
+        let is_unused = input.me.lineage.unserved
+            && input.me.lineage.sources.is_empty()
+            && input.state.standing().is_some_and(|standing| standing.groups == 0);
+        return Some(match (input.is_running(), is_unused) {
+            // A push may still arrive. The decision is made again once Raft has stopped.
+            (true, _) => Action::Wait(Reason::Contender(live.party())),
+            (false, true) => Action::Reset(Reset::Unused),
+            (false, false) => store_fence(FenceKind::Yielded, live),
+        });
+    }
+    let electable = contenders().find(|peer| has_quorum_present(input, peer))?;
+    Some(Action::Wait(Reason::Contender(electable.party())))
+}
+
+/// Silence is not consent: before it starts, a replica waits for the peers that could still stop it.
+pub(super) fn unheard_peers(input: &Input<'_>) -> Option<Action> {
+    let (me, round) = (input.me, input.round);
+    if input.is_running() {
+        return None;
+    }
+    let is_early = input.elapsed() < CALL_WAIT;
+    let may_be_clone = me.is_only_voter() && input.state.has_moved();
+    if me.is_provisional || may_be_clone {
+        if let Some(peer) = round.listed().find(|peer| peer.is_loading) {
+            return Some(Action::Wait(Reason::PeerLoading(peer.member.name.clone())));
+        }
+        let (silent, answering) = (round.listed_silent(), round.listed().count());
+        // A headless Service has no address for a pod that is not up.
+        let lacks_peers = me.is_provisional && answering + 1 < me.expect;
+        if (!silent.is_empty() || lacks_peers) && input.elapsed() < SILENCE_WAIT {
+            return Some(Action::Wait(Reason::Unanswered(silent)));
+        }
+        if me.lineage.unserved && answering == 0 && is_early {
+            return Some(Action::Wait(Reason::AwaitingCalls));
+        }
+    }
+    // A descendant that runs has to see this replica, and either fence it or stop.
+    let is_undecided = |peer: &&PeerInfo| {
+        let is_descendant = peer.lineage.sources.contains(&me.cluster);
+        let may_stop = is_descendant && peer.lineage.unserved && peer.is_running();
+        let may_list_me = (is_descendant || me.is_provisional) && !peer.lists_me;
+        !peer.is_fenced && (may_stop || may_list_me)
+    };
+    let undecided = others(input).find(is_undecided).filter(|_| is_early)?;
+    Some(Action::Wait(Reason::Undecided(undecided.party())))
+}
+
+/// The stored fence, if it is of this kind and still applies.
+pub(super) fn stored_fence(input: &Input<'_>, kind: FenceKind) -> Option<Action> {
+    let fence = input.state.notes.fence.as_ref().filter(|fence| fence.kind == kind)?;
+    let is_void =
+        input.is_overridden(fence.by.cluster) || labels_differ(&fence.by.label, &input.me.label);
+    (!is_void).then(|| Action::Fence(Reason::Stored(fence.clone())))
+}
+
+pub(super) fn store_fence(kind: FenceKind, by: &PeerInfo) -> Action {
+    Action::Fence(Reason::Stored(Fence { kind, by: by.party() }))
+}
+
+/// The peers that belong to another cluster, but for those that an operator has overridden.
+fn others<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
+    input.round.peers.values().filter(|peer| {
+        ![NO_CLUSTER, input.me.cluster].contains(&peer.cluster)
+            && !input.is_overridden(peer.cluster)
+            && !trials::bug(Bug::RivalsIgnored)
+    })
+}
+
+/// Those whose cluster was recovered or restored from this replica's.
+fn descendants<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
+    others(input).filter(|peer| peer.lineage.sources.contains(&input.me.cluster))
+}
+
+/// Whether the peer's cluster continues in place of this provisional one.
+fn has_precedence(input: &Input<'_>, peer: &PeerInfo) -> bool {
+    let me = input.me;
+    let is_listed = peer.contact == Contact::Listed;
+    let is_source = me.lineage.sources.contains(&peer.cluster);
+    if !peer.initialized || peer.lineage.sources.contains(&me.cluster) {
+        return false;
+    }
+    if has_served(me) {
+        // Only its list has changed: it yields to one like itself, never to a larger cluster.
+        let is_replaced = is_source && me.lineage.replaces_sources;
+        let is_mutual = is_listed && peer.lists_me && peer.is_only_voter();
+        return is_mutual && !is_replaced && rank(peer) > rank(me);
+    }
+    if is_source && (is_listed || has_member_named(peer, me)) {
+        return true;
+    }
+    // A peer that does not list this replica continues in any case.
+    let outranks =
+        if is_listed { !peer.lists_me || rank(peer) > rank(me) } else { !peer.is_provisional };
+    outranks && is_configured_for(input, peer.cluster)
+}
+
+/// Whether it has accepted pushes as a cluster with a peer port.
+fn has_served(peer: &PeerInfo) -> bool {
+    peer.lineage.settled && !peer.lineage.unserved
+}
+
+/// The higher one continues. Both sides compute the same, and starting only raises a rank.
+fn rank(peer: &PeerInfo) -> impl Ord {
+    let lineage = &peer.lineage;
+    let is_restored = !lineage.sources.is_empty();
+    let holds_data = is_restored || lineage.groups > 0;
+    let status = (!peer.is_provisional, has_served(peer), holds_data, peer.is_running());
+    let data = (is_restored.then_some(peer.last_index), lineage.groups);
+    (status, data, Reverse((&lineage.name, peer.cluster)))
+}
+
+/// Whether enough voters of the peer's cluster are present, with usable disks, to elect a leader.
+fn has_quorum_present(input: &Input<'_>, peer: &PeerInfo) -> bool {
+    let voters: Vec<u64> = peer.membership.voter_ids().collect();
+    let members = input.round.of_cluster(peer.cluster);
+    members.filter(|it| !it.is_fenced && voters.contains(&it.node)).count() * 2 > voters.len()
+}
+
+/// Whether all expected peers answer, and none has a usable disk of `cluster` or of a third one.
+fn is_dissolved(input: &Input<'_>, cluster: [u8; 16]) -> bool {
+    let round = input.round;
+    let is_cleared = |peer: &PeerInfo| {
+        [NO_CLUSTER, input.me.cluster].contains(&peer.cluster)
+            || peer.cluster == cluster && peer.is_fenced
+    };
+    round.listed_silent().is_empty()
+        && round.listed().count() + 1 >= input.me.expect
+        && !round.peers.is_empty()
+        && round.peers.values().all(is_cleared)
+}

@@ -1,0 +1,57 @@
+//! Whether a cluster is the one that this replica was configured for.
+//!
+//! An address alone proves little: Kubernetes gives the address of a stopped pod to another one.
+
+use crate::raft::peers::info::{Contact, PeerInfo};
+use crate::raft::peers::round::Cause;
+use crate::storage::NO_CLUSTER;
+
+use super::Input;
+
+/// Whether an empty replica with these flags belongs in `cluster`.
+pub(super) fn is_configured_for(input: &Input<'_>, cluster: [u8; 16]) -> bool {
+    let me = input.me;
+    // A name alone does not outweigh a label that only one side has.
+    let has_my_name = |peer: &PeerInfo| {
+        peer.contact == Contact::Listed && peer.label == me.label && has_member_named(peer, me)
+    };
+    is_linked_to(input, cluster) || input.round.of_cluster(cluster).any(has_my_name)
+}
+
+/// The same without the replica's name, which a clone of its cluster has as well.
+pub(super) fn is_linked_to(input: &Input<'_>, cluster: [u8; 16]) -> bool {
+    let me = input.me;
+    let names_me = |peer: &PeerInfo| {
+        let members = || peer.membership.nodes().map(|(_, member)| member);
+        let is_kept = members().any(|member| member.kept_names.contains(&me.member.name));
+        let has_my_label = !me.label.is_empty() && peer.label == me.label;
+        // A caller may only have a stale address that leads here.
+        let is_mutual = peer.contact > Contact::Called && (peer.lists_me || is_kept);
+        has_my_label || is_mutual || members().any(|member| me.member.is_known_as(member))
+    };
+    input.round.of_cluster(cluster).any(names_me) || all_addresses_lead_to(input, cluster)
+}
+
+pub(super) fn has_member_named(peer: &PeerInfo, me: &PeerInfo) -> bool {
+    peer.membership.nodes().any(|(_, member)| member.name == me.member.name)
+}
+
+/// Whether every other address of `--cluster.join` is that of a member, running or not. A minority may
+/// lead to empty replicas, which are joining at the same time.
+fn all_addresses_lead_to(input: &Input<'_>, cluster: [u8; 16]) -> bool {
+    let round = input.round;
+    let members: Vec<&PeerInfo> = round.listed().filter(|peer| peer.cluster == cluster).collect();
+    let is_member_address = |address: &String| {
+        members.iter().flat_map(|peer| peer.membership.nodes()).any(|(_, m)| m.address == *address)
+    };
+    let silent = round.listed_silent();
+    let stopped = silent.iter().filter(|silent| {
+        !matches!(silent.cause, Cause::Foreign(..))
+            && (is_member_address(&silent.name) || is_member_address(&silent.address))
+    });
+    let leading = members.len() + stopped.count();
+    let empty = round.listed().filter(|peer| peer.cluster == NO_CLUSTER).count();
+    // A labelled cluster takes a replica without a label only if it names that replica.
+    let lacks_label = input.me.label.is_empty() && members.iter().all(|m| !m.label.is_empty());
+    leading + empty == round.listed().count() + silent.len() && leading > empty && !lacks_label
+}

@@ -1,0 +1,120 @@
+//! Decides what a replica does after each probe. Pure: state, peers and time go in, and an action comes
+//! out.
+//!
+//! The first rule that applies wins. ARCHITECTURE.md has the same list, under "Start-up and fencing".
+//! Replicas with another label, and diverged clones, never get here: the prober leaves them out.
+
+mod bootstrap;
+mod clusters;
+mod disk;
+mod duplicates;
+mod identity;
+mod outvoted;
+mod running;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::raft::node::reason::{Distrust, Reason, Reset};
+use crate::raft::node::state::{Disk, NodeState, Phase, Watchdog};
+use crate::raft::peers::info::PeerInfo;
+use crate::raft::peers::round::Round;
+use crate::raft::timings::SILENCE_WAIT;
+use crate::raft::types::Member;
+use crate::trials::{self, Bug};
+
+/// What the supervisor does next.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Action {
+    /// Stay in the current phase.
+    Hold,
+    /// Do not run Raft yet; peers may count on the disk.
+    Wait(Reason),
+    /// Do not run Raft, and tell peers not to count on the disk. A stored fence is written first.
+    Fence(Reason),
+    /// Store that the disk must not be used again, and stop Raft.
+    Distrust(Distrust),
+    /// Set the data aside, and take a new node id.
+    Reset(Reset),
+    /// End the process: there is no peer that could repair the disk.
+    Exit(Distrust),
+    /// Start Raft as the member that the disk belongs to.
+    Resume,
+    /// Start Raft with an empty disk in this cluster.
+    Join([u8; 16]),
+    /// Form a cluster of these replicas.
+    Form(BTreeMap<u64, Member>),
+    /// Keep running.
+    Continue(Watchdog),
+}
+
+/// What the rules see. The time is `round.asked`.
+struct Input<'a> {
+    state: &'a NodeState,
+    round: &'a Round,
+    me: &'a PeerInfo,
+}
+
+type Rule = fn(&Input<'_>) -> Option<Action>;
+
+/// For a disk with a cluster, whether Raft runs on it or not.
+const MEMBER_RULES: [Rule; 7] = [
+    clusters::replaced,
+    duplicates::duplicate,
+    clusters::served_copy,
+    recently_fenced,
+    clusters::yielded,
+    clusters::contender,
+    clusters::unheard_peers,
+];
+
+pub(super) fn decide(state: &NodeState, round: &Round) -> Action {
+    let input = Input { state, round, me: &round.me };
+    match &state.disk {
+        Disk::Unread(_) => return Action::Hold,
+        Disk::Empty => return bootstrap::decide(&input),
+        Disk::Intact(_) if trials::bug(Bug::WipedNodeVotes) => return Action::Resume,
+        Disk::Intact(_) | Disk::Corrupt(_) | Disk::InUse => {}
+    }
+    let fence = MEMBER_RULES.iter().find_map(|rule| rule(&input));
+    fence.unwrap_or_else(|| match (&state.disk, state.watchdog()) {
+        (Disk::Intact(standing), _) => disk::intact(&input, standing),
+        (Disk::Corrupt(why), _) => disk::untrusted(&input, Distrust::Corrupt(why.clone())),
+        (_, Some(watchdog)) => running::decide(&input, watchdog),
+        (_, None) => Action::Hold,
+    })
+}
+
+/// A process that has fenced this replica and misses a probe may only be paused or restarting.
+fn recently_fenced(input: &Input<'_>) -> Option<Action> {
+    let Phase::Fenced { reason: Reason::Duplicate(by) | Reason::ServedCopy(by), confirmed } =
+        &input.state.phase
+    else {
+        return None;
+    };
+    let is_recent = input.round.asked.saturating_duration_since(*confirmed) < SILENCE_WAIT;
+    (is_recent && !input.is_overridden(by.cluster)).then_some(Action::Hold)
+}
+
+impl Input<'_> {
+    /// For how long the replica has been probing, or running.
+    fn elapsed(&self) -> Duration {
+        self.round.asked.saturating_duration_since(self.state.since)
+    }
+
+    fn is_running(&self) -> bool {
+        self.state.watchdog().is_some()
+    }
+
+    /// Whether an operator has lifted the fence of this cluster.
+    fn is_overridden(&self, cluster: [u8; 16]) -> bool {
+        self.me.lineage.overridden.contains(&cluster)
+    }
+
+    /// Whether a quorum has followed the peer's leader lately, and since this replica began to probe.
+    fn is_live(&self, peer: &PeerInfo) -> bool {
+        peer.is_led() && peer.is_led_within(self.elapsed())
+    }
+}

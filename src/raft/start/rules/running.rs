@@ -1,0 +1,93 @@
+//! What the other members can show a running replica: that it must stop, or why it cannot serve.
+
+use crate::raft::node::reason::{Distrust, Problem, Reason};
+use crate::raft::node::state::Watchdog;
+use crate::raft::peers::info::PeerInfo;
+use crate::raft::timings::{CURRENT_LEADER_WITHIN, JOIN_GIVE_UP, PROBE_INTERVAL, REJOIN_AFTER};
+
+use super::disk::{continuing_without_me, contradicting_majority, forgotten, recovery};
+use super::outvoted::outvoted;
+use super::{Action, Input};
+
+pub(super) fn decide(input: &Input<'_>, before: &Watchdog) -> Action {
+    let (me, now) = (input.me, input.round.asked);
+    let is_member = me.membership.get_node(&me.node).is_some();
+    let has_contact = input.round.of_cluster(me.cluster).any(|peer| peer.initialized);
+    let mut next = Watchdog {
+        was_member: before.was_member || is_member,
+        last_contact: if has_contact { now } else { before.last_contact },
+        ..before.clone()
+    };
+    if !is_member && now.saturating_duration_since(next.last_contact) > JOIN_GIVE_UP {
+        return Action::Fence(Reason::ClusterGone);
+    }
+    if !input.round.is_full {
+        next.is_suspect |= superseded(input).is_some();
+        return Action::Continue(next);
+    }
+    // What one probe shows may be over by the next.
+    match superseded(input).or_else(|| distrust(input).map(Action::Distrust)) {
+        Some(stop) if before.is_suspect => return stop,
+        stop => next.is_suspect = stop.is_some(),
+    }
+    next.problem = problem(input, next.was_member).map(|problem| match &before.problem {
+        Some((Problem::Removed(_), since)) if matches!(problem, Problem::Removed(_)) => {
+            (problem, *since)
+        }
+        _ => (problem, now),
+    });
+    match &next.problem {
+        Some((Problem::Removed(peer), since))
+            if input.state.options.rejoins() && now - *since >= REJOIN_AFTER =>
+        {
+            Action::Wait(Reason::Removed(peer.clone()))
+        }
+        _ => Action::Continue(next),
+    }
+}
+
+/// A process that was paused while a copy of its disk started hears of that from the other members.
+fn superseded(input: &Input<'_>) -> Option<Action> {
+    let peer = input.round.witnesses().find(|peer| peer.incarnation_met > input.me.incarnation)?;
+    Some(Action::Fence(Reason::Superseded(peer.member.name.clone())))
+}
+
+fn distrust(input: &Input<'_>) -> Option<Distrust> {
+    let (me, name) = (input.me, |peer: &PeerInfo| peer.member.name.clone());
+    if let Some(peer) = outvoted(input.round) {
+        return Some(Distrust::Outvoted(name(peer)));
+    }
+    if let Some(peer) = contradicting_majority(input).or_else(|| contradicting_leader(input)) {
+        return Some(Distrust::Contradicted(name(peer)));
+    }
+    // A leader does not send again what it takes to be here, so this replica would wait for ever.
+    let mut leaders = input.round.witnesses().filter(|peer| peer.is_leader);
+    let leader = leaders
+        .find(|it| it.is_led_within(CURRENT_LEADER_WITHIN) && it.known_index > me.last_index);
+    leader.map(|leader| forgotten(me, leader))
+}
+
+/// The leader, if its log conflicts with this one and more peers are with it than with this replica.
+fn contradicting_leader<'a>(input: &'a Input<'_>) -> Option<&'a PeerInfo> {
+    let (unlike, like): (Vec<_>, Vec<_>) = input.round.witnesses().partition(|it| it.contradicts);
+    unlike.iter().copied().find(|peer| peer.is_leader).filter(|_| unlike.len() > like.len())
+}
+
+fn problem(input: &Input<'_>, was_member: bool) -> Option<Problem> {
+    let me = input.me;
+    let led = input.round.witnesses().filter(|peer| peer.is_led());
+    // However short its log is, a leader knows its members.
+    let leaders = led.clone().filter(|peer| {
+        peer.is_leader && !peer.contradicts && peer.membership.get_node(&me.node).is_none()
+    });
+    let mut without = continuing_without_me(input).filter(|peer| peer.is_led()).chain(leaders);
+    if let Some(peer) = without.next().filter(|_| was_member) {
+        return Some(Problem::Removed(peer.member.name.clone()));
+    }
+    // Its own log may not show it: the address was changed after it last heard the leader.
+    let mut known = led.filter_map(|peer| peer.membership.get_node(&me.node));
+    if !me.is_led_within(PROBE_INTERVAL) && known.any(|known| !me.member.is_known_as(known)) {
+        return Some(Problem::WrongAddress);
+    }
+    recovery(input).filter(|_| !me.is_led()).map(Problem::Unrecoverable)
+}

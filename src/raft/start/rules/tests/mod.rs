@@ -1,0 +1,147 @@
+//! The rules on modelled replicas: real states and descriptions, without disks, Raft or a network.
+
+mod disks;
+mod strangers;
+mod worlds;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::{Action, decide};
+use crate::raft::node::state::{ClusterOptions, Disk, NodeState, Phase, Watchdog};
+use crate::raft::peers::info::{Contact, PeerInfo};
+use crate::raft::peers::round::{Cause, Round, Silent};
+use crate::raft::peers::table::PeerTable;
+use crate::raft::recovery::standing::Standing;
+use crate::raft::transport::CallError;
+use crate::raft::types::{Member, Membership};
+use crate::storage::{Identity, Lineage, NO_CLUSTER, Notes};
+
+/// The cluster of the nodes 1, 2 and 3.
+const OLD: [u8; 16] = [9; 16];
+const THREE: &[u64] = &[1, 2, 3];
+/// Longer than every wait.
+const LATE: Duration = Duration::from_mins(1);
+
+/// Node `n` and the nodes `n + 10`, `n + 20`... have the same name and address.
+fn member(node: u64) -> Member {
+    let name = format!("gate-{}", node % 10);
+    Member { address: format!("{name}:1"), name, ..Member::default() }
+}
+
+fn membership(nodes: &[u64]) -> Membership {
+    let members: BTreeMap<u64, Member> = nodes.iter().map(|node| (*node, member(*node))).collect();
+    Membership::new(vec![members.keys().copied().collect()], members).unwrap()
+}
+
+/// A replica with an empty disk that expects three.
+fn empty(node: u64) -> NodeState {
+    let Member { name, address, .. } = member(node);
+    let join = vec!["gate:1".to_owned()];
+    NodeState {
+        options: ClusterOptions { address, join, expect: 3, rejoin: true, label: String::new() },
+        path: "/data".into(),
+        process: 1000 - node,
+        identity: Identity { cluster: NO_CLUSTER, node, name },
+        notes: Notes::default(),
+        disk: Disk::Empty,
+        irreplaceable: 0,
+        phase: Phase::Discovering(crate::raft::node::reason::Reason::AwaitingCalls),
+        since: Instant::now(),
+    }
+}
+
+/// A stopped member whose log ends at entry 50.
+fn stopped(node: u64, cluster: [u8; 16], voters: &[u64]) -> NodeState {
+    let mut state = empty(node);
+    state.identity.cluster = cluster;
+    state.notes.incarnation = 1;
+    state.notes.lineage.settled = true;
+    let membership = membership(voters);
+    let standing = Standing { last_index: 50, membership, was_member: true, ..Standing::default() };
+    state.disk = Disk::Intact(Arc::new(standing));
+    state
+}
+
+/// A standalone gateway that starts with a peer port for the first time.
+fn standalone(node: u64, groups: u64) -> NodeState {
+    let mut state = stopped(node, [u8::try_from(node).unwrap(); 16], &[node]);
+    state.notes = Notes::default();
+    let me = Member { address: String::new(), ..member(node) };
+    let membership = Membership::new(vec![[node].into()], BTreeMap::from([(node, me)])).unwrap();
+    change_log(&mut state, |log| (log.groups, log.membership) = (groups, membership));
+    state
+}
+
+/// A disk that was restored from [`OLD`], and has not been started.
+fn restored(node: u64, replaces_sources: bool) -> NodeState {
+    let mut state = standalone(node, 3);
+    let (sources, name) = (vec![OLD], state.identity.name.clone());
+    state.notes.lineage = Lineage {
+        sources,
+        replaces_sources,
+        unserved: true,
+        settled: true,
+        name,
+        ..Lineage::default()
+    };
+    state
+}
+
+fn change_log(state: &mut NodeState, change: impl FnOnce(&mut Standing)) {
+    let Disk::Intact(standing) = &mut state.disk else { panic!("{state:?}") };
+    change(Arc::make_mut(standing));
+}
+
+/// What a replica reports. The disk of a modelled running one stays `Intact`.
+fn info(state: &NodeState) -> PeerInfo {
+    let pb = state.describe(&PeerTable::default());
+    let info = PeerInfo::from_pb(&pb, &PeerInfo::default()).unwrap();
+    PeerInfo { contact: Contact::Listed, lists_me: true, ..info }
+}
+
+fn running(mut state: NodeState) -> NodeState {
+    state.notes.lineage = Lineage { settled: true, ..state.lineage() };
+    state.notes.incarnation += 1;
+    state.notes.join_hash = state.options.join_hash();
+    let last_contact = state.since;
+    state.phase = Phase::Running(Watchdog {
+        is_suspect: false,
+        was_member: true,
+        last_contact,
+        problem: None,
+    });
+    state
+}
+
+/// What a replica reports that runs and has a leader.
+fn led(state: NodeState) -> PeerInfo {
+    PeerInfo { has_leader: true, ..info(&running(state)) }
+}
+
+fn silent(node: u64) -> Silent {
+    let (name, address) = (member(node).address, member(node).address);
+    Silent { name, address, is_listed: true, cause: Cause::Call(CallError::Timeout) }
+}
+
+/// The action after `elapsed`, when these peers answer and these nodes' addresses are silent.
+fn action(state: &NodeState, peers: &[PeerInfo], absent: &[u64], elapsed: Duration) -> Action {
+    let mut round = Round::new(info(state), state.since + elapsed);
+    peers.iter().cloned().for_each(|peer| round.add(peer));
+    round.silent = absent.iter().copied().map(silent).collect();
+    if state.watchdog().is_some() {
+        return decide(&NodeState { disk: Disk::InUse, ..state.clone() }, &round);
+    }
+    decide(state, &round)
+}
+
+/// The sentence of an action that waits or fences.
+#[track_caller]
+fn says(state: &NodeState, action: Action, text: &str) {
+    let (Action::Wait(reason) | Action::Fence(reason)) = action else { panic!("{action:?}") };
+    let said = NodeState { phase: Phase::Discovering(reason), ..state.clone() }.waits_for();
+    assert!(said.contains(text), "{said}");
+}

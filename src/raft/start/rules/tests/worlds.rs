@@ -1,0 +1,234 @@
+//! Every combination of disks that three replicas can be started with, and a copy of one beside them.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use super::*;
+use crate::raft::node::reason::Reason;
+
+const STEP: Duration = Duration::from_secs(1);
+/// Longer than every wait for a silent peer.
+const STEPS: u32 = 16;
+const FORMED: [u8; 16] = [77; 16];
+
+/// What a replica is started with.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Start {
+    Empty,
+    /// The disk of a standalone gateway with so many groups.
+    Standalone(u64),
+    Member,
+    /// A member's disk from before the last entries.
+    OldCopy,
+    Corrupt,
+    Recovered,
+    Restored,
+}
+
+const STARTS: [Start; 8] = [
+    Start::Empty,
+    Start::Standalone(1),
+    Start::Standalone(5),
+    Start::Member,
+    Start::OldCopy,
+    Start::Corrupt,
+    Start::Recovered,
+    Start::Restored,
+];
+
+fn state_of(node: u64, start: Start) -> NodeState {
+    let member = |last_index| {
+        let mut state = stopped(node, OLD, THREE);
+        let known = THREE.iter().map(|node| (*node, last_index)).collect();
+        change_log(&mut state, |log| (log.last_index, log.known) = (last_index, known));
+        state
+    };
+    match start {
+        Start::Empty => empty(node + 10),
+        Start::Standalone(groups) => standalone(node + 10, groups),
+        Start::Recovered | Start::Restored => restored(node + 10, start == Start::Recovered),
+        Start::Member => member(50),
+        Start::OldCopy => member(4),
+        Start::Corrupt => NodeState { disk: Disk::Corrupt("holes".to_owned()), ..member(50) },
+    }
+}
+
+/// Replicas that all list each other, each with what it reports.
+struct World {
+    gates: Vec<(NodeState, PeerInfo)>,
+    steps: u32,
+}
+
+impl fmt::Display for World {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.gates.iter().try_for_each(|(state, info)| {
+            write!(f, "\nnode {} of {}: {}", info.node, info.cluster[0], state.waits_for())
+        })
+    }
+}
+
+impl World {
+    fn new(starts: &[Start], copies_the_first: bool) -> World {
+        let mut states: Vec<_> = (1..).zip(starts).map(|(node, it)| state_of(node, *it)).collect();
+        if copies_the_first {
+            let mut copy = NodeState { process: 1, ..states[0].clone() };
+            "copy:1".clone_into(&mut copy.options.address);
+            states.push(copy);
+        }
+        World { gates: states.into_iter().map(|it| (it.clone(), info(&it))).collect(), steps: 0 }
+    }
+
+    fn running(&self) -> impl Iterator<Item = &PeerInfo> + Clone {
+        self.gates.iter().map(|(_, info)| info).filter(|info| info.is_running())
+    }
+
+    /// The clusters of which a majority runs.
+    fn led(&self) -> BTreeSet<[u8; 16]> {
+        let has_quorum = |info: &&PeerInfo| {
+            let voters = || info.membership.voter_ids();
+            voters().filter(|id| self.running().any(|it| it.node == *id)).count() * 2
+                > voters().count()
+        };
+        self.running().filter(has_quorum).map(|info| info.cluster).collect()
+    }
+
+    fn step(&mut self, number: usize) {
+        let (mut state, led) = (self.gates[number].0.clone(), self.led());
+        let empty_nodes =
+            self.gates.iter().filter(|(_, it)| !it.initialized).map(|(_, it)| it.node);
+        let sees: BTreeSet<u64> = empty_nodes.collect();
+        let answer = |(other, info): &(NodeState, PeerInfo)| PeerInfo {
+            known_index: other.known_index(state.identity.node),
+            has_leader: info.is_running() && led.contains(&info.cluster),
+            sees: sees.clone(),
+            ..info.clone()
+        };
+        let peers: Vec<PeerInfo> = self.gates.iter().map(answer).collect();
+        let elapsed = STEP * self.steps;
+        match action(&state, &peers, &[], elapsed) {
+            Action::Hold | Action::Continue(_) => return,
+            Action::Resume => state = running(state),
+            Action::Wait(reason) => state.phase = Phase::Discovering(reason),
+            Action::Fence(reason) => {
+                if let Reason::Stored(fence) = &reason {
+                    state.notes.fence = Some(fence.clone());
+                }
+                state.phase = Phase::Fenced { reason, confirmed: state.since + elapsed };
+            }
+            Action::Exit(why) | Action::Distrust(why) => panic!("{why}"),
+            Action::Reset(_) => {
+                let node = state.identity.node + if state.process == 1 { 500 } else { 100 };
+                let identity = Identity { cluster: NO_CLUSTER, node, ..state.identity };
+                state = NodeState { identity, notes: Notes::default(), disk: Disk::Empty, ..state };
+                state.phase = Phase::Discovering(Reason::AwaitingCalls);
+            }
+            Action::Form(members) => {
+                return self.admit(number, FORMED, &Vec::from_iter(members.into_keys()));
+            }
+            Action::Join(cluster) => {
+                let members = peers.iter().filter(|peer| peer.cluster == cluster);
+                let newest = members.max_by_key(|peer| peer.last_index).unwrap();
+                let me = state.identity.node;
+                let others = newest.membership.voter_ids().filter(|id| id % 10 != me % 10);
+                return self.admit(number, cluster, &others.chain([me]).collect::<Vec<_>>());
+            }
+        }
+        self.gates[number] = (state.clone(), info(&state));
+    }
+
+    /// Makes a replica a running member, and tells the other running members.
+    fn admit(&mut self, number: usize, cluster: [u8; 16], voters: &[u64]) {
+        let lineage = self.running().find(|it| it.cluster == cluster).map(|it| it.lineage.clone());
+        for (other, (state, reported)) in self.gates.iter_mut().enumerate() {
+            if other == number {
+                (state.identity.cluster, state.disk) = (cluster, Disk::Intact(Arc::default()));
+                state.notes =
+                    Notes { lineage: lineage.clone().unwrap_or_default(), ..Notes::default() };
+                *state = running(state.clone());
+            }
+            if state.watchdog().is_some() && state.identity.cluster == cluster {
+                change_log(state, |log| {
+                    (log.last_index, log.membership) = (51, membership(voters))
+                });
+                *reported = info(state);
+            }
+        }
+    }
+
+    /// At no step do two clusters have a leader, or two copies of a disk run.
+    fn settle(&mut self, starts: &[Start], order: [usize; 4]) {
+        for step in 0..STEPS {
+            self.steps = step;
+            for number in order {
+                if number < self.gates.len() {
+                    self.step(number);
+                }
+                assert!(self.led().len() <= 1, "{starts:?}: two clusters at step {step}: {self}");
+                let nodes: BTreeSet<u64> = self.running().map(|info| info.node).collect();
+                assert_eq!(nodes.len(), self.running().count(), "{starts:?}: two copies: {self}");
+            }
+        }
+    }
+}
+
+fn settled(starts: &[Start], copies_the_first: bool, order: [usize; 4]) -> World {
+    let mut world = World::new(starts, copies_the_first);
+    world.settle(starts, order);
+    world
+}
+
+fn check(starts: &[Start], world: &World) {
+    let count = |wanted: &[Start]| starts.iter().filter(|start| wanted.contains(start)).count();
+    for (state, _) in world.gates.iter().filter(|(_, info)| !info.is_running()) {
+        let steps = ["quorumgate", "move ", "start its other members", "stop one", "--cluster."];
+        let said = state.waits_for();
+        assert!(steps.iter().any(|step| said.contains(step)), "{starts:?}: no remedy in {said:?}");
+    }
+    let has_standalone = starts.iter().any(|start| matches!(start, Start::Standalone(_)));
+    let must_serve = count(&[Start::Recovered, Start::Restored]) > 0
+        || count(&[Start::Member]) >= 2
+        || count(&[Start::Empty]) == 3 && world.gates.len() == 3
+        || has_standalone && count(&[Start::Member, Start::OldCopy]) == 0;
+    assert!(!must_serve || world.led().len() == 1, "{starts:?}: no cluster serves: {world}");
+    // No push is lost that a majority still has.
+    if count(&[Start::Member]) >= 2 {
+        assert_eq!(world.led().first(), Some(&OLD), "{starts:?}: {world}");
+    }
+}
+
+#[test]
+fn one_cluster_continues_or_each_replica_says_what_to_do() {
+    for (a, b) in STARTS.into_iter().flat_map(|a| STARTS.map(|b| (a, b))) {
+        for starts in STARTS.map(|c| [a, b, c]) {
+            for order in [[0, 1, 2, 3], [2, 1, 0, 3], [3, 1, 2, 0]] {
+                check(&starts, &settled(&starts, false, order));
+                check(&starts, &settled(&starts, true, order));
+            }
+        }
+    }
+}
+
+/// By groups, then by name; and the winner is not ranked again when others start later.
+#[test]
+fn of_standalone_gateways_the_fullest_continues() {
+    let order = [2, 1, 0, 3];
+    for (starts, winner) in [
+        ([Start::Standalone(1), Start::Standalone(5), Start::Standalone(1)], 12),
+        ([Start::Standalone(1), Start::Standalone(5), Start::Standalone(5)], 12),
+        ([Start::Standalone(5), Start::Empty, Start::Standalone(5)], 11),
+    ] {
+        assert_eq!(settled(&starts, false, order).led().first(), Some(&[winner; 16]), "{starts:?}");
+    }
+    // A disk that is left over from an earlier cluster does not stop the one that serves.
+    let mut world = settled(&[Start::Empty; 3], false, order);
+    let leftover = state_of(3, Start::Member);
+    world.gates[2] = (leftover.clone(), info(&leftover));
+    world.settle(&[Start::Empty, Start::Empty, Start::Member], order);
+    assert_eq!(world.led(), [FORMED].into(), "{world}");
+
+    let starts = [Start::Standalone(1), Start::Empty, Start::Standalone(5)];
+    let mut world = settled(&starts[..1], false, order);
+    world.gates.extend(World::new(&starts, false).gates.split_off(1));
+    world.settle(&starts, order);
+    assert_eq!(world.led(), [[11; 16]].into());
+}

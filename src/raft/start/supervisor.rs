@@ -1,0 +1,246 @@
+//! The loop that owns a replica's phase: probe the peers, decide, act.
+
+use std::sync::Arc;
+
+use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::raft::error::Error;
+use crate::raft::leader::format::new_cluster_id;
+use crate::raft::node::reason::{Reason, Reset};
+use crate::raft::node::state::{Disk, Phase};
+use crate::raft::peers::incarnations;
+use crate::raft::peers::round::Round;
+use crate::raft::recovery::folder;
+use crate::raft::recovery::recovered::Recovered;
+use crate::raft::recovery::standing::Standing;
+use crate::raft::runtime::blocking;
+use crate::raft::runtime::random::random;
+use crate::raft::types::NodeId;
+use crate::storage::{Identity, Lineage, NO_CLUSTER};
+
+use super::join;
+use super::monitor::Monitor;
+use super::rules::{Action, decide};
+use super::starting::{First, Starting, close};
+
+/// Runs a replica that has a peer port.
+pub(super) struct Supervisor {
+    starting: Starting,
+    monitor: Monitor,
+    /// The intact disk, while Raft does not run on it.
+    recovered: Option<Recovered>,
+    /// Keeps this replica a member at its address while Raft runs.
+    announcing: Option<AbortOnDropHandle<()>>,
+}
+
+impl Supervisor {
+    pub(super) fn new(starting: Starting) -> Supervisor {
+        Supervisor { monitor: Monitor::new(&starting), starting, recovered: None, announcing: None }
+    }
+
+    /// Returns only an error that ends the process.
+    pub(super) async fn run(mut self) -> Error {
+        loop {
+            if let Err(err) = self.step().await {
+                return err;
+            }
+        }
+    }
+
+    async fn step(&mut self) -> Result<(), Error> {
+        if matches!(self.starting.replica.state().disk, Disk::Unread(_)) {
+            self.load().await?;
+        }
+        let round = self.monitor.probe(self.recovered.as_ref()).await?;
+        let action = decide(&self.starting.replica.state(), &round);
+        if matches!(action, Action::Hold | Action::Wait(_) | Action::Fence(_) | Action::Continue(_))
+        {
+            self.act(action, &round).await?;
+            self.monitor.pause(&round).await;
+            return Ok(());
+        }
+        self.act(action, &round).await
+    }
+
+    async fn act(&mut self, action: Action, round: &Round) -> Result<(), Error> {
+        let replica = &self.starting.replica;
+        match action {
+            Action::Hold => Ok(()),
+            Action::Continue(watchdog) => {
+                replica.change_state(|state| state.phase = Phase::Running(watchdog));
+                Ok(())
+            }
+            Action::Wait(reason) => self.wait_in(Phase::Discovering(reason)).await,
+            Action::Fence(reason) => {
+                if let Reason::Stored(fence) = &reason {
+                    // An operator may have lifted it since the decision.
+                    replica.change_notes(|notes| {
+                        if !notes.lineage.overridden.contains(&fence.by.cluster) {
+                            notes.fence = Some(fence.clone());
+                        }
+                    })?;
+                }
+                self.wait_in(Phase::Fenced { reason, confirmed: round.asked }).await
+            }
+            Action::Distrust(why) => {
+                replica.change_notes(|notes| notes.distrusted = why.to_string())?;
+                tracing::warn!(reason = %why, "stopping Raft");
+                self.stop().await
+            }
+            Action::Reset(why) => self.reset(&why).await,
+            Action::Exit(why) => Err(Error::Untrusted(why.to_string())),
+            Action::Resume => self.resume(round).await,
+            Action::Join(cluster) => {
+                let lineages = round.of_cluster(cluster).filter(|peer| peer.initialized);
+                let lineage = lineages.map(|peer| peer.lineage.clone()).reduce(Lineage::merge);
+                self.enter(cluster, lineage.unwrap_or_default(), First::Follow, round).await
+            }
+            Action::Form(members) => {
+                tracing::info!(voters = members.len(), "forming a cluster");
+                let lineage = Lineage { unserved: members.len() == 1, ..Lineage::default() };
+                self.enter(new_cluster_id(), lineage, First::Form(members), round).await
+            }
+        }
+    }
+
+    /// Enters a phase without Raft, and logs a new reason.
+    async fn wait_in(&mut self, phase: Phase) -> Result<(), Error> {
+        let replica = &self.starting.replica;
+        let before = replica.state();
+        let is_fenced = matches!(phase, Phase::Fenced { .. });
+        replica.change_state(|state| state.phase = phase);
+        let detail = replica.state().waits_for();
+        if before.watchdog().is_some() {
+            tracing::warn!(reason = detail, "stopping Raft");
+            return self.stop().await;
+        }
+        match (detail != before.waits_for(), is_fenced) {
+            (true, true) => tracing::warn!(detail, "fenced"),
+            (true, false) => tracing::info!(detail, "waiting"),
+            (false, _) => {}
+        }
+        Ok(())
+    }
+
+    /// Stops Raft. The next step reads the disk again.
+    async fn stop(&mut self) -> Result<(), Error> {
+        self.announcing = None;
+        let known = self.starting.replica.peer_table().known_indexes();
+        self.starting.replica.change_state(|state| {
+            (state.disk, state.phase) = (Disk::Unread(known), Phase::Loading);
+        });
+        self.starting.replica.withdraw().await
+    }
+
+    async fn load(&mut self) -> Result<(), Error> {
+        let (starting, identity) = (&self.starting, self.starting.replica.state().identity.clone());
+        let disk = match identity.cluster {
+            NO_CLUSTER => Disk::Empty,
+            _ => match starting.recover(&identity).await {
+                Err(err) if err.is_distrust() => {
+                    tracing::error!(err = %err, "this replica's disk cannot be trusted");
+                    Disk::Corrupt(err.to_string())
+                }
+                Err(err) => return Err(err),
+                // It had found a cluster, and has none of its log yet.
+                Ok(empty) if !empty.initialized() => close(empty).await.map(|()| Disk::Empty)?,
+                Ok(recovered) => {
+                    let standing =
+                        blocking::in_place(|| Standing::of(&recovered, &starting.folder))?;
+                    starting.note_standalone_run(&recovered)?;
+                    self.recovered = Some(recovered);
+                    Disk::Intact(Arc::new(standing))
+                }
+            },
+        };
+        starting.replica.change_state(|state| (state.disk, state.since) = (disk, Instant::now()));
+        Ok(())
+    }
+
+    /// Sets the data aside, and takes a new node id: peers know the old one.
+    async fn reset(&mut self, why: &Reset) -> Result<(), Error> {
+        let Starting { replica, folder, storage, .. } = &self.starting;
+        if let Some(recovered) = self.recovered.take() {
+            close(recovered).await?;
+        }
+        // An empty disk takes the configured name: its stored one may be that of the disk it was copied from.
+        let state = replica.state();
+        let name = if *why == Reset::KnownNodeId { &storage.name } else { &state.identity.name };
+        let identity = folder::new_identity(name);
+        let aside = replica.replace_identity(identity.clone(), || {
+            let aside = folder.set_aside()?;
+            folder.initialise(&identity)?;
+            Ok(aside)
+        })?;
+        replica.change_state(|state| {
+            (state.disk, state.phase, state.since) = (Disk::Empty, Phase::Loading, Instant::now());
+        });
+        let (node, path) = (NodeId(identity.node), aside.display());
+        tracing::warn!(%node, name, reason = %why, aside = %path, "rejoining with an empty data directory");
+        blocking::in_place(|| match why {
+            Reset::Removed(_) => folder.keep_as_removed(&aside),
+            Reset::Untrusted(why) if why.may_hold_more() => Ok(()),
+            Reset::Untrusted(_) | Reset::KnownNodeId | Reset::Unused => {
+                folder.keep_as_redundant(&aside)
+            }
+        })?;
+        Ok(())
+    }
+
+    async fn resume(&mut self, round: &Round) -> Result<(), Error> {
+        let state = self.starting.replica.state();
+        let Some((recovered, standing)) = self.recovered.take().zip(state.standing()) else {
+            return Err(Error::Untrusted("there is no log to resume".to_owned()));
+        };
+        self.prepare(state.lineage(), round)?;
+        let is_alone = standing.is_alone(state.identity.node);
+        let first = if is_alone { First::LeadAlone } else { First::Follow };
+        self.start(recovered, first, standing.was_member).await
+    }
+
+    /// Starts Raft with an empty disk.
+    async fn enter(
+        &mut self,
+        cluster: [u8; 16],
+        lineage: Lineage,
+        first: First,
+        round: &Round,
+    ) -> Result<(), Error> {
+        let Starting { replica, folder, .. } = &self.starting;
+        let identity = Identity { cluster, ..replica.state().identity.clone() };
+        replica.replace_identity(identity.clone(), || folder.identify(&identity))?;
+        self.monitor.learn_addresses(round, cluster);
+        self.prepare(lineage, round)?;
+        let recovered = self.starting.recover(&identity).await?;
+        self.start(recovered, first, false).await
+    }
+
+    /// Stores that Raft starts, with a higher incarnation than any peer has seen.
+    fn prepare(&self, lineage: Lineage, round: &Round) -> Result<(), Error> {
+        let (replica, state) = (&self.starting.replica, self.starting.replica.state());
+        let peers = round.of_cluster(state.identity.cluster);
+        let met = peers.map(|peer| peer.incarnation_met).max().unwrap_or(0);
+        let name = if lineage.name.is_empty() { &state.identity.name } else { &lineage.name };
+        let lineage = Lineage { settled: true, name: name.clone(), ..lineage };
+        let incarnation = incarnations::next(state.notes.incarnation.max(met), random());
+        replica.change_notes(|notes| {
+            (notes.incarnation, notes.fence) = (incarnation, None);
+            (notes.join_hash, notes.lineage) = (state.options.join_hash(), lineage.clone());
+        })?;
+        replica.change_state(|state| state.phase = Phase::Joining);
+        Ok(())
+    }
+
+    async fn start(
+        &mut self,
+        recovered: Recovered,
+        first: First,
+        was_member: bool,
+    ) -> Result<(), Error> {
+        self.starting.begin(recovered, first, was_member).await?;
+        let announce = join::announce(self.starting.replica.clone(), was_member);
+        self.announcing = Some(AbortOnDropHandle::new(tokio::spawn(announce)));
+        Ok(())
+    }
+}

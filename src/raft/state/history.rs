@@ -1,0 +1,137 @@
+//! Tells apart two clones of one cluster, which share the cluster id and all node ids.
+//!
+//! A clone commits new addresses for its members, and its source does not. Raft never commits two
+//! entries at one index, so two replicas whose committed memberships conflict are in different clusters.
+
+use std::hash::Hasher as _;
+
+use siphasher::sip::SipHasher13;
+
+use crate::pb::v1;
+use crate::raft::types::Membership;
+use crate::storage::MembershipSpan;
+
+/// Memberships that are remembered.
+const SPANS_MAX: usize = 64;
+
+/// The last committed memberships of a log, the oldest first. Some may be missing in between.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(in crate::raft) struct History(pub(in crate::raft) Vec<MembershipSpan>);
+
+impl History {
+    /// Adds that the membership at index `first` is in effect up to the committed index `last`.
+    pub(in crate::raft) fn add(&mut self, first: u64, last: u64, membership: &Membership) {
+        if membership.nodes().next().is_some() {
+            self.insert(MembershipSpan { first, last: last.max(first), hash: hash_of(membership) });
+        }
+    }
+
+    /// Adds what another history of the same log knows.
+    pub(in crate::raft) fn with(mut self, other: &[MembershipSpan]) -> History {
+        other.iter().for_each(|span| self.insert(*span));
+        self
+    }
+
+    fn insert(&mut self, span: MembershipSpan) {
+        let at = self.0.partition_point(|known| known.first < span.first);
+        match self.0.get_mut(at).filter(|known| known.first == span.first) {
+            Some(known) => known.last = known.last.max(span.last),
+            None => self.0.insert(at, span),
+        }
+        self.0.drain(..self.0.len().saturating_sub(SPANS_MAX));
+    }
+
+    /// The index of the newest membership.
+    pub(in crate::raft) fn newest(&self) -> Option<u64> {
+        self.0.last().map(|span| span.first)
+    }
+
+    /// Whether the two cannot belong to one log. A history that only lags behind does not diverge.
+    pub(in crate::raft) fn diverges_from(&self, other: &History) -> bool {
+        let conflict = |a: &MembershipSpan, b: &MembershipSpan| {
+            a.first <= b.last && b.first <= a.last && (a.first, a.hash) != (b.first, b.hash)
+        };
+        self.0.iter().any(|mine| other.0.iter().any(|theirs| conflict(mine, theirs)))
+    }
+
+    pub(in crate::raft) fn to_pb(&self) -> Vec<v1::MembershipSpan> {
+        let span = |&MembershipSpan { first, last, hash }| v1::MembershipSpan {
+            first_index: first,
+            last_index: last,
+            hash,
+        };
+        self.0.iter().map(span).collect()
+    }
+
+    pub(in crate::raft) fn from_pb(pb: &[v1::MembershipSpan]) -> History {
+        let span = |pb: &v1::MembershipSpan| MembershipSpan {
+            first: pb.first_index,
+            last: pb.last_index,
+            hash: pb.hash,
+        };
+        History(pb.iter().take(SPANS_MAX).map(span).collect())
+    }
+}
+
+/// Covers only the fields that every version stores.
+fn hash_of(membership: &Membership) -> u64 {
+    let members = membership.nodes().map(|(id, member)| format!("{id} {}", member.address));
+    stable_hash(members.chain(membership.voter_ids().map(|id| id.to_string())))
+}
+
+/// A hash that is the same in every version and on every platform.
+pub(in crate::raft) fn stable_hash(texts: impl IntoIterator<Item = impl AsRef<str>>) -> u64 {
+    let mut hasher = SipHasher13::new();
+    for text in texts {
+        hasher.write(text.as_ref().as_bytes());
+        hasher.write(&[0xff]);
+    }
+    hasher.finish()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::raft::types::Member;
+
+    /// A log whose only member has each address from one index to another.
+    fn log(spans: &[(u64, u64, &str)]) -> History {
+        let mut history = History::default();
+        for (first, last, address) in spans {
+            let member = Member { address: (*address).to_owned(), ..Member::default() };
+            let membership = Membership::new(vec![[1].into()], BTreeMap::from([(1, member)]));
+            history.add(*first, *last, &membership.unwrap());
+        }
+        history
+    }
+
+    #[test]
+    fn only_conflicting_committed_memberships_diverge() {
+        let clone = log(&[(0, 11, "a"), (12, 89, "b"), (90, 100, "a")]);
+        for (other, diverges) in [
+            (History::default(), false),
+            (log(&[(0, 11, "a")]), false),
+            (log(&[(0, 12, "a")]), true),
+            (log(&[(0, 199, "a"), (200, 500, "b")]), true),
+            (log(&[(0, 11, "a"), (12, 89, "b")]), false),
+            (log(&[(0, 11, "a"), (12, 12, "c")]), true),
+            // One that joined later, and one that missed a change by installing a snapshot.
+            (log(&[(90, 119, "a"), (120, 130, "d")]), false),
+            (log(&[(0, 5, "a"), (90, 95, "a")]), false),
+        ] {
+            let other = History::from_pb(&other.to_pb());
+            assert_eq!(clone.diverges_from(&other), diverges, "{other:?}");
+            assert_eq!(other.diverges_from(&clone), diverges, "{other:?}");
+        }
+    }
+
+    #[test]
+    fn a_replay_adds_nothing_and_old_memberships_are_forgotten() {
+        let whole = log(&[(0, 11, "a"), (12, 50, "b")]);
+        assert_eq!(whole.clone().with(&log(&[(0, 5, "a")]).0), whole);
+        let many = log(&(0..100).map(|index| (index, index, "a")).collect::<Vec<_>>());
+        assert_eq!((many.0.len(), many.newest()), (SPANS_MAX, Some(99)));
+    }
+}

@@ -1,0 +1,343 @@
+//! A second cluster beside the first, and addresses that move between the two.
+//!
+//! The property: a cluster with a quorum of intact disks, which no operator has replaced, accepts pushes
+//! and shows all that it acknowledged.
+
+use std::ops::Range;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::super::clients::{is_ready, shown};
+use super::super::net::Weather;
+use super::super::story::tell;
+use super::super::world::{NODES, Node, World, address};
+use super::super::{
+    FORMING, Failure, Figures, is_whole, monitor, simulated, state, try_seeds, until,
+};
+use super::deeds::newest_snapshot;
+use super::{INTERVAL, PATIENCE, shows};
+use crate::raft::offline::{RestoreOptions, restore};
+use crate::raft::replica::Consistency;
+use crate::raft::tests::{id, push};
+use crate::storage::power::Cut;
+use crate::storage::testing::copy_dir;
+
+const SEEDS: u64 = 24;
+/// How long a cluster with a quorum may take to serve: longer than every wait for a silent peer.
+const SERVING: Duration = Duration::from_secs(30);
+/// Pushes that each cluster acknowledges before an address moves.
+const PUSHES_AT_FIRST: usize = 5;
+const NAMES: [&str; NODES] = ["x", "y", "z"];
+
+#[test]
+fn a_cluster_with_a_quorum_serves_whatever_its_neighbour_does() {
+    try_seeds(run, SEEDS);
+}
+
+fn run(seed: u64) -> Result<Figures, Failure> {
+    simulated(seed, live)
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    Unrelated,
+    Restored,
+    Cloned,
+}
+
+/// One of the two clusters.
+#[derive(Clone)]
+struct Side {
+    world: World,
+    replicas: Range<usize>,
+    /// The numbers of the pushes that it acknowledged.
+    acknowledged: Arc<Mutex<Vec<u64>>>,
+}
+
+impl Side {
+    fn new(world: &World, replicas: Range<usize>) -> Side {
+        Side { world: world.clone(), replicas, acknowledged: Arc::default() }
+    }
+
+    fn any(&self) -> usize {
+        self.replicas.start + self.world.random.index(self.replicas.len())
+    }
+
+    fn running(&self) -> Vec<usize> {
+        self.replicas.clone().filter(|at| self.world.nodes()[*at].down_since.is_none()).collect()
+    }
+
+    fn addresses(&self) -> Vec<String> {
+        self.replicas.clone().map(|at| self.world.nodes()[at].address.clone()).collect()
+    }
+
+    fn is_ready(&self) -> bool {
+        self.replicas.clone().all(|at| {
+            self.world.replica(at).is_some_and(|(replica, _)| {
+                let members = replica.status().members;
+                let voters = members.iter().filter(|member| member.voter && member.follows);
+                is_ready(&replica) && voters.count() == self.replicas.len()
+            })
+        })
+    }
+
+    async fn push(&self, at: usize) -> bool {
+        let Some((replica, life)) = self.world.replica(at) else { return false };
+        let number = self.world.next();
+        let change = push(&format!("own{number}"), 1.0);
+        let pushed = replica.propose(id(number), change, Instant::now() + PATIENCE).await;
+        let is_acknowledged = pushed.is_ok() && life.goes_on();
+        self.acknowledged.lock().unwrap().extend(is_acknowledged.then_some(number));
+        is_acknowledged
+    }
+
+    /// Whether a replica answers a read. The answer must have every acknowledged push.
+    async fn read(&self, at: usize) -> bool {
+        let Some((replica, _)) = self.world.replica(at) else { return false };
+        let owed = self.acknowledged.lock().unwrap().clone();
+        let read = replica.read(Consistency::Linearizable, Instant::now() + PATIENCE).await;
+        let Ok(groups) = read.map(|read| shown(&read.view)) else { return false };
+        if let Some(lost) = owed.iter().find(|number| !shows(&groups, **number)) {
+            self.world.broken(format!("replica {at} lacks the acknowledged push {lost}"));
+        }
+        true
+    }
+
+    async fn use_until_the_end(self) {
+        while !self.world.is_over() {
+            self.push(self.any()).await;
+            sleep(self.world.random.millis(500, 4000)).await;
+        }
+    }
+
+    /// The property. Members that start beside a served copy which lists them wait by design.
+    async fn check(&self, other: &Side) {
+        let (world, running, begun) = (&self.world, self.running(), Instant::now());
+        let waits_for_copy = |at: &usize| {
+            let said = world.replica(*at).and_then(|(replica, _)| replica.status().waits_for);
+            let (listers, nodes) = (other.running(), world.nodes());
+            said.is_some_and(|said| said.contains("runs a restored copy"))
+                && listers.iter().any(|copy| nodes[*copy].join.contains(&nodes[*at].address))
+        };
+        while running.len() * 2 > self.replicas.len() && !world.is_broken() {
+            let at = running[world.random.index(running.len())];
+            if self.push(at).await && self.read(at).await || running.iter().any(waits_for_copy) {
+                return;
+            }
+            if begun.elapsed() > SERVING {
+                let all: Vec<_> = (0..world.count()).map(|at| state(world, at)).collect();
+                world.broken(format!("the quorum {running:?} does not serve:\n{}", all.join("\n")));
+            }
+            sleep(INTERVAL * 10).await;
+        }
+    }
+}
+
+struct Neighbours {
+    world: World,
+    sides: [Side; 2],
+    /// Whether an empty replica can tell the clusters apart by a label or by its name.
+    is_distinct: bool,
+    next_address: usize,
+}
+
+impl Neighbours {
+    /// Sets up two clusters that have each acknowledged pushes.
+    async fn set_up(world: &World) -> Neighbours {
+        let random = &world.random;
+        let origin = [Origin::Unrelated, Origin::Restored, Origin::Cloned][random.index(3)];
+        let size = if origin != Origin::Cloned && random.permille(500) { 1 } else { NODES };
+        let has_labels = random.permille(500);
+        let has_same_names = origin == Origin::Cloned || random.permille(500);
+        tell(format!(
+            "{origin:?}, {size} replicas, labels {has_labels}, same names {has_same_names}"
+        ));
+        let sides = [Side::new(world, 0..NODES), Side::new(world, NODES..NODES + size)];
+        for (number, name) in NAMES.into_iter().enumerate().take(size) {
+            let disk = world.folder().join(format!("{name}-0"));
+            let mut node = Node::new(name, address(NODES + number), disk, random);
+            (node.join, node.expect) = (sides[1].replicas.clone().map(address).collect(), size);
+            node.name = if has_same_names { world.nodes()[number].name } else { name };
+            world.nodes().push(node);
+        }
+        for (at, node) in world.nodes().iter_mut().enumerate().filter(|_| has_labels) {
+            node.label = if at < NODES { "production" } else { "preview" };
+        }
+        (0..NODES).for_each(|at| world.start(at));
+        until(world, FORMING, "to form a cluster", || is_whole(world)).await;
+        let (is_distinct, next_address) = (has_labels || !has_same_names, 2 * NODES);
+        let neighbours = Neighbours { world: world.clone(), sides, is_distinct, next_address };
+        neighbours.found_second(origin, has_labels).await;
+        neighbours
+    }
+
+    async fn found_second(&self, origin: Origin, has_labels: bool) {
+        let (world, [first, second]) = (&self.world, &self.sides);
+        let disk = |at: usize| world.nodes()[at].disk.clone();
+        first.check(second).await;
+        while origin == Origin::Restored && newest_snapshot(&disk(0)).is_none() {
+            first.push(0).await;
+        }
+        match origin {
+            Origin::Unrelated => {}
+            Origin::Restored => {
+                let options = RestoreOptions { force: false, replace_cluster: false };
+                let (file, name) = (newest_snapshot(&disk(0)).unwrap(), world.nodes()[NODES].name);
+                restore(&file, &disk(NODES), name, options).unwrap();
+            }
+            // Without a label, a clone only starts while its source is down.
+            Origin::Cloned => {
+                (0..NODES).for_each(|at| world.end_process(at, Cut::Killed));
+                (0..NODES).for_each(|at| copy_dir(&disk(at), &disk(NODES + at)));
+                (0..NODES).filter(|_| has_labels).for_each(|at| world.start(at));
+            }
+        }
+        second.replicas.clone().for_each(|at| world.start(at));
+        until(world, SERVING, "to start the second cluster", || second.is_ready()).await;
+        self.restart_all().await;
+        // Unlabelled clones can be told apart once each has committed a few entries of its own.
+        for side in [first, second].repeat(PUSHES_AT_FIRST) {
+            side.check(second).await;
+        }
+        sleep(Duration::from_secs(1)).await;
+    }
+
+    /// Starts a replica. It keeps its stale list of peers, unless it moves.
+    fn start(&mut self, side: usize, at: usize, wanted: Option<String>) {
+        let own = self.world.nodes()[at].address.clone();
+        let is_taken = |address: &String| {
+            self.world.nodes().iter().any(|it| it.down_since.is_none() && it.address == *address)
+        };
+        let free = wanted.into_iter().chain([own.clone()]).find(|address| !is_taken(address));
+        self.next_address += 1;
+        let address = free.unwrap_or_else(|| address(self.next_address));
+        if address != own {
+            tell(format!("replica {at} moves from {own} to {address}"));
+            self.world.nodes()[at].address = address;
+            let mut join = self.sides[side].addresses();
+            join.extend(self.world.random.permille(500).then_some(own));
+            self.world.nodes()[at].join = join;
+        }
+        self.world.start(at);
+    }
+
+    async fn act(&mut self) {
+        let (world, side) = (self.world.clone(), self.world.random.index(2));
+        let (ours, theirs) = (self.sides[side].clone(), self.sides[1 - side].clone());
+        let (at, other) = (ours.any(), theirs.any());
+        let address_of = |at: usize| world.nodes()[at].address.clone();
+        let (own, foreign) = (address_of(at), address_of(other));
+        let stop = |at| world.end_process(at, Cut::Killed);
+        match world.random.below(10) {
+            0 => stop(at),
+            1 => ours.replicas.clone().for_each(stop),
+            // It takes the address of a drained replica, which may come back at the one that it left.
+            2..=6 => {
+                [at, other].into_iter().for_each(stop);
+                self.start(side, at, Some(foreign));
+                if world.random.permille(500) {
+                    self.start(1 - side, other, Some(own));
+                }
+            }
+            7 if self.is_distinct && ours.replicas.len() > 1 && ours.is_ready() => {
+                self.replace_disk(&ours, at, foreign).await;
+            }
+            _ => {}
+        }
+        for at in 0..world.count() {
+            if world.nodes()[at].down_since.is_some() && world.random.permille(400) {
+                self.start(usize::from(at >= NODES), at, None);
+            }
+        }
+    }
+
+    /// An empty disk, with a stale address in its list, must join its own cluster.
+    async fn replace_disk(&self, side: &Side, at: usize, stale: String) {
+        let own = self.world.nodes()[at].address.clone();
+        let mut others = (0..self.world.count()).filter(|other| !side.replicas.contains(other));
+        // Two lists that name each other count as naming the replica.
+        if others.any(|other| self.world.nodes()[other].join.contains(&own)) {
+            return;
+        }
+        self.world.end_process(at, Cut::Killed);
+        self.world.wipe(at);
+        let join = side.addresses().into_iter().chain([stale]).collect();
+        self.world.nodes()[at].join = join;
+        self.world.start(at);
+        until(&self.world, SERVING, "to replace a disk", || side.is_ready()).await;
+    }
+
+    /// Starts what is down, and gives every replica the right list.
+    async fn restart_all(&self) {
+        for side in &self.sides {
+            for at in side.replicas.clone() {
+                let join = side.addresses();
+                if self.world.nodes()[at].join != join {
+                    self.world.end_process(at, Cut::Killed);
+                    self.world.nodes()[at].join = join;
+                }
+            }
+        }
+        self.world.calm_down();
+        for side in &self.sides {
+            until(&self.world, SERVING, "for all to be ready", || side.is_ready()).await;
+        }
+    }
+}
+
+async fn live(world: World) -> Result<Figures, Vec<String>> {
+    world.explain();
+    let clocks = tokio::spawn(monitor::run(world.clone(), monitor::Shared::default(), INTERVAL));
+    let mut both = Neighbours::set_up(&world).await;
+    let [first, second] = both.sides.clone();
+    if world.random.permille(300) {
+        let (lost, late) = (world.random.below(10), world.random.below(100));
+        world.net.set_weather(Weather { lost, late, ..Weather::default() });
+    }
+    let clients = both.sides.clone().map(|side| tokio::spawn(side.use_until_the_end()));
+    for _ in 0..2 + world.random.below(5) {
+        both.act().await;
+        sleep(world.random.millis(50, 8000)).await;
+        if world.random.permille(700) {
+            first.check(&second).await;
+            second.check(&first).await;
+        }
+    }
+    world.end();
+    for client in clients {
+        client.await.unwrap();
+    }
+    for at in 0..world.count() {
+        if world.nodes()[at].down_since.is_some() {
+            both.start(usize::from(at >= NODES), at, None);
+        }
+    }
+    both.restart_all().await;
+    for at in 0..world.count() {
+        let side = if at < NODES { &first } else { &second };
+        if !(side.push(at).await && side.read(at).await) {
+            world.broken(format!("replica {at} does not serve in the end: {}", state(&world, at)));
+        }
+        if world.nodes()[at].disk.join("set-aside-1").exists() {
+            world.broken(format!("replica {at} has set an intact disk aside"));
+        }
+    }
+    clocks.abort();
+    if world.is_broken() {
+        return Err(world.all_broken());
+    }
+    let answers = both.sides.iter().map(|it| it.acknowledged.lock().unwrap().len() as u64).sum();
+    let (lives, calls) = (world.nodes().iter().map(|node| node.lives).sum(), world.net.calls());
+    let simulated = world.elapsed();
+    Ok(Figures {
+        schedules: 1,
+        answers,
+        entries: answers,
+        lives,
+        calls,
+        simulated,
+        ..Figures::default()
+    })
+}

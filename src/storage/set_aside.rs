@@ -1,0 +1,117 @@
+//! Bounds the `set-aside-*` directories, which hold what a data directory had before it was reset.
+//!
+//! Only a directory that is marked as redundant is ever deleted: any other may hold the only copy of an
+//! acknowledged push.
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use super::error::{Error, Subject, Verb};
+use super::folder::Folder;
+use super::fsutil;
+
+/// Marks a directory whose content the cluster holds in full.
+const REDUNDANT: &str = "REDUNDANT";
+/// The data from before the last removal from the cluster.
+const REMOVED: &str = "set-aside-removed";
+
+/// What the set-aside directories occupy.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct SetAsideUsage {
+    pub(crate) directories: u64,
+    pub(crate) bytes: u64,
+}
+
+impl Folder {
+    /// Marks a set-aside directory as redundant, and deletes the redundant ones before it.
+    pub(crate) fn keep_as_redundant(&self, aside: &Path) -> Result<(), Error> {
+        for older in self.set_aside_directories().iter().filter(|path| is_redundant(path)) {
+            delete(older).map_err(|err| failed(older, &err))?;
+        }
+        fsutil::replace_file(&aside.join(REDUNDANT), b"").map_err(|err| failed(aside, &err))
+    }
+
+    /// Keeps a set-aside directory in place of the one from the previous removal.
+    pub(crate) fn keep_as_removed(&self, aside: &Path) -> Result<(), Error> {
+        let path = self.path().join(REMOVED);
+        match fs::remove_dir_all(&path) {
+            Err(err) if err.kind() != io::ErrorKind::NotFound => Err(failed(&path, &err)),
+            _ => fsutil::rename(aside, &path).map_err(|err| failed(&path, &err)),
+        }
+    }
+
+    /// How many set-aside directories only an operator may delete.
+    pub(crate) fn irreplaceable_directories(&self) -> usize {
+        let all = self.set_aside_directories();
+        all.iter().filter(|path| !is_redundant(path) && !path.ends_with(REMOVED)).count()
+    }
+
+    /// Directories that cannot be read count as empty.
+    pub(crate) fn set_aside_usage(&self) -> SetAsideUsage {
+        let all = self.set_aside_directories();
+        let bytes = all.iter().map(|path| fsutil::bytes_on_disk(path).unwrap_or(0)).sum();
+        SetAsideUsage { directories: all.len() as u64, bytes }
+    }
+
+    fn set_aside_directories(&self) -> Vec<PathBuf> {
+        let entries = fs::read_dir(self.path()).into_iter().flatten().flatten();
+        let is_set_aside = |entry: &fs::DirEntry| {
+            entry.file_name().as_encoded_bytes().starts_with(b"set-aside")
+                && entry.file_type().is_ok_and(|kind| kind.is_dir())
+        };
+        entries.filter(is_set_aside).map(|entry| entry.path()).collect()
+    }
+}
+
+/// An operator who renames a directory, say to `set-aside-1.keep`, keeps it.
+fn is_redundant(path: &Path) -> bool {
+    let number = path.file_name().and_then(|name| name.to_str()?.strip_prefix("set-aside-"));
+    number.is_some_and(|number| number.parse::<u32>().is_ok()) && path.join(REDUNDANT).exists()
+}
+
+/// Removes the mark last, so that an interrupted deletion is repeated.
+fn delete(directory: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            fs::remove_dir_all(entry.path())?;
+        }
+    }
+    fs::remove_dir_all(directory)
+}
+
+fn failed(path: &Path, err: &io::Error) -> Error {
+    Error::io(Subject::Folder, Verb::Write, path, err)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::storage::Identity;
+
+    #[test]
+    fn only_older_redundant_directories_are_deleted() {
+        let dir = tempfile::tempdir().unwrap();
+        let folder = Folder::lock(dir.path()).unwrap();
+        let set_aside = |content: &str| {
+            folder.initialise(&Identity { cluster: [1; 16], node: 5, name: "a".into() }).unwrap();
+            fs::write(folder.raft_log().join("log"), content).unwrap();
+            folder.set_aside().unwrap()
+        };
+        set_aside("diverged");
+        folder.keep_as_removed(&set_aside("removed")).unwrap();
+        let renamed = set_aside("renamed");
+        folder.keep_as_redundant(&renamed).unwrap();
+        fs::rename(&renamed, renamed.with_extension("keep")).unwrap();
+        for content in ["first", "second", "third"] {
+            folder.keep_as_redundant(&set_aside(content)).unwrap();
+        }
+        let content = |path: &PathBuf| fs::read_to_string(path.join("raft-log/log")).unwrap();
+        let mut kept: Vec<String> = folder.set_aside_directories().iter().map(content).collect();
+        kept.sort();
+        assert_eq!(kept, ["diverged", "removed", "renamed", "third"]);
+        assert_eq!(folder.irreplaceable_directories(), 2);
+        let usage = folder.set_aside_usage();
+        assert!(usage.directories == 4 && usage.bytes > 0, "{usage:?}");
+    }
+}
