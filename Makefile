@@ -4,8 +4,10 @@ CARGO ?= cargo
 export CARGO_TERM_COLOR ?= auto
 # What is shipped and measured.
 RELEASE := --release --features jemalloc
-# Optimised less, and compiled sooner: for trying it out, and for tests under load.
-QUICK := --profile quick --features jemalloc
+# Optimised less, and compiled sooner: for trying it out.
+QUICK := --profile quick
+# The same for tests under load, with the allocator that is shipped.
+UNDER_LOAD := $(QUICK) --features jemalloc
 QUICK_BIN := $(abspath $(or $(CARGO_TARGET_DIR),target))/quick/quorumgate
 PYTHON := PYTHONPATH=tests/support $(or $(CARGO_TARGET_DIR),target)/test-deps/python/bin/python -B
 # Unlike `cargo build`, this has nothing left to compile after `make test`.
@@ -39,7 +41,7 @@ test: ## run the core tests: a few minutes, no root, no network, nothing install
 
 .PHONY: test-all
 test-all: test-deps ## run the tests that `make test` leaves out, with an optimised binary
-	$(CARGO) test --quiet $(QUICK) --test jepsen-like --no-run
+	$(CARGO) test --quiet $(UNDER_LOAD) --test jepsen-like --no-run
 	@QUORUMGATE_BIN=$(or $(QUORUMGATE_BIN),$(QUICK_BIN)) scripts/test rest
 
 .PHONY: package-test
@@ -69,7 +71,7 @@ bench-page: test-deps ## measure the web page with 100,000 groups
 
 .PHONY: jepsen-short
 jepsen-short: test-deps ## break it for four minutes: the most productive faults (as root)
-	$(CARGO) test --quiet $(QUICK) --test jepsen-like -- short
+	$(CARGO) test --quiet $(UNDER_LOAD) --test jepsen-like -- short
 
 .PHONY: jepsen
 jepsen: ## break it with every fault on its own, then by crashes at places in the code: 40 minutes
