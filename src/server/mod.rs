@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::net::{TcpListener, UnixListener};
 use tokio::task::{JoinHandle, JoinSet};
@@ -149,6 +150,16 @@ impl Server {
     /// Binds every listener and recovers the state from disk. A gateway without other replicas can
     /// be served when this returns; one with others says that it is not ready until they are there.
     pub async fn bind(config: Config) -> Result<Server, Error> {
+        Server::bind_boxed(config).await
+    }
+
+    /// See [`Server::serve`].
+    #[inline(never)]
+    fn bind_boxed(config: Config) -> BoxFuture<'static, Result<Server, Error>> {
+        Box::pin(Server::assemble(config))
+    }
+
+    async fn assemble(config: Config) -> Result<Server, Error> {
         let Config {
             web,
             push,
@@ -214,8 +225,25 @@ impl Server {
     /// Serves until `shutdown` completes, a client asks for it, or the replica fails; then finishes
     /// what was accepted and brings everything to the disk.
     pub async fn run(self, shutdown: impl Future<Output = ()>) -> Result<(), Error> {
+        let asked = CancellationToken::new();
+        let mut serving = self.serve(asked.clone());
+        tokio::select! {
+            result = &mut serving => return result,
+            () = shutdown => asked.cancel(),
+        }
+        serving.await
+    }
+
+    /// Boxed and not generic, so that the HTTP stack is compiled with the library, and not after it with the
+    /// caller.
+    #[inline(never)]
+    fn serve(self, asked: CancellationToken) -> BoxFuture<'static, Result<(), Error>> {
+        Box::pin(self.serve_until(asked))
+    }
+
+    async fn serve_until(self, asked: CancellationToken) -> Result<(), Error> {
         let Server { listeners, replica, peers, http: options, metrics, shutdown_delay } = self;
-        let (asked, stop) = (CancellationToken::new(), CancellationToken::new());
+        let stop = CancellationToken::new();
         let limits = options.limits.clone();
         let app = http::App::new(options, replica.clone(), metrics, asked.clone());
 
@@ -230,7 +258,6 @@ impl Server {
             serving.spawn(async move { http::serve(listener, app, &limits, stop).await });
         }
         let failure = tokio::select! {
-            () = shutdown => None,
             () = asked.cancelled() => None,
             err = replica.failed() => Some(err),
         };
