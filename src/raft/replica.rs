@@ -361,12 +361,11 @@ impl Replica {
     pub(crate) fn gauges(&self) -> StateGauges {
         // Sizes on disk are asked of the disk.
         blocking::in_place(|| {
-            let gauges = match self.maybe_running() {
-                Some(running) => status::gauges(&running, &self.troubles(&running)),
-                None => {
-                    let troubles = self.status().troubles.iter().map(|it| it.trouble).collect();
-                    StateGauges { troubles, ..StateGauges::default() }
-                }
+            let gauges = if let Some(running) = self.maybe_running() {
+                status::gauges(&running, &self.troubles(&running))
+            } else {
+                let troubles = self.status().troubles.iter().map(|it| it.trouble).collect();
+                StateGauges { troubles, ..StateGauges::default() }
             };
             let usage = self.local().folder.set_aside_usage();
             let (set_aside_directories, set_aside_bytes) = (usage.directories, usage.bytes);

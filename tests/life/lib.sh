@@ -68,8 +68,8 @@ is_ready() { [ "$(ready "$1")" = 200 ]; }
 says() { grep -q -- "$2" <<< "$(why "$1")"; } # N PATTERN
 shows() { grep -q "^m{.*job=\"$2\"" <<< "$(scrape "$1")"; } # N JOB
 lacks() { ! shows "$@"; }
-self_metric() { curl -fsS -m 12 "$(url "$1")/-/metrics" | awk -v name="$2" '$1 == name { print $2 }'; } # N SERIES
-sees_stranger() { [ "$(self_metric "$1" 'quorumgate_trouble{reason="foreign_replica"}')" = 1 ]; }
+self_metric() { curl -fsS -m 12 "$(url "$1")/-/metrics" | awk -v name="$2" 'index($1, name) == 1 { print $2 }'; } # N PREFIX
+sees_stranger() { [ "$(self_metric "$1" 'quorumgate_trouble{reason="foreign_replica"')" = 1 ]; }
 responds() { # PATTERN N...: whether the status of /-/ready matches at any of them
   local n pattern=$1; shift
   all_running

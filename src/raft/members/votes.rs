@@ -43,8 +43,8 @@ impl Members {
             return Ok(());
         }
         let mut carry = carried(membership.nodes(), voters);
-        if !keep.is_empty() {
-            carry.values_mut().for_each(|member| member.kept_names.clone_from(&keep));
+        for member in carry.values_mut().filter(|_| !keep.is_empty()) {
+            member.kept_names.clone_from(&keep);
         }
         self.submit(metrics, ChangeMembers::SetNodes(carry)).await?;
         tracing::info!(voters, "the cluster wants another number of voters");

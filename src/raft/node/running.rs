@@ -124,14 +124,15 @@ fn committer_on(
     recovered: &Recovered,
     options: &Options,
     raft: &Raft,
-    (peers, peer_table): (&Arc<Peers>, Arc<PeerTable>),
+    peers: &Arc<Peers>,
+    peer_table: &Arc<PeerTable>,
     stored: window::Stored,
-) -> Committer {
+) -> Arc<Committer> {
     let Recovered { identity, machine, .. } = recovered;
     let (me, clock) = (identity.node, options.clock.clone());
-    let time = AgreedTime { raft: raft.clone(), me, peer_table, clock };
+    let time = AgreedTime { raft: raft.clone(), me, peer_table: Arc::clone(peer_table), clock };
     let window = Window::new(options.downgrade_window, &time, stored);
-    Committer {
+    Arc::new(Committer {
         raft: raft.clone(),
         leader: LeaderView::new(raft.clone(), me, Arc::clone(peers)),
         formats: Arc::new(Formats::new(machine, &time, window, identity.cluster)),
@@ -142,7 +143,7 @@ fn committer_on(
         metrics: options.metrics.clone(),
         log_access: RwLock::default(),
         lacks_time_since: Mutex::default(),
-    }
+    })
 }
 
 impl Running {
@@ -157,8 +158,7 @@ impl Running {
         let peers = Arc::new(Peers::new(Arc::clone(&options.transport), route));
         let stored = blocking::in_place(|| window::Stored::read(&recovered))?;
         let (raft, tail, followers) = raft_on(&recovered, timing, &peers).await?;
-        let others = (&peers, Arc::clone(&peer_table));
-        let committer = Arc::new(committer_on(&recovered, &options, &raft, others, stored));
+        let committer = committer_on(&recovered, &options, &raft, &peers, &peer_table, stored);
         let Recovered { identity, machine, log, meter, snapshots, writer, folder } = recovered;
 
         let (leader, disk_space) = (committer.leader.clone(), Arc::clone(&committer.disk_space));

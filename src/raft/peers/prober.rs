@@ -165,7 +165,7 @@ impl Prober {
             let is_listed = self.join.contains(name);
             match addresses {
                 Ok(addresses) => addresses.iter().for_each(|(address, socket)| {
-                    sockets.entry(address).or_insert((name, is_listed, socket.to_string()));
+                    sockets.entry(address).or_insert_with(|| (name, is_listed, socket.to_string()));
                 }),
                 Err(err) => {
                     let (name, address) = (name.clone(), name.clone());

@@ -166,7 +166,8 @@ impl PeerTable {
     pub(in crate::raft) fn cluster_peers(&self) -> Vec<PeerInfo> {
         let entries = self.lock();
         let recent = entries.processes.values().filter(|known| {
-            let is_of_cluster = known.mismatch.is_none() && known.info.initialized;
+            let is_of_cluster =
+                known.mismatch.is_none() && known.info.initialized && !known.info.is_fenced;
             is_of_cluster
                 && known.info.node != entries.local.node
                 && known.heard.elapsed() < CALL_WAIT

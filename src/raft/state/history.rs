@@ -28,7 +28,9 @@ impl History {
 
     /// Adds what another history of the same log knows.
     pub(in crate::raft) fn with(mut self, other: &[MembershipSpan]) -> History {
-        other.iter().for_each(|span| self.insert(*span));
+        for span in other {
+            self.insert(*span);
+        }
         self
     }
 

@@ -51,8 +51,10 @@ fn only_those_are_called_alike_that_are() {
 #[test]
 fn a_list_of_another_cluster_is_named_after_a_restart() {
     let (mut ours, theirs) = (Cluster::of(&["g1"], &[]), Cluster::of(&["g2"], &[]));
+    // Without a push it would join the other cluster, as an empty replica does.
+    ours.push("g1", "job/ours", "a 1\n");
     ours.kill("g1");
     ours.start_with("g1", &[&format!("--cluster.join={}", theirs.address("g2"))]);
-    let said = line(ours.server("g1"), "belongs to another cluster");
+    let said = line(ours.server("g1"), "reason=foreign_replica");
     has(&said, &[&theirs.address("g2"), "--cluster.join"]);
 }

@@ -48,7 +48,7 @@ mod tests {
             let (agrees_with, differs_from) = others(me).partition(is_like);
             let membership = membership.clone();
             let (node, contact) = (me, Contact::Listed);
-            PeerInfo { node, contact, membership, agrees_with, differs_from, ..PeerInfo::default() }
+            PeerInfo { contact, node, membership, agrees_with, differs_from, ..PeerInfo::default() }
         };
         let gives_way = |me: &u64| {
             let mut round = Round::new(seen(*me), tokio::time::Instant::now());

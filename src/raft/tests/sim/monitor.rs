@@ -17,7 +17,8 @@ pub(super) const INTERVAL: Duration = Duration::from_millis(1);
 /// What was seen of one life.
 #[derive(Default)]
 struct Seen {
-    life: u64,
+    /// Its process and its node id. One with a damaged disk may rejoin without a restart.
+    life: (u64, u64),
     applied: u64,
     /// One past the last committed entry that was compared.
     next: u64,
@@ -62,7 +63,7 @@ pub(super) fn look(world: &World, record: &Shared) {
         let Ok(running) = replica.running() else { continue };
         let (name, life) = {
             let nodes = world.nodes();
-            (nodes[index].name, nodes[index].lives)
+            (nodes[index].name, (nodes[index].lives, running.identity.node))
         };
         if record.seen.get(&index).is_none_or(|seen| seen.life != life) {
             record.seen.insert(index, Seen { life, ..Seen::default() });

@@ -123,7 +123,7 @@ impl World {
                 state.phase = Phase::Discovering(Reason::AwaitingCalls);
             }
             Action::Form(members) => {
-                return self.admit(number, FORMED, &Vec::from_iter(members.into_keys()));
+                return self.admit(number, FORMED, &members.into_keys().collect::<Vec<_>>());
             }
             Action::Join(cluster) => {
                 let members = peers.iter().filter(|peer| peer.cluster == cluster);
@@ -148,7 +148,7 @@ impl World {
             }
             if state.watchdog().is_some() && state.identity.cluster == cluster {
                 change_log(state, |log| {
-                    (log.last_index, log.membership) = (51, membership(voters))
+                    (log.last_index, log.membership) = (51, membership(voters));
                 });
                 *reported = info(state);
             }

@@ -18,6 +18,7 @@ use super::clients::{Client, Groups, History, What, is_ready};
 use super::story::tell;
 use super::world::{NODES, World};
 use super::{FORMING, Failure, Figures, is_whole, monitor, simulated, try_seeds, until, verdict};
+use crate::storage::FenceKind;
 use crate::storage::power::Cut;
 
 /// What a run without other wishes tries.
@@ -114,6 +115,7 @@ async fn settle(world: &World, account: &Mutex<Account>, history: &History) -> D
     let must_serve = account.lock().unwrap().must_serve();
     tell(format!("somebody must serve: {must_serve}"));
     let (begun, mut since) = (Instant::now(), None::<Instant>);
+    let mut has_unfenced = false;
     while !world.is_broken() {
         world.calm_down();
         match settled(world, must_serve && !world.is_forked()) {
@@ -121,6 +123,9 @@ async fn settle(world: &World, account: &Mutex<Account>, history: &History) -> D
             Ok(()) => {}
             Err(why) => {
                 since = None;
+                if begun.elapsed() > SETTLING / 3 && !std::mem::replace(&mut has_unfenced, true) {
+                    unfence_clones(world);
+                }
                 if begun.elapsed() > SETTLING {
                     let state = (0..world.count()).map(|index| super::state(world, index));
                     let state = state.collect::<Vec<_>>().join("\n");
@@ -133,6 +138,15 @@ async fn settle(world: &World, account: &Mutex<Account>, history: &History) -> D
     let healed_after = since.unwrap_or(begun) - begun;
     serve(world, account, history).await;
     healed_after
+}
+
+/// Does what a clone advises whose source is gone.
+fn unfence_clones(world: &World) {
+    for (replica, _) in (0..world.count()).filter_map(|index| world.replica(index)) {
+        if replica.state().notes.fence.as_ref().is_some_and(|it| it.kind == FenceKind::Duplicate) {
+            tell(format!("{} is unfenced: {:?}", replica.name(), replica.unfence()));
+        }
+    }
 }
 
 /// Gives all of them the same list, with everybody on it.
