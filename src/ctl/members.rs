@@ -126,7 +126,9 @@ async fn wanted(cluster: &Cluster, what: What, operand: &str) -> Result<Asked, S
         What::Remove => Asked::Remove(member()?),
         What::Promote => Asked::Promote(member()?),
         What::FinishUpgrade => Asked::FinishUpgrade(true),
-        What::Unfence => Asked::Unfence(true),
+        What::Unfence => {
+            Asked::Unfence(u64::from_str_radix(&field(&cluster.told, "id"), 16).unwrap_or(0))
+        }
         What::Lead if operand.is_empty() => Asked::TransferLeader(0),
         What::Lead => Asked::TransferLeader(member()?),
     })

@@ -37,7 +37,7 @@ pub(super) async fn unfence(asked: &Invocation) -> Result<Done, Failure> {
         } else if asked.dry_run {
             format!("{replica} is fenced: {reason}\n{DRY_RUN}\n")
         } else {
-            format!("lifted the fence of {replica}; the other members of its cluster follow\n")
+            format!("lifted the fence of {replica}\n")
         }));
     }
     if unfenced.is_empty() {

@@ -266,8 +266,8 @@ pub(super) static VERBS: &[Verb] = &[
         words: "ctl unfence",
         operand: Operand::None,
         flags: &["--endpoint", "--timeout", "--dry-run", "--output"],
-        help: "Lift a fence that was a mistake, on the first endpoint that is fenced; the other members \
-               of its cluster follow. The cluster then serves again with its own data, so stop the \
+        help: "Lift a fence that was a mistake, on the first endpoint that is fenced; members that the \
+               same cluster has fenced follow. The cluster then serves again with its own data, so stop the \
                other cluster first if clients reach both. Give a replica's own address, not that of a \
                load balancer.",
         examples: &["ctl unfence --dry-run", "ctl unfence --endpoint http://gate-1:9091"],

@@ -245,7 +245,14 @@ impl Service {
         route: Route,
         request: v1::ChangeMembersRequest,
     ) -> Result<v1::ChangeMembersResponse, CallError> {
-        if matches!(request.change, Some(Change::Unfence(_))) {
+        if let Some(Change::Unfence(node)) = request.change {
+            let identity = &self.replica.state().identity;
+            if node != identity.node {
+                return Err(CallError::Refused(format!(
+                    "another replica, {}, is there",
+                    identity.name
+                )));
+            }
             return Ok(refused::response(self.replica.unfence()));
         }
         // Whoever asks to join does not know whom it asks.

@@ -50,8 +50,8 @@ pub(crate) struct ClusterStatus {
     pub(crate) failure_tolerance: u64,
     /// What this replica waits for, if it has no cluster.
     pub(crate) waits_for: Option<String>,
-    /// Its peer address, if it has a fence that an operator can lift.
-    pub(crate) fenced_at: Option<String>,
+    /// Its node id and peer address, if it has a fence that an operator can lift.
+    pub(crate) fenced_at: Option<(u64, String)>,
     /// What is wrong, the worst first.
     pub(crate) troubles: Vec<Finding>,
     pub(crate) members: Vec<MemberStatus>,
@@ -119,7 +119,7 @@ pub(super) fn without_cluster(state: &NodeState, peers: &PeerTable) -> ClusterSt
         voters_wanted: 0,
         failure_tolerance: 0,
         waits_for: Some(state.waits_for()),
-        fenced_at: state.fenced_by().map(|_| state.options.address.clone()),
+        fenced_at: state.fenced_by().map(|_| (state.identity.node, state.options.address.clone())),
         troubles,
         members: Vec::new(),
     }

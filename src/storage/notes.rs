@@ -17,7 +17,7 @@ const LIST_MAX: usize = 64;
 /// Longer texts are cut.
 const TEXT_BYTES_MAX: usize = 4096;
 /// Stored for older versions, which keep a replica fenced while this text is not empty.
-const REPLACED: &str = "an operator has replaced the cluster of this disk";
+const FENCED: &str = "a newer version has fenced this disk: start that version to see why, or move the directory away";
 
 /// Where a cluster comes from. Its members share this.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -196,7 +196,7 @@ pub(super) fn write(path: &Path, of: &Identity, notes: &Notes) -> Result<(), Err
         out.extend_from_slice(&number.to_le_bytes());
     }
     put_text(&mut out, distrusted);
-    put_text(&mut out, if kind == Some(FenceKind::Replaced) { REPLACED } else { "" });
+    put_text(&mut out, if kind.is_some() { FENCED } else { "" });
     out.extend_from_slice(&lineage.groups.to_le_bytes());
     put_text(&mut out, &lineage.name);
     out.push(lineage.settled.into());

@@ -76,9 +76,10 @@ fn write_status(json: &mut JsonWriter, status: &ClusterStatus) {
     if let Some(waits_for) = &status.waits_for {
         json.member_string("waits_for", waits_for);
     }
-    if let Some(address) = &status.fenced_at {
+    if let Some((node, address)) = &status.fenced_at {
         json.key("fenced");
         json.boolean(true);
+        json.member_string("id", &format!("{node:016x}"));
         json.member_string("address", address);
     }
     if !status.troubles.is_empty() {

@@ -4,6 +4,7 @@
 
 use std::fmt;
 
+use crate::limits::SET_ASIDE_KEPT_MAX;
 use crate::raft::peers::info::Mismatch;
 use crate::raft::peers::round::{Cause, Silent};
 use crate::raft::timings::{CALL_WAIT, JOIN_GIVE_UP, SILENCE_WAIT};
@@ -54,8 +55,8 @@ impl NodeState {
                 self.hand_over()
             ),
             Reason::Contender(by) => format!(
-                "{} belongs to another cluster, which takes precedence if it elects a leader; to \
-                 continue with this disk instead, stop it or run {UNFENCE}",
+                "{} belongs to another cluster, which takes precedence if it elects a leader. If \
+                 both wait, give each a --cluster.join that lists the other; to continue with this disk instead, stop it or run {UNFENCE}",
                 at(by)
             ),
             Reason::Undecided(by) => format!(
@@ -118,7 +119,8 @@ impl NodeState {
             }
             FenceKind::Yielded if matches!(self.disk, Disk::Empty) => format!(
                 "the cluster of {other} counts this replica as a member, and has no leader: \
-                 {START_MEMBERS}; to form a new cluster here instead, run {UNFENCE}"
+                 {START_MEMBERS}; to form a new cluster here instead, take its members out of \
+                 --cluster.join and run {UNFENCE}"
             ),
             FenceKind::Yielded => format!(
                 "fenced: {} has a cluster of its own with {} groups, but the cluster of {other} is live \
@@ -145,10 +147,15 @@ impl NodeState {
             }
             Obstacle::NoLeader(Some(recovery)) => format!("{waits}: {why}. {recovery}"),
             Obstacle::NoLeader(None) => format!("{waits}: {why}; {START_MEMBERS}"),
+            Obstacle::NotLinked => format!(
+                "{why}. The cluster that answers has another address for this replica and may be a \
+                 clone: correct --cluster.join, or {}",
+                self.move_away()
+            ),
             Obstacle::SetAsideLimit => format!(
                 "{why}. This replica rejoins once fewer than {} set-aside directories are in {}: move \
                  them to another disk, and keep them, since they may hold pushes that the cluster lacks",
-                self.irreplaceable,
+                SET_ASIDE_KEPT_MAX,
                 self.path.display()
             ),
         }

@@ -80,6 +80,8 @@ pub(in crate::raft) enum Obstacle {
     /// It has no `--cluster.join`.
     NoPeers,
     NoLeader(Option<Recovery>),
+    /// The peers with a leader may be a clone: nothing in the configuration links them to it.
+    NotLinked,
     /// Too many set-aside directories exist that only an operator may delete.
     SetAsideLimit,
 }

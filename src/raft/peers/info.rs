@@ -160,8 +160,22 @@ impl PeerInfo {
         } else if self.cluster != me.cluster {
             Some(Mismatch::ClusterId)
         } else {
-            self.history.diverges_from(&me.history).then_some(Mismatch::History)
+            // A diverged log at the members' own addresses is that of an old disk, which the rules repair.
+            let is_clone = self.history.diverges_from(&me.history) && self.has_other_addresses(me);
+            is_clone.then_some(Mismatch::History)
         }
+    }
+
+    /// Whether the two have different addresses for some node.
+    fn has_other_addresses(&self, other: &PeerInfo) -> bool {
+        self.addresses().any(|(node, address)| {
+            other.addresses().any(|theirs| theirs.0 == node && theirs.1 != address)
+        })
+    }
+
+    fn addresses(&self) -> impl Iterator<Item = (u64, &str)> {
+        let members = self.membership.nodes().chain([(&self.node, &self.member)]);
+        members.map(|(node, it)| (*node, it.address.as_str())).filter(|it| !it.1.is_empty())
     }
 
     /// Whether a quorum has followed its leader within this time.

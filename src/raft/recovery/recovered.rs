@@ -8,11 +8,12 @@ use std::sync::Arc;
 
 use openraft::EntryPayload;
 
+use crate::group::Change;
 use crate::raft::error::Error;
 use crate::raft::log::meter::LogMeter;
 use crate::raft::log::store::last_log_id;
 use crate::raft::state::last_applied::LastApplied;
-use crate::raft::state::machine::Machine;
+use crate::raft::state::machine::{Machine, decode};
 use crate::raft::state::snapshots::{self, Snapshots};
 use crate::raft::state::store::StateStore;
 use crate::raft::state::writer::StateWriter;
@@ -131,6 +132,34 @@ impl Recovered {
             Ok(())
         })?;
         Ok(found)
+    }
+
+    /// Whether the log holds a change that a client asked for, committed or not.
+    pub(in crate::raft) fn has_client_change(&self) -> Result<bool, Error> {
+        let mut found = false;
+        let unreadable = |source| Error::Decode { what: "a log entry", source };
+        each_record(&self.log, self.log.purged_index() + 1, |record| {
+            let entry = convert::decode_entry(record.bytes).map_err(unreadable)?;
+            if let (false, EntryPayload::Normal(command)) = (found, &entry.payload) {
+                let batch = decode(entry.log_id.index, &command.0).map_err(unreadable)?;
+                found = batch.mutations.iter().any(|mutation| {
+                    use Change::{AnnounceHashKey, Expire, Upgrade};
+                    !matches!(mutation.change, AnnounceHashKey(_) | Expire { .. } | Upgrade)
+                });
+            }
+            Ok(())
+        })?;
+        Ok(found)
+    }
+
+    /// Applies the rest of the log. Only for the only voter, whose durable entries are all committed.
+    pub(in crate::raft) fn apply_log(&self) -> Result<(), Error> {
+        let next = self.machine.last_applied().index().map_or(0, |index| index + 1);
+        each_record(&self.log, next, |record| {
+            let applied =
+                convert::decode_entry(record.bytes).and_then(|it| self.machine.apply(&it));
+            applied.map(drop).map_err(|source| Error::Decode { what: "a log entry", source })
+        })
     }
 }
 

@@ -72,6 +72,7 @@ impl Monitor {
         let is_suspect = self.replica.state().watchdog().is_some_and(|it| it.is_suspect);
         let is_full = self.probes.is_multiple_of(FULL_PROBE_EVERY)
             || is_suspect
+            || !self.replica.peer_table().foreign().is_empty()
             || !me.differs_from.is_empty()
             || !me.is_led_within(PROBE_INTERVAL);
         if let Some(running) = running.filter(|_| is_full) {

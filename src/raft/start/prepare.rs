@@ -9,7 +9,6 @@ use tokio::time::Instant;
 use crate::raft::error::{Error, Unavailable};
 use crate::raft::leader::format::new_cluster_id;
 use crate::raft::node::state::{ClusterOptions, Disk, NodeState, Phase};
-use crate::raft::peers::incarnations;
 use crate::raft::recovery::folder;
 use crate::raft::recovery::standing::Standing;
 use crate::raft::replica::{Consistency, Replica};
@@ -78,13 +77,6 @@ async fn start_alone(starting: Starting) -> Result<(), Error> {
     if !standing.is_alone(identity.node) && initialized {
         return Err(Error::Member(members_of(&standing)));
     }
-    starting.note_standalone_run(&recovered)?;
-    // With an incarnation, entries in the log do not count as having served.
-    replica.change_notes(|notes| {
-        if notes.lineage.unserved && notes.incarnation == 0 {
-            notes.incarnation = incarnations::next(0, random());
-        }
-    })?;
     let me = Member { name: identity.name, ..Member::default() };
     let first =
         if initialized { First::LeadAlone } else { First::Form([(identity.node, me)].into()) };

@@ -10,6 +10,7 @@ use crate::raft::node::running::{self, Running};
 use crate::raft::node::state::{Disk, Phase, Watchdog};
 use crate::raft::recovery::folder;
 use crate::raft::recovery::recovered::Recovered;
+use crate::raft::recovery::standing::Standing;
 use crate::raft::replica::Replica;
 use crate::raft::runtime::blocking::aside;
 use crate::raft::transport::Route;
@@ -46,13 +47,21 @@ impl Starting {
         blocking(move || Recovered::open(folder, identity, &storage, &metrics)).await
     }
 
-    /// An older version does not store that a restored disk has run as a standalone gateway, but then its
-    /// log has entries.
-    pub(super) fn note_standalone_run(&self, recovered: &Recovered) -> Result<(), Error> {
-        let has_run = recovered.log.last_index().is_some();
-        Ok(self.replica.change_notes(|notes| {
-            notes.lineage.unserved &= notes.incarnation > 0 || !has_run;
-        })?)
+    /// Reads what the rules need of an intact disk.
+    pub(super) fn standing(&self, recovered: &Recovered) -> Result<Standing, Error> {
+        let state = self.replica.state();
+        // A follower may have stored the first push before a probe told it so.
+        if state.notes.lineage.unserved && recovered.has_client_change()? {
+            self.replica.change_notes(|notes| notes.lineage.unserved = false)?;
+        }
+        let standing = Standing::of(recovered, &self.folder)?;
+        let may_be_ranked = state.notes.join_hash != state.options.join_hash();
+        if !(may_be_ranked && standing.is_alone(state.identity.node)) {
+            return Ok(standing);
+        }
+        // After a crash, the stored state lacks the newest groups.
+        recovered.apply_log()?;
+        Standing::of(recovered, &self.folder)
     }
 
     /// Starts Raft, and lets the replica answer for its cluster. A stop waits for that, since it could not

@@ -13,7 +13,6 @@ use crate::raft::peers::incarnations;
 use crate::raft::peers::round::Round;
 use crate::raft::recovery::folder;
 use crate::raft::recovery::recovered::Recovered;
-use crate::raft::recovery::standing::Standing;
 use crate::raft::runtime::blocking;
 use crate::raft::runtime::random::random;
 use crate::raft::types::NodeId;
@@ -98,7 +97,9 @@ impl Supervisor {
             }
             Action::Form(members) => {
                 tracing::info!(voters = members.len(), "forming a cluster");
-                let lineage = Lineage { unserved: members.len() == 1, ..Lineage::default() };
+                let (unserved, overridden) =
+                    (members.len() == 1, round.me.lineage.overridden.clone());
+                let lineage = Lineage { unserved, overridden, ..Lineage::default() };
                 self.enter(new_cluster_id(), lineage, First::Form(members), round).await
             }
         }
@@ -146,9 +147,7 @@ impl Supervisor {
                 // It had found a cluster, and has none of its log yet.
                 Ok(empty) if !empty.initialized() => close(empty).await.map(|()| Disk::Empty)?,
                 Ok(recovered) => {
-                    let standing =
-                        blocking::in_place(|| Standing::of(&recovered, &starting.folder))?;
-                    starting.note_standalone_run(&recovered)?;
+                    let standing = blocking::in_place(|| starting.standing(&recovered))?;
                     self.recovered = Some(recovered);
                     Disk::Intact(Arc::new(standing))
                 }

@@ -373,7 +373,7 @@ fn next_deadline(store: &GroupStore) -> i64 {
     store.next_deadline().map_or(i64::MAX, |at| at.0)
 }
 
-fn decode(index: u64, bytes: &Bytes) -> io::Result<Batch> {
+pub(in crate::raft) fn decode(index: u64, bytes: &Bytes) -> io::Result<Batch> {
     let batch = Batch::decode(bytes.clone()).map_err(|err| {
         let message = format!("cannot apply log entry {index}: {err}");
         io::Error::new(io::ErrorKind::InvalidData, message)

@@ -99,8 +99,11 @@ pub(super) fn unheard_peers(input: &Input<'_>) -> Option<Action> {
 /// The stored fence, if it is of this kind and still applies.
 pub(super) fn stored_fence(input: &Input<'_>, kind: FenceKind) -> Option<Action> {
     let fence = input.state.notes.fence.as_ref().filter(|fence| fence.kind == kind)?;
+    // The operator makes a clone a cluster of its own by giving it a label.
+    let (label, before) = (&input.me.label, &fence.by.label);
+    let is_relabelled = kind == FenceKind::Duplicate && !label.is_empty() && label != before;
     let is_void =
-        input.is_overridden(fence.by.cluster) || labels_differ(&fence.by.label, &input.me.label);
+        input.is_overridden(fence.by.cluster) || labels_differ(before, label) || is_relabelled;
     (!is_void).then(|| Action::Fence(Reason::Stored(fence.clone())))
 }
 

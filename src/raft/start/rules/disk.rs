@@ -58,10 +58,10 @@ pub(super) fn untrusted(input: &Input<'_>, why: Distrust) -> Action {
     let mut cluster = input.round.of_cluster(me.cluster);
     let obstacle = if input.state.options.join.is_empty() {
         Obstacle::NoPeers
-    } else if !cluster.any(|peer| peer.is_led_within(input.elapsed()))
-        || !is_linked_to(input, me.cluster)
-    {
+    } else if !cluster.any(|peer| peer.is_led_within(input.elapsed())) {
         Obstacle::NoLeader(recovery(input))
+    } else if !is_linked_to(input, me.cluster) {
+        Obstacle::NotLinked
     } else if why.may_hold_more() && input.state.irreplaceable >= SET_ASIDE_KEPT_MAX {
         Obstacle::SetAsideLimit
     } else {

@@ -1,7 +1,8 @@
 //! Two processes on copies of one disk would be one voter with two votes.
 
 use crate::raft::node::reason::Reason;
-use crate::raft::peers::info::PeerInfo;
+use crate::raft::node::state::Watchdog;
+use crate::raft::peers::info::{Contact, PeerInfo};
 use crate::storage::FenceKind;
 
 use super::clusters::{store_fence, stored_fence};
@@ -17,8 +18,13 @@ pub(super) fn duplicate(input: &Input<'_>) -> Option<Action> {
             |other: &PeerInfo| other.is_running() || other.last_index >= known && !other.is_fenced;
         let mut others = input.round.duplicates.iter();
         let other = others.find(|other| can_run(other) && has_precedence(other, input.me))?;
-        Some(if other.is_running() && input.state.has_moved() {
-            store_fence(FenceKind::Duplicate, other)
+        let is_call = other.contact == Contact::Called;
+        Some(if let Some(before) = input.state.watchdog().filter(|it| !it.is_suspect && is_call) {
+            // A call may have been queued since before the caller's log diverged.
+            Action::Continue(Watchdog { is_suspect: true, ..before.clone() })
+        } else if other.is_running() && input.state.has_moved() {
+            let label = other.label.clone().max(input.me.label.clone());
+            store_fence(FenceKind::Duplicate, &PeerInfo { label, ..other.clone() })
         } else {
             Action::Fence(Reason::Duplicate(other.party()))
         })

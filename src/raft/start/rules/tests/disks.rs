@@ -143,7 +143,6 @@ fn a_source_outlasts_the_silence_of_its_copy_and_a_clone_stays_fenced() {
     assert_eq!(action(&source, &[], &[], LATE + Duration::from_secs(9)), Action::Hold);
     assert_eq!(action(&source, &[], &[], LATE * 2), Action::Resume);
 
-    source.options.label = "production".to_owned();
     let fenced = action(&clone, &[led(source)], &[], LATE);
     let Action::Fence(Reason::Stored(fence)) = fenced else { panic!("{fenced:?}") };
     clone.notes.fence = Some(fence);
