@@ -63,6 +63,7 @@ pub(crate) fn said(log: &File) -> String {
 /// whether all of them were there.
 pub(crate) fn signal(name: &str, whom: &[impl ToString]) -> bool {
     let whom: Vec<String> = whom.iter().map(ToString::to_string).collect();
+    // BusyBox does not accept `--` here.
     whom.is_empty()
-        || tools::run("sh", &["-c", &format!("kill -s {name} -- {}", whom.join(" "))]).is_ok()
+        || tools::run("sh", &["-c", &format!("kill -{name} {}", whom.join(" "))]).is_ok()
 }
