@@ -310,8 +310,8 @@ pub(super) static FLAGS: &[Flag] = &[
     },
     Flag {
         name: "cluster.label",
-        help: "Replicas whose labels are both set and differ belong to different clusters, however \
-               their --cluster.join lists are mixed up.",
+        help: "Replicas whose labels are both set and differ belong to different clusters, and reject \
+               each other.",
         slot: |s| Slot::Text(&mut s.cluster_label),
     },
     peer_flags::SECRET_FILE,

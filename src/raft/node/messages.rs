@@ -285,7 +285,7 @@ impl fmt::Display for Distrust {
 impl fmt::Display for Reset {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Reset::Untrusted(why) => write!(f, "its disk cannot be trusted: {why}"),
+            Reset::Untrusted { why, .. } => write!(f, "its disk cannot be trusted: {why}"),
             Reset::Removed(peer) => write!(f, "it was removed from its cluster, as {peer} reports"),
             Reset::KnownNodeId => f.write_str("peers know its node id, and it holds no log"),
             Reset::Unused => f.write_str("its own cluster is empty, and an existing one names it"),

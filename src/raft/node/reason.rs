@@ -67,13 +67,6 @@ pub(in crate::raft) enum Distrust {
     Stored(String),
 }
 
-impl Distrust {
-    /// Whether the disk may hold acknowledged pushes that the cluster lacks.
-    pub(in crate::raft) fn may_hold_more(&self) -> bool {
-        matches!(self, Distrust::Contradicted(_) | Distrust::Outvoted(_) | Distrust::Stored(_))
-    }
-}
-
 /// Why a replica with an untrusted disk does not rejoin.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::raft) enum Obstacle {
@@ -131,7 +124,8 @@ pub(in crate::raft) enum Bootstrap {
 /// Why a replica sets its data aside and takes a new node id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::raft) enum Reset {
-    Untrusted(Distrust),
+    /// `is_redundant`: whether the cluster is known to have every acknowledged push on the disk.
+    Untrusted { why: Distrust, is_redundant: bool },
     /// This peer reports that the replica was removed.
     Removed(String),
     /// Peers know its node id, and it holds no log.

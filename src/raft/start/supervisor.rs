@@ -179,8 +179,8 @@ impl Supervisor {
         tracing::warn!(%node, name, reason = %why, aside = %path, "rejoining with an empty data directory");
         blocking::in_place(|| match why {
             Reset::Removed(_) => folder.keep_as_removed(&aside),
-            Reset::Untrusted(why) if why.may_hold_more() => Ok(()),
-            Reset::Untrusted(_) | Reset::KnownNodeId | Reset::Unused => {
+            Reset::Untrusted { is_redundant: false, .. } => Ok(()),
+            Reset::Untrusted { .. } | Reset::KnownNodeId | Reset::Unused => {
                 folder.keep_as_redundant(&aside)
             }
         })?;

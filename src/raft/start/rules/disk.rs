@@ -55,6 +55,7 @@ pub(super) fn untrusted(input: &Input<'_>, why: Distrust) -> Action {
     if input.state.options.join.is_empty() && me.membership.voter_ids().all(|id| id == me.node) {
         return Action::Exit(why);
     }
+    let is_redundant = is_redundant(input);
     let mut cluster = input.round.of_cluster(me.cluster);
     let obstacle = if input.state.options.join.is_empty() {
         Obstacle::NoPeers
@@ -62,22 +63,27 @@ pub(super) fn untrusted(input: &Input<'_>, why: Distrust) -> Action {
         Obstacle::NoLeader(recovery(input))
     } else if !is_linked_to(input, me.cluster) {
         Obstacle::NotLinked
-    } else if why.may_hold_more() && input.state.irreplaceable >= SET_ASIDE_KEPT_MAX {
+    } else if !is_redundant && input.state.irreplaceable >= SET_ASIDE_KEPT_MAX {
         Obstacle::SetAsideLimit
     } else {
-        return Action::Reset(Reset::Untrusted(why));
+        return Action::Reset(Reset::Untrusted { why, is_redundant });
     };
     Action::Fence(Reason::Untrusted(why, obstacle))
+}
+
+/// Whether nothing suggests that this disk has acknowledged pushes without the cluster.
+fn is_redundant(input: &Input<'_>) -> bool {
+    let me = input.me;
+    let conflicts = |peer: &PeerInfo| peer.contradicts || peer.history.diverges_from(&me.history);
+    input.state.notes.distrusted.is_empty()
+        && !me.is_only_voter()
+        && !input.round.witnesses().any(conflicts)
 }
 
 /// Whether a peer knows of entries, or of a process, that came after this copy of the disk.
 fn outdated(input: &Input<'_>) -> Option<Distrust> {
     let (me, mut witnesses) = (input.me, input.round.witnesses());
     let distrust = |peer: &PeerInfo| {
-        if peer.contradicts {
-            // Its log is no prefix of the cluster's.
-            return Distrust::Contradicted(peer.member.name.clone());
-        }
         if peer.known_index > me.last_index {
             return forgotten(me, peer);
         }

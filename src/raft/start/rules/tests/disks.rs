@@ -83,6 +83,14 @@ fn an_old_copy_is_noticed_by_any_peer() {
     assert_eq!(judged(&[4], &[]), Action::Resume);
     let later = PeerInfo { known_index: 51, ..witness(1, 80, &[1, 2, 4]) };
     says(&empty(4), judged(&[4], &[later]), "gate-1 knows that entry 51");
+    // An only voter may have acknowledged pushes since.
+    let led = [PeerInfo { has_leader: true, known_index: 51, ..witness(1, 80, &[1, 2, 4]) }];
+    for (voters, redundant) in [(&[4][..], false), (&[1, 2, 4], true)] {
+        let Action::Reset(Reset::Untrusted { is_redundant, .. }) = judged(voters, &led) else {
+            panic!("{voters:?}")
+        };
+        assert_eq!(is_redundant, redundant, "{voters:?}");
+    }
 }
 
 /// While it was down, 3 was replaced by 6, and then 1 and 2 died.
@@ -115,7 +123,7 @@ fn most_members_decide_which_entries_stay() {
     let (mut me, most) = (stopped(4, OLD, all), [other(1, all), other(2, all)]);
     says(&me, action(&me, &most, &[], Duration::ZERO), "follows a leader with other log entries");
     let why = Distrust::Contradicted("gate-1".into());
-    assert_eq!(judged(all, &most), Action::Reset(Reset::Untrusted(why)));
+    assert_eq!(judged(all, &most), Action::Reset(Reset::Untrusted { why, is_redundant: false }));
     me.irreplaceable = 3;
     says(&me, action(&me, &most, &[], LATE), "fewer than 3 set-aside directories");
 }
