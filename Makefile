@@ -22,14 +22,14 @@ run: ## build and serve on :9091, data in ./data
 	$(CARGO) run $(QUICK) --
 
 .PHONY: cluster
-cluster: ## build and serve three replicas on :9091, :9092 and :9093, data in ./data/cluster
+cluster: ## build and serve three replicas on localhost:9091 to 9093, data in ./data/cluster
 	$(CARGO) build $(QUICK)
 	scripts/cluster
 
 .PHONY: drill
 drill: ## kill the leader of three replicas on this machine ten times; the page is target/drill.html
 	$(CARGO) build $(QUICK)
-	$(QUICK_BIN) drill --local 3 --rounds 10 --html target/drill.html $(DRILL_ARGS)
+	"$(QUICK_BIN)" drill --local 3 --rounds 10 --html target/drill.html $(DRILL_ARGS)
 
 .PHONY: test-deps
 test-deps: ## fetch what test-all and the other suites need; as root it installs system packages
@@ -42,7 +42,7 @@ test: ## run the core tests: a few minutes, no root, no network, nothing install
 .PHONY: test-all
 test-all: test-deps ## run the tests that `make test` leaves out, with an optimised binary
 	$(CARGO) test --quiet $(UNDER_LOAD) --test jepsen-like --no-run
-	@QUORUMGATE_BIN=$(or $(QUORUMGATE_BIN),$(QUICK_BIN)) scripts/test rest
+	@QUORUMGATE_BIN="$(or $(QUORUMGATE_BIN),$(QUICK_BIN))" scripts/test rest
 
 .PHONY: package-test
 package-test: ## install the program as from elsewhere, by the packaged crate and by the repository

@@ -18,8 +18,10 @@ pub(crate) mod proto;
 pub(crate) mod site;
 pub(crate) mod tunnel;
 
+use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::path::PathBuf;
+use std::sync::Mutex;
 use std::time::Duration;
 
 use crate::support::{self, root, tools};
@@ -51,13 +53,17 @@ pub(crate) fn installed(program: &str) -> bool {
 }
 
 fn lacks(what: &str) {
-    skip(&format!("{what} is missing, which `make test-deps` installs"));
+    skip(&format!("the checks that run {what}, which `make test-deps` installs"));
 }
 
 /// Reports that this test leaves out some or all of its checks. `scripts/test` counts these lines.
 pub(crate) fn skip(reason: &str) {
+    static REPORTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     let test = std::thread::current().name().unwrap_or("unnamed").to_owned();
-    say(&format!("SKIPPED {test}: {reason}"));
+    let line = format!("SKIPPED {test}: {reason}");
+    if REPORTED.lock().unwrap().insert(line.clone()) {
+        say(&line);
+    }
 }
 
 /// Speaks to whoever runs the tests, also when the test passes and its output is kept back.

@@ -100,7 +100,7 @@ fn make_cluster_fails_beside_a_gateway_and_needs_no_admin_api() {
     let alone = Run::start(alone);
     eventually(PATIENCE, "the gateway", || alone.listening());
     let said = ends(1, script());
-    has(&said, &["no cluster: gate-1 has ended", "cannot listen on :9091"]);
+    has(&said, &["no cluster: gate-1 has ended", "cannot listen on 127.0.0.1:9091"]);
     assert!(!said.contains("http://"), "{said}");
     drop(alone);
 

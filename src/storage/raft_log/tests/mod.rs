@@ -544,7 +544,6 @@ fn yesterdays_log_beside_todays_mark_is_noticed() {
 
 #[test]
 #[ignore = "needs root"]
-#[expect(clippy::print_stderr, reason = "a test that cannot run here must say so")]
 fn a_full_disk_fails_writes_and_loses_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let mount = std::process::Command::new("mount")
@@ -552,8 +551,9 @@ fn a_full_disk_fails_writes_and_loses_nothing() {
         .arg(dir.path())
         .output();
     if !mount.is_ok_and(|output| output.status.success()) {
-        eprintln!("SKIPPED a_full_disk_fails_writes_and_loses_nothing: cannot mount a tmpfs");
-        return;
+        // The output of `eprintln!` is hidden when a test passes.
+        let line = b"SKIPPED a_full_disk_fails_writes_and_loses_nothing: cannot mount a tmpfs\n";
+        return std::io::Write::write_all(&mut std::io::stderr(), line).unwrap();
     }
     let result = std::panic::catch_unwind(|| fill_the_disk(dir.path()));
     let unmount = std::process::Command::new("umount").arg("-l").arg(dir.path()).status();
