@@ -553,7 +553,7 @@ fn a_full_disk_fails_writes_and_loses_nothing() {
     if !mount.is_ok_and(|output| output.status.success()) {
         // The output of `eprintln!` is hidden when a test passes.
         let line = b"SKIPPED a_full_disk_fails_writes_and_loses_nothing: cannot mount a tmpfs\n";
-        return std::io::Write::write_all(&mut std::io::stderr(), line).unwrap();
+        return io::Write::write_all(&mut io::stderr(), line).unwrap();
     }
     let result = std::panic::catch_unwind(|| fill_the_disk(dir.path()));
     let unmount = std::process::Command::new("umount").arg("-l").arg(dir.path()).status();
