@@ -42,7 +42,8 @@ async function eventually(check) {
 }
 
 // Below the ports of outgoing connections, one of which could else take it before the replica does.
-let port = 10_000 + Math.floor(Math.random() * 5000);
+// Above 10080, which browsers and `fetch` refuse to connect to.
+let port = 10_100 + Math.floor(Math.random() * 5000);
 const freeAddress = () =>
   eventually(async () => {
     const tried = port++;
