@@ -54,6 +54,13 @@ end_by() { # SIGNAL EXPECTED_STATUS N...
 }
 stop() { end_by TERM 0 "$@"; }
 crash() { end_by KILL 137 "$@"; }
+# Ends all replicas. A push is acknowledged by any quorum, so these disks first have to get the last one.
+lose_all_but() { # N...
+  local n
+  for n in "$@"; do shows "$n" "${acknowledged[-1]}"; done
+  stop "$@"
+  crash "${!PID[@]}"
+}
 
 has_exited() { ! kill -0 "${PID[$1]}" 2> /dev/null; }
 all_running() { # every replica that was started and not stopped
@@ -96,6 +103,11 @@ until_seeing_stranger() { # N...: in its metric and in its log
     eventually "gate-$n to report a foreign replica" sees_stranger "$n"
     eventually "gate-$n to log a foreign replica" grep -q 'belongs to another cluster' "$D/$n.log"
   done
+}
+has_member_at() { grep -q "\"$(peer "$2")\"" <<< "$(curl -fsS -m 12 "$(url "$1")/api/v1/cluster")"; } # N PEER
+until_moved() { # N PEER...: its membership has these addresses
+  local at n=$1; shift
+  for at in "$@"; do eventually "gate-$n to have a member at $(peer "$at")" has_member_at "$n" "$at"; done
 }
 until_refused() { # N: the replica refuses to start
   local status=0
