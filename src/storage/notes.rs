@@ -324,6 +324,20 @@ mod tests {
         assert_eq!(fenced.fence.unwrap().kind, FenceKind::Replaced);
     }
 
+    #[test]
+    fn every_fence_outlasts_a_rollback() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("NOTES");
+        for kind in [FenceKind::Replaced, FenceKind::Yielded, FenceKind::Duplicate] {
+            let fence = Some(Fence { kind, by: Party::default() });
+            write(&path, &identity(), &Notes { fence, ..Notes::default() }).unwrap();
+            let content = fs::read(&path).unwrap();
+            // As f562ca8 reads it: the magic, the identity, two numbers, and two texts.
+            let mut fields = Fields(&content[8 + 16 + 3 * 8..]);
+            assert_eq!([text(&mut fields).unwrap(), text(&mut fields).unwrap()], ["", FENCED]);
+        }
+    }
+
     /// A later version adds fields at the end.
     #[test]
     fn fields_of_a_newer_version_are_skipped() {

@@ -135,6 +135,20 @@ async fn who_is_taken_in_by_an_operator_has_a_place() {
     until_wanted(&cluster, THREE, 5).await;
 }
 
+/// The address of a fenced replica may lead to another one by the time the call arrives.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unfence_for_another_node_is_rejected() {
+    let cluster = Cluster::of(THREE, 20_000).await;
+    let service = Service::new(cluster.replica("a").clone());
+    let unfence = |name| {
+        let change = Some(Change::Unfence(cluster.replica(name).state().identity.node));
+        let request = v1::ChangeMembersRequest { change, ..Default::default() };
+        service.change_members(Route::default(), request)
+    };
+    assert_eq!(unfence("a").await.unwrap().refused, "this replica is not fenced");
+    assert!(unfence("b").await.unwrap_err().to_string().contains("another replica, a, is there"));
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn who_is_promoted_by_an_operator_votes_at_once() {
     let mut cluster = Cluster::of(THREE, 20_000).await;
