@@ -75,6 +75,8 @@ stories! {
     gateways_that_ran_alone_become_one_cluster: "alone-then-together",
     a_clone_at_an_old_address_is_a_stranger: "clone-at-old-address",
     a_copy_of_a_disk_waits_beside_the_original: "clone-beside-leader",
+    a_clone_that_started_unseen_does_not_stop_its_source: "clone-starts-unseen",
+    a_clone_yields_until_it_has_served: "clone-yields-until-served",
     two_copies_of_one_disk_do_not_both_serve: "copy-of-the-only-voter",
     set_aside_data_is_bounded: "disk-fails-again",
     an_empty_disk_does_not_join_a_stranger: "empty-disk-meets-stranger",

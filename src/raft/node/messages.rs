@@ -48,7 +48,7 @@ impl NodeState {
                 )
             }
             Reason::ServedCopy(by) => format!(
-                "{} runs a restored copy of this cluster, has accepted pushes, and lists this replica. \
+                "{} runs a copy of this cluster, has accepted pushes, and lists this replica. \
                  To continue with that copy, {}; to continue with this cluster, stop the copy or run \
                  {UNFENCE}",
                 at(by),
@@ -195,7 +195,7 @@ fn mismatched(party: &Party, mismatch: Mismatch) -> String {
     let detail = match mismatch {
         Mismatch::Label => format!("it has the --cluster.label {:?}", party.label),
         Mismatch::ClusterId => format!("id {:032x}", u128::from_be_bytes(party.cluster)),
-        Mismatch::History => "a clone of this one, or its source".to_owned(),
+        Mismatch::Cloned => "a clone of this one, or its source".to_owned(),
     };
     format!("{} belongs to another cluster ({detail})", at(party))
 }

@@ -31,8 +31,8 @@ pub(in crate::raft) enum Mismatch {
     /// Both have a label, and the labels differ.
     Label,
     ClusterId,
-    /// It has the same cluster id, but is in a clone that has diverged.
-    History,
+    /// It has the same cluster id, but one of the two clusters is a clone of the other.
+    Cloned,
 }
 
 /// A replica as its peers see it.
@@ -161,9 +161,35 @@ impl PeerInfo {
             Some(Mismatch::ClusterId)
         } else {
             // A diverged log at the members' own addresses is that of an old disk, which the rules repair.
-            let is_clone = self.history.diverges_from(&me.history) && self.has_other_addresses(me);
-            is_clone.then_some(Mismatch::History)
+            let has_diverged =
+                self.history.diverges_from(&me.history) && self.has_other_addresses(me);
+            // A replica that has moved may be an old copy of a member's disk, unless the logs conflict.
+            let has_left = |clone: &PeerInfo, source: &PeerInfo| {
+                clone.moved_from(source).is_some() && (!source.has_moved() || self.contradicts)
+            };
+            (has_diverged || has_left(self, me) || has_left(me, self)).then_some(Mismatch::Cloned)
         }
+    }
+
+    /// The log index at which this replica's cluster began to move away from `source`, if it now has other
+    /// addresses for most voters and for `source` itself. Only a copy of its disk can have announced that.
+    pub(in crate::raft) fn moved_from(&self, source: &PeerInfo) -> Option<u64> {
+        let voters: Vec<u64> = source.membership.voter_ids().collect();
+        let moved = voters.iter().filter(|id| self.address_of(**id) != source.address_of(**id));
+        let is_replaced =
+            self.address_of(source.node).is_some_and(|at| at != source.member.address);
+        self.history
+            .continues(&source.history)
+            .filter(|_| moved.count() * 2 > voters.len() && is_replaced)
+    }
+
+    /// Whether it advertises another address than its log has for it.
+    fn has_moved(&self) -> bool {
+        self.address_of(self.node) != Some(&self.member.address)
+    }
+
+    fn address_of(&self, node: u64) -> Option<&str> {
+        self.membership.get_node(&node).map(|member| member.address.as_str())
     }
 
     /// Whether the two have different addresses for some node.

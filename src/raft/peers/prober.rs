@@ -61,6 +61,8 @@ pub(in crate::raft) struct Prober {
     join: Vec<String>,
     /// Where other members have the members: a copy of a disk may have announced another address.
     hearsay: BTreeSet<String>,
+    /// The processes that answered the last probe.
+    answered: Vec<u64>,
     resolved: Vec<Target>,
     /// A slow DNS server must not delay the probes of members.
     resolving: Option<AbortOnDropHandle<Vec<Target>>>,
@@ -72,8 +74,8 @@ impl Prober {
         table: Arc<PeerTable>,
         join: Vec<String>,
     ) -> Prober {
-        let (hearsay, resolved) = (BTreeSet::new(), Vec::new());
-        Prober { transport, table, join, hearsay, resolved, resolving: None }
+        let (hearsay, answered, resolved) = (BTreeSet::new(), Vec::new(), Vec::new());
+        Prober { transport, table, join, hearsay, answered, resolved, resolving: None }
     }
 
     /// Remembers where the replicas of a cluster are, and where they have its members.
@@ -101,12 +103,15 @@ impl Prober {
             applied_index,
             digest,
             sender: Some(probe.sender.clone()),
+            answered: self.answered.clone(),
         };
         let asked = Instant::now();
         let (members, others) =
             join(self.ask_members(&probe, &request), self.ask_others(&probe, &request)).await;
         let mut round = Round { is_full: probe.is_full, ..Round::new(probe.me, asked) };
-        self.sort(members.into_iter().chain(others).collect(), &mut round);
+        let heard: Vec<Heard> = members.into_iter().chain(others).collect();
+        self.answered = responses(&heard).map(|peer| peer.process).collect();
+        self.sort(heard, &mut round);
         self.table.complete(&mut round);
         round
     }
@@ -204,14 +209,20 @@ impl Prober {
 
     /// Sorts what was heard into usable peers and silent addresses.
     fn sort(&self, mut heard: Vec<Heard>, round: &mut Round) {
+        let source = live_member(&heard, &round.me).cloned();
         let mut peers = Vec::new();
         for Heard { address, is_listed, result, .. } in &mut heard {
             let Ok(peer) = result else { continue };
             peer.contact = if *is_listed { Contact::Listed } else { Contact::Answered };
             peer.reached_at.clone_from(address);
             self.table.record_peer(peer.clone());
-            match peer.mismatch(&round.me) {
-                Some(mismatch @ (Mismatch::Label | Mismatch::History)) => {
+            let by_source = || source.as_ref().and_then(|source| peer.mismatch(source));
+            match peer
+                .mismatch(&round.me)
+                .or_else(|| by_source().filter(|it| *it == Mismatch::Cloned))
+            {
+                Some(mismatch @ (Mismatch::Label | Mismatch::Cloned)) => {
+                    round.clones.extend((mismatch == Mismatch::Cloned).then(|| peer.clone()));
                     *result = Err(Cause::Foreign(peer.party(), mismatch));
                 }
                 Some(Mismatch::ClusterId) | None => peers.push(peer.clone()),
@@ -260,6 +271,18 @@ async fn ask_member(
         v1::IdentifyResponse { agrees, ..response }
     });
     (found.get().cloned(), response)
+}
+
+fn responses(heard: &[Heard]) -> impl Iterator<Item = &PeerInfo> {
+    heard.iter().filter_map(|heard| heard.result.as_ref().ok())
+}
+
+/// A peer that has a leader and this replica's membership. A clone of its cluster is a clone of this
+/// replica's, too, although a replica that has moved cannot always tell that from its own log.
+fn live_member<'a>(heard: &'a [Heard], me: &PeerInfo) -> Option<&'a PeerInfo> {
+    responses(heard).find(|peer| {
+        peer.is_led() && peer.membership == me.membership && peer.mismatch(me).is_none()
+    })
 }
 
 fn addresses_in(membership: &Membership) -> impl Iterator<Item = String> {

@@ -40,10 +40,12 @@ pub(in crate::raft) struct Round {
     pub(in crate::raft) asked: Instant,
     /// Whether logs were compared.
     pub(in crate::raft) is_full: bool,
-    /// By node id. Replicas with another label, and diverged clones, are not among them.
+    /// By node id. Replicas with another label, and those in `clones`, are not among them.
     pub(in crate::raft) peers: BTreeMap<u64, PeerInfo>,
     /// Other processes with this replica's node id, which run on copies of its disk.
     pub(in crate::raft) duplicates: Vec<PeerInfo>,
+    /// The replicas of a clone of this replica's cluster, or of the source that it was cloned from.
+    pub(in crate::raft) clones: Vec<PeerInfo>,
     pub(in crate::raft) silent: Vec<Silent>,
     /// A cluster that has called this replica by its node id, and so counts it as a member.
     pub(in crate::raft) invited_to: Option<[u8; 16]>,
@@ -59,6 +61,7 @@ impl Round {
             is_full: true,
             peers: BTreeMap::new(),
             duplicates: Vec::new(),
+            clones: Vec::new(),
             silent: Vec::new(),
             invited_to: None,
             has_anonymous_caller: false,

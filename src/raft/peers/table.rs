@@ -14,7 +14,7 @@ use crate::raft::transport::Route;
 use crate::storage::{NO_CLUSTER, Party};
 
 use super::health::MemberHealth;
-use super::info::{Contact, Mismatch, PeerInfo};
+use super::info::{Contact, Mismatch, PeerInfo, sample_from_pb};
 use super::round::Round;
 
 /// Processes that are remembered; the one that was heard longest ago is forgotten first.
@@ -98,9 +98,17 @@ impl PeerTable {
             }
             return;
         };
-        let info = PeerInfo::from_pb(sender, &self.lock().local);
+        let entries = self.lock();
+        // While this process is paused, the kernel queues calls, and what they say may no longer hold.
+        // Raft therefore deals only with a caller that has had a response from this process.
+        if entries.local.incarnation > 0 && !request.answered.contains(&entries.local.process) {
+            return;
+        }
+        let info = PeerInfo::from_pb(sender, &entries.local);
+        drop(entries);
         if let Ok(info) = info {
-            self.record_peer(info);
+            let committed = sample_from_pb(request.committed.as_ref(), request.committed_crc);
+            self.record_peer(PeerInfo { committed, ..info });
         }
     }
 
@@ -116,17 +124,22 @@ impl PeerTable {
     pub(super) fn complete(&self, round: &mut Round) {
         let mut entries = self.lock();
         for Process { info, heard, mismatch } in entries.processes.values() {
-            let is_usable = matches!(mismatch, None | Some(Mismatch::ClusterId));
-            if is_usable && info.contact == Contact::Called && heard.elapsed() < CALL_WAIT {
-                let quorum_age = info.quorum_age + heard.elapsed();
-                round.add(PeerInfo { quorum_age, ..info.clone() });
+            if info.contact != Contact::Called || heard.elapsed() >= CALL_WAIT {
+                continue;
+            }
+            let caller = PeerInfo { quorum_age: info.quorum_age + heard.elapsed(), ..info.clone() };
+            match mismatch {
+                None | Some(Mismatch::ClusterId) => round.add(caller),
+                Some(Mismatch::Cloned) => round.clones.push(caller),
+                Some(Mismatch::Label) => {}
             }
         }
         let invitation = entries.invitation.filter(|(node, _)| *node == round.me.node);
         round.invited_to = invitation.map(|(_, cluster)| cluster);
         round.has_anonymous_caller =
             entries.anonymous_call.is_some_and(|at| at.elapsed() < CALL_WAIT);
-        entries.listed = round.listed().map(|peer| peer.process).collect();
+        let clones = round.clones.iter().filter(|peer| peer.contact == Contact::Listed);
+        entries.listed = round.listed().chain(clones).map(|peer| peer.process).collect();
         entries.empty = round.listed().filter(|p| !p.initialized).map(|peer| peer.node).collect();
     }
 
@@ -136,7 +149,7 @@ impl PeerTable {
         (entries.listed.clone(), entries.empty.clone())
     }
 
-    /// Whether a caller has identified itself, and has neither another label nor a diverged history.
+    /// Whether a caller has identified itself, and has neither another label nor a cloned cluster.
     /// Tools and older versions have no process id, and are checked by their cluster id alone.
     pub(in crate::raft) fn admits(&self, process: u64) -> bool {
         let entries = self.lock();

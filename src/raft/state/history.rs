@@ -48,6 +48,14 @@ impl History {
         self.0.last().map(|span| span.first)
     }
 
+    /// The index at which this log replaced the newest membership of `other`, if it did.
+    pub(in crate::raft) fn continues(&self, other: &History) -> Option<u64> {
+        let newest = other.0.last()?;
+        let mut pairs = self.0.iter().zip(self.0.iter().skip(1));
+        let shared = pairs.find(|(it, _)| (it.first, it.hash) == (newest.first, newest.hash));
+        shared.map(|(_, next)| next.first)
+    }
+
     /// Whether the two cannot belong to one log. A history that only lags behind does not diverge.
     pub(in crate::raft) fn diverges_from(&self, other: &History) -> bool {
         let conflict = |a: &MembershipSpan, b: &MembershipSpan| {
@@ -127,6 +135,16 @@ mod tests {
             assert_eq!(clone.diverges_from(&other), diverges, "{other:?}");
             assert_eq!(other.diverges_from(&clone), diverges, "{other:?}");
         }
+    }
+
+    #[test]
+    fn a_log_continues_another_only_from_that_ones_newest_membership() {
+        let clone = log(&[(0, 11, "a"), (12, 89, "b"), (90, 100, "a")]);
+        assert_eq!(clone.continues(&log(&[(0, 10, "a")])), Some(12));
+        assert_eq!(clone.continues(&log(&[(0, 500, "a")])), Some(12));
+        assert_eq!(clone.continues(&log(&[(0, 11, "a"), (12, 12, "c")])), None);
+        assert_eq!(clone.continues(&clone), None);
+        assert_eq!(clone.continues(&History::default()), None);
     }
 
     #[test]

@@ -26,7 +26,7 @@ pub(super) fn replaced(input: &Input<'_>) -> Option<Action> {
 
 /// While their own cluster is down, old members do not start beside a served copy that lists them.
 pub(super) fn served_copy(input: &Input<'_>) -> Option<Action> {
-    if input.is_running() || input.round.of_cluster(input.me.cluster).any(PeerInfo::is_led) {
+    if !input.starts_without_leader() {
         return None;
     }
     let mut copies = descendants(input).filter(|peer| !peer.lineage.unserved && !peer.is_fenced);

@@ -1,8 +1,8 @@
-//! Two processes on copies of one disk would be one voter with two votes.
+//! Copies of a disk, and of all disks. Two processes on copies of one disk would be one voter with two votes.
 
 use crate::raft::node::reason::Reason;
-use crate::raft::node::state::Watchdog;
-use crate::raft::peers::info::{Contact, PeerInfo};
+use crate::raft::peers::info::PeerInfo;
+use crate::raft::timings::CALL_WAIT;
 use crate::storage::FenceKind;
 
 use super::clusters::{store_fence, stored_fence};
@@ -18,17 +18,51 @@ pub(super) fn duplicate(input: &Input<'_>) -> Option<Action> {
             |other: &PeerInfo| other.is_running() || other.last_index >= known && !other.is_fenced;
         let mut others = input.round.duplicates.iter();
         let other = others.find(|other| can_run(other) && has_precedence(other, input.me))?;
-        let is_call = other.contact == Contact::Called;
-        Some(if let Some(before) = input.state.watchdog().filter(|it| !it.is_suspect && is_call) {
-            // A call may have been queued since before the caller's log diverged.
-            Action::Continue(Watchdog { is_suspect: true, ..before.clone() })
-        } else if other.is_running() && input.state.has_moved() {
-            let label = other.label.clone().max(input.me.label.clone());
-            store_fence(FenceKind::Duplicate, &PeerInfo { label, ..other.clone() })
+        Some(if other.is_running() && input.state.has_moved() {
+            fence_as_clone(input, other)
         } else {
             Action::Fence(Reason::Duplicate(other.party()))
         })
     })
+}
+
+/// A clone of a cluster that has started out of its source's sight is a copy: it yields until it has served,
+/// and from then on the members of the source that it lists do not start beside it.
+pub(super) fn cloned_cluster(input: &Input<'_>) -> Option<Action> {
+    let me = input.me;
+    let others = || input.round.clones.iter().filter(|peer| !peer.is_fenced);
+    if input.is_overridden(me.cluster) {
+        return None;
+    }
+    if let Some(source) = others().find(|peer| peer.is_led() && is_unserved_clone(me, peer)) {
+        // A push may still arrive. The decision is made again once Raft has stopped.
+        let is_sure = !input.is_running() && input.is_live(source);
+        let wait = Action::Wait(Reason::Contender(source.party()));
+        return Some(if is_sure { fence_as_clone(input, source) } else { wait });
+    }
+    if !input.starts_without_leader() {
+        return None;
+    }
+    let served = || others().filter(|it| it.moved_from(me).is_some() && !is_unserved_clone(it, me));
+    if let Some(clone) = served().find(|clone| clone.lists_me) {
+        return Some(Action::Fence(Reason::ServedCopy(clone.party())));
+    }
+    let undecided = served().next().filter(|_| input.elapsed() < CALL_WAIT)?;
+    Some(Action::Wait(Reason::Undecided(undecided.party())))
+}
+
+/// Whether `clone` has moved away from `source`, and is known to hold no change that `source` lacks.
+fn is_unserved_clone(clone: &PeerInfo, source: &PeerInfo) -> bool {
+    let newest_change = clone.committed.map(|sample| sample.id.index);
+    let is_shared = |(change, moved)| change < moved && change <= source.last_index;
+    newest_change.zip(clone.moved_from(source)).is_some_and(is_shared)
+        && !(clone.contradicts || source.contradicts)
+}
+
+/// The fence has the label that the two share, so that another one lifts it.
+fn fence_as_clone(input: &Input<'_>, source: &PeerInfo) -> Action {
+    let label = source.label.clone().max(input.me.label.clone());
+    store_fence(FenceKind::Duplicate, &PeerInfo { label, ..source.clone() })
 }
 
 /// A running process beats a starting one; otherwise the one that peers follow, or that has more.
@@ -36,15 +70,7 @@ fn has_precedence(other: &PeerInfo, me: &PeerInfo) -> bool {
     match (other.is_running(), me.is_running()) {
         // The oldest version cannot yield.
         (true, true) if other.process == 0 => true,
-        // The log of an only voter that has committed a new address contains the other one.
-        (true, true) => match other.history.newest().zip(me.history.newest()) {
-            Some((theirs, mine))
-                if theirs != mine && other.is_only_voter() && me.is_only_voter() =>
-            {
-                theirs > mine
-            }
-            _ => other.incarnation > me.incarnation,
-        },
+        (true, true) => other.incarnation > me.incarnation,
         (false, false) => {
             let has = |peer: &PeerInfo| (peer.last_incarnation, peer.last_index, peer.process);
             has(other) > has(me)

@@ -2,7 +2,7 @@
 //! out.
 //!
 //! The first rule that applies wins. ARCHITECTURE.md has the same list, under "Start-up and fencing".
-//! Replicas with another label, and diverged clones, never get here: the prober leaves them out.
+//! Replicas with another label never get here, and only `cloned_cluster` sees those of a clone.
 
 mod bootstrap;
 mod clusters;
@@ -60,9 +60,10 @@ struct Input<'a> {
 type Rule = fn(&Input<'_>) -> Option<Action>;
 
 /// For a disk with a cluster, whether Raft runs on it or not.
-const MEMBER_RULES: [Rule; 7] = [
+const MEMBER_RULES: [Rule; 8] = [
     clusters::replaced,
     duplicates::duplicate,
+    duplicates::cloned_cluster,
     clusters::served_copy,
     recently_fenced,
     clusters::yielded,
@@ -106,6 +107,11 @@ impl Input<'_> {
 
     fn is_running(&self) -> bool {
         self.state.watchdog().is_some()
+    }
+
+    /// Whether Raft does not run here, and no other member reports a leader.
+    fn starts_without_leader(&self) -> bool {
+        !self.is_running() && !self.round.of_cluster(self.me.cluster).any(PeerInfo::is_led)
     }
 
     /// Whether an operator has lifted the fence of this cluster.

@@ -1,5 +1,6 @@
 //! The rules on modelled replicas: real states and descriptions, without disks, Raft or a network.
 
+mod clones;
 mod disks;
 mod strangers;
 mod worlds;
@@ -12,7 +13,7 @@ use tokio::time::Instant;
 
 use super::{Action, decide};
 use crate::raft::node::state::{ClusterOptions, Disk, NodeState, Phase, Watchdog};
-use crate::raft::peers::info::{Contact, PeerInfo};
+use crate::raft::peers::info::{Contact, Mismatch, PeerInfo};
 use crate::raft::peers::round::{Cause, Round, Silent};
 use crate::raft::peers::table::PeerTable;
 use crate::raft::recovery::standing::Standing;
@@ -130,7 +131,12 @@ fn silent(node: u64) -> Silent {
 /// The action after `elapsed`, when these peers answer and these nodes' addresses are silent.
 fn action(state: &NodeState, peers: &[PeerInfo], absent: &[u64], elapsed: Duration) -> Action {
     let mut round = Round::new(info(state), state.since + elapsed);
-    peers.iter().cloned().for_each(|peer| round.add(peer));
+    for peer in peers.iter().cloned() {
+        match peer.mismatch(&round.me) {
+            Some(Mismatch::Cloned) => round.clones.push(peer),
+            _ => round.add(peer),
+        }
+    }
     round.silent = absent.iter().copied().map(silent).collect();
     if state.watchdog().is_some() {
         return decide(&NodeState { disk: Disk::InUse, ..state.clone() }, &round);

@@ -27,7 +27,8 @@ use crate::storage::testing::copy_dir;
 const SEEDS: u64 = 24;
 /// How long a cluster with a quorum may take to serve: longer than every wait for a silent peer.
 const SERVING: Duration = Duration::from_secs(30);
-/// Pushes that each cluster acknowledges before an address moves.
+/// Pushes that the source of an unlabelled clone acknowledges before one of its own replicas moves. Without
+/// any, a replica that has moved is indistinguishable from an old copy of one of the clone's disks.
 const PUSHES_AT_FIRST: usize = 5;
 const NAMES: [&str; NODES] = ["x", "y", "z"];
 
@@ -83,6 +84,23 @@ impl Side {
         })
     }
 
+    /// Whether all replicas have applied all entries, and are members at their addresses.
+    fn is_level(&self) -> bool {
+        let applied = |at| {
+            let (replica, _) = self.world.replica(at)?;
+            let metrics = replica.running().ok()?.metrics();
+            let members = metrics.membership_config.membership().nodes();
+            let addresses = self.addresses();
+            let is_known = members.into_iter().all(|(_, it)| addresses.contains(&it.address));
+            metrics
+                .last_applied
+                .map(|id| id.index)
+                .filter(|at| is_known && Some(*at) == metrics.last_log_index)
+        };
+        let first = applied(self.replicas.start);
+        first.is_some() && self.replicas.clone().all(|at| applied(at) == first)
+    }
+
     async fn push(&self, at: usize) -> bool {
         let Some((replica, life)) = self.world.replica(at) else { return false };
         let number = self.world.next();
@@ -118,7 +136,7 @@ impl Side {
         let waits_for_copy = |at: &usize| {
             let said = world.replica(*at).and_then(|(replica, _)| replica.status().waits_for);
             let (listers, nodes) = (other.running(), world.nodes());
-            said.is_some_and(|said| said.contains("runs a restored copy"))
+            said.is_some_and(|said| said.contains("runs a copy of this"))
                 && listers.iter().any(|copy| nodes[*copy].join.contains(&nodes[*at].address))
         };
         while running.len() * 2 > self.replicas.len() && !world.is_broken() {
@@ -194,14 +212,41 @@ impl Neighbours {
                 (0..NODES).filter(|_| has_labels).for_each(|at| world.start(at));
             }
         }
-        second.replicas.clone().for_each(|at| world.start(at));
-        until(world, SERVING, "to start the second cluster", || second.is_ready()).await;
-        self.restart_all().await;
-        // Unlabelled clones can be told apart once each has committed a few entries of its own.
-        for side in [first, second].repeat(PUSHES_AT_FIRST) {
-            side.check(second).await;
+        let is_unseen_clone = origin == Origin::Cloned && !has_labels;
+        if is_unseen_clone && world.random.permille(500) {
+            self.start_source_beside_clone().await;
+        } else {
+            second.replicas.clone().for_each(|at| world.start(at));
+            until(world, SERVING, "to start the second cluster", || second.is_ready()).await;
         }
-        sleep(Duration::from_secs(1)).await;
+        self.restart_all().await;
+        for _ in 0..if is_unseen_clone { PUSHES_AT_FIRST } else { 1 } {
+            first.check(second).await;
+            second.check(first).await;
+        }
+        until(world, SERVING, "to apply the first pushes", || first.is_level()).await;
+    }
+
+    /// The clone starts with a replica at an address of its source, which has committed nothing since the copy.
+    async fn start_source_beside_clone(&self) {
+        let (world, [source, clone]) = (&self.world, &self.sides);
+        let (at, displaced) = (clone.any(), source.any());
+        let own = std::mem::replace(&mut world.nodes()[at].address, address(displaced));
+        tell(format!("replica {at} starts at the address of replica {displaced}"));
+        for at in clone.replicas.clone() {
+            let join = clone.addresses();
+            world.nodes()[at].join = join;
+            world.start(at);
+        }
+        until(world, SERVING, "to start the clone", || clone.is_ready() && clone.is_level()).await;
+        clone.check(source).await;
+        source.replicas.clone().filter(|at| *at != displaced).for_each(|at| world.start(at));
+        for _ in 0..PUSHES_AT_FIRST {
+            source.check(clone).await;
+            clone.check(source).await;
+        }
+        world.end_process(at, Cut::Killed);
+        world.nodes()[at].address = own;
     }
 
     /// Starts a replica. It keeps its stale list of peers, unless it moves.
