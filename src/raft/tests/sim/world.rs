@@ -378,7 +378,7 @@ impl World {
         let mut nodes = self.nodes();
         let node = &mut nodes[index];
         tell(format!("{} gets a new disk", node.name));
-        node.disk = self.inner.base.path().join(format!("{}-{}-new", node.name, node.lives));
+        node.disk = self.inner.base.path().join(format!("{index}-{}-new", node.lives));
         node.spoiled = true;
         node.known_as = None;
     }
