@@ -75,8 +75,8 @@ impl Replica {
     /// Stores that the cluster has served, before a client's change is proposed: from then on it does not
     /// yield. If that fails, the next change tries again.
     pub(super) fn mark_served(&self) {
-        if self.state().notes.lineage.unserved
-            && let Err(err) = self.change_notes(|notes| notes.lineage.unserved = false)
+        if self.state().notes.unserved_after().is_some()
+            && let Err(err) = self.change_notes(Notes::mark_served)
         {
             tracing::warn!(err = %err, "cannot store that this cluster has served");
         }
@@ -110,7 +110,9 @@ impl NodeState {
         };
         match reason {
             Reason::Stored(fence) => Some(fence.by.cluster),
-            Reason::ServedCopy(by) | Reason::Contender(by) => Some(by.cluster),
+            Reason::ServedCopy(by) | Reason::ServedClone(by) | Reason::Contender(by) => {
+                Some(by.cluster)
+            }
             _ => None,
         }
     }

@@ -87,7 +87,7 @@ impl Service {
         asked: &v1::IdentifyRequest,
     ) -> v1::IdentifyResponse {
         let (mut about, table) = (self.replica.describe(), self.replica.peer_table());
-        table.record_call(route, asked);
+        table.record_call(route, asked, &about);
         // An empty replica of an older version joins only under its own label, as in a rollback.
         if asked.sender.is_none() && table.is_unlabelled(route.from) {
             about.label.clear();

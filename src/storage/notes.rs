@@ -117,6 +117,21 @@ pub(crate) struct Notes {
     pub(crate) join_hash: u64,
     /// The last committed memberships, the oldest first.
     pub(crate) memberships: Vec<MembershipSpan>,
+    /// Hashes of the last addresses that this disk has moved to, the newest first.
+    pub(crate) moves: Vec<u64>,
+    /// The last index of the log when this disk moved, if no client has changed its cluster since.
+    pub(crate) unserved_since: Option<u64>,
+}
+
+impl Notes {
+    /// The log index after which no client has changed the cluster, if that is being tracked.
+    pub(crate) fn unserved_after(&self) -> Option<u64> {
+        if self.lineage.unserved { Some(0) } else { self.unserved_since }
+    }
+
+    pub(crate) fn mark_served(&mut self) {
+        (self.lineage.unserved, self.unserved_since) = (false, None);
+    }
 }
 
 /// Reads the notes of this replica; of another one they say nothing.
@@ -165,6 +180,8 @@ fn with_fencing(mut notes: Notes, fields: &mut Fields<'_>) -> Option<Notes> {
     notes.memberships = list(fields, |fields| {
         Some(MembershipSpan { first: fields.u64()?, last: fields.u64()?, hash: fields.u64()? })
     })?;
+    notes.moves = list(fields, Fields::u64)?;
+    notes.unserved_since = Some(fields.u64()?).filter(|index| *index != u64::MAX);
     Some(notes)
 }
 
@@ -217,6 +234,8 @@ pub(super) fn write(path: &Path, of: &Identity, notes: &Notes) -> Result<(), Err
     put_list(&mut out, &notes.memberships, |span| {
         [span.first, span.last, span.hash].map(u64::to_le_bytes).concat()
     });
+    put_list(&mut out, &notes.moves, |hash| hash.to_le_bytes().to_vec());
+    out.extend_from_slice(&notes.unserved_since.unwrap_or(u64::MAX).to_le_bytes());
     codec::seal(&mut out);
     fsutil::replace_file(path, &out)
         .map_err(|err| Error::io(Subject::Notes, Verb::Write, path, &err))
@@ -262,6 +281,8 @@ mod tests {
             upgraded: Some(Upgraded { format: 4, at_nanos: 1 << 60, term: 7 }),
             join_hash: 99,
             memberships: vec![MembershipSpan { first: 3, last: 40, hash: 17 }],
+            moves: vec![5, 6],
+            unserved_since: Some(41),
         }
     }
 

@@ -43,6 +43,8 @@ impl NodeState {
             adopted: has_cluster,
             claim: Some(lineage_to_pb(&self.lineage())),
             history: self.history().to_pb(),
+            moves: self.notes.moves.clone(),
+            unserved_since: self.unserved_since(),
             loading: self.phase == Phase::Loading,
             provisional: standing.is_some_and(|it| self.is_provisional(&it.membership)),
             incarnation: self.incarnation(),

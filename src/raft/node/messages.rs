@@ -48,9 +48,16 @@ impl NodeState {
                 )
             }
             Reason::ServedCopy(by) => format!(
-                "{} runs a copy of this cluster, has accepted pushes, and lists this replica. \
+                "{} runs a restored copy of this cluster, has accepted pushes, and lists this replica. \
                  To continue with that copy, {}; to continue with this cluster, stop the copy or run \
                  {UNFENCE}",
+                at(by),
+                self.hand_over()
+            ),
+            Reason::ServedClone(by) => format!(
+                "{} has accepted pushes and lists this replica: this cluster has moved there, or was \
+                 cloned. To join it, {}; only if this disk belongs to a cluster that must continue \
+                 separately, correct that list or run {UNFENCE}",
                 at(by),
                 self.hand_over()
             ),

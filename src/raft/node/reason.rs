@@ -15,6 +15,8 @@ pub(in crate::raft) enum Reason {
     Superseded(String),
     /// A copy of this cluster has served, and lists this replica.
     ServedCopy(Party),
+    /// The same for a cluster that has moved to other addresses, or was cloned there.
+    ServedClone(Party),
     /// Another cluster takes precedence if it elects a leader.
     Contender(Party),
     /// A replica of another cluster has not probed this one yet.

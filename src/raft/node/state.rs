@@ -11,6 +11,9 @@ use crate::storage::{Identity, Known, Lineage, Notes};
 
 use super::reason::{Problem, Reason};
 
+/// Changes of address that a replica remembers.
+const MOVES_MAX: usize = 16;
+
 /// The `--cluster.*` flags.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ClusterOptions {
@@ -128,6 +131,19 @@ impl NodeState {
     pub(in crate::raft) fn has_moved(&self) -> bool {
         let known = self.standing().and_then(|it| it.membership.get_node(&self.identity.node));
         known.is_some_and(|known| known.address != self.options.address)
+    }
+
+    /// The stored moves, and this one if it has moved.
+    pub(in crate::raft) fn moves(&self) -> Vec<u64> {
+        let here = self.has_moved().then(|| stable_hash([&self.options.address]));
+        let before = self.notes.moves.iter().copied().filter(|hash| Some(*hash) != here);
+        here.into_iter().chain(before).take(MOVES_MAX).collect()
+    }
+
+    /// The last index of the log when it moved, now or earlier, if no client has changed its cluster since.
+    pub(in crate::raft) fn unserved_since(&self) -> Option<u64> {
+        let moving = self.standing().filter(|_| self.has_moved());
+        self.notes.unserved_since.or_else(|| moving.map(|standing| standing.last_index))
     }
 
     /// Whether it starts as the only voter, with another `--cluster.join` than the last time.

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use crate::pb::v1;
 use crate::raft::log::sample::Sample;
-use crate::raft::state::history::History;
+use crate::raft::state::history::{History, stable_hash};
 use crate::raft::timings::LEADER_WITHIN;
 use crate::raft::transport::CallError;
 use crate::raft::types::{Member, Membership, convert};
@@ -53,6 +53,10 @@ pub(in crate::raft) struct PeerInfo {
     pub(in crate::raft) cluster: [u8; 16],
     pub(in crate::raft) lineage: Lineage,
     pub(in crate::raft) history: History,
+    /// Hashes of the last addresses that its disk has moved to. Its own log may lack such a move.
+    pub(in crate::raft) moves: Vec<u64>,
+    /// The last index of its log when it moved, if no client has changed its cluster since.
+    pub(in crate::raft) unserved_since: Option<u64>,
     /// Empty if it has none.
     pub(in crate::raft) membership: Membership,
     /// Whether it holds a part of its cluster's log.
@@ -127,6 +131,8 @@ impl PeerInfo {
             expect: pb.bootstrap_expect as usize,
             cluster,
             history: History::from_pb(&pb.history),
+            moves: pb.moves.clone(),
+            unserved_since: pb.unserved_since,
             membership,
             initialized: pb.initialized,
             adopted: pb.adopted,
@@ -172,12 +178,13 @@ impl PeerInfo {
     }
 
     /// The log index at which this replica's cluster began to move away from `source`, if it now has other
-    /// addresses for most voters and for `source` itself. Only a copy of its disk can have announced that.
+    /// addresses for most voters, and one for `source` that only a copy of that disk can have announced.
     pub(in crate::raft) fn moved_from(&self, source: &PeerInfo) -> Option<u64> {
         let voters: Vec<u64> = source.membership.voter_ids().collect();
         let moved = voters.iter().filter(|id| self.address_of(**id) != source.address_of(**id));
-        let is_replaced =
-            self.address_of(source.node).is_some_and(|at| at != source.member.address);
+        let is_replaced = self.address_of(source.node).is_some_and(|at| {
+            at != source.member.address && !source.moves.contains(&stable_hash([at]))
+        });
         self.history
             .continues(&source.history)
             .filter(|_| moved.count() * 2 > voters.len() && is_replaced)

@@ -14,7 +14,7 @@ use crate::raft::transport::Route;
 use crate::storage::{NO_CLUSTER, Party};
 
 use super::health::MemberHealth;
-use super::info::{Contact, Mismatch, PeerInfo, sample_from_pb};
+use super::info::{Contact, Mismatch, PeerInfo};
 use super::round::Round;
 
 /// Processes that are remembered; the one that was heard longest ago is forgotten first.
@@ -30,7 +30,7 @@ struct Process {
 
 #[derive(Default)]
 pub(super) struct Entries {
-    /// This replica, as of its last probe.
+    /// This replica, as of the last probe that it sent or answered.
     local: PeerInfo,
     processes: BTreeMap<u64, Process>,
     /// The other members of the running Raft, by node id.
@@ -88,8 +88,13 @@ impl PeerTable {
         }
     }
 
-    /// Records an incoming probe.
-    pub(in crate::raft) fn record_call(&self, route: Route, request: &v1::IdentifyRequest) {
+    /// Records an incoming probe. `me` is the response, which may be newer than this replica's last probe.
+    pub(in crate::raft) fn record_call(
+        &self,
+        route: Route,
+        request: &v1::IdentifyRequest,
+        me: &v1::IdentifyResponse,
+    ) {
         let sender = request.sender.as_ref().filter(|it| it.encoded_len() <= SENDER_BYTES_MAX);
         let Some(sender) = sender else {
             // Only a member's probe of another member has both.
@@ -98,17 +103,17 @@ impl PeerTable {
             }
             return;
         };
-        let entries = self.lock();
-        // While this process is paused, the kernel queues calls, and what they say may no longer hold.
-        // Raft therefore deals only with a caller that has had a response from this process.
-        if entries.local.incarnation > 0 && !request.answered.contains(&entries.local.process) {
+        // A call may be outdated: the kernel queues calls while this process is paused, and the last call of
+        // the previous process on this disk may still be in flight. Where that matters, only a caller that
+        // has had a response from this process counts.
+        let matters = me.incarnation > 0 || sender.node_id == me.node_id;
+        if matters && !request.answered.contains(&me.process) {
             return;
         }
-        let info = PeerInfo::from_pb(sender, &entries.local);
-        drop(entries);
-        if let Ok(info) = info {
-            let committed = sample_from_pb(request.committed.as_ref(), request.committed_crc);
-            self.record_peer(PeerInfo { committed, ..info });
+        let Ok(me) = PeerInfo::from_pb(me, &PeerInfo::default()) else { return };
+        if let Ok(info) = PeerInfo::from_pb(sender, &me) {
+            self.set_local(&me);
+            self.record_peer(info);
         }
     }
 

@@ -134,11 +134,11 @@ impl Recovered {
         Ok(found)
     }
 
-    /// Whether the log holds a change that a client asked for, committed or not.
-    pub(in crate::raft) fn has_client_change(&self) -> Result<bool, Error> {
+    /// Whether the log holds a change that a client asked for after this index, committed or not.
+    pub(in crate::raft) fn has_client_change_after(&self, index: u64) -> Result<bool, Error> {
         let mut found = false;
         let unreadable = |source| Error::Decode { what: "a log entry", source };
-        each_record(&self.log, self.log.purged_index() + 1, |record| {
+        each_record(&self.log, self.log.purged_index().max(index) + 1, |record| {
             let entry = convert::decode_entry(record.bytes).map_err(unreadable)?;
             if let (false, EntryPayload::Normal(command)) = (found, &entry.payload) {
                 let batch = decode(entry.log_id.index, &command.0).map_err(unreadable)?;

@@ -116,12 +116,14 @@ impl Monitor {
     /// Learns from the other members that the cluster has served, or that a fence was lifted.
     fn adopt_lineage(&self, round: &Round) {
         let peers = round.of_cluster(round.me.cluster).filter(|peer| peer.initialized);
+        let has_served = peers.clone().any(|peer| peer.unserved_since.is_none());
         let theirs = peers.map(|peer| peer.lineage.clone()).reduce(Lineage::merge);
         let Some(theirs) = theirs.filter(|_| round.me.cluster != storage::NO_CLUSTER) else {
             return;
         };
         let changed = self.replica.change_notes(|notes| {
             notes.lineage = notes.lineage.clone().merge(theirs.clone());
+            notes.unserved_since = notes.unserved_since.filter(|_| !has_served);
         });
         report(&self.failures, changed);
     }

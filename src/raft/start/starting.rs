@@ -15,7 +15,7 @@ use crate::raft::replica::Replica;
 use crate::raft::runtime::blocking::aside;
 use crate::raft::transport::Route;
 use crate::raft::types::Member;
-use crate::storage::{Folder, Identity, Known};
+use crate::storage::{Folder, Identity, Known, Notes};
 
 use super::failure;
 
@@ -51,8 +51,10 @@ impl Starting {
     pub(super) fn standing(&self, recovered: &Recovered) -> Result<Standing, Error> {
         let state = self.replica.state();
         // A follower may have stored the first push before a probe told it so.
-        if state.notes.lineage.unserved && recovered.has_client_change()? {
-            self.replica.change_notes(|notes| notes.lineage.unserved = false)?;
+        if let Some(index) = state.notes.unserved_after()
+            && recovered.has_client_change_after(index)?
+        {
+            self.replica.change_notes(Notes::mark_served)?;
         }
         let standing = Standing::of(recovered, &self.folder)?;
         let may_be_ranked = state.notes.join_hash != state.options.join_hash();

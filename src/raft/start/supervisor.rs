@@ -225,6 +225,7 @@ impl Supervisor {
         let incarnation = incarnations::next(state.notes.incarnation.max(met), random());
         replica.change_notes(|notes| {
             (notes.incarnation, notes.fence) = (incarnation, None);
+            (notes.moves, notes.unserved_since) = (state.moves(), state.unserved_since());
             (notes.join_hash, notes.lineage) = (state.options.join_hash(), lineage.clone());
         })?;
         replica.change_state(|state| state.phase = Phase::Joining);

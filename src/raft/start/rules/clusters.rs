@@ -6,7 +6,8 @@
 use std::cmp::Reverse;
 
 use crate::raft::node::reason::{Reason, Reset};
-use crate::raft::peers::info::{Contact, PeerInfo, labels_differ};
+use crate::raft::peers::info::{Contact, Mismatch, PeerInfo, labels_differ};
+use crate::raft::peers::round::Cause;
 use crate::raft::timings::{CALL_WAIT, SILENCE_WAIT};
 use crate::storage::{Fence, FenceKind, NO_CLUSTER};
 use crate::trials::{self, Bug};
@@ -102,8 +103,12 @@ pub(super) fn stored_fence(input: &Input<'_>, kind: FenceKind) -> Option<Action>
     // The operator makes a clone a cluster of its own by giving it a label.
     let (label, before) = (&input.me.label, &fence.by.label);
     let is_relabelled = kind == FenceKind::Duplicate && !label.is_empty() && label != before;
-    let is_void =
-        input.is_overridden(fence.by.cluster) || labels_differ(before, label) || is_relabelled;
+    let has_other_label = input.round.silent.iter().any(|silent| {
+        matches!(&silent.cause, Cause::Foreign(it, Mismatch::Label)
+            if (it.cluster, &it.address) == (fence.by.cluster, &fence.by.address))
+    });
+    let labels_differ = labels_differ(before, label) || is_relabelled || has_other_label;
+    let is_void = input.is_overridden(fence.by.cluster) || labels_differ;
     (!is_void).then(|| Action::Fence(Reason::Stored(fence.clone())))
 }
 

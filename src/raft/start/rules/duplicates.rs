@@ -34,7 +34,7 @@ pub(super) fn cloned_cluster(input: &Input<'_>) -> Option<Action> {
     if input.is_overridden(me.cluster) {
         return None;
     }
-    if let Some(source) = others().find(|peer| peer.is_led() && is_unserved_clone(me, peer)) {
+    if let Some(source) = others().find(|peer| peer.is_led() && is_unserved_clone(input, peer)) {
         // A push may still arrive. The decision is made again once Raft has stopped.
         let is_sure = !input.is_running() && input.is_live(source);
         let wait = Action::Wait(Reason::Contender(source.party()));
@@ -43,20 +43,35 @@ pub(super) fn cloned_cluster(input: &Input<'_>) -> Option<Action> {
     if !input.starts_without_leader() {
         return None;
     }
-    let served = || others().filter(|it| it.moved_from(me).is_some() && !is_unserved_clone(it, me));
-    if let Some(clone) = served().find(|clone| clone.lists_me) {
-        return Some(Action::Fence(Reason::ServedCopy(clone.party())));
+    let has_served =
+        |peer: &&PeerInfo| peer.moved_from(me).is_some_and(|moved| !is_unserved(peer, moved));
+    if let Some(clone) = others().filter(has_served).find(|clone| clone.lists_me) {
+        return Some(Action::Fence(Reason::ServedClone(clone.party())));
     }
-    let undecided = served().next().filter(|_| input.elapsed() < CALL_WAIT)?;
+    let undecided = others().find(has_served).filter(|_| input.elapsed() < CALL_WAIT)?;
     Some(Action::Wait(Reason::Undecided(undecided.party())))
 }
 
-/// Whether `clone` has moved away from `source`, and is known to hold no change that `source` lacks.
-fn is_unserved_clone(clone: &PeerInfo, source: &PeerInfo) -> bool {
-    let newest_change = clone.committed.map(|sample| sample.id.index);
-    let is_shared = |(change, moved)| change < moved && change <= source.last_index;
-    newest_change.zip(clone.moved_from(source)).is_some_and(is_shared)
-        && !(clone.contradicts || source.contradicts)
+/// Whether this replica's cluster has moved away from `source`, and has not served since. Every acknowledged
+/// push is on a quorum of disks, so it takes the word of a quorum.
+fn is_unserved_clone(input: &Input<'_>, source: &PeerInfo) -> bool {
+    let me = input.me;
+    let Some(moved) = me.moved_from(source) else { return false };
+    let members = input.round.of_cluster(me.cluster).filter(|peer| peer.initialized).chain([me]);
+    let voters: Vec<u64> = me.membership.voter_ids().collect();
+    // It may have served before it moved, and the source be an old copy.
+    let is_shared = |index: u64| {
+        let is_sample_older = me.committed.is_some_and(|sample| sample.id.index <= index);
+        index <= source.last_index && !(source.contradicts && is_sample_older)
+    };
+    me.unserved_since.is_some_and(is_shared)
+        && members.clone().all(|member| is_unserved(member, moved))
+        && members.filter(|member| voters.contains(&member.node)).count() * 2 > voters.len()
+}
+
+/// Whether a replica knows of no client's change since before the move that the index `moved` records.
+fn is_unserved(peer: &PeerInfo, moved: u64) -> bool {
+    peer.unserved_since.is_some_and(|index| index < moved)
 }
 
 /// The fence has the label that the two share, so that another one lifts it.

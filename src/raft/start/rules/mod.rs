@@ -90,9 +90,8 @@ pub(super) fn decide(state: &NodeState, round: &Round) -> Action {
 
 /// A process that has fenced this replica and misses a probe may only be paused or restarting.
 fn recently_fenced(input: &Input<'_>) -> Option<Action> {
-    let Phase::Fenced { reason: Reason::Duplicate(by) | Reason::ServedCopy(by), confirmed } =
-        &input.state.phase
-    else {
+    let Phase::Fenced { reason, confirmed } = &input.state.phase else { return None };
+    let (Reason::Duplicate(by) | Reason::ServedCopy(by) | Reason::ServedClone(by)) = reason else {
         return None;
     };
     let is_recent = input.round.asked.saturating_duration_since(*confirmed) < SILENCE_WAIT;

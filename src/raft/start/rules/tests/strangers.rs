@@ -54,7 +54,7 @@ fn a_fence_by_a_successor_holds_until_an_operator_lifts_it() {
 fn old_members_wait_for_a_served_copy_only_if_it_lists_them_and_their_cluster_is_down() {
     let (me, copy) = (stopped(1, OLD, THREE), led(served(restored(13, false))));
     let down = info(&stopped(2, OLD, THREE));
-    says(&me, action(&me, &[down.clone(), copy.clone()], &[], LATE), "runs a copy of this");
+    says(&me, action(&me, &[down.clone(), copy.clone()], &[], LATE), "runs a restored copy");
     assert_eq!(action(&me, &[old(2), copy.clone()], &[], LATE), Action::Resume);
     let peers = [down, PeerInfo { lists_me: false, ..copy }];
     says(&me, action(&me, &peers, &[], Duration::ZERO), "lists this replica");

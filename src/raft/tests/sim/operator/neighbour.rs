@@ -136,8 +136,9 @@ impl Side {
         let waits_for_copy = |at: &usize| {
             let said = world.replica(*at).and_then(|(replica, _)| replica.status().waits_for);
             let (listers, nodes) = (other.running(), world.nodes());
-            said.is_some_and(|said| said.contains("runs a copy of this"))
-                && listers.iter().any(|copy| nodes[*copy].join.contains(&nodes[*at].address))
+            said.is_some_and(|said| {
+                said.contains("has accepted pushes") && said.contains("lists this replica")
+            }) && listers.iter().any(|copy| nodes[*copy].join.contains(&nodes[*at].address))
         };
         while running.len() * 2 > self.replicas.len() && !world.is_broken() {
             let at = running[world.random.index(running.len())];
