@@ -96,6 +96,10 @@ impl Service {
             let known_index = self.replica.state().known_index(route.from);
             return v1::IdentifyResponse { known_index, ..about };
         };
+        // A replica that lags behind may have admitted a clone's calls before it could tell.
+        for (node, incarnation) in table.clones() {
+            running.incarnations.forget(node, incarnation);
+        }
         let (newest, contradicts) = compared(&running, asked);
         v1::IdentifyResponse {
             agrees: running.machine.agrees(asked.applied_index, &asked.digest),

@@ -47,20 +47,8 @@ impl NodeState {
                     "{peer} follows another process on a copy of this disk: stop one of the two"
                 )
             }
-            Reason::ServedCopy(by) => format!(
-                "{} runs a restored copy of this cluster, has accepted pushes, and lists this replica. \
-                 To continue with that copy, {}; to continue with this cluster, stop the copy or run \
-                 {UNFENCE}",
-                at(by),
-                self.hand_over()
-            ),
-            Reason::ServedClone(by) => format!(
-                "{} has accepted pushes and lists this replica: this cluster has moved there, or was \
-                 cloned. To join it, {}; only if this disk belongs to a cluster that must continue \
-                 separately, correct that list or run {UNFENCE}",
-                at(by),
-                self.hand_over()
-            ),
+            Reason::ServedCopy(by) => self.served_copy(by),
+            Reason::ServedClone(by) => self.served_clone(by),
             Reason::Contender(by) => format!(
                 "{} belongs to another cluster, which takes precedence if it elects a leader. If \
                  both wait, give each a --cluster.join that lists the other; to continue with this disk instead, stop it or run {UNFENCE}",
@@ -106,6 +94,26 @@ impl NodeState {
             Reason::NotNamed(by) => not_named(by),
             Reason::Bootstrap(why) => bootstrap(why, self.options.expect),
         }
+    }
+
+    fn served_copy(&self, by: &Party) -> String {
+        format!(
+            "{} runs a restored copy of this cluster, has accepted pushes, and lists this replica. \
+             To continue with that copy, {}; to continue with this cluster, stop the copy or run \
+             {UNFENCE}",
+            at(by),
+            self.hand_over()
+        )
+    }
+
+    fn served_clone(&self, by: &Party) -> String {
+        format!(
+            "{} has accepted pushes and lists this replica: this cluster has moved there, or was \
+             cloned. To join it, {}; only if this disk belongs to a cluster that must continue \
+             separately, correct that list or run {UNFENCE}",
+            at(by),
+            self.hand_over()
+        )
     }
 
     fn stored_fence(&self, Fence { kind, by }: &Fence) -> String {

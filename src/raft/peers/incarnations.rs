@@ -37,6 +37,11 @@ impl Incarnations {
         *newest == incarnation
     }
 
+    /// Forgets a process that has turned out to belong to a cloned cluster.
+    pub(in crate::raft) fn forget(&self, node: u64, incarnation: u64) {
+        self.lock().retain(|id, newest| (*id, *newest) != (node, incarnation));
+    }
+
     /// The newest of a node; 0: none was met.
     pub(in crate::raft) fn of(&self, node: u64) -> u64 {
         self.lock().get(&node).copied().unwrap_or(0)
@@ -65,5 +70,9 @@ mod tests {
         assert!(met.admits(1, 0), "a released version says nothing");
         assert!(met.admits(0, other) && met.admits(0, one), "operators ask through any replica");
         assert_eq!((met.of(1), met.of(3)), (other, 0));
+        met.forget(1, one);
+        assert!(!met.admits(1, one));
+        met.forget(1, other);
+        assert!(met.admits(1, one) && met.of(2) == first);
     }
 }

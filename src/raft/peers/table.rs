@@ -162,6 +162,13 @@ impl PeerTable {
         process == 0 || matches!(mismatch, Some(None | Some(Mismatch::ClusterId)))
     }
 
+    /// The processes of cloned clusters, by node id and incarnation.
+    pub(in crate::raft) fn clones(&self) -> Vec<(u64, u64)> {
+        let entries = self.lock();
+        let clones = entries.processes.values().filter(|it| it.mismatch == Some(Mismatch::Cloned));
+        clones.map(|it| (it.info.node, it.info.last_incarnation)).collect()
+    }
+
     /// Whether a probe has found this node without a label.
     pub(in crate::raft) fn is_unlabelled(&self, node: u64) -> bool {
         self.lock().processes.values().any(|it| it.info.node == node && it.info.label.is_empty())

@@ -247,7 +247,12 @@ impl Neighbours {
             clone.check(source).await;
         }
         world.end_process(at, Cut::Killed);
+        // The displaced replica has no entry of either cluster, and would fit into both at that address.
         world.nodes()[at].address = own;
+        let join = clone.addresses();
+        world.nodes()[at].join = join;
+        world.start(at);
+        until(world, SERVING, "to vacate the address", || clone.is_level()).await;
     }
 
     /// Starts a replica. It keeps its stale list of peers, unless it moves.
