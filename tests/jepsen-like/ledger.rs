@@ -42,6 +42,7 @@ struct Scenario {
     /// The properties that it breaks: one of them has to notice, whoever else does.
     breaks: &'static [&'static str],
     kind: Kind,
+    seconds: u64,
     ops_per_second: Option<u32>,
     snapshot_entries: Option<u32>,
     faults: Faults,
@@ -60,7 +61,15 @@ const fn scenario(
     kind: Kind,
     faults: Faults,
 ) -> Scenario {
-    Scenario { bug, breaks, kind, ops_per_second: None, snapshot_entries: None, faults }
+    Scenario {
+        bug,
+        breaks,
+        kind,
+        seconds: SECONDS,
+        ops_per_second: None,
+        snapshot_entries: None,
+        faults,
+    }
 }
 
 /// What it takes for each bug to bite; `src/trials.rs` says it in words.
@@ -70,6 +79,7 @@ const SCENARIOS: [Scenario; 14] = [
         bug: "ack-before-fsync",
         breaks: LOST,
         kind: Kind::Set,
+        seconds: SECONDS,
         ops_per_second: Some(MANY),
         snapshot_entries: None,
         faults: Faults::Steps(cut_while_syncing),
@@ -96,6 +106,7 @@ const SCENARIOS: [Scenario; 14] = [
         bug: "fsync-error-ignored",
         breaks: LOST,
         kind: Kind::Set,
+        seconds: SECONDS,
         ops_per_second: Some(MANY),
         snapshot_entries: None,
         faults: Faults::Steps(failing_then_cut),
@@ -104,16 +115,21 @@ const SCENARIOS: [Scenario; 14] = [
         bug: "purge-before-snapshot",
         breaks: &["heals"],
         kind: Kind::Set,
+        seconds: SECONDS,
         ops_per_second: Some(MANY),
         snapshot_entries: Some(FEW),
         faults: Faults::Plan("power-cut-all"),
     },
-    scenario(
-        "rivals-ignored",
-        &["one_truth", "one_cluster"],
-        Kind::Set,
-        Faults::Steps(recovered_beside_the_others),
-    ),
+    Scenario {
+        // `one_cluster` gives two clusters 12 s to notice each other.
+        seconds: 26,
+        ..scenario(
+            "rivals-ignored",
+            &["one_cluster"],
+            Kind::Set,
+            Faults::Steps(recovered_beside_the_others),
+        )
+    },
     scenario("silent-signs", &["signs"], Kind::Puts, Faults::Steps(without_a_quorum)),
 ];
 
@@ -172,7 +188,10 @@ fn failing_then_cut(random: &mut Random) -> Vec<Step> {
 /// One disk is made a cluster of its own, though the others go on.
 fn recovered_beside_the_others(random: &mut Random) -> Vec<Step> {
     let on = vec![usize::try_from(random.below(3)).unwrap()];
-    vec![at(3000, 500, Fault::Operate { act: Act::Recover, on, draw: 0 })]
+    vec![
+        at(3000, 500, Fault::Operate { act: Act::Recover, on, draw: 0 }),
+        at(6000, 18_000, Fault::Operate { act: Act::Rest, on: vec![0, 1, 2], draw: 0 }),
+    ]
 }
 
 /// One replica is left, for long enough to say so.
@@ -187,7 +206,7 @@ impl Scenario {
             Faults::Steps(steps) => ("kill-any", Some(steps(&mut Random::new(seed)))),
         };
         let plan = plans::named(name).ok_or_else(|| format!("no nemesis {name}"))?;
-        let mut schedule = Schedule::new(plan, self.kind, seed, SECONDS, plan.replicas);
+        let mut schedule = Schedule::new(plan, self.kind, seed, self.seconds, plan.replicas);
         if let Some(steps) = steps {
             schedule.nemesis = format!("for-{}", self.bug);
             schedule.steps = steps;
