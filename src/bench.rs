@@ -2,9 +2,9 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use crate::storage::{Folder, Identity, Options, RaftLog, Record};
 
@@ -31,7 +31,7 @@ impl Log {
     /// Appends an entry; `done` is told once it is durable.
     pub fn append(&self, bytes: Bytes, done: Box<dyn FnOnce(io::Result<()>) + Send>) {
         // Held until the entry is in the queue: the order of indexes is the order of submission.
-        let mut next = self.next.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut next = self.next.lock();
         self.inner.append(vec![Record { index: *next, bytes }], done);
         *next += 1;
     }

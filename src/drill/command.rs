@@ -5,9 +5,10 @@
 
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
@@ -32,10 +33,6 @@ impl Commands {
         Commands { undo: Arc::default(), turn: Arc::default(), progress }
     }
 
-    fn undo(&self) -> MutexGuard<'_, Option<Command>> {
-        self.undo.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     async fn turn(&self) -> Turn {
         Arc::clone(&self.turn).lock_owned().await
     }
@@ -47,7 +44,7 @@ impl Commands {
         undo: Option<Command>,
     ) -> Result<(), String> {
         let (turn, progress) = (self.turn().await, self.progress);
-        *self.undo() = undo;
+        *self.undo.lock() = undo;
         blocking(Some(turn), move || run("fault", &mut fault, progress)).await
     }
 
@@ -58,14 +55,14 @@ impl Commands {
     }
 
     async fn heal_in(&self, turn: Option<Turn>) -> Result<(), String> {
-        let Some(mut heal) = self.undo().take() else { return Ok(()) };
+        let Some(mut heal) = self.undo.lock().take() else { return Ok(()) };
         // Ctrl-C is for the drill alone, which relies on this command.
         heal.process_group(0);
         let commands = self.clone();
         let healing = move || {
             let healed = run("heal", &mut heal, commands.progress);
             if healed.is_err() {
-                *commands.undo() = Some(heal);
+                *commands.undo.lock() = Some(heal);
             }
             healed
         };

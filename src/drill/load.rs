@@ -1,8 +1,9 @@
 //! Pushes and scrapes at a steady rate, whether or not those before have ended.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
@@ -92,10 +93,10 @@ impl Lane {
             };
             let (lane, idle) = (self.clone(), Arc::clone(&idle));
             under_way.spawn(async move {
-                let client = idle.lock().unwrap_or_else(PoisonError::into_inner).pop();
+                let client = idle.lock().pop();
                 let mut client = client.unwrap_or_else(|| Client::new(lane.endpoint.clone()));
                 lane.push_once(&mut client, due).await;
-                idle.lock().unwrap_or_else(PoisonError::into_inner).push(client);
+                idle.lock().push(client);
                 drop(slot);
             });
             while under_way.try_join_next().is_some() {}

@@ -1,9 +1,9 @@
 //! What happened in a round, as it is noted while it happens.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// Groups of one run, and so pushes of one round.
@@ -116,10 +116,6 @@ impl Ledger {
         Ledger { begun: Instant::now(), round, inner: Mutex::new(inner) }
     }
 
-    fn inner(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// How far into the round a moment is.
     pub(super) fn at(&self, moment: Instant) -> Duration {
         moment.saturating_duration_since(self.begun)
@@ -131,7 +127,7 @@ impl Ledger {
 
     /// A group for the next push.
     pub(super) fn take_group(&self) -> u64 {
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         while inner.retired.contains(&inner.next_group) {
             inner.next_group += 1;
         }
@@ -146,7 +142,7 @@ impl Ledger {
     }
 
     pub(super) fn push(&self, push: Push, reason: Option<String>) {
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         if push.acknowledged() {
             inner.acknowledged.push(push.group);
         }
@@ -156,32 +152,32 @@ impl Ledger {
 
     /// How many pushes were acknowledged so far.
     pub(super) fn acknowledged(&self) -> usize {
-        self.inner().acknowledged.len()
+        self.inner.lock().acknowledged.len()
     }
 
     /// Whether a push was acknowledged at each of so many endpoints.
     pub(super) fn acknowledged_at_all(&self, endpoints: usize) -> bool {
-        let inner = self.inner();
+        let inner = self.inner.lock();
         let at = |at| inner.pushes.iter().any(|push| push.endpoint == at && push.acknowledged());
         (0..endpoints).all(at)
     }
 
     /// How many of the first `count` acknowledged pushes are not shown.
     pub(super) fn not_shown(&self, count: usize, shown: &Shown) -> usize {
-        let inner = self.inner();
+        let inner = self.inner.lock();
         let first = inner.acknowledged.iter().take(count);
         first.filter(|group| shown.get(*group) != Some(&self.value(**group))).count()
     }
 
     pub(super) fn scrape(&self, scrape: Scrape, reason: Option<String>) {
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         inner.scrapes.push(scrape);
         inner.note(reason);
     }
 
     /// Pushes acknowledged, failed and unknown so far, and when the last was acknowledged.
     pub(super) fn counts(&self) -> ([usize; 3], Duration) {
-        let inner = self.inner();
+        let inner = self.inner.lock();
         let count = |outcome| inner.pushes.iter().filter(|push| push.outcome == outcome).count();
         let last = inner.pushes.iter().rev().find(|push| push.acknowledged());
         let counts = [Outcome::Acknowledged, Outcome::Failed, Outcome::Unknown].map(count);
@@ -190,7 +186,7 @@ impl Ledger {
 
     /// The account as it stands, when nothing is under way any more.
     pub(super) fn close(&self) -> Account {
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         Account {
             pushes: std::mem::take(&mut inner.pushes),
             scrapes: std::mem::take(&mut inner.scrapes),

@@ -1,11 +1,12 @@
 //! Looks at a cluster while something happens to it: who goes away, and which signs of health tell.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use http::Method;
+use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
@@ -82,24 +83,24 @@ impl Watch {
     pub(super) async fn noticed(&self) {
         self.seen.noticed.notified().await;
         let now = Instant::now();
-        while self.seen.inner().asked.iter().any(|asked| *asked < now) {
+        while self.seen.inner.lock().asked.iter().any(|asked| *asked < now) {
             sleep(PAUSE / 8).await;
         }
     }
 
     /// Until when nothing had happened, as far as anybody could tell.
     pub(super) fn well(&self) -> Instant {
-        self.seen.inner().well
+        self.seen.inner.lock().well
     }
 
     /// The endpoints of replicas that were away at some time.
     pub(super) fn away(&self) -> Vec<usize> {
-        self.seen.inner().away.iter().copied().collect()
+        self.seen.inner.lock().away.iter().copied().collect()
     }
 
     /// What the signs told, in the order of time.
     pub(super) fn signs(&self, ledger: &Ledger) -> Vec<Told> {
-        let inner = self.seen.inner();
+        let inner = self.seen.inner.lock();
         let told = |(endpoint, at, sign): &(usize, Instant, Sign)| Told {
             endpoint: *endpoint,
             at: ledger.at(*at),
@@ -112,10 +113,6 @@ impl Watch {
 }
 
 impl Seen {
-    fn inner(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     async fn follow(self: Arc<Self>, at: usize, mut client: Client, mut before: Look) {
         loop {
             sleep(PAUSE).await;
@@ -126,7 +123,7 @@ impl Seen {
     }
 
     fn note(&self, at: usize, now: &Look, before: &Look) {
-        let mut inner = self.inner();
+        let mut inner = self.inner.lock();
         let is_new = |(_, sign): &&(Instant, Sign)| !before.signs.iter().any(|(_, s)| s == sign);
         let new = now.signs.iter().filter(is_new);
         inner.signs.extend(new.map(|(when, sign)| (at, *when, sign.clone())));

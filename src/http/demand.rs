@@ -1,7 +1,6 @@
 //! Which kinds of scrapes come again and again, so that what is rendered for them is worth keeping.
 
-use std::sync::{Mutex, PoisonError};
-
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::limits::SCRAPER_RETURNS;
@@ -16,7 +15,7 @@ impl Demand {
     /// Notes a scrape, in protobuf or as text, compressed or not. Whether the one before it was recent.
     pub(super) fn comes_again(&self, protobuf: bool, gzip: bool, now: Instant) -> bool {
         let kind = usize::from(protobuf) * 2 + usize::from(gzip);
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.lock();
         let before = last.get_mut(kind).and_then(|last| last.replace(now));
         before.is_some_and(|before| now.duration_since(before) < SCRAPER_RETURNS)
     }

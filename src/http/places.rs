@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::answer::error::ApiError;
@@ -60,7 +61,7 @@ impl Addresses {
     pub(super) fn admit(&self, peer: Peer, max: usize) -> Option<Visit> {
         let Some(address) = peer.address().filter(|_| max > 0) else { return Some(Visit(None)) };
         let address = address.ip();
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.lock();
         let open = Some(all.entry(address).or_default()).filter(|open| **open < max)?;
         *open += 1;
         Some(Visit(Some((self.clone(), address))))
@@ -70,7 +71,7 @@ impl Addresses {
 impl Drop for Visit {
     fn drop(&mut self) {
         let Some((Addresses(all), address)) = &self.0 else { return };
-        let mut all = all.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = all.lock();
         if let Entry::Occupied(mut open) = all.entry(*address) {
             *open.get_mut() -= 1;
             if *open.get() == 0 {

@@ -1,6 +1,8 @@
 //! The replica's own state: how it is read, changed, and stored in the `NOTES` file.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use crate::storage::{self, FenceKind, Folder, Identity, Notes};
 
@@ -26,11 +28,11 @@ impl Local {
 
 impl Replica {
     pub(super) fn state(&self) -> Arc<NodeState> {
-        Arc::clone(&self.local().state.lock().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.local().state.lock())
     }
 
     pub(super) fn change_state(&self, change: impl FnOnce(&mut NodeState)) {
-        let mut state = self.local().state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.local().state.lock();
         change(Arc::make_mut(&mut state));
     }
 
@@ -43,7 +45,7 @@ impl Replica {
             return Ok(());
         }
         blocking::in_place(|| {
-            let _turn = self.local().writing.lock().unwrap_or_else(PoisonError::into_inner);
+            let _turn = self.local().writing.lock();
             self.local().folder.change_notes(&self.state().identity, |notes| {
                 change(notes);
                 changed = notes.clone();
@@ -60,7 +62,7 @@ impl Replica {
         write: impl FnOnce() -> Result<T, storage::Error>,
     ) -> Result<T, storage::Error> {
         blocking::in_place(|| {
-            let _turn = self.local().writing.lock().unwrap_or_else(PoisonError::into_inner);
+            let _turn = self.local().writing.lock();
             let (written, notes) = (write()?, self.local().folder.notes(&identity)?);
             self.change_state(|state| (state.identity, state.notes) = (identity, notes));
             Ok(written)

@@ -1,9 +1,10 @@
 //! The handle of this process's replica: all that the edges see of the layers below.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
+use parking_lot::{Mutex, RwLock};
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, MissedTickBehavior};
 
@@ -137,7 +138,7 @@ impl Replica {
 
     /// The replica belongs to a cluster from now on.
     pub(super) fn set_running(&self, running: Running) {
-        let mut place = self.inner.running.write().unwrap_or_else(PoisonError::into_inner);
+        let mut place = self.inner.running.write();
         *place = Some(Arc::new(running));
         drop(place);
         self.inner.runs.send_replace(true);
@@ -156,7 +157,7 @@ impl Replica {
     pub(super) fn supervise(&self, task: impl Future<Output = Error> + Send + 'static) {
         let replica = self.clone();
         let task = tokio::spawn(async move { replica.fail(&task.await) }).abort_handle();
-        *self.inner.life.lock().unwrap_or_else(PoisonError::into_inner) = Some(task);
+        *self.inner.life.lock() = Some(task);
     }
 
     /// Lets go of its place, with the disk closed.
@@ -168,13 +169,13 @@ impl Replica {
         self.inner.withdraws.store(true, Ordering::Relaxed);
         self.inner.runs.send_replace(false);
         running.shutdown().await?;
-        *self.inner.running.write().unwrap_or_else(PoisonError::into_inner) = None;
+        *self.inner.running.write() = None;
         self.inner.withdraws.store(false, Ordering::Relaxed);
         Ok(())
     }
 
     fn place(&self) -> Option<Arc<Running>> {
-        self.inner.running.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.inner.running.read().clone()
     }
 
     fn maybe_running(&self) -> Option<Arc<Running>> {
@@ -276,7 +277,7 @@ impl Replica {
     }
 
     fn is_leaving(&self) -> bool {
-        let until = *self.inner.leaving.lock().unwrap_or_else(PoisonError::into_inner);
+        let until = *self.inner.leaving.lock();
         until.is_some_and(|until| Instant::now() < until)
     }
 
@@ -284,7 +285,7 @@ impl Replica {
     /// No time takes it back.
     pub(super) async fn leave(&self, time: Duration) {
         let until = (!time.is_zero()).then(|| Instant::now() + time);
-        *self.inner.leaving.lock().unwrap_or_else(PoisonError::into_inner) = until;
+        *self.inner.leaving.lock() = until;
         if until.is_none() {
             return tracing::info!("not about to be removed any more");
         }
@@ -393,7 +394,7 @@ impl Replica {
     /// disk does not take it.
     pub(crate) async fn shutdown(&self) -> Result<(), Error> {
         self.inner.stopping.store(true, Ordering::Relaxed);
-        if let Some(task) = self.inner.life.lock().unwrap_or_else(PoisonError::into_inner).take() {
+        if let Some(task) = self.inner.life.lock().take() {
             task.abort();
         }
         let _turn = self.turn().await;

@@ -1,11 +1,12 @@
 //! What this replica answers its peers.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt, stream};
 use openraft::raft::StreamAppendError;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::group::decode_mutation;
@@ -162,7 +163,7 @@ impl Service {
             })
             .scan((), move |(), request| std::future::ready(note(request, &disk, &noted)));
         let answers = running.raft.stream_append(requests).map(move |result| {
-            let arrived = arrivals.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
+            let arrived = arrivals.lock().pop_front();
             let result = result.map_err(failed)?;
             if let Some((at, sign)) = arrived {
                 if !matches!(result, Err(StreamAppendError::HigherVote(_))) {
@@ -370,7 +371,7 @@ fn note(
     let now = Instant::now();
     let at = followed.then(|| now.checked_sub(quorum_age)).flatten();
     let sign = at.map(|at| Heard { at, commit });
-    arrivals.lock().unwrap_or_else(PoisonError::into_inner).push_back((now, sign));
+    arrivals.lock().push_back((now, sign));
     Some(request)
 }
 

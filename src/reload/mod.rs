@@ -11,9 +11,10 @@ mod sources;
 mod tests;
 mod yaml;
 
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
 
 use follower::{Event, Follower};
+use parking_lot::{Mutex, RwLock};
 pub(crate) use sources::{Sources, text_of};
 
 use crate::limits::{RELOAD_DOUBT, RELOAD_INTERVAL};
@@ -75,7 +76,7 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
 
     /// The last good value.
     pub(crate) fn current(&self) -> Arc<T> {
-        Arc::clone(&self.0.current.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.0.current.read())
     }
 
     /// Follows the files for as long as a clone lives. Only the first call counts.
@@ -89,7 +90,7 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
         metrics: &Metrics,
         taken: impl Fn(&T, &Metrics) + Send + 'static,
     ) {
-        let follower = self.0.follower.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let follower = self.0.follower.lock().take();
         let Some(mut follower) = follower else { return };
         let (config, shared, shown) = (self.0.name, Arc::downgrade(&self.0), metrics.clone());
         metrics.set_reloaded(config, true);
@@ -118,7 +119,7 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
         let config = self.0.name;
         match event {
             Event::Taken(value) => {
-                *self.0.current.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(value);
+                *self.0.current.write() = Arc::new(value);
                 tracing::info!(config, "reloaded the configuration");
             }
             Event::Doubted(reason) => tracing::warn!(

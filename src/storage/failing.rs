@@ -2,7 +2,8 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 /// Of all threads, since raft-engine reads on some of its own.
 static ORDERS: Mutex<Vec<Order>> = Mutex::new(Vec::new());
@@ -46,6 +47,6 @@ pub(super) fn read(path: &Path) -> io::Result<()> {
     Err(rustix::io::Errno::IO.into())
 }
 
-fn orders() -> std::sync::MutexGuard<'static, Vec<Order>> {
-    ORDERS.lock().unwrap_or_else(PoisonError::into_inner)
+fn orders() -> parking_lot::MutexGuard<'static, Vec<Order>> {
+    ORDERS.lock()
 }

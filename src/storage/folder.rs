@@ -5,8 +5,9 @@ use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
 use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
+
+use parking_lot::Mutex;
 
 use super::error::{Error, Kind, Subject, Verb};
 use super::hard_state::HardState;
@@ -239,7 +240,7 @@ impl Folder {
         of: &Identity,
         change: impl FnOnce(&mut Notes),
     ) -> Result<(), Error> {
-        let _alone = self.notes_access.lock().unwrap_or_else(PoisonError::into_inner);
+        let _alone = self.notes_access.lock();
         let mut notes = self.notes(of)?;
         change(&mut notes);
         self.note(of, &notes)

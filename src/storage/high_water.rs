@@ -12,14 +12,15 @@
 
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Condvar, Mutex};
+use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
+
+use parking_lot::{Condvar, Mutex};
 
 use super::error::{Error, Subject, Verb};
 use super::hard_state::HardState;
 use super::slots::Slots;
-use super::{lock, wait};
 
 /// The mark of a log that is open.
 #[derive(Debug)]
@@ -85,7 +86,7 @@ impl HighWater {
     /// Notes that `state` is durable in the log.
     pub(super) fn record(&self, state: &HardState) -> io::Result<()> {
         self.shared.slots.write(state.sequence, &state.encode())?;
-        let mut pending = lock(&self.shared.pending);
+        let mut pending = self.shared.pending.lock();
         if let Some((kind, text)) = &pending.failed {
             return Err(io::Error::new(*kind, text.clone()));
         }
@@ -99,7 +100,7 @@ impl HighWater {
     /// Makes the mark durable, if it has changed, in place of the thread.
     #[cfg(test)]
     pub(super) fn sync_by_hand(&self) {
-        let mut pending = lock(&self.shared.pending);
+        let mut pending = self.shared.pending.lock();
         if std::mem::take(&mut pending.dirty) {
             self.shared.slots.sync().unwrap();
         }
@@ -108,14 +109,14 @@ impl HighWater {
     /// Makes the mark durable and ends its thread.
     pub(super) fn close(mut self) -> io::Result<()> {
         self.end();
-        match &lock(&self.shared.pending).failed {
+        match &self.shared.pending.lock().failed {
             Some((kind, text)) => Err(io::Error::new(*kind, text.clone())),
             None => Ok(()),
         }
     }
 
     fn end(&mut self) {
-        lock(&self.shared.pending).closing = true;
+        self.shared.pending.lock().closing = true;
         self.shared.changed.notify_all();
         if let Some(thread) = self.thread.take() {
             drop(thread.join());
@@ -131,21 +132,20 @@ impl Drop for HighWater {
 
 impl Shared {
     fn sync_behind(&self) {
-        let mut pending = lock(&self.pending);
+        let mut pending = self.pending.lock();
         loop {
             while !pending.dirty && !pending.closing {
-                pending = wait(&self.changed, pending);
+                self.changed.wait(&mut pending);
             }
             if !pending.dirty {
                 return;
             }
             // Waiting first is what coalesces the batches of one interval into one sync.
-            let waited = self.changed.wait_timeout_while(pending, self.interval, |p| !p.closing);
-            pending = waited.unwrap_or_else(std::sync::PoisonError::into_inner).0;
+            self.changed.wait_while_for(&mut pending, |p| !p.closing, self.interval);
             pending.dirty = false;
             drop(pending);
             let synced = self.slots.sync();
-            pending = lock(&self.pending);
+            pending = self.pending.lock();
             if let Err(e) = synced {
                 let text = self.slots.error(Verb::Sync, &e).to_string();
                 pending.failed = Some((e.kind(), text));

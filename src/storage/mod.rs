@@ -59,7 +59,6 @@ mod state_db;
 pub(crate) mod testing;
 mod witness;
 
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 pub(crate) use error::{Error, Kind};
@@ -82,14 +81,3 @@ pub(crate) use witness::Known;
 /// When something is read once more that the system did not give, as when a disk behind a network is away
 /// for a moment.
 const SECOND_LOOK_AFTER: Duration = Duration::from_secs(1);
-
-/// Locks; a panic of another holder changes nothing, since every critical section here leaves its
-/// data consistent.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// Waits for a change of what the guard protects.
-fn wait<'a, T>(changed: &Condvar, guard: MutexGuard<'a, T>) -> MutexGuard<'a, T> {
-    changed.wait(guard).unwrap_or_else(PoisonError::into_inner)
-}

@@ -4,13 +4,12 @@ use std::fs::{self, File, Permissions, TryLockError};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 
+use parking_lot::Mutex;
 use tempfile::TempDir;
 
 use super::error::{Error, Kind, Subject, Verb};
 use super::folder::{CONTENT, MOVING, in_use};
-use super::lock;
 use super::new_content::NEW_CONTENT;
 
 /// Nothing of ours lies deeper, and links may go round in circles.
@@ -21,7 +20,7 @@ static COPIES: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 
 /// Removes all copies, for a process that is about to end by a signal.
 pub(crate) fn drop_scratch() {
-    for path in lock(&COPIES).iter() {
+    for path in COPIES.lock().iter() {
         // Out of the way of whoever still writes there.
         let away = path.with_extension("gone");
         let _left = fs::rename(path, &away).and_then(|()| fs::remove_dir_all(away));
@@ -66,7 +65,7 @@ impl Scratch {
         let mut builder = tempfile::Builder::new();
         builder.prefix("quorumgate-copy-").permissions(Permissions::from_mode(0o700));
         let scratch = Scratch(builder.tempdir_in(place)?);
-        lock(&COPIES).push(scratch.path().to_path_buf());
+        COPIES.lock().push(scratch.path().to_path_buf());
         for entry in fs::read_dir(folder)? {
             let name = entry?.file_name();
             let (from, to) = (folder.join(&name), scratch.path().join(&name));
@@ -87,7 +86,7 @@ impl Scratch {
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        lock(&COPIES).retain(|path| path != self.path());
+        COPIES.lock().retain(|path| path != self.path());
     }
 }
 

@@ -1,8 +1,8 @@
 //! A token bucket.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// `burst` at once, and one more in each `interval`.
@@ -27,7 +27,7 @@ impl Bucket {
     /// Whether there was a token.
     pub(super) fn take(&self) -> bool {
         let Rate { interval, burst } = self.rate;
-        let mut full_at = self.full_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut full_at = self.full_at.lock();
         let age = self.made.elapsed();
         let owed = full_at.saturating_sub(age).saturating_add(interval);
         let has_token = owed <= interval.saturating_mul(burst);

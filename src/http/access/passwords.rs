@@ -6,9 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, RandomState};
 use std::net::IpAddr;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::RwLock;
 use ring::hmac;
 use tokio::sync::{Mutex, MutexGuard, Semaphore};
 
@@ -110,13 +111,11 @@ impl Memory {
     }
 
     fn recall(&self, tag: &hmac::Tag) -> Option<bool> {
-        [true, false].into_iter().find(|is_right| {
-            self.of(*is_right).read().unwrap_or_else(PoisonError::into_inner).contains(tag.as_ref())
-        })
+        [true, false].into_iter().find(|is_right| self.of(*is_right).read().contains(tag.as_ref()))
     }
 
     fn note(&self, tag: &hmac::Tag, is_right: bool) -> bool {
-        let mut tags = self.of(is_right).write().unwrap_or_else(PoisonError::into_inner);
+        let mut tags = self.of(is_right).write();
         if tags.len() >= PASSWORDS_REMEMBERED_MAX {
             tags.clear();
         }
@@ -166,7 +165,7 @@ mod tests {
         for guess in 0..=PASSWORDS_REMEMBERED_MAX {
             passwords.memory.note(&hmac::sign(&passwords.key, &guess.to_le_bytes()), false);
         }
-        assert!(passwords.memory.wrong.read().unwrap().len() < PASSWORDS_REMEMBERED_MAX);
+        assert!(passwords.memory.wrong.read().len() < PASSWORDS_REMEMBERED_MAX);
         let _taken = passwords.turns.acquire().await;
         assert_eq!(check("a", b"p", Duration::ZERO).await, Ok(true));
         for name in ["a", "unknown"] {

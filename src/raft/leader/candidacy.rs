@@ -4,10 +4,11 @@
 //! then asks anew, as often as it takes: where answers take longer than that, no vote ever counts. Here
 //! a vote is waited for as long as the leader is, and whoever has asked twice in vain takes more time.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
+use parking_lot::Mutex;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
@@ -40,36 +41,32 @@ impl Candidacy {
         Candidacy { timeout, quiet: Arc::new(Mutex::new(quiet)) }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Quiet> {
-        self.quiet.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// There was a leader then: this replica has followed it or is it.
     pub(in crate::raft) fn led(&self, at: Instant) {
-        let mut quiet = self.lock();
+        let mut quiet = self.quiet.lock();
         *quiet = Quiet { until: quiet.until.max(at + self.timeout), attempts: 0 };
     }
 
     /// Another one stands for election, and may win.
     pub(in crate::raft) fn another_stands(&self) {
-        let mut quiet = self.lock();
+        let mut quiet = self.quiet.lock();
         quiet.until = quiet.until.max(Instant::now());
     }
 
     /// The leader hands over the lead: whoever is to take it may fail.
     pub(in crate::raft) fn leader_leaves(&self) {
-        self.lock().until = Instant::now();
+        self.quiet.lock().until = Instant::now();
     }
 
     /// This replica stands for election.
     fn stood(&self) {
-        let mut quiet = self.lock();
+        let mut quiet = self.quiet.lock();
         *quiet = Quiet { until: Instant::now(), attempts: quiet.attempts + 1 };
     }
 
     /// When to stand, where `jitter` is a number below 1, so that not all do it at once.
     fn due(&self, jitter: f64) -> Instant {
-        let quiet = *self.lock();
+        let quiet = *self.quiet.lock();
         let pause = self.timeout.mul_f64(0.5 + jitter / 2.0);
         quiet.until + if quiet.attempts < QUICK_ATTEMPTS { pause } else { 2 * pause }
     }

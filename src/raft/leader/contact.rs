@@ -1,9 +1,9 @@
 //! When this replica heard from the leader, and how old its own state can be at most.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::raft::types::{LogId, Vote};
@@ -35,12 +35,8 @@ pub(in crate::raft) struct Contact {
 }
 
 impl Contact {
-    fn lock(&self) -> MutexGuard<'_, VecDeque<Heard>> {
-        self.heard.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(in crate::raft) fn heard(&self, sign: Heard) {
-        let mut heard = self.lock();
+        let mut heard = self.heard.lock();
         if heard.len() == REMEMBERED {
             heard.pop_front();
         }
@@ -56,13 +52,13 @@ impl Contact {
 
     /// The newest sign of life.
     pub(in crate::raft) fn newest(&self) -> Option<Heard> {
-        self.lock().back().copied()
+        self.heard.lock().back().copied()
     }
 
     /// When a state that has applied everything up to `applied` was the newest there is. `None`: too
     /// long ago to tell.
     pub(in crate::raft) fn fresh_at(&self, applied: Option<u64>) -> Option<Instant> {
-        let heard = self.lock();
+        let heard = self.heard.lock();
         let holds = |sign: &&Heard| sign.commit.is_some() && sign.commit <= applied;
         heard.iter().rev().find(holds).map(|sign| sign.at)
     }

@@ -1,9 +1,10 @@
 //! For how long a leader has committed nothing although something waits, and whether commits are slow.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
+use parking_lot::Mutex;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, MissedTickBehavior};
 
@@ -34,9 +35,9 @@ impl Stall {
             loop {
                 ticks.tick().await;
                 let metrics = raft.metrics().borrow_watched().clone();
-                let mut waiting = waiting.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut waiting = waiting.lock();
                 *waiting = next(*waiting, &metrics, Instant::now());
-                let mut latency = latency.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut latency = latency.lock();
                 match (metrics.local_committed, metrics.last_log_index) {
                     (Some(committed), Some(last)) if metrics.state.is_leader() => {
                         latency.look(committed.index, last, Instant::now());
@@ -50,12 +51,12 @@ impl Stall {
 
     /// Whether one commit after the other takes long.
     pub(in crate::raft) fn is_slow(&self) -> bool {
-        self.latency.lock().unwrap_or_else(PoisonError::into_inner).is_slow(Instant::now())
+        self.latency.lock().is_slow(Instant::now())
     }
 
     /// How long ago something was committed last, if more waits for it.
     pub(in crate::raft) fn lasts(&self) -> Duration {
-        let waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+        let waiting = self.waiting.lock();
         waiting.map_or(Duration::ZERO, |(_, since)| since.elapsed())
     }
 }

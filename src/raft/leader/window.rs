@@ -4,10 +4,11 @@
 //! reports that to its peers. The window begins at the latest of these times, so neither a restart nor a
 //! change of leader moves it.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
+use parking_lot::Mutex;
 
 use super::format::UpgradePhase;
 use crate::clock::UnixNanos;
@@ -79,13 +80,9 @@ impl Window {
         Window { length, time: time.clone(), stored: Mutex::new(stored), warned: Seldom::default() }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Stored> {
-        self.stored.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Since when this replica runs this version; `None`: that is not stored.
     pub(in crate::raft) fn upgraded_at(&self) -> Option<UnixNanos> {
-        self.lock().upgraded.map(|upgraded| UnixNanos(upgraded.at_nanos))
+        self.stored.lock().upgraded.map(|upgraded| UnixNanos(upgraded.at_nanos))
     }
 
     /// The window of a cluster in which this replica and these peers all support the newest format.
@@ -102,16 +99,17 @@ impl Window {
 
     /// Stores the time of this replica's upgrade as soon as there is an agreed time, and the current term.
     pub(in crate::raft) async fn store(&self) {
-        let Some(upgraded) = self.record().filter(|it| Some(*it) != self.lock().upgraded) else {
+        let Some(upgraded) = self.record().filter(|it| Some(*it) != self.stored.lock().upgraded)
+        else {
             return;
         };
         let (folder, identity) = {
-            let stored = self.lock();
+            let stored = self.stored.lock();
             (Arc::clone(&stored.folder), stored.identity.clone())
         };
         let write = move || folder.change_notes(&identity, |notes| notes.upgraded = Some(upgraded));
         match blocking::aside(write).await {
-            Ok(Ok(())) => self.lock().upgraded = Some(upgraded),
+            Ok(Ok(())) => self.stored.lock().upgraded = Some(upgraded),
             Ok(Err(err)) if self.warned.is_due("store") => {
                 tracing::warn!(err = %err, "{NOT_STORED}");
             }
@@ -122,7 +120,7 @@ impl Window {
     fn record(&self) -> Option<Upgraded> {
         let (format, peer_table) = (BatchFormat::NEWEST.number(), &self.time.peer_table);
         let term = self.time.raft.metrics().borrow_watched().current_term;
-        let Stored { is_blank, term: first_term, last_entry_at, .. } = *self.lock();
+        let Stored { is_blank, term: first_term, last_entry_at, .. } = *self.stored.lock();
         // A replica that joins during the window does not extend it.
         let joined = || {
             let joins = is_blank && !peer_table.knows_of_format_below(format);

@@ -2,7 +2,8 @@
 //! again nor leaves the async runtime for a log that might have to go to the disk.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::Mutex;
 
 use crate::raft::types::Entry;
 
@@ -26,13 +27,9 @@ struct Kept {
 }
 
 impl LogTail {
-    fn lock(&self) -> MutexGuard<'_, Kept> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Keeps entries that were appended, each with its encoded length.
     pub(super) fn append(&self, entries: Vec<(Entry, usize)>) {
-        let mut kept = self.lock();
+        let mut kept = self.kept.lock();
         for (entry, bytes) in entries {
             let index = entry.log_id.index;
             if kept.entries.back().is_some_and(|(last, _)| last.log_id.index + 1 != index) {
@@ -48,7 +45,7 @@ impl LogTail {
 
     /// Forgets what is after `last_kept`.
     pub(super) fn truncate_after(&self, last_kept: Option<u64>) {
-        let mut kept = self.lock();
+        let mut kept = self.kept.lock();
         while kept.entries.back().is_some_and(|(last, _)| Some(last.log_id.index) > last_kept) {
             if let Some((_, bytes)) = kept.entries.pop_back() {
                 kept.bytes -= bytes + ENTRY_OVERHEAD;
@@ -58,7 +55,7 @@ impl LogTail {
 
     /// Forgets what is up to `upto`.
     pub(super) fn purge(&self, upto: u64) {
-        let mut kept = self.lock();
+        let mut kept = self.kept.lock();
         while kept.entries.front().is_some_and(|(first, _)| first.log_id.index <= upto) {
             kept.drop_oldest();
         }
@@ -67,7 +64,7 @@ impl LogTail {
     /// Forgets what was there already the last time this was called: by then it has been sent and
     /// applied, or whoever needs it is behind and gets it from the disk.
     pub(in crate::raft) fn age(&self) {
-        let mut kept = self.lock();
+        let mut kept = self.kept.lock();
         while kept.entries.front().is_some_and(|(first, _)| Some(first.log_id.index) <= kept.aged) {
             kept.drop_oldest();
         }
@@ -80,7 +77,7 @@ impl LogTail {
     /// The entries from `start` up to `end`, or as many as fit into `bytes_max` but at least one.
     /// `None`: the log has to be asked.
     pub(super) fn read(&self, start: u64, end: u64, bytes_max: usize) -> Option<Vec<Entry>> {
-        let kept = self.lock();
+        let kept = self.kept.lock();
         let first = kept.entries.front()?.0.log_id.index;
         let skip = usize::try_from(start.checked_sub(first)?).ok()?;
         if skip >= kept.entries.len() {
@@ -151,7 +148,7 @@ mod tests {
         assert_eq!((read(&tail, 7, 99, 999), read(&tail, 20, 99, 999)), (None, Some(vec![20, 21])));
         tail.truncate_after(None);
         assert_eq!(read(&tail, 20, 99, 999), None);
-        assert_eq!(tail.lock().bytes, 0);
+        assert_eq!(tail.kept.lock().bytes, 0);
     }
 
     #[test]
@@ -169,7 +166,7 @@ mod tests {
         tail.age();
         tail.age();
         assert_eq!(read(&tail, 3, 99, 999), None);
-        assert_eq!(tail.lock().bytes, 0);
+        assert_eq!(tail.kept.lock().bytes, 0);
     }
 
     #[test]
@@ -183,6 +180,6 @@ mod tests {
         assert_eq!(read(&tail, 8, 99, usize::MAX), None);
         tail.append(entries(10..11, 10));
         assert_eq!(read(&tail, 9, 99, usize::MAX), None);
-        assert_eq!(tail.lock().bytes, 10 + ENTRY_OVERHEAD);
+        assert_eq!(tail.kept.lock().bytes, 10 + ENTRY_OVERHEAD);
     }
 }

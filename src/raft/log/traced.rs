@@ -2,7 +2,8 @@
 //! sent or applied, which is the one to look at, comes from there.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::Mutex;
 
 use crate::limits::TRACED_ENTRIES_MAX;
 use crate::raft::types::{Entry, LogId, traces};
@@ -13,13 +14,9 @@ use crate::telemetry::trace::Context;
 pub(super) struct Traced(Mutex<BTreeMap<LogId, Context>>);
 
 impl Traced {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<LogId, Context>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn remember(&self, entry: &Entry) {
         let Some(context) = traces::context_of(entry) else { return };
-        let mut known = self.lock();
+        let mut known = self.0.lock();
         known.insert(entry.log_id, context.clone());
         if known.len() > TRACED_ENTRIES_MAX {
             known.pop_first();
@@ -28,7 +25,7 @@ impl Traced {
 
     /// An entry from the disk, with the trace that it had.
     pub(super) fn restored(&self, entry: Entry) -> Entry {
-        let context = self.lock().get(&entry.log_id).cloned().unwrap_or_default();
+        let context = self.0.lock().get(&entry.log_id).cloned().unwrap_or_default();
         traces::within(entry, context)
     }
 }

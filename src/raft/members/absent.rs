@@ -1,9 +1,9 @@
 //! Since when members do not answer the leader.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::raft::peers::followers::alive;
@@ -16,26 +16,22 @@ pub(super) struct Absent {
 }
 
 impl Absent {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, Instant>> {
-        self.since.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Notes who of the others answers now.
     pub(super) fn observe(&self, metrics: &Metrics, me: u64) {
         let members = metrics.membership_config.membership().nodes().map(|(id, _)| *id);
         let silent = members.filter(|id| *id != me && !alive(metrics, *id));
-        let mut since = self.lock();
+        let mut since = self.since.lock();
         let now = Instant::now();
         *since = silent.map(|id| (id, since.get(&id).copied().unwrap_or(now))).collect();
     }
 
     /// For how long a member has been away; `None`: it answers.
     pub(super) fn away(&self, id: u64) -> Option<Duration> {
-        self.lock().get(&id).map(Instant::elapsed)
+        self.since.lock().get(&id).map(Instant::elapsed)
     }
 
     /// Another one leads: what was seen before says nothing of its followers.
     pub(super) fn forget(&self) {
-        self.lock().clear();
+        self.since.lock().clear();
     }
 }

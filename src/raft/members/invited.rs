@@ -1,7 +1,8 @@
 //! Whom an operator has taken in and who does not vote yet: a place is kept for each.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use crate::raft::types::Membership;
 
@@ -13,12 +14,12 @@ pub(super) struct Invited {
 
 impl Invited {
     pub(super) fn add(&self, id: u64) {
-        self.nodes.lock().unwrap_or_else(PoisonError::into_inner).insert(id);
+        self.nodes.lock().insert(id);
     }
 
     /// Those that are still learners.
     pub(super) fn among(&self, membership: &Membership) -> BTreeSet<u64> {
-        let nodes = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
+        let nodes = self.nodes.lock();
         membership.learner_ids().filter(|id| nodes.contains(id)).collect()
     }
 }

@@ -1,10 +1,11 @@
 //! Gives the lead to another voter.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
+use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 
 use crate::raft::peers::followers::{ALIVE_FOR, alive, silence};
@@ -63,7 +64,7 @@ impl Transfer {
     }
 
     fn note(&self, term: u64, cause: Cause) {
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.lock();
         if last.is_none_or(|(noted, _)| noted < term) {
             *last = Some((term, cause));
         }
@@ -71,7 +72,7 @@ impl Transfer {
 
     /// Why the lead was given away in this term or since, if it was.
     pub(in crate::raft) fn cause_since(&self, term: u64) -> Option<Cause> {
-        let last = *self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = *self.last.lock();
         last.filter(|(noted, _)| *noted >= term).map(|(_, cause)| cause)
     }
 

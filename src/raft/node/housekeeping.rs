@@ -1,9 +1,10 @@
 //! What runs beside the requests: when a snapshot is due, what may be purged, how full the disk is.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
+use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
@@ -61,7 +62,7 @@ impl Housekeeping {
     /// Ends the task and waits until it has let go of everything.
     pub(super) async fn stop(&self) {
         self.stop.cancel();
-        let task = self.task.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let task = self.task.lock().take();
         if let Some(task) = task {
             // It only fails by a panic, which has already been reported.
             let _ended = task.await;

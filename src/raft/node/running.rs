@@ -1,10 +1,11 @@
 //! A replica that belongs to a cluster: Raft, and everything that works on it.
 
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
+use parking_lot::Mutex;
 use tokio::sync::RwLock;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
@@ -240,11 +241,11 @@ impl Running {
     }
 
     pub(in crate::raft) fn join_error(&self) -> String {
-        self.join_error.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.join_error.lock().clone()
     }
 
     pub(in crate::raft) fn set_join_error(&self, error: String) {
-        *self.join_error.lock().unwrap_or_else(PoisonError::into_inner) = error;
+        *self.join_error.lock() = error;
     }
 
     /// Whether this replica is the only voter.

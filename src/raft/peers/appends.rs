@@ -1,12 +1,13 @@
 //! Log entries on their way to a peer: which of them it has answered, and for how long it owes an answer.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt, stream};
 use openraft::errors::RPCError;
 use openraft::raft::StreamAppendError;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::pb::v1;
@@ -54,18 +55,14 @@ impl Owed {
         Owed { peer, followers: Arc::clone(followers), appends: Mutex::default() }
     }
 
-    fn lock(&self) -> MutexGuard<'_, VecDeque<Append>> {
-        self.appends.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Notes that so many bytes are on their way.
     pub(super) fn sent(&self, bytes: u64, spans: Vec<Awaited>) {
         let append = Append { sent: self.followers.now(), since: Instant::now(), bytes, spans };
-        self.lock().push_back(append);
+        self.appends.lock().push_back(append);
     }
 
     fn answered(&self, result: &AppendResult) {
-        let mut appends = self.lock();
+        let mut appends = self.appends.lock();
         if let Some(Append { sent, spans, .. }) = appends.pop_front()
             && !matches!(result, Err(StreamAppendError::HigherVote(_)))
         {
@@ -88,7 +85,7 @@ impl Owed {
 
     /// When the next answer must have come.
     fn due(&self) -> Option<Instant> {
-        let appends = self.lock();
+        let appends = self.appends.lock();
         let Append { since, bytes, .. } = appends.front()?;
         Some(*since + APPEND_ANSWER_TIMEOUT + snapshot_transfer::time_for(*bytes))
     }

@@ -1,9 +1,10 @@
 //! The connections of this replica to its peers, each made once and kept.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::limits::{PEER_CONNECT_TIMEOUT, PEER_CONNECTIONS_MAX, PEER_LOOKUP_TIMEOUT};
@@ -75,14 +76,14 @@ impl Peers {
         let answer = self.ask(met_at.as_deref().unwrap_or(address), lane, question).await;
         let is_gone = answer.as_ref().is_err_and(|err| *err != CallError::Timeout);
         if is_gone && met_at.is_some() {
-            self.lock_met().remove(&node);
+            self.met.lock().remove(&node);
         }
         answer
     }
 
     /// Where a node was met since the cluster has this address of it.
     fn met_at(&self, node: u64, address: &str) -> Option<String> {
-        let mut all = self.lock_met();
+        let mut all = self.met.lock();
         let met = all.get_mut(&node)?;
         if met.instead_of.get_or_insert_with(|| address.to_owned()) == address {
             return Some(met.at.clone());
@@ -99,19 +100,11 @@ impl Peers {
 
     /// The same of one that has said itself where it is.
     pub(in crate::raft) fn met_one(&self, node: u64, address: &str) {
-        self.lock_met().insert(node, Met { at: address.to_owned(), instead_of: None });
-    }
-
-    fn lock_met(&self) -> MutexGuard<'_, BTreeMap<u64, Met>> {
-        self.met.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<(String, Lane), Connection>> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+        self.met.lock().insert(node, Met { at: address.to_owned(), instead_of: None });
     }
 
     fn at(&self, address: &str, lane: Lane) -> Arc<dyn Peer> {
-        let mut open = self.lock();
+        let mut open = self.open.lock();
         let key = (address.to_owned(), lane);
         if let Some(connection) = open.get(&key) {
             return Arc::clone(&connection.peer);
@@ -128,7 +121,7 @@ impl Peers {
 
     /// Keeps a connection or not, by what came of a call.
     fn judge(&self, address: &str, lane: Lane, failure: Option<&CallError>) {
-        let mut open = self.lock();
+        let mut open = self.open.lock();
         let key = (address.to_owned(), lane);
         let Some(connection) = open.get_mut(&key) else { return };
         let is_over = match failure {

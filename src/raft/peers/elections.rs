@@ -3,11 +3,12 @@
 //! It begins at the network, since openraft also stands by itself: in a new cluster, and when the lead is
 //! handed over.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::alias::WatchReceiverOf;
 use openraft::async_runtime::WatchReceiver;
+use parking_lot::Mutex;
 
 use crate::raft::types::{Metrics, TypeConfig};
 use crate::telemetry::trace::{Context, Span, key};
@@ -22,13 +23,9 @@ type Watched = WatchReceiverOf<TypeConfig, Metrics>;
 pub(super) struct Elections(Arc<Mutex<(Context, Option<u64>)>>);
 
 impl Elections {
-    fn lock(&self) -> MutexGuard<'_, (Context, Option<u64>)> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The election that asks for votes in this term.
     pub(super) fn of(&self, term: u64, metrics: &Watched) -> Context {
-        let mut newest = self.lock();
+        let mut newest = self.0.lock();
         if newest.1 < Some(term) {
             let span = Span::rare("election");
             if span.is_recorded() {
@@ -41,7 +38,7 @@ impl Elections {
 
     async fn follow(self, span: Span, term: u64, metrics: Watched) {
         let led = tokio::time::timeout(LONGEST, until_led(term, metrics)).await.ok().flatten();
-        self.lock().1 = led.as_ref().map(|led| led.current_term);
+        self.0.lock().1 = led.as_ref().map(|led| led.current_term);
         let Some(led) = led else {
             span.number(key::TERM, term).text(key::OUTCOME, "undecided");
             return span.fail("nobody was elected");

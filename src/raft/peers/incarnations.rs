@@ -2,7 +2,8 @@
 //! process that worked on it before.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use parking_lot::Mutex;
 
 /// Bits that two copies draw by lot, so that they are not the same when they start at once.
 const LOT_BITS: u32 = 20;
@@ -17,17 +18,13 @@ pub(in crate::raft) struct Incarnations {
 }
 
 impl Incarnations {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, u64>> {
-        self.met.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Whether whoever calls is still the one that its node is. One that does not say is.
     pub(in crate::raft) fn admits(&self, node: u64, incarnation: u64) -> bool {
         // What operators ask for is passed on without a node.
         if node == 0 || incarnation == 0 {
             return true;
         }
-        let mut met = self.lock();
+        let mut met = self.met.lock();
         if met.len() >= NODES_MAX && !met.contains_key(&node) {
             // Members are met again at once.
             met.clear();
@@ -39,12 +36,12 @@ impl Incarnations {
 
     /// Forgets a process that has turned out to belong to a cloned cluster.
     pub(in crate::raft) fn forget(&self, node: u64, incarnation: u64) {
-        self.lock().retain(|id, newest| (*id, *newest) != (node, incarnation));
+        self.met.lock().retain(|id, newest| (*id, *newest) != (node, incarnation));
     }
 
     /// The newest of a node; 0: none was met.
     pub(in crate::raft) fn of(&self, node: u64) -> u64 {
-        self.lock().get(&node).copied().unwrap_or(0)
+        self.met.lock().get(&node).copied().unwrap_or(0)
     }
 }
 

@@ -2,8 +2,8 @@
 //! fill it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use prost::Message as _;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -53,7 +53,7 @@ pub(in crate::raft) struct PeerTable {
 
 impl PeerTable {
     pub(super) fn lock(&self) -> MutexGuard<'_, Entries> {
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
+        self.entries.lock()
     }
 
     /// Asks for the next probe to come soon.

@@ -4,12 +4,13 @@
 //! Request ids stay the same throughout, so a change takes effect once even when an attempt that seemed
 //! to fail was committed after all.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::errors::{ClientWriteError, Fatal, RaftError};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
+use parking_lot::Mutex;
 use tokio::sync::RwLock;
 use tokio::time::{Instant, timeout_at};
 
@@ -120,7 +121,7 @@ impl Committer {
     /// See [`AgreedTime::medians`]. Just after a start or a step of the clock it is unknown, and changes wait for it.
     /// If it stays unknown, those that set or renew no deadline get this replica's time.
     fn now(&self, waiting: &[Waiting]) -> Option<(UnixNanos, UnixNanos)> {
-        let mut since = self.lacks_time_since.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut since = self.lacks_time_since.lock();
         if let Some(agreed) = self.time.medians() {
             *since = None;
             return Some(agreed);

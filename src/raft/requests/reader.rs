@@ -4,12 +4,13 @@
 //! quorum in turn whether it still leads; a lease would be cheaper and, after a restart of a follower,
 //! wrong.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::LinearizerOption;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{LinearizableReadError, RaftError};
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
@@ -121,7 +122,7 @@ impl Reader {
             answer = answer => answer.unwrap_or(Err(Unavailable::ShuttingDown)),
             // The question under way may be for others who have more time.
             () = sleep_until(deadline + GRACE) => {
-                let trouble = self.trouble.lock().unwrap_or_else(PoisonError::into_inner).clone();
+                let trouble = self.trouble.lock().clone();
                 Err(Unavailable::NoQuorum(trouble))
             }
         }
@@ -161,7 +162,7 @@ where
 }
 
 fn note(trouble: &Trouble, why: &str) {
-    why.clone_into(&mut trouble.lock().unwrap_or_else(PoisonError::into_inner));
+    why.clone_into(&mut trouble.lock());
 }
 
 /// Answers whom the result answers; the others wait on.

@@ -1,9 +1,9 @@
 //! Keeps what is tried again and again from filling the log.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 const AGAIN_AFTER: Duration = Duration::from_mins(1);
@@ -17,7 +17,7 @@ pub(crate) struct Seldom(Mutex<BTreeMap<String, Instant>>);
 impl Seldom {
     /// Whether to say this now: the first time, and then once a minute.
     pub(crate) fn is_due(&self, what: &str) -> bool {
-        let mut said = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut said = self.0.lock();
         said.retain(|_, at| at.elapsed() < AGAIN_AFTER);
         let is_due = said.len() < SAID_MAX && !said.contains_key(what);
         if is_due {
@@ -28,7 +28,7 @@ impl Seldom {
 
     /// Notes that it is over. Whether it had been said.
     pub(in crate::raft) fn ends(&self, what: &str) -> bool {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(what).is_some()
+        self.0.lock().remove(what).is_some()
     }
 }
 

@@ -5,11 +5,11 @@
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use bytes::Bytes;
 use openraft::EntryPayload;
+use parking_lot::{Mutex, MutexGuard};
 
 use crate::clock::{Clock, UnixNanos};
 use crate::group::{
@@ -152,15 +152,13 @@ impl Machine {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        // A panic while applying aborts the process, so there is no poisoned state to distrust.
-        let lock = || self.state.lock().unwrap_or_else(PoisonError::into_inner);
         // Other tasks, such as heartbeats, must not wait with this one.
-        self.state.try_lock().unwrap_or_else(|_| blocking::in_place(lock))
+        self.state.try_lock().unwrap_or_else(|| blocking::in_place(|| self.state.lock()))
     }
 
     /// Waits for an expensive entry, if one is being applied, and keeps the next one from starting.
     fn hold_store(&self) -> MutexGuard<'_, ()> {
-        self.store_lent.lock().unwrap_or_else(PoisonError::into_inner)
+        self.store_lent.lock()
     }
 
     /// The applied memberships, as far as this process has seen them.

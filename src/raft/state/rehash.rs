@@ -3,7 +3,7 @@
 //! This only saves time. A replica that has prepared nothing, as after a restart, does all the work when it
 //! applies that entry, and reaches the same state.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use parking_lot::Mutex;
 
 use crate::group::{HashKey, Rekeyed, Terms, View};
 use crate::raft::runtime::blocking;
@@ -28,13 +28,9 @@ struct Progress {
     is_ready: bool,
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Rehash {
     pub(super) fn announce(&self, key: HashKey) {
-        let mut progress = lock(&self.progress);
+        let mut progress = self.progress.lock();
         if progress.key != Some(key) {
             *progress = Progress { key: Some(key), ..Progress::default() };
         }
@@ -42,19 +38,19 @@ impl Rehash {
 
     /// The key that the log has announced last.
     pub(in crate::raft) fn announced(&self) -> Option<HashKey> {
-        lock(&self.progress).key
+        self.progress.lock().key
     }
 
     /// The announced key, once little is left to do for it.
     pub(super) fn ready(&self) -> Option<HashKey> {
-        let progress = lock(&self.progress);
+        let progress = self.progress.lock();
         progress.key.filter(|_| progress.is_ready)
     }
 
     /// Does one round: rehashes everything, or what has changed since the last round. Returns
     /// [`Rehash::ready`].
     pub(in crate::raft) fn prepare(&self, view: impl FnOnce() -> View) -> Option<HashKey> {
-        let mut prepared = lock(&self.prepared);
+        let mut prepared = self.prepared.lock();
         let (key, view) = (self.announced()?, Some(view()).filter(|it| !it.has_hash_key())?);
         let series = if let Some(so_far) = prepared.as_mut().filter(|it| it.key() == Some(key)) {
             so_far.catch_up(view)
@@ -63,7 +59,7 @@ impl Rehash {
             *prepared = Some(view.under(key));
             view.series_count()
         };
-        let mut progress = lock(&self.progress);
+        let mut progress = self.progress.lock();
         if progress.key == Some(key) {
             progress.rounds += 1;
             progress.is_ready = series <= QUICK_SERIES_MAX || progress.rounds > ROUNDS_MAX;
@@ -75,7 +71,7 @@ impl Rehash {
     /// The state under the key that an entry brings, if it is to have it.
     pub(super) fn finish(&self, view: &View, terms: &Terms) -> Option<Rekeyed> {
         let key = terms.hash_key.filter(|_| !view.has_hash_key())?;
-        let prepared = lock(&self.prepared).take().filter(|it| it.key() == Some(key));
+        let prepared = self.prepared.lock().take().filter(|it| it.key() == Some(key));
         let Some(mut prepared) = prepared else { return view.rekeyed(terms) };
         prepared.catch_up(view.clone());
         Some(prepared)
@@ -83,6 +79,6 @@ impl Rehash {
 
     /// Frees what was prepared in vain, as when a snapshot has brought the key.
     pub(in crate::raft) fn discard(&self) {
-        blocking::drop_in_background(lock(&self.prepared).take());
+        blocking::drop_in_background(self.prepared.lock().take());
     }
 }

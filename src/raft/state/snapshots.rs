@@ -2,10 +2,11 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::clock::UnixNanos;
@@ -51,17 +52,13 @@ impl Snapshots {
         Snapshots { folder, cluster, whole: Mutex::new(whole), put_off: Mutex::default() }
     }
 
-    fn whole(&self) -> MutexGuard<'_, Vec<SnapshotData>> {
-        self.whole.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(in crate::raft) fn newest(&self) -> Option<SnapshotData> {
-        self.whole().last().cloned()
+        self.whole.lock().last().cloned()
     }
 
     /// The index that another whole snapshot than the newest one reaches.
     pub(in crate::raft) fn second_newest_index(&self) -> Option<u64> {
-        let whole = self.whole();
+        let whole = self.whole.lock();
         whole.iter().rev().nth(spare()).map(|file| file.index)
     }
 
@@ -96,7 +93,7 @@ impl Snapshots {
             "a snapshot cannot be written; the one before stays, and the log grows meanwhile"
         );
         let until = Some(Instant::now() + RETRY_PAUSE);
-        *self.put_off.lock().unwrap_or_else(PoisonError::into_inner) = until;
+        *self.put_off.lock() = until;
         match self.newest() {
             Some(file) => describe(file),
             None => Ok(openraft::Snapshot { meta: SnapshotMeta::default(), snapshot: no_file() }),
@@ -105,7 +102,7 @@ impl Snapshots {
 
     /// Whether it is too early to try again after one that could not be written.
     pub(in crate::raft) fn is_put_off(&self) -> bool {
-        let until = *self.put_off.lock().unwrap_or_else(PoisonError::into_inner);
+        let until = *self.put_off.lock();
         until.is_some_and(|until| Instant::now() < until)
     }
 
@@ -118,7 +115,7 @@ impl Snapshots {
     /// that are kept. While fewer are known to be whole, nothing is removed: what is left unread
     /// from before may be the only one that can be used, should this one be damaged one day.
     pub(super) fn adopt(&self, file: SnapshotData) {
-        let mut whole = self.whole();
+        let mut whole = self.whole.lock();
         whole.retain(|known| known.path != file.path);
         whole.push(file);
         whole.sort_by_key(|file| (file.index, file.term));

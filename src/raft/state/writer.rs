@@ -6,12 +6,13 @@
 //! holds up a push: it is set aside and written anew.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use crate::group::View;
@@ -125,7 +126,7 @@ impl StateWriter {
     /// Writes what is left, makes it durable and ends the thread.
     pub(in crate::raft) fn stop(&self) {
         let _gone = self.orders.send(Order::Stop);
-        let handle = self.thread.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let handle = self.thread.lock().take();
         if let Some(handle) = handle {
             // A panic of the thread has already been reported and has aborted the process.
             let _ended = handle.join();

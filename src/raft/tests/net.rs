@@ -2,9 +2,10 @@
 //! goes through the real encoding.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures_util::{FutureExt, StreamExt};
+use parking_lot::Mutex;
 use prost::Message;
 use tokio::sync::Semaphore;
 
@@ -50,21 +51,21 @@ impl Net {
     }
 
     pub(super) fn serve(&self, address: &str, service: Service) {
-        self.inner.lock().unwrap().services.insert(address.to_owned(), service);
+        self.inner.lock().services.insert(address.to_owned(), service);
     }
 
     pub(super) fn leave(&self, address: &str) {
-        self.inner.lock().unwrap().services.remove(address);
+        self.inner.lock().services.remove(address);
     }
 
     /// Has somebody answer at an address who is no replica.
     pub(super) fn put_stranger(&self, address: &str, answer: CallError) {
-        self.inner.lock().unwrap().strangers.insert(address.to_owned(), answer);
+        self.inner.lock().strangers.insert(address.to_owned(), answer);
     }
 
     /// Has a replica pass for one of the first version, or no longer.
     pub(super) fn pass_for_old(&self, address: &str, is_old: bool) {
-        let old = &mut self.inner.lock().unwrap().old;
+        let old = &mut self.inner.lock().old;
         if is_old {
             old.insert(address.to_owned())
         } else {
@@ -74,38 +75,38 @@ impl Net {
 
     /// Cuts one direction.
     pub(super) fn cut(&self, from: &str, to: &str) {
-        self.inner.lock().unwrap().cut.insert((from.to_owned(), to.to_owned()));
+        self.inner.lock().cut.insert((from.to_owned(), to.to_owned()));
     }
 
     /// Cuts one direction for log entries and snapshots, so that all the rest still gets through.
     pub(super) fn starve(&self, from: &str, to: &str) {
-        self.inner.lock().unwrap().starved.insert((from.to_owned(), to.to_owned()));
+        self.inner.lock().starved.insert((from.to_owned(), to.to_owned()));
     }
 
     /// Holds back the answers to log entries. They are on their way: cutting the link does not stop them.
     pub(super) fn hold(&self, from: &str, to: &str) {
         let link = (from.to_owned(), to.to_owned());
-        self.inner.lock().unwrap().held.insert(link, Arc::new(Semaphore::new(0)));
+        self.inner.lock().held.insert(link, Arc::new(Semaphore::new(0)));
     }
 
     /// Lets the next answer through.
     pub(super) fn release(&self, from: &str, to: &str) {
-        self.inner.lock().unwrap().held[&(from.to_owned(), to.to_owned())].add_permits(1);
+        self.inner.lock().held[&(from.to_owned(), to.to_owned())].add_permits(1);
     }
 
     /// Has a name stand for an address, which is that of another replica than before perhaps.
     pub(super) fn name(&self, name: &str, address: &str) {
-        self.inner.lock().unwrap().names.insert(name.to_owned(), address.to_owned());
+        self.inner.lock().names.insert(name.to_owned(), address.to_owned());
     }
 
     /// How many connections to a name or an address were made so far.
     pub(super) fn connections_to(&self, name: &str) -> usize {
-        self.inner.lock().unwrap().connections.get(name).copied().unwrap_or(0)
+        self.inner.lock().connections.get(name).copied().unwrap_or(0)
     }
 
     /// Cuts a replica off from all others.
     pub(super) fn isolate(&self, address: &str) {
-        let others: Vec<String> = self.inner.lock().unwrap().services.keys().cloned().collect();
+        let others: Vec<String> = self.inner.lock().services.keys().cloned().collect();
         for other in others.iter().filter(|other| *other != address) {
             self.cut(address, other);
             self.cut(other, address);
@@ -113,7 +114,7 @@ impl Net {
     }
 
     pub(super) fn heal(&self) {
-        let mut inner = self.inner.lock().unwrap();
+        let mut inner = self.inner.lock();
         inner.cut.clear();
         inner.starved.clear();
         for gate in std::mem::take(&mut inner.held).values() {
@@ -123,17 +124,17 @@ impl Net {
 
     /// Calls so far to where nobody is.
     pub(super) fn calls_in_vain(&self) -> usize {
-        self.inner.lock().unwrap().in_vain
+        self.inner.lock().in_vain
     }
 
     /// How many messages and calls did not get through so far.
     pub(super) fn stopped(&self, from: &str, to: &str, lane: Lane) -> usize {
         let link = (from.to_owned(), to.to_owned(), lane);
-        self.inner.lock().unwrap().stopped.get(&link).copied().unwrap_or(0)
+        self.inner.lock().stopped.get(&link).copied().unwrap_or(0)
     }
 
     fn way(&self, from: &str, to: &str, lane: Lane) -> Result<(), CallError> {
-        let (mut inner, link) = (self.inner.lock().unwrap(), (from.to_owned(), to.to_owned()));
+        let (mut inner, link) = (self.inner.lock(), (from.to_owned(), to.to_owned()));
         let starved = lane != Lane::Control && inner.starved.contains(&link);
         if starved || inner.cut.contains(&link) {
             *inner.stopped.entry((link.0, link.1, lane)).or_default() += 1;
@@ -151,7 +152,7 @@ struct Seat {
 
 impl Transport for Seat {
     fn connect(&self, address: &str, lane: Lane) -> Arc<dyn Peer> {
-        let mut inner = self.net.inner.lock().unwrap();
+        let mut inner = self.net.inner.lock();
         *inner.connections.entry(address.to_owned()).or_default() += 1;
         let to = inner.names.get(address).map_or(address, String::as_str).to_owned();
         Arc::new(Link { net: self.net.clone(), from: self.address.clone(), to, lane })
@@ -183,7 +184,7 @@ impl Link {
     /// Takes an answer to a log entry back to who asked.
     async fn come_back(&self) -> Result<(), CallError> {
         let link = (self.to.clone(), self.from.clone());
-        let gate = self.net.inner.lock().unwrap().held.get(&link).cloned();
+        let gate = self.net.inner.lock().held.get(&link).cloned();
         let Some(gate) = gate.filter(|_| self.lane == Lane::Log) else {
             return self.there_is_a_way_back();
         };
@@ -194,7 +195,7 @@ impl Link {
 
     fn there(&self) -> Result<Service, CallError> {
         self.there_is_a_way()?;
-        let mut inner = self.net.inner.lock().unwrap();
+        let mut inner = self.net.inner.lock();
         if let Some(answer) = inner.strangers.get(&self.to) {
             return Err(answer.clone());
         }
@@ -240,7 +241,7 @@ impl Link {
 
 impl Peer for Link {
     fn identify(&self, call: Call, request: v1::IdentifyRequest) -> Answer<v1::IdentifyResponse> {
-        let is_old = self.net.inner.lock().unwrap().old.contains(&self.to);
+        let is_old = self.net.inner.lock().old.contains(&self.to);
         self.ask(call, &request, move |service, route, request| async move {
             let mut answer = service.identify(route, &request);
             if is_old {

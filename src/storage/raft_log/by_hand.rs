@@ -46,7 +46,7 @@ impl ByHand {
 
     /// Whether the log was closed and everything is done.
     pub(crate) fn is_done(&self) -> bool {
-        let live = super::lock(&self.writer.shared.live);
+        let live = self.writer.shared.live.lock();
         live.closing && live.queue.is_empty()
     }
 

@@ -5,13 +5,14 @@ use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
-use std::sync::{Arc, Mutex};
 
+use parking_lot::Mutex;
 use raft_engine::env::{DefaultFileSystem, FileSystem, Handle, Permission, WriteExt};
 
 use super::super::error::Error;
-use super::super::{fsutil, lock, removal};
+use super::super::{fsutil, removal};
 use crate::trials::{self, Bug};
 
 type SystemHandle = <DefaultFileSystem as FileSystem>::Handle;
@@ -58,16 +59,16 @@ impl Files {
     fn opened(&self, system: SystemHandle, path: &Path) -> io::Result<LogFile> {
         let (content, path) = (Arc::new(File::open(path)?), path.to_path_buf());
         if path.extension().is_some_and(|extension| extension == APPENDED) {
-            *lock(&self.newest) = Some((Arc::clone(&content), path.clone()));
+            *self.newest.lock() = Some((Arc::clone(&content), path.clone()));
         }
-        lock(&self.needed).insert(path.clone());
+        self.needed.lock().insert(path.clone());
         Ok(LogFile { system: Arc::new(system), content, path, unread: AtomicI32::new(0) })
     }
 
     /// Fails if the path of the file that is appended to no longer leads to that file. A sync of it would
     /// still succeed, and the next start would not find the entries.
     pub(super) fn check_newest(&self) -> Result<(), Error> {
-        let Some((file, path)) = lock(&self.newest).clone() else { return Ok(()) };
+        let Some((file, path)) = self.newest.lock().clone() else { return Ok(()) };
         match (file.metadata(), fs::metadata(&path)) {
             (Ok(open), Ok(named)) if (open.dev(), open.ino()) != (named.dev(), named.ino()) => {
                 Err(removal::report(&path))
@@ -81,10 +82,10 @@ impl Files {
     /// Fails if any file that is still needed was removed or moved.
     pub(super) fn check_all(&self) -> Result<(), Error> {
         self.check_newest()?;
-        let needed = lock(&self.needed).clone();
+        let needed = self.needed.lock().clone();
         needed.iter().try_for_each(|path| match removal::check_exists(path) {
             // Log compaction has deleted it meanwhile.
-            Err(_) if !lock(&self.needed).contains(path) => Ok(()),
+            Err(_) if !self.needed.lock().contains(path) => Ok(()),
             checked => checked,
         })
     }
@@ -92,11 +93,11 @@ impl Files {
     /// Deletes what raft-engine does not need any more. What fails is tried again the next time, before
     /// anything newer: a gap between the files would hide those before it from the next start.
     pub(super) fn delete_stale(&self) -> io::Result<()> {
-        let next = || lock(&self.stale).front().cloned();
+        let next = || self.stale.lock().front().cloned();
         while let Some(path) = next() {
             match fs::remove_file(&path) {
                 Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
-                _ => drop(lock(&self.stale).pop_front()),
+                _ => drop(self.stale.lock().pop_front()),
             }
         }
         Ok(())
@@ -122,13 +123,13 @@ impl FileSystem for Files {
     /// Only notes it: raft-engine asks once, holds up others meanwhile, and gives up what follows if it
     /// fails.
     fn delete<P: AsRef<Path>>(&self, path: P) -> io::Result<()> {
-        lock(&self.needed).remove(path.as_ref());
-        lock(&self.stale).push_back(path.as_ref().to_path_buf());
+        self.needed.lock().remove(path.as_ref());
+        self.stale.lock().push_back(path.as_ref().to_path_buf());
         Ok(())
     }
 
     fn rename<P: AsRef<Path>>(&self, from: P, to: P) -> io::Result<()> {
-        lock(&self.needed).remove(from.as_ref());
+        self.needed.lock().remove(from.as_ref());
         fsutil::rename(from.as_ref(), to.as_ref())
     }
 

@@ -32,10 +32,11 @@ use std::fmt;
 use std::io;
 use std::ops::Range;
 use std::path::PathBuf;
-use std::sync::{Arc, Condvar, Mutex};
+use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
+use parking_lot::{Condvar, Mutex};
 
 #[cfg(test)]
 pub(crate) use self::by_hand::{ByHand, Hands};
@@ -43,8 +44,8 @@ use self::live::{Live, Operation};
 use self::reader::Reader;
 pub(crate) use self::types::{Damage, Done, LostTail, OnSync, Options, Record, Recovered, Stats};
 use super::error::{Error, Subject, Verb};
+use super::fsutil;
 use super::hard_state::FIELD_BYTES_MAX;
-use super::{fsutil, lock, wait};
 
 /// An open log. Dropping it finishes what is queued, makes everything durable and ends the threads.
 pub(crate) struct RaftLog {
@@ -93,7 +94,7 @@ impl RaftLog {
     /// operation or when the log is closed, and may be older after a crash.
     pub(crate) fn save_committed(&self, committed: Bytes) {
         if committed.len() <= FIELD_BYTES_MAX {
-            lock(&self.shared.live).committed = Some(committed);
+            self.shared.live.lock().committed = Some(committed);
         }
     }
 
@@ -116,19 +117,19 @@ impl RaftLog {
     pub(crate) fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<Record>, Error> {
         loop {
             let (cold, epoch) = {
-                let live = lock(&self.shared.live);
+                let live = self.shared.live.lock();
                 let range = live.clamp(&range);
                 if range.is_empty() || range.start >= live.cold_end() {
                     return Ok(live.recent(range, bytes_max));
                 }
                 (range.start..range.end.min(live.cold_end()), live.epoch)
             };
-            let reader = lock(&self.reader).clone();
+            let reader = self.reader.lock().clone();
             let read = match reader {
                 Some(reader) => reader.read(cold.clone(), bytes_max),
                 None => return Err(self.error(Verb::Read, &closed())),
             };
-            let live = lock(&self.shared.live);
+            let live = self.shared.live.lock();
             if live.epoch != epoch {
                 // Entries were dropped meanwhile; what was read may be no longer true.
                 continue;
@@ -148,59 +149,59 @@ impl RaftLog {
     /// The lowest index in the log.
     #[cfg(test)]
     pub(crate) fn first_index(&self) -> Option<u64> {
-        let live = lock(&self.shared.live);
+        let live = self.shared.live.lock();
         (live.first < live.next).then_some(live.first)
     }
 
     /// Up to where entries were purged; 0: none were.
     pub(crate) fn purged_index(&self) -> u64 {
-        lock(&self.shared.live).first.saturating_sub(1)
+        self.shared.live.lock().first.saturating_sub(1)
     }
 
     /// The highest index in the log.
     pub(crate) fn last_index(&self) -> Option<u64> {
-        let live = lock(&self.shared.live);
+        let live = self.shared.live.lock();
         (live.first < live.next).then(|| live.next - 1)
     }
 
     /// The highest index up to which all is durable, here or in what made the log be purged.
     pub(crate) fn durable_index(&self) -> Option<u64> {
-        lock(&self.shared.live).durable_end().checked_sub(1)
+        self.shared.live.lock().durable_end().checked_sub(1)
     }
 
     /// The vote saved last.
     pub(crate) fn vote(&self) -> Option<Bytes> {
-        lock(&self.shared.live).vote.clone()
+        self.shared.live.lock().vote.clone()
     }
 
     /// The hint saved last.
     pub(crate) fn committed(&self) -> Option<Bytes> {
-        lock(&self.shared.live).committed.clone()
+        self.shared.live.lock().committed.clone()
     }
 
     /// The marker of the last purge.
     pub(crate) fn purged_marker(&self) -> Option<Bytes> {
-        lock(&self.shared.live).marker.clone()
+        self.shared.live.lock().marker.clone()
     }
 
     /// Whether a change would have to wait for the disk.
     pub(crate) fn is_full(&self) -> bool {
-        lock(&self.shared.live).is_full()
+        self.shared.live.lock().is_full()
     }
 
     /// Bytes of the changes that wait for the disk.
     pub(crate) fn waiting_bytes(&self) -> usize {
-        lock(&self.shared.live).queue_bytes
+        self.shared.live.lock().queue_bytes
     }
 
     /// Why purged space was not given back the last time, if it was not.
     pub(crate) fn reclaim_error(&self) -> Option<String> {
-        lock(&self.shared.live).reclaim_error.clone()
+        self.shared.live.lock().reclaim_error.clone()
     }
 
     /// Fails if a file of the open log was removed, moved or replaced. May block.
     pub(super) fn check_in_place(&self) -> Result<(), Error> {
-        let reader = lock(&self.reader).clone();
+        let reader = self.reader.lock().clone();
         reader.map_or(Ok(()), |reader| reader.check_in_place())
     }
 
@@ -208,7 +209,7 @@ impl RaftLog {
     pub(crate) fn stats(&self) -> Result<Stats, Error> {
         let bytes_on_disk =
             fsutil::bytes_on_disk(&self.dir).map_err(|e| self.error(Verb::Read, &e))?;
-        let live = lock(&self.shared.live);
+        let live = self.shared.live.lock();
         Ok(Stats { bytes_on_disk, entries: live.next - live.first, waiting: live.queue.len() })
     }
 
@@ -228,22 +229,22 @@ impl RaftLog {
     /// Finishes what is queued, makes everything durable and ends the threads. Blocks, for as long
     /// as the disk does; who comes second does not wait.
     pub(crate) fn close(&self) {
-        lock(&self.shared.live).closing = true;
+        self.shared.live.lock().closing = true;
         self.shared.wake();
         self.shared.room.notify_all();
         // The reader goes first, so that the log thread holds the engine alone and closes it.
-        let reader = lock(&self.reader).take();
+        let reader = self.reader.lock().take();
         drop(reader);
-        let writer = lock(&self.writer).take();
+        let writer = self.writer.lock().take();
         if let Some(writer) = writer {
             drop(writer.join());
         }
     }
 
     fn submit(&self, operation: Operation, done: Done) {
-        let mut live = lock(&self.shared.live);
+        let mut live = self.shared.live.lock();
         while live.is_full() {
-            live = wait(&self.shared.room, live);
+            self.shared.room.wait(&mut live);
         }
         if live.closing {
             drop(live);

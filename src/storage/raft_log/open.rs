@@ -2,8 +2,10 @@
 
 use std::fs;
 use std::path::Path;
-use std::sync::{Arc, Condvar, Mutex};
+use std::sync::Arc;
 use std::time::Instant;
+
+use parking_lot::{Condvar, Mutex};
 
 use super::super::error::{Error, Kind, Subject, Verb};
 use super::super::hard_state::HardState;

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::JoinHandle;
 
-use super::super::lock;
 use super::Shared;
 use super::engine::{Failure, LogEngine};
 use super::writer::failure;
@@ -53,7 +52,7 @@ pub(super) fn reclaim(engine: &LogEngine, shared: &Shared) {
     let result = trials::at(Place::PurgeAfter)
         .map_err(|cause| Failure { cause, fatal: false })
         .and_then(|()| engine.reclaim());
-    let mut live = lock(&shared.live);
+    let mut live = shared.live.lock();
     live.reclaim_error = None;
     if let Err(Failure { cause, fatal }) = result {
         live.reclaim_error = Some(cause.to_string());

@@ -1,14 +1,14 @@
 //! The log thread: all writing, one batch and one fsync for everything that waits.
 
 use std::io;
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
+use parking_lot::MutexGuard;
 
 use super::super::hard_state::HardState;
 use super::super::high_water::HighWater;
-use super::super::{lock, wait};
 use super::engine::{Batch, Failure, LogEngine};
 use super::live::{Live, Operation, Queued};
 use super::reclaimer::Reclaimer;
@@ -65,12 +65,12 @@ impl Writer {
 
     /// Waits for operations. `None` once the log is closed and everything is done.
     fn take(&mut self) -> Option<Vec<Queued>> {
-        let mut live = lock(&self.shared.live);
+        let mut live = self.shared.live.lock();
         while live.queue.is_empty() {
             if live.closing {
                 return None;
             }
-            live = wait(&self.shared.work, live);
+            self.shared.work.wait(&mut live);
         }
         drop(self.gather(live));
         Some(self.take_waiting(BATCH_BYTES_MAX))
@@ -78,7 +78,7 @@ impl Writer {
 
     /// Takes what waits, up to the size of one batch.
     pub(super) fn take_waiting(&mut self, bytes_max: usize) -> Vec<Queued> {
-        let mut live = lock(&self.shared.live);
+        let mut live = self.shared.live.lock();
         let mut taken = live.take(bytes_max);
         // What is committed may be among the entries that still wait, or take the place of some.
         if live.queue.is_empty() {
@@ -106,8 +106,7 @@ impl Writer {
             if left.is_zero() {
                 break;
             }
-            let waited = self.shared.work.wait_timeout(live, left);
-            live = waited.unwrap_or_else(PoisonError::into_inner).0;
+            self.shared.work.wait_for(&mut live, left);
         }
         live.wanted = 0;
         live
@@ -119,7 +118,7 @@ impl Writer {
         let last = taken.last().map_or(0, |queued| queued.number);
         let written = self.write(&taken);
         let took = begun.elapsed();
-        let mut live = lock(&self.shared.live);
+        let mut live = self.shared.live.lock();
         match written {
             Ok(Written { synced, records, bytes }) => {
                 live.evict(last, self.tail_bytes_max);
@@ -149,7 +148,7 @@ impl Writer {
 
     fn write(&mut self, taken: &[Queued]) -> Result<Written, Failure> {
         let not_fatal = |cause| Failure { cause, fatal: false };
-        if let Some((kind, text)) = &lock(&self.shared.live).failed
+        if let Some((kind, text)) = &self.shared.live.lock().failed
             && taken.iter().any(|queued| queued.operation.is_ok())
         {
             return Err(not_fatal(io::Error::new(*kind, text.clone())));
@@ -224,7 +223,7 @@ impl Writer {
     pub(super) fn finish(mut self) {
         drop(self.reclaimer.take());
         let usable = !self.engine.is_broken();
-        let live = lock(&self.shared.live);
+        let live = self.shared.live.lock();
         let unchanged = live.committed == self.state.committed;
         let idle = unchanged || live.held.is_some() || live.failed.is_some();
         let committed = live.committed.clone();
@@ -276,7 +275,7 @@ pub(super) struct Gone(pub(super) Arc<Shared>);
 
 impl Drop for Gone {
     fn drop(&mut self) {
-        let mut live = lock(&self.0.live);
+        let mut live = self.0.live.lock();
         live.closing = true;
         let rest = std::mem::take(&mut live.queue);
         live.queue_bytes = 0;

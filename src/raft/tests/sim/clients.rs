@@ -1,11 +1,12 @@
 //! Clients that push, scrape and retry, and what they were told.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::super::{id, push};
@@ -56,16 +57,16 @@ pub(super) struct History(Arc<Mutex<Vec<Told>>>);
 
 impl History {
     pub(super) fn told(&self) -> Vec<Told> {
-        self.0.lock().unwrap().clone()
+        self.0.lock().clone()
     }
 
     /// Those after the first so many.
     pub(super) fn told_after(&self, count: usize) -> Vec<Told> {
-        self.0.lock().unwrap()[count..].to_vec()
+        self.0.lock()[count..].to_vec()
     }
 
     fn note(&self, told: Told) {
-        self.0.lock().unwrap().push(told);
+        self.0.lock().push(told);
     }
 }
 

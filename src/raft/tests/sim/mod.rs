@@ -146,7 +146,7 @@ async fn live(world: World) -> Result<Figures, Vec<String>> {
     let healed_after = heal(&world, &history).await;
     monitor::look(&world, &record);
     watching.abort();
-    let record = record.lock().unwrap();
+    let record = record.lock();
     let told = history.told();
     if !world.is_broken() {
         for wrong in verdict::of(&record, &told) {
@@ -239,26 +239,27 @@ fn run_all(
     run: fn(u64) -> Result<Figures, Failure>,
     seeds: impl Iterator<Item = u64> + Send,
 ) -> (Figures, Option<Failure>) {
-    let seeds = std::sync::Mutex::new(seeds);
+    let seeds = parking_lot::Mutex::new(seeds);
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
-    let (total, failure) = (std::sync::Mutex::new(Figures::default()), std::sync::Mutex::new(None));
+    let (total, failure) =
+        (parking_lot::Mutex::new(Figures::default()), parking_lot::Mutex::new(None));
     std::thread::scope(|scope| {
         for _ in 0..threads {
             scope.spawn(|| {
                 loop {
-                    let seed = seeds.lock().unwrap().next();
-                    let Some(seed) = seed.filter(|_| failure.lock().unwrap().is_none()) else {
+                    let seed = seeds.lock().next();
+                    let Some(seed) = seed.filter(|_| failure.lock().is_none()) else {
                         return;
                     };
                     match run(seed) {
-                        Ok(figures) => add(&mut total.lock().unwrap(), figures),
-                        Err(found) => *failure.lock().unwrap() = Some(found),
+                        Ok(figures) => add(&mut total.lock(), figures),
+                        Err(found) => *failure.lock() = Some(found),
                     }
                 }
             });
         }
     });
-    (total.into_inner().unwrap(), failure.into_inner().unwrap())
+    (total.into_inner(), failure.into_inner())
 }
 
 fn add(total: &mut Figures, one: Figures) {

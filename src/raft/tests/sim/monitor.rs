@@ -1,10 +1,11 @@
 //! What must be true at every moment.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use super::net::Promise;
 use super::world::World;
@@ -54,7 +55,7 @@ pub(super) async fn run(world: World, record: Shared, interval: Duration) {
 }
 
 pub(super) fn look(world: &World, record: &Shared) {
-    let mut record = record.lock().unwrap();
+    let mut record = record.lock();
     if world.is_explained() {
         return;
     }

@@ -4,10 +4,11 @@
 //! ends. A copy of an append may come again later, on a stream of its own.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{FutureExt, Stream, StreamExt, stream};
+use parking_lot::Mutex;
 use prost::Message;
 
 use super::disk::Life;
@@ -66,69 +67,65 @@ impl SimNet {
         SimNet { random, inner: Arc::default() }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap()
-    }
-
     pub(super) fn at(&self, address: &str, life: &Life) -> Arc<dyn Transport> {
         Arc::new(Seat { net: self.clone(), address: address.to_owned(), life: life.clone() })
     }
 
     pub(super) fn serve(&self, address: &str, service: Service, life: &Life) {
-        self.lock().there.insert(address.to_owned(), (service, life.clone()));
+        self.inner.lock().there.insert(address.to_owned(), (service, life.clone()));
     }
 
     pub(super) fn leave(&self, address: &str) {
-        self.lock().there.remove(address);
+        self.inner.lock().there.remove(address);
     }
 
     pub(super) fn close(&self, from: &str, to: &str, how: Closed) {
-        self.lock().closed.insert((from.to_owned(), to.to_owned()), how);
+        self.inner.lock().closed.insert((from.to_owned(), to.to_owned()), how);
     }
 
     pub(super) fn heal(&self) {
-        self.lock().closed.clear();
+        self.inner.lock().closed.clear();
     }
 
     pub(super) fn set_weather(&self, weather: Weather) {
-        self.lock().weather = weather;
+        self.inner.lock().weather = weather;
     }
 
     pub(super) fn calls(&self) -> u64 {
-        self.lock().calls
+        self.inner.lock().calls
     }
 
     /// What a node has told others that it voted for.
     pub(super) fn promised(&self, node: u64) -> Option<Promise> {
-        self.lock().promised.get(&node).copied()
+        self.inner.lock().promised.get(&node).copied()
     }
 
     fn promise(&self, node: u64, vote: Option<&v1::Vote>) {
         let Some(vote) = vote else { return };
         let promise = (vote.term, vote.node_id);
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         let known = inner.promised.entry(node).or_default();
         *known = promise.max(*known);
     }
 
     /// Whether everybody reaches everybody.
     pub(super) fn is_open(&self) -> bool {
-        self.lock().closed.is_empty()
+        self.inner.lock().closed.is_empty()
     }
 
     fn closed(&self, from: &str, to: &str) -> Option<Closed> {
-        self.lock().closed.get(&(from.to_owned(), to.to_owned())).copied()
+        self.inner.lock().closed.get(&(from.to_owned(), to.to_owned())).copied()
     }
 
     /// What a message takes since its end is far away.
     fn way(&self) -> Duration {
-        let far = self.lock().weather.far;
+        let far = self.inner.lock().weather.far;
         far.map_or(Duration::ZERO, |(from, to)| self.random.millis(from, to))
     }
 
     /// The way of one message.
     async fn pass(&self, from: &str, to: &str) -> Result<(), CallError> {
-        let weather = self.lock().weather;
+        let weather = self.inner.lock().weather;
         let late = self.random.permille(weather.late);
         let delay = if late { self.random.millis(10, 400) } else { self.random.micros(50, 3000) };
         tokio::time::sleep(delay + self.way()).await;
@@ -177,14 +174,14 @@ fn nobody() -> CallError {
 
 impl Link {
     fn there(&self) -> Result<(Service, Life), CallError> {
-        let there = self.net.lock().there.get(&self.to).cloned();
+        let there = self.net.inner.lock().there.get(&self.to).cloned();
         there.filter(|(_, life)| life.goes_on()).ok_or_else(nobody)
     }
 
     /// Whether a message that is sent now comes again, and after what time. What a process goes on to
     /// say after its end was never sent.
     fn repeats(&self) -> Option<Duration> {
-        let (random, weather) = (&self.net.random, self.net.lock().weather);
+        let (random, weather) = (&self.net.random, self.net.inner.lock().weather);
         let again = random.permille(weather.repeated) && self.life.goes_on();
         again.then(|| random.millis(1, 1500))
     }
@@ -215,7 +212,7 @@ impl Link {
         F: Future<Output = Result<A, CallError>> + Send + 'static,
         H: Fn(Service, Route, Q) -> F + Clone + Send + 'static,
     {
-        self.net.lock().calls += 1;
+        self.net.inner.lock().calls += 1;
         let route = call.route;
         if repeatable && let Some(after) = self.repeats() {
             let (link, question, answer) = (self.clone(), carried(question), answer.clone());
@@ -250,7 +247,7 @@ impl Link {
                     return Err(nobody());
                 }
                 link.net.pass(&link.from, &link.to).await?;
-                let spoiled = link.net.lock().weather.spoiled;
+                let spoiled = link.net.inner.lock().weather.spoiled;
                 if spoil && link.net.random.permille(spoiled) {
                     let mut bytes = message.encode_to_vec();
                     let at = link.net.random.index(bytes.len());
@@ -329,12 +326,12 @@ impl Peer for Link {
                 return Err(CallError::Timeout);
             }
             let (service, life) = link.there()?;
-            link.net.lock().calls += 1;
+            link.net.inner.lock().calls += 1;
             let (repeats, route) = (link.clone(), call.route);
             let vote = Arc::new(Mutex::new(None));
             let asked = Arc::clone(&vote);
             let requests = requests.inspect(move |request: &v1::AppendRequest| {
-                *asked.lock().unwrap() = request.vote;
+                *asked.lock() = request.vote;
                 repeats.repeat_append(route, request);
             });
             let answers = service.append(call.route, link.through(requests.boxed(), false))?;
@@ -346,7 +343,7 @@ impl Peer for Link {
                         return Err(CallError::Lost("the peer is gone".to_owned()));
                     }
                     if let Some(v1::append_response::Result::Matched(_)) = answer.result {
-                        link.net.promise(route.to, vote.lock().unwrap().as_ref());
+                        link.net.promise(route.to, vote.lock().as_ref());
                     }
                     link.net.pass(&link.to, &link.from).await?;
                     Ok(carried(&answer))

@@ -1,9 +1,9 @@
 //! Chance that follows from a seed.
 
 use std::cell::Cell;
-use std::sync::Mutex;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 
@@ -40,7 +40,7 @@ impl Random {
     }
 
     pub(super) fn below(&self, bound: u64) -> u64 {
-        self.0.lock().unwrap().below(bound.max(1))
+        self.0.lock().below(bound.max(1))
     }
 
     pub(super) fn index(&self, len: usize) -> usize {

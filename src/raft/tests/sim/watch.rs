@@ -1,12 +1,13 @@
 //! A watch channel that wakes those who wait in the order in which they began to. tokio's draws it by lot.
 
 use std::ops::Deref;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, RwLock, RwLockReadGuard};
 
 use openraft::OptionalSend;
 use openraft::OptionalSync;
 use openraft::async_runtime::watch::{RecvError, SendError, Watch, WatchReceiver, WatchSender};
+use parking_lot::{RwLock, RwLockReadGuard};
 use tokio::sync::Notify;
 
 /// For openraft. The methods of [`Sender`] and [`Receiver`] themselves are tokio's.
@@ -22,7 +23,7 @@ struct Shared<T> {
 
 impl<T> Shared<T> {
     fn borrow(&self) -> Ref<'_, T> {
-        Ref(self.value.read().unwrap())
+        Ref(self.value.read())
     }
 
     /// Waits for another version than the one that was seen last. An error means that none will come.
@@ -33,7 +34,7 @@ impl<T> Shared<T> {
             changed.as_mut().enable();
             // Asked first: the last sender may have sent something just before it went.
             let is_over = self.senders.load(Ordering::SeqCst) == 0;
-            let version = self.value.read().unwrap().0;
+            let version = self.value.read().0;
             if version != *seen {
                 *seen = version;
                 return Ok(());
@@ -75,7 +76,7 @@ impl<T> Sender<T> {
 
     pub(crate) fn subscribe(&self) -> Receiver<T> {
         self.0.receivers.fetch_add(1, Ordering::SeqCst);
-        let seen = self.0.value.read().unwrap().0;
+        let seen = self.0.value.read().0;
         Receiver { shared: Arc::clone(&self.0), seen }
     }
 
@@ -94,7 +95,7 @@ impl<T> Sender<T> {
 
     fn send_if_modified(&self, modify: impl FnOnce(&mut T) -> bool) -> bool {
         let is_modified = {
-            let (version, value) = &mut *self.0.value.write().unwrap();
+            let (version, value) = &mut *self.0.value.write();
             let is_modified = modify(value);
             *version += u64::from(is_modified);
             is_modified
@@ -221,11 +222,11 @@ impl<T: OptionalSend + OptionalSync> WatchReceiver<InOrder, T> for Receiver<T> {
 }
 
 mod tests {
-    use std::sync::Mutex;
 
     use futures_util::FutureExt as _;
     use openraft::AsyncRuntime as _;
     use openraft::testing::runtime::Suite;
+    use parking_lot::Mutex;
 
     use super::*;
     use crate::raft::tests::sim::Runtime;
@@ -243,7 +244,7 @@ mod tests {
             let (mut receiver, woken) = (sender.subscribe(), Arc::clone(&woken));
             tokio::spawn(async move {
                 drop(receiver.wait_for(|value| *value == 1).await.unwrap());
-                woken.lock().unwrap().push(number);
+                woken.lock().push(number);
             })
         };
         let tasks: Vec<_> = (0..WAITING).map(wait).collect();
@@ -252,7 +253,7 @@ mod tests {
         for task in tasks {
             task.await.unwrap();
         }
-        assert_eq!(*woken.lock().unwrap(), (0..WAITING).collect::<Vec<_>>());
+        assert_eq!(*woken.lock(), (0..WAITING).collect::<Vec<_>>());
     }
 
     #[tokio::test]

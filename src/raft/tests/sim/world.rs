@@ -1,10 +1,11 @@
 //! Three replicas, their disks, and what happens to them.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tempfile::TempDir;
 use tokio::time::Instant;
 
@@ -140,7 +141,7 @@ impl World {
     }
 
     pub(super) fn nodes(&self) -> MutexGuard<'_, Vec<Node>> {
-        self.inner.nodes.lock().unwrap()
+        self.inner.nodes.lock()
     }
 
     /// How many replicas there are.
@@ -174,16 +175,16 @@ impl World {
     pub(super) fn broken(&self, what: impl Into<String>) {
         let what = what.into();
         tell(format!("BROKEN: {what}"));
-        self.inner.broken.lock().unwrap().push(what);
+        self.inner.broken.lock().push(what);
     }
 
     pub(super) fn is_broken(&self) -> bool {
-        !self.inner.broken.lock().unwrap().is_empty()
+        !self.inner.broken.lock().is_empty()
     }
 
     /// Which promises are broken.
     pub(super) fn all_broken(&self) -> Vec<String> {
-        self.inner.broken.lock().unwrap().clone()
+        self.inner.broken.lock().clone()
     }
 
     /// The next place in the order of all that clients see.

@@ -120,7 +120,7 @@ struct Model {
 impl Model {
     fn of(log: &RaftLog) -> Result<Model, Error> {
         let (first, next) = {
-            let live = lock(&log.shared.live);
+            let live = log.shared.live.lock();
             (live.first, live.next)
         };
         let mut records = BTreeMap::new();
@@ -288,7 +288,7 @@ fn reads_while_writing_never_show_what_was_dropped() {
                 for record in &read {
                     assert_eq!(record.bytes[..8], record.index.to_le_bytes());
                 }
-                seen = lock(&log.shared.live).next.max(seen);
+                seen = log.shared.live.lock().next.max(seen);
             }
         });
         let mut rng = Rng(7);
@@ -323,7 +323,7 @@ fn done_is_called_in_order_and_waiting_operations_share_one_sync() {
     let syncs = Arc::new(Mutex::new(Vec::new()));
     let on_sync: OnSync = Box::new({
         let syncs = syncs.clone();
-        move |_, records, bytes| lock(&syncs).push((records, bytes))
+        move |_, records, bytes| syncs.lock().push((records, bytes))
     });
     let (log, _) = open_with(dir.path(), Options { on_sync, ..small() }).unwrap();
     // The first operation's answer holds the log thread while the others gather.
@@ -341,25 +341,25 @@ fn done_is_called_in_order_and_waiting_operations_share_one_sync() {
         let order = order.clone();
         log.append(
             vec![record(index, 10)],
-            Box::new(move |result| lock(&order).push((index, result.is_ok()))),
+            Box::new(move |result| order.lock().push((index, result.is_ok()))),
         );
     }
     // A wrong one is refused in its place.
     let wrong = order.clone();
-    log.append(vec![record(500, 1)], Box::new(move |r| lock(&wrong).push((500, r.is_ok()))));
+    log.append(vec![record(500, 1)], Box::new(move |r| wrong.lock().push((500, r.is_ok()))));
     assert_eq!(log.last_index(), Some(100), "readable before it is durable");
     assert_eq!(log.durable_index(), Some(0), "nobody may hold this disk to the others yet");
     assert_eq!(log.read(0..200, usize::MAX).unwrap().len(), 101);
     let (done, answer) = waiting();
     log.save_vote(Bytes::from_static(b"v"), done);
-    assert_eq!(lock(&order).len(), 0);
+    assert_eq!(order.lock().len(), 0);
     go_on.send(()).unwrap();
     answer.recv().unwrap().unwrap();
     let expected: Vec<_> = (1..=100).map(|i| (i, true)).chain([(500, false)]).collect();
-    assert_eq!(*lock(&order), expected);
+    assert_eq!(*order.lock(), expected);
     assert_eq!(log.durable_index(), Some(100));
     log.close();
-    assert_eq!(*lock(&syncs), vec![(1, 10), (100, 1000)]);
+    assert_eq!(*syncs.lock(), vec![(1, 10), (100, 1000)]);
 }
 
 #[test]

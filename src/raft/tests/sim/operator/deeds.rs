@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::super::net::{Closed, Weather, between};
 use super::super::story::tell;
@@ -56,7 +58,7 @@ impl Operator {
                 return;
             }
             self.something();
-            self.account.lock().unwrap().look();
+            self.account.lock().look();
             for index in 0..self.world.count() {
                 self.perhaps_start(index);
             }
@@ -122,7 +124,7 @@ impl Operator {
         if disk.exists() {
             copy_dir(&disk, &path);
         }
-        (path, self.account.lock().unwrap().held.get(&index).copied())
+        (path, self.account.lock().held.get(&index).copied())
     }
 
     fn start_copy(&mut self, index: usize) {
@@ -182,7 +184,7 @@ impl Operator {
             Ok(remains) => remains,
             Err(err) => return tell(format!("{} is not recovered: {err}", self.name(index))),
         };
-        let shared = self.account.lock().unwrap().shared(index);
+        let shared = self.account.lock().shared(index);
         let (before, certain) = (remains.identity.cluster, remains.committed.min(shared));
         let made = remains.force_new_cluster().unwrap();
         tell(format!("{} is recovered up to entry {}", self.name(index), made.facts.index));
@@ -193,7 +195,7 @@ impl Operator {
     fn restore(&mut self, index: usize) {
         let source = self.world.random.index(self.world.count());
         let Some(file) = newest_snapshot(&self.world.nodes()[source].disk) else { return };
-        let shared = self.account.lock().unwrap().shared(source);
+        let shared = self.account.lock().shared(source);
         let facts = inspect(&file).unwrap().facts;
         self.change_disk(index);
         let (disk, name) = {
@@ -211,7 +213,7 @@ impl Operator {
     fn made(&self, index: usize, disk: &Path, last: u64, of: &[[u8; 16]], certain: u64) {
         let Identity { cluster, node, .. } =
             Folder::lock(disk).unwrap().identity().unwrap().unwrap();
-        self.account.lock().unwrap().made(index, Held { cluster, node, last }, of, certain);
+        self.account.lock().made(index, Held { cluster, node, last }, of, certain);
     }
 
     fn move_away(&mut self, index: usize) {
@@ -244,7 +246,7 @@ impl Operator {
     }
 
     fn hold(&self, index: usize, held: Option<Held>) {
-        self.account.lock().unwrap().hold(index, held);
+        self.account.lock().hold(index, held);
     }
 }
 

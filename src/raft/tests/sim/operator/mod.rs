@@ -6,9 +6,10 @@ mod neighbour;
 mod sides;
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use self::account::Account;
@@ -61,7 +62,7 @@ async fn live(world: World) -> Result<Figures, Vec<String>> {
     looking.abort();
     monitor::look(&world, &record);
     watching.abort();
-    let record = record.lock().unwrap();
+    let record = record.lock();
     let told = history.told();
     if !world.is_broken() && !world.is_explained() {
         for wrong in verdict::of(&record, &told) {
@@ -101,7 +102,7 @@ async fn ask(mut client: Client) {
 async fn look(world: World, account: Arc<Mutex<Account>>) {
     let mut sides = Sides::default();
     loop {
-        account.lock().unwrap().look();
+        account.lock().look();
         sides.look(&world);
         tokio::time::sleep(INTERVAL).await;
     }
@@ -112,7 +113,7 @@ async fn settle(world: &World, account: &Mutex<Account>, history: &History) -> D
     tell("no more faults");
     correct_settings(world);
     world.calm_down();
-    let must_serve = account.lock().unwrap().must_serve();
+    let must_serve = account.lock().must_serve();
     tell(format!("somebody must serve: {must_serve}"));
     let (begun, mut since) = (Instant::now(), None::<Instant>);
     let mut has_unfenced = false;
@@ -180,7 +181,7 @@ async fn serve(world: &World, account: &Mutex<Account>, history: &History) {
             world.broken(format!("a push to replica {index} fails after all deeds: {why}"));
         }
     }
-    let mut account = account.lock().unwrap().clone();
+    let mut account = account.lock().clone();
     account.look();
     for index in ready.into_iter().filter(is_there) {
         if world.is_broken() {

@@ -4,9 +4,10 @@
 //! and shows all that it acknowledged.
 
 use std::ops::Range;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use super::super::clients::{is_ready, shown};
@@ -107,14 +108,14 @@ impl Side {
         let change = push(&format!("own{number}"), 1.0);
         let pushed = replica.propose(id(number), change, Instant::now() + PATIENCE).await;
         let is_acknowledged = pushed.is_ok() && life.goes_on();
-        self.acknowledged.lock().unwrap().extend(is_acknowledged.then_some(number));
+        self.acknowledged.lock().extend(is_acknowledged.then_some(number));
         is_acknowledged
     }
 
     /// Whether a replica answers a read. The answer must have every acknowledged push.
     async fn read(&self, at: usize) -> bool {
         let Some((replica, _)) = self.world.replica(at) else { return false };
-        let owed = self.acknowledged.lock().unwrap().clone();
+        let owed = self.acknowledged.lock().clone();
         let read = replica.read(Consistency::Linearizable, Instant::now() + PATIENCE).await;
         let Ok(groups) = read.map(|read| shown(&read.view)) else { return false };
         if let Some(lost) = owed.iter().find(|number| !shows(&groups, **number)) {
@@ -379,7 +380,7 @@ async fn live(world: World) -> Result<Figures, Vec<String>> {
     if world.is_broken() {
         return Err(world.all_broken());
     }
-    let answers = both.sides.iter().map(|it| it.acknowledged.lock().unwrap().len() as u64).sum();
+    let answers = both.sides.iter().map(|it| it.acknowledged.lock().len() as u64).sum();
     let (lives, calls) = (world.nodes().iter().map(|node| node.lives).sum(), world.net.calls());
     let simulated = world.elapsed();
     Ok(Figures {
