@@ -6,24 +6,20 @@
 
 #![cfg_attr(not(any(test, fuzzing)), forbid(unsafe_code))]
 
-pub mod clock;
-mod duration;
-pub mod limits;
-mod pattern;
-pub mod pb;
 #[doc(hidden)]
-pub mod trials;
+pub mod instrument;
+pub mod limits;
+pub mod os;
+pub mod pb;
+pub mod time;
 
 pub mod exposition;
 pub mod group;
-mod period;
 pub mod persistence;
 
 mod storage;
 
-pub mod signals;
 pub mod telemetry;
-pub mod terminal;
 
 mod reload;
 mod tls;
@@ -33,21 +29,28 @@ mod raft;
 mod grpc;
 mod http;
 
-#[doc(hidden)]
-pub mod bench;
-
-#[cfg(any(test, fuzzing))]
-pub mod fuzzing;
-#[cfg(any(test, fuzzing))]
-mod peak;
-
 pub mod cli;
 pub mod completion;
 pub mod config;
 pub mod ctl;
 pub mod drill;
+#[doc(hidden)]
+pub mod harness;
 pub mod server;
-pub mod service_manager;
+
+#[doc(hidden)]
+#[deprecated(note = "use `harness::bench`")]
+pub use harness::bench;
+#[cfg(fuzzing)]
+#[deprecated(note = "use `harness::fuzzing`")]
+pub use harness::fuzzing;
+#[doc(hidden)]
+#[deprecated(note = "use `instrument::fault_injection`")]
+pub use instrument::fault_injection as trials;
+#[deprecated(note = "use the module of this name in `os`")]
+pub use os::{service_manager, signals, terminal};
+#[deprecated(note = "use `time::clock`")]
+pub use time::clock;
 
 /// Whether a panic at this moment is expected and answered: while a possibly damaged state database
 /// is being opened.

@@ -11,11 +11,11 @@ use quorumgate::completion;
 use quorumgate::config::Config;
 use quorumgate::ctl::{self, Answer};
 use quorumgate::drill;
+use quorumgate::os::service_manager::{self, READY, STOPPING};
+use quorumgate::os::signals;
+use quorumgate::os::terminal;
 use quorumgate::server::{self, Error, Server};
-use quorumgate::service_manager::{self, READY, STOPPING};
-use quorumgate::signals;
 use quorumgate::telemetry::{self, LogConfig, LogFormat, LogLevel};
-use quorumgate::terminal;
 use tokio::signal::unix::{SignalKind, signal};
 
 #[cfg(feature = "jemalloc")]
@@ -62,7 +62,7 @@ fn begin() -> ExitCode {
     server::start_telemetry(&config.log);
     telemetry::install_panic_hook(quorumgate::storage_tolerates_panics);
     telemetry::mute_libraries_while(quorumgate::storage_is_gone);
-    let begun = quorumgate::trials::begin().map_err(|unknown| {
+    let begun = quorumgate::instrument::fault_injection::begin().map_err(|unknown| {
         tracing::error!(err = unknown, "quorumgate cannot start");
     });
     let Ok(warning) = begun else { return ExitCode::FAILURE };

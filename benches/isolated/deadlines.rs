@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use quorumgate::clock::UnixNanos;
 use quorumgate::group::{Change, PushMode, Schedule, Selection, Selector};
+use quorumgate::time::clock::UnixNanos;
 
 use crate::common::Effort;
 use crate::common::table::{Cell, Table};

@@ -2,13 +2,13 @@
 
 use std::hint::black_box;
 
-use quorumgate::clock::UnixNanos;
 use quorumgate::exposition::{ParseRules, parse_text};
 use quorumgate::group::{
     Batch, Change, GroupStore, GroupingKey, Mutation, Outcome, PushMode, PushRules, RequestId,
     StateLimits, View, prepare_push,
 };
 use quorumgate::limits::Limits;
+use quorumgate::time::clock::UnixNanos;
 
 use crate::common::payload::{GROUP_SERIES, JOB, instance, text};
 

@@ -7,9 +7,9 @@ use std::time::Duration;
 use super::peer_flags;
 use super::value::Slot;
 use crate::config::SelfMetrics;
-use crate::duration::GoDuration;
 use crate::limits::{Limits, MEMBERS_MAX};
 use crate::telemetry::{AuditConfig, LogConfig, LogFormat, LogLevel};
+use crate::time::go_duration::GoDuration;
 use crate::tls::peers::PeerFlags;
 
 /// What the flags say, before it is checked as a whole.

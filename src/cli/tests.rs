@@ -2,9 +2,9 @@ use std::time::Duration;
 
 use super::*;
 use crate::config::SelfMetrics;
-use crate::duration::{GoDuration, parse_duration, show_duration};
 use crate::limits::Limits;
 use crate::telemetry::{LogFormat, LogLevel};
+use crate::time::go_duration::{GoDuration, parse_duration, show_duration};
 
 fn parse_words(words: &[&str]) -> Result<Command, UsageError> {
     parse(words.iter().map(OsString::from))

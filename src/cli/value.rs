@@ -4,9 +4,9 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use crate::config::SelfMetrics;
-use crate::duration::{GoDuration, parse_duration, show_duration};
-use crate::period;
 use crate::telemetry::{LogFormat, LogLevel};
+use crate::time::go_duration::{GoDuration, parse_duration, show_duration};
+use crate::time::period;
 
 /// A borrowed setting, with the kind that says how to read and show it.
 pub(super) enum Slot<'a> {

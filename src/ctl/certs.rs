@@ -13,7 +13,7 @@ use super::flags::Flag;
 use super::invocation::Invocation;
 use super::target::{behind_links, folder_of, give_to_readers_of};
 use super::{DRY_RUN, Done, table};
-use crate::clock::{UnixNanos, rfc3339};
+use crate::time::clock::{UnixNanos, rfc3339};
 use crate::tls::issue::{self, CA_DAYS, Holder, Issued};
 
 const DAYS: u32 = 730;

@@ -9,7 +9,8 @@ use super::credentials::{self, Credentials};
 use super::endpoint::Endpoint;
 use super::flags::Flag;
 use super::verbs::Action;
-use crate::{cli, period};
+use crate::cli;
+use crate::time::period;
 
 /// All flags, in the order of the help.
 pub(super) fn all_flags() -> Vec<&'static Flag<Invocation>> {

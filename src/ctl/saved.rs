@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
-use crate::clock::Clock;
+use crate::time::clock::Clock;
 
 const PREFIX: &str = "quorumgate-";
 const SUFFIX: &str = ".snapshot";

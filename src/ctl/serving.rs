@@ -11,7 +11,7 @@ use super::endpoint::Endpoint;
 use super::invocation::Invocation;
 use super::table::{columns, field};
 use super::{Done, Failure, table};
-use crate::clock::Clock;
+use crate::time::clock::Clock;
 
 /// Asks a health endpoint, which says why when it is not well.
 pub(super) async fn health(asked: &Invocation, path: &str) -> Result<Done, Failure> {

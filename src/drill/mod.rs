@@ -36,9 +36,9 @@ use self::course::Course;
 use self::progress::Progress;
 use self::report::Report;
 use self::settings::Settings;
-use crate::clock::{Clock, UnixNanos};
 use crate::ctl::{Answer, Environment, access, is_output, one_line};
-use crate::signals;
+use crate::os::signals;
+use crate::time::clock::{Clock, UnixNanos};
 
 /// Whether the first argument asks for a drill.
 pub fn is_command(first: &OsStr) -> bool {

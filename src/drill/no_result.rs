@@ -5,8 +5,8 @@ use askama::Template;
 use serde_json::json;
 
 use super::settings::Settings;
-use crate::clock::UnixNanos;
 use crate::ctl::{is_output, table};
+use crate::time::clock::UnixNanos;
 
 #[derive(Template)]
 #[template(path = "drill_not_run.html")]

@@ -28,7 +28,7 @@ use super::settings::{Settings, all_flags};
 use super::signs::{self, Sign, of_metrics, of_readiness, of_status};
 use super::stage::Stage;
 use super::{Environment, abandoned, run};
-use crate::clock::UnixNanos;
+use crate::time::clock::UnixNanos;
 
 fn settings(line: &str) -> Settings {
     match parse(line.split_whitespace().map(OsString::from), &Environment::default()) {

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::clock::UnixNanos;
 use crate::group::key::GroupingKey;
 use crate::group::stored::Group;
+use crate::time::clock::UnixNanos;
 
 type Due = (UnixNanos, Arc<GroupingKey>);
 

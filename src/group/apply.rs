@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use crate::clock::UnixNanos;
 use crate::group::consistency::Checker;
 use crate::group::examine::fingerprints;
 use crate::group::format::BatchFormat;
@@ -20,6 +19,7 @@ use crate::group::times::{
     GroupTimes, PUSH_FAILURE_TIME, PUSH_TIME, TIME_FAMILIES, is_time_family,
 };
 use crate::group::usage::kept_reason;
+use crate::time::clock::UnixNanos;
 
 /// A failure is this much later than the success it follows, even within one batch: more than the
 /// resolution of the doubles that show the times, so that an alert sees which was later.

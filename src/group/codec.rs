@@ -5,7 +5,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use prost::Message;
 
-use crate::clock::UnixNanos;
 use crate::group::deletion::Deletion;
 use crate::group::format::{BatchFormat, decode_hash_key};
 use crate::group::import::Import;
@@ -19,6 +18,7 @@ use crate::pb::client::MetricType;
 use crate::pb::v1;
 use crate::pb::v1::mutation::Change as Encoded;
 use crate::pb::v1::scheduled::Change as Scheduled;
+use crate::time::clock::UnixNanos;
 
 /// Why bytes are not a batch that this version understands. Whoever meets one has to stop: to skip
 /// an entry of the log is to diverge from the other replicas.

@@ -4,7 +4,6 @@
 //! families of the push that come before in the order of names. So the answer does not depend on
 //! chance, and what passes leaves a state that can be scraped.
 
-use crate::clock::UnixNanos;
 use crate::exposition::goquote::quote;
 use crate::exposition::wire::MetricsIter;
 use crate::group::examine::fingerprints;
@@ -18,6 +17,7 @@ use crate::group::refusal::{Reasons, about_stored};
 use crate::group::time_families::time_metrics;
 use crate::group::times::{PUSH_FAILURE_TIME, PUSH_TIME};
 use crate::pb::client::MetricType;
+use crate::time::clock::UnixNanos;
 
 /// What is wrong with a series that is there already.
 pub(crate) const COLLECTED_BEFORE: &str =

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::clock::UnixNanos;
 use crate::group::mutation::{Outcome, RequestId};
 use crate::group::select::Selection;
 use crate::group::store::GroupStore;
@@ -11,6 +10,7 @@ use crate::group::stored::Group;
 use crate::group::view::View;
 use crate::limits::SELECTION_UNTRIED_STEPS_MAX;
 use crate::pb::v1;
+use crate::time::clock::UnixNanos;
 
 /// Which groups to delete.
 ///

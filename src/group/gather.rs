@@ -26,8 +26,8 @@ use crate::group::family::FamilyEntry;
 use crate::group::render_cache::{Facts, Form, RenderCache};
 use crate::group::stored::Member;
 use crate::group::view::View;
+use crate::instrument::fault_injection::{self, Bug};
 use crate::pb::client::{MetricFamily, MetricType};
-use crate::trials::{self, Bug};
 
 impl View {
     /// The body of a scrape in this format, compressed if asked for. `own` are families that the
@@ -328,7 +328,7 @@ fn len(bytes: u64) -> usize {
 /// Who has samples of a family, in the order in which they are exposed.
 fn members(family: Option<&FamilyEntry>) -> impl Iterator<Item = &Member> {
     let members = family.into_iter().flat_map(|family| family.members.iter());
-    trials::ordered(Bug::HashOrder, members, |member| member.family.mark.into())
+    fault_injection::ordered(Bug::HashOrder, members, |member| member.family.mark.into())
 }
 
 /// Writes a family, stored or own or both in one, as text or delimited, without keeping anything.

@@ -9,13 +9,13 @@ use std::hash::{Hash, Hasher};
 use prost::Message as _;
 use siphasher::sip128::{Hasher128, SipHasher13};
 
-use crate::clock::UnixNanos;
 use crate::group::codec::kind_number;
 use crate::group::format::{BatchFormat, HashKey};
 use crate::group::key::GroupingKey;
 use crate::group::mutation::{Outcome, RequestId};
 use crate::group::schedule::Deadlines;
 use crate::pb::client::MetricType;
+use crate::time::clock::UnixNanos;
 
 /// What is hashed. The numbers are part of the digest: never reuse one.
 #[derive(Debug, Clone, Copy)]

@@ -12,7 +12,6 @@
 use bytes::Bytes;
 use prost::Message;
 
-use crate::clock::UnixNanos;
 use crate::group::codec::{decode_kind, decode_request_id, kind_number};
 use crate::group::format::{BatchFormat, HashKey, decode_hash_key};
 use crate::group::hash::Digest;
@@ -23,9 +22,10 @@ use crate::group::recent::{RecentIndex, Stamp};
 use crate::group::schedule::Deadlines;
 use crate::group::stored::{Group, StoredFamily};
 use crate::group::times::GroupTimes;
+use crate::instrument::fault_injection::{self, Bug};
 use crate::pb::client::MetricType;
 use crate::pb::v1;
-use crate::trials::{self, Bug};
+use crate::time::clock::UnixNanos;
 
 const FAMILY: u8 = b'f';
 const GROUP: u8 = b'g';
@@ -166,7 +166,7 @@ fn read_metrics(value: &v1::StoredFamily) -> Option<Vec<u8>> {
 }
 
 pub(crate) fn group_value(group: &Group) -> Vec<u8> {
-    let failed = group.times.failed.filter(|_| !trials::bug(Bug::SnapshotForgets));
+    let failed = group.times.failed.filter(|_| !fault_injection::bug(Bug::SnapshotForgets));
     let value = v1::StoredGroup {
         created_at_nanos: group.times.created.0,
         success_at_nanos: group.times.succeeded.map(|at| at.0),

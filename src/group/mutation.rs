@@ -3,7 +3,6 @@
 use bytes::Bytes;
 use prost::Message as _;
 
-use crate::clock::UnixNanos;
 use crate::group::deletion::Deletion;
 use crate::group::format::{BatchFormat, HashKey};
 use crate::group::import::Import;
@@ -11,6 +10,7 @@ use crate::group::key::GroupingKey;
 use crate::group::schedule::Schedule;
 use crate::group::select::Selection;
 use crate::pb::client::MetricType;
+use crate::time::clock::UnixNanos;
 
 /// Names one request of a client, the same at every retry, so that it takes effect at most once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]

@@ -9,13 +9,13 @@ use std::sync::Arc;
 
 use hashbrown::HashTable;
 
-use crate::clock::UnixNanos;
 use crate::group::chunked::{Chunked, Entry};
 use crate::group::format::BatchFormat;
 use crate::group::hash::{Digest, Hashes};
 use crate::group::mutation::{Outcome, RequestId};
 use crate::group::refusal::shorten;
 use crate::limits::{RECENT_REQUESTS_MAX, RECENT_REQUESTS_MIN, RECENT_SPAN};
+use crate::time::clock::UnixNanos;
 
 /// Log indexes that a chunk holds.
 const CHUNK_INDEXES: u64 = 32;

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::clock::UnixNanos;
 use crate::group::agenda::Agenda;
 use crate::group::chunked::Chunked;
 use crate::group::dirty::DirtyNames;
@@ -25,7 +24,8 @@ use crate::group::sweep::Swept;
 use crate::group::time_families::{time_family, time_help};
 use crate::group::times::{GroupTimes, PUSH_FAILURE_TIME, PUSH_TIME, is_time_family};
 use crate::group::usage::JobUsage;
-use crate::trials::{self, Bug};
+use crate::instrument::fault_injection::{self, Bug};
+use crate::time::clock::UnixNanos;
 
 /// Why items do not add up to a state.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -130,7 +130,7 @@ impl Restore {
     pub fn finish(self) -> Result<GroupStore, RestoreError> {
         let (store, expected) = self.build()?;
         let found = store.totals.digest.to_u128();
-        let forgetful = trials::bug(Bug::SnapshotForgets);
+        let forgetful = fault_injection::bug(Bug::SnapshotForgets);
         if expected == found || forgetful {
             Ok(store)
         } else {
@@ -181,7 +181,7 @@ fn check_counts(totals: &Totals, meta: &LoadedMeta) -> Result<(), RestoreError> 
         ("families", meta.families, totals.family_items),
         ("remembered log entries", meta.recent_indexes, totals.recent_indexes),
     ] {
-        if expected != found && !trials::bug(Bug::SnapshotForgets) {
+        if expected != found && !fault_injection::bug(Bug::SnapshotForgets) {
             return Err(RestoreError::Count { what, expected, found });
         }
     }

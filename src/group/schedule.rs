@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::clock::UnixNanos;
 use crate::pb::v1;
+use crate::time::clock::UnixNanos;
 
 /// What a push asks for beside its metrics. No time stands for never.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

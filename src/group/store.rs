@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use crate::clock::UnixNanos;
 use crate::group::agenda::Agenda;
 use crate::group::chunked::Chunked;
 use crate::group::dirty::{Dirty, DirtyNames};
@@ -19,7 +18,8 @@ use crate::group::sweep::Swept;
 use crate::group::times::as_read;
 use crate::group::usage::JobUsage;
 use crate::group::view::View;
-use crate::trials::{self, Bug};
+use crate::instrument::fault_injection::{self, Bug};
+use crate::time::clock::UnixNanos;
 
 /// Work, counted in series, that takes some milliseconds.
 const CHEAP_COST_MAX: u64 = 50_000;
@@ -94,7 +94,7 @@ impl GroupStore {
         for mutation in &batch.mutations {
             let so_far = (index, &*requests);
             let known = self.recent.find(&self.hashes, mutation.id, so_far);
-            if let Some(known) = known.filter(|_| !trials::bug(Bug::NoDedupe)) {
+            if let Some(known) = known.filter(|_| !fault_injection::bug(Bug::NoDedupe)) {
                 outcomes.push(known);
                 continue;
             }

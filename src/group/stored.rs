@@ -3,7 +3,6 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use crate::clock::UnixNanos;
 use crate::exposition::wire::MetricsIter;
 use crate::group::chunked::Entry;
 use crate::group::hash::Digest;
@@ -13,6 +12,7 @@ use crate::group::render_cache::{JoinedCache, RenderCache};
 use crate::group::schedule::Deadlines;
 use crate::group::times::GroupTimes;
 use crate::pb::client::{MetricFamily, MetricType};
+use crate::time::clock::UnixNanos;
 
 /// Bytes of encoded metrics that a chunk holds on average. A chunk is the unit of rendering and of
 /// compression: smaller ones save work after a change, larger ones compress better.

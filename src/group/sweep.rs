@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use crate::clock::UnixNanos;
 use crate::group::key::GroupingKey;
 use crate::group::mutation::{Outcome, PushMode, RequestId};
 use crate::group::overdue;
@@ -10,6 +9,7 @@ use crate::group::plan::Plan;
 use crate::group::schedule::{Deadlines, Expected};
 use crate::group::store::GroupStore;
 use crate::group::stored::Group;
+use crate::time::clock::UnixNanos;
 
 /// Groups that went by one change.
 pub type Gone = Arc<[Arc<GroupingKey>]>;

@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use crate::clock::UnixNanos;
 use crate::exposition::name::is_legacy_label_name;
 use crate::exposition::wire::encode_metrics;
 use crate::group::hash::Digest;
@@ -14,6 +13,7 @@ use crate::group::packed::Packed;
 use crate::group::stored::{StoredFamily, family_bytes};
 use crate::group::times::{GroupTimes, PUSH_TIME, TIME_FAMILIES};
 use crate::pb::client::{Gauge, LabelPair, Metric, MetricType};
+use crate::time::clock::UnixNanos;
 
 const PUSH_TIME_HELP: &str =
     "Last Unix time when changing this group in the Pushgateway succeeded.";

@@ -1,9 +1,9 @@
 //! When each group changed.
 
-use crate::clock::UnixNanos;
 use crate::group::hash::{Digest, GroupHasher};
 use crate::group::schedule::Deadlines;
 use crate::limits::CLOCK_BEHIND_MAX;
+use crate::time::clock::UnixNanos;
 
 /// The family that holds when each group was last pushed to successfully.
 pub const PUSH_TIME: &str = "push_time_seconds";

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use crate::clock::UnixNanos;
 use crate::group::chunked::Chunked;
 use crate::group::family::Families;
 use crate::group::format::BatchFormat;
@@ -15,7 +14,8 @@ use crate::group::recent::RecentIndex;
 use crate::group::stored::Group;
 use crate::group::times::is_time_family;
 use crate::group::usage::JobUsage;
-use crate::trials::{self, Bug};
+use crate::instrument::fault_injection::{self, Bug};
+use crate::time::clock::UnixNanos;
 
 /// The state as it was after some log entry. Copies share everything; writers never wait for those
 /// who read one, nor do readers for writers.
@@ -111,7 +111,12 @@ impl View {
             |recent: &Arc<RecentIndex>| Item::new(recent_key(recent.index), recent_value(recent));
         std::iter::once_with(|| meta_item(&self.totals))
             .chain(self.groups.iter().flat_map(|group| group_items(group)))
-            .chain(self.recent.iter().filter(|_| !trials::bug(Bug::SnapshotForgets)).map(of_recent))
+            .chain(
+                self.recent
+                    .iter()
+                    .filter(|_| !fault_injection::bug(Bug::SnapshotForgets))
+                    .map(of_recent),
+            )
     }
 
     pub(crate) fn recent(&self) -> &Chunked<Arc<RecentIndex>> {

@@ -11,13 +11,13 @@ use super::request::decode::snappy;
 use super::request::path::PathLabels;
 use super::request::weight::parsed_bytes;
 use super::router::{Decision, Route, Router};
-use crate::clock::UnixNanos;
 use crate::exposition::media::BodyFormat;
 use crate::exposition::{ParseRules, parse_body};
 use crate::group::{Batch, GroupingKey, Mutation, PushMode, RequestId, StateLimits, View};
 use crate::group::{GroupStore, PushRules, prepare_push};
+use crate::instrument::peak_memory::measured;
 use crate::limits::Limits;
-use crate::peak::measured;
+use crate::time::clock::UnixNanos;
 
 /// Small, so that the fuzzer finds the bound.
 const DECODED_BYTES_MAX: usize = 1 << 20;

@@ -25,6 +25,7 @@ mod edge;
 pub(crate) mod fuzzing;
 mod handlers;
 mod internal;
+mod job_pattern;
 mod listener;
 mod observe;
 mod options;

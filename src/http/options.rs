@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use super::access::Guard;
 use super::request::schedule::TtlRules;
-use crate::clock::UnixNanos;
 use crate::limits::Limits;
 use crate::telemetry::BuildInfo;
+use crate::time::clock::UnixNanos;
 
 /// How the edge behaves.
 #[derive(Debug, Clone)]

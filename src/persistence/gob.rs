@@ -6,7 +6,7 @@
 //! behind the distance of its number to the one before, and ends with a distance of 0.
 
 use super::{Damaged, is_persistence_file};
-use crate::clock::UnixNanos;
+use crate::time::clock::UnixNanos;
 
 /// Seconds from the year 1, from which Go counts, to 1970.
 const UNIX_EPOCH_SECONDS: i64 = 62_135_596_800;

@@ -14,13 +14,13 @@ mod gob;
 use prost::Message as _;
 use prost::encoding::encode_varint;
 
-use crate::clock::UnixNanos;
 use crate::exposition::{ParseRules, parse_protobuf};
 use crate::group::{
     Change, GroupingKey, PUSH_FAILURE_TIME, PUSH_TIME, PushMode, PushRules, drop_repeated_bounds,
     is_showable, prepare_push,
 };
 use crate::pb::client::{Gauge, MetricFamily};
+use crate::time::clock::UnixNanos;
 
 /// The type that the file begins by describing.
 const TYPE_NAME: &[u8] = b"GroupingKeyToMetricGroup";

@@ -9,12 +9,12 @@ use tokio::task::AbortHandle;
 use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::group::{BatchFormat, Change, Mutation, RequestId, View};
+use crate::instrument::fault_injection::{self, Bug};
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change as Asked;
 use crate::storage::Folder;
 use crate::telemetry::StateGauges;
 use crate::telemetry::trace::Span;
-use crate::trials::{self, Bug};
 
 use super::error::{Error, Unavailable};
 use super::health::ready::{self, Health};
@@ -429,7 +429,7 @@ impl Replica {
 /// Waits until this replica has all that was acknowledged before; tells the leader's term. With the
 /// mistake it takes what it has for that.
 async fn up_to_date(running: &Running, deadline: Instant) -> Result<u64, Unavailable> {
-    if trials::bug(Bug::LocalRead) {
+    if fault_injection::bug(Bug::LocalRead) {
         return Ok(running.metrics().current_term);
     }
     read_index_applied(running, deadline).await

@@ -6,8 +6,8 @@ use tokio::time::Instant;
 
 use super::error::Unavailable;
 use super::replica::Replica;
-use crate::clock::UnixNanos;
 use crate::group::{BatchFormat, Gone, RequestId};
+use crate::time::clock::UnixNanos;
 
 /// A replica that has just started hears the others within a second.
 const PAUSE: Duration = Duration::from_millis(50);

@@ -22,7 +22,6 @@ use tokio_util::sync::CancellationToken;
 
 use self::listen::{Listeners, bind};
 pub use self::telemetry::start_telemetry;
-use crate::clock::{Clock, UnixNanos};
 use crate::config::{
     ClusterConfig, Config, PushConfig, ReadConfig, SelfMetrics, StorageConfig, WebConfig,
     split_host_port,
@@ -32,6 +31,7 @@ use crate::http;
 use crate::limits::{FILES_RESERVED, Limits};
 use crate::raft::{self, Replica};
 use crate::telemetry::{BuildInfo, Metrics, trace};
+use crate::time::clock::{Clock, UnixNanos};
 
 /// The socket for operators' tools, in the storage folder.
 const SOCKET: &str = "ctl.sock";

@@ -16,7 +16,7 @@ use super::notes::{self, Notes};
 use super::slots::Slots;
 use super::witness::{self, Known};
 use super::{fsutil, high_water, removal};
-use crate::trials::{self, Place};
+use crate::instrument::fault_injection::{self, Place};
 
 /// Stands in the folder while its content is being moved aside.
 pub(super) const MOVING: &str = "MOVING";
@@ -138,9 +138,9 @@ impl Folder {
     /// Changes who the folder says it is, durably and atomically.
     pub(crate) fn identify(&self, identity: &Identity) -> Result<(), Error> {
         let io = |e| Error::io(Subject::Identity, Verb::Write, &self.path, &e);
-        trials::at(Place::IdentityWriteBefore).map_err(io)?;
+        fault_injection::at(Place::IdentityWriteBefore).map_err(io)?;
         identity::write(&self.path.join("IDENTITY"), identity)?;
-        trials::at(Place::IdentityWriteAfter).map_err(io)
+        fault_injection::at(Place::IdentityWriteAfter).map_err(io)
     }
 
     /// Moves everything aside, so that the folder is as new, and tells where it is now. Cut short,

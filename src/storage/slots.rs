@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use super::codec::{self, Fields};
 use super::error::{Error, Kind, Subject, Verb};
 use super::fsutil;
-use crate::trials::{self, Bug};
+use crate::instrument::fault_injection::{self, Bug};
 
 const MAGIC: &[u8; 8] = b"QG-SLOT\x01";
 const SLOT_BYTES: usize = 4096;
@@ -102,11 +102,11 @@ impl Slots {
 
     /// Makes what was written durable.
     pub(super) fn sync(&self) -> io::Result<()> {
-        if trials::bug(Bug::BareSledFlush) {
+        if fault_injection::bug(Bug::BareSledFlush) {
             return Ok(());
         }
         match fsutil::synced(&self.path, || self.file.sync_data()) {
-            Err(_) if trials::bug(Bug::FsyncErrorIgnored) => Ok(()),
+            Err(_) if fault_injection::bug(Bug::FsyncErrorIgnored) => Ok(()),
             synced => synced,
         }
     }

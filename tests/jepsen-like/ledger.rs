@@ -72,7 +72,7 @@ const fn scenario(
     }
 }
 
-/// What it takes for each bug to bite; `src/trials.rs` says it in words.
+/// What it takes for each bug to bite; `src/instrument/fault_injection.rs` says it in words.
 const SCENARIOS: [Scenario; 14] = [
     scenario("local-read", OLD_READS, Kind::Puts, Faults::Plan("isolate-any")),
     Scenario {

@@ -11,14 +11,14 @@ use super::super::endpoint::Endpoint;
 use super::super::invocation::Invocation;
 use super::super::kept::{Answer, Client};
 use super::Fate;
-use crate::clock::Clock;
 use crate::exposition::FamilyHeader;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::protobuf::write_delimited;
 use crate::exposition::wire::{MetricsIter, encode_metrics};
 use crate::group::{Deadlines, Group, PUSH_FAILURE_TIME, PUSH_TIME, drop_repeated_bounds};
-use crate::period;
+use crate::time::clock::Clock;
+use crate::time::period;
 
 /// Between two tries.
 pub(super) const PAUSE: Duration = Duration::from_millis(200);

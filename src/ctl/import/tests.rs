@@ -3,13 +3,13 @@
 use super::carrier::body_of;
 use super::missing::push_time;
 use super::*;
-use crate::clock::UnixNanos;
 use crate::exposition::{ParseRules, parse_protobuf, parse_text};
 use crate::group::{
     Batch, Change, GroupStore, Mutation, PushMode, PushRules, RequestId, StateLimits, View,
     prepare_push,
 };
 use crate::pb::client::MetricFamily;
+use crate::time::clock::UnixNanos;
 
 const RULES: PushRules<'_> = PushRules { labels_max: 100, own: &[] };
 const TEXT: &str = "# HELP g two\\nlines\n# TYPE g gauge\ng{x=\"1\"} NaN\ng{job=\"other\",x=\"2\"} -0\n\

@@ -15,7 +15,7 @@ use super::fault::Fault;
 use super::figures::{Latency, median};
 use super::record::{Outcome, Push};
 use super::settings::Settings;
-use crate::clock::UnixNanos;
+use crate::time::clock::UnixNanos;
 
 /// A finished drill.
 #[derive(Debug)]

@@ -78,7 +78,8 @@ fn selectors_take_bounded_memory_whether_they_are_taken_or_not() {
         (one(r"\w", 4000), true),
         (one("host-1234|", 800), true),
     ] {
-        let (parsed, memory) = crate::peak::measured(|| Selector::parse_all(&[&text]));
+        let (parsed, memory) =
+            crate::instrument::peak_memory::measured(|| Selector::parse_all(&[&text]));
         assert_eq!(parsed.is_ok(), is_taken, "{text:.40}");
         assert!(memory.most < 32 << 20, "{text:.40}: {memory:?}");
     }
@@ -99,7 +100,8 @@ fn thousands_of_jobs_can_be_left_out_but_not_of_many_selectors() {
     let names: Vec<_> = (0..5000).map(|n| format!("monthly.report-{n}")).collect();
     let jobs = names.iter().map(String::as_str).collect();
     let except = Selection::default().except_jobs(&jobs).unwrap();
-    let (read, memory) = crate::peak::measured(|| Selection::from_pb(except.to_pb()).unwrap());
+    let (read, memory) =
+        crate::instrument::peak_memory::measured(|| Selection::from_pb(except.to_pb()).unwrap());
     assert!(memory.most < 32 << 20, "{memory:?}");
     let matches = |job| read.selectors[0].matches(&key(job));
     let found = ["monthly.report-42", "monthly.report-42x", "monthly-report-42"].map(matches);

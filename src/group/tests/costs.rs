@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::*;
 use crate::group::{Deletion, Import, Schedule, Selection, Selector};
+use crate::instrument::peak_memory::measured;
 use crate::pb::v1;
-use crate::peak::measured;
 
 const GROUPS: usize = 1000;
 /// For the regular expressions of an entry.

@@ -6,7 +6,6 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 use super::{RULES, id, key, post};
-use crate::clock::UnixNanos;
 use crate::group::{
     Batch, BatchFormat, Change, Deletion, GroupStore, GroupingKey, Import, Mutation, PushMode,
     Schedule, Selection, Selector, StateLimits, Terms, is_showable, prepare_push,
@@ -15,6 +14,7 @@ use crate::pb::client::{
     Bucket, Gauge, Histogram, LabelPair, Metric, MetricFamily, MetricType, Quantile, Summary,
     Untyped,
 };
+use crate::time::clock::UnixNanos;
 
 fn pick<T: Clone + std::fmt::Debug + 'static>(
     from: &'static [T],

@@ -17,7 +17,6 @@ mod usage;
 use std::io::Read;
 use std::sync::Arc;
 
-use crate::clock::UnixNanos;
 use crate::exposition::ParseRules;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
@@ -31,6 +30,7 @@ use crate::group::{
 };
 use crate::limits::Limits;
 use crate::pb::client::MetricFamily;
+use crate::time::clock::UnixNanos;
 
 pub(crate) const HASH_KEY: [u8; 16] = *b"sixteen byte key";
 pub(crate) const RULES: PushRules<'_> = PushRules { labels_max: 100, own: &[] };

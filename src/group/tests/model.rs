@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use crate::clock::UnixNanos;
 use crate::exposition::wire::{MetricsIter, encode_metrics};
 use crate::group::overdue;
 use crate::group::refusal::{Reasons, about_metric};
@@ -11,6 +10,7 @@ use crate::group::{
     PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME, PushMode, PushedFamily, RequestId, Selection, View,
 };
 use crate::pb::client::{Gauge, LabelPair, Metric, MetricType};
+use crate::time::clock::UnixNanos;
 
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Family {

@@ -11,7 +11,7 @@ use serde::Deserialize;
 
 use super::principal::{ANONYMOUS, Caller, Principal};
 use super::rights::{Grant, Verb};
-use crate::pattern::JobPattern;
+use crate::http::job_pattern::JobPattern;
 use crate::reload::{Sources, Verdict};
 
 #[derive(Deserialize)]

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::Denial;
 use super::rights::{Grant, Verb};
 use crate::group::Selector;
-use crate::pattern::JobPattern;
+use crate::http::job_pattern::JobPattern;
 
 pub(super) const ANONYMOUS: &str = "anonymous";
 

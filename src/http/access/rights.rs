@@ -2,9 +2,9 @@
 
 use std::fmt;
 
+use crate::http::job_pattern::JobPattern;
 use crate::http::request::path::decoded_job;
 use crate::http::router::{Decision, GroupVerb, Route};
-use crate::pattern::JobPattern;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]

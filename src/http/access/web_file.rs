@@ -10,8 +10,8 @@ use serde::Deserialize;
 
 use super::bucket::Rate;
 use super::hash::Hash;
-use crate::duration::parse_duration;
 use crate::reload::{Sources, Verdict};
+use crate::time::go_duration::parse_duration;
 use crate::tls::web::{Section, WebTls};
 
 /// The headers that can be set, with their values unless any will do.

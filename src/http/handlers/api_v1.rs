@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use http::StatusCode;
 
-use crate::clock::{UnixNanos, rfc3339};
 use crate::exposition::wire::MetricsIter;
 use crate::group::{Group, StoredFamily, View};
 use crate::http::answer::document::{answer, begin_success};
@@ -16,6 +15,7 @@ use crate::http::answer::reply::{self, Reply};
 use crate::http::budget::{Exhausted, Lease};
 use crate::http::edge::{Call, Edge, HEAVY_SERIES, Stamp, offload};
 use crate::http::options::Options;
+use crate::time::clock::{UnixNanos, rfc3339};
 
 /// Build information, flags and start time.
 pub(crate) fn status(options: &Options) -> Reply {
@@ -123,7 +123,6 @@ fn write_family(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::clock::UnixNanos;
     use crate::group::{
         Batch, Change, GroupStore, GroupingKey, Mutation, PushMode, PushedFamily, RequestId,
         StateLimits,
@@ -131,6 +130,7 @@ mod tests {
     use crate::http::budget::Budget;
     use crate::limits::Limits;
     use crate::pb::client::MetricType;
+    use crate::time::clock::UnixNanos;
 
     fn stored(families: &[(&str, &str)]) -> View {
         let key = GroupingKey::new([("job".to_owned(), "<j>".to_owned())]);

@@ -2,7 +2,6 @@
 
 use http::StatusCode;
 
-use crate::clock::rfc3339;
 use crate::group::BatchFormat;
 use crate::http::answer::document::{answer, begin_success};
 use crate::http::answer::error::ApiError;
@@ -15,6 +14,7 @@ use crate::raft::{
     ClusterStatus, MemberChange, MemberStatus, Refused, Role, UpgradePhase, UpgradeStatus,
 };
 use crate::telemetry::audit::{self, Ending};
+use crate::time::clock::rfc3339;
 
 /// The cluster as this replica sees it. Needs no leader, since it is asked for in trouble.
 pub(crate) fn status(edge: &Edge) -> Reply {

@@ -2,7 +2,6 @@
 
 use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
 
-use crate::clock::{UnixNanos, rfc3339};
 use crate::group::{Change, Group, GroupingKey, Outcome, View};
 use crate::http::answer::document::{answer, begin_success};
 use crate::http::answer::error::ApiError;
@@ -16,9 +15,10 @@ use crate::http::request::schedule::TtlRules;
 use crate::http::request::selection::{
     self, DRY_RUN, Found, KEEP_SCHEDULED, MATCH, OLDER_THAN, Scope, Wanted, is_scheduled,
 };
-use crate::period;
 use crate::raft::Consistency;
 use crate::telemetry::audit;
+use crate::time::clock::{UnixNanos, rfc3339};
+use crate::time::period;
 
 /// The selected groups with their times, without their metrics.
 pub(crate) async fn list(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiError> {

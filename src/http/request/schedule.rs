@@ -9,10 +9,10 @@ use serde::{Deserialize, Deserializer};
 
 use crate::group::Schedule;
 use crate::http::answer::error::ApiError;
-use crate::pattern::JobPattern;
-use crate::period;
+use crate::http::job_pattern::JobPattern;
 use crate::reload::Reloaded;
 use crate::telemetry::Metrics;
+use crate::time::period;
 
 pub(crate) const TTL: &str = "X-Pushgateway-TTL";
 pub(crate) const EXPECT_EVERY: &str = "X-Pushgateway-Expect-Every";

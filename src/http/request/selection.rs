@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 
 use super::parameters::Parameters;
 use super::schedule::TtlRules;
-use crate::clock::UnixNanos;
 use crate::group::{BatchFormat, Deletion, Group, Selection, Selector, View};
 use crate::http::answer::error::ApiError;
 use crate::limits::{SELECTION_STEPS_MAX, SELECTION_TIME_MAX};
-use crate::period;
+use crate::time::clock::UnixNanos;
+use crate::time::period;
 
 /// As Prometheus calls it, and as it is typed where brackets are in the way.
 pub(crate) const MATCH: [&str; 2] = ["match[]", "match"];

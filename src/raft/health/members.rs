@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use crate::clock::{UnixNanos, rfc3339};
 use crate::pb::v1;
 use crate::raft::members::places::{Voter, place_for};
 use crate::raft::node::running::Running;
 use crate::raft::peers::followers::{alive, matched};
 use crate::raft::types::Metrics;
 use crate::telemetry::BuildInfo;
+use crate::time::clock::{UnixNanos, rfc3339};
 
 /// What a member is to the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -14,13 +14,13 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::instrument::fault_injection::{Bug, bug};
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::node::reason::Problem;
 use crate::raft::node::running::Running;
 use crate::raft::node::state::NodeState;
 use crate::raft::types::Metrics;
 use crate::telemetry::audit;
-use crate::trials::{Bug, bug};
 
 use self::members::{members, voters_wanted};
 use self::trouble::{Facts, Finding, Room, diagnose, who_is_there};

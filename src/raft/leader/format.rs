@@ -9,9 +9,7 @@ use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
 
-use crate::clock::UnixNanos;
 use crate::group::{BatchFormat, Change};
-use crate::period;
 use crate::raft::leader::contact::commit_known_to;
 use crate::raft::leader::view::Leader;
 use crate::raft::leader::window::Window;
@@ -19,6 +17,8 @@ use crate::raft::peers::time::AgreedTime;
 use crate::raft::runtime::random::random;
 use crate::raft::runtime::seldom::Seldom;
 use crate::raft::state::machine::Machine;
+use crate::time::clock::UnixNanos;
+use crate::time::period;
 
 /// How long a change waits for the version of a member that has never responded.
 const PATIENCE: Duration = Duration::from_secs(2);

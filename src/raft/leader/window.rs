@@ -11,7 +11,6 @@ use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 
 use super::format::UpgradePhase;
-use crate::clock::UnixNanos;
 use crate::group::BatchFormat;
 use crate::raft::error::Error;
 use crate::raft::peers::time::AgreedTime;
@@ -20,6 +19,7 @@ use crate::raft::runtime::blocking;
 use crate::raft::runtime::seldom::Seldom;
 use crate::raft::types::convert;
 use crate::storage::{Folder, Identity, Upgraded};
+use crate::time::clock::UnixNanos;
 
 const NOT_STORED: &str = "cannot store the start of the downgrade window";
 

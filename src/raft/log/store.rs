@@ -10,10 +10,10 @@ use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 use tokio::sync::oneshot;
 
+use crate::instrument::fault_injection::{self, Place};
 use crate::raft::runtime::blocking;
 use crate::raft::types::{Entry, LogId, TypeConfig, Vote, convert, traces};
 use crate::storage::{Done, Folder, Identity, Notes, RaftLog, Record};
-use crate::trials::{self, Place};
 
 use super::tail::LogTail;
 use super::traced::Traced;
@@ -215,11 +215,11 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
-        trials::at(Place::VoteSaveBefore)?;
+        fault_injection::at(Place::VoteSaveBefore)?;
         let (done, receiver) = completion();
         self.submit(|log| log.save_vote(convert::encode_vote(vote), done));
         durable(receiver).await?;
-        trials::at(Place::VoteSaveAfter)
+        fault_injection::at(Place::VoteSaveAfter)
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
@@ -238,7 +238,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        trials::at(Place::LogAppendBefore)?;
+        fault_injection::at(Place::LogAppendBefore)?;
         let (mut records, mut kept, mut spans) = (Vec::new(), Vec::new(), Vec::new());
         for entry in entries {
             spans.extend(traces::span_of(&entry, |trace| trace.child("append and fsync")));
@@ -254,7 +254,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             callback.io_completed(spans.into_iter().fold(result, |result, span| span.end(result)));
         });
         self.submit(|log| log.append(records, done));
-        trials::at(Place::LogAppendAfter)
+        fault_injection::at(Place::LogAppendAfter)
     }
 
     async fn truncate_after(&mut self, last_kept: Option<LogId>) -> io::Result<()> {

@@ -10,7 +10,7 @@ use tokio::sync::RwLock;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
-use crate::clock::Clock;
+use crate::instrument::fault_injection::{self, Place};
 use crate::limits::Limits;
 use crate::raft::error::{Error, Unavailable};
 use crate::raft::leader::candidacy::Candidacy;
@@ -48,7 +48,7 @@ use crate::raft::transport::{Route, Transport};
 use crate::raft::types::{Member, Metrics};
 use crate::storage::{Folder, Identity, RaftLog};
 use crate::telemetry;
-use crate::trials::{self, Place};
+use crate::time::clock::Clock;
 
 use super::engine::{self, Timing};
 use super::housekeeping::{self, Housekeeper, Housekeeping};
@@ -234,10 +234,10 @@ impl Running {
         if self.raft.is_initialized().await.map_err(|err| failed(&err))? {
             return Ok(());
         }
-        trials::at(Place::InitializeBefore).map_err(|err| failed(&err))?;
+        fault_injection::at(Place::InitializeBefore).map_err(|err| failed(&err))?;
         let members = carried(&members, self.members.policy().expect);
         self.raft.initialize(members).await.map_err(|err| failed(&err))?;
-        trials::at(Place::InitializeAfter).map_err(|err| failed(&err))
+        fault_injection::at(Place::InitializeAfter).map_err(|err| failed(&err))
     }
 
     pub(in crate::raft) fn join_error(&self) -> String {

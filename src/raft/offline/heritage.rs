@@ -4,12 +4,12 @@ use std::path::Path;
 
 use openraft::vote::RaftLeaderId as _;
 
-use crate::clock::Clock;
 use crate::group::{Batch, GroupStore, Mutation, PushRules, RequestId, StateLimits};
 use crate::persistence::{self, Past};
 use crate::raft::types::{LeaderId, LogId};
 use crate::storage::Identity;
 use crate::telemetry;
+use crate::time::clock::Clock;
 
 use super::error::Error;
 use super::file_kind::FileKind;

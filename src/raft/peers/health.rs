@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::clock::UnixNanos;
 use crate::pb::v1;
 use crate::raft::timings::{REACHABLE_AFTER_FAILURE, REACHABLE_FOR};
 use crate::raft::transport::CallError;
 use crate::raft::types::Membership;
 use crate::storage::Known;
+use crate::time::clock::UnixNanos;
 
 use super::table::PeerTable;
 use super::time::{CLOSE, distance};

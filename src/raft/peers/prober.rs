@@ -8,13 +8,13 @@ use futures_util::future::{join, join_all};
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::clock::Clock;
 use crate::limits::PEER_CONNECTIONS_MAX;
 use crate::pb::v1;
 use crate::raft::state::machine::Machine;
 use crate::raft::timings::{PROBE_TIMEOUT, ROUND_TRIP_TIMEOUT};
 use crate::raft::transport::{Call, CallError, Lane, Route, Transport};
 use crate::raft::types::{Membership, convert};
+use crate::time::clock::Clock;
 
 use super::connections::Peers;
 use super::health::Asked;

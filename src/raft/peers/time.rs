@@ -9,8 +9,8 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 
 use super::table::PeerTable;
-use crate::clock::{Clock, UnixNanos};
 use crate::raft::state::store::Raft;
+use crate::time::clock::{Clock, UnixNanos};
 
 /// A clock that is this close to the others counts as right, and a smaller step of a clock is ignored.
 pub(super) const CLOSE: Duration = Duration::from_secs(1);

@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use crate::instrument::fault_injection::{self, Bug};
 use crate::raft::error::Error;
 use crate::raft::runtime::random::random;
 use crate::raft::types::NodeId;
 use crate::storage::{Folder, Identity, NO_CLUSTER};
-use crate::trials::{self, Bug};
 
 /// Where the data is, and who this replica is if the folder is new.
 #[derive(Debug, Clone)]
@@ -51,7 +51,7 @@ pub(in crate::raft) fn new_identity(name: &str) -> Identity {
 
 /// One that no other disk has; with the mistake, the same for every disk of that name.
 fn node_id(name: &str) -> u64 {
-    if trials::bug(Bug::WipedNodeVotes) {
+    if fault_injection::bug(Bug::WipedNodeVotes) {
         return name.bytes().fold(1, |node, byte| node.rotate_left(8) ^ u64::from(byte));
     }
     random()

@@ -14,8 +14,8 @@ use parking_lot::Mutex;
 use tokio::sync::RwLock;
 use tokio::time::{Instant, timeout_at};
 
-use crate::clock::UnixNanos;
 use crate::group::{BatchFormat, Mutation, StateLimits, Terms, encode_batch, encode_mutation};
+use crate::instrument::fault_injection::{self, Place};
 use crate::limits::{CLOCK_BEHIND_MAX, Limits};
 use crate::pb::v1;
 use crate::raft::error::Unavailable;
@@ -29,7 +29,7 @@ use crate::raft::transport::CallError;
 use crate::raft::types::{Command, LogId, TypeConfig, convert};
 use crate::telemetry;
 use crate::telemetry::trace::key;
-use crate::trials::{self, Place};
+use crate::time::clock::UnixNanos;
 
 use super::attempt::{Attempt, Fate};
 use super::older_format::{fit, import_of};
@@ -296,11 +296,11 @@ async fn forward(peer: &LeaderPeer, waiting: &[Waiting], deadline: Instant) -> A
         waiting.iter().enumerate().filter_map(|(at, w)| w.trail.step()?.to_pb(at)).collect();
     let request = v1::ProposeRequest { mutations, traces, timeout_ms: convert::millis(timeout) };
     let count = waiting.len();
-    if let Err(err) = trials::at(Place::ForwardBefore) {
+    if let Err(err) = fault_injection::at(Place::ForwardBefore) {
         return Attempt::again(count, false, err.to_string());
     }
     let answer = peer.propose(timeout, request).await;
-    if let Err(err) = trials::at(Place::ForwardAfter) {
+    if let Err(err) = fault_injection::at(Place::ForwardAfter) {
         return Attempt::again(count, true, err.to_string());
     }
     match answer {

@@ -8,10 +8,10 @@ use tokio::time::{Instant, sleep};
 
 use super::committer::Committer;
 use super::proposer::Proposer;
-use crate::clock::UnixNanos;
 use crate::group::Change;
 use crate::limits::EXPIRED_AT_ONCE;
 use crate::raft::leader::view::Leader;
+use crate::time::clock::UnixNanos;
 
 const INTERVAL: Duration = Duration::from_millis(200);
 const PATIENCE: Duration = Duration::from_secs(5);

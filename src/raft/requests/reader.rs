@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
+use crate::instrument::fault_injection::{self, Bug};
 use crate::limits::READ_QUEUE_LEN;
 use crate::pb::v1;
 use crate::raft::error::Unavailable;
@@ -22,7 +23,6 @@ use crate::raft::peers::followers::Followers;
 use crate::raft::state::store::Raft;
 use crate::raft::types::{TypeConfig, convert};
 use crate::telemetry::trace::{Context, Span};
-use crate::trials::{self, Bug};
 
 /// Pause before a question that found no leader is asked again.
 const RETRY_PAUSE: Duration = Duration::from_millis(5);
@@ -224,7 +224,7 @@ impl Asker {
 
     /// Asks a quorum; with the mistake nobody, as if this replica held a lease.
     async fn ask_followers(&self, me: u64, timeout: Duration) -> Result<Asked, Unavailable> {
-        if trials::bug(Bug::LeaseRead)
+        if fault_injection::bug(Bug::LeaseRead)
             && let Some(id) = self.raft.metrics().borrow_watched().local_committed
         {
             let read_index = ReadIndex { index: id.index, term: id.leader_id.term };

@@ -11,16 +11,16 @@ use bytes::Bytes;
 use openraft::EntryPayload;
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::clock::{Clock, UnixNanos};
 use crate::group::{
     Batch, BatchFormat, Change, Dirty, Gone, GroupStore, HashKey, Import, Mutation, Outcome,
     RequestId, Swept, Terms, View,
 };
+use crate::instrument::fault_injection::{self, Bug, Place};
 use crate::raft::runtime::random::random;
 use crate::raft::runtime::{blocking, watch};
 use crate::raft::types::{Entry, LogId, Reply, StoredMembership};
 use crate::telemetry;
-use crate::trials::{self, Bug, Place};
+use crate::time::clock::{Clock, UnixNanos};
 
 use super::deletions::Deletions;
 use super::digests::Digests;
@@ -178,7 +178,7 @@ impl Machine {
     /// replica: skipping it would let replicas drift apart.
     pub(in crate::raft) fn apply(&self, entry: &Entry) -> io::Result<Reply> {
         let (started, index) = (Instant::now(), entry.log_id.index);
-        trials::at(Place::ApplyBefore)?;
+        fault_injection::at(Place::ApplyBefore)?;
         let outcomes = if let EntryPayload::Normal(command) = &entry.payload {
             let outcomes = self.apply_batch(entry.log_id, &command.0)?;
             self.metrics.observe_apply(started.elapsed());
@@ -186,7 +186,7 @@ impl Machine {
         } else {
             let mut state = self.lock();
             if let EntryPayload::Membership(membership) = &entry.payload {
-                trials::at(Place::MembershipApply)?;
+                fault_injection::at(Place::MembershipApply)?;
                 state.note_membership();
                 state.last_applied.membership =
                     StoredMembership::new(Some(entry.log_id), membership.clone());
@@ -195,7 +195,7 @@ impl Machine {
             state.note_digest();
             Vec::new()
         };
-        trials::at(Place::ApplyAfter)?;
+        fault_injection::at(Place::ApplyAfter)?;
         self.applied.send_replace(Some(index));
         Ok(Reply(outcomes))
     }
@@ -381,7 +381,7 @@ pub(in crate::raft) fn decode(index: u64, bytes: &Bytes) -> io::Result<Batch> {
 
 /// Has the time of its proposal; with the mistake, that of this replica.
 fn stamped(batch: Batch) -> Batch {
-    if trials::bug(Bug::ApplyLocalTime) {
+    if fault_injection::bug(Bug::ApplyLocalTime) {
         let terms = Terms { at: Clock::System.now(), ..batch.terms };
         return Batch { terms, ..batch };
     }

@@ -9,11 +9,11 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use crate::clock::UnixNanos;
 use crate::group::{GroupStore, Restore, View};
+use crate::instrument::fault_injection::{self, Bug, Place};
 use crate::raft::types::{SnapshotMeta, TypeConfig};
 use crate::storage::{self, Incoming, SnapshotFile, Snapshots as Folder};
-use crate::trials::{self, Bug, Place};
+use crate::time::clock::UnixNanos;
 
 use super::last_applied::LastApplied;
 
@@ -39,7 +39,7 @@ const KEPT: usize = 2;
 
 /// Snapshots that the log is kept for as if they were damaged: the newest one, but for the mistake.
 fn spare() -> usize {
-    usize::from(!trials::bug(Bug::PurgeBeforeSnapshot))
+    usize::from(!fault_injection::bug(Bug::PurgeBeforeSnapshot))
 }
 
 impl Snapshots {
@@ -70,7 +70,7 @@ impl Snapshots {
     ) -> io::Result<SnapshotData> {
         let (index, term) = last_applied.index_and_term();
         let note = last_applied.encode_of(self.cluster);
-        trials::at(Place::SnapshotBuild)?;
+        fault_injection::at(Place::SnapshotBuild)?;
         let mut writer = self.folder.create(index, term, &note).map_err(io::Error::other)?;
         for item in view.items() {
             writer.write_item(&item.encode()).map_err(io::Error::other)?;

@@ -8,10 +8,10 @@ use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{OptionalSend, RaftSnapshotBuilder};
 
 use crate::group::View;
+use crate::instrument::fault_injection::{self, Place};
 use crate::raft::runtime::blocking;
 use crate::raft::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig, traces};
 use crate::telemetry::trace::{Span, key};
-use crate::trials::{self, Place};
 
 use super::last_applied::LastApplied;
 use super::machine::Machine;
@@ -48,7 +48,7 @@ impl RaftStateMachine<TypeConfig> for StateStore {
             let span = traces::span_of(&entry, |trace| trace.child("apply")).unwrap_or_default();
             let reply = span.end(self.machine.apply(&entry))?;
             if let Some(responder) = responder {
-                trials::at(Place::Respond)?;
+                fault_injection::at(Place::Respond)?;
                 responder.send(reply);
             }
         }
@@ -73,10 +73,10 @@ impl RaftStateMachine<TypeConfig> for StateStore {
         let snapshots = Arc::clone(&self.snapshots);
         let installed = blocking::aside(move || {
             let store = snapshots::restore(&data, hash_key)?;
-            trials::at(Place::SnapshotInstallBefore)?;
+            fault_injection::at(Place::SnapshotInstallBefore)?;
             machine.replace(store, last_applied);
             snapshots.adopt(data);
-            trials::at(Place::SnapshotInstallAfter)?;
+            fault_injection::at(Place::SnapshotInstallAfter)?;
             Ok::<_, io::Error>(())
         });
         installed.await??;

@@ -16,8 +16,8 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use crate::group::View;
+use crate::instrument::fault_injection::{self, Bug};
 use crate::storage::{self, Folder, StateDb};
-use crate::trials::{self, Bug};
 
 use super::last_applied::LastApplied;
 use super::machine::Machine;
@@ -104,7 +104,7 @@ impl StateWriter {
 
     /// Makes the database durable up to now; with the mistake that is left to chance.
     pub(super) async fn checkpoint(&self) {
-        if !trials::bug(Bug::PurgeBeforeSnapshot) {
+        if !fault_injection::bug(Bug::PurgeBeforeSnapshot) {
             self.flushed().await;
         }
     }
@@ -332,11 +332,11 @@ mod tests {
     use openraft::vote::RaftLeaderId as _;
 
     use super::*;
-    use crate::clock::UnixNanos;
     use crate::group::{Batch, GroupStore, Mutation, StateLimits, Terms};
     use crate::raft::tests::{id, push};
     use crate::raft::types::{Command, Entry, LeaderId, LogId};
     use crate::telemetry::Metrics;
+    use crate::time::clock::UnixNanos;
 
     /// Whatever comes and goes while the disk has no room for the database.
     #[test]

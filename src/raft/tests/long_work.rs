@@ -8,13 +8,13 @@ use openraft::vote::RaftLeaderId as _;
 
 use super::cluster::eventually;
 use super::{id, let_go, newest, push, soon, start};
-use crate::clock::UnixNanos;
 use crate::group::tests::put;
 use crate::group::{Batch, Change, GroupStore, Mutation, StateLimits, Terms};
 use crate::raft::state::last_applied::LastApplied;
 use crate::raft::state::machine::Machine;
 use crate::raft::types::{Command, Entry, LeaderId, LogId};
 use crate::telemetry::Metrics;
+use crate::time::clock::UnixNanos;
 
 /// More series than are rehashed in place.
 fn large() -> Change {

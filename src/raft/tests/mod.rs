@@ -33,12 +33,12 @@ use super::recovery::folder;
 use super::replica::{Consistency, Reading, Replica};
 use super::start::options::Options;
 use super::transport::Transport;
-use crate::clock::Clock;
 use crate::group::{Change, GroupingKey, PushMode, PushRules, RequestId, prepare_push};
 use crate::limits::Limits;
 use crate::pb::client::{Gauge, Metric, MetricFamily, MetricType};
 use crate::storage::Folder;
 use crate::telemetry::Metrics;
+use crate::time::clock::Clock;
 use net::Net;
 
 fn storage_in(folder: &TempDir) -> folder::Options {

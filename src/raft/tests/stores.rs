@@ -9,7 +9,6 @@ use openraft::{EntryPayload, RaftLogReader as _};
 use tempfile::TempDir;
 
 use super::{id, push, storage_in};
-use crate::clock::UnixNanos;
 use crate::group::{Batch, GroupStore, Mutation, StateLimits};
 use crate::raft::log::store::LogStore;
 use crate::raft::recovery::content;
@@ -20,6 +19,7 @@ use crate::raft::state::writer::write_all;
 use crate::raft::types::{Entry, LeaderId, LogId, TypeConfig, Vote};
 use crate::storage::{Folder, Identity, StateDb};
 use crate::telemetry::Metrics;
+use crate::time::clock::UnixNanos;
 
 struct Stores;
 

@@ -13,7 +13,7 @@ use raft_engine::env::{DefaultFileSystem, FileSystem, Handle, Permission, WriteE
 
 use super::super::error::Error;
 use super::super::{fsutil, removal};
-use crate::trials::{self, Bug};
+use crate::instrument::fault_injection::{self, Bug};
 
 type SystemHandle = <DefaultFileSystem as FileSystem>::Handle;
 type SystemWriter = <DefaultFileSystem as FileSystem>::Writer;
@@ -164,11 +164,11 @@ impl Handle for LogFile {
     }
 
     fn sync(&self) -> io::Result<()> {
-        if trials::bug(Bug::BareSledFlush) {
+        if fault_injection::bug(Bug::BareSledFlush) {
             return Ok(());
         }
         match fsutil::synced(&self.path, || self.system.sync()) {
-            Err(_) if trials::bug(Bug::FsyncErrorIgnored) => Ok(()),
+            Err(_) if fault_injection::bug(Bug::FsyncErrorIgnored) => Ok(()),
             synced => synced,
         }
     }

@@ -8,7 +8,7 @@ use std::thread::JoinHandle;
 use super::Shared;
 use super::engine::{Failure, LogEngine};
 use super::writer::failure;
-use crate::trials::{self, Place};
+use crate::instrument::fault_injection::{self, Place};
 
 /// The running thread. Dropping it waits for what it is doing.
 pub(super) struct Reclaimer {
@@ -49,7 +49,7 @@ impl Drop for Reclaimer {
 /// Gives purged space back. That it fails costs space and nothing else, and the next purge tries again;
 /// but a failed sync is fatal here as everywhere.
 pub(super) fn reclaim(engine: &LogEngine, shared: &Shared) {
-    let result = trials::at(Place::PurgeAfter)
+    let result = fault_injection::at(Place::PurgeAfter)
         .map_err(|cause| Failure { cause, fatal: false })
         .and_then(|()| engine.reclaim());
     let mut live = shared.live.lock();

@@ -13,7 +13,7 @@ use super::engine::{Batch, Failure, LogEngine};
 use super::live::{Live, Operation, Queued};
 use super::reclaimer::Reclaimer;
 use super::{OnSync, Shared, closed};
-use crate::trials::{self, Bug, Place};
+use crate::instrument::fault_injection::{self, Bug, Place};
 
 /// Bytes of records after which a batch is written although more is waiting.
 const BATCH_BYTES_MAX: usize = 8 << 20;
@@ -86,7 +86,7 @@ impl Writer {
         }
         drop(live);
         self.shared.room.notify_all();
-        if trials::bug(Bug::AckBeforeFsync) {
+        if fault_injection::bug(Bug::AckBeforeFsync) {
             answer_early(&mut taken);
         }
         taken
@@ -164,9 +164,9 @@ impl Writer {
         self.state.sequence += 1;
         self.state.committed.clone_from(&self.hint);
         self.batch.hard_state(&self.state).map_err(not_fatal)?;
-        trials::at(Place::LogFsyncBefore).map_err(not_fatal)?;
+        fault_injection::at(Place::LogFsyncBefore).map_err(not_fatal)?;
         self.engine.write(&mut self.batch, true)?;
-        trials::at(Place::LogFsyncAfter).map_err(not_fatal)?;
+        fault_injection::at(Place::LogFsyncAfter).map_err(not_fatal)?;
         self.high_water.record(&self.state).map_err(not_fatal)?;
         Ok(Written { synced: true, records, bytes })
     }
@@ -189,14 +189,14 @@ impl Writer {
                 }
                 return Ok(!records.is_empty());
             }
-            Operation::Vote(_) if trials::bug(Bug::VoteNotStored) => return Ok(false),
+            Operation::Vote(_) if fault_injection::bug(Bug::VoteNotStored) => return Ok(false),
             Operation::Vote(vote) => self.state.vote = Some(vote.clone()),
             Operation::Truncate { next } => {
                 self.batch.break_sequence()?;
                 self.state.next = *next;
             }
             Operation::Purge { first, marker } => {
-                trials::at(Place::PurgeBefore)?;
+                fault_injection::at(Place::PurgeBefore)?;
                 self.batch.purge(*first)?;
                 self.state.first = *first;
                 self.state.next = self.state.next.max(*first);

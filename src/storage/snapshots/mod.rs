@@ -35,8 +35,8 @@ pub(crate) use self::reader::Items;
 pub(crate) use self::writer::{Encoder, Incoming, SnapshotWriter};
 use super::error::{Error, Kind, Subject, Verb};
 use super::{SECOND_LOOK_AFTER, fsutil, removal};
-use crate::clock::UnixNanos;
-use crate::trials::{self, Bug, Place};
+use crate::instrument::fault_injection::{self, Bug, Place};
+use crate::time::clock::UnixNanos;
 
 /// What a file's name says.
 type IndexAndTerm = (u64, u64);
@@ -155,10 +155,10 @@ impl Snapshots {
     /// Gives a finished temporary file its name, durably.
     fn publish(&self, temporary: &Path, file: &SnapshotFile) -> Result<(), Error> {
         let io = |e| self.write_error(&file.path, &e);
-        trials::at(Place::SnapshotRenameBefore).map_err(io)?;
+        fault_injection::at(Place::SnapshotRenameBefore).map_err(io)?;
         fsutil::rename(temporary, &file.path).map_err(io)?;
-        trials::at(Place::SnapshotRenameAfter).map_err(io)?;
-        if trials::bug(Bug::PurgeBeforeSnapshot) {
+        fault_injection::at(Place::SnapshotRenameAfter).map_err(io)?;
+        if fault_injection::bug(Bug::PurgeBeforeSnapshot) {
             return Ok(());
         }
         let synced = fsutil::sync_dir(&self.dir);

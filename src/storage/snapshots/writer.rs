@@ -13,7 +13,7 @@ use super::super::error::{Error, Subject, Verb};
 use super::super::fsutil;
 use super::format::{self, BLOCK, BLOCK_BYTES_MAX, FOOTER, FileHash, MAGIC, META_BYTES_MAX};
 use super::{SnapshotFile, Snapshots, measure, reader};
-use crate::trials::{self, Bug};
+use crate::instrument::fault_injection::{self, Bug};
 
 /// A file that has no name of its own yet; removed unless it gets one.
 #[derive(Debug)]
@@ -37,7 +37,7 @@ impl Temporary {
     }
 
     fn sync(&self) -> Result<(), Error> {
-        if trials::bug(Bug::PurgeBeforeSnapshot) {
+        if fault_injection::bug(Bug::PurgeBeforeSnapshot) {
             return Ok(());
         }
         let synced = fsutil::synced(&self.path, || self.file.sync_all());

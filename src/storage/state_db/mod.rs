@@ -33,7 +33,7 @@ use super::Folder;
 use super::error::{Error, Kind, Subject, Verb};
 use super::panics::{self, Scope};
 use super::slots::Slots;
-use crate::trials::{self, Bug};
+use crate::instrument::fault_injection::{self, Bug};
 
 /// A key and its value.
 pub(crate) type Item = (Vec<u8>, Vec<u8>);
@@ -178,7 +178,7 @@ impl StateDb {
     /// Makes everything written so far durable.
     pub(crate) fn flush(&mut self) -> Result<(), Error> {
         self.run(Verb::Sync, |db| db.flush().map(drop).map_err(|e| e.to_string()))?;
-        let bare = trials::bug(Bug::BareSledFlush);
+        let bare = fault_injection::bug(Bug::BareSledFlush);
         let synced = if bare { Ok(()) } else { self.files.sync() };
         let sequence = self.book.sequence();
         let synced = synced.and_then(|()| self.mark.write(sequence, &[]));

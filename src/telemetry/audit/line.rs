@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use crate::clock::Clock;
 use crate::limits::{AUDIT_PAIRS_BYTES_MAX, AUDIT_TEXT_BYTES_MAX};
 use crate::telemetry::trace::Context;
+use crate::time::clock::Clock;
 
 /// What became of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]

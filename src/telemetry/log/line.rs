@@ -3,7 +3,7 @@
 use std::fmt::{self, Write as _};
 
 use super::{LogFormat, LogLevel};
-use crate::clock::UnixNanos;
+use crate::time::clock::UnixNanos;
 
 /// A log line under construction. Whatever is put in, it stays one line.
 pub(crate) struct Line {

@@ -26,7 +26,7 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::registry::LookupSpan;
 
 use super::trace::{self, Span};
-use crate::clock::Clock;
+use crate::time::clock::Clock;
 
 /// What is logged, and how.
 #[derive(Debug, Clone, PartialEq, Eq)]

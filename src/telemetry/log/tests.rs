@@ -2,7 +2,7 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 use super::*;
-use crate::clock::UnixNanos;
+use crate::time::clock::UnixNanos;
 
 const AT: UnixNanos = UnixNanos(1_795_226_216_400_999_999);
 

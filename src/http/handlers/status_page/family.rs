@@ -2,12 +2,12 @@
 
 use super::room::{Room, shortened};
 use super::shown::{Labels, Moment, count};
-use crate::clock::UnixNanos;
 use crate::exposition::wire::{Count, HistogramRef, MetricRef, MetricsIter, ValueRef};
 use crate::group::{Group, GroupingKey, PUSH_FAILURE_TIME, PUSH_TIME, StoredFamily};
 use crate::http::answer::native::{self, Boundaries};
 use crate::limits::PAGE_BUCKETS_MAX;
 use crate::pb::client::MetricType;
+use crate::time::clock::UnixNanos;
 
 /// A family with more series is folded at first.
 const OPEN_SERIES_MAX: u32 = 20;

@@ -5,9 +5,9 @@ use super::family::FamilyTable;
 use super::room::{Room, shortened};
 use super::scene::{Content, Scene};
 use super::shown::{Labels, Moment, count, job_first, link, size};
-use crate::clock::UnixNanos;
 use crate::group::{Deadlines, Group, GroupingKey};
 use crate::http::answer::error::ApiError;
+use crate::time::clock::UnixNanos;
 
 /// Sets the labels in a query apart from its other parameters.
 const LABEL: &str = "l.";

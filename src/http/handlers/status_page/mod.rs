@@ -11,7 +11,6 @@ use http::header::{CONTENT_SECURITY_POLICY, HOST, REFERRER_POLICY};
 use tokio::time::Instant;
 
 use super::groups::in_turn;
-use crate::clock::Clock;
 use crate::group::View;
 use crate::http::answer::error::ApiError;
 use crate::http::answer::reply::{self, HTML, Reply};
@@ -20,6 +19,7 @@ use crate::http::edge::{Call, Edge, offload};
 use crate::http::request::parameters::Parameters;
 use crate::limits::PAGE_QUORUM_WAIT;
 use crate::raft::Consistency;
+use crate::time::clock::Clock;
 
 mod about;
 mod cleanup;

@@ -1,10 +1,10 @@
 //! What every view is made from, and what it comes to.
 
-use crate::clock::UnixNanos;
 use crate::group::{BatchFormat, View};
 use crate::http::answer::error::ApiError;
 use crate::http::options::Options;
 use crate::http::request::parameters::Parameters;
+use crate::time::clock::UnixNanos;
 
 pub(super) struct Scene<'a> {
     pub(super) view: &'a View,

@@ -3,10 +3,10 @@
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::room::{Room, shortened};
-use crate::clock::{UnixNanos, rfc3339};
 use crate::exposition::goquote::quote;
 use crate::exposition::name::is_legacy_label_name;
 use crate::group::{GroupingKey, View};
+use crate::time::clock::{UnixNanos, rfc3339};
 
 const JOB: &str = "job";
 const IN_QUERY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_').remove(b'-').remove(b'.');

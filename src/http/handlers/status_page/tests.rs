@@ -1,7 +1,6 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::clock::UnixNanos;
 use crate::exposition::{ParseRules, parse_text};
 use crate::group::{
     Batch, GroupStore, GroupingKey, Mutation, PushMode, PushRules, RequestId, StateLimits,
@@ -10,6 +9,7 @@ use crate::group::{
 use crate::http::options::Options;
 use crate::limits::{Limits, PAGE_BYTES_MAX, PAGE_SERIES_MAX};
 use crate::telemetry::BuildInfo;
+use crate::time::clock::UnixNanos;
 
 fn options() -> Options {
     Options {

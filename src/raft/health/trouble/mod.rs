@@ -6,12 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
 
-use crate::clock::UnixNanos;
 use crate::raft::leader::latency::SLOW;
 use crate::raft::node::messages;
 use crate::raft::peers::info::Mismatch;
 use crate::storage::Party;
 use crate::telemetry::Trouble;
+use crate::time::clock::UnixNanos;
 
 use super::members::MemberStatus;
 

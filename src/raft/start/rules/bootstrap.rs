@@ -6,11 +6,11 @@
 
 use std::collections::BTreeSet;
 
+use crate::instrument::fault_injection::{self, Bug};
 use crate::raft::node::reason::{Bootstrap, Reason, Reset};
 use crate::raft::peers::info::PeerInfo;
 use crate::raft::timings::CALL_WAIT;
 use crate::storage::{FenceKind, NO_CLUSTER};
-use crate::trials::{self, Bug};
 
 use super::clusters::{store_fence, yielded};
 use super::identity::is_configured_for;
@@ -26,7 +26,7 @@ pub(super) fn decide(input: &Input<'_>) -> Action {
 /// joining a cluster that has been replaced.
 fn known_node_id(input: &Input<'_>) -> Option<Action> {
     let has_voted = input.round.peers.values().any(|peer| peer.known_index > 0)
-        && !trials::bug(Bug::WipedNodeVotes);
+        && !fault_injection::bug(Bug::WipedNodeVotes);
     let fence = input.state.notes.fence.as_ref();
     let is_replaced = fence.is_some_and(|fence| fence.kind == FenceKind::Replaced);
     (has_voted || is_replaced || !input.round.duplicates.is_empty())

@@ -5,12 +5,12 @@
 
 use std::cmp::Reverse;
 
+use crate::instrument::fault_injection::{self, Bug};
 use crate::raft::node::reason::{Reason, Reset};
 use crate::raft::peers::info::{Contact, Mismatch, PeerInfo, labels_differ};
 use crate::raft::peers::round::Cause;
 use crate::raft::timings::{CALL_WAIT, SILENCE_WAIT};
 use crate::storage::{Fence, FenceKind, NO_CLUSTER};
-use crate::trials::{self, Bug};
 
 use super::identity::{has_member_named, is_configured_for};
 use super::{Action, Input};
@@ -121,7 +121,7 @@ fn others<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
     input.round.peers.values().filter(|peer| {
         ![NO_CLUSTER, input.me.cluster].contains(&peer.cluster)
             && !input.is_overridden(peer.cluster)
-            && !trials::bug(Bug::RivalsIgnored)
+            && !fault_injection::bug(Bug::RivalsIgnored)
     })
 }
 

@@ -17,13 +17,13 @@ mod tests;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::instrument::fault_injection::{self, Bug};
 use crate::raft::node::reason::{Distrust, Reason, Reset};
 use crate::raft::node::state::{Disk, NodeState, Phase, Watchdog};
 use crate::raft::peers::info::PeerInfo;
 use crate::raft::peers::round::Round;
 use crate::raft::timings::SILENCE_WAIT;
 use crate::raft::types::Member;
-use crate::trials::{self, Bug};
 
 /// What the supervisor does next.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -76,7 +76,7 @@ pub(super) fn decide(state: &NodeState, round: &Round) -> Action {
     match &state.disk {
         Disk::Unread(_) => return Action::Hold,
         Disk::Empty => return bootstrap::decide(&input),
-        Disk::Intact(_) if trials::bug(Bug::WipedNodeVotes) => return Action::Resume,
+        Disk::Intact(_) if fault_injection::bug(Bug::WipedNodeVotes) => return Action::Resume,
         Disk::Intact(_) | Disk::Corrupt(_) | Disk::InUse => {}
     }
     let fence = MEMBER_RULES.iter().find_map(|rule| rule(&input));

@@ -11,9 +11,9 @@ use tokio::time::Instant;
 
 use super::super::{id, push};
 use super::world::{NODES, World};
-use crate::clock::UnixNanos;
 use crate::group::{Change, GroupingKey, Outcome, RequestId, Schedule, Selection, Selector, View};
 use crate::raft::replica::{Consistency, Replica};
+use crate::time::clock::UnixNanos;
 
 /// How long a client waits.
 const PATIENCE: Duration = Duration::from_millis(1500);

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use crate::trials::Bug;
+use crate::instrument::fault_injection::Bug;
 
 const TEST: &str = "raft::tests::sim::whatever_chance_has_the_promises_hold";
 /// Schedules after which a bug counts as not noticed.

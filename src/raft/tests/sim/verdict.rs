@@ -8,9 +8,9 @@ use openraft::EntryPayload;
 
 use super::clients::{Groups, Shown, Told, What, name, shown};
 use super::monitor::Record;
-use crate::clock::UnixNanos;
 use crate::group::{Batch, Change, GroupStore, Mutation, Outcome, RequestId, Schedule};
 use crate::raft::types::convert;
+use crate::time::clock::UnixNanos;
 
 /// A failure is later than the success that it follows by at least this.
 const FAILURE_AFTER_SUCCESS_NANOS: i64 = 1_000;

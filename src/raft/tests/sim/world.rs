@@ -13,7 +13,6 @@ use super::disk::{HandsOn, Life, Pace};
 use super::net::{SimNet, Weather};
 use super::random::Random;
 use super::story::tell;
-use crate::clock::Clock;
 use crate::limits::Limits;
 use crate::raft::members::places::Policy as VoterPolicy;
 use crate::raft::node::engine::Timing;
@@ -27,6 +26,7 @@ use crate::raft::start::options::Options;
 use crate::storage::power::{self, Cut};
 use crate::storage::testing;
 use crate::telemetry::Metrics;
+use crate::time::clock::Clock;
 
 pub(super) const NODES: usize = 3;
 /// 2026-01-01, where all clocks begin.

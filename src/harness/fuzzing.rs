@@ -8,7 +8,6 @@
 use std::collections::BTreeSet;
 use std::io::Read as _;
 
-use crate::clock::UnixNanos;
 use crate::exposition::media::BodyFormat;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
@@ -18,8 +17,9 @@ use crate::group::{
     PushRules, RequestId, Restore, Selection, Selector, StateLimits, View, prepare_push,
 };
 use crate::http::fuzzing::populated;
+use crate::instrument::peak_memory::measured;
 use crate::pb::client::{Histogram, LabelPair, Metric, MetricFamily, MetricType};
-use crate::peak::measured;
+use crate::time::clock::UnixNanos;
 
 const HASH_KEY: [u8; 16] = *b"sixteen byte key";
 const AT: UnixNanos = UnixNanos(1_700_000_000_500_000_000);

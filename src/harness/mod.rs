@@ -1,0 +1,5 @@
+//! Entry points for `benches/` and `fuzz/`. Not a stable API.
+
+pub mod bench;
+#[cfg(any(test, fuzzing))]
+pub mod fuzzing;
