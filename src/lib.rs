@@ -26,6 +26,7 @@ mod tls;
 
 mod raft;
 
+mod api;
 mod grpc;
 mod http;
 

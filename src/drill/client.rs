@@ -1,9 +1,10 @@
 //! What a drill pushes and scrapes.
 
-use http::{Method, StatusCode};
+use http::{HeaderMap, Method, StatusCode};
 use tokio::time::Instant;
 
 use super::record::{Outcome, Shown};
+use crate::api::error::{Effect, ErrorHeader};
 use crate::ctl::kept::{Answer, Client, Lost};
 
 /// The job of all groups of all drills.
@@ -22,7 +23,7 @@ impl Client {
         let path = group_path(run, group);
         match self.exchange(Method::PUT, &path, &[], body, deadline).await {
             Ok(answer) if answer.status.is_success() => (Outcome::Acknowledged, None),
-            Ok(answer) => (judged(answer.status, &answer.line()), Some(answer.said())),
+            Ok(answer) => (judged(answer.status, &answer.headers), Some(answer.said())),
             Err(Lost::NotSent(why)) => (Outcome::Failed, Some(why)),
             Err(Lost::Unanswered(why)) => (Outcome::Unknown, Some(why)),
         }
@@ -41,18 +42,14 @@ pub(super) fn group_path(run: &str, group: u64) -> String {
     format!("/metrics/job/{JOB}/run/{run}/push/{group}")
 }
 
-/// What a refusal says about the push. Whoever did not propose it says so; the rest, also what a
-/// proxy says, leaves it open.
-pub(super) fn judged(status: StatusCode, text: &str) -> Outcome {
-    const NOT_PROPOSED: [&str; 3] = ["no quorum: ", "this replica is ", "the bodies of all "];
-    let not_proposed = NOT_PROPOSED.iter().any(|begin| text.starts_with(begin))
-        || text.contains("(--limits.concurrent-requests)");
-    let refused = status.is_client_error() || status == StatusCode::INSUFFICIENT_STORAGE;
-    if refused || status == StatusCode::SERVICE_UNAVAILABLE && not_proposed {
-        Outcome::Failed
-    } else {
-        Outcome::Unknown
-    }
+/// Whether a push with this error response failed for certain. A proxy or an older replica sends no
+/// error header; then only the status decides.
+pub(super) fn judged(status: StatusCode, headers: &HeaderMap) -> Outcome {
+    let has_failed = match ErrorHeader::read(headers) {
+        Some(error) => error.effect == Effect::NotApplied,
+        None => status.is_client_error() || status == StatusCode::INSUFFICIENT_STORAGE,
+    };
+    if has_failed { Outcome::Failed } else { Outcome::Unknown }
 }
 
 /// What the groups of a run show in a scrape.

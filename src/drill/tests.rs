@@ -147,24 +147,23 @@ fn percentiles_are_of_the_nearest_rank() {
 }
 
 #[test]
-fn a_refusal_counts_as_failed_only_if_nothing_can_come_of_it() {
-    for (status, text, outcome) in [
-        (400, "bad", Outcome::Failed),
-        (507, "disk nearly full", Outcome::Failed),
-        (503, "no quorum: no answer from b", Outcome::Failed),
-        (503, "this replica is shutting down", Outcome::Failed),
-        (
-            503,
-            "1024 requests are being served already (--limits.concurrent-requests); try again",
-            Outcome::Failed,
-        ),
-        (503, "not committed within the deadline; it is unknown", Outcome::Unknown),
-        (503, "this replica has failed, and it is unknown", Outcome::Unknown),
-        (503, "upstream connect error", Outcome::Unknown),
-        (502, "", Outcome::Unknown),
-        (500, "internal error: x", Outcome::Unknown),
+fn an_error_counts_as_failed_only_if_the_push_cannot_be_applied() {
+    for (status, header, outcome) in [
+        (400, None, Outcome::Failed),
+        (507, None, Outcome::Failed),
+        (503, Some("no_quorum; applied=no"), Outcome::Failed),
+        (503, Some("a_newer_code; applied=no"), Outcome::Failed),
+        (503, Some("timeout; applied=unknown"), Outcome::Unknown),
+        (503, Some("audit_failed; applied=yes"), Outcome::Unknown),
+        (503, None, Outcome::Unknown),
+        (502, None, Outcome::Unknown),
     ] {
-        assert_eq!(judged(StatusCode::from_u16(status).unwrap(), text), outcome, "{status} {text}");
+        let mut headers = http::HeaderMap::new();
+        if let Some(header) = header {
+            headers.insert("x-quorumgate-error", header.parse().unwrap());
+        }
+        let status = StatusCode::from_u16(status).unwrap();
+        assert_eq!(judged(status, &headers), outcome, "{status} {header:?}");
     }
 }
 

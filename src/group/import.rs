@@ -47,6 +47,13 @@ impl Import {
     }
 }
 
+impl Outcome {
+    /// Whether an import was rejected because its group exists. The log format fixes the text.
+    pub(crate) fn is_group_exists(&self) -> bool {
+        matches!(self, Outcome::Rejected(reason) if reason == GROUP_EXISTS)
+    }
+}
+
 impl GroupStore {
     pub(super) fn import(&mut self, terms: Terms, import: &Import) -> Outcome {
         let families = import.stored_families();

@@ -1,7 +1,9 @@
 //! What every handler needs: what all requests share, one call, and work for other threads.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use axum::extract::{FromRequest, FromRequestParts, Request};
 use http::StatusCode;
 use http::header::{HeaderName, HeaderValue};
 use http::request::Parts;
@@ -9,20 +11,15 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::access::Caller;
-use super::answer::document;
 use super::answer::error::ApiError;
 use super::answer::reply::{self, Reply};
 use super::budget::{Budget, Lease};
 use super::demand::Demand;
-use super::listener::Peer;
+use super::exchange::{Exchange, Shared};
 use super::options::Options;
 use super::parsers::Parsers;
 use super::request::consistency::{consistency, read_timeout};
-use super::request::doubts;
-use super::router::Route;
-use super::spans;
-use crate::group::shorten;
-use crate::limits::REFUSAL_BYTES_LOGGED;
+use super::routing::GroupPath;
 use crate::raft::{Applied, Reading, Replica};
 use crate::telemetry::trace::Span;
 use crate::telemetry::{Metrics, audit};
@@ -49,20 +46,47 @@ pub(super) struct Edge {
     pub(super) parsers: Parsers,
 }
 
-/// Who asks for what, without the body.
-#[derive(Clone, Copy)]
-pub(super) struct Call<'a> {
-    pub(super) head: &'a Parts,
-    pub(super) peer: Peer,
-    pub(super) caller: &'a Caller,
-    /// How long it has waited for its turn, which is taken off the time for its answer.
+/// The `State` extractor of every handler.
+pub(super) type EdgeState = axum::extract::State<Arc<Edge>>;
+
+/// Extractor for the request head and for what the layers found out. It must be the last argument.
+pub(super) struct Call {
+    pub(super) head: Parts,
+    pub(super) exchange: Arc<Exchange>,
+    pub(super) caller: Caller,
+    /// How long the request waited for a concurrency slot. This counts against its timeout.
     pub(super) waited: Duration,
 }
 
-impl Call<'_> {
+/// Request extension: how long the request waited for a concurrency slot.
+#[derive(Clone, Copy, Default)]
+pub(super) struct QueueTime(pub(super) Duration);
+
+impl<S: Sync> FromRequest<S> for Call {
+    type Rejection = ApiError;
+
+    async fn from_request(request: Request, _: &S) -> Result<Call, ApiError> {
+        let (mut head, _) = request.into_parts();
+        let Shared(exchange) = Shared::of(&head)?;
+        let caller = head.extensions.remove().unwrap_or_default();
+        let QueueTime(waited) = head.extensions.remove().unwrap_or_default();
+        Ok(Call { head, exchange, caller, waited })
+    }
+}
+
+impl FromRequestParts<Arc<Edge>> for GroupPath {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(head: &mut Parts, edge: &Arc<Edge>) -> Result<Self, ApiError> {
+        let group = GroupPath::split(&edge.options.route_prefix, head.uri.path());
+        group.ok_or_else(|| ApiError::Internal("the path of this route has no group".to_owned()))
+    }
+}
+
+impl Call {
     /// Answers that a change was made. What may have been meant otherwise is told, and logged.
-    pub(super) fn accept(self, status: StatusCode, doubts: &[String]) -> Reply {
-        let (method, logged_source) = (&self.head.method, self.peer);
+    pub(super) fn accept(&self, status: StatusCode, doubts: &[String]) -> Reply {
+        let (method, logged_source) = (&self.head.method, self.exchange.peer);
         for doubt in doubts {
             tracing::warn!(%method, %logged_source, err = doubt, "done, perhaps not as it was meant");
         }
@@ -113,68 +137,6 @@ impl Edge {
         }
     }
 
-    /// Answers with an error, counts it and logs it.
-    pub(super) fn refuse(&self, call: Call<'_>, error: &ApiError) -> Reply {
-        if let Some(refusal) = error.refusal() {
-            self.metrics.observe_refusal(refusal);
-        }
-        let (method, logged_source, err) = (&call.head.method, call.peer, error.logged());
-        super::audit::refused(error, &err);
-        if let ApiError::Denied(denial) = error {
-            self.metrics.count_denials(denial.reason(), 1);
-        }
-        spans::refused(error, &err);
-        let err = &*shorten(&err, REFUSAL_BYTES_LOGGED);
-        let path = &*shorten(call.head.uri.path(), REFUSAL_BYTES_LOGGED / 4);
-        match error {
-            ApiError::Internal(_) => {
-                tracing::error!(%method, %logged_source, err, "request failed");
-            }
-            ApiError::Rejected(_) => {
-                tracing::warn!(%method, %logged_source, err, path, "push rejected");
-            }
-            // These mark no group, so nothing else tells which job it was.
-            ApiError::GroupingKey(_)
-            | ApiError::Encoding(_)
-            | ApiError::Parse(_)
-            | ApiError::BodyTooLarge(_)
-            | ApiError::TooManySeries(_)
-            | ApiError::Labels(_)
-            | ApiError::OverLimit(_) => {
-                tracing::warn!(%method, %logged_source, err, path, "request refused");
-            }
-            _ => tracing::debug!(%method, %logged_source, err, path, "request refused"),
-        }
-        error.reply()
-    }
-
-    /// The same in the form that the answers of a route have.
-    pub(super) fn refuse_on(&self, route: &Route, call: Call<'_>, error: &ApiError) -> Reply {
-        let reply = self.refuse(call, error);
-        match route {
-            Route::ApiMetrics
-            | Route::ApiStatus
-            | Route::ApiUsage
-            | Route::ApiGroups
-            | Route::ApiDeleteGroups => document::failure(reply, &error.text()),
-            _ => reply,
-        }
-    }
-
-    /// Redirects a change because of its path. Most clients take that for success.
-    pub(super) fn redirect_change(
-        &self,
-        call: Call<'_>,
-        status: StatusCode,
-        location: &str,
-    ) -> Reply {
-        self.metrics.observe_redirected_change();
-        let err = doubts::of_redirect(call.head.uri.path());
-        let (method, logged_source) = (&call.head.method, call.peer);
-        tracing::warn!(%method, %logged_source, err, "redirected a push or delete");
-        reply::redirect_change(status, location, &err)
-    }
-
     /// Marks an answer with where it stands and who gave it.
     pub(super) fn stamp(&self, mut reply: Reply, stamp: Stamp) -> Reply {
         Span::current().at(stamp.index, stamp.term);
@@ -195,19 +157,19 @@ impl Edge {
     }
 
     /// The state, as fresh as the request or else the flags want it.
-    pub(super) async fn read(&self, call: Call<'_>) -> Result<Reading, ApiError> {
+    pub(super) async fn read(&self, call: &Call) -> Result<Reading, ApiError> {
         let consistency = consistency(call.query(), &self.options)?;
         Ok(self.replica.read(consistency, self.read_deadline(call)).await?)
     }
 
     /// When a read that begins now must have its answer from the replica.
-    pub(super) fn read_deadline(&self, call: Call<'_>) -> Instant {
+    pub(super) fn read_deadline(&self, call: &Call) -> Instant {
         let timeout = read_timeout(&call.head.headers, self.options.read_timeout);
         Instant::now() + timeout.saturating_sub(call.waited)
     }
 
     /// The same for a change.
-    pub(super) fn deadline(&self, call: Call<'_>) -> Instant {
+    pub(super) fn deadline(&self, call: &Call) -> Instant {
         Instant::now() + self.options.limits.request_timeout.saturating_sub(call.waited)
     }
 }

@@ -4,13 +4,16 @@
 use std::io::Read as _;
 use std::sync::LazyLock;
 
+use http::{Method, Uri};
+
 use super::budget::Budget;
 use super::handlers::{api_v1, status_page};
 use super::request::decode::gzip::{self, Header};
 use super::request::decode::snappy;
 use super::request::path::PathLabels;
 use super::request::weight::parsed_bytes;
-use super::router::{Decision, Route, Router};
+use super::routes;
+use super::routing::{self, GroupPath, Miss, Paths};
 use crate::exposition::media::BodyFormat;
 use crate::exposition::{ParseRules, parse_body};
 use crate::group::{Batch, GroupingKey, Mutation, PushMode, RequestId, StateLimits, View};
@@ -32,37 +35,36 @@ const KEY_LEAST: usize = 4 << 10;
 /// A refusal is 64 KiB of text, which is there several times while it is put together.
 const REFUSAL_BYTES: usize = 384 << 10;
 
-static ROUTER: LazyLock<Router> = LazyLock::new(|| Router::new("", "/metrics", true));
-static PREFIXED: LazyLock<Router> = LazyLock::new(|| Router::new("/prefix", "/scrape", false));
+const PREFIX: &str = "/prefix";
+static PLAIN: LazyLock<Paths> =
+    LazyLock::new(|| routing::paths_of("", &routes::table("", "/metrics", true)));
+static PREFIXED: LazyLock<Paths> =
+    LazyLock::new(|| routing::paths_of(PREFIX, &routes::table(PREFIX, "/scrape", false)));
 
 /// Routes a request and reads the grouping key. The first byte chooses options, the rest is the path.
 pub(crate) fn path(data: &[u8]) {
     let Some((options, path)) = data.split_first() else { return };
     let Ok(path) = std::str::from_utf8(path) else { return };
-    let router = if options & 1 == 0 { &ROUTER } else { &PREFIXED };
-    let method = if options & 4 == 0 { "PUT" } else { "GET" };
-    match router.route(method, path, Some("x=1")).decision {
-        Decision::Handle(Route::Group(group)) => {
-            let utf8_names = options & 8 == 0;
-            let read = || PathLabels::parse(&group, utf8_names).map(PathLabels::into_key);
-            let (key, memory) = measured(read);
-            let (most, max) = (memory.most, KEY_LEAST + KEY_PER_BYTE * path.len());
-            assert!(most <= max, "the key takes {most} bytes, not {max}");
-            if let Ok(Ok(key)) = key {
-                assert!(!key.job().is_empty(), "a grouping key has a job");
-                delete_from_page(&key, utf8_names);
-            }
+    let (paths, prefix) = if options & 1 == 0 { (&PLAIN, "") } else { (&PREFIXED, PREFIX) };
+    let method = if options & 4 == 0 { Method::PUT } else { Method::GET };
+    if let Some(group) = GroupPath::split(prefix, path) {
+        let utf8_names = options & 8 == 0;
+        let read = || PathLabels::parse(&group, utf8_names).map(PathLabels::into_key);
+        let (key, memory) = measured(read);
+        let (most, max) = (memory.most, KEY_LEAST + KEY_PER_BYTE * path.len());
+        assert!(most <= max, "the key takes {most} bytes, not {max}");
+        if let Ok(Ok(key)) = key {
+            assert!(!key.job().is_empty(), "a grouping key has a job");
+            delete_from_page(&key, utf8_names);
         }
-        Decision::Redirect { location, .. } => {
-            assert!(location.bytes().all(|byte| byte.is_ascii_graphic()), "fit for a header");
-            let target = location.strip_suffix("?x=1").expect("the query stays");
-            if let Decision::Redirect { location: next, .. } =
-                router.route(method, target, Some("x=1")).decision
-            {
-                assert_ne!(next, location, "a redirect leads on");
-            }
+    }
+    let miss = |target: &str| paths.miss(&method, &Uri::try_from(target).ok()?);
+    if let Some(Miss::Redirect(_, location)) = miss(&format!("{path}?x=1")) {
+        assert!(location.bytes().all(|byte| byte.is_ascii_graphic()), "fit for a header");
+        assert!(path.contains('#') || location.ends_with("?x=1"), "the query stays");
+        if let Some(Miss::Redirect(_, next)) = miss(&location) {
+            assert_ne!(next, location, "a redirect leads on");
         }
-        _ => {}
     }
 }
 
@@ -96,10 +98,10 @@ fn delete_from_page(key: &GroupingKey, utf8_names: bool) {
     store.apply(2, &batch);
     let view = store.view();
     for (path, group) in status_page::delete_paths(&view, utf8_names).iter().zip(view.groups()) {
-        let named = match ROUTER.route("DELETE", &format!("/{path}"), None).decision {
-            Decision::Handle(Route::Group(group)) => PathLabels::parse(&group, utf8_names).ok(),
-            _ => None,
-        };
+        let path = format!("/{path}");
+        let miss = Uri::try_from(&path).ok().and_then(|uri| PLAIN.miss(&Method::DELETE, &uri));
+        let named = GroupPath::split("", &path).filter(|_| miss.is_none());
+        let named = named.and_then(|group| PathLabels::parse(&group, utf8_names).ok());
         let named = named.and_then(|labels| labels.into_key().ok());
         assert_eq!(named.as_ref(), Some(group.key()), "{path} names the group");
     }

@@ -3,31 +3,36 @@
 //! It has routes and places of its own, so that nothing stored is reached through it, and so that it
 //! answers when clients have taken every connection.
 
-use std::collections::VecDeque;
-use std::convert::Infallible;
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::middleware::{Next, from_fn};
+use axum::routing::any;
 use http::header::ALLOW;
-use http::{Method, Request, StatusCode};
-use hyper::body::Incoming;
+use http::{Method, StatusCode, Uri};
 use hyper::server::conn::http1::Builder;
-use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
+use hyper_util::service::TowerToHyperService;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
-use super::App;
 use super::answer::reply::{self, Reply};
-use super::edge::Edge;
+use super::app::App;
+use super::edge::{Edge, EdgeState};
 use super::handlers::{lifecycle, scrape};
 use super::listener::{Listener, Socket};
+use super::routing::url;
+use crate::api::error::ErrorHeader;
 use crate::limits::{INTERNAL_CONNECTIONS_MAX, INTERNAL_HEADER_BYTES_MAX};
 
 /// Serves until `shutdown`.
 pub(crate) async fn serve_internal(listener: Listener, app: App, shutdown: CancellationToken) {
     let limits = &app.edge().options.limits;
     let patience = limits.header_timeout.saturating_add(limits.request_timeout);
-    let mut connections = JoinSet::new();
+    let (router, mut connections) = (router(app.edge()), JoinSet::new());
     let mut oldest_first = VecDeque::<AbortHandle>::new();
     while let Some((socket, _)) = shutdown.run_until_cancelled(listener.next()).await {
         while connections.try_join_next().is_some() {}
@@ -39,16 +44,13 @@ pub(crate) async fn serve_internal(listener: Listener, app: App, shutdown: Cance
             oldest.abort();
             connections.join_next().await;
         }
-        oldest_first.push_back(connections.spawn(converse(socket, app.clone(), patience)));
+        oldest_first.push_back(connections.spawn(converse(socket, router.clone(), patience)));
     }
 }
 
 /// One request and its answer.
-async fn converse(socket: Socket, app: App, patience: Duration) {
-    let service = service_fn(|request| {
-        let app = app.clone();
-        async move { Ok::<_, Infallible>(answer(app.edge(), request).await) }
-    });
+async fn converse(socket: Socket, router: Router, patience: Duration) {
+    let service = TowerToHyperService::new(router);
     let connection = Builder::new()
         .keep_alive(false)
         .half_close(true)
@@ -60,25 +62,37 @@ async fn converse(socket: Socket, app: App, patience: Duration) {
     }
 }
 
-async fn answer(edge: &Edge, request: Request<Incoming>) -> Reply {
-    let (head, _) = request.into_parts();
-    if ![Method::GET, Method::HEAD, Method::OPTIONS].contains(&head.method) {
+/// The internal routes. They also exist with the route prefix, so that a probe needs only a new port.
+fn router(edge: &Arc<Edge>) -> Router {
+    let healthy = async |State(edge): EdgeState| lifecycle::healthy(&edge.replica.health());
+    let ready = async |State(edge): EdgeState, uri: Uri| lifecycle::readiness(&edge, uri.query());
+    let prefix = &edge.options.route_prefix;
+    let mut router = Router::new();
+    for prefix in BTreeSet::from(["", prefix, &url::encode_path(prefix.as_bytes())]) {
+        router = router
+            .route(&format!("{prefix}/-/healthy"), any(healthy))
+            .route(&format!("{prefix}/-/ready"), any(ready))
+            .route(&format!("{prefix}/-/metrics"), any(scrape::own_metrics));
+    }
+    router.fallback(not_found).layer(from_fn(read_only)).with_state(Arc::clone(edge))
+}
+
+async fn not_found() -> Reply {
+    let text = "404: this is the internal listener, with /-/healthy, /-/ready and /-/metrics only";
+    reply::line(StatusCode::NOT_FOUND, text)
+}
+
+/// Allows only GET, HEAD and OPTIONS, and adds the error header.
+async fn read_only(request: Request, next: Next) -> Reply {
+    let mut reply = if [Method::GET, Method::HEAD, Method::OPTIONS].contains(request.method()) {
+        next.run(request).await
+    } else {
         let mut reply = reply::line(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
         reply::set_text(reply.headers_mut(), ALLOW, "GET, HEAD, OPTIONS");
-        return reply;
+        reply
+    };
+    if let Some(header) = ErrorHeader::for_status(reply.status()) {
+        header.write(reply.headers_mut());
     }
-    let path = head.uri.path();
-    // With the prefix too, so that a probe moves here by its port alone.
-    let is = |route| path == route || path.strip_prefix(&edge.options.route_prefix) == Some(route);
-    if is("/-/healthy") {
-        lifecycle::healthy(&edge.replica.health())
-    } else if is("/-/ready") {
-        lifecycle::readiness(edge, head.uri.query())
-    } else if is("/-/metrics") {
-        scrape::own_metrics(edge, &head).await.unwrap_or_else(|error| error.reply())
-    } else {
-        let text =
-            "404: this is the internal listener, with /-/healthy, /-/ready and /-/metrics only";
-        reply::line(StatusCode::NOT_FOUND, text)
-    }
+    reply
 }

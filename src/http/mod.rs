@@ -13,27 +13,27 @@
 //! anything between requests but counters and which passwords were right.
 
 mod access;
-mod admission;
 mod answer;
 mod app;
-mod audit;
 mod budget;
 mod connection;
 mod demand;
 mod edge;
+mod exchange;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod fuzzing;
 mod handlers;
 mod internal;
 mod job_pattern;
+mod layers;
 mod listener;
-mod observe;
 mod options;
 mod parsers;
 mod places;
 mod quotes;
 mod request;
-mod router;
+mod routes;
+mod routing;
 mod serve;
 mod spans;
 

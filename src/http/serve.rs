@@ -1,7 +1,9 @@
 //! Connections: accepting them, speaking HTTP/1 over them, and ending them in time.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 
+use futures_util::FutureExt as _;
 use hyper::body::Incoming;
 use hyper::server::conn::http1::Builder;
 use hyper::service::service_fn;
@@ -10,10 +12,8 @@ use hyper_util::server::graceful::{GracefulShutdown, Watcher};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
-use tower::ServiceExt as _;
 
-use super::App;
-use super::app::Arrival;
+use super::app::App;
 use super::connection::{Activity, BoundedIo};
 use super::listener::{Listener, Peer, Socket};
 use super::quotes::Quotes;
@@ -92,7 +92,7 @@ impl Connection {
         let (io, secured) = match app.edge().options.tls() {
             None => (Either::Left(io), None),
             Some(guard) => {
-                let handshake = Box::pin(guard.handshake(app.edge(), io, peer));
+                let handshake = Box::pin(guard.handshake(app.metrics(), limits, io, peer));
                 let ended = shutdown.run_until_cancelled(handshake).await;
                 let Some((io, secured)) = ended.flatten() else { return };
                 // Unless a request has begun, it rests as after one: balancers connect ahead.
@@ -103,15 +103,12 @@ impl Connection {
             }
         };
         let (metrics, shared) = (app.metrics().clone(), Arc::clone(&activity));
-        let routes = app.routes();
         let service = service_fn(move |request: http::Request<Incoming>| {
-            let in_progress = Arc::new(activity.begin());
             let mut request = request.map(axum::body::Body::new);
-            request.extensions_mut().insert(Arrival { peer, in_progress });
             if let Some(secured) = &secured {
                 request.extensions_mut().insert(secured.clone());
             }
-            routes.clone().oneshot(request)
+            app.clone().handle(request, peer, activity.begin()).map(Ok::<_, Infallible>)
         });
         let connection = builder.serve_connection(TokioIo::new(Quotes::new(io, &shared)), service);
         if let Err(error) = watcher.watch(connection).await {

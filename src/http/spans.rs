@@ -2,15 +2,16 @@
 
 use std::fmt;
 
+use axum::extract::Request;
 use http::Version;
 use http::header::USER_AGENT;
 use http_body::Body as _;
 
-use super::admission::Admission;
 use super::answer::error::ApiError;
-use super::answer::reply::Reply;
-use super::edge::{Call, Edge};
-use super::router::{Decision, Route};
+use super::answer::reply::{self, Reply};
+use super::exchange::Exchange;
+use super::options::Options;
+use super::routing::RouteSpec;
 use crate::group::GroupingKey;
 use crate::telemetry::trace::{Context, Span, key};
 
@@ -20,54 +21,48 @@ const METHODS: [&str; 9] =
 
 /// Begins the span of a request, if it is to have one.
 pub(super) fn request(
-    edge: &Edge,
-    admission: &Admission,
-    call: Call<'_>,
-    body: Option<u64>,
+    options: &Options,
+    spec: &RouteSpec,
+    head: &Request,
+    exchange: &Exchange,
 ) -> Span {
-    let (head, path) = (call.head, call.head.uri.path());
-    let parent = Context::of_headers(|name| head.headers.get(name)?.to_str().ok());
+    let path = head.uri().path();
+    let parent = Context::of_headers(|name| head.headers().get(name)?.to_str().ok());
     if !parent.is_chosen() {
         return parent.unsampled().into();
     }
-    let route = match admission.decision(head) {
-        Decision::Handle(Route::Group(_)) => {
-            Some(format!("{}/metrics/{{group}}", edge.options.route_prefix))
-        }
-        Decision::Handle(
-            Route::Scrape
-            | Route::ApiMetrics
-            | Route::ApiWipe
-            | Route::ApiDeleteGroups
-            | Route::ApiSnapshot
-            | Route::ApiMember(_),
-        ) => Some(percent_encoding::percent_decode_str(path).decode_utf8_lossy().into_owned()),
-        // Probes and open pages ask every second, and would bury the rest.
-        _ if head.method.is_safe() && !parent.is_sampled() => return parent.into(),
-        _ => None,
+    let route = if spec.has_group() {
+        Some(format!("{}/metrics/{{group}}", options.route_prefix))
+    } else if spec.traced {
+        Some(percent_encoding::percent_decode_str(path).decode_utf8_lossy().into_owned())
+    } else if head.method().is_safe() && !parent.is_sampled() {
+        // Probes and the web UI poll every second, and would bury the other traces.
+        return parent.into();
+    } else {
+        None
     };
-    let method = METHODS.into_iter().find(|method| head.method == *method);
+    let method = METHODS.into_iter().find(|method| head.method() == *method);
     let name = format!("{} {}", method.unwrap_or("HTTP"), route.as_deref().unwrap_or_default());
     let span = Span::request(&parent, name.trim_end());
-    let version = match head.version {
+    let version = match head.version() {
         Version::HTTP_10 => "1.0",
         Version::HTTP_2 => "2",
         _ => "1.1",
     };
     span.text("http.request.method", method.unwrap_or("_OTHER"))
-        .text("url.scheme", edge.options.scheme())
+        .text("url.scheme", options.scheme())
         .text("url.path", path)
         .text("network.protocol.version", version);
-    if let Some(client) = call.peer.address() {
+    if let Some(client) = exchange.peer.address() {
         span.text("client.address", client.ip()).number("client.port", client.port());
     }
     if let Some(route) = route {
         span.text("http.route", route);
     }
-    if let Some(agent) = head.headers.get(USER_AGENT) {
+    if let Some(agent) = head.headers().get(USER_AGENT) {
         span.text("user_agent.original", String::from_utf8_lossy(agent.as_bytes()));
     }
-    if let Some(bytes) = body {
+    if let Some(bytes) = exchange.content_length {
         span.number("http.request.body.size", bytes);
     }
     span
@@ -104,9 +99,9 @@ pub(super) fn end<T>(step: Span, result: Result<T, ApiError>) -> Result<T, ApiEr
 }
 
 /// Has the span of a request end when its answer is sent.
-pub(super) fn answer(request: Span, reply: &mut Reply) {
+pub(super) fn answer(request: Span, reply: Reply) -> Reply {
     if !request.is_recorded() {
-        return;
+        return reply;
     }
     let status = reply.status();
     request.number("http.response.status_code", status.as_u16());
@@ -117,5 +112,5 @@ pub(super) fn answer(request: Span, reply: &mut Reply) {
     if let Some(bytes) = reply.body().size_hint().exact() {
         request.number("http.response.body.size", bytes);
     }
-    reply.body_mut().hold(Box::new((request.context().child("answer"), request)));
+    reply::hold(reply, (request.context().child("answer"), request))
 }

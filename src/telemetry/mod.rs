@@ -6,10 +6,10 @@
 
 pub(crate) mod audit;
 mod build_info;
-pub(crate) mod discreet;
 mod log;
 mod metrics;
 mod panic;
+pub(crate) mod redact;
 pub(crate) mod trace;
 
 pub use audit::{AuditConfig, flush_audit_log};

@@ -1,20 +1,21 @@
 //! One request before the guard: rate limit, who it is from, where it is from, what it wants.
 
+use std::time::Duration;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use http::StatusCode;
 use http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, AUTHORIZATION};
 use http::request::Parts;
+use http::{Extensions, StatusCode};
 
 use super::auth_file::{AuthFile, Proof};
 use super::passwords::Login;
 use super::rights::{Need, Verb};
 use super::web_file::WebFile;
-use super::{Caller, Denial, Guard, Principal, Secured, cross_site};
-use crate::http::admission::Admission;
+use super::{Caller, Guard, Principal, Secured, cross_site};
+use crate::http::answer::denial::Denial;
 use crate::http::answer::reply::Reply;
-use crate::http::edge::Call;
-use crate::http::options::Options;
+use crate::http::listener::Peer;
 use crate::reload::Reloaded;
 
 /// Both files as they were when a request came.
@@ -28,28 +29,28 @@ impl Guard {
     /// Who asks, and whether they are let in.
     pub(in crate::http) async fn check(
         &self,
-        call: Call<'_>,
-        admission: &Admission,
-        options: &Options,
+        head: &Parts,
+        peer: Peer,
+        need: impl FnOnce() -> Option<Need>,
+        timeout: Duration,
+        external_url: Option<&str>,
     ) -> (Caller, Result<(), Denial>) {
         let (web, auth) = (self.web(), self.auth.as_ref().map(Reloaded::current));
         let files = Files { web: &web, auth: auth.as_deref() };
         let identified = match &self.requests {
             Some(bucket) if !bucket.take() => Err(Denial::RateLimit),
-            _ => self.identify(files, call, options).await,
+            _ => self.identify(files, head, peer, timeout).await,
         };
         let caller = match identified {
             Ok(caller) => caller,
             Err(denial) => return (files.stranger(Principal::Anonymous), Err(denial)),
         };
         let has_credentials =
-            caller.principal != Principal::Anonymous || has_certificate(call.head);
-        if has_credentials
-            && cross_site::is_foreign_change(call.head, options.external_url.as_deref())
-        {
+            caller.principal != Principal::Anonymous || has_certificate(&head.extensions);
+        if has_credentials && cross_site::is_foreign_change(head, external_url) {
             return (caller, Err(Denial::CrossSite));
         }
-        let need = files.auth.and_then(|_| Need::of(&admission.decision(call.head)));
+        let need = files.auth.and_then(|_| need());
         let verdict = files.permit(&caller, need);
         (caller, verdict)
     }
@@ -58,12 +59,13 @@ impl Guard {
     async fn identify(
         &self,
         files: Files<'_>,
-        call: Call<'_>,
-        options: &Options,
+        head: &Parts,
+        peer: Peer,
+        timeout: Duration,
     ) -> Result<Caller, Denial> {
         let is_asked_for = files.auth.is_some() || !files.web.users.is_empty();
-        let Some(header) = call.head.headers.get(AUTHORIZATION).filter(|_| is_asked_for) else {
-            return Ok(files.by_certificate(call.head));
+        let Some(header) = head.headers.get(AUTHORIZATION).filter(|_| is_asked_for) else {
+            return Ok(files.by_certificate(head));
         };
         let wrong = || files.unauthorized();
         let (scheme, rest) = split(header.as_bytes(), b' ').ok_or_else(wrong)?;
@@ -73,8 +75,8 @@ impl Guard {
         let decoded = STANDARD.decode(rest).ok().filter(|_| scheme.eq_ignore_ascii_case("basic"));
         let (name, password) =
             decoded.as_ref().and_then(|both| split(both, b':')).ok_or_else(wrong)?;
-        let login = Login { name, password, from: call.peer.address().map(|from| from.ip()) };
-        if !self.passwords.check(&files.web.users, login, options.limits.request_timeout).await? {
+        let login = Login { name, password, from: peer.address().map(|from| from.ip()) };
+        if !self.passwords.check(&files.web.users, login, timeout).await? {
             return Err(wrong());
         }
         let named = files.proven(&Proof::User(name.to_owned()));
@@ -82,7 +84,7 @@ impl Guard {
     }
 
     /// Gives an answer the configured headers that it does not have itself.
-    pub(in crate::http) fn finish(&self, head: &Parts, reply: &mut Reply) {
+    pub(in crate::http) fn finish(&self, has_certificate: bool, reply: &mut Reply) {
         if reply.status() == StatusCode::TOO_MANY_REQUESTS {
             return;
         }
@@ -90,7 +92,7 @@ impl Guard {
             reply.headers_mut().entry(name).or_insert_with(|| value.clone());
         }
         // Some browsers show their certificate even where a page asks without credentials.
-        if has_certificate(head) {
+        if has_certificate {
             reply.headers_mut().remove(ACCESS_CONTROL_ALLOW_ORIGIN);
         }
     }
@@ -134,8 +136,9 @@ impl Files<'_> {
     }
 }
 
-fn has_certificate(head: &Parts) -> bool {
-    head.extensions.get::<Secured>().is_some_and(|secured| secured.has_certificate)
+/// Whether the client presented a certificate.
+pub(crate) fn has_certificate(extensions: &Extensions) -> bool {
+    extensions.get::<Secured>().is_some_and(|secured| secured.has_certificate)
 }
 
 /// The text before the first separator, and the bytes after it.

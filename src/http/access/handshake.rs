@@ -9,10 +9,11 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
 use super::Guard;
-use super::denial::HANDSHAKE;
-use crate::http::edge::Edge;
+use crate::http::answer::denial::HANDSHAKE;
 use crate::http::listener::Peer;
 use crate::limits::BODY_LINGER;
+use crate::limits::Limits;
+use crate::telemetry::Metrics;
 use crate::tls;
 
 const NOT_TLS: &[u8] =
@@ -30,7 +31,8 @@ impl Guard {
     /// Nothing if the client has gone or is refused, which it has been told then.
     pub(in crate::http) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
-        edge: &Edge,
+        metrics: &Metrics,
+        limits: &Limits,
         mut socket: S,
         peer: Peer,
     ) -> Option<(Box<TlsStream<S>>, Secured)> {
@@ -55,13 +57,13 @@ impl Guard {
                 Err((error, socket)) => (reason(&error), socket),
             }
         };
-        edge.metrics.count_denials(HANDSHAKE, 1);
+        metrics.count_denials(HANDSHAKE, 1);
         if self.warnings.take() {
             tracing::warn!(source = %peer, err = why, "no TLS handshake with a client");
         }
         // To close with bytes unread resets the connection, and the client would never learn why.
         socket.shutdown().await.ok()?;
-        let mut rest = socket.take(edge.options.limits.body_bytes as u64);
+        let mut rest = socket.take(limits.body_bytes as u64);
         let mut nowhere = tokio::io::sink();
         drop(tokio::time::timeout(BODY_LINGER, tokio::io::copy(&mut rest, &mut nowhere)).await);
         None

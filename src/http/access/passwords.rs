@@ -13,8 +13,8 @@ use parking_lot::RwLock;
 use ring::hmac;
 use tokio::sync::{Mutex, MutexGuard, Semaphore};
 
-use super::Denial;
 use super::hash::Hash;
+use crate::http::answer::denial::Denial;
 use crate::limits::{PASSWORD_CHECKS_MAX, PASSWORD_LANES, PASSWORDS_REMEMBERED_MAX};
 
 /// bcrypt looks at no more.

@@ -3,9 +3,9 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::Denial;
 use super::rights::{Grant, Verb};
 use crate::group::Selector;
+use crate::http::answer::denial::Denial;
 use crate::http::job_pattern::JobPattern;
 
 pub(super) const ANONYMOUS: &str = "anonymous";

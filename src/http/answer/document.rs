@@ -5,7 +5,7 @@ use http::StatusCode;
 use http::header::CONTENT_TYPE;
 
 use super::gojson::JsonWriter;
-use super::reply::{self, JSON, Reply, ReplyBody};
+use super::reply::{self, JSON, Reply};
 
 /// A document as an answer, for pages of other origins, too.
 pub(in crate::http) fn answer(document: Vec<Bytes>) -> Reply {
@@ -24,7 +24,7 @@ pub(in crate::http) fn failure(mut refusal: Reply, text: &str) -> Reply {
     };
     let mut json = JsonWriter::default();
     json.strings([("status", "error"), ("errorType", kind), ("error", text)]);
-    *refusal.body_mut() = ReplyBody::new(json.finish());
+    *refusal.body_mut() = reply::body_of(json.finish());
     refusal.headers_mut().insert(CONTENT_TYPE, JSON);
     reply::allow_other_origins(&mut refusal);
     refusal

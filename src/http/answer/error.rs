@@ -1,12 +1,14 @@
 //! The one mapping from what can go wrong to what the client reads.
 
+use axum::response::IntoResponse;
+use http::StatusCode;
 use http::header::{CONNECTION, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
-use http::{Response, StatusCode};
 
+use super::denial::Denial;
 use super::reply::{self, Reply};
-use crate::http::access::Denial;
-use crate::raft::Unavailable;
-use crate::telemetry::{Refusal, discreet};
+use crate::api::error::{Effect, ErrorCode, ErrorHeader};
+use crate::raft::{Refused, Unavailable};
+use crate::telemetry::{Refusal, redact};
 
 /// A request that is answered with an error.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,8 +53,10 @@ pub(crate) enum ApiError {
     Overload(usize),
     /// The replica cannot serve the request now.
     Unavailable(Unavailable),
-    /// The audit log is required and cannot be written; the text says what became of the change.
-    Unaudited(&'static str),
+    /// A membership change was not made.
+    Membership(Refused),
+    /// The audit log is required and cannot be written.
+    Unaudited(Effect),
     /// A failure of this program.
     Internal(String),
 }
@@ -64,39 +68,80 @@ impl From<Unavailable> for ApiError {
 }
 
 impl ApiError {
-    /// The status of the answer.
-    pub(crate) fn status(&self) -> StatusCode {
+    /// The status and code of the response, and the `reason` label that the error is counted with.
+    fn classify(&self) -> (StatusCode, ErrorCode, Option<Refusal>) {
+        use {ErrorCode as Code, StatusCode as Status};
+        let invalid = |code| (Status::BAD_REQUEST, code, None);
+        let retry = |code, reason| (Status::SERVICE_UNAVAILABLE, code, Some(reason));
+        let too_large = |code, reason| (Status::PAYLOAD_TOO_LARGE, code, Some(reason));
+        let full = |code, reason| (Status::INSUFFICIENT_STORAGE, code, Some(reason));
         match self {
-            ApiError::Denied(denial) => denial.status(),
-            ApiError::GroupingKey(_)
-            | ApiError::Query(_)
-            | ApiError::Encoding(_)
-            | ApiError::BodyBroken
-            | ApiError::BodyCrumbled
-            | ApiError::Parse(_)
-            | ApiError::Labels(_)
-            | ApiError::Rejected(_) => StatusCode::BAD_REQUEST,
-            ApiError::GroupExists => StatusCode::PRECONDITION_FAILED,
-            ApiError::BodyTooSlow | ApiError::BodyInTheWay => StatusCode::REQUEST_TIMEOUT,
-            ApiError::BodyTooLarge(_) | ApiError::TooManySeries(_) => StatusCode::PAYLOAD_TOO_LARGE,
-            ApiError::OverLimit(_) | ApiError::Unavailable(Unavailable::DiskFull { .. }) => {
-                StatusCode::INSUFFICIENT_STORAGE
+            ApiError::GroupingKey(_) => invalid(Code::INVALID_GROUPING_KEY),
+            ApiError::Query(_) => invalid(Code::INVALID_PARAMETER),
+            ApiError::Encoding(_) => invalid(Code::INVALID_ENCODING),
+            ApiError::BodyBroken | ApiError::BodyCrumbled => invalid(Code::INVALID_BODY),
+            ApiError::Parse(_) => invalid(Code::PARSE_ERROR),
+            ApiError::Rejected(_) => invalid(Code::INCONSISTENT_METRICS),
+            ApiError::Labels(_) => (Status::BAD_REQUEST, Code::LABEL_LIMIT, Some(Refusal::Labels)),
+            ApiError::GroupExists => (Status::PRECONDITION_FAILED, Code::GROUP_EXISTS, None),
+            ApiError::BodyTooSlow | ApiError::BodyInTheWay => {
+                (Status::REQUEST_TIMEOUT, Code::BODY_TIMEOUT, Some(Refusal::BodyTooSlow))
             }
+            ApiError::BodyTooLarge(_) => too_large(Code::BODY_TOO_LARGE, Refusal::BodyTooLarge),
+            ApiError::TooManySeries(_) => too_large(Code::TOO_MANY_SERIES, Refusal::Series),
+            ApiError::OverLimit(_) => full(Code::STATE_LIMIT, Refusal::Full),
             ApiError::OutOfBodyMemory
-            | ApiError::ParsersBusy
             | ApiError::OutOfAnswerMemory
             | ApiError::Overload(_)
-            | ApiError::Unaudited(_)
-            | ApiError::Unavailable(
-                Unavailable::Timeout(_)
-                | Unavailable::NoQuorum(_)
-                | Unavailable::ShuttingDown
-                | Unavailable::Starting(_)
-                | Unavailable::TooStale { .. }
-                | Unavailable::Fatal(_),
-            ) => StatusCode::SERVICE_UNAVAILABLE,
-            ApiError::Unavailable(Unavailable::NotUpgraded(_)) => StatusCode::CONFLICT,
-            ApiError::Internal(_) => StatusCode::INTERNAL_SERVER_ERROR,
+            | ApiError::Denied(Denial::PasswordsBusy) => retry(Code::OVERLOADED, Refusal::Overload),
+            ApiError::ParsersBusy => retry(Code::OVERLOADED, Refusal::Parsing),
+            ApiError::Unaudited(_) => retry(Code::AUDIT_FAILED, Refusal::StorageFailed),
+            ApiError::Denied(Denial::RateLimit) => {
+                (Status::TOO_MANY_REQUESTS, Code::RATE_LIMITED, None)
+            }
+            ApiError::Denied(Denial::Unauthorized(_)) => {
+                (Status::UNAUTHORIZED, Code::UNAUTHORIZED, None)
+            }
+            ApiError::Denied(Denial::Forbidden(_) | Denial::CrossSite) => {
+                (Status::FORBIDDEN, Code::FORBIDDEN, None)
+            }
+            ApiError::Membership(Refused::Now(_)) => {
+                (Status::SERVICE_UNAVAILABLE, Code::MEMBERSHIP_UNAVAILABLE, None)
+            }
+            ApiError::Membership(Refused::Never(_)) => {
+                (Status::CONFLICT, Code::MEMBERSHIP_REJECTED, None)
+            }
+            ApiError::Internal(_) => (Status::INTERNAL_SERVER_ERROR, Code::INTERNAL, None),
+            ApiError::Unavailable(unavailable) => match unavailable {
+                Unavailable::Timeout(_) => retry(Code::TIMEOUT, Refusal::Timeout),
+                Unavailable::NoQuorum(_) => retry(Code::NO_QUORUM, Refusal::NoQuorum),
+                Unavailable::Starting(_) => retry(Code::STARTING, Refusal::NoQuorum),
+                Unavailable::TooStale { .. } => retry(Code::TOO_STALE, Refusal::NoQuorum),
+                Unavailable::ShuttingDown => retry(Code::SHUTTING_DOWN, Refusal::ShuttingDown),
+                Unavailable::Fatal(_) => retry(Code::REPLICA_FAILED, Refusal::StorageFailed),
+                Unavailable::DiskFull { .. } => full(Code::DISK_FULL, Refusal::DiskFull),
+                Unavailable::NotUpgraded(_) => (Status::CONFLICT, Code::UPGRADE_PENDING, None),
+            },
+        }
+    }
+
+    pub(crate) fn status(&self) -> StatusCode {
+        self.classify().0
+    }
+
+    /// The `reason` label that this error is counted with. Most client mistakes are not counted.
+    pub(crate) fn refusal(&self) -> Option<Refusal> {
+        self.classify().2
+    }
+
+    /// Whether the requested change was applied despite this error.
+    pub(crate) fn effect(&self) -> Effect {
+        match self {
+            ApiError::Unavailable(Unavailable::Timeout(_) | Unavailable::Fatal(_))
+            | ApiError::Membership(Refused::Now(_))
+            | ApiError::Internal(_) => Effect::Unknown,
+            ApiError::Unaudited(effect) => *effect,
+            _ => Effect::NotApplied,
         }
     }
 
@@ -147,7 +192,12 @@ impl ApiError {
                 "{max} requests are being served already (--limits.concurrent-requests); try again"
             ),
             ApiError::Unavailable(unavailable) => unavailable.to_string(),
-            ApiError::Unaudited(fate) => {
+            ApiError::Membership(refused) => refused.to_string(),
+            ApiError::Unaudited(effect) => {
+                let fate = match effect {
+                    Effect::NotApplied => "nothing was changed",
+                    _ => "the change has taken effect all the same",
+                };
                 format!("the audit log cannot be written (--audit.required); {fate}")
             }
             ApiError::Internal(text) => format!("internal error: {text}"),
@@ -157,67 +207,35 @@ impl ApiError {
     /// The same for logs and traces, without the values that it quotes.
     pub(crate) fn logged(&self) -> String {
         match self {
-            ApiError::Parse(text) => discreet::without_quotes(text),
-            ApiError::Rejected(_) => discreet::without_values(&self.text()),
+            ApiError::Parse(text) => redact::without_quotes(text),
+            ApiError::Rejected(_) => redact::without_values(&self.text()),
             _ => self.text(),
         }
     }
+}
 
-    /// What the refusal counts as, unless it is the client's mistake.
-    pub(crate) fn refusal(&self) -> Option<Refusal> {
-        match self {
-            ApiError::Denied(Denial::PasswordsBusy) => Some(Refusal::Overload),
-            ApiError::Denied(_)
-            | ApiError::GroupingKey(_)
-            | ApiError::Query(_)
-            | ApiError::Encoding(_)
-            | ApiError::BodyBroken
-            | ApiError::BodyCrumbled
-            | ApiError::Parse(_)
-            | ApiError::Rejected(_)
-            | ApiError::GroupExists
-            | ApiError::Unavailable(Unavailable::NotUpgraded(_))
-            | ApiError::Internal(_) => None,
-            ApiError::BodyTooSlow | ApiError::BodyInTheWay => Some(Refusal::BodyTooSlow),
-            ApiError::BodyTooLarge(_) => Some(Refusal::BodyTooLarge),
-            ApiError::TooManySeries(_) => Some(Refusal::Series),
-            ApiError::Labels(_) => Some(Refusal::Labels),
-            ApiError::OverLimit(_) => Some(Refusal::Full),
-            ApiError::OutOfBodyMemory | ApiError::OutOfAnswerMemory | ApiError::Overload(_) => {
-                Some(Refusal::Overload)
-            }
-            ApiError::ParsersBusy => Some(Refusal::Parsing),
-            ApiError::Unavailable(Unavailable::Timeout(_)) => Some(Refusal::Timeout),
-            ApiError::Unavailable(
-                Unavailable::NoQuorum(_) | Unavailable::Starting(_) | Unavailable::TooStale { .. },
-            ) => Some(Refusal::NoQuorum),
-            ApiError::Unavailable(Unavailable::ShuttingDown) => Some(Refusal::ShuttingDown),
-            ApiError::Unavailable(Unavailable::DiskFull { .. }) => Some(Refusal::DiskFull),
-            ApiError::Unavailable(Unavailable::Fatal(_)) | ApiError::Unaudited(_) => {
-                Some(Refusal::StorageFailed)
-            }
-        }
-    }
-
-    /// The whole answer.
-    pub(crate) fn reply(&self) -> Reply {
-        let mut reply: Response<_> = reply::line(self.status(), &self.text());
+/// The response carries the error as an extension, for the layers that log, count and audit it.
+impl IntoResponse for ApiError {
+    fn into_response(self) -> Reply {
+        let (status, code, reason) = self.classify();
+        let mut reply = reply::line(status, &self.text());
         let headers = reply.headers_mut();
-        let is_disk_full = matches!(self, ApiError::Unavailable(Unavailable::DiskFull { .. }));
-        if self.status() == StatusCode::SERVICE_UNAVAILABLE || is_disk_full {
+        let is_temporary = status == StatusCode::SERVICE_UNAVAILABLE && reason.is_some();
+        if is_temporary || code == ErrorCode::DISK_FULL {
             headers.insert(RETRY_AFTER, HeaderValue::from_static("1"));
         }
-        if let ApiError::Denied(Denial::Unauthorized(scheme)) = self {
-            headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
+        ErrorHeader { code, effect: self.effect() }.write(headers);
+        match self {
+            ApiError::Denied(Denial::Unauthorized(scheme)) => {
+                headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
+            }
+            // The rest of the body may still be on its way.
+            ApiError::BodyTooSlow | ApiError::BodyBroken | ApiError::BodyTooLarge(_) => {
+                headers.insert(CONNECTION, HeaderValue::from_static("close"));
+            }
+            _ => {}
         }
-        // The rest of the body may still be on its way.
-        let out_of_step = matches!(
-            self,
-            ApiError::BodyTooSlow | ApiError::BodyBroken | ApiError::BodyTooLarge(_)
-        );
-        if out_of_step {
-            headers.insert(CONNECTION, HeaderValue::from_static("close"));
-        }
+        reply.extensions_mut().insert(self);
         reply
     }
 }
@@ -227,7 +245,7 @@ mod tests {
     use super::*;
 
     fn check(error: &ApiError, status: u16, text: &str) {
-        let reply = error.reply();
+        let reply = error.clone().into_response();
         assert_eq!(reply.status().as_u16(), status, "{error:?}");
         assert_eq!(reply.headers()["content-type"], "text/plain; charset=utf-8");
         assert_eq!(reply.headers()["x-content-type-options"], "nosniff");
@@ -291,6 +309,23 @@ mod tests {
     }
 
     #[test]
+    fn the_header_reports_whether_the_change_was_applied() {
+        let text = || "text".to_owned();
+        for (error, header) in [
+            (Unavailable::Timeout(text()).into(), "timeout; applied=unknown"),
+            (Unavailable::Fatal(text()).into(), "replica_failed; applied=unknown"),
+            (Unavailable::NoQuorum(text()).into(), "no_quorum; applied=no"),
+            (Unavailable::ShuttingDown.into(), "shutting_down; applied=no"),
+            (ApiError::ParsersBusy, "overloaded; applied=no"),
+            (ApiError::Unaudited(Effect::NotApplied), "audit_failed; applied=no"),
+            (ApiError::Unaudited(Effect::Applied), "audit_failed; applied=yes"),
+            (ApiError::Internal(text()), "internal; applied=unknown"),
+        ] {
+            assert_eq!(error.into_response().headers()["x-quorumgate-error"], header);
+        }
+    }
+
+    #[test]
     fn counts_refused_labels_although_they_are_the_clients_mistake() {
         let error = ApiError::Labels("text".to_owned());
         assert_eq!((error.status().as_u16(), error.refusal()), (400, Some(Refusal::Labels)));
@@ -300,8 +335,8 @@ mod tests {
     fn closes_connections_that_are_out_of_step() {
         let too_large = ApiError::BodyTooLarge("text".to_owned());
         for error in [ApiError::BodyTooSlow, ApiError::BodyBroken, too_large] {
-            assert_eq!(error.reply().headers()["connection"], "close");
+            assert_eq!(error.into_response().headers()["connection"], "close");
         }
-        assert!(!ApiError::Overload(1).reply().headers().contains_key("connection"));
+        assert!(!ApiError::Overload(1).into_response().headers().contains_key("connection"));
     }
 }

@@ -1,5 +1,6 @@
 //! What an answer is made of: its body and shapes, the errors, and the JSON of the API.
 
+pub(super) mod denial;
 pub(super) mod document;
 pub(super) mod error;
 pub(super) mod gojson;

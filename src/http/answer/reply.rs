@@ -5,6 +5,7 @@ use std::convert::Infallible;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
+use axum::response::IntoResponse as _;
 use bytes::Bytes;
 use http::header::{
     CACHE_CONTROL, CONNECTION, CONTENT_TYPE, HeaderName, HeaderValue, X_CONTENT_TYPE_OPTIONS,
@@ -14,7 +15,7 @@ use http_body::{Body, Frame, SizeHint};
 use tokio::sync::mpsc;
 
 /// An answer of this edge.
-pub(crate) type Reply = Response<ReplyBody>;
+pub(crate) type Reply = Response<axum::body::Body>;
 
 pub(crate) const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
 pub(crate) const HTML: HeaderValue = HeaderValue::from_static("text/html; charset=utf-8");
@@ -31,34 +32,71 @@ const _: () = assert!(16 * FRAME_BYTES < crate::limits::ANSWER_BYTES_FREE);
 /// pieces are put together only when their turn comes, so that the room is used again and a scrape
 /// does not take its whole length.
 #[derive(Default)]
-pub(crate) struct ReplyBody {
+struct ReplyBody {
     frames: VecDeque<Bytes>,
     unsent_bytes: u64,
     /// Frames that are made while others are sent; `None` once there are no more.
     later: Option<mpsc::Receiver<Bytes>>,
-    held: Vec<Held>,
     /// No length is announced; for the answer to HEAD of what has a body for GET.
     length_unsaid: bool,
 }
 
-/// Something that must stay taken until the body is sent.
-pub(crate) type Held = Box<dyn std::any::Any + Send>;
-
-/// Keeps what a body held: hyper drops the body as soon as it has queued its last frame.
-struct LastFrame {
-    data: Bytes,
-    _held: Vec<Held>,
+/// A body that keeps a value alive, such as a memory lease, until its last byte has been sent.
+struct Holding<T> {
+    body: axum::body::Body,
+    held: Option<T>,
 }
 
-impl AsRef<[u8]> for LastFrame {
+/// Takes over the held value, because hyper drops the body as soon as it has queued the last frame.
+struct LastFrame<T> {
+    data: Bytes,
+    _held: Option<T>,
+}
+
+impl<T> AsRef<[u8]> for LastFrame<T> {
     fn as_ref(&self) -> &[u8] {
         &self.data
     }
 }
 
+impl<T: Send + Unpin + 'static> Body for Holding<T> {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        let polled = Pin::new(&mut self.body).poll_frame(context);
+        if !self.body.is_end_stream() {
+            return polled;
+        }
+        let last = |data| Bytes::from_owner(LastFrame { data, _held: self.held.take() });
+        polled.map_ok(|frame| frame.map_data(last))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+/// Keeps `held` alive until the response has been sent or abandoned.
+pub(crate) fn hold(reply: Reply, held: impl Send + Unpin + 'static) -> Reply {
+    reply.map(|body| axum::body::Body::new(Holding { body, held: Some(held) }))
+}
+
+/// A body that consists of these frames.
+pub(crate) fn body_of(frames: Vec<Bytes>) -> axum::body::Body {
+    axum::body::Body::new(ReplyBody::new(frames))
+}
+
 impl ReplyBody {
     /// A body of these frames.
-    pub(crate) fn new(frames: Vec<Bytes>) -> ReplyBody {
+    fn new(frames: Vec<Bytes>) -> ReplyBody {
         let unsent_bytes = frames.iter().map(|frame| frame.len() as u64).sum();
         ReplyBody { frames: frames.into(), unsent_bytes, ..ReplyBody::default() }
     }
@@ -86,11 +124,6 @@ impl ReplyBody {
         }
         frame.into()
     }
-
-    /// Keeps `held` until the body has been sent or given up.
-    pub(crate) fn hold(&mut self, held: Held) {
-        self.held.push(held);
-    }
 }
 
 impl Body for ReplyBody {
@@ -101,12 +134,9 @@ impl Body for ReplyBody {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
-        let mut data = self.next_frame();
+        let data = self.next_frame();
         if !data.is_empty() {
             self.unsent_bytes -= data.len() as u64;
-            if self.is_end_stream() {
-                data = Bytes::from_owner(LastFrame { data, _held: std::mem::take(&mut self.held) });
-            }
             return Poll::Ready(Some(Ok(Frame::data(data))));
         }
         let Some(later) = &mut self.later else { return Poll::Ready(None) };
@@ -132,7 +162,7 @@ impl Body for ReplyBody {
 
 /// No body and no content type.
 pub(crate) fn empty(status: StatusCode) -> Reply {
-    with_frames(status, None, Vec::new())
+    status.into_response()
 }
 
 /// A body of some media type.
@@ -141,7 +171,7 @@ pub(crate) fn with_frames(
     content_type: Option<HeaderValue>,
     frames: Vec<Bytes>,
 ) -> Reply {
-    let mut reply = Response::new(ReplyBody::new(frames));
+    let mut reply = Response::new(body_of(frames));
     *reply.status_mut() = status;
     if let Some(content_type) = content_type {
         reply.headers_mut().insert(CONTENT_TYPE, content_type);
@@ -151,9 +181,8 @@ pub(crate) fn with_frames(
 
 /// A body that is made while it is sent.
 pub(crate) fn streamed(status: StatusCode, later: mpsc::Receiver<Bytes>) -> Reply {
-    let mut reply = Response::new(ReplyBody { later: Some(later), ..ReplyBody::default() });
-    *reply.status_mut() = status;
-    reply
+    let body = ReplyBody { later: Some(later), ..ReplyBody::default() };
+    (status, axum::body::Body::new(body)).into_response()
 }
 
 /// A line of text to be shown as it is, as upstream sends its errors.
@@ -188,7 +217,8 @@ pub(crate) fn redirect(status: StatusCode, location: &str, method: &Method) -> R
         with_frames(status, Some(HTML), vec![Bytes::from(link)])
     } else if *method == Method::HEAD {
         let mut reply = with_frames(status, Some(HTML), Vec::new());
-        reply.body_mut().length_unsaid = true;
+        *reply.body_mut() =
+            axum::body::Body::new(ReplyBody { length_unsaid: true, ..ReplyBody::default() });
         reply
     } else {
         empty(status)
@@ -253,11 +283,14 @@ fn escape_html(text: &str) -> String {
 
 #[cfg(test)]
 pub(crate) mod testing {
+    use futures_util::FutureExt as _;
+
     use super::*;
 
     /// The body's bytes.
     pub(in crate::http) fn body(reply: Reply) -> String {
-        String::from_utf8(Vec::from(reply.into_body().frames).concat()).unwrap()
+        let bytes = axum::body::to_bytes(reply.into_body(), usize::MAX).now_or_never();
+        String::from_utf8(bytes.unwrap().unwrap().into()).unwrap()
     }
 }
 
@@ -301,9 +334,9 @@ mod tests {
 
     #[test]
     fn holds_until_the_last_frame_is_sent() {
-        let (mut body, held) = (ReplyBody::new(vec!["a".into()]), std::sync::Arc::new(()));
+        let held = std::sync::Arc::new(());
         let watched = std::sync::Arc::downgrade(&held);
-        body.hold(Box::new(held));
+        let mut body = hold(hold(words(StatusCode::OK, "a"), ()), held).into_body();
         let frame =
             Pin::new(&mut body).poll_frame(&mut Context::from_waker(std::task::Waker::noop()));
         drop(body);

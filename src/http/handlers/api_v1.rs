@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use axum::extract::State;
 use bytes::Bytes;
 use http::StatusCode;
 
@@ -13,12 +14,12 @@ use crate::http::answer::gojson::JsonWriter;
 use crate::http::answer::metric_json::write_metric;
 use crate::http::answer::reply::{self, Reply};
 use crate::http::budget::{Exhausted, Lease};
-use crate::http::edge::{Call, Edge, HEAVY_SERIES, Stamp, offload};
-use crate::http::options::Options;
+use crate::http::edge::{Call, EdgeState, HEAVY_SERIES, Stamp, offload};
 use crate::time::clock::{UnixNanos, rfc3339};
 
 /// Build information, flags and start time.
-pub(crate) fn status(options: &Options) -> Reply {
+pub(crate) async fn status(State(edge): EdgeState) -> Reply {
+    let options = &edge.options;
     let mut json = JsonWriter::default();
     begin_success(&mut json);
     json.begin_object();
@@ -33,21 +34,20 @@ pub(crate) fn status(options: &Options) -> Reply {
 }
 
 /// All groups with all their metrics.
-pub(crate) async fn metrics(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiError> {
-    let reading = edge.read(call).await?;
+pub(crate) async fn metrics(State(edge): EdgeState, call: Call) -> Result<Reply, ApiError> {
+    let reading = edge.read(&call).await?;
     let stamp = Stamp::of(&reading);
     let heavy = reading.view.series_count() > HEAVY_SERIES;
     let mut lease = edge.answer_lease();
     let write = move || write_groups(&reading.view, &mut lease).map(|document| (document, lease));
     let written = offload(heavy, write).await?;
     let (document, lease) = written.map_err(|Exhausted| ApiError::OutOfAnswerMemory)?;
-    let mut reply = answer(document);
-    reply.body_mut().hold(Box::new(lease));
+    let reply = reply::hold(answer(document), lease);
     Ok(edge.stamp(reply, stamp))
 }
 
 /// The answer to a browser that asks whether it may.
-pub(crate) fn options() -> Reply {
+pub(crate) async fn preflight() -> Reply {
     let mut reply = reply::empty(StatusCode::OK);
     reply::allow_other_origins(&mut reply);
     reply

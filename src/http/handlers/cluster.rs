@@ -1,23 +1,17 @@
-//! The cluster API: who the members are, and changing that.
+//! `GET /api/v1/cluster`: the members and their health.
 
-use http::StatusCode;
+use axum::extract::State;
 
 use crate::group::BatchFormat;
 use crate::http::answer::document::{answer, begin_success};
-use crate::http::answer::error::ApiError;
 use crate::http::answer::gojson::JsonWriter;
-use crate::http::answer::reply::{self, Reply};
-use crate::http::edge::{Call, Edge};
-use crate::http::request::selection;
-use crate::http::router::{MemberVerb, url};
-use crate::raft::{
-    ClusterStatus, MemberChange, MemberStatus, Refused, Role, UpgradePhase, UpgradeStatus,
-};
-use crate::telemetry::audit::{self, Ending};
+use crate::http::answer::reply::Reply;
+use crate::http::edge::EdgeState;
+use crate::raft::{ClusterStatus, MemberStatus, Role, UpgradePhase, UpgradeStatus};
 use crate::time::clock::rfc3339;
 
 /// The cluster as this replica sees it. Needs no leader, since it is asked for in trouble.
-pub(crate) fn status(edge: &Edge) -> Reply {
+pub(crate) async fn status(State(edge): EdgeState) -> Reply {
     let status = edge.replica.status();
     let mut json = JsonWriter::default();
     begin_success(&mut json);
@@ -160,60 +154,4 @@ fn write_member(json: &mut JsonWriter, member: &MemberStatus) {
         json.member_string("digest", &format!("{digest:032x}"));
     }
     json.member_string("version", &member.version);
-}
-
-/// Changes the membership: `?member=NAME` or `?member=ID`; `?address=` to add one.
-pub(crate) async fn change(
-    edge: &Edge,
-    call: Call<'_>,
-    verb: MemberVerb,
-) -> Result<Reply, ApiError> {
-    let parameters = url::query_pairs(call.query().unwrap_or_default());
-    let parameter = |name: &str| {
-        parameters.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
-    };
-    selection::refuse_dry_run(call.query())?;
-    let named = parameter("member").unwrap_or_default();
-    let change = match verb {
-        MemberVerb::Add => match parameter("address").filter(|address| !address.is_empty()) {
-            Some(address) => MemberChange::Add { address: address.to_owned() },
-            None => return Err(ApiError::Query("address is missing".to_owned())),
-        },
-        MemberVerb::Lead if named.is_empty() => MemberChange::Lead(None),
-        MemberVerb::Lead => MemberChange::Lead(Some(member(edge, named)?)),
-        MemberVerb::FinishUpgrade => MemberChange::FinishUpgrade,
-        MemberVerb::Unfence => MemberChange::Unfence,
-        MemberVerb::Remove => MemberChange::Remove(member(edge, named)?),
-        MemberVerb::Promote => MemberChange::Promote(member(edge, named)?),
-    };
-    let (status, result, text) =
-        match edge.replica.change_members(change, edge.deadline(call)).await {
-            Ok(()) => return Ok(reply::line(StatusCode::OK, "done")),
-            Err(Refused::Now(text)) => (StatusCode::SERVICE_UNAVAILABLE, Ending::Unknown, text),
-            Err(Refused::Never(text)) => (StatusCode::CONFLICT, Ending::Refused, text),
-        };
-    audit::note(|line| line.fail(result, &text));
-    Ok(reply::line(status, &text))
-}
-
-/// The one member of that name or id.
-fn member(edge: &Edge, wanted: &str) -> Result<u64, ApiError> {
-    let members = edge.replica.status().members;
-    let matching: Vec<_> = members
-        .iter()
-        .filter(|member| member.name == wanted || format!("{:016x}", member.id) == wanted)
-        .collect();
-    match matching.as_slice() {
-        [one] => Ok(one.id),
-        [] => {
-            let names: Vec<_> = members.iter().map(|member| member.name.as_str()).collect();
-            Err(ApiError::Query(format!(
-                "member={wanted}: no member has this name or id; there are: {}",
-                names.join(", ")
-            )))
-        }
-        _ => Err(ApiError::Query(format!(
-            "member={wanted}: several members have this name; use an id"
-        ))),
-    }
 }

@@ -1,14 +1,16 @@
 //! Groups by selector: listing them, and deleting them in one log entry.
 
+use axum::extract::State;
+use http::StatusCode;
 use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
 
 use crate::group::{Change, Group, GroupingKey, Outcome, View};
 use crate::http::answer::document::{answer, begin_success};
 use crate::http::answer::error::ApiError;
 use crate::http::answer::gojson::JsonWriter;
-use crate::http::answer::reply::Reply;
+use crate::http::answer::reply::{self, Reply};
 use crate::http::budget::{Exhausted, Lease};
-use crate::http::edge::{Call, Edge, Stamp, offload};
+use crate::http::edge::{Call, Edge, EdgeState, Stamp, offload};
 use crate::http::request::parameters::Parameters;
 use crate::http::request::request_id;
 use crate::http::request::schedule::TtlRules;
@@ -21,14 +23,15 @@ use crate::time::clock::{UnixNanos, rfc3339};
 use crate::time::period;
 
 /// The selected groups with their times, without their metrics.
-pub(crate) async fn list(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiError> {
+pub(crate) async fn list(State(edge): EdgeState, call: Call) -> Result<Reply, ApiError> {
     let parameters = selection::parameters(call.query())?;
     let limit = parameters.number("limit")?.unwrap_or(usize::MAX);
-    let wanted = wanted(edge, call, parameters, &["limit", "consistency", "max_staleness"]).await?;
-    let now = now(edge, call, &wanted).await?;
-    let reading = edge.read(call).await?;
+    let wanted =
+        wanted(&edge, &call, parameters, &["limit", "consistency", "max_staleness"]).await?;
+    let now = now(&edge, &call, &wanted).await?;
+    let reading = edge.read(&call).await?;
     let (stamp, lease) = (Stamp::of(&reading), edge.answer_lease());
-    let listed = with_found(edge, call, (wanted, now), reading.view, move |found, rules| {
+    let listed = with_found(&edge, &call, (wanted, now), reading.view, move |found, rules| {
         let groups = found.groups.iter().take(limit);
         document(Summary::of(None, &found), groups, |json, it| write_facts(json, it, rules), lease)
     });
@@ -36,17 +39,17 @@ pub(crate) async fn list(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiError>
 }
 
 /// Deletes the groups that match when the entry is applied, and lists them.
-pub(crate) async fn delete(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiError> {
-    let (parameters, deadline) = (selection::parameters(call.query())?, edge.deadline(call));
-    let dry_run = is_dry_run(call, &parameters)?;
-    let wanted = wanted(edge, call, parameters, &[DRY_RUN]).await?;
+pub(crate) async fn delete(State(edge): EdgeState, call: Call) -> Result<Reply, ApiError> {
+    let (parameters, deadline) = (selection::parameters(call.query())?, edge.deadline(&call));
+    let dry_run = is_dry_run(&call, &parameters)?;
+    let wanted = wanted(&edge, &call, parameters, &[DRY_RUN]).await?;
     wanted.check_for_deletion()?;
     call.caller.check_deletion(&wanted.selectors).map_err(ApiError::Denied)?;
-    let now = now(edge, call, &wanted).await?;
+    let now = now(&edge, &call, &wanted).await?;
     // Each is tried first, so that none enters the log that would hold up every replica.
     let reading = edge.replica.read(Consistency::Linearizable, deadline).await?;
     let (stamp, lease) = (Stamp::of(&reading), edge.answer_lease());
-    let tried = with_found(edge, call, (wanted, now), reading.view, move |found, rules| {
+    let tried = with_found(&edge, &call, (wanted, now), reading.view, move |found, rules| {
         let summary = Summary::of(Some(dry_run), &found);
         let write = |json: &mut JsonWriter, group: &&Group| {
             write_labels(json, group.key());
@@ -61,7 +64,7 @@ pub(crate) async fn delete(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiErro
         audit::note(|line| (line.verb, line.index) = ("dry-run", None));
         return Ok(reply);
     }
-    let id = request_id::of_selection(call.head, &call.caller.principal);
+    let id = request_id::of_selection(&call.head, &call.caller.principal);
     let applied = edge.replica.propose(id, Change::DeleteGroups(deletion.into()), deadline).await?;
     if let Outcome::OverLimit(text) = applied.outcome {
         return Err(ApiError::Query(text));
@@ -79,8 +82,13 @@ pub(crate) async fn delete(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiErro
     Ok(edge.stamp(listed.await?.unwrap_or_else(|| unlisted(summary)), Stamp::after(&applied)))
 }
 
+/// Responds to a CORS preflight without granting it: otherwise any web page could delete all groups.
+pub(crate) async fn deny_preflight() -> StatusCode {
+    StatusCode::OK
+}
+
 /// Whoever means to try must never delete, however that was said.
-fn is_dry_run(call: Call<'_>, parameters: &Parameters) -> Result<bool, ApiError> {
+fn is_dry_run(call: &Call, parameters: &Parameters) -> Result<bool, ApiError> {
     let headers = &call.head.headers;
     let has_length = headers.get(CONTENT_LENGTH).is_some_and(|length| length != "0");
     if has_length || headers.contains_key(TRANSFER_ENCODING) {
@@ -92,7 +100,7 @@ fn is_dry_run(call: Call<'_>, parameters: &Parameters) -> Result<bool, ApiError>
 
 async fn wanted(
     edge: &Edge,
-    call: Call<'_>,
+    call: &Call,
     parameters: Parameters,
     others: &[&str],
 ) -> Result<Wanted, ApiError> {
@@ -100,7 +108,7 @@ async fn wanted(
     in_turn(edge, call, move || Wanted::of(&parameters)).await
 }
 
-async fn now(edge: &Edge, call: Call<'_>, wanted: &Wanted) -> Result<UnixNanos, ApiError> {
+async fn now(edge: &Edge, call: &Call, wanted: &Wanted) -> Result<UnixNanos, ApiError> {
     Ok(match wanted.older_than {
         Some(_) => edge.replica.agreed_time(edge.read_deadline(call)).await?,
         None => UnixNanos::default(),
@@ -110,7 +118,7 @@ async fn now(edge: &Edge, call: Call<'_>, wanted: &Wanted) -> Result<UnixNanos, 
 /// Finds the groups that are wanted at this time, and hands them to `then`.
 async fn with_found<T: Send + 'static>(
     edge: &Edge,
-    call: Call<'_>,
+    call: &Call,
     (wanted, now): (Wanted, UnixNanos),
     view: View,
     then: impl FnOnce(Found<'_>, &TtlRules) -> Result<T, ApiError> + Send + 'static,
@@ -124,7 +132,7 @@ async fn with_found<T: Send + 'static>(
 /// Regular expressions cost time and memory as large bodies do, so they take turns with these.
 pub(super) async fn in_turn<T: Send + 'static>(
     edge: &Edge,
-    call: Call<'_>,
+    call: &Call,
     work: impl FnOnce() -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
     let turn = edge.parsers.turn(usize::MAX, edge.deadline(call)).await?;
@@ -192,9 +200,7 @@ fn document<T>(
         lease.grow_to(json.bytes()).map_err(|Exhausted| ApiError::OutOfAnswerMemory)?;
     }
     json.end_array();
-    let mut reply = end(json);
-    reply.body_mut().hold(Box::new(lease));
-    Ok(reply)
+    Ok(reply::hold(end(json), lease))
 }
 
 /// What is done must not be answered as a failure.

@@ -2,14 +2,26 @@
 
 use std::fmt::Write as _;
 
+use axum::extract::State;
+use axum::response::IntoResponse as _;
 use http::header::{ALLOW, HeaderValue};
-use http::{Method, StatusCode};
+use http::{Method, StatusCode, Uri};
 
 use crate::http::answer::reply::{self, Reply};
-use crate::http::edge::{Call, Edge};
+use crate::http::edge::{Call, Edge, EdgeState};
 use crate::http::request::consistency::consistency;
-use crate::http::router::url;
+use crate::http::routing::url;
 use crate::raft::{Check, Consistency, Health};
+
+/// `/-/healthy`.
+pub(crate) async fn health_probe(State(edge): EdgeState, method: Method) -> Reply {
+    probed(&method, healthy(&edge.replica.health()))
+}
+
+/// `/-/ready`.
+pub(crate) async fn ready_probe(State(edge): EdgeState, method: Method, uri: Uri) -> Reply {
+    probed(&method, readiness(&edge, uri.query()))
+}
 
 /// Whether the process is alive and its storage works.
 pub(crate) fn healthy(health: &Health) -> Reply {
@@ -28,7 +40,7 @@ pub(crate) fn readiness(edge: &Edge, query: Option<&str>) -> Reply {
         .any(|(name, value)| name == "consistency" && value == "stale");
     let health = match opts_in.then(|| consistency(query, &edge.options)) {
         Some(Ok(Consistency::Stale(max))) => edge.replica.health_for_stale_reads(max),
-        Some(Err(error)) => return error.reply(),
+        Some(Err(error)) => return error.into_response(),
         Some(Ok(Consistency::Linearizable)) | None => edge.replica.health(),
     };
     ready(&health, query)
@@ -51,8 +63,8 @@ fn ready(health: &Health, query: Option<&str>) -> Reply {
 }
 
 /// The same for a balancer that asks with OPTIONS: as upstream answers that, while all is well.
-pub(crate) fn probed(call: Call<'_>, reply: Reply) -> Reply {
-    if call.head.method != Method::OPTIONS || reply.status() != StatusCode::OK {
+fn probed(method: &Method, reply: Reply) -> Reply {
+    if method != Method::OPTIONS || reply.status() != StatusCode::OK {
         return reply;
     }
     let mut reply = reply::empty(StatusCode::OK);
@@ -75,10 +87,10 @@ fn ok() -> Reply {
 }
 
 /// Stops the process, if that is allowed.
-pub(crate) fn quit(edge: &Edge, call: Call<'_>) -> Reply {
+pub(crate) async fn quit(State(edge): EdgeState, call: Call) -> Reply {
     let enabled = edge.options.enable_lifecycle;
     if enabled {
-        tracing::warn!(logged_source = %call.peer, "received termination request via web service, exiting gracefully");
+        tracing::warn!(logged_source = %call.exchange.peer, "received termination request via web service, exiting gracefully");
         edge.quit.cancel();
     }
     stops(enabled)
@@ -94,12 +106,12 @@ fn stops(enabled: bool) -> Reply {
 }
 
 /// The answer to a request to stop that uses the wrong method.
-pub(crate) fn quit_help() -> Reply {
+pub(crate) async fn quit_help() -> Reply {
     reply::words(StatusCode::METHOD_NOT_ALLOWED, "Only POST or PUT requests allowed.")
 }
 
 /// The answer where upstream has Go's profiler.
-pub(crate) fn pprof() -> Reply {
+pub(crate) async fn pprof() -> Reply {
     reply::line(StatusCode::NOT_FOUND, "404: profiles of Go's runtime are not provided")
 }
 
@@ -144,11 +156,11 @@ mod tests {
         check(ready(&failing, Some("verbose")), 503, listed);
     }
 
-    #[test]
-    fn speaks_upstreams_words_when_asked_to_stop() {
+    #[tokio::test]
+    async fn speaks_upstreams_words_when_asked_to_stop() {
         check(stops(true), 200, "Requesting termination... Goodbye!");
         check(stops(false), 403, "Lifecycle API is not enabled.");
-        check(quit_help(), 405, "Only POST or PUT requests allowed.");
-        assert!(!quit_help().headers().contains_key("allow"));
+        check(quit_help().await, 405, "Only POST or PUT requests allowed.");
+        assert!(!quit_help().await.headers().contains_key("allow"));
     }
 }

@@ -2,23 +2,26 @@
 
 use std::ops::ControlFlow;
 
-use http::StatusCode;
+use axum::Extension;
+use axum::extract::State;
+use axum::response::IntoResponse as _;
 use http::header::CONTENT_TYPE;
+use http::{Method, StatusCode};
 use tokio::time::Instant;
 
 use crate::exposition::media::{BodyFormat, body_format};
 use crate::exposition::{ParseError, ParseRules, Understood, understand};
-use crate::group::{Change, GROUP_EXISTS, Outcome, PushMode, PushRules, is_showable, prepare_push};
+use crate::group::{Change, Outcome, PushMode, PushRules, is_showable, prepare_push};
 use crate::http::answer::error::ApiError;
-use crate::http::answer::reply::{self, Reply};
+use crate::http::answer::reply::Reply;
 use crate::http::budget::Lease;
-use crate::http::edge::{Call, Edge, Stamp, offload};
-use crate::http::request::body::{BodyReader, Decoded, Encoded};
+use crate::http::edge::{Call, Edge, EdgeState, Stamp, offload};
+use crate::http::request::body::{Decoded, Encoded};
 use crate::http::request::import::{IMPORT, ImportMode};
 use crate::http::request::path::PathLabels;
 use crate::http::request::weight::{label_bytes, parsed_bytes};
 use crate::http::request::{doubts, request_id, schedule};
-use crate::http::router::{GroupRoute, GroupVerb};
+use crate::http::routing::GroupPath;
 use crate::http::spans;
 use crate::limits::{ENTRY_BYTES_MAX, Limits};
 use crate::pb::client::{MetricFamily, MetricType};
@@ -30,18 +33,19 @@ const ALWAYS_SHOWN: &[(&str, MetricType)] = &[("pushgateway_build_info", MetricT
 
 /// Answers a push.
 pub(crate) async fn push(
-    edge: &Edge,
-    call: Call<'_>,
-    body: &mut BodyReader<'_>,
-    route: &GroupRoute,
+    State(edge): EdgeState,
+    route: GroupPath,
+    mut call: Call,
 ) -> Result<Reply, ApiError> {
     let options = &edge.options;
-    let labels = PathLabels::parse(route, options.utf8_names)?;
+    let labels = PathLabels::parse(&route, options.utf8_names)?;
     labels.check_limits(&options.limits)?;
     let mut schedule = schedule::asked(&call.head.headers)?;
-    let mode = if route.verb == GroupVerb::Put { PushMode::Replace } else { PushMode::Merge };
+    let mode = if call.head.method == Method::PUT { PushMode::Replace } else { PushMode::Merge };
     let import = ImportMode::of(&call.head.headers, mode)?;
+    let mut body = call.exchange.body.lock().await;
     let encoded = spans::end(Span::step("read body"), body.read_all().await)?;
+    call.waited = body.waited;
     let content_type = call.head.headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
     let pushed = Pushed {
         labels,
@@ -52,10 +56,10 @@ pub(crate) async fn push(
         beside_own: options.inline_self_metrics,
         audit: Notes::current(),
     };
-    let deadline = edge.deadline(Call { waited: body.waited, ..call });
+    let deadline = edge.deadline(&call);
     // The lease is held until the change is committed: until then it is in memory.
     let (mut change, _lease, mut warnings) =
-        Box::pin(pushed.prepare(edge, encoded, deadline)).await?;
+        Box::pin(pushed.prepare(&edge, encoded, deadline)).await?;
     if let Some(key) = change.key() {
         schedule.ttl_by_rule = options.ttl.of(key.job());
     }
@@ -64,7 +68,7 @@ pub(crate) async fn push(
         change = import.import(change)?;
     }
 
-    let id = request_id::of_group_change(call.head, &call.caller.principal, route);
+    let id = request_id::of_group_change(&call.head, &call.caller.principal, &route);
     let applied = edge.replica.propose(id, change, deadline).await?;
     let stamp = Stamp::after(&applied);
     let success = if options.checked { StatusCode::OK } else { StatusCode::ACCEPTED };
@@ -73,14 +77,15 @@ pub(crate) async fn push(
             warnings.extend(doubts::of_slashes(call.head.uri.path()));
             call.accept(success, &warnings)
         }
-        Outcome::Rejected(reason) if reason == GROUP_EXISTS => {
-            edge.refuse(call, &ApiError::GroupExists)
+        outcome if outcome.is_group_exists() => ApiError::GroupExists.into_response(),
+        Outcome::Rejected(reason) if options.checked || import.is_some() => {
+            ApiError::Rejected(reason).into_response()
         }
+        // The client gets a success status, as from the Pushgateway, but the layers log the error.
         Outcome::Rejected(reason) => {
-            let refusal = edge.refuse(call, &ApiError::Rejected(reason));
-            if options.checked || import.is_some() { refusal } else { reply::empty(success) }
+            (success, Extension(ApiError::Rejected(reason))).into_response()
         }
-        Outcome::OverLimit(text) => edge.refuse(call, &ApiError::OverLimit(text)),
+        Outcome::OverLimit(text) => ApiError::OverLimit(text).into_response(),
     };
     reply.headers_mut().extend(call.head.headers.get(IMPORT).map(|mode| (IMPORT, mode.clone())));
     Ok(edge.stamp(reply, stamp))

@@ -1,15 +1,15 @@
 //! GET of the pushed metrics, and of this process's own.
 
-use http::StatusCode;
+use axum::extract::State;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue};
-use http::request::Parts;
+use http::{HeaderMap, StatusCode};
 use tokio::time::Instant;
 
 use super::usage::gauges;
 use crate::group::{Exposition, GroupStore, View, Wish};
 use crate::http::answer::error::ApiError;
 use crate::http::answer::reply::{self, Reply};
-use crate::http::edge::{Call, Edge, HEAVY_SERIES, Stamp, offload};
+use crate::http::edge::{Call, Edge, EdgeState, HEAVY_SERIES, Stamp, offload};
 use crate::http::request::accept::Wanted;
 use crate::http::spans;
 use crate::pb::client::{LabelPair, MetricFamily};
@@ -27,13 +27,13 @@ fn reply(wanted: Wanted, exposition: Exposition) -> Reply {
 }
 
 /// All groups as one document.
-pub(crate) async fn scrape(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiError> {
+pub(crate) async fn scrape(State(edge): EdgeState, call: Call) -> Result<Reply, ApiError> {
     let started = Instant::now();
     let wanted = Wanted::by(&call.head.headers);
-    let reading = edge.read(call).await?;
+    let reading = edge.read(&call).await?;
     edge.metrics.observe_read_index(started.elapsed());
     let own = if edge.options.inline_self_metrics {
-        let mut own = edge.metrics.gather(&gauges(edge).await?);
+        let mut own = edge.metrics.gather(&gauges(&edge).await?);
         // Through a load balancer, they would else be another replica's at each scrape.
         if edge.replica.has_peers() {
             add_label(&mut own, "replica", &edge.replica.name());
@@ -46,7 +46,7 @@ pub(crate) async fn scrape(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiErro
     let keep = edge.demand.comes_again(wanted.is_protobuf(), wanted.gzip, started);
     let render = Span::step("render");
     render.number(key::SERIES, reading.view.series_count());
-    let reply = spans::end(render, exposed(edge, wanted, reading.view, own, keep).await)?;
+    let reply = spans::end(render, exposed(&edge, wanted, reading.view, own, keep).await)?;
     edge.metrics.observe_scrape(started.elapsed());
     Ok(edge.stamp(reply, stamp))
 }
@@ -61,10 +61,13 @@ fn add_label(families: &mut [MetricFamily], name: &str, value: &str) {
 }
 
 /// The metrics of this process. Needs no quorum, since it is asked for in trouble.
-pub(crate) async fn own_metrics(edge: &Edge, request: &Parts) -> Result<Reply, ApiError> {
-    let own = edge.metrics.gather(&gauges(edge).await?);
+pub(crate) async fn own_metrics(
+    State(edge): EdgeState,
+    headers: HeaderMap,
+) -> Result<Reply, ApiError> {
+    let own = edge.metrics.gather(&gauges(&edge).await?);
     let no_groups = GroupStore::new([0; 16]).view();
-    exposed(edge, Wanted::by(&request.headers), no_groups, own, false).await
+    exposed(&edge, Wanted::by(&headers), no_groups, own, false).await
 }
 
 async fn exposed(
@@ -84,7 +87,5 @@ async fn exposed(
     };
     let rendered = offload(heavy, render).await?;
     let (exposition, lease) = rendered.ok_or(ApiError::OutOfAnswerMemory)?;
-    let mut reply = reply(wanted, exposition);
-    reply.body_mut().hold(Box::new(lease));
-    Ok(reply)
+    Ok(reply::hold(reply(wanted, exposition), lease))
 }

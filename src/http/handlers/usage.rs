@@ -1,5 +1,6 @@
 //! Which job costs what: in the API, and for the replica's own metrics.
 
+use axum::extract::State;
 use bytes::Bytes;
 
 use crate::group::{JobUsage, View};
@@ -7,9 +8,9 @@ use crate::http::answer::document::{answer, begin_success};
 use crate::http::answer::error::ApiError;
 use crate::http::answer::gojson::JsonWriter;
 use crate::http::answer::ranking::ranked;
-use crate::http::answer::reply::Reply;
+use crate::http::answer::reply::{self, Reply};
 use crate::http::budget::{Exhausted, Lease};
-use crate::http::edge::{Call, Edge, HEAVY_SERIES, Stamp, offload};
+use crate::http::edge::{Call, Edge, EdgeState, HEAVY_SERIES, Stamp, offload};
 use crate::http::request::parameters::Parameters;
 use crate::limits::USAGE_NAME_BYTES_MAX;
 use crate::telemetry::StateGauges;
@@ -30,12 +31,15 @@ pub(super) const JOB_ORDERS: &[(&str, Figure)] = &[
 ];
 
 /// The jobs: `?sort=`, `?from=`, `?limit=`, or only one `?job=`.
-pub(crate) async fn usage(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiError> {
-    let parameters = Parameters::of(call.query());
+pub(crate) async fn usage(
+    State(edge): EdgeState,
+    parameters: Parameters,
+    call: Call,
+) -> Result<Reply, ApiError> {
     let (_, figure) = parameters.choice("sort", JOB_ORDERS)?;
     let from = parameters.number("from")?.unwrap_or(0);
     let limit = parameters.number("limit")?.unwrap_or(LIMIT);
-    let reading = edge.read(call).await?;
+    let reading = edge.read(&call).await?;
     let (stamp, view) = (Stamp::of(&reading), reading.view);
     let mut lease = edge.answer_lease();
     let written = offload(view.job_count() > HEAVY_SERIES, move || {
@@ -45,8 +49,7 @@ pub(crate) async fn usage(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiError
         write(&view, &jobs, &mut lease).map(|document| (document, lease))
     });
     let (document, lease) = written.await?.map_err(|Exhausted| ApiError::OutOfAnswerMemory)?;
-    let mut reply = answer(document);
-    reply.body_mut().hold(Box::new(lease));
+    let reply = reply::hold(answer(document), lease);
     Ok(edge.stamp(reply, stamp))
 }
 

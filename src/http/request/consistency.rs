@@ -6,7 +6,7 @@ use http::{HeaderMap, HeaderName};
 
 use crate::http::answer::error::ApiError;
 use crate::http::options::Options;
-use crate::http::router::url;
+use crate::http::routing::url;
 use crate::raft::Consistency;
 
 /// The longest age that can be asked for.

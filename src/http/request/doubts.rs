@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::group::PushRules;
-use crate::http::router::url;
+use crate::http::routing::url;
 use crate::pb::client::{MetricFamily, MetricType};
 use crate::telemetry;
 

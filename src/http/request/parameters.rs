@@ -1,11 +1,24 @@
 //! The parameters of a query that asks for a list.
 
+use std::convert::Infallible;
+
+use axum::extract::FromRequestParts;
+use http::request::Parts;
+
 use crate::http::answer::error::ApiError;
-use crate::http::router::url::query_pairs;
+use crate::http::routing::url::query_pairs;
 
 /// Names and values, decoded. Of a name that is there twice the first counts.
 #[derive(Debug)]
 pub(crate) struct Parameters(pub(crate) Vec<(String, String)>);
+
+impl<S: Sync> FromRequestParts<S> for Parameters {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(head: &mut Parts, _: &S) -> Result<Parameters, Infallible> {
+        Ok(Parameters::of(head.uri.query()))
+    }
+}
 
 impl Parameters {
     pub(crate) fn of(query: Option<&str>) -> Parameters {

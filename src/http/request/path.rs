@@ -7,7 +7,7 @@ use crate::exposition::goquote::quote;
 use crate::exposition::name;
 use crate::group::GroupingKey;
 use crate::http::answer::error::ApiError;
-use crate::http::router::GroupRoute;
+use crate::http::routing::GroupPath;
 use crate::limits::Limits;
 
 const BASE64_SUFFIX: &[u8] = b"@base64";
@@ -42,7 +42,7 @@ impl NotUtf8 {
 
 impl PathLabels {
     /// Reads job and labels; the first fault from the left is told, but an empty job comes last.
-    pub(crate) fn parse(route: &GroupRoute, utf8_names: bool) -> Result<PathLabels, ApiError> {
+    pub(crate) fn parse(route: &GroupPath, utf8_names: bool) -> Result<PathLabels, ApiError> {
         let job = decoded_job(route)?;
         let mut labels = BTreeMap::new();
         for (name, value) in pairs(&route.labels)? {
@@ -96,7 +96,7 @@ fn too_long(what: &str, bytes: usize, bytes_max: usize, flag: &str) -> ApiError 
 }
 
 /// The job of the group, whatever the rest of the path and the body say.
-pub(crate) fn decoded_job(route: &GroupRoute) -> Result<Vec<u8>, ApiError> {
+pub(crate) fn decoded_job(route: &GroupPath) -> Result<Vec<u8>, ApiError> {
     if !route.job_base64 {
         return Ok(route.job.clone());
     }
@@ -184,14 +184,10 @@ fn label_name(shown: &[u8], utf8_names: bool) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::router::{Decision, Route, Router};
     use proptest::prelude::*;
 
     fn parsed(path: &str, utf8_names: bool) -> Result<PathLabels, String> {
-        let routed = Router::new("", "/metrics", false).route("PUT", path, None);
-        let Decision::Handle(Route::Group(route)) = routed.decision else {
-            panic!("{path} has no route: {routed:?}");
-        };
+        let route = GroupPath::split("", path).unwrap();
         PathLabels::parse(&route, utf8_names)
             .map_err(|error| error.text().split("\ncause: ").take(1).collect())
     }
@@ -350,8 +346,7 @@ mod tests {
     proptest! {
         #[test]
         fn is_total(job: Vec<u8>, labels: Vec<u8>, job_base64: bool, utf8_names: bool) {
-            let route = GroupRoute {
-                verb: crate::http::router::GroupVerb::Put,
+            let route = GroupPath {
                 job_base64,
                 job,
                 labels,

@@ -7,7 +7,7 @@ use siphasher::sip128::{Hasher128 as _, SipHasher13};
 
 use crate::group::RequestId;
 use crate::http::access::Principal;
-use crate::http::router::GroupRoute;
+use crate::http::routing::GroupPath;
 use crate::telemetry::audit;
 
 /// The header with which a client names a request.
@@ -15,7 +15,7 @@ const IDEMPOTENCY_KEY: &str = "idempotency-key";
 
 /// The name of a push or delete. The same principal, key, method and group get the same one, and
 /// nothing else does.
-pub(crate) fn of_group_change(request: &Parts, who: &Principal, route: &GroupRoute) -> RequestId {
+pub(crate) fn of_group_change(request: &Parts, who: &Principal, route: &GroupPath) -> RequestId {
     let base64: &[u8] = if route.job_base64 { b"base64" } else { b"" };
     of(request, who, &[base64, &route.job, &route.labels])
 }
@@ -63,7 +63,6 @@ fn made_of(request: &Parts, who: &Principal, what: &[&[u8]]) -> RequestId {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::router::GroupVerb;
 
     fn request(method: &str, key: &[&str]) -> Parts {
         let mut request = http::Request::builder().method(method);
@@ -74,12 +73,8 @@ mod tests {
     }
 
     fn id(method: &str, job: &str, key: &[&str]) -> RequestId {
-        let route = GroupRoute {
-            verb: GroupVerb::Put,
-            job_base64: false,
-            job: job.as_bytes().to_vec(),
-            labels: Vec::new(),
-        };
+        let route =
+            GroupPath { job_base64: false, job: job.as_bytes().to_vec(), labels: Vec::new() };
         of_group_change(&request(method, key), &Principal::Anonymous, &route)
     }
 

@@ -5,7 +5,7 @@
 use crate::group::Outcome;
 use crate::raft::error::Unavailable;
 use crate::raft::leader::view::Leader;
-use crate::telemetry::discreet::without_values;
+use crate::telemetry::redact::without_values;
 use crate::telemetry::trace::{Context, Span};
 
 use super::waiting::Applied;

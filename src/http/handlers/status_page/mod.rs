@@ -5,6 +5,7 @@
 //! balancer asks another replica each time. What it shows is bounded; the API shows much more.
 
 use askama::Template as _;
+use axum::extract::State;
 use bytes::Bytes;
 use http::StatusCode;
 use http::header::{CONTENT_SECURITY_POLICY, HOST, REFERRER_POLICY};
@@ -15,7 +16,7 @@ use crate::group::View;
 use crate::http::answer::error::ApiError;
 use crate::http::answer::reply::{self, HTML, Reply};
 use crate::http::budget::Exhausted;
-use crate::http::edge::{Call, Edge, offload};
+use crate::http::edge::{Call, Edge, EdgeState, offload};
 use crate::http::request::parameters::Parameters;
 use crate::limits::PAGE_QUORUM_WAIT;
 use crate::raft::Consistency;
@@ -68,12 +69,15 @@ struct Frame<'a> {
 }
 
 /// Shows what is stored. Without a quorum that is what this replica knows, and the page says so.
-pub(crate) async fn status_page(edge: &Edge, call: Call<'_>) -> Result<Reply, ApiError> {
-    let parameters = Parameters::of(call.query());
+pub(crate) async fn status_page(
+    State(edge): EdgeState,
+    parameters: Parameters,
+    call: Call,
+) -> Result<Reply, ApiError> {
     let nonce = format!("{:032x}", rand::random::<u128>());
     let policy = policy(&nonce);
-    let deadline = edge.read_deadline(call).min(Instant::now() + PAGE_QUORUM_WAIT);
-    let (view, confirmed) = newest(edge, deadline).await;
+    let deadline = edge.read_deadline(&call).min(Instant::now() + PAGE_QUORUM_WAIT);
+    let (view, confirmed) = newest(&edge, deadline).await;
     let (now, clock_error) = match edge.replica.agreed_time(deadline).await {
         Ok(now) => (now, None),
         Err(error) => (Clock::System.now(), Some(error.into())),
@@ -94,18 +98,22 @@ pub(crate) async fn status_page(edge: &Edge, call: Call<'_>) -> Result<Reply, Ap
         html.map(|html| (status, html)).map_err(|error| ApiError::Internal(error.to_string()))
     };
     let (status, html) = if has_selector {
-        in_turn(edge, call, render).await?
+        in_turn(&edge, &call, render).await?
     } else {
         offload(true, render).await??
     };
     let mut lease = edge.answer_lease();
     lease.grow_to(html.len()).map_err(|Exhausted| ApiError::OutOfAnswerMemory)?;
     let mut reply = reply::with_frames(status, Some(HTML), vec![Bytes::from(html)]);
-    reply.body_mut().hold(Box::new(lease));
     let headers = reply.headers_mut();
     reply::set_text(headers, CONTENT_SECURITY_POLICY, &policy);
     reply::set_text(headers, REFERRER_POLICY, "same-origin");
-    Ok(reply)
+    Ok(reply::hold(reply, lease))
+}
+
+/// The Pushgateway's `/static/` files. There are none here, because each page embeds all it needs.
+pub(crate) async fn static_file() -> Reply {
+    reply::not_found()
 }
 
 fn content(scene: &Scene<'_>) -> Result<Content, ApiError> {

@@ -17,7 +17,6 @@ use tokio::time::Instant;
 use self::pace::{Pace, is_crumbled};
 use crate::http::answer::error::ApiError;
 use crate::http::budget::{Budget, Lease};
-use crate::http::connection::InProgress;
 use crate::http::places::Places;
 use crate::http::request::decode::gzip::Header;
 use crate::http::request::decode::{DecodeError, gzip, snappy};
@@ -32,6 +31,7 @@ const COMPRESSION_USUAL: usize = 4;
 
 /// What all bodies share.
 pub(crate) struct Bodies {
+    limits: Limits,
     budget: Budget,
     /// For those that have come whole within [`BODY_BYTES_FREE`]: no sender can keep one of these.
     short: Places,
@@ -42,6 +42,7 @@ pub(crate) struct Bodies {
 impl Bodies {
     pub(crate) fn new(limits: &Limits) -> Bodies {
         Bodies {
+            limits: limits.clone(),
             budget: Budget::of_bodies(limits),
             short: Places::new(limits),
             long: Places::new(limits),
@@ -140,13 +141,12 @@ impl Encoded {
 }
 
 /// Reads one body.
-pub(crate) struct BodyReader<'a> {
-    limits: &'a Limits,
+pub(crate) struct BodyReader {
     body: RequestBody,
     encoding: ContentEncoding,
     /// Whether the client waits for a sign before it sends.
     expects_continue: bool,
-    bodies: &'a Bodies,
+    bodies: Arc<Bodies>,
     /// What is asked of every sender, once a piece has been waited for.
     pace: Option<Pace>,
     /// What is asked of a long body while others wait for its place.
@@ -187,19 +187,13 @@ impl Received {
     }
 }
 
-impl<'a> BodyReader<'a> {
-    pub(crate) fn new(
-        body: RequestBody,
-        headers: &HeaderMap,
-        limits: &'a Limits,
-        bodies: &'a Bodies,
-    ) -> BodyReader<'a> {
+impl BodyReader {
+    pub(crate) fn new(body: RequestBody, headers: &HeaderMap, bodies: &Arc<Bodies>) -> BodyReader {
         BodyReader {
-            limits,
             body,
             encoding: ContentEncoding::of(headers),
             expects_continue: headers.contains_key(EXPECT),
-            bodies,
+            bodies: Arc::clone(bodies),
             pace: None,
             crowded_pace: None,
             place: None,
@@ -241,14 +235,15 @@ impl<'a> BodyReader<'a> {
 
     /// Reads the rest. From then on the request has a place, until the reader is dismissed.
     pub(crate) async fn read_all(&mut self) -> Result<Encoded, ApiError> {
-        let max = self.limits.body_bytes;
+        let max = self.bodies.limits.body_bytes;
         let announced = self.body.size_hint().lower();
         if announced > max as u64 {
             return Err(body_too_large(max));
         }
         while self.read_frame().await? {}
         if self.place.is_none() {
-            self.take_place(&self.bodies.short).await?;
+            let taken = self.bodies.short.take().await?;
+            self.keep_place(taken);
         }
         let received = std::mem::replace(&mut self.received, Received::One(Bytes::new()));
         let bytes = match received {
@@ -272,18 +267,19 @@ impl<'a> BodyReader<'a> {
         };
         let Ok(data) = frame.into_data() else { return Ok(true) };
         let len = self.received.bytes().len().saturating_add(data.len());
-        if len > self.limits.body_bytes {
-            return Err(body_too_large(self.limits.body_bytes));
+        if len > self.bodies.limits.body_bytes {
+            return Err(body_too_large(self.bodies.limits.body_bytes));
         }
         self.frames += 1;
         if is_crumbled(self.frames, len) {
             return Err(ApiError::BodyCrumbled);
         }
         if len > BODY_BYTES_FREE && self.place.is_none() {
-            self.take_place(&self.bodies.long).await?;
+            let taken = self.bodies.long.take().await?;
+            self.keep_place(taken);
             // The wait was not the sender's fault.
             self.pace = None;
-            let patience = self.limits.request_timeout / 4;
+            let patience = self.bodies.limits.request_timeout / 4;
             self.crowded_pace = Some(Pace::from_now(BODY_BYTES_PER_SECOND_CROWDED, patience));
         }
         // Half as much again for the room that growing leaves.
@@ -293,15 +289,13 @@ impl<'a> BodyReader<'a> {
         Ok(true)
     }
 
-    async fn take_place(&mut self, places: &Places) -> Result<(), ApiError> {
-        let (place, waited) = places.take().await?;
+    fn keep_place(&mut self, (place, waited): (OwnedSemaphorePermit, Duration)) {
         (self.place, self.waited) = (Some(place), waited);
-        Ok(())
     }
 
     async fn next_frame(&mut self) -> Result<Option<Frame<Bytes>>, ApiError> {
         self.expects_continue = false;
-        let patience = self.limits.body_timeout;
+        let patience = self.bodies.limits.body_timeout;
         let pace =
             self.pace.get_or_insert_with(|| Pace::from_now(BODY_BYTES_PER_SECOND_MIN, patience));
         let mut look = self.crowded_pace.as_ref().map_or(pace.due, |crowded| crowded.due);
@@ -324,12 +318,16 @@ impl<'a> BodyReader<'a> {
 
     /// Gives up what was not read, without cutting the client off before it can see the answer. The
     /// request is in progress until then, or what still comes would be taken for the next one.
-    pub(crate) fn dismiss(self, in_progress: Arc<InProgress>) {
+    pub(crate) fn dismiss(&mut self, in_progress: impl Send + 'static) {
+        self.place = None;
+        self.received = Received::One(Bytes::new());
+        self.lease = self.lease.sibling();
+        let (has_ended, mut body) = (self.has_ended(), std::mem::take(&mut self.body));
         // A client that still waits for a sign to send will not send.
-        if self.has_ended() || self.expects_continue || self.given_up {
+        if has_ended || self.expects_continue || self.given_up {
             return;
         }
-        let (mut body, bytes_max) = (self.body, self.limits.body_bytes);
+        let bytes_max = self.bodies.limits.body_bytes;
         let discard = async move {
             let _until_then = in_progress;
             let (mut frames, mut discarded) = (0_usize, 0_usize);

@@ -39,8 +39,8 @@ fn encoded_as(name: &str) -> HeaderMap {
 
 async fn read(body: RequestBody, headers: &HeaderMap) -> Result<Vec<u8>, ApiError> {
     let limits = small();
-    let bodies = Bodies::new(&limits);
-    let mut reader = BodyReader::new(body, headers, &limits, &bodies);
+    let bodies = Arc::new(Bodies::new(&limits));
+    let mut reader = BodyReader::new(body, headers, &bodies);
     reader.check_gzip_header(false).await?;
     let encoded = reader.read_all().await?;
     Ok(encoded.decode(&limits, usize::MAX)?.break_value().unwrap().bytes.to_vec())
@@ -114,12 +114,12 @@ async fn refuses_what_is_too_long() {
 async fn gives_up_on_slow_senders() {
     let body_timeout = Duration::from_millis(50);
     let limits = Limits { body_timeout, ..Limits::default() };
-    let bodies = Bodies::new(&limits);
+    let bodies = Arc::new(Bodies::new(&limits));
     // Nothing at all; and always something, but too little.
     for pause in [Duration::from_hours(1), Duration::from_millis(1)] {
         let started = Instant::now();
         let body = never_ending(vec![b'x'], pause);
-        let mut reader = BodyReader::new(body, &HeaderMap::new(), &limits, &bodies);
+        let mut reader = BodyReader::new(body, &HeaderMap::new(), &bodies);
         assert_eq!(reader.read_all().await.unwrap_err(), ApiError::BodyTooSlow);
         assert!(started.elapsed() >= body_timeout);
     }
@@ -130,8 +130,8 @@ async fn a_fast_start_buys_no_time() {
     let limits = Limits::default();
     let (started, pause) = (Instant::now(), Duration::from_secs(1));
     let body = never_ending(vec![b'#'; 1 << 20], pause);
-    let bodies = Bodies::new(&limits);
-    let mut reader = BodyReader::new(body, &HeaderMap::new(), &limits, &bodies);
+    let bodies = Arc::new(Bodies::new(&limits));
+    let mut reader = BodyReader::new(body, &HeaderMap::new(), &bodies);
     assert_eq!(reader.read_all().await.unwrap_err(), ApiError::BodyTooSlow);
     assert!(started.elapsed() < 2 * limits.body_timeout, "{:?}", started.elapsed());
 }
@@ -139,11 +139,11 @@ async fn a_fast_start_buys_no_time() {
 #[tokio::test]
 async fn bounds_the_memory_of_all_bodies() {
     let limits = Limits { inflight_bytes: 8 << 20, ..Limits::default() };
-    let bodies = Bodies::new(&limits);
+    let bodies = Arc::new(Bodies::new(&limits));
     let largest = vec![b'#'; 1 << 20];
     let mut held = Vec::new();
     let refused = loop {
-        let mut reader = BodyReader::new(whole(&largest), &HeaderMap::new(), &limits, &bodies);
+        let mut reader = BodyReader::new(whole(&largest), &HeaderMap::new(), &bodies);
         match reader.read_all().await {
             Ok(encoded) => held.push(encoded),
             Err(error) => break error,
@@ -151,17 +151,16 @@ async fn bounds_the_memory_of_all_bodies() {
     };
     assert_eq!((held.len(), refused), (5, ApiError::OutOfBodyMemory));
     held.pop();
-    let mut reader = BodyReader::new(whole(&largest), &HeaderMap::new(), &limits, &bodies);
+    let mut reader = BodyReader::new(whole(&largest), &HeaderMap::new(), &bodies);
     assert!(reader.read_all().await.is_ok());
 }
 
 #[tokio::test(start_paused = true)]
 async fn only_who_lags_loses_a_place_and_only_to_somebody() {
     let limits = Limits { concurrent_requests: 1, ..Limits::default() };
-    let bodies = Bodies::new(&limits);
-    let read = async |body| {
-        BodyReader::new(body, &HeaderMap::new(), &limits, &bodies).read_all().await.err()
-    };
+    let bodies = Arc::new(Bodies::new(&limits));
+    let read =
+        async |body| BodyReader::new(body, &HeaderMap::new(), &bodies).read_all().await.err();
     let (short, long) = (BODY_BYTES_FREE, BODY_BYTES_FREE + 1);
     for (per_second, other, expected) in [
         (2 << 10, short, (None, None)),

@@ -1,7 +1,5 @@
 //! Why a request is not let in.
 
-use http::StatusCode;
-
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Denial {
     #[error("Too Many Requests")]
@@ -22,21 +20,12 @@ pub(crate) enum Denial {
 }
 
 /// What a failed handshake is counted as.
-pub(super) const HANDSHAKE: &str = "handshake";
+pub(crate) const HANDSHAKE: &str = "handshake";
 /// All that is counted.
-pub(super) const REASONS: [&str; 6] =
+pub(crate) const REASONS: [&str; 6] =
     ["cross_site", "forbidden", HANDSHAKE, "passwords_busy", "rate_limit", "unauthorized"];
 
 impl Denial {
-    pub(crate) fn status(&self) -> StatusCode {
-        match self {
-            Denial::RateLimit => StatusCode::TOO_MANY_REQUESTS,
-            Denial::Unauthorized(_) => StatusCode::UNAUTHORIZED,
-            Denial::Forbidden(_) | Denial::CrossSite => StatusCode::FORBIDDEN,
-            Denial::PasswordsBusy => StatusCode::SERVICE_UNAVAILABLE,
-        }
-    }
-
     pub(crate) fn reason(&self) -> &'static str {
         match self {
             Denial::RateLimit => "rate_limit",

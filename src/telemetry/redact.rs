@@ -1,10 +1,10 @@
-//! Refusals as logs and traces may have them. The client is told in the original's words, which quote
-//! the values that it has pushed; who reads logs is often not allowed to read those.
+//! Removes pushed values from error texts before they reach logs, traces or the audit log.
+//!
+//! The client gets the Pushgateway's full text, which quotes the values; readers of logs often must not
+//! see them. Redaction follows the syntax alone (quotes, protobuf text, numbers), never the wording.
 
 /// The fields of a metric in protobuf text that hold its values.
 const VALUES: [&str; 5] = ["gauge:{", "counter:{", "untyped:{", "summary:{", "histogram:{"];
-/// The one reason that has values in its own words.
-const MISCOUNTED: &str = " observations in buckets and a count of ";
 
 /// Why a push was rejected, with the names and labels of its metrics only.
 pub(crate) fn without_values(reasons: &str) -> String {
@@ -14,8 +14,17 @@ pub(crate) fn without_values(reasons: &str) -> String {
 fn reason_without_values(reason: &str) -> String {
     let mut kept = String::new();
     let (mut quoted, mut escaped, mut hidden_depth) = (false, false, 0_usize);
+    let mut has_values = false;
     for c in reason.chars() {
-        if hidden_depth == 0 {
+        // The sentence after a metric can repeat its values.
+        if has_values
+            && !quoted
+            && hidden_depth == 0
+            && c.is_ascii_digit()
+            && kept.ends_with([' ', '#'])
+        {
+            kept.extend(kept.ends_with(' ').then_some('#'));
+        } else if hidden_depth == 0 {
             kept.push(c);
         }
         match c {
@@ -26,16 +35,13 @@ fn reason_without_values(reason: &str) -> String {
             '{' if hidden_depth > 0 => hidden_depth += 1,
             '{' if VALUES.iter().any(|field| kept.ends_with(field)) => {
                 kept.push_str("...}");
-                hidden_depth = 1;
+                (hidden_depth, has_values) = (1, true);
             }
             '}' => hidden_depth = hidden_depth.saturating_sub(1),
             _ => {}
         }
     }
-    match kept.rsplit_once(MISCOUNTED).and_then(|(before, _)| before.rsplit_once(" with ")) {
-        Some((metric, _)) => format!("{metric} whose buckets do not add up to its count"),
-        None => kept,
-    }
+    kept
 }
 
 /// Why a body cannot be parsed, without what is quoted of it: that may be any part of a line.
@@ -63,7 +69,11 @@ mod tests {
             ("* name: a\"b\n* summary:{sample_count:42...", "* name: a\"b\n* summary:{...}"),
             (
                 "histogram:{} with 41 observations in buckets and a count of 42",
-                "histogram:{...} whose buckets do not add up to its count",
+                "histogram:{...} with # observations in buckets and a count of #",
+            ),
+            (
+                r#"gauge:{} is not utf8: " 7", any wording 42"#,
+                r#"gauge:{...} is not utf8: " 7", any wording #"#,
             ),
         ] {
             assert_eq!(without_values(told), logged);

@@ -31,10 +31,24 @@ fn hex_value(digit: u8) -> Option<u8> {
 pub(crate) fn encode_path(path: &[u8]) -> String {
     let mut encoded = String::with_capacity(path.len());
     for &byte in path {
-        let plain = byte.is_ascii_alphanumeric() || b"-_.~$&+,/:;=@".contains(&byte);
-        push_escaped_unless(&mut encoded, byte, plain);
+        push_escaped_unless(&mut encoded, byte, is_plain(byte));
     }
     encoded
+}
+
+/// Whether a byte of a path needs no percent encoding.
+fn is_plain(byte: u8) -> bool {
+    matches!(byte, b'a'..=b'z' | b'@'..=b'Z' | b'+'..=b';' | b'_' | b'~' | b'$' | b'&' | b'=')
+}
+
+/// A fast check that decoding, cleaning and encoding would leave the path unchanged. It can
+/// return false for a path that they would not change.
+pub(crate) fn is_canonical(raw: &str) -> bool {
+    let mut previous = 0;
+    raw.bytes().all(|byte| {
+        let starts_segment = std::mem::replace(&mut previous, byte) == b'/';
+        is_plain(byte) && !(starts_segment && matches!(byte, b'/' | b'.'))
+    })
 }
 
 /// Makes a raw query fit for a `Location` header: only bytes outside ASCII need escaping.

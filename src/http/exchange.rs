@@ -1,0 +1,48 @@
+//! The state of one request that the layers and the handler share.
+
+use std::sync::{Arc, OnceLock};
+
+use axum::extract::FromRequestParts;
+use http::Uri;
+use http::request::Parts;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+use super::answer::error::ApiError;
+use super::connection::InProgress;
+use super::listener::Peer;
+use super::request::body::BodyReader;
+
+/// One request, from its head until its response is sent.
+pub(super) struct Exchange {
+    pub(super) peer: Peer,
+    /// The URI as the client sent it, if routing needed a normalized one.
+    pub(super) original_uri: Option<Uri>,
+    /// The value of `Content-Length`.
+    pub(super) content_length: Option<u64>,
+    /// The request body. It is kept here, so that an unread rest can be drained after the response.
+    pub(super) body: Mutex<BodyReader>,
+    /// When admission began. Unset if the request was rejected before it could wait for a slot.
+    pub(super) admission_start: OnceLock<Instant>,
+    /// Keeps the connection from counting as idle.
+    pub(super) _in_progress: InProgress,
+}
+
+/// The request extension, and extractor, that holds the [`Exchange`].
+#[derive(Clone)]
+pub(super) struct Shared(pub(super) Arc<Exchange>);
+
+impl Shared {
+    pub(super) fn of(head: &Parts) -> Result<Shared, ApiError> {
+        let missing = || ApiError::Internal("the request has no exchange".to_owned());
+        head.extensions.get().cloned().ok_or_else(missing)
+    }
+}
+
+impl<S: Sync> FromRequestParts<S> for Shared {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(head: &mut Parts, _: &S) -> Result<Shared, ApiError> {
+        Shared::of(head)
+    }
+}

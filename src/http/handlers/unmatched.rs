@@ -1,0 +1,49 @@
+//! Responses to requests that match no route: redirects, OPTIONS, 404 and 405.
+
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::extract::State;
+use http::header::ALLOW;
+use http::{Method, StatusCode};
+
+use crate::http::answer::reply::{self, Reply};
+use crate::http::edge::{Call, EdgeState};
+use crate::http::request::doubts;
+use crate::http::routing::{Miss, Paths};
+
+pub(in crate::http) async fn unmatched(
+    State(edge): EdgeState,
+    Extension(paths): Extension<Arc<Paths>>,
+    call: Call,
+) -> Reply {
+    let (method, uri) = (&call.head.method, &call.head.uri);
+    let with_allow = |mut reply: Reply, allow: &str| {
+        if !allow.is_empty() {
+            reply::set_text(reply.headers_mut(), ALLOW, allow);
+        }
+        reply
+    };
+    match paths.miss(method, uri) {
+        // Most clients take this redirect for success, so the response and the log explain it.
+        Some(Miss::Redirect(status @ StatusCode::MOVED_PERMANENTLY, location))
+            if changes_group(method, &location) =>
+        {
+            edge.metrics.observe_redirected_change();
+            let (err, logged_source) = (doubts::of_redirect(uri.path()), call.exchange.peer);
+            tracing::warn!(%method, %logged_source, err, "redirected a push or delete");
+            reply::redirect_change(status, &location, &err)
+        }
+        Some(Miss::Redirect(status, location)) => reply::redirect(status, &location, method),
+        Some(Miss::Options(allow)) => with_allow(reply::empty(StatusCode::OK), &allow),
+        Some(Miss::MethodNotAllowed(allow)) => {
+            with_allow(reply::line(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed"), &allow)
+        }
+        Some(Miss::BadRequest) => reply::closing(StatusCode::BAD_REQUEST, "400 Bad Request"),
+        Some(Miss::NotFound) | None => reply::not_found(),
+    }
+}
+
+fn changes_group(method: &Method, path: &str) -> bool {
+    [Method::PUT, Method::POST, Method::DELETE].contains(method) && path.contains("/metrics/job")
+}

@@ -1,0 +1,111 @@
+//! The audit layer: writes one audit log line for each request that changes something, or tries to.
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use axum::response::IntoResponse as _;
+use http::{HeaderValue, StatusCode};
+use tokio::time::timeout;
+
+use super::context::RouteContext;
+use crate::api::error::Effect;
+use crate::http::access::{Principal, has_certificate};
+use crate::http::answer::error::ApiError;
+use crate::http::answer::reply::Reply;
+use crate::http::exchange::Shared;
+use crate::http::listener::Peer;
+use crate::http::request::parameters::Parameters;
+use crate::http::request::path::PathLabels;
+use crate::http::request::{schedule, selection};
+use crate::telemetry::audit::{self, Ending, Line, Record};
+use crate::telemetry::trace::Span;
+
+/// Of a query, only selectors and these are written: a proxy's token may stand beside them.
+const PARAMETERS: &[&str] =
+    &[selection::KEEP_SCHEDULED, "member", "address", "older_than", "dry_run"];
+
+pub(super) async fn audit(
+    State(route): State<Arc<RouteContext>>,
+    Shared(exchange): Shared,
+    request: Request,
+    next: Next,
+) -> Reply {
+    let Some(mut line) = line_of(&route, &request, exchange.peer) else {
+        return next.run(request).await;
+    };
+    line.bytes = exchange.content_length;
+    let (options, has_certificate) = (&route.edge.options, has_certificate(request.extensions()));
+    let record = Record::begin(line);
+    let reply = record.around(next.run(request)).await;
+    record.note(|line| conclude(line, &reply));
+    if reply.status().is_success()
+        && route.spec.changes_groups
+        && audit::is_required()
+        && timeout(options.limits.request_timeout, record.written()).await != Ok(true)
+    {
+        // An unchecked push that was rejected has a success status, too.
+        let effect = reply.extensions().get().map_or(Effect::Applied, ApiError::effect);
+        let mut error = ApiError::Unaudited(effect).into_response();
+        if let Some(guard) = &options.guard {
+            guard.finish(has_certificate, &mut error);
+        }
+        return error;
+    }
+    reply
+}
+
+/// The part of the line that the request head determines; None if the request is not audited.
+fn line_of(route: &RouteContext, request: &Request, peer: Peer) -> Option<Line> {
+    // Such as a wipe without the admin API, or a push to a path that is redirected.
+    let unmatched = (!request.method().is_safe()).then_some("other");
+    let verb = route.spec.audit_verb.or(unmatched)?;
+    let address = peer.address().map_or_else(|| peer.to_string(), |at| at.to_string());
+    let mut line = Line::new(verb, address, Span::current().context());
+    line.principal(&Principal::Anonymous.to_string());
+    line.method(request.method().as_str());
+    if let Some(group) = route.group(request.uri())
+        && let Ok(Ok(key)) =
+            PathLabels::parse(&group, route.edge.options.utf8_names).map(PathLabels::into_key)
+    {
+        // An expiry has no line, so this one tells who has asked for it.
+        for (name, header) in [("ttl", schedule::TTL), ("expect_every", schedule::EXPECT_EVERY)] {
+            if let Some(Ok(value)) = request.headers().get(header).map(HeaderValue::to_str) {
+                line.detail(name, value);
+            }
+        }
+        // The job first, so that no number of other labels pushes it out.
+        let (job, others): (Vec<_>, Vec<_>) = key.labels().partition(|(name, _)| *name == "job");
+        job.into_iter().chain(others).for_each(|(name, value)| line.label(name, value));
+        return Some(line);
+    }
+    line.detail("path", request.uri().path());
+    for (name, value) in selection::parameters(request.uri().query())
+        .unwrap_or_else(|_| Parameters::of(request.uri().query()))
+        .0
+    {
+        if selection::MATCH.contains(&name.as_str()) {
+            line.detail(selection::MATCH[0], &value);
+        } else if PARAMETERS.contains(&name.as_str()) {
+            line.detail(&name, &value);
+        }
+    }
+    Some(line)
+}
+
+/// Adds the result of the request to its line.
+fn conclude(line: &mut Line, reply: &Reply) {
+    if let Some(error) = reply.extensions().get::<ApiError>() {
+        let is_unknown = error.effect() == Effect::Unknown;
+        line.fail(if is_unknown { Ending::Unknown } else { Ending::Refused }, &error.logged());
+    }
+    let status = reply.status();
+    line.status = Some(status.as_u16());
+    line.result = match status {
+        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => Ending::Denied,
+        // Also with a status of success, which unchecked pushes always get.
+        _ if line.has_failed() => line.result,
+        _ if status.is_success() => Ending::Done,
+        _ => Ending::Refused,
+    };
+}

@@ -1,0 +1,58 @@
+//! The authentication layer: identifies the client, and checks the route's permission.
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use axum::response::IntoResponse as _;
+use http::Uri;
+
+use super::context::RouteContext;
+use crate::http::access::{Guard, Need, Verb, has_certificate};
+use crate::http::answer::error::ApiError;
+use crate::http::answer::reply::Reply;
+use crate::http::exchange::Shared;
+use crate::http::request::path::decoded_job;
+use crate::http::routing::Permission;
+use crate::telemetry::audit;
+
+pub(super) async fn authorize(
+    State((route, guard)): State<(Arc<RouteContext>, Arc<Guard>)>,
+    Shared(exchange): Shared,
+    request: Request,
+    next: Next,
+) -> Reply {
+    let ((mut head, body), options) = (request.into_parts(), &route.edge.options);
+    let (timeout, external_url) = (options.limits.request_timeout, options.external_url.as_deref());
+    let need = || need(&route, &head.uri);
+    let (caller, verdict) = guard.check(&head, exchange.peer, need, timeout, external_url).await;
+    // Now, because the client may disconnect before the response.
+    audit::note(|line| line.principal(&caller.principal.to_string()));
+    let has_certificate = has_certificate(&head.extensions);
+    let mut reply = match verdict {
+        Ok(()) => {
+            head.extensions.insert(caller);
+            next.run(Request::from_parts(head, body)).await
+        }
+        Err(denial) => ApiError::Denied(denial).into_response(),
+    };
+    guard.finish(has_certificate, &mut reply);
+    reply
+}
+
+/// The right that this request needs; None for a public route.
+fn need(route: &RouteContext, uri: &Uri) -> Option<Need> {
+    let verb = match route.spec.permission {
+        Permission::Public => return None,
+        Permission::Read => Verb::Read,
+        Permission::PushJob => Verb::Push,
+        Permission::DeleteJob | Permission::DeleteSelected => Verb::Delete,
+        Permission::Admin => Verb::Admin,
+    };
+    // The handler changes nothing if the job is not valid base64 or UTF-8.
+    let job = route.spec.has_group().then(|| {
+        let job = route.group(uri).and_then(|group| decoded_job(&group).ok());
+        String::from_utf8_lossy(&job.unwrap_or_default()).into_owned()
+    });
+    Some(Need { verb, job })
+}

@@ -1,0 +1,26 @@
+//! The state of the layers of one route.
+
+use std::sync::Arc;
+
+use http::Uri;
+
+use crate::http::edge::Edge;
+use crate::http::places::Places;
+use crate::http::routing::{GroupPath, Paths, RouteSpec};
+
+/// What the layers know about the route that they wrap.
+pub(super) struct RouteContext {
+    pub(super) edge: Arc<Edge>,
+    pub(super) spec: RouteSpec,
+    pub(super) paths: Arc<Paths>,
+    /// The concurrency slots that all routes share. Pushes have their own.
+    pub(super) slots: Arc<Places>,
+}
+
+impl RouteContext {
+    /// The group in the path, if this route has one.
+    pub(super) fn group(&self, uri: &Uri) -> Option<GroupPath> {
+        let split = || GroupPath::split(&self.edge.options.route_prefix, uri.path());
+        self.spec.has_group().then(split).flatten()
+    }
+}

@@ -1,0 +1,85 @@
+//! Checks of the request line and headers that Go's HTTP server makes and hyper does not.
+
+use axum::extract::Request;
+use http::header::{HOST, HeaderName, TRANSFER_ENCODING};
+use http::{StatusCode, Version};
+
+use crate::http::answer::reply::{self, Reply};
+use crate::http::edge::Edge;
+use crate::telemetry::Refusal;
+
+/// The answer to a header block that HTTP or our limit forbids.
+pub(super) fn rejection(edge: &Edge, head: &Request) -> Option<Reply> {
+    if head_bytes(head) > edge.options.limits.header_bytes as u64 {
+        edge.metrics.observe_refusal(Refusal::Header);
+        let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
+        return Some(reply::closing(status, "431 Request Header Fields Too Large"));
+    }
+    // hyper looks at the last coding only, and would hand on what the others have encoded.
+    let mut codings = head.headers().get_all(TRANSFER_ENCODING).iter();
+    if let Some(first) = codings.next()
+        && (!first.as_bytes().eq_ignore_ascii_case(b"chunked") || codings.next().is_some())
+    {
+        return Some(reply::closing(StatusCode::NOT_IMPLEMENTED, "Unsupported transfer encoding"));
+    }
+    // A target without its slash is read as the name of a host.
+    if head.uri().path().is_empty() {
+        return Some(bad_request("400 Bad Request"));
+    }
+    // HTTP/1.1 wants exactly one.
+    let mut hosts = head.headers().get_all(HOST).iter();
+    match (hosts.next(), hosts.next()) {
+        (None, _) if head.version() == Version::HTTP_11 => {
+            Some(bad_request("400 Bad Request: missing required Host header"))
+        }
+        (_, Some(_)) => Some(bad_request("400 Bad Request: too many Host headers")),
+        (Some(host), _) if !is_host(host.as_bytes()) => {
+            Some(bad_request("400 Bad Request: malformed Host header"))
+        }
+        _ => None,
+    }
+}
+
+/// Whether it has only the characters of a host and its port, and brackets only around an address.
+fn is_host(host: &[u8]) -> bool {
+    let is_plain = |part: &[u8]| {
+        part.iter().all(|byte| byte.is_ascii_alphanumeric() || b".:-_~%!$&'()*+,;=".contains(byte))
+    };
+    let Some(rest) = host.strip_prefix(b"[") else { return is_plain(host) };
+    let mut parts = rest.splitn(2, |byte| *byte == b']');
+    parts.next().is_some_and(is_plain)
+        && parts.next().is_some_and(|port| matches!(port, [] | [b':', ..]) && is_plain(port))
+}
+
+fn bad_request(text: &'static str) -> Reply {
+    reply::closing(StatusCode::BAD_REQUEST, text)
+}
+
+/// About how many bytes the head of a request takes on the wire: its first line and its headers.
+pub(super) fn head_bytes(request: &Request) -> u64 {
+    let target = request.uri().path_and_query().map_or(0, |target| target.as_str().len());
+    let protocol = "HTTP/1.1".len();
+    // As upstream counts: the host without the name of its header, wherever it stands.
+    let name_len = |name: &HeaderName| if name == HOST { 0 } else { name.as_str().len() };
+    let headers: usize =
+        request.headers().iter().map(|(name, value)| name_len(name) + value.len()).sum();
+    let host = request.uri().authority().filter(|_| !request.headers().contains_key(HOST));
+    let host = host.map_or(0, |host| host.as_str().len());
+    (target + request.method().as_str().len() + protocol + headers + host) as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::body::Body;
+
+    use super::*;
+
+    #[test]
+    fn measures_requests() {
+        let request = http::Request::put("/metrics/job/a?x=y").header("Host", "h");
+        assert_eq!(head_bytes(&request.body(Body::empty()).unwrap()), 18 + 3 + 8 + 1);
+        // In absolute form, without the header.
+        let request = http::Request::put("http://h/metrics/job/a?x=y");
+        assert_eq!(head_bytes(&request.body(Body::empty()).unwrap()), 18 + 3 + 8 + 1);
+    }
+}

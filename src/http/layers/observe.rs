@@ -1,0 +1,95 @@
+//! The observation layer: traces and counts each request, and logs its error.
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use http::{Method, StatusCode};
+
+use super::context::RouteContext;
+use super::head::head_bytes;
+use crate::api::error::ErrorHeader;
+use crate::group::shorten;
+use crate::http::answer::error::ApiError;
+use crate::http::answer::reply::Reply;
+use crate::http::exchange::{Exchange, Shared};
+use crate::http::listener::Peer;
+use crate::http::spans;
+use crate::limits::REFUSAL_BYTES_LOGGED;
+use crate::telemetry::{Handler, Metrics};
+
+pub(super) async fn observe(
+    State(route): State<Arc<RouteContext>>,
+    Shared(exchange): Shared,
+    mut request: Request,
+    next: Next,
+) -> Reply {
+    // Routing is done. From here on, the URI is the client's again.
+    if let Some(uri) = &exchange.original_uri {
+        *request.uri_mut() = uri.clone();
+    }
+    let (method, uri) = (request.method().clone(), request.uri().clone());
+    let bytes = head_bytes(&request).saturating_add(exchange.content_length.unwrap_or_default());
+    let span = spans::request(&route.edge.options, &route.spec, &request, &exchange);
+    let span = span.or_fail("the client went away");
+    let mut reply = span.around(next.run(request)).await;
+    if let Some(error) = reply.extensions().get() {
+        span.during(|| report(&route.edge.metrics, error, &method, uri.path(), exchange.peer));
+    } else if let Some(header) = ErrorHeader::for_status(reply.status()) {
+        header.write(reply.headers_mut());
+    }
+    count(&route, &exchange, &method, bytes, reply.status());
+    spans::answer(span.done(), reply)
+}
+
+/// Updates the request metrics. As in the Pushgateway, only requests that reach their route count.
+fn count(
+    route: &RouteContext,
+    exchange: &Exchange,
+    method: &Method,
+    bytes: u64,
+    status: StatusCode,
+) {
+    let Some(start) = exchange.admission_start.get() else { return };
+    let (metrics, spec, method) = (&route.edge.metrics, &route.spec, method.as_str());
+    if let Some(label) = spec.handler_label {
+        metrics.observe_request(label, method, status.as_u16());
+    }
+    if spec.handler_label == Some(Handler::Push) {
+        metrics.observe_push(method, bytes, start.elapsed());
+    }
+    if spec.is_scrape && (status.is_client_error() || status.is_server_error()) {
+        metrics.observe_failed_scrape();
+    }
+}
+
+/// Counts an error, logs it, and adds it to the span.
+fn report(metrics: &Metrics, error: &ApiError, method: &Method, path: &str, logged_source: Peer) {
+    if let Some(refusal) = error.refusal() {
+        metrics.observe_refusal(refusal);
+    }
+    if let ApiError::Denied(denial) = error {
+        metrics.count_denials(denial.reason(), 1);
+    }
+    let err = error.logged();
+    spans::refused(error, &err);
+    let err = &*shorten(&err, REFUSAL_BYTES_LOGGED);
+    let path = &*shorten(path, REFUSAL_BYTES_LOGGED / 4);
+    match error {
+        ApiError::Internal(_) => tracing::error!(%method, %logged_source, err, "request failed"),
+        ApiError::Rejected(_) => {
+            tracing::warn!(%method, %logged_source, err, path, "push rejected")
+        }
+        // These set no failure time on a group, so only the log shows which job failed.
+        ApiError::GroupingKey(_)
+        | ApiError::Encoding(_)
+        | ApiError::Parse(_)
+        | ApiError::BodyTooLarge(_)
+        | ApiError::TooManySeries(_)
+        | ApiError::Labels(_)
+        | ApiError::OverLimit(_) => {
+            tracing::warn!(%method, %logged_source, err, path, "request refused");
+        }
+        _ => tracing::debug!(%method, %logged_source, err, path, "request refused"),
+    }
+}

@@ -1,0 +1,142 @@
+//! The route table of the client port. To add a route, write a handler and add one line here.
+
+use std::sync::Arc;
+
+use http::Method;
+
+use super::edge::Edge;
+use super::handlers::{
+    admin, api_v1, cluster, delete, groups, lifecycle, members, push, scrape, status_page, usage,
+};
+use super::routing::Pattern::{self, Below, Exact, Group};
+use super::routing::Permission::{Admin, DeleteJob, DeleteSelected, Public, PushJob, Read};
+use super::routing::{Route, RouteSpec, Slot, url};
+use crate::telemetry::Handler;
+
+pub(super) type Routes = Vec<Route<Arc<Edge>>>;
+
+const GET: Method = Method::GET;
+const HEAD: Method = Method::HEAD;
+const PUT: Method = Method::PUT;
+const POST: Method = Method::POST;
+const DELETE: Method = Method::DELETE;
+const OPTIONS: Method = Method::OPTIONS;
+
+/// All routes. `prefix` is empty, or starts with a slash and ends without one.
+pub(super) fn table(prefix: &str, telemetry_path: &str, admin_api: bool) -> Routes {
+    let mut routes = metrics_routes(prefix, telemetry_path);
+    routes.extend(lifecycle_routes(prefix));
+    routes.extend(ui_routes(prefix));
+    routes.extend(api_routes(prefix));
+    if admin_api {
+        routes.extend(admin_routes(prefix));
+    }
+    routes
+}
+
+fn exact(prefix: &str) -> impl Fn(&str) -> Pattern {
+    move |path| Exact(format!("{prefix}{path}"))
+}
+
+fn metrics_routes(prefix: &str, telemetry_path: &str) -> Routes {
+    let scrape_path = format!("{prefix}/{telemetry_path}");
+    let scrape_path = url::clean_path(scrape_path.trim_end_matches('/').as_bytes());
+    let scrape_path = Exact(String::from_utf8_lossy(&scrape_path).into_owned());
+    let scrapes = RouteSpec { is_scrape: true, ..RouteSpec::new(Read).traced() };
+    let pushes = RouteSpec::new(PushJob).changes("push").counted(Handler::Push).slot(Slot::None);
+    let deletes = RouteSpec::new(DeleteJob).changes("delete").counted(Handler::Delete);
+    let mut routes = vec![Route::new(GET, scrape_path, scrape::scrape, scrapes)];
+    for root in ["/metrics/job/", "/metrics/job@base64/"] {
+        let group = || Group(format!("{prefix}{root}"));
+        routes.extend([
+            Route::new(PUT, group(), push::push, pushes),
+            Route::new(POST, group(), push::push, pushes),
+            Route::new(DELETE, group(), delete::delete, deletes),
+        ]);
+    }
+    routes
+}
+
+fn lifecycle_routes(prefix: &str) -> Routes {
+    let at = exact(prefix);
+    let probe = |label| RouteSpec::new(Public).counted(label).slot(Slot::None);
+    let quit = RouteSpec::new(Admin).audited("quit");
+    let read = RouteSpec::new(Read).slot(Slot::None);
+    let mut routes = vec![
+        Route::new(GET, at("/-/metrics"), scrape::own_metrics, read),
+        Route::new(PUT, at("/-/quit"), lifecycle::quit, quit),
+        Route::new(POST, at("/-/quit"), lifecycle::quit, quit),
+        // Without the prefix, as in the Pushgateway.
+        Route::new(GET, exact("")("/-/quit"), lifecycle::quit_help, RouteSpec::new(Public)),
+    ];
+    // Load balancers probe with any of these methods.
+    for method in [GET, HEAD, OPTIONS] {
+        routes.extend([
+            Route::new(
+                method.clone(),
+                at("/-/healthy"),
+                lifecycle::health_probe,
+                probe(Handler::Healthy),
+            ),
+            Route::new(method, at("/-/ready"), lifecycle::ready_probe, probe(Handler::Ready)),
+        ]);
+    }
+    routes
+}
+
+fn ui_routes(prefix: &str) -> Routes {
+    let (at, below) = (exact(prefix), |path| Below(format!("{prefix}{path}")));
+    let (page, public) = (RouteSpec::new(Read).counted(Handler::Status), RouteSpec::new(Public));
+    vec![
+        Route::new(GET, at("/"), status_page::status_page, page),
+        Route::new(GET, at("/status"), status_page::status_page, page),
+        Route::new(
+            GET,
+            below("/static/"),
+            status_page::static_file,
+            public.counted(Handler::Static),
+        ),
+        Route::new(GET, below("/debug/pprof/"), lifecycle::pprof, public),
+    ]
+}
+
+fn api_routes(prefix: &str) -> Routes {
+    let root = format!("{prefix}/api/v1/");
+    let at = exact(&root);
+    let (read, public) = (RouteSpec::new(Read).json_errors(), RouteSpec::new(Public));
+    let delete = RouteSpec::new(DeleteSelected).changes("delete-matching").json_errors();
+    vec![
+        Route::new(GET, at("status"), api_v1::status, read.counted(Handler::ApiStatus)),
+        Route::new(GET, at("metrics"), api_v1::metrics, read.counted(Handler::ApiMetrics).traced()),
+        Route::new(GET, at("cluster"), cluster::status, read.slot(Slot::None)),
+        Route::new(GET, at("usage"), usage::usage, read),
+        Route::new(GET, at("groups"), groups::list, read),
+        Route::new(DELETE, at("groups"), groups::delete, delete.counted(Handler::Delete)),
+        Route::new(OPTIONS, at("groups"), groups::deny_preflight, public),
+        Route::new(
+            OPTIONS,
+            Below(root.clone()),
+            api_v1::preflight,
+            public.counted(Handler::ApiOptions),
+        ),
+    ]
+}
+
+fn admin_routes(prefix: &str) -> Routes {
+    let root = format!("{prefix}/api/v1/admin/");
+    let (at, audited) = (exact(&root), |verb| RouteSpec::new(Admin).audited(verb).traced());
+    let wipe = RouteSpec::new(Admin).changes("wipe").counted(Handler::Wipe);
+    vec![
+        Route::new(PUT, at("wipe"), admin::wipe, wipe),
+        Route::new(GET, at("snapshot"), admin::snapshot, audited("snapshot").slot(Slot::Response)),
+        Route::new(PUT, at("member/add"), members::add, audited("member-add")),
+        Route::new(PUT, at("member/remove"), members::remove, audited("member-remove")),
+        Route::new(PUT, at("member/promote"), members::promote, audited("member-promote")),
+        Route::new(PUT, at("leader/transfer"), members::transfer, audited("leader-transfer")),
+        Route::new(PUT, at("upgrade/finish"), members::finish_upgrade, audited("upgrade-finish")),
+        Route::new(PUT, at("unfence"), members::unfence, audited("unfence")),
+    ]
+}
+
+#[cfg(test)]
+mod tests;

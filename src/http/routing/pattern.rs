@@ -1,0 +1,86 @@
+//! The paths that a route matches, exactly or nearly.
+
+use super::url::encode_path;
+
+/// A set of percent-decoded paths.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in crate::http) enum Pattern {
+    /// This path alone.
+    Exact(String),
+    /// This path, which ends with a slash, and everything below it.
+    Below(String),
+    /// A job and labels after this path, which ends with a slash.
+    Group(String),
+}
+
+impl Pattern {
+    pub(in crate::http) fn root(&self) -> &str {
+        let (Pattern::Exact(root) | Pattern::Below(root) | Pattern::Group(root)) = self;
+        root
+    }
+
+    /// The same set in axum's syntax, percent-encoded.
+    pub(super) fn axum_paths(&self) -> Vec<String> {
+        let root = encode_path(self.root().as_bytes());
+        let wildcard = format!("{root}{{*rest}}");
+        match self {
+            Pattern::Exact(_) => vec![root],
+            Pattern::Below(_) => vec![root, wildcard],
+            Pattern::Group(_) => vec![wildcard],
+        }
+    }
+
+    pub(super) fn matches(&self, path: &[u8]) -> bool {
+        path.strip_prefix(self.root().as_bytes()).is_some_and(|rest| match self {
+            Pattern::Exact(_) => rest.is_empty(),
+            Pattern::Below(_) => true,
+            Pattern::Group(_) => !rest.is_empty(),
+        })
+    }
+
+    /// Whether `path`, which does not match, is redirected to `toggled`: the same path with its
+    /// trailing slash added or removed.
+    pub(super) fn redirects_to(&self, path: &[u8], toggled: &[u8]) -> bool {
+        // The Pushgateway redirects an empty job to a path that is then not found.
+        let empty_job = matches!(self, Pattern::Group(root) if path == root.as_bytes())
+            && path.ends_with(b"/job/");
+        empty_job || self.matches(toggled)
+    }
+
+    /// The matching path that differs from `path` only in case, or in case and trailing slash.
+    pub(super) fn matches_folded(&self, path: &[u8]) -> Option<Vec<u8>> {
+        match self {
+            Pattern::Exact(exact) => {
+                let toggled = toggled_slash(path);
+                let same = |other: &[u8]| other.eq_ignore_ascii_case(exact.as_bytes());
+                (same(path) || toggled.as_deref().is_some_and(same))
+                    .then(|| exact.clone().into_bytes())
+            }
+            Pattern::Below(root) => {
+                if let Some(rest) = strip_prefix_folded(path, root) {
+                    return Some([root.as_bytes(), rest].concat());
+                }
+                let bare = root.trim_end_matches('/').as_bytes();
+                path.eq_ignore_ascii_case(bare).then(|| root.clone().into_bytes())
+            }
+            Pattern::Group(root) => {
+                let rest = strip_prefix_folded(path, root).filter(|rest| !rest.is_empty())?;
+                Some([root.as_bytes(), rest].concat())
+            }
+        }
+    }
+}
+
+fn strip_prefix_folded<'a>(path: &'a [u8], prefix: &str) -> Option<&'a [u8]> {
+    let (head, rest) = path.split_at_checked(prefix.len())?;
+    head.eq_ignore_ascii_case(prefix.as_bytes()).then_some(rest)
+}
+
+/// The path with its trailing slash added or removed; the root has only itself.
+pub(super) fn toggled_slash(path: &[u8]) -> Option<Vec<u8>> {
+    match path.strip_suffix(b"/") {
+        Some(b"") => None,
+        Some(bare) => Some(bare.to_vec()),
+        None => Some([path, b"/"].concat()),
+    }
+}
