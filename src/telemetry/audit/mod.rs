@@ -9,7 +9,9 @@ mod line;
 mod queue;
 
 use std::io;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
+
+use parking_lot::Mutex;
 
 use self::file::Destination;
 pub(crate) use self::line::{Ending, Line};
@@ -104,7 +106,7 @@ impl Notes {
 
     pub(crate) fn note(&self, add: impl FnOnce(&mut Line)) {
         if let Some(line) = &self.0 {
-            add(&mut line.lock().unwrap_or_else(PoisonError::into_inner));
+            add(&mut line.lock());
         }
     }
 }

@@ -1,9 +1,9 @@
 //! Lines that wait, and the thread that tries to write them until it can.
 
 use std::collections::VecDeque;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use parking_lot::{Condvar, Mutex};
 use tokio::sync::Notify;
 
 use super::file::Destination;
@@ -69,16 +69,12 @@ impl Queue {
         Queue { replica, required, waiting, work, progress }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Queues a line, and gives its number unless it is lost.
     pub(super) fn add(&self, line: &Line) -> Option<u64> {
         let text = render(&self.replica, line);
         // No further change is let in then, so those under way bound what is queued beyond the limit.
         let must_stay = self.required && line.id.is_some();
-        let mut waiting = self.lock();
+        let mut waiting = self.waiting.lock();
         if waiting.is_full() && !must_stay {
             waiting.lost += 1;
             waiting.untold += 1;
@@ -95,12 +91,12 @@ impl Queue {
     }
 
     pub(super) fn state(&self) -> State {
-        let waiting = self.lock();
+        let waiting = self.waiting.lock();
         State { up: !waiting.failing && !waiting.is_full(), lost: waiting.lost }
     }
 
     pub(super) fn reopen(&self) {
-        self.lock().reopen = true;
+        self.waiting.lock().reopen = true;
         self.work.notify_one();
     }
 
@@ -108,7 +104,7 @@ impl Queue {
     pub(super) async fn written(&self, number: u64) -> bool {
         loop {
             let progress = self.progress.notified();
-            let Waiting { written, failing, .. } = *self.lock();
+            let Waiting { written, failing, .. } = *self.waiting.lock();
             if written >= number || failing {
                 return written >= number;
             }
@@ -120,7 +116,7 @@ impl Queue {
     pub(super) fn settle(&self, patience: Duration) -> u64 {
         let begun = Instant::now();
         loop {
-            let Waiting { added, written, untold, .. } = *self.lock();
+            let Waiting { added, written, untold, .. } = *self.waiting.lock();
             let left = added - written + untold;
             if left == 0 || begun.elapsed() > patience {
                 return left;
@@ -135,17 +131,17 @@ impl Queue {
             let (batch, lines) = self.next(destination.batch_bytes());
             let mut rest = batch.as_slice();
             loop {
-                if std::mem::take(&mut self.lock().reopen) {
+                if std::mem::take(&mut self.waiting.lock().reopen) {
                     destination.close();
                 }
                 let Err(err) = destination.write(&mut rest) else { break };
-                if !std::mem::replace(&mut self.lock().failing, true) {
+                if !std::mem::replace(&mut self.waiting.lock().failing, true) {
                     tracing::error!(err = %err, "cannot write the audit log: its lines wait in memory");
                 }
                 self.progress.notify_waiters();
                 std::thread::sleep(RETRY_PAUSE);
             }
-            let mut waiting = self.lock();
+            let mut waiting = self.waiting.lock();
             waiting.written += lines;
             if std::mem::take(&mut waiting.failing) {
                 tracing::info!("the audit log is written again");
@@ -158,8 +154,8 @@ impl Queue {
     /// The next line and those that fit `bytes_max` with it, and their number; none only to reopen.
     fn next(&self, bytes_max: usize) -> (Vec<u8>, u64) {
         let idle = |w: &mut Waiting| w.lines.is_empty() && w.untold == 0 && !w.reopen;
-        let mut waiting =
-            self.work.wait_while(self.lock(), idle).unwrap_or_else(PoisonError::into_inner);
+        let mut waiting = self.waiting.lock();
+        self.work.wait_while(&mut waiting, idle);
         waiting.tell_of_gap(&self.replica);
         let (mut batch, mut lines) = (Vec::new(), 0);
         while let Some(line) =

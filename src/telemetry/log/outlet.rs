@@ -4,8 +4,9 @@
 use std::collections::VecDeque;
 use std::io::{ErrorKind, Write};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError, TryLockError};
 use std::time::{Duration, Instant};
+
+use parking_lot::{Condvar, Mutex};
 
 use crate::limits::LOG_QUEUE_BYTES_MAX;
 
@@ -56,13 +57,9 @@ impl Outlet {
         Outlet { queue: Mutex::new(queue), filled: Condvar::new(), dropped: AtomicU64::new(0), gap }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Queues a whole line, or drops and counts it where too many wait already.
     pub(super) fn push(&self, line: Vec<u8>) {
-        let mut queue = self.lock();
+        let mut queue = self.queue.lock();
         if queue.bytes + line.len() > LOG_QUEUE_BYTES_MAX && queue.bytes > 0 {
             queue.missing += 1;
             self.dropped.fetch_add(1, Ordering::Relaxed);
@@ -89,7 +86,7 @@ impl Outlet {
 
     /// The next line; the one before it is written.
     fn next(&self) -> Vec<u8> {
-        let mut queue = self.lock();
+        let mut queue = self.queue.lock();
         queue.writing = false;
         loop {
             if queue.lines.is_empty() {
@@ -100,7 +97,7 @@ impl Outlet {
                 queue.writing = true;
                 return line;
             }
-            queue = self.filled.wait(queue).unwrap_or_else(PoisonError::into_inner);
+            self.filled.wait(&mut queue);
         }
     }
 
@@ -109,11 +106,7 @@ impl Outlet {
         let begun = Instant::now();
         loop {
             // Never waits for the lock: a panic may have come from where it is held.
-            let done = match self.queue.try_lock() {
-                Ok(queue) => queue.is_done(),
-                Err(TryLockError::Poisoned(queue)) => queue.into_inner().is_done(),
-                Err(TryLockError::WouldBlock) => false,
-            };
+            let done = self.queue.try_lock().is_some_and(|queue| queue.is_done());
             if done || begun.elapsed() > patience {
                 return;
             }

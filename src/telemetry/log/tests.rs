@@ -1,5 +1,7 @@
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::*;
 use crate::time::clock::UnixNanos;
@@ -68,7 +70,7 @@ struct Buffer(Arc<Mutex<Vec<u8>>>);
 
 impl io::Write for Buffer {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.lock().unwrap().extend_from_slice(bytes);
+        self.0.lock().extend_from_slice(bytes);
         Ok(bytes.len())
     }
 
@@ -83,7 +85,7 @@ fn logged(level: LogLevel, format: LogFormat, events: impl FnOnce()) -> Vec<Stri
     let writer = buffer.clone();
     let subscriber = subscriber(&LogConfig { level, format }, move || writer.clone());
     tracing::subscriber::with_default(subscriber, events);
-    let text = String::from_utf8(buffer.0.lock().unwrap().clone()).unwrap();
+    let text = String::from_utf8(buffer.0.lock().clone()).unwrap();
     let without_place = |line: &str| {
         let (_, rest) = line.split_once("level").unwrap();
         let (before, after) = rest.split_once(".rs:").unwrap_or((rest, ""));

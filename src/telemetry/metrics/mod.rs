@@ -12,13 +12,14 @@ mod table;
 mod tests;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
 use histogram::Histogram;
 use labels::Method;
 pub(crate) use labels::{Handler, Refusal, Trouble};
+use parking_lot::{Mutex, RwLock};
 use summary::Summary;
 pub use table::own_families;
 
@@ -174,13 +175,13 @@ impl Metrics {
     pub(crate) fn observe_request(&self, handler: Handler, method: &str, status: u16) {
         let key = (status, handler, Method::of(method));
         let requests = &self.inner.requests;
-        let known = requests.read().unwrap_or_else(PoisonError::into_inner);
+        let known = requests.read();
         if let Some(count) = known.get(&key) {
             count.fetch_add(1, Ordering::Relaxed);
             return;
         }
         drop(known);
-        let mut all = requests.write().unwrap_or_else(PoisonError::into_inner);
+        let mut all = requests.write();
         all.entry(key).or_default().fetch_add(1, Ordering::Relaxed);
     }
 
@@ -194,8 +195,8 @@ impl Metrics {
         let now = Instant::now();
         #[expect(clippy::cast_precision_loss, reason = "no push has 2^53 bytes")]
         let size = size_bytes as f64;
-        lock(&summaries.size_bytes).observe(size, now);
-        lock(&summaries.duration_seconds).observe(took.as_secs_f64(), now);
+        summaries.size_bytes.lock().observe(size, now);
+        summaries.duration_seconds.lock().observe(took.as_secs_f64(), now);
     }
 
     /// Counts a request as being served for as long as the guard lives.
@@ -214,7 +215,7 @@ impl Metrics {
 
     /// Counts requests or connections that were not let in.
     pub(crate) fn count_denials(&self, reason: &'static str, count: u64) {
-        *lock(&self.inner.denied).entry(reason).or_default() += count;
+        *self.inner.denied.lock().entry(reason).or_default() += count;
     }
 
     /// Counts a push or delete that was sent elsewhere because of its path.
@@ -225,7 +226,7 @@ impl Metrics {
     /// Counts a group that went because its time was up.
     pub(crate) fn observe_expired(&self, job: &str) {
         let (name, _) = job.split_at(job.floor_char_boundary(USAGE_NAME_BYTES_MAX));
-        let mut jobs = lock(&self.inner.expired);
+        let mut jobs = self.inner.expired.lock();
         let has_room = jobs.len() < EXPIRED_JOBS_MAX || jobs.contains_key(name);
         *jobs.entry(if has_room { name } else { "" }.to_owned()).or_default() += 1;
     }
@@ -272,12 +273,12 @@ impl Metrics {
 
     /// Notes whether a configuration is in force as its files have it.
     pub(crate) fn set_reloaded(&self, config: &'static str, is_in_force: bool) {
-        lock(&self.inner.reloaded).insert(config, u64::from(is_in_force));
+        self.inner.reloaded.lock().insert(config, u64::from(is_in_force));
     }
 
     /// Notes when the certificate of a use ends, in seconds since the Unix epoch, or that there is none.
     pub(crate) fn set_certificate_end(&self, used_for: &'static str, end: Option<i64>) {
-        let mut ends = lock(&self.inner.certificate_ends);
+        let mut ends = self.inner.certificate_ends.lock();
         match end {
             Some(end) => ends.insert(used_for, u64::try_from(end).unwrap_or(0)),
             None => ends.remove(used_for),
@@ -303,8 +304,4 @@ impl Drop for InFlight {
     fn drop(&mut self) {
         self.0.in_flight.fetch_sub(1, Ordering::Relaxed);
     }
-}
-
-fn lock<T>(shared: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -2,14 +2,15 @@
 
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
+
+use parking_lot::Mutex;
 
 use super::histogram::Histogram;
 use super::labels::{Refusal, Trouble};
 use super::process::Sample;
 use super::summary::Summary;
-use super::{Inner, JobFigures, Named, PUSH_METHODS, PushSummaries, StateGauges, lock};
+use super::{Inner, JobFigures, Named, PUSH_METHODS, PushSummaries, StateGauges};
 use crate::pb::client::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricType};
 use crate::telemetry::build_info::{self, BuildInfo};
 use crate::telemetry::{audit, log, trace};
@@ -148,7 +149,7 @@ static TABLE: &[Row] = &[
     }),
     gauge("quorumgate_groups", "Groups stored.", |s| one_gauge(Some(double(s.state.groups)))),
     counter("quorumgate_groups_expired_total", "Groups of each job that have expired.", |s| {
-        let jobs = lock(&s.inner.expired);
+        let jobs = s.inner.expired.lock();
         jobs.iter().map(|(job, n)| counter_metric(&[("pushed_job", job)], double(*n))).collect()
     }),
     gauge(
@@ -361,7 +362,7 @@ fn push_summaries(
     let by_method = PUSH_METHODS.iter().zip(&source.inner.pushes);
     by_method
         .filter_map(|(method, summaries)| {
-            let summary = lock(which(summaries)).sample(source.now)?;
+            let summary = which(summaries).lock().sample(source.now)?;
             let label = label_pairs(&[("method", method.name())]);
             Some(Metric { label, summary: Some(summary.into()), ..Metric::default() })
         })
@@ -369,7 +370,7 @@ fn push_summaries(
 }
 
 fn requests(source: &Source<'_>) -> Vec<Metric> {
-    let requests = source.inner.requests.read().unwrap_or_else(PoisonError::into_inner);
+    let requests = source.inner.requests.read();
     requests
         .iter()
         .map(|((status, handler, method), count)| {
@@ -382,7 +383,7 @@ fn requests(source: &Source<'_>) -> Vec<Metric> {
 }
 
 fn denied(source: &Source<'_>) -> Vec<Metric> {
-    let counts = lock(&source.inner.denied);
+    let counts = source.inner.denied.lock();
     counts.iter().map(|(why, count)| counter_metric(&[("reason", why)], double(*count))).collect()
 }
 
@@ -405,7 +406,7 @@ fn by_job(
 }
 
 fn named(label: &str, gauges: &Named) -> Vec<Metric> {
-    let gauges = lock(gauges);
+    let gauges = gauges.lock();
     gauges.iter().map(|(name, value)| gauge_metric(&[(label, name)], double(*value))).collect()
 }
 

@@ -1,6 +1,6 @@
 //! Connections to the collector for both protocols, plain or with TLS.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use http::Uri;
 use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
 use hyper_util::rt::TokioIo;
 use opentelemetry_otlp::Protocol;
+use parking_lot::Mutex;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -52,7 +53,7 @@ impl Link {
 
     /// Why the last try to connect failed, if it did: the exporter's errors leave that out.
     pub(super) fn failure(&self) -> Option<String> {
-        self.failure.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.failure.lock().clone()
     }
 
     async fn connect(&self, to: Uri) -> Result<Box<dyn Stream>, BoxError> {
@@ -85,7 +86,7 @@ impl Service<Uri> for Link {
             // A channel of gRPC would wait for the same silent handshake with every later batch.
             let made = tokio::time::timeout(link.timeout, link.connect(to)).await;
             let made = made.unwrap_or_else(|_| Err("no connection in time".into()));
-            *link.failure.lock().unwrap_or_else(PoisonError::into_inner) =
+            *link.failure.lock() =
                 made.as_ref().err().map(|err| err.source().unwrap_or(&**err).to_string());
             made.map(TokioIo::new)
         })

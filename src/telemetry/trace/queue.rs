@@ -3,11 +3,12 @@
 //! The SDK has such a queue, but tells nobody how much it drops.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use opentelemetry_sdk::error::{OTelSdkError, OTelSdkResult};
 use opentelemetry_sdk::trace::{SpanData, SpanProcessor};
+use parking_lot::{Condvar, Mutex};
 use tokio::sync::Notify;
 
 use super::span::DISCARDED;
@@ -44,12 +45,8 @@ impl Queue {
         Queue { len_max, batch_len, state: Mutex::default(), due, settled }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn push(&self, span: SpanData) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if state.waiting.len() >= self.len_max {
             state.counts.queue_full += 1;
             return;
@@ -69,7 +66,7 @@ impl Queue {
     pub(super) async fn take(&self, delay: Duration) -> Vec<SpanData> {
         loop {
             let _elapsed = tokio::time::timeout(delay, self.due.notified()).await;
-            let mut state = self.lock();
+            let mut state = self.state.lock();
             let len = state.waiting.len().min(self.batch_len);
             if len > 0 {
                 state.under_way = len as u64;
@@ -80,7 +77,7 @@ impl Queue {
 
     /// Counts the batch that was taken last.
     pub(super) fn settle(&self, exported: bool) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let spans = std::mem::take(&mut state.under_way);
         if exported {
             state.counts.exported += spans;
@@ -93,18 +90,17 @@ impl Queue {
 
     /// Has everything sent now; whether that was over in time.
     pub(super) fn flush(&self, patience: Duration) -> bool {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.flushing = true;
         self.wake_if_due(&state);
         let busy = |state: &mut State| state.under_way > 0 || !state.waiting.is_empty();
-        let waited = self.settled.wait_timeout_while(state, patience, busy);
-        let (mut state, waited) = waited.unwrap_or_else(PoisonError::into_inner);
+        let waited = self.settled.wait_while_for(&mut state, busy, patience);
         state.flushing = false;
         !waited.timed_out()
     }
 
     pub(super) fn counts(&self) -> Counts {
-        self.lock().counts
+        self.state.lock().counts
     }
 }
 
