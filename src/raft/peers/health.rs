@@ -12,61 +12,14 @@ use crate::raft::types::Membership;
 use crate::storage::Known;
 use crate::time::clock::UnixNanos;
 
+use super::member::{Asked, MemberHealth, Report};
 use super::table::PeerTable;
-use super::time::{CLOSE, distance};
 
-/// When a member was probed, by both of this replica's clocks.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Asked {
-    pub(super) at: Instant,
-    pub(super) wall_clock: UnixNanos,
-}
+/// Clocks that differ by at most this much agree, and a smaller clock step is ignored.
+pub(super) const CLOSE: Duration = Duration::from_secs(1);
 
-/// A member's last response.
-#[derive(Debug, Clone)]
-struct Report {
-    asked: Asked,
-    at: Instant,
-    answer: v1::IdentifyResponse,
-}
-
-#[derive(Debug, Default)]
-pub(super) struct MemberHealth {
-    last: Option<Report>,
-    /// Why its last probe failed.
-    failure: Option<String>,
-    /// Since when it does not answer, or rejects the leader's entries.
-    hindered_since: Option<Instant>,
-    /// The highest log index that is known to be durable there and committed.
-    known_index: u64,
-}
-
-impl MemberHealth {
-    fn record(
-        &mut self,
-        asked: Asked,
-        answer: Result<v1::IdentifyResponse, CallError>,
-        committed: u64,
-    ) {
-        let now = Instant::now();
-        match answer {
-            Ok(answer) => {
-                self.known_index = self.known_index.max(answer.durable_index.min(committed));
-                let is_new = self.failure.take().is_some() || self.hindered_since.is_none();
-                self.hindered_since = match answer.cannot_follow.is_empty() {
-                    true => None,
-                    false if is_new => Some(now),
-                    false => self.hindered_since,
-                };
-                self.last = Some(Report { asked, at: now, answer });
-            }
-            Err(err) => {
-                if self.failure.replace(err.to_string()).is_none() {
-                    self.hindered_since = Some(self.last.as_ref().map_or(now, |last| last.at));
-                }
-            }
-        }
-    }
+pub(super) fn distance(a: UnixNanos, b: UnixNanos) -> Duration {
+    a.since(b).max(b.since(a))
 }
 
 impl PeerTable {

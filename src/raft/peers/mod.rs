@@ -11,6 +11,7 @@ pub(super) mod followers;
 mod health;
 pub(super) mod incarnations;
 pub(super) mod info;
+mod member;
 pub(super) mod network;
 pub(super) mod prober;
 mod resolve;

@@ -17,8 +17,8 @@ use crate::raft::types::{Membership, convert};
 use crate::time::clock::Clock;
 
 use super::connections::Peers;
-use super::health::Asked;
 use super::info::{Contact, Mismatch, PeerInfo};
+use super::member::Asked;
 use super::resolve::{Target, resolve, spare_addresses};
 use super::round::{Cause, Round, Silent};
 use super::table::PeerTable;

@@ -13,8 +13,8 @@ use crate::raft::timings::{CALL_WAIT, FOREIGN_FOR};
 use crate::raft::transport::Route;
 use crate::storage::{NO_CLUSTER, Party};
 
-use super::health::MemberHealth;
 use super::info::{Contact, Mismatch, PeerInfo};
+use super::member::MemberHealth;
 use super::round::Round;
 
 /// Processes that are remembered; the one that was heard longest ago is forgotten first.

@@ -4,16 +4,13 @@
 //! leader's included, removes no group early.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
 
+use super::health::{CLOSE, distance};
 use super::table::PeerTable;
 use crate::raft::state::store::Raft;
 use crate::time::clock::{Clock, UnixNanos};
-
-/// A clock that is this close to the others counts as right, and a smaller step of a clock is ignored.
-pub(super) const CLOSE: Duration = Duration::from_secs(1);
 
 /// Cheap to clone.
 #[derive(Clone)]
@@ -60,8 +57,4 @@ impl AgreedTime {
             |id| if id == self.me { Some(own) } else { self.peer_table.clock(id, own).map(bound) };
         members.membership().voter_ids().map(clock).collect()
     }
-}
-
-pub(super) fn distance(a: UnixNanos, b: UnixNanos) -> Duration {
-    a.since(b).max(b.since(a))
 }
