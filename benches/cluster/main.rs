@@ -40,13 +40,15 @@ mod common;
 #[path = "../servers/mod.rs"]
 mod servers;
 
-use std::path::PathBuf;
-use std::process::Command;
+#[expect(dead_code, reason = "only tests/it uses all of it")]
+#[path = "../../tests/support/mod.rs"]
+mod support;
 
 use common::figure::Figure;
 use common::table::{Cell, Table, write_json};
 use common::{Effort, bench_folder, values};
 use servers::machine;
+use support::{deps, process};
 use trio::{Program, Trio};
 
 fn main() {
@@ -55,8 +57,7 @@ fn main() {
         return;
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let path = std::env::var_os("QUORUMGATE_BIN");
-    let path = PathBuf::from(path.unwrap_or_else(|| env!("CARGO_BIN_EXE_quorumgate").into()));
+    let path = process::program();
     let flags = values("gate");
     let peer = (values("only") != ["tls"]).then(beside);
     let about = machine::describe(effort, peer.as_ref().map_or("itself", |(_, name)| name));
@@ -82,11 +83,9 @@ fn beside() -> (Program, String) {
         let name = format!("{path} {}", flags.join(" "));
         return (Program::Gate { path: path.into(), flags }, name);
     }
-    let path = bench_folder().with_file_name("test-deps").join("etcd/usr/bin/etcd");
+    let path = deps().join("etcd/usr/bin/etcd");
     assert!(path.exists(), "etcd is missing: run `make test-deps` first");
-    let said = Command::new(&path).arg("--version").output().unwrap().stdout;
-    let said = String::from_utf8_lossy(&said).into_owned();
-    let version = said.split_whitespace().nth(2).unwrap_or_default();
+    let version = process::version(&path);
     (Program::Etcd { path }, format!("etcd {version}"))
 }
 

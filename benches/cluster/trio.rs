@@ -1,14 +1,16 @@
 //! Three members of one program, as real processes, each in a folder of its own on a real disk.
 
-use std::fs::OpenOptions;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use crate::client::Client;
-use crate::servers::place::{Folder, free_port};
+use crate::servers::place::Folder;
 use crate::servers::usage::{Cpu, resident};
+use crate::support::process::Run;
+use crate::support::replica::{member_flags, replica_command};
+use crate::support::server::free_port;
 
 /// Members of a cluster.
 pub(crate) const MEMBERS: usize = 3;
@@ -29,13 +31,13 @@ pub(crate) enum Program {
 }
 
 /// A running cluster; killed on drop.
-#[derive(Debug)]
 pub(crate) struct Trio {
     program: Program,
-    folder: Folder,
     /// For clients, and for each other.
     addresses: [(SocketAddr, SocketAddr); MEMBERS],
-    members: [Option<Child>; MEMBERS],
+    members: [Option<Run>; MEMBERS],
+    /// Declared last, so that it is deleted after the members are killed.
+    folder: Folder,
 }
 
 /// What all members agree on.
@@ -61,29 +63,19 @@ impl Trio {
     }
 
     pub(crate) fn start_member(&mut self, at: usize) {
-        let mut command = match &self.program {
+        let command = match &self.program {
             Program::Gate { path, flags } => self.gate(at, path, flags),
             Program::Etcd { path } => self.etcd(at, path),
         };
-        let log = self.folder.path().join(format!("{at}.log"));
-        let said = OpenOptions::new().create(true).append(true).open(log).unwrap();
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(said);
-        let child = command.spawn().unwrap_or_else(|e| panic!("cannot start {command:?}: {e}"));
-        self.members[at] = Some(child);
+        self.members[at] = Some(Run::start(command));
     }
 
     fn gate(&self, at: usize, path: &PathBuf, flags: &[String]) -> Command {
-        let peers = self.addresses.map(|(_, peer)| peer.to_string()).join(",");
+        let peers = self.addresses.map(|(_, peer)| peer);
         let (client, peer) = self.addresses[at];
-        let mut command = Command::new(path);
-        command
-            .arg(format!("--web.listen-address={client}"))
-            .arg(format!("--cluster.listen-address={peer}"))
-            .arg(format!("--cluster.name={at}"))
-            .arg(format!("--cluster.join={peers}"))
-            .arg(format!("--cluster.bootstrap-expect={MEMBERS}"))
-            .arg(format!("--storage.path={}", self.folder.path().join(at.to_string()).display()))
-            .args(flags);
+        let data = self.folder.path().join(at.to_string());
+        let mut command = replica_command(Command::new(path), client, &data);
+        command.args(member_flags(at, peer, peer, &peers, MEMBERS)).args(flags);
         command
     }
 
@@ -147,7 +139,7 @@ impl Trio {
     }
 
     fn pids(&self) -> impl Iterator<Item = u32> {
-        self.members.iter().flatten().map(Child::id)
+        self.members.iter().flatten().map(Run::pid)
     }
 
     /// CPU time of all members so far.
@@ -166,28 +158,17 @@ impl Trio {
     }
 
     pub(crate) fn signal(&self, at: usize, signal: &str) {
-        let pid = self.members[at].as_ref().unwrap().id().to_string();
-        assert!(Command::new("kill").args(["-s", signal, &pid]).status().unwrap().success());
+        self.members[at].as_ref().unwrap().signal(signal);
     }
 
     /// Waits until a member that was told to stop has, and starts it again.
     pub(crate) async fn restart(&mut self, at: usize) {
         let mut member = self.members[at].take().unwrap();
         let begun = Instant::now();
-        while member.try_wait().unwrap().is_none() {
+        while !member.has_stopped() {
             assert!(begun.elapsed() < PATIENCE, "the process does not stop");
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
         self.start_member(at);
-    }
-}
-
-impl Drop for Trio {
-    fn drop(&mut self) {
-        for member in self.members.iter_mut().flatten() {
-            // Both fail only if the process has already ended.
-            drop(member.kill());
-            drop(member.wait());
-        }
     }
 }

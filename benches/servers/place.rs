@@ -1,15 +1,9 @@
 //! Where a server is: an address and a folder of its own, on a real disk.
 
 use std::fs::File;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 
 use crate::common::bench_folder;
-
-/// A port that was free a moment ago.
-pub(crate) fn free_port() -> SocketAddr {
-    TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap().local_addr().unwrap()
-}
 
 /// An empty folder below the target folder; removed on drop.
 #[derive(Debug)]

@@ -59,7 +59,5 @@ pub(crate) fn settle(pid: u32) {
 
 /// Resident memory of a process in bytes.
 pub(crate) fn resident(pid: u32) -> f64 {
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
-    let line = status.lines().find_map(|l| l.strip_prefix("VmRSS:")).unwrap();
-    line.trim().trim_end_matches(" kB").parse::<f64>().unwrap() * 1024.0
+    crate::support::process::memory(pid, "VmRSS") as f64
 }

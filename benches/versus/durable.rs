@@ -9,7 +9,7 @@ use crate::client::{Connection, ReadBytes};
 use crate::common::Effort;
 use crate::common::figure::Figure;
 use crate::common::table::{Cell, Table};
-use crate::process::{Checks, Server};
+use crate::process::{Checks, Server, start_pushgateway, start_quorumgate};
 use crate::servers::place::Folder;
 use crate::servers::request::put;
 use crate::{REPETITIONS, progress};
@@ -44,8 +44,8 @@ pub(crate) async fn measure(effort: Effort) -> Vec<Table> {
         ],
     );
     let folder = Folder::new("durable");
-    let gate = Server::gate(folder.path());
-    let original = Server::original(folder.path(), Checks::On);
+    let gate = start_quorumgate(folder.path(), &[]);
+    let original = start_pushgateway(folder.path(), Checks::On);
     let seconds = Duration::from_secs_f64(effort.pick(0.1, 1.0));
     for clients in CLIENTS {
         progress(&format!("  {clients} clients"));

@@ -39,9 +39,13 @@ mod common;
 #[path = "../servers/mod.rs"]
 mod servers;
 
+#[expect(dead_code, reason = "only tests/it uses all of it")]
+#[path = "../../tests/support/mod.rs"]
+mod support;
+
 use common::table::{Cell, Table, write_json};
 use common::{Effort, bench_folder, values};
-use process::{Checks, Original, Server};
+use process::{Checks, find_pushgateway, start_pushgateway, start_quorumgate};
 use servers::machine;
 use servers::place::Folder;
 use store::{LAYOUTS, Layout};
@@ -55,7 +59,7 @@ fn main() {
         return;
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let about = machine::describe(effort, &format!("pushgateway {}", Original::find().version));
+    let about = machine::describe(effort, &format!("pushgateway {}", find_pushgateway().version()));
     println!("{}", machine::summary(&about));
     let tables = runtime.block_on(measure(effort));
     println!();
@@ -98,8 +102,8 @@ async fn measure_layout(layout: &Layout, effort: Effort, tables: [&mut Table; 3]
     progress("  memory");
     memory::measure(memory, layout).await;
     let folder = Folder::new("stored");
-    let gate = Server::gate(folder.path());
-    let unchecked = Server::original(folder.path(), Checks::Off);
+    let gate = start_quorumgate(folder.path(), &[]);
+    let unchecked = start_pushgateway(folder.path(), Checks::Off);
     for server in [&gate, &unchecked] {
         store::answers(server).await;
         layout.load(server).await;
@@ -108,8 +112,8 @@ async fn measure_layout(layout: &Layout, effort: Effort, tables: [&mut Table; 3]
     scrapes::measure(scrapes, layout, effort, [&gate, &unchecked]).await;
 
     // To load the original with its checks on takes minutes. Its state file is read unchecked.
-    unchecked.stop();
-    let checked = Server::original(folder.path(), Checks::On);
+    process::stop(unchecked);
+    let checked = start_pushgateway(folder.path(), Checks::On);
     layout.verify(&checked).await;
     progress("  pushes");
     pushes::measure(pushes, layout, effort, [&gate, &checked]).await;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::client::{Connection, Encoding, ReadBytes, scrape};
 use crate::common::figure::Figure;
 use crate::common::table::Table;
-use crate::process::{Checks, Server};
+use crate::process::{Checks, Server, start_pushgateway, start_quorumgate};
 use crate::servers::place::Folder;
 use crate::servers::usage::{resident, settle};
 use crate::store::{self, Layout};
@@ -40,7 +40,8 @@ pub(crate) async fn measure(table: &mut Table, layout: &Layout) {
     for _ in 0..REPETITIONS {
         // Fresh processes each time: a heap remembers what it once had to hold.
         let folder = Folder::new("memory");
-        let servers = [Server::gate(folder.path()), Server::original(folder.path(), Checks::Off)];
+        let servers =
+            [start_quorumgate(folder.path(), &[]), start_pushgateway(folder.path(), Checks::Off)];
         for server in &servers {
             store::answers(server).await;
             settle(server.pid());

@@ -15,7 +15,7 @@ use crate::client::{Connection, Encoding, ReadBytes, Stream, scrape};
 use crate::common::figure::Figure;
 use crate::common::table::{Cell, Table};
 use crate::common::{Effort, payload};
-use crate::process::Server;
+use crate::process::{Server, start_quorumgate};
 use crate::servers::place::Folder;
 use crate::servers::request::put;
 use crate::servers::usage::{Cpu, settle};
@@ -40,7 +40,7 @@ impl Gate {
     pub(crate) async fn start(guarded: bool) -> Gate {
         let folder = Folder::new(if guarded { "guarded" } else { "plain" });
         let (flag, tls) = guarded.then(|| configure(&folder)).unzip();
-        let server = Server::gate_with(folder.path(), flag.as_slice());
+        let server = start_quorumgate(folder.path(), flag.as_slice());
         let way = Way { addr: server.addr(), tls };
         let mut connection = way.open(ReadBytes::SMALL).await;
         for group in 0..100 {

@@ -10,7 +10,8 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::harness::eventually;
-use crate::harness::process::{PATIENCE, Server, free_port, gate_command};
+use crate::harness::process::{PATIENCE, Server, free_port, gate_command, gate_in};
+use crate::support::replica::member_flags;
 
 /// A replica with its folder, running or not.
 pub(crate) struct Node {
@@ -34,21 +35,14 @@ impl Node {
     }
 
     pub(crate) fn start(&mut self, join: &[String], expect: usize) {
-        let address = self.address();
-        let server = Server::gate_in(
-            self.folder.path(),
-            &[
-                "--cluster.heartbeat-interval=100ms",
-                "--cluster.election-timeout=1s",
-                "--cluster.shutdown-delay=0s",
-                &format!("--cluster.name={}", self.name),
-                &format!("--cluster.listen-address={address}"),
-                &format!("--cluster.advertise-address={address}"),
-                &format!("--cluster.join={}", join.join(",")),
-                &format!("--cluster.bootstrap-expect={expect}"),
-            ],
-        );
-        self.server = Some(server);
+        let timing = [
+            "--cluster.heartbeat-interval=100ms",
+            "--cluster.election-timeout=1s",
+            "--cluster.shutdown-delay=0s",
+        ];
+        let mut command = gate_in(self.folder.path(), &timing);
+        command.args(member_flags(self.name, self.address, self.address, join, expect));
+        self.server = Some(Server::run(command));
     }
 
     pub(crate) fn stop(&mut self) {

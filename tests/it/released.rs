@@ -14,8 +14,7 @@ use std::process::Command;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::harness::eventually;
-use crate::harness::process::{PATIENCE, Server, gate_command};
+use crate::harness::process::{Server, gate_command};
 use crate::support::root;
 
 const FORMATS: &[&str] = &["format-1", "format-3"];
@@ -137,9 +136,7 @@ fn three_replicas_go_on() {
             })
             .collect();
         for server in &servers {
-            eventually(PATIENCE, "a replica to be ready", || {
-                (server.send("GET", "/-/ready", "").status == 200).then_some(())
-            });
+            server.until_ready();
             shows(server, format, &folder.path().join("three"));
         }
         servers.iter().for_each(takes_pushes);

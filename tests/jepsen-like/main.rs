@@ -23,6 +23,7 @@ mod run;
 mod schedule;
 mod selftest;
 mod suites;
+#[expect(dead_code, clippy::panic, reason = "only tests/it uses all of it, and fails by panicking")]
 #[path = "../support/mod.rs"]
 mod support;
 mod watch;

@@ -1,16 +1,19 @@
-//! What `tests/it` and `tests/jepsen-like` do in the same way: processes, HTTP, disks that fail, the
-//! system's tools, waiting.
+//! Code shared by `tests/it`, `tests/jepsen-like` and the benchmarks: starting servers, raw HTTP,
+//! disk faults, system tools and polling.
 //!
-//! Both include this folder as a module of their own, so the compiler reports as unused what only one
-//! of them needs: that belongs to the suite which needs it.
+//! Each of them includes this directory with `#[path]`. Only `tests/it` uses all of it.
 
 pub(crate) mod disk;
 pub(crate) mod http;
 pub(crate) mod process;
+pub(crate) mod pushgateway;
+pub(crate) mod replica;
+pub(crate) mod server;
 pub(crate) mod sockets;
 pub(crate) mod sync;
 pub(crate) mod tools;
 
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -20,6 +23,22 @@ const PAUSE: Duration = Duration::from_millis(10);
 /// The root of the repository.
 pub(crate) fn root() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
+}
+
+/// Cargo's target directory.
+pub(crate) fn target_dir() -> PathBuf {
+    root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
+}
+
+/// The directory that `make test-deps` installs into.
+pub(crate) fn deps() -> PathBuf {
+    target_dir().join("test-deps")
+}
+
+/// Writes a line to stderr, bypassing the test runner's output capture.
+pub(crate) fn say(line: &str) {
+    // A single write does not interleave with other tests. A closed stderr is not a failure.
+    drop(std::io::stderr().write_all(format!("{line}\n").as_bytes()));
 }
 
 /// All files in a folder and in those below it, sorted; none where there is no such folder.
@@ -43,4 +62,10 @@ pub(crate) fn eventually<T>(limit: Duration, mut probe: impl FnMut() -> Option<T
         }
         std::thread::sleep(PAUSE);
     }
+}
+
+/// Polls until `probe` returns `Some`, and panics with `what` after `limit`.
+pub(crate) fn wait_for<T>(limit: Duration, what: &str, probe: impl FnMut() -> Option<T>) -> T {
+    eventually(limit, probe)
+        .unwrap_or_else(|| panic!("timed out after {limit:?} waiting for {what}"))
 }

@@ -105,9 +105,7 @@ fn replicas_that_reach_each_other_at_localhost_form_a_cluster() {
         })
         .collect();
     for server in &servers {
-        eventually(PATIENCE, "a replica to be ready", || {
-            (server.send("GET", "/-/ready", "").status == 200).then_some(())
-        });
+        server.until_ready();
     }
     let push = http::send(servers[1].addr(), "PUT", "/metrics/job/j", b"a 1\n");
     assert_eq!(push.status, 200, "{}", push.text());

@@ -5,8 +5,9 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use crate::harness::process::{PATIENCE, Server, free_port, gate_command};
-use crate::harness::{eventually, http};
+use crate::harness::http;
+use crate::harness::process::{Server, free_port, gate_command};
+use crate::support::replica::{member_flags, replica_command};
 
 /// As long as a busy name service takes: more than a call between replicas may.
 const DELAY: Duration = Duration::from_millis(1500);
@@ -57,8 +58,7 @@ fn replica(folder: &Path, resolver: &Path, name: &str, flags: &[String]) -> Serv
     let mut command = Command::new("unshare");
     command.args(["--mount", "sh", "-c", "mount --bind \"$0\" /etc/resolv.conf && exec \"$@\""]);
     command.arg(resolver).arg(gate_command().get_program());
-    command.arg("--web.listen-address=127.0.0.1:0").arg(format!("--cluster.name={name}"));
-    command.arg(format!("--storage.path={}", data.join("data").display()));
+    let mut command = replica_command(command, "127.0.0.1:0", &data.join("data"));
     command.args(flags).current_dir(data);
     Server::run(command)
 }
@@ -73,29 +73,20 @@ fn a_slow_name_service_does_not_keep_replicas_apart() {
     let names = ["gate-0", "gate-1", "gate-2"];
     let addresses = names.map(|name| format!("{name}.test:{}", free_port().port()));
     let start = |n: usize| {
-        let flags = [
-            format!("--cluster.listen-address=:{}", addresses[n].split_once(':').unwrap().1),
-            format!("--cluster.advertise-address={}", addresses[n]),
-            format!("--cluster.join={}", addresses.join(",")),
-            "--cluster.bootstrap-expect=3".to_owned(),
-        ];
+        let listen = format!(":{}", addresses[n].split_once(':').unwrap().1);
+        let flags = member_flags(names[n], listen, &addresses[n], &addresses, names.len());
         replica(folder.path(), &resolver, names[n], &flags)
-    };
-    let until_ready = |server: &Server| {
-        eventually(PATIENCE, "a replica to be ready", || {
-            (server.send("GET", "/-/ready", "").status == 200).then_some(())
-        });
     };
 
     let mut servers: Vec<Server> = (0..names.len()).map(start).collect();
-    servers.iter().for_each(until_ready);
+    servers.iter().for_each(Server::until_ready);
     let push = http::send(servers[1].addr(), "PUT", "/metrics/job/j", b"a 1\n");
     assert_eq!(push.status, 200, "{}", push.text());
 
     for (n, server) in servers.iter_mut().enumerate() {
         server.kill();
         *server = start(n);
-        until_ready(server);
+        server.until_ready();
         let scrape = server.send("GET", "/metrics", "").text();
         assert!(scrape.contains("a{instance=\"\",job=\"j\"} 1\n"), "{scrape}");
     }

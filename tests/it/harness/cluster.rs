@@ -15,6 +15,7 @@ use tempfile::TempDir;
 use super::links::Links;
 use super::process::{PATIENCE, Server, gate_command, gate_in};
 use super::{eventually, http};
+use crate::support::replica::member_flags;
 
 /// The names of three replicas.
 pub(crate) const THREE: &[&str] = &["g1", "g2", "g3"];
@@ -161,14 +162,8 @@ impl Cluster {
             Some(_) => self.hidden_address(name),
             None => self.address(name),
         };
-        let mut flags = vec![
-            format!("--cluster.listen-address={listen}"),
-            format!("--cluster.advertise-address={}", self.address(name)),
-            format!("--cluster.name={name}"),
-            format!("--cluster.join={}", join.join(",")),
-            format!("--cluster.bootstrap-expect={}", self.founders.len()),
-            format!("--web.listen-address={}", self.web_address(name)),
-        ];
+        let mut flags = member_flags(name, listen, self.address(name), &join, join.len());
+        flags.push(format!("--web.listen-address={}", self.web_address(name)));
         flags.extend(self.flags.iter().cloned());
         let name_of = |flag: &str| flag.split('=').next().unwrap_or_default().to_owned();
         flags.retain(|flag| more.iter().all(|other| name_of(other) != name_of(flag)));

@@ -19,19 +19,11 @@ pub(crate) mod site;
 pub(crate) mod tunnel;
 
 use std::collections::BTreeSet;
-use std::io::Write as _;
 use std::path::PathBuf;
 use std::sync::Mutex;
-use std::time::Duration;
 
-use crate::support::{self, root, tools};
-
-/// The folder that `scripts/install-test-deps` fills.
-pub(crate) fn deps() -> PathBuf {
-    let target =
-        std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from);
-    root().join(target).join("test-deps")
-}
+use crate::support::tools;
+pub(crate) use crate::support::{deps, say, wait_for as eventually};
 
 /// A program that a test needs. If it is absent, the caller skips what needs it, and this reports that.
 pub(crate) fn dependency(path: &str) -> Option<PathBuf> {
@@ -64,19 +56,6 @@ pub(crate) fn skip(reason: &str) {
     if REPORTED.lock().unwrap().insert(line.clone()) {
         say(&line);
     }
-}
-
-/// Speaks to whoever runs the tests, also when the test passes and its output is kept back.
-pub(crate) fn say(line: &str) {
-    // Nobody may be listening any more; that is no reason to fail.
-    // In one write, so that it is not torn by the lines of other tests.
-    drop(std::io::stderr().write_all(format!("{line}\n").as_bytes()));
-}
-
-/// Looks until `probe` yields something, and fails with what it waited for once `limit` has passed.
-pub(crate) fn eventually<T>(limit: Duration, what: &str, probe: impl FnMut() -> Option<T>) -> T {
-    support::eventually(limit, probe)
-        .unwrap_or_else(|| panic!("waited {limit:?} in vain for {what}"))
 }
 
 /// The library that gives a process another clock; without it, as for a `dependency`.

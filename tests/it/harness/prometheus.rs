@@ -1,22 +1,20 @@
 //! A real Prometheus server.
 
-use std::io::Write as _;
 use std::net::SocketAddr;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use serde_json::Value;
 
-use super::process::free_port;
+use super::process::{Run, free_port};
 use super::{dependency, eventually, http};
-use crate::support::process::Process;
 
 /// How long it may take to start, scrape once a second and show what it found.
 const SCRAPED: Duration = Duration::from_mins(1);
 
 /// A Prometheus that scrapes one address every so many seconds.
 pub(crate) struct Prometheus {
-    _process: Process,
+    _process: Run,
     addr: SocketAddr,
     _folder: tempfile::TempDir,
 }
@@ -36,25 +34,20 @@ impl Prometheus {
         let program = dependency("prometheus/usr/bin/prometheus")?;
         let folder = tempfile::tempdir().unwrap();
         let config = folder.path().join("prometheus.yml");
-        let mut file = std::fs::File::create(&config).unwrap();
-        write!(
-            file,
+        let text = format!(
             "global: {{scrape_interval: {seconds}s, scrape_timeout: {seconds}s}}\nscrape_configs:\n\
              - {{job_name: gateway, honor_labels: true, {keys} static_configs: [{{targets: ['{gateway}']}}]}}\n",
-        )
-        .unwrap();
+        );
+        std::fs::write(&config, text).unwrap();
         let addr = free_port();
-        let child = Command::new(program)
+        let mut command = Command::new(program);
+        command
             .arg(format!("--config.file={}", config.display()))
             .arg(format!("--storage.tsdb.path={}", folder.path().join("tsdb").display()))
             .arg(format!("--web.listen-address={addr}"))
             .args(flags)
-            .current_dir(folder.path())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-        Some(Prometheus { _process: Process(child), addr, _folder: folder })
+            .current_dir(folder.path());
+        Some(Prometheus { _process: Run::start(command), addr, _folder: folder })
     }
 
     /// The label sets and values that a query answers with, once there are any.

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
 
 use super::World;
+use crate::support::replica::member_flags;
 
 /// So much further on is the port of a replica that has moved.
 const MOVED_BY: u16 = 2;
@@ -28,15 +29,10 @@ impl World {
         // Whoever has moved is not behind the proxies of its old address.
         let (listen, peer) =
             if manner.moved { (moved(listen), moved(listen)) } else { (listen, peer) };
-        let join: Vec<String> =
-            others.iter().map(|other| self.place.peer(*other).to_string()).collect();
-        let mut flags = vec![
-            format!("--cluster.listen-address={listen}"),
-            format!("--cluster.advertise-address={peer}"),
-            format!("--cluster.name={}", manner.name.as_ref().unwrap_or(&replica.name)),
-            format!("--cluster.join={}", join.join(",")),
-            format!("--cluster.bootstrap-expect={}", manner.expects.unwrap_or(self.founders)),
-        ];
+        let join: Vec<_> = others.iter().map(|other| self.place.peer(*other)).collect();
+        let name = manner.name.as_ref().unwrap_or(&replica.name);
+        let expect = manner.expects.unwrap_or(self.founders);
+        let mut flags = member_flags(name, listen, peer, &join, expect);
         flags.extend(self.flags.iter().cloned());
         flags.extend(self.certificates.iter().flat_map(|files| files.flags(number)));
         flags

@@ -25,6 +25,7 @@ use crate::place::sweep::{self, MARK};
 use crate::place::{Cut, Place, shape::Shape};
 use crate::replica::status::Status;
 use crate::replica::{Holder, Replica};
+use crate::support::replica::replica_command;
 use crate::support::sync::{self, Switch};
 use crate::support::{eventually, process};
 use certificates::Certificates;
@@ -259,12 +260,10 @@ impl World {
         let flags = self.cluster_flags(number);
         let replica = &mut self.replicas[number];
         let program = replica.program.clone().unwrap_or_else(process::program);
-        let mut command = self.place.command(number, &program);
-        command
-            .arg(format!("--web.listen-address={}", self.place.web_listen(number)))
-            .arg("--web.enable-admin-api")
-            .arg(format!("--storage.path={}", replica.disk.data().display()))
-            .args(flags);
+        let launcher = self.place.command(number, &program);
+        let mut command =
+            replica_command(launcher, self.place.web_listen(number), &replica.disk.data());
+        command.arg("--web.enable-admin-api").args(flags);
         self.lives[number].starts.fetch_add(1, Ordering::Relaxed);
         replica.start(command).unwrap();
         self.place.runs(number, self.replicas[number].pid().unwrap());

@@ -1,0 +1,53 @@
+//! The Prometheus Pushgateway that tests and benchmarks compare quorumgate with.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use super::process;
+
+/// The original at hand.
+pub(crate) struct Original {
+    program: PathBuf,
+    assets: PathBuf,
+    version: String,
+}
+
+impl Original {
+    /// The version whose answers are recorded in the cases.
+    pub(crate) const REFERENCE: &'static str = "1.11.2";
+
+    /// The Pushgateway whose Debian package is unpacked in `dir`.
+    pub(crate) fn from_dir(dir: &Path) -> Original {
+        let program = dir.join("usr/bin/prometheus-pushgateway");
+        let assets = dir.join("usr/share/prometheus/pushgateway");
+        Original { version: process::version(&program), program, assets }
+    }
+
+    /// Whether this is the very version whose answers are recorded.
+    pub(crate) fn is_reference(&self) -> bool {
+        self.version == Original::REFERENCE
+    }
+
+    pub(crate) fn version(&self) -> &str {
+        &self.version
+    }
+
+    pub(crate) fn command(&self, addr: SocketAddr, flags: &[&str]) -> Command {
+        let mut command = Command::new(&self.program);
+        command.arg(format!("--web.listen-address={addr}"));
+        if !flags.iter().any(|flag| flag.starts_with("--persistence.file")) {
+            command.arg("--persistence.file=");
+        }
+        if self.is_reference() {
+            command.arg(format!("--web.local-assets={}", self.assets.display()));
+        }
+        // Debian builds it with Go's older settings for TLS; these are those of its own releases.
+        if flags.iter().any(|flag| flag.starts_with("--web.config.file")) {
+            let settings = "httpmuxgo121=0,httplaxcontentlength=0,tls10server=0,tls3des=0,tlsrsakex=0,tlsmlkem=1";
+            command.env("GODEBUG", settings);
+        }
+        command.args(flags);
+        command
+    }
+}
