@@ -69,7 +69,7 @@ pub(crate) use panics::tolerating_panics;
 #[cfg(test)]
 pub(crate) use raft_log::{ByHand, Hands};
 pub(crate) use raft_log::{Damage, Done, LostTail, Options, RaftLog, Record, Recovered};
-pub(crate) use removal::{check_in_place, removal_detected};
+pub(crate) use removal::removal_detected;
 pub(crate) use scratch::{Scratch, drop_scratch, hold_still};
 pub(crate) use snapshots::{
     Encoder, Incoming, Newest, SNAPSHOT_END_BYTES, SnapshotFile, Snapshots, begins_snapshot,
@@ -81,3 +81,11 @@ pub(crate) use witness::Known;
 /// When something is read once more that the system did not give, as when a disk behind a network is away
 /// for a moment.
 const SECOND_LOOK_AFTER: Duration = Duration::from_secs(1);
+
+/// Fails if anything that a running replica needs was removed, moved or replaced. May block.
+pub(crate) fn check_in_place(folder: &Folder, log: &RaftLog) -> Result<(), Error> {
+    folder.check_in_place()?;
+    log.check_in_place()?;
+    removal::clear();
+    Ok(())
+}

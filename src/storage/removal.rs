@@ -5,21 +5,17 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::error::{Error, Kind, Subject, Verb};
-use super::{Folder, RaftLog};
 
 static DETECTED: AtomicBool = AtomicBool::new(false);
 
-/// Whether something was found missing, and no [`check_in_place`] has passed since.
+/// Whether something was found missing, and no [`super::check_in_place`] has passed since.
 pub(crate) fn removal_detected() -> bool {
     DETECTED.load(Ordering::Relaxed)
 }
 
-/// Fails if anything that a running replica needs was removed, moved or replaced. May block.
-pub(crate) fn check_in_place(folder: &Folder, log: &RaftLog) -> Result<(), Error> {
-    folder.check_in_place()?;
-    log.check_in_place()?;
+/// Resets [`removal_detected`].
+pub(super) fn clear() {
     DETECTED.store(false, Ordering::Relaxed);
-    Ok(())
 }
 
 /// Fails if `path` does not exist. Any other error does not prove that it is gone, and is ignored.

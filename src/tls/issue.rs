@@ -7,10 +7,11 @@ use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
 use rustls::pki_types::UnixTime;
 
-use super::peers::MEMBER_NAME;
 use super::{earliest_end, files};
 use crate::reload::Sources;
 
+/// The name of replicas whose CA serves one cluster only. No host can have it.
+pub(crate) const MEMBER_NAME: &str = "replica.quorumgate.invalid";
 /// How long a new CA is valid.
 pub(crate) const CA_DAYS: u32 = 3650;
 const DAY: Duration = Duration::from_hours(24);

@@ -184,6 +184,11 @@ impl Live {
         taken
     }
 
+    /// Makes every later operation fail. Only the first failure is kept, and is returned.
+    pub(super) fn record_failure(&mut self, cause: &io::Error) -> (io::ErrorKind, String) {
+        self.failed.get_or_insert_with(|| (cause.kind(), cause.to_string())).clone()
+    }
+
     /// Whether the log has never held anything.
     fn is_new(&self) -> bool {
         self.next == 0 && self.marker.is_none()

@@ -21,6 +21,7 @@ mod engine;
 mod files;
 mod live;
 mod open;
+mod options;
 mod reader;
 mod reclaimer;
 #[cfg(test)]
@@ -41,8 +42,9 @@ use parking_lot::{Condvar, Mutex};
 #[cfg(test)]
 pub(crate) use self::by_hand::{ByHand, Hands};
 use self::live::{Live, Operation};
+pub(crate) use self::options::Options;
 use self::reader::Reader;
-pub(crate) use self::types::{Damage, Done, LostTail, OnSync, Options, Record, Recovered, Stats};
+pub(crate) use self::types::{Damage, Done, LostTail, OnSync, Record, Recovered, Stats};
 use super::error::{Error, Subject, Verb};
 use super::fsutil;
 use super::hard_state::FIELD_BYTES_MAX;

@@ -7,7 +7,6 @@ use std::thread::JoinHandle;
 
 use super::Shared;
 use super::engine::{Failure, LogEngine};
-use super::writer::failure;
 use crate::instrument::fault_injection::{self, Place};
 
 /// The running thread. Dropping it waits for what it is doing.
@@ -57,7 +56,7 @@ pub(super) fn reclaim(engine: &LogEngine, shared: &Shared) {
     if let Err(Failure { cause, fatal }) = result {
         live.reclaim_error = Some(cause.to_string());
         if fatal {
-            failure(&mut live, &cause);
+            live.record_failure(&cause);
         }
     }
 }

@@ -135,7 +135,7 @@ impl Writer {
                 true
             }
             Err(Failure { cause, fatal }) => {
-                let (kind, text) = failure(&mut live, &cause);
+                let (kind, text) = live.record_failure(&cause);
                 drop(live);
                 for queued in taken {
                     let answer = queued.operation.and_then(|_| Err(io::Error::new(kind, &*text)));
@@ -263,11 +263,6 @@ fn answer_early(taken: &mut [Queued]) {
     for queued in taken.iter_mut().filter(|q| matches!(q.operation, Ok(Operation::Append(_)))) {
         std::mem::replace(&mut queued.done, Box::new(|_| {}))(Ok(()));
     }
-}
-
-/// Makes the failure the answer to everything from now on, unless there was one before.
-pub(super) fn failure(live: &mut Live, cause: &io::Error) -> (io::ErrorKind, String) {
-    live.failed.get_or_insert_with(|| (cause.kind(), cause.to_string())).clone()
 }
 
 /// Answers what is still queued when the log thread ends, even if by a panic: nobody waits for ever.

@@ -23,12 +23,10 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use self::checked::Checked;
 pub(crate) use self::settings::{Mode, PeerFlags, PeerSettings, Proof};
 use self::trust::Trust;
+use super::issue::MEMBER_NAME;
 use super::wire::{Duplex, Wire};
 use crate::reload::{Reloaded, Verdict};
 use crate::telemetry::Metrics;
-
-/// The name of replicas whose CA serves one cluster only. No host can have it.
-pub(crate) const MEMBER_NAME: &str = "replica.quorumgate.invalid";
 
 /// One end of connections between replicas, as its files are now.
 #[derive(Clone)]

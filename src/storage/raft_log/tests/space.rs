@@ -130,3 +130,52 @@ fn a_file_that_cannot_be_deleted_is_told_and_tried_again() {
     eventually("the space", || bytes_of(dir.path(), "raftlog") < 300_000);
     eventually("the end of it", || log.reclaim_error().is_none());
 }
+
+#[test]
+#[ignore = "needs root"]
+fn a_full_disk_fails_writes_and_loses_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let mount = std::process::Command::new("mount")
+        .args(["-t", "tmpfs", "-o", "size=1m", "tmpfs"])
+        .arg(dir.path())
+        .output();
+    if !mount.is_ok_and(|output| output.status.success()) {
+        // The output of `eprintln!` is hidden when a test passes.
+        let line = b"SKIPPED a_full_disk_fails_writes_and_loses_nothing: cannot mount a tmpfs\n";
+        return io::Write::write_all(&mut io::stderr(), line).unwrap();
+    }
+    let result = std::panic::catch_unwind(|| fill_the_disk(dir.path()));
+    let unmount = std::process::Command::new("umount").arg("-l").arg(dir.path()).status();
+    assert!(unmount.unwrap().success());
+    result.unwrap();
+}
+
+fn fill_the_disk(dir: &Path) {
+    let path = dir.join("storage");
+    new_folder(&path);
+    std::fs::write(dir.join("filler"), vec![0; 300 << 10]).unwrap();
+    let log = open(&path);
+    let mut acknowledged = 0;
+    let error = loop {
+        let (done, answer) = waiting();
+        log.append(vec![record(acknowledged, 5000)], done);
+        match answer.recv().unwrap() {
+            Ok(()) => acknowledged += 1,
+            Err(error) => break error,
+        }
+    };
+    assert!(acknowledged > 50 && error.to_string().contains("space"), "{error}");
+    // It stays failed although there is room again: what is on disk has to be read anew.
+    std::fs::remove_file(dir.join("filler")).unwrap();
+    let (done, answer) = waiting();
+    log.save_vote(Bytes::from_static(b"v"), done);
+    assert!(answer.recv().unwrap().is_err());
+    log.close();
+    let log = open(&path);
+    assert!(log.last_index().unwrap() + 1 >= acknowledged);
+    let next = log.last_index().unwrap() + 1;
+    for index in 0..next {
+        assert_eq!(log.read(index..index + 1, 1).unwrap(), vec![record(index, 5000)]);
+    }
+    append(&log, vec![record(next, 100)]);
+}
