@@ -21,72 +21,44 @@
 //! [`GroupStore::apply`] applies [`Batch`]es of them; [`GroupStore::view`] gives the picture;
 //! [`GroupStore::take_dirty`], [`View::items`] and [`Restore`] persist it.
 
-mod agenda;
 mod apply;
-mod body;
+mod change;
+mod check;
 mod chunked;
-mod codec;
-mod consistency;
-mod deflate;
-mod deletion;
-mod dirty;
-mod examine;
-mod family;
-mod format;
-mod gather;
-mod hash;
-mod import;
-mod index;
-mod items;
-mod key;
-mod mutation;
-mod overdue;
-mod packed;
-mod plan;
-mod push_path;
-mod recent;
-mod refusal;
-mod rekey;
-mod remove;
+mod model;
+mod render;
 mod render_cache;
 mod restore;
 mod sanitize;
-mod schedule;
 mod select;
-mod store;
-mod stored;
-mod sweep;
-mod time_families;
-mod times;
-mod usage;
-mod view;
+mod state;
 
 #[cfg(test)]
 pub(crate) mod tests;
 
-pub use body::Exposition;
-pub use codec::DecodeError;
-pub(crate) use codec::{decode_mutation, encode_batch, encode_mutation};
-pub use deletion::Deletion;
-pub use dirty::Dirty;
-pub use format::{BatchFormat, HashKey};
-pub use gather::Wish;
-pub use import::{GROUP_EXISTS, Import};
-pub use items::Item;
-pub use key::GroupingKey;
-pub use mutation::{
-    Batch, Change, Mutation, Outcome, PushMode, PushedFamily, RequestId, StateLimits, Terms,
+pub use apply::overdue::PUSH_OVERDUE;
+pub use apply::rekey::Rekeyed;
+pub use change::codec::DecodeError;
+pub(crate) use change::codec::{decode_mutation, encode_batch, encode_mutation};
+pub use change::deletion::Deletion;
+pub use change::mutation::{
+    Batch, Change, Import, Mutation, PushMode, PushedFamily, StateLimits, Terms,
 };
-pub use overdue::PUSH_OVERDUE;
-pub(crate) use refusal::shorten;
-pub use rekey::Rekeyed;
+pub use model::format::{BatchFormat, HashKey};
+pub use model::key::GroupingKey;
+pub(crate) use model::rejection::shorten;
+pub use model::request::{GROUP_EXISTS, Outcome, RequestId};
+pub use model::schedule::{Deadlines, Expected, Schedule};
+pub use model::stored::{Group, StoredFamily};
+pub use model::times::{PUSH_FAILURE_TIME, PUSH_TIME};
+pub use render::body::Exposition;
+pub use render::gather::Wish;
 pub use restore::{Restore, RestoreError};
 pub use sanitize::{PushRules, drop_repeated_bounds, is_showable, prepare_push};
-pub use schedule::{Deadlines, Expected, Schedule};
 pub use select::{Selection, Selector};
-pub use store::GroupStore;
-pub use stored::{Group, StoredFamily};
-pub use sweep::{Gone, Swept};
-pub use times::{PUSH_FAILURE_TIME, PUSH_TIME};
-pub use usage::JobUsage;
-pub use view::View;
+pub use state::dirty::Dirty;
+pub use state::items::Item;
+pub use state::removed::{Gone, Swept};
+pub use state::store::GroupStore;
+pub use state::usage::JobUsage;
+pub use state::view::View;

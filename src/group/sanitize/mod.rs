@@ -11,12 +11,12 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use crate::exposition::wire::encode_metrics;
-use crate::group::consistency::{COLLECTED_BEFORE, suffix_collision, wrong_family_kind};
-use crate::group::key::{GroupingKey, INSTANCE};
-use crate::group::mutation::{Change, PushMode, PushedFamily};
-use crate::group::refusal::{Reasons, about_metric};
-use crate::group::time_families::time_metric;
-use crate::group::times::{PUSH_FAILURE_TIME, PUSH_TIME, is_time_family};
+use crate::group::change::mutation::{Change, PushMode, PushedFamily};
+use crate::group::check::consistency::{COLLECTED_BEFORE, suffix_collision, wrong_family_kind};
+use crate::group::model::key::{GroupingKey, INSTANCE};
+use crate::group::model::rejection::{Reasons, about_metric};
+use crate::group::model::time_families::time_metric;
+use crate::group::model::times::{PUSH_FAILURE_TIME, PUSH_TIME, is_time_family};
 use crate::pb::client::{LabelPair, Metric, MetricFamily, MetricType};
 
 pub use bounds::drop_repeated_bounds;

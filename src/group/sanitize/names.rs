@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use crate::exposition::name::{Escaping, is_legacy_label_name, is_legacy_metric_name};
-use crate::group::times::is_time_family;
+use crate::group::model::times::is_time_family;
 
 /// The label that carries the name of the metric.
 const METRIC_NAME: &str = "__name__";

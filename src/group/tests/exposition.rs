@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::*;
-use crate::group::stored::CHUNK_BYTES;
+use crate::group::model::stored::CHUNK_BYTES;
 use crate::pb::client::{Gauge, LabelPair, Metric, MetricType};
 
 fn own(name: &str, kind: MetricType, value: f64) -> MetricFamily {

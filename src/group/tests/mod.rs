@@ -22,8 +22,8 @@ use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::text::parse::parse_text;
 use crate::exposition::wire::MetricsIter;
-use crate::group::agenda::Agenda;
-use crate::group::examine::label_bytes;
+use crate::group::check::inspect::label_bytes;
+use crate::group::state::deadline_queue::Agenda;
 use crate::group::{
     Batch, BatchFormat, Change, GroupStore, GroupingKey, HashKey, Mutation, Outcome, PushMode,
     PushRules, RequestId, StateLimits, Terms, View, Wish, prepare_push,

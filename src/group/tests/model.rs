@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::exposition::wire::{MetricsIter, encode_metrics};
-use crate::group::overdue;
-use crate::group::refusal::{Reasons, about_metric};
+use crate::group::apply::overdue;
+use crate::group::model::rejection::{Reasons, about_metric};
 use crate::group::{
     Batch, BatchFormat, Change, Deadlines, GROUP_EXISTS, GroupingKey, Import, Outcome,
     PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME, PushMode, PushedFamily, RequestId, Selection, View,
@@ -64,7 +64,7 @@ impl Model {
                 Some(known) => known.clone(),
                 None => self.change(batch, &mutation.change),
             };
-            if let Some(remembered) = crate::group::recent::remembered(&outcome) {
+            if let Some(remembered) = crate::group::state::recent::remembered(&outcome) {
                 self.requests.entry(mutation.id).or_insert(remembered);
             }
             outcomes.push(outcome);

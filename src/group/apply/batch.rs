@@ -1,0 +1,99 @@
+//! Applies a log entry: deduplicates its requests, applies each change and advances the digest.
+
+use crate::group::apply::remove;
+use crate::group::change::mutation::{Batch, Change, Terms};
+use crate::group::model::request::{Outcome, RequestId};
+use crate::group::model::times::as_read;
+use crate::group::state::recent::{RecentIndex, remembered};
+use crate::group::state::removed::Swept;
+use crate::group::state::store::GroupStore;
+use crate::instrument::fault_injection::{self, Bug};
+use crate::time::clock::UnixNanos;
+
+/// Work, counted in series, that takes some milliseconds.
+const CHEAP_COST_MAX: u64 = 50_000;
+
+impl GroupStore {
+    /// Applies one log entry and tells what became of each of its mutations. Total: the outcomes and
+    /// the state after it follow from the state before it and the entry, and from nothing else.
+    ///
+    /// # Panics
+    ///
+    /// If an entry comes twice or late: the layer above would be broken beyond repair.
+    pub fn apply(&mut self, index: u64, batch: &Batch) -> Vec<Outcome> {
+        assert!(
+            index > self.totals.applied_index,
+            "entry {index} comes after entry {}",
+            self.totals.applied_index
+        );
+        let keyed = batch.terms.hash_key.is_some();
+        if let Some(rekeyed) = keyed.then(|| self.view().rekeyed(&batch.terms)).flatten() {
+            self.adopt(rekeyed);
+        }
+        // A leader whose clock is a little behind its predecessor's must not turn back time.
+        let at = batch.terms.at.max(as_read(self.totals.last_at, batch.terms.at));
+        let agreed_at = batch.terms.agreed_at.or(Some(batch.terms.at));
+        let terms = Terms { at, agreed_at, ..batch.terms };
+        self.swept = Swept::default();
+        let mut requests: Vec<(RequestId, Outcome)> = Vec::with_capacity(batch.mutations.len());
+        let mut outcomes = Vec::with_capacity(batch.mutations.len());
+        for mutation in &batch.mutations {
+            let so_far = (index, &*requests);
+            let known = self.recent.find(&self.hashes, mutation.id, so_far);
+            if let Some(known) = known.filter(|_| !fault_injection::bug(Bug::NoDedupe)) {
+                outcomes.push(known);
+                continue;
+            }
+            let before = self.totals;
+            let outcome = self.change(terms, mutation);
+            self.book(&mutation.change, &outcome, &before);
+            if let Some(outcome) = remembered(&outcome) {
+                self.recent.note(&self.hashes, mutation.id, index);
+                requests.push((mutation.id, outcome));
+            }
+            outcomes.push(outcome);
+        }
+        self.totals.format = self.totals.format.max(terms.format);
+        self.remember(index, &terms, requests);
+        self.advance(index, at);
+        outcomes
+    }
+
+    /// Whether applying this entry may take long although it is short: it rehashes the state, or changes
+    /// many or large groups.
+    pub(crate) fn is_expensive(&self, batch: &Batch) -> bool {
+        let mut changes = batch.mutations.iter().map(|mutation| &mutation.change);
+        if self.total_cost() <= CHEAP_COST_MAX {
+            return changes.any(Change::selects);
+        }
+        let mut sum = 0;
+        batch.terms.hash_key.is_some()
+            || changes.any(|change| {
+                let group = change.key().and_then(|key| self.groups.get(key));
+                sum += group.map_or(0, |group| remove::cost(group));
+                sum > CHEAP_COST_MAX || change.sweeps() || matches!(change, Change::Wipe)
+            })
+    }
+
+    fn remember(&mut self, index: u64, terms: &Terms, requests: Vec<(RequestId, Outcome)>) {
+        if requests.is_empty() {
+            return;
+        }
+        let new = RecentIndex::new(&self.hashes, index, (terms.format, terms.at), requests);
+        self.totals.digest = self.totals.digest.plus(new.digest);
+        for old in self.recent.remember(&self.hashes, new) {
+            self.totals.digest = self.totals.digest.minus(old.digest);
+            self.dirty.recent(old.index);
+        }
+        self.dirty.recent(index);
+        self.totals.recent_indexes = self.recent.by_index().len() as u64;
+    }
+
+    pub(super) fn advance(&mut self, index: u64, at: UnixNanos) {
+        let totals = &mut self.totals;
+        let before = self.hashes.base(totals.applied_index, totals.last_at);
+        (totals.applied_index, totals.last_at) = (index, at);
+        let after = self.hashes.base(index, at);
+        totals.digest = totals.digest.minus(before).plus(after);
+    }
+}

@@ -1,0 +1,62 @@
+//! Applies deletions by selector.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::group::change::deletion::Deletion;
+use crate::group::model::request::{Outcome, RequestId};
+use crate::group::model::stored::Group;
+use crate::group::select::Selection;
+use crate::group::state::store::GroupStore;
+use crate::group::state::view::View;
+use crate::limits::SELECTION_UNTRIED_STEPS_MAX;
+use crate::time::clock::UnixNanos;
+
+impl Deletion {
+    /// Deletes everything that a selection matches, which has been tried on this view.
+    pub fn new(selection: Selection, tried_on: &View) -> Deletion {
+        Deletion {
+            untried_bytes_max: (SELECTION_UNTRIED_STEPS_MAX / selection.steps_per_byte()) as u64,
+            selection,
+            keep_scheduled: false,
+            keep_jobs: BTreeSet::new(),
+            tried_until: tried_on.last_at(),
+        }
+    }
+}
+
+impl GroupStore {
+    pub(super) fn delete_groups(
+        &mut self,
+        id: RequestId,
+        now: UnixNanos,
+        deletion: &Deletion,
+    ) -> Outcome {
+        // A group from the future was dated by a wrong clock, before the trial.
+        let is_untried = |at| deletion.tried_until < at && at <= now;
+        let untried = self.groups.iter().filter(|it| is_untried(it.created_at()));
+        let bytes: u64 = untried.map(|it| deletion.selection.bytes_read(it.key()) as u64).sum();
+        if bytes > deletion.untried_bytes_max {
+            return Outcome::OverLimit(
+                "nothing was deleted: matching the groups that were created meanwhile could take too \
+                 long; try again, or make the regular expressions simpler"
+                    .to_owned(),
+            );
+        }
+        self.delete_selected(id, &deletion.selection, |group| deletion.keeps(group))
+    }
+
+    /// Deletes the selected groups, except those that are to be kept.
+    pub(super) fn delete_selected(
+        &mut self,
+        id: RequestId,
+        selection: &Selection,
+        keeps: impl Fn(&Group) -> bool,
+    ) -> Outcome {
+        let candidates = self.groups.iter().filter(|group| !keeps(group)).cloned();
+        let found = selection.find(candidates, || true).unwrap_or_default();
+        self.swept.selected.push((id, found.iter().map(|group| Arc::clone(&group.key)).collect()));
+        self.remove(found);
+        Outcome::Applied
+    }
+}

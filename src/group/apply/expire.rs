@@ -1,0 +1,56 @@
+//! Expiry, and the record of the groups that an entry removed without naming them.
+
+use std::sync::Arc;
+
+use crate::group::apply::overdue;
+use crate::group::change::mutation::PushMode;
+use crate::group::check::plan::Plan;
+use crate::group::model::request::Outcome;
+use crate::group::model::schedule::{Deadlines, Expected};
+use crate::group::model::stored::Group;
+use crate::group::state::removed::Swept;
+use crate::group::state::store::GroupStore;
+use crate::time::clock::UnixNanos;
+
+impl GroupStore {
+    /// When an entry with [`crate::group::Change::Expire`] has something to do next.
+    pub fn next_deadline(&self) -> Option<UnixNanos> {
+        self.agenda.iter().next().map(|(at, _)| *at)
+    }
+
+    /// What went by the entry that was applied last.
+    pub fn take_swept(&mut self) -> Swept {
+        std::mem::take(&mut self.swept)
+    }
+
+    pub(super) fn expire(&mut self, at: UnixNanos, until: UnixNanos, most: u32) -> Outcome {
+        let due = self.agenda.iter().take_while(|(at, _)| *at <= until).take(most as usize);
+        let due: Vec<_> = due.filter_map(|(_, key)| self.groups.get(key).cloned()).collect();
+        let (expired, overdue): (Vec<_>, Vec<_>) = due
+            .into_iter()
+            .partition(|group| group.deadlines().expires_at.is_some_and(|at| at <= until));
+        for group in overdue {
+            self.mark_overdue(&group, at);
+        }
+        self.swept.expired.extend(expired.iter().map(|group| Arc::clone(&group.key)));
+        self.remove(expired);
+        Outcome::Applied
+    }
+
+    /// The series is there already and keeps its size, so nothing has to be checked or booked.
+    fn mark_overdue(&mut self, old: &Arc<Group>, at: UnixNanos) {
+        let (key, deadlines) = (&old.key, old.deadlines());
+        let expected = deadlines.expected.map(|expected| Expected { overdue: true, ..expected });
+        let deadlines = Deadlines { expected, ..deadlines }.kept();
+        let mut group = Group { deadlines, ..Group::clone(old) };
+        let (hasher, families) = (self.hashes.group(key), [overdue::family(key, true)]);
+        let old = Some(Arc::clone(old));
+        let plan = Plan::new(&self.hashes, &self.families, old, key, PushMode::Merge, &families);
+        for planned in plan.into_iter().flat_map(|plan| plan.pushed) {
+            let stored = self.store_family(&group, &hasher, planned, at);
+            group.families.retain(|family| family.name != stored.name);
+            group.families.push(stored);
+        }
+        self.store_group(group, &hasher, &[]);
+    }
+}

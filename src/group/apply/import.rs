@@ -1,0 +1,81 @@
+//! Stores a group that comes from another gateway.
+//!
+//! Unlike a push, an import inherits nothing from a group of the same key, can be limited to groups that
+//! are absent, and leaves no trace when it is rejected.
+
+use std::borrow::Cow;
+
+use crate::group::apply::overdue;
+use crate::group::change::mutation::{
+    Change, Import, Mutation, PushMode, PushedFamily, StateLimits, Terms,
+};
+use crate::group::check::plan::Plan;
+use crate::group::model::request::{GROUP_EXISTS, Outcome, RequestId};
+use crate::group::model::schedule::Deadlines;
+use crate::group::state::store::GroupStore;
+
+impl Import {
+    fn stored_families(&self) -> Cow<'_, [PushedFamily]> {
+        match self.schedule.expect_every {
+            Some(every) if !every.is_zero() => overdue::among(&self.key, &self.families).into(),
+            _ => (&*self.families).into(),
+        }
+    }
+}
+
+impl GroupStore {
+    pub(super) fn import(&mut self, terms: Terms, import: &Import) -> Outcome {
+        let families = import.stored_families();
+        match self.plan_import(terms, import, &families) {
+            Ok(plan) => {
+                let now = terms.agreed_at.unwrap_or(terms.at);
+                let deadlines = Deadlines::default().after_success(&import.schedule, now);
+                self.commit(plan, PushMode::Replace, terms.at, deadlines);
+                Outcome::Applied
+            }
+            Err(outcome) => outcome,
+        }
+    }
+
+    /// An import as an entry of a format before 4, or its outcome if it needs no entry. The entry has the
+    /// effect of the import only if it is the next one that is applied to this store.
+    pub(crate) fn import_in_older_format(
+        &self,
+        terms: Terms,
+        id: RequestId,
+        import: &Import,
+    ) -> Result<(Terms, Vec<Mutation>), Outcome> {
+        if let Some(outcome) = self.recent.find(&self.hashes, id, (0, &[])) {
+            return Err(outcome);
+        }
+        let families = import.stored_families();
+        let plan = self.plan_import(terms, import, &families)?;
+        // A push would inherit the expiry settings of the group.
+        let delete = plan.group.filter(|group| group.is_scheduled()).map(|_| Mutation {
+            id: RequestId(id.0.map(|byte| !byte)),
+            change: Change::Delete { key: import.key.clone() },
+        });
+        let push = Mutation { id, change: import.to_push() };
+        // The limits have been checked; after the deletion the push would count as growth.
+        let terms = Terms { limits: StateLimits::default(), ..terms };
+        Ok((terms, delete.into_iter().chain([push]).collect()))
+    }
+
+    fn plan_import<'a>(
+        &self,
+        terms: Terms,
+        Import { key, replace, .. }: &'a Import,
+        families: &'a [PushedFamily],
+    ) -> Result<Plan<'a>, Outcome> {
+        let group = self.groups.get(key).cloned();
+        // A group that has had failed pushes only holds nothing that could be lost.
+        if !replace && group.as_ref().is_some_and(|group| group.push_time().is_some()) {
+            return Err(Outcome::Rejected(GROUP_EXISTS.to_owned()));
+        }
+        let plan = self.plan(group, key, PushMode::Replace, families)?;
+        if let Some(reason) = self.checker(terms.format).check(&plan, terms.at) {
+            return Err(Outcome::Rejected(reason));
+        }
+        self.exceeded(terms, &plan.growth()).map_or(Ok(plan), |text| Err(Outcome::OverLimit(text)))
+    }
+}

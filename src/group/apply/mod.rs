@@ -1,0 +1,11 @@
+//! Applies log entries to a [`GroupStore`](crate::group::GroupStore).
+
+mod batch;
+mod delete;
+mod expire;
+mod import;
+pub(super) mod overdue;
+mod push;
+pub(super) mod rekey;
+mod remove;
+mod usage;

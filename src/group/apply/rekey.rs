@@ -1,0 +1,159 @@
+//! A new key for all hashes of a state.
+//!
+//! A cluster begins with its id for a key, which its API shows. Who knows the key can choose labels whose
+//! hashes collide, or make chunks grow without end. So one of the first log entries brings another one.
+
+use std::sync::Arc;
+
+use crate::group::change::mutation::{PushMode, PushedFamily, Terms};
+use crate::group::check::plan::Plan;
+use crate::group::model::format::HashKey;
+use crate::group::model::hash::Hashes;
+use crate::group::model::stored::{Group, StoredFamily};
+use crate::group::model::times::{TIME_FAMILIES, is_time_family};
+use crate::group::restore::{Builder, Loaded};
+use crate::group::state::dirty::DirtyNames;
+use crate::group::state::items::{LoadedFamily, Totals};
+use crate::group::state::store::GroupStore;
+use crate::group::state::view::View;
+
+/// The same state under another key.
+#[derive(Debug)]
+pub struct Rekeyed {
+    store: GroupStore,
+    /// The state that it stands for.
+    of: View,
+}
+
+impl View {
+    /// The state under the key that a log entry brings, if it is to have it. Costs what it takes to load
+    /// all that is stored.
+    pub fn rekeyed(&self, terms: &Terms) -> Option<Rekeyed> {
+        let key = terms.hash_key.filter(|_| self.totals().hash_key.is_none())?;
+        Some(self.under(key))
+    }
+
+    /// The same state under this key.
+    pub(crate) fn under(&self, key: HashKey) -> Rekeyed {
+        let (hashes, now) = (Hashes::new(&key), self.totals());
+        let totals = Totals::new(now.format, Some(key));
+        let mut builder = Builder::new(hashes, totals, (now.applied_index, now.last_at));
+        for group in self.groups() {
+            let added = builder.add_group(group.key().clone(), loaded(group));
+            added.expect("what is stored contradicts nothing");
+        }
+        for recent in self.recent().iter() {
+            builder.add_recent(recent.rekeyed(&hashes));
+        }
+        Rekeyed { store: builder.finish(), of: self.clone() }
+    }
+}
+
+impl Rekeyed {
+    pub(crate) fn key(&self) -> Option<HashKey> {
+        self.store.totals.hash_key
+    }
+
+    /// Makes it stand for a later state, at the cost of what has changed. Returns how many series that was.
+    pub(crate) fn catch_up(&mut self, now: View) -> u64 {
+        let store = &mut self.store;
+        // All removals come first: a series may have moved to another group.
+        for old in changed(&self.of, &now) {
+            if let Some(group) = store.groups.get(old.key()).cloned() {
+                store.unlink(&group);
+            }
+        }
+        let mut series = 0;
+        for group in changed(&now, &self.of) {
+            store.insert_copy(group);
+            series += group.series();
+        }
+        store.copy_recent(&now);
+        store.totals.format = now.totals().format;
+        store.advance(now.applied_index(), now.last_at());
+        store.dirty = DirtyNames::default();
+        self.of = now;
+        series
+    }
+}
+
+/// The groups of `view` that `other` lacks, or has in another version.
+fn changed<'a>(view: &'a View, other: &'a View) -> impl Iterator<Item = &'a Group> {
+    let mut others = other.groups().peekable();
+    view.groups().filter(move |group| {
+        while let Some(next) = others.peek() {
+            if std::ptr::eq(*next, *group) {
+                others.next();
+                return false;
+            }
+            if next.key() > group.key() {
+                break;
+            }
+            others.next();
+        }
+        true
+    })
+}
+
+impl GroupStore {
+    /// Goes on with the same state under another key. It must be of this very state.
+    pub fn adopt(&mut self, Rekeyed { store, .. }: Rekeyed) {
+        // What is persisted has no hashes in it, so the same items are to be written as before.
+        let dirty = std::mem::take(&mut self.dirty);
+        let jobs = std::mem::take(&mut self.jobs);
+        *self = GroupStore { jobs, dirty, ..store };
+    }
+
+    /// Adds a group of a store with another key, with all its times.
+    fn insert_copy(&mut self, source: &Group) {
+        let (key, hasher) = (source.key(), self.hashes.group(source.key()));
+        let mut group = self.new_group(key, &hasher, source.times);
+        (group.deadlines, group.failure) = (source.deadlines.clone(), source.failure.clone());
+        for family in source.families().filter(|family| !is_time_family(&family.name)) {
+            let pushed = [PushedFamily {
+                name: family.name().to_owned(),
+                help: family.help().to_owned(),
+                kind: family.kind,
+                metrics: family.metrics().into_owned().into(),
+            }];
+            let plan = Plan::new(&self.hashes, &self.families, None, key, PushMode::Merge, &pushed);
+            for planned in plan.expect("what is stored is well-formed").pushed {
+                let stored = self.store_family(&group, &hasher, planned, family.pushed_at);
+                group.families.push(stored);
+            }
+        }
+        self.store_group(group, &hasher, &TIME_FAMILIES);
+    }
+
+    /// Replaces the remembered requests by those of a state with another key.
+    fn copy_recent(&mut self, source: &View) {
+        for old in std::mem::take(&mut self.recent).by_index().iter() {
+            self.totals.digest = self.totals.digest.minus(old.digest);
+        }
+        for recent in source.recent().iter() {
+            let recent = recent.rekeyed(&self.hashes);
+            self.totals.digest = self.totals.digest.plus(recent.digest);
+            self.recent.add(&self.hashes, recent);
+        }
+        self.totals.recent_indexes = self.recent.by_index().len() as u64;
+    }
+}
+
+fn loaded(group: &Group) -> Loaded {
+    let own = group.families.iter().filter(|family| !is_time_family(&family.name));
+    let family = |family: &Arc<StoredFamily>| {
+        let loaded = LoadedFamily {
+            help: family.help.as_ref().to_owned(),
+            kind: family.kind,
+            metrics: family.metrics().into_owned(),
+            pushed_at: family.pushed_at,
+        };
+        (family.name.as_ref().to_owned(), loaded)
+    };
+    Loaded {
+        times: Some(group.times),
+        deadlines: group.deadlines.clone(),
+        failure: group.failure.clone(),
+        families: own.map(family).collect(),
+    }
+}

@@ -1,0 +1,91 @@
+//! Removes groups from the state.
+//!
+//! Removing one group costs a look-up for each of its series and families. For a large part of the state
+//! one pass over everything is many times faster. Both ways lead to the same state.
+
+use std::sync::Arc;
+
+use hashbrown::HashSet;
+
+use crate::group::chunked::Chunked;
+use crate::group::model::request::Outcome;
+use crate::group::model::stored::Group;
+use crate::group::model::times::is_time_family;
+use crate::group::state::store::GroupStore;
+
+/// Removing a family costs about as much as removing this many series.
+const FAMILY_COST: u64 = 16;
+/// One pass over the state costs about as much as removing this fraction of it group by group.
+const PASS_FRACTION: u64 = 12;
+/// Below this cost the pass is never used, since it drops the rendered text of every family it touches.
+const PASS_COST_MIN: u64 = 50_000;
+
+/// The work of removing or replacing a group, counted in series.
+pub(super) fn cost(group: &Group) -> u64 {
+    group.series() + FAMILY_COST * group.families.len() as u64
+}
+
+impl GroupStore {
+    /// The work of removing everything group by group, counted in series.
+    pub(super) fn total_cost(&self) -> u64 {
+        self.totals.series + FAMILY_COST * (self.totals.family_items + 2 * self.totals.groups)
+    }
+
+    /// Removes stored groups, each of which is named once.
+    pub(super) fn remove(&mut self, groups: Vec<Arc<Group>>) {
+        let (threshold, mut sum) = ((self.total_cost() / PASS_FRACTION).max(PASS_COST_MIN), 0);
+        let is_large = groups.iter().any(|group| {
+            sum += cost(group);
+            sum > threshold
+        });
+        if is_large { self.remove_in_one_pass(groups) } else { self.remove_one_by_one(&groups) }
+    }
+
+    pub(crate) fn remove_one_by_one(&mut self, groups: &[Arc<Group>]) {
+        for group in groups {
+            let before = self.totals;
+            self.unlink(group);
+            self.book_group(&group.key, false, &Outcome::Applied, &before);
+        }
+    }
+
+    /// Removes a stored group from everything but the usage of its job.
+    pub(super) fn unlink(&mut self, group: &Group) {
+        self.groups.remove(&group.key);
+        for family in &group.families {
+            self.drop_family(&group.key, family);
+        }
+        self.uncount_group(group);
+        self.dirty.group(&group.key);
+    }
+
+    pub(crate) fn remove_in_one_pass(&mut self, mut groups: Vec<Arc<Group>>) {
+        groups.sort_unstable_by(|a, b| a.key.cmp(&b.key));
+        let slots: HashSet<u64> = groups.iter().map(|group| group.slot).collect();
+        // A group and its families share one allocation of the key.
+        let keys: HashSet<_> = groups.iter().map(|group| Arc::as_ptr(&group.key)).collect();
+        let remaining = self.groups.iter().filter(|group| !keys.contains(&Arc::as_ptr(&group.key)));
+        self.groups = Chunked::from_sorted(remaining.cloned().collect());
+        self.families.retain(|member| !keys.contains(&Arc::as_ptr(&member.key)));
+        self.index.retain(|slot| !slots.contains(&slot));
+        self.unbook(&groups);
+        for group in &groups {
+            self.uncount_group(group);
+            for family in &group.families {
+                self.totals.series -= u64::from(family.series);
+                self.totals.state_bytes -= family.state_bytes();
+                if !is_time_family(&family.name) {
+                    self.totals.family_items -= 1;
+                    self.totals.digest = self.totals.digest.minus(family.digest);
+                }
+            }
+        }
+        self.dirty.removed(groups);
+    }
+
+    fn uncount_group(&mut self, group: &Group) {
+        self.agenda.follow(Some(group), None);
+        self.totals.groups -= 1;
+        self.totals.digest = self.totals.digest.minus(group.digest);
+    }
+}

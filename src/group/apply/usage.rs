@@ -1,0 +1,76 @@
+//! Updates per-job usage, and truncates the failure reasons that groups keep.
+
+use std::sync::Arc;
+
+use crate::group::change::mutation::Change;
+use crate::group::chunked::Chunked;
+use crate::group::model::key::GroupingKey;
+use crate::group::model::request::Outcome;
+use crate::group::model::stored::Group;
+use crate::group::state::items::Totals;
+use crate::group::state::store::GroupStore;
+use crate::group::state::usage::JobUsage;
+use crate::limits::FAILURE_REASON_BYTES_MAX;
+
+impl GroupStore {
+    /// Books a push on its job: it touched one group, so all that the totals moved by is the job's.
+    /// Removals book themselves.
+    pub(crate) fn book(&mut self, change: &Change, outcome: &Outcome, before: &Totals) {
+        if let Some(key) = change.key().filter(|_| !matches!(change, Change::Delete { .. })) {
+            self.book_group(key, true, outcome, before);
+        }
+    }
+
+    /// Takes removed groups, which are in order, off their jobs.
+    pub(super) fn unbook(&mut self, removed: &[Arc<Group>]) {
+        let mut removed = removed.iter().peekable();
+        let remaining = self.jobs.iter().cloned().filter_map(|mut job| {
+            while let Some(group) = removed.next_if(|group| group.key.job() == job.job()) {
+                job.groups -= 1;
+                job.series -= group.series();
+                job.bytes -= group.bytes();
+            }
+            (job.groups > 0).then_some(job)
+        });
+        self.jobs = Chunked::from_sorted(remaining.collect());
+    }
+
+    pub(super) fn book_group(
+        &mut self,
+        key: &GroupingKey,
+        is_push: bool,
+        outcome: &Outcome,
+        before: &Totals,
+    ) {
+        let after = &self.totals;
+        let book = |job: &mut JobUsage| {
+            job.groups = job.groups + after.groups - before.groups;
+            job.series = job.series + after.series - before.series;
+            job.bytes = job.bytes + after.state_bytes - before.state_bytes;
+            job.pushes += u64::from(is_push);
+            job.refused += u64::from(*outcome != Outcome::Applied);
+            job.groups
+        };
+        match self.jobs.modify(key.job(), book) {
+            Some(0) => drop(self.jobs.remove(key.job())),
+            Some(_) => {}
+            None => {
+                let Some(group) = self.groups.get(key) else { return };
+                let mut job = JobUsage::empty(group);
+                book(&mut job);
+                self.jobs.insert(job);
+            }
+        }
+    }
+}
+
+/// A long reason loses its middle: it begins with the metric, and ends with what is wrong with it.
+pub(crate) fn kept_reason(reason: &str) -> Arc<str> {
+    if reason.len() <= FAILURE_REASON_BYTES_MAX {
+        return reason.into();
+    }
+    let half = FAILURE_REASON_BYTES_MAX / 2;
+    let (head, _) = reason.split_at(reason.floor_char_boundary(half));
+    let (_, tail) = reason.split_at(reason.ceil_char_boundary(reason.len() - half));
+    format!("{head} \u{2026} {tail}").into()
+}

@@ -1,0 +1,244 @@
+//! Batches as bytes: what log entries carry.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use prost::Message;
+
+use crate::group::change::deletion::Deletion;
+use crate::group::change::mutation::{
+    Batch, Change, Import, Mutation, PushMode, PushedFamily, StateLimits, Terms,
+};
+use crate::group::model::format::{BatchFormat, decode_hash_key};
+use crate::group::model::key::GroupingKey;
+use crate::group::model::metric_type::{decode_kind, kind_number};
+use crate::group::model::request::decode_request_id;
+use crate::group::model::schedule::{Schedule, millis};
+use crate::group::select::Selection;
+use crate::pb::v1;
+use crate::pb::v1::mutation::Change as Encoded;
+use crate::pb::v1::scheduled::Change as Scheduled;
+use crate::time::clock::UnixNanos;
+
+/// Why bytes are not a batch that this version understands. Whoever meets one has to stop: to skip
+/// an entry of the log is to diverge from the other replicas.
+#[derive(Debug, Clone, PartialEq, thiserror::Error)]
+pub enum DecodeError {
+    /// Not protobuf.
+    #[error("malformed batch: {0}")]
+    Protobuf(#[from] prost::DecodeError),
+    /// Written by a version with another format.
+    #[error(
+        "batch has format {0}, this version reads formats up to {newest}",
+        newest = BatchFormat::NEWEST.number()
+    )]
+    Format(u32),
+    /// A change of a kind that this version does not know, or none.
+    #[error("batch has a change of unknown kind: it was written by a newer version")]
+    UnknownChange,
+    /// A push mode or metric type that this version does not know.
+    #[error("batch has an unknown {0}")]
+    UnknownValue(&'static str),
+    /// A field that breaks a rule which every writer keeps.
+    #[error("batch has a malformed {0}")]
+    Malformed(&'static str),
+}
+
+impl Batch {
+    /// The bytes that [`Batch::decode`] reads.
+    pub fn encode(&self) -> Bytes {
+        encode_batch(&self.terms, self.mutations.iter())
+    }
+
+    /// Reads what [`Batch::encode`] wrote. The batch keeps `bytes` alive.
+    pub fn decode(bytes: Bytes) -> Result<Batch, DecodeError> {
+        let batch = v1::Batch::decode(bytes)?;
+        let format =
+            BatchFormat::of_number(batch.format).ok_or(DecodeError::Format(batch.format))?;
+        let hash_key = match &*batch.hash_key {
+            [] => None,
+            key => Some(
+                decode_hash_key(key)
+                    .filter(|_| format >= BatchFormat::V2)
+                    .ok_or(DecodeError::Malformed("hash key"))?,
+            ),
+        };
+        let limits = StateLimits {
+            groups: batch.groups_max,
+            series: batch.series_max,
+            bytes: batch.bytes_max,
+        };
+        let (at, agreed_at) = (UnixNanos(batch.at_nanos), batch.agreed_at_nanos.map(UnixNanos));
+        Ok(Batch {
+            terms: Terms { format, hash_key, at, agreed_at, limits },
+            mutations: batch
+                .mutations
+                .into_iter()
+                .map(decode_mutation)
+                .collect::<Result<_, _>>()?,
+        })
+    }
+}
+
+/// The bytes of a [`Batch`] of these parts.
+pub(crate) fn encode_batch<'a>(
+    terms: &Terms,
+    mutations: impl Iterator<Item = &'a Mutation>,
+) -> Bytes {
+    let Terms { format, hash_key, at, agreed_at, limits } = *terms;
+    let mutations = mutations.map(encode_mutation).collect();
+    let batch = v1::Batch {
+        format: format.number(),
+        at_nanos: at.0,
+        agreed_at_nanos: agreed_at.map(|at| at.0),
+        groups_max: limits.groups,
+        series_max: limits.series,
+        bytes_max: limits.bytes,
+        mutations,
+        hash_key: hash_key.map(|key| Bytes::copy_from_slice(&key)).unwrap_or_default(),
+    };
+    Bytes::from(batch.encode_to_vec())
+}
+
+pub(crate) fn encode_mutation(mutation: &Mutation) -> v1::Mutation {
+    let change = match &mutation.change {
+        Change::Push { key, mode, families, schedule } => {
+            let mode = match mode {
+                PushMode::Replace => v1::PushMode::Replace,
+                PushMode::Merge => v1::PushMode::Merge,
+            };
+            let families = families.iter().map(encode_family).collect();
+            let push = v1::Push { key: Some(encode_key(key)), mode: mode.into(), families };
+            match schedule {
+                Some(schedule) => encode_scheduled(Scheduled::Push(push), schedule),
+                None => Encoded::Push(push),
+            }
+        }
+        Change::FailedPush { key, reason, schedule } => {
+            let push = v1::FailedPush { key: Some(encode_key(key)), reason: reason.clone() };
+            match schedule {
+                Some(schedule) => encode_scheduled(Scheduled::FailedPush(push), schedule),
+                None => Encoded::FailedPush(push),
+            }
+        }
+        Change::Delete { key } => Encoded::Delete(v1::Delete { key: Some(encode_key(key)) }),
+        Change::Wipe => Encoded::Wipe(v1::Wipe {}),
+        Change::DeleteSelected(selection) => Encoded::DeleteSelected(selection.to_pb()),
+        Change::Expire { until, most } => {
+            Encoded::Expire(v1::Expire { until_nanos: until.0, most: *most })
+        }
+        Change::Import(import) => Encoded::ImportGroup(v1::Import {
+            key: Some(encode_key(&import.key)),
+            families: import.families.iter().map(encode_family).collect(),
+            ttl_ms: import.schedule.ttl.map(millis),
+            ttl_by_rule_ms: millis(import.schedule.ttl_by_rule),
+            expect_every_ms: import.schedule.expect_every.map(millis),
+            replace: import.replace,
+        }),
+        Change::DeleteGroups(deletion) => Encoded::DeleteGroups(deletion.to_pb()),
+        Change::Upgrade => Encoded::Upgrade(v1::Upgrade {}),
+        Change::AnnounceHashKey(key) => Encoded::AnnounceHashKey(Bytes::copy_from_slice(key)),
+    };
+    v1::Mutation { request_id: Bytes::copy_from_slice(&mutation.id.0), change: Some(change) }
+}
+
+fn encode_scheduled(push: Scheduled, schedule: &Schedule) -> Encoded {
+    Encoded::Scheduled(v1::Scheduled {
+        change: Some(push),
+        ttl_ms: schedule.ttl.map(millis),
+        ttl_by_rule_ms: millis(schedule.ttl_by_rule),
+        expect_every_ms: schedule.expect_every.map(millis),
+    })
+}
+
+fn encode_key(key: &GroupingKey) -> v1::GroupingKey {
+    let label =
+        |(name, value): (&str, &str)| v1::Label { name: name.to_owned(), value: value.to_owned() };
+    v1::GroupingKey { labels: key.labels().map(label).collect() }
+}
+
+fn encode_family(family: &PushedFamily) -> v1::Family {
+    v1::Family {
+        name: family.name.clone(),
+        help: family.help.clone(),
+        kind: kind_number(family.kind),
+        metrics: family.metrics.clone(),
+    }
+}
+
+pub(crate) fn decode_mutation(mutation: v1::Mutation) -> Result<Mutation, DecodeError> {
+    let id = decode_request_id(&mutation.request_id).ok_or(DecodeError::Malformed("request id"))?;
+    Ok(Mutation { id, change: decode_change(mutation.change.ok_or(DecodeError::UnknownChange)?)? })
+}
+
+fn decode_change(change: Encoded) -> Result<Change, DecodeError> {
+    Ok(match change {
+        Encoded::Push(push) => {
+            let mode = match v1::PushMode::try_from(push.mode) {
+                Ok(v1::PushMode::Replace) => PushMode::Replace,
+                Ok(v1::PushMode::Merge) => PushMode::Merge,
+                Err(_) => return Err(DecodeError::UnknownValue("push mode")),
+            };
+            let families = decode_families(push.families)?;
+            Change::Push { key: decode_key(push.key)?, mode, families, schedule: None }
+        }
+        Encoded::FailedPush(push) => {
+            Change::FailedPush { key: decode_key(push.key)?, reason: push.reason, schedule: None }
+        }
+        Encoded::Delete(delete) => Change::Delete { key: decode_key(delete.key)? },
+        Encoded::Wipe(v1::Wipe {}) => Change::Wipe,
+        Encoded::Scheduled(scheduled) => {
+            let push = match scheduled.change.ok_or(DecodeError::UnknownChange)? {
+                Scheduled::Push(push) => Encoded::Push(push),
+                Scheduled::FailedPush(push) => Encoded::FailedPush(push),
+            };
+            let v1::Scheduled { ttl_ms, ttl_by_rule_ms, expect_every_ms, .. } = scheduled;
+            decode_change(push)?.scheduled(decode_schedule(ttl_ms, ttl_by_rule_ms, expect_every_ms))
+        }
+        Encoded::Expire(v1::Expire { until_nanos, most }) => {
+            Change::Expire { until: UnixNanos(until_nanos), most }
+        }
+        Encoded::DeleteSelected(selection) => Change::DeleteSelected(
+            Selection::from_pb(selection).ok_or(DecodeError::Malformed("selector"))?,
+        ),
+        Encoded::ImportGroup(import) => Change::Import(Box::new(Import {
+            key: decode_key(import.key)?,
+            families: decode_families(import.families)?,
+            schedule: decode_schedule(import.ttl_ms, import.ttl_by_rule_ms, import.expect_every_ms),
+            replace: import.replace,
+        })),
+        Encoded::DeleteGroups(deletion) => Change::DeleteGroups(Box::new(
+            Deletion::from_pb(deletion).ok_or(DecodeError::Malformed("selector"))?,
+        )),
+        Encoded::Upgrade(v1::Upgrade {}) => Change::Upgrade,
+        Encoded::AnnounceHashKey(key) => Change::AnnounceHashKey(
+            decode_hash_key(&key).ok_or(DecodeError::Malformed("hash key"))?,
+        ),
+    })
+}
+
+fn decode_schedule(ttl_ms: Option<u64>, by_rule_ms: u64, every_ms: Option<u64>) -> Schedule {
+    Schedule {
+        ttl: ttl_ms.map(Duration::from_millis),
+        ttl_by_rule: Duration::from_millis(by_rule_ms),
+        expect_every: every_ms.map(Duration::from_millis),
+    }
+}
+
+fn decode_families(families: Vec<v1::Family>) -> Result<Vec<PushedFamily>, DecodeError> {
+    let families: Vec<_> = families.into_iter().map(decode_family).collect::<Result<_, _>>()?;
+    if !families.is_sorted_by(|a, b| a.name < b.name) {
+        return Err(DecodeError::Malformed("order of families"));
+    }
+    Ok(families)
+}
+
+fn decode_key(key: Option<v1::GroupingKey>) -> Result<GroupingKey, DecodeError> {
+    let labels = key.unwrap_or_default().labels.into_iter().map(|l| (l.name, l.value)).collect();
+    GroupingKey::try_from_sorted(labels).ok_or(DecodeError::Malformed("grouping key"))
+}
+
+fn decode_family(family: v1::Family) -> Result<PushedFamily, DecodeError> {
+    let kind = decode_kind(family.kind).ok_or(DecodeError::UnknownValue("metric type"))?;
+    Ok(PushedFamily { name: family.name, help: family.help, kind, metrics: family.metrics })
+}

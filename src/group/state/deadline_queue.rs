@@ -1,0 +1,37 @@
+//! The groups that have a deadline, by the next one of each, so that none has to be searched for.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::group::model::key::GroupingKey;
+use crate::group::model::stored::Group;
+use crate::time::clock::UnixNanos;
+
+type Due = (UnixNanos, Arc<GroupingKey>);
+
+/// Follows from the groups, and is not persisted.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Agenda(BTreeSet<Due>);
+
+impl Agenda {
+    pub(crate) fn of_all<'a>(groups: impl Iterator<Item = &'a Arc<Group>>) -> Agenda {
+        Agenda(groups.filter_map(|group| due(group)).collect())
+    }
+
+    /// Follows a group that comes, changes or goes.
+    pub(crate) fn follow(&mut self, old: Option<&Group>, new: Option<&Group>) {
+        if let Some(old) = old.and_then(due) {
+            self.0.remove(&old);
+        }
+        self.0.extend(new.and_then(due));
+    }
+
+    /// The earliest first.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Due> {
+        self.0.iter()
+    }
+}
+
+fn due(group: &Group) -> Option<Due> {
+    Some((group.deadlines.as_ref()?.next()?, Arc::clone(&group.key)))
+}
