@@ -1,4 +1,4 @@
-//! Lines of the audit log for what tools and joining replicas ask for at the port between replicas.
+//! Audit records for requests that tools and joining replicas send to the peer port.
 
 use tonic::Request;
 
@@ -8,7 +8,7 @@ use crate::raft::{CallError, Route};
 use crate::telemetry::audit::{Ending, Line, Record};
 use crate::telemetry::trace::Context;
 
-/// Begins the line of a call.
+/// Starts the audit record of a call.
 pub(super) fn begin<T>(verb: &'static str, route: Route, request: &Request<T>) -> Record {
     let address = request.remote_addr().map_or_else(
         || "unix".to_owned(),
@@ -16,21 +16,21 @@ pub(super) fn begin<T>(verb: &'static str, route: Route, request: &Request<T>) -
     );
     let trace = Context::of_headers(|name| request.metadata().get(name)?.to_str().ok());
     let mut line = Line::new(verb, address, &trace);
-    // All who may call here have the same credentials, so there is no better name.
+    // All callers share the same credentials, so no more specific principal is known.
     line.principal(if route.from == 0 { "cluster:tool" } else { "cluster:replica" });
     Record::begin(line)
 }
 
-/// Ends it.
-pub(super) fn end<T>(record: Record, answer: &Result<T, CallError>) {
-    record.note(|line| match answer {
+/// Completes an audit record with the result of the call.
+pub(super) fn end<T>(record: Record, response: &Result<T, CallError>) {
+    record.note(|line| match response {
         Ok(_) => line.result = Ending::Done,
         Err(err) => line.fail(Ending::Refused, &err.to_string()),
     });
     drop(record);
 }
 
-/// Begins the line of a change of members, unless the replica that passes it on has one.
+/// Starts the audit record of a membership change, unless a replica forwarded (and so audited) it.
 pub(super) fn begin_change(
     route: Route,
     request: &Request<ChangeMembersRequest>,
@@ -55,18 +55,18 @@ pub(super) fn begin_change(
     Some(record)
 }
 
-/// Ends that.
+/// Completes the audit record of a membership change.
 pub(super) fn end_change(
     record: Option<Record>,
-    answer: &Result<ChangeMembersResponse, CallError>,
+    response: &Result<ChangeMembersResponse, CallError>,
 ) {
     let Some(record) = record else { return };
-    match answer {
+    match response {
         Ok(ChangeMembersResponse { refused, retry }) if !refused.is_empty() => {
-            // What is worth asking again may have run out of time after it was proposed.
+            // A retryable failure may be a timeout after the change was proposed.
             let result = if *retry { Ending::Unknown } else { Ending::Refused };
             record.note(|line| line.fail(result, refused));
         }
-        _ => end(record, answer),
+        _ => end(record, response),
     }
 }

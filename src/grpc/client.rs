@@ -1,4 +1,4 @@
-//! Calls to peers.
+//! The gRPC client for calls to peers.
 
 use std::error::Error;
 use std::future::Future;
@@ -26,12 +26,12 @@ use crate::raft::{Answer, Answers, Call, CallError, Lane, Peer, Requests, Transp
 use crate::tls::Wire;
 use crate::tls::peers::Proof;
 
-/// Connections over TCP.
+/// The production [`Transport`]: gRPC over TCP.
 pub(crate) struct Tcp(pub(crate) Security);
 
 impl Transport for Tcp {
     fn connect(&self, address: &str, lane: Lane) -> Arc<dyn Peer> {
-        Arc::new(Connection::on(lane, address, self.0.clone()))
+        Arc::new(Connection::new(lane, address, self.0.clone()))
     }
 
     fn first_round_trips(&self) -> u32 {
@@ -39,11 +39,11 @@ impl Transport for Tcp {
     }
 }
 
-/// The messages of one call. A type with a name, since the compiler cannot prove of the stream inside
-/// what tonic asks for.
-struct Sending<T>(Requests<T>);
+/// The request stream of a call. A newtype, because the compiler cannot prove tonic's bounds for the
+/// boxed stream inside.
+struct RequestStream<T>(Requests<T>);
 
-impl<T> Stream for Sending<T> {
+impl<T> Stream for RequestStream<T> {
     type Item = T;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<T>> {
@@ -51,8 +51,8 @@ impl<T> Stream for Sending<T> {
     }
 }
 
-/// Connects within a time that begins when the name has been looked up.
-async fn over_tcp(uri: Uri, security: Security) -> Result<TokioIo<Wire>, BoxError> {
+/// Opens a TCP connection, with TLS if configured. The connect timeout starts after the DNS lookup.
+async fn connect_tcp(uri: Uri, security: Security) -> Result<TokioIo<Wire>, BoxError> {
     let mut connector = HttpConnector::new();
     connector.set_connect_timeout(Some(PEER_CONNECT_TIMEOUT));
     connector.set_nodelay(true);
@@ -63,19 +63,19 @@ async fn over_tcp(uri: Uri, security: Security) -> Result<TokioIo<Wire>, BoxErro
     Ok(TokioIo::new(security.call(stream, &address).await?))
 }
 
-/// A connection, or why there cannot be one.
+/// A lazily connected gRPC client, or the configuration error that every call then returns.
 pub(crate) struct Connection(Result<ClusterClient<Channel>, String>);
 
 impl Connection {
-    /// A tool's connection to whoever is at a `host:port`, or at the socket that `unix:` and a path name.
+    /// Creates a command-line tool's client for `host:port` or `unix:PATH`.
     pub(crate) fn of_tool(lane: Lane, address: &str, proof: Option<&Proof>) -> Connection {
         match Security::of_tool(proof) {
-            Ok(security) => Connection::on(lane, address, security),
+            Ok(security) => Connection::new(lane, address, security),
             Err(why) => Connection(Err(why)),
         }
     }
 
-    fn on(lane: Lane, address: &str, security: Security) -> Connection {
+    fn new(lane: Lane, address: &str, security: Security) -> Connection {
         let ping_timeout = match lane {
             Lane::Control => PEER_PING_TIMEOUT,
             Lane::Log | Lane::Snapshot => PEER_BULK_PING_TIMEOUT,
@@ -96,10 +96,10 @@ impl Connection {
         let channel = if is_socket {
             endpoint.connect_lazy()
         } else {
-            // A task of its own: the channel would leave a handshake half done when a call times out.
+            // Connect in a separate task, or a call's timeout would leave the handshake half done.
             let connect = move |uri| {
-                AbortOnDropHandle::new(tokio::spawn(over_tcp(uri, security.clone())))
-                    .map(|made| made?)
+                AbortOnDropHandle::new(tokio::spawn(connect_tcp(uri, security.clone())))
+                    .map(|connected| connected?)
             };
             endpoint.connect_with_connector_lazy(tower::service_fn(connect))
         };
@@ -109,29 +109,29 @@ impl Connection {
         Connection(Ok(client))
     }
 
-    /// Has the replica send its clients elsewhere, before it is removed.
+    /// Asks the replica to drain its clients before it is removed.
     pub(crate) fn leave(&self, call: Call, request: v1::LeaveRequest) -> Answer<v1::LeaveResponse> {
-        self.make(call, request, |mut client, request| async move { client.leave(request).await })
+        self.send(call, request, |mut client, request| async move { client.leave(request).await })
     }
 
-    /// A snapshot file in pieces. The timeout holds for the first only.
+    /// Streams a snapshot file in chunks. The timeout applies only until the response starts.
     pub(crate) fn export_snapshot(
         &self,
         call: Call,
         request: v1::ExportSnapshotRequest,
     ) -> Answer<Answers<v1::SnapshotChunk>> {
-        let chunks = self.make(call, request, |mut client, request| async move {
+        let chunks = self.send(call, request, |mut client, request| async move {
             client.export_snapshot(request).await
         });
-        async move { Ok(received(chunks.await?)) }.boxed()
+        async move { Ok(response_stream(chunks.await?)) }.boxed()
     }
 
-    /// Makes a call whose answer is one message, or the beginning of several.
-    fn make<T, A, F>(
+    /// Makes a call with routing and trace headers. The timeout applies until the response starts.
+    fn send<T, A, F>(
         &self,
         call: Call,
         message: T,
-        make: impl FnOnce(ClusterClient<Channel>, Request<T>) -> F + Send + 'static,
+        send: impl FnOnce(ClusterClient<Channel>, Request<T>) -> F + Send + 'static,
     ) -> Answer<A>
     where
         T: Send + 'static,
@@ -143,8 +143,10 @@ impl Connection {
             let mut request = Request::new(message);
             route::write(call.route, request.metadata_mut());
             spans::write(request.metadata_mut());
-            match tokio::time::timeout(call.timeout, make(client, request)).await {
-                Ok(answer) => answer.map_err(|status| failure(&status)).and_then(of_replica),
+            match tokio::time::timeout(call.timeout, send(client, request)).await {
+                Ok(response) => {
+                    response.map_err(|status| call_error(&status)).and_then(require_grpc)
+                }
                 Err(_) => Err(CallError::Timeout),
             }
         }
@@ -152,21 +154,24 @@ impl Connection {
     }
 }
 
-/// The answer, unless somebody else gave it: what a proxy says on its own looks like a stream whose
-/// messages are still to come.
-fn of_replica<A>(answer: Response<A>) -> Result<A, CallError> {
-    let media = answer.metadata().get("content-type");
-    if media.is_some_and(|media| media.as_encoded_bytes().starts_with(b"application/grpc")) {
-        return Ok(answer.into_inner());
+/// Rejects a response that is not gRPC. A proxy's error page would otherwise look like a stream
+/// whose messages have not arrived yet.
+fn require_grpc<A>(response: Response<A>) -> Result<A, CallError> {
+    let content_type = response.metadata().get("content-type");
+    if content_type.is_some_and(|content_type| {
+        content_type.as_encoded_bytes().starts_with(b"application/grpc")
+    }) {
+        return Ok(response.into_inner());
     }
-    Err(CallError::Lost("somebody answers there who is no replica, such as a proxy".to_owned()))
+    Err(CallError::Lost("this address is not a replica's peer port (is it a proxy?)".to_owned()))
 }
 
-fn received<T: Send + 'static>(messages: Streaming<T>) -> Answers<T> {
-    messages.map(|message| message.map_err(|status| failure(&status))).boxed()
+fn response_stream<T: Send + 'static>(messages: Streaming<T>) -> Answers<T> {
+    messages.map(|message| message.map_err(|status| call_error(&status))).boxed()
 }
 
-fn failure(status: &Status) -> CallError {
+/// Maps a gRPC status to a [`CallError`].
+fn call_error(status: &Status) -> CallError {
     let never_connected = causes(status).any(<dyn Error>::is::<tonic::ConnectError>);
     let text = match causes(status).last().map(ToString::to_string) {
         Some(root) if root != status.message() => format!("{}: {root}", status.message()),
@@ -175,24 +180,24 @@ fn failure(status: &Status) -> CallError {
     match status.code() {
         _ if never_connected => CallError::Unreachable(text),
         Code::Unavailable => CallError::Lost(text),
-        // The connection was closed before the call had its turn.
+        // The connection was closed before the request was sent.
         Code::Cancelled if status.source().is_some() => CallError::Lost(text),
         Code::DeadlineExceeded | Code::Cancelled => CallError::Timeout,
         Code::FailedPrecondition => CallError::Refused(text),
-        // What a broken connection is reported as.
+        // tonic reports a broken connection this way.
         Code::Unknown if status.metadata().is_empty() => CallError::Lost(text),
         _ => CallError::Failed(text),
     }
 }
 
-/// What led to it, the nearest first.
+/// The chain of source errors, outermost first.
 fn causes(status: &Status) -> impl Iterator<Item = &(dyn Error + 'static)> {
     std::iter::successors(Error::source(status), |cause: &&(dyn Error + 'static)| (*cause).source())
 }
 
 impl Peer for Connection {
     fn identify(&self, call: Call, request: v1::IdentifyRequest) -> Answer<v1::IdentifyResponse> {
-        self.make(
+        self.send(
             call,
             request,
             |mut client, request| async move { client.identify(request).await },
@@ -200,7 +205,7 @@ impl Peer for Connection {
     }
 
     fn vote(&self, call: Call, request: v1::VoteRequest) -> Answer<v1::VoteResponse> {
-        self.make(call, request, |mut client, request| async move { client.vote(request).await })
+        self.send(call, request, |mut client, request| async move { client.vote(request).await })
     }
 
     fn append(
@@ -208,10 +213,11 @@ impl Peer for Connection {
         call: Call,
         requests: Requests<v1::AppendRequest>,
     ) -> Answer<Answers<v1::AppendResponse>> {
-        let answers = self.make(call, Sending(requests), |mut client, request| async move {
-            client.append(request).await
-        });
-        async move { Ok(received(answers.await?)) }.boxed()
+        let responses =
+            self.send(call, RequestStream(requests), |mut client, request| async move {
+                client.append(request).await
+            });
+        async move { Ok(response_stream(responses.await?)) }.boxed()
     }
 
     fn install_snapshot(
@@ -219,7 +225,7 @@ impl Peer for Connection {
         call: Call,
         chunks: Requests<v1::SnapshotChunk>,
     ) -> Answer<v1::InstallSnapshotResponse> {
-        self.make(call, Sending(chunks), |mut client, request| async move {
+        self.send(call, RequestStream(chunks), |mut client, request| async move {
             client.install_snapshot(request).await
         })
     }
@@ -229,13 +235,13 @@ impl Peer for Connection {
         call: Call,
         request: v1::TransferLeaderRequest,
     ) -> Answer<v1::TransferLeaderResponse> {
-        self.make(call, request, |mut client, request| async move {
+        self.send(call, request, |mut client, request| async move {
             client.transfer_leader(request).await
         })
     }
 
     fn propose(&self, call: Call, request: v1::ProposeRequest) -> Answer<v1::ProposeResponse> {
-        self.make(call, request, |mut client, request| async move { client.propose(request).await })
+        self.send(call, request, |mut client, request| async move { client.propose(request).await })
     }
 
     fn read_index(
@@ -243,7 +249,7 @@ impl Peer for Connection {
         call: Call,
         request: v1::ReadIndexRequest,
     ) -> Answer<v1::ReadIndexResponse> {
-        self.make(
+        self.send(
             call,
             request,
             |mut client, request| async move { client.read_index(request).await },
@@ -255,7 +261,7 @@ impl Peer for Connection {
         call: Call,
         request: v1::ChangeMembersRequest,
     ) -> Answer<v1::ChangeMembersResponse> {
-        self.make(call, request, |mut client, request| async move {
+        self.send(call, request, |mut client, request| async move {
             client.change_members(request).await
         })
     }
@@ -279,33 +285,36 @@ mod tests {
     use super::*;
     use crate::raft::Route;
 
-    /// Answers every request on its own, as a proxy does while nobody is behind it.
+    /// Starts a server that responds to every request itself, like a proxy without a backend.
     async fn proxy(status: u16) -> SocketAddr {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         drop(tokio::spawn(async move {
             while let Ok((connection, _)) = listener.accept().await {
-                let answer = service_fn(move |_: http::Request<Incoming>| async move {
-                    let answer = http::Response::builder().status(status);
-                    let body = Full::<Bytes>::new("nobody is there".into());
-                    Ok::<_, Infallible>(answer.body(body).unwrap())
+                let response = service_fn(move |_: http::Request<Incoming>| async move {
+                    let response = http::Response::builder().status(status);
+                    let body = Full::<Bytes>::new("no backend".into());
+                    Ok::<_, Infallible>(response.body(body).unwrap())
                 });
                 let builder = http2::Builder::new(TokioExecutor::new());
-                drop(tokio::spawn(builder.serve_connection(TokioIo::new(connection), answer)));
+                drop(tokio::spawn(builder.serve_connection(TokioIo::new(connection), response)));
             }
         }));
         address
     }
 
     #[tokio::test]
-    async fn what_a_proxy_says_is_no_answer_of_a_replica() {
+    async fn proxy_responses_are_rejected() {
         let call = Call { route: Route::default(), timeout: Duration::from_secs(10) };
         for status in [200, 404, 503] {
             let peer = Connection::of_tool(Lane::Control, &proxy(status).await.to_string(), None);
             let opened = peer.append(call, stream::pending().boxed()).await;
             assert!(matches!(opened, Err(CallError::Lost(_))), "{status}");
-            let told = peer.identify(call, v1::IdentifyRequest::default()).await;
-            assert!(matches!(told, Err(CallError::Lost(_) | CallError::Failed(_))), "{told:?}");
+            let identified = peer.identify(call, v1::IdentifyRequest::default()).await;
+            assert!(
+                matches!(identified, Err(CallError::Lost(_) | CallError::Failed(_))),
+                "{identified:?}"
+            );
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Connections that others make, each with a place, and with a time until it speaks as a replica does.
-//! From then on the pings between replicas find out who is silent.
+//! Limits on incoming connections: their number, and the time to send the HTTP/2 preface. After the
+//! preface, keep-alive pings detect dead peers.
 
 use std::io;
 use std::pin::Pin;
@@ -15,57 +15,57 @@ use tonic::transport::server::Connected;
 
 use crate::limits::{PEER_CONNECTIONS_ACCEPTED_MAX, PEER_GREETING_TIMEOUT};
 
-/// What HTTP/2 begins with: a fixed text of 24 bytes, and the head of a frame of settings.
-const GREETING_BYTES: usize = 24 + 9;
+/// Length of the HTTP/2 client preface: 24 fixed bytes and the header of a SETTINGS frame.
+const PREFACE_BYTES: usize = 24 + 9;
 
-/// How often it is told that there is no place.
-const TOLD_EVERY: Duration = Duration::from_mins(1);
+/// Minimum interval between warnings about the connection limit.
+const WARN_INTERVAL: Duration = Duration::from_mins(1);
 
-/// A connection that was accepted.
+/// An accepted connection that holds a connection slot. Reads time out if the preface is late.
 pub(super) struct Guest<C, I> {
     connection: C,
-    /// Where it comes from.
-    origin: I,
-    /// What is still to come of its greeting, and until when.
-    greeting: Option<(usize, Pin<Box<Sleep>>)>,
-    _place: OwnedSemaphorePermit,
+    /// The connection info for tonic, such as the remote address.
+    info: I,
+    /// The number of preface bytes still expected, and their deadline.
+    preface: Option<(usize, Pin<Box<Sleep>>)>,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl<C, I> Guest<C, I> {
-    /// The guest after a handshake, with the same place and the rest of its time.
+    /// Wraps the connection with `handshake`, keeping its slot and its preface deadline.
     pub(super) async fn through<D, F>(self, handshake: impl FnOnce(C) -> F) -> Option<Guest<D, I>>
     where
         F: Future<Output = Option<D>>,
     {
-        let Guest { connection, origin, greeting, _place: place } = self;
-        Some(Guest { connection: handshake(connection).await?, origin, greeting, _place: place })
+        let Guest { connection, info, preface, _permit: permit } = self;
+        Some(Guest { connection: handshake(connection).await?, info, preface, _permit: permit })
     }
 }
 
-/// Gives places to connections for as long as they last; one more than there are is closed at once.
+/// Limits the number of open connections. Connections over the limit are closed at once.
 pub(super) fn seated<C: Connected>(
     accepted: impl Stream<Item = io::Result<C>>,
 ) -> impl Stream<Item = io::Result<Guest<C, C::ConnectInfo>>> {
-    let places = Arc::new(Semaphore::new(PEER_CONNECTIONS_ACCEPTED_MAX));
-    let mut told: Option<Instant> = None;
+    let slots = Arc::new(Semaphore::new(PEER_CONNECTIONS_ACCEPTED_MAX));
+    let mut warned_at: Option<Instant> = None;
     accepted.filter_map(move |connection| {
-        let place = Arc::clone(&places).try_acquire_owned().ok();
-        let is_refused = connection.is_ok() && place.is_none();
-        if is_refused && told.is_none_or(|told| told.elapsed() >= TOLD_EVERY) {
-            told = Some(Instant::now());
+        let permit = Arc::clone(&slots).try_acquire_owned().ok();
+        let is_rejected = connection.is_ok() && permit.is_none();
+        if is_rejected && warned_at.is_none_or(|warned_at| warned_at.elapsed() >= WARN_INTERVAL) {
+            warned_at = Some(Instant::now());
             tracing::warn!(
                 connections = PEER_CONNECTIONS_ACCEPTED_MAX,
-                "too many connections to the port between replicas: new ones are closed"
+                "too many connections to the peer port; closing new ones"
             );
         }
-        let seat = |connection: C, place| Guest {
-            origin: connection.connect_info(),
+        let wrap = |connection: C, permit| Guest {
+            info: connection.connect_info(),
             connection,
-            greeting: Some((GREETING_BYTES, Box::pin(sleep(PEER_GREETING_TIMEOUT)))),
-            _place: place,
+            preface: Some((PREFACE_BYTES, Box::pin(sleep(PEER_GREETING_TIMEOUT)))),
+            _permit: permit,
         };
         std::future::ready(match connection {
-            Ok(connection) => place.map(|place| Ok(seat(connection, place))),
+            Ok(connection) => permit.map(|permit| Ok(wrap(connection, permit))),
             Err(err) => Some(Err(err)),
         })
     })
@@ -79,11 +79,11 @@ impl<C: AsyncRead + Unpin, I: Unpin> AsyncRead for Guest<C, I> {
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
         let read = Pin::new(&mut self.connection).poll_read(context, buffer);
-        let Some((missing, due)) = &mut self.greeting else { return read };
+        let Some((missing, deadline)) = &mut self.preface else { return read };
         *missing = missing.saturating_sub(buffer.filled().len() - before);
         if *missing == 0 {
-            self.greeting = None;
-        } else if read.is_pending() && due.as_mut().poll(context).is_ready() {
+            self.preface = None;
+        } else if read.is_pending() && deadline.as_mut().poll(context).is_ready() {
             return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
         }
         read
@@ -124,7 +124,7 @@ impl<C, I: Clone + Send + Sync + 'static> Connected for Guest<C, I> {
     type ConnectInfo = I;
 
     fn connect_info(&self) -> I {
-        self.origin.clone()
+        self.info.clone()
     }
 }
 
@@ -136,59 +136,61 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn who_does_not_speak_in_time_is_given_up() {
-        for (said, expected) in [(0, None), (1, None), (32, None), (33, Some(33)), (99, Some(99))] {
+    async fn late_preface_times_out() {
+        for (sent, expected) in [(0, None), (1, None), (32, None), (33, Some(33)), (99, Some(99))] {
             let (mut client, server) = duplex(100);
-            let mut guest =
+            let mut connection =
                 Box::pin(seated(stream::iter([Ok(server)]))).next().await.unwrap().unwrap();
-            client.write_all(&vec![b'x'; said]).await.unwrap();
-            let hear = async {
-                let (mut heard, mut buffer) = (0, [0; 40]);
+            client.write_all(&vec![b'x'; sent]).await.unwrap();
+            let read_all = async {
+                let (mut received, mut buffer) = (0, [0; 40]);
                 loop {
-                    match guest.read(&mut buffer).await {
-                        Ok(count) => heard += count,
-                        Err(err) => return (heard, err.kind()),
+                    match connection.read(&mut buffer).await {
+                        Ok(count) => received += count,
+                        Err(err) => return (received, err.kind()),
                     }
                 }
             };
-            let begun = Instant::now();
-            let heard = tokio::time::timeout(10 * PEER_GREETING_TIMEOUT, hear).await;
+            let start = Instant::now();
+            let received = tokio::time::timeout(10 * PEER_GREETING_TIMEOUT, read_all).await;
             match expected {
                 None => {
-                    assert_eq!(heard.unwrap(), (said, io::ErrorKind::TimedOut));
-                    assert!(begun.elapsed() < 2 * PEER_GREETING_TIMEOUT);
+                    assert_eq!(received.unwrap(), (sent, io::ErrorKind::TimedOut));
+                    assert!(start.elapsed() < 2 * PEER_GREETING_TIMEOUT);
                 }
-                Some(_) => assert!(heard.is_err(), "silence is for the pings from here on"),
+                Some(_) => {
+                    assert!(received.is_err(), "after the preface, only pings detect silence")
+                }
             }
         }
     }
 
     #[tokio::test]
-    async fn there_are_only_so_many_places() {
+    async fn connections_over_the_limit_are_closed() {
         let max = PEER_CONNECTIONS_ACCEPTED_MAX;
         let accepted = stream::iter((0..max + 2).map(|_| Ok(duplex(1).1)));
-        let guests: Vec<_> = seated(accepted).collect().await;
-        assert_eq!(guests.len(), max);
+        let limited: Vec<_> = seated(accepted).collect().await;
+        assert_eq!(limited.len(), max);
 
         let (sender, accepted) = tokio::sync::mpsc::channel(max);
         let accepted = stream::unfold(accepted, |mut accepted| async {
             accepted.recv().await.map(|connection| (connection, accepted))
         });
-        let mut guests = Box::pin(seated(accepted));
-        let mut there = Vec::new();
+        let mut limited = Box::pin(seated(accepted));
+        let mut open = Vec::new();
         for _ in 0..max {
             sender.try_send(Ok(duplex(1).1)).unwrap();
-            there.push(guests.next().await.unwrap().unwrap());
+            open.push(limited.next().await.unwrap().unwrap());
         }
         let (mut surplus, server) = duplex(1);
         sender.try_send(Ok(server)).unwrap();
-        let (mut next, mut byte) = (guests.next(), [0]);
+        let (mut next, mut byte) = (limited.next(), [0]);
         tokio::select! {
-            _ = &mut next => panic!("there is no place"),
+            _ = &mut next => panic!("the limit was exceeded"),
             read = surplus.read(&mut byte) => assert_eq!(read.unwrap(), 0, "it is closed"),
         }
-        there.pop();
+        open.pop();
         sender.try_send(Ok(duplex(1).1)).unwrap();
-        assert!(next.await.unwrap().is_ok(), "its place was free again");
+        assert!(next.await.unwrap().is_ok(), "a slot was freed");
     }
 }

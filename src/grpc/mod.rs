@@ -1,9 +1,8 @@
-//! The edge between replicas: the calls of [`crate::raft::Peer`] as gRPC over TCP, both ways.
+//! The transport between replicas: gRPC client and server for the calls of [`crate::raft::Peer`].
 //!
-//! Promises: every call has a deadline and says from whom it is and for whom; a connection is made
-//! when it is first needed, kept, and made again when it is lost, at whatever address its name then
-//! has. Never: does this edge decide more than who may connect; what is meant for whom is checked by
-//! who answers.
+//! Every call has a deadline and names its sender and recipient. A connection is opened on first use,
+//! kept alive, and reopened with a new DNS lookup when it is lost. This module decides only which
+//! callers may connect; the Raft service checks the cluster and the recipient.
 
 mod audit;
 mod client;

@@ -1,4 +1,4 @@
-//! The headers that say from whom to whom a call is, and in which cluster.
+//! Encodes a call's [`Route`] (cluster, sender and recipient) as gRPC headers.
 
 use std::str::FromStr;
 
@@ -35,11 +35,11 @@ pub(super) fn read(headers: &MetadataMap) -> Result<Route, Status> {
         let value = headers.get(name).and_then(|value| value.to_str().ok());
         value.ok_or_else(|| Status::invalid_argument(format!("header {name} is missing")))
     };
-    let wrong = |name| Status::invalid_argument(format!("header {name} is malformed"));
-    let number = |name| text(name)?.parse().map_err(|_| wrong(name));
+    let malformed = |name| Status::invalid_argument(format!("header {name} is malformed"));
+    let number = |name| text(name)?.parse().map_err(|_| malformed(name));
     let cluster = match text(CLUSTER)? {
         "" => [0; 16],
-        id => u128::from_str_radix(id, 16).map_err(|_| wrong(CLUSTER))?.to_be_bytes(),
+        id => u128::from_str_radix(id, 16).map_err(|_| malformed(CLUSTER))?.to_be_bytes(),
     };
     // Older versions do not send these.
     let optional = |name| if headers.contains_key(name) { number(name) } else { Ok(0) };
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_read() {
+    fn round_trip() {
         for route in [
             Route::default(),
             Route { cluster: [0xf1; 16], from: u64::MAX, to: 7, incarnation: 3, process: 4 },

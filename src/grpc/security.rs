@@ -1,4 +1,4 @@
-//! Whether a connection between replicas is plain or has mutual TLS, from both of its ends.
+//! Chooses plaintext or mutual TLS for incoming and outgoing peer connections.
 
 use std::convert::Infallible;
 use std::io;
@@ -22,117 +22,121 @@ use crate::telemetry::Metrics;
 use crate::tls::Wire;
 use crate::tls::peers::{Mode, PeerSettings, PeerTls, Proof};
 
-/// The first byte of TLS; that of plain HTTP/2 is a letter.
-const HANDSHAKE: u8 = 0x16;
-/// Calls at once of somebody who only hears that TLS is required.
-const REFUSED_STREAMS_MAX: u32 = 8;
+/// The first byte of a TLS handshake. Plaintext HTTP/2 starts with a letter.
+const TLS_HANDSHAKE_BYTE: u8 = 0x16;
+/// Stream limit of a plaintext connection that only gets the "TLS required" error.
+const REJECTED_STREAMS_MAX: u32 = 8;
 
-const REQUIRED: &str = "the port requires TLS, and the call was plain: the caller needs \
-    --cluster.secret-file or --cluster.tls.*, in another mode than accept";
+const TLS_REQUIRED: &str = "the peer port requires TLS, but the call was plaintext: the caller needs \
+    --cluster.secret-file or --cluster.tls.*, with --cluster.tls.mode prefer or require";
 
-/// How connections are made and taken; by default, plain.
+/// The TLS configuration of peer connections. The default is plaintext.
 #[derive(Clone, Default)]
 pub(crate) struct Security {
     tls: Option<(Mode, PeerTls)>,
-    /// What was logged lately; a tool has no log, and says it in its error.
-    said: Option<Arc<Said>>,
+    /// `None` for command-line tools, which report errors instead of logging them.
+    throttles: Option<Arc<WarnThrottles>>,
 }
 
-/// Apart, so that strangers cannot use up the lines about members.
+/// Separate throttles, so that unknown callers cannot suppress warnings about members.
 #[derive(Default)]
-struct Said {
-    of_callers: Seldom,
-    of_called: Seldom,
+struct WarnThrottles {
+    incoming: Seldom,
+    outgoing: Seldom,
 }
 
 impl Security {
-    /// Reads the files, and follows them from then on.
+    /// Loads a replica's credentials, and reloads them when the files change.
     pub(crate) fn of_replica(
         settings: Option<&PeerSettings>,
         metrics: &Metrics,
     ) -> Result<Security, String> {
-        let Some(PeerSettings { mode, proof }) = settings else { return Ok(Security::default()) };
-        let tls = PeerTls::watched(proof.clone(), metrics)?;
+        let Some(PeerSettings { mode, proof: credentials }) = settings else {
+            return Ok(Security::default());
+        };
+        let tls = PeerTls::watched(credentials.clone(), metrics)?;
         if *mode != Mode::Require {
             tracing::warn!(
-                "the port between replicas is open to anybody until --cluster.tls.mode=require"
+                "the peer port accepts unauthenticated connections until you set --cluster.tls.mode=require"
             );
         }
-        Ok(Security { tls: Some((*mode, tls)), said: Some(Arc::default()) })
+        Ok(Security { tls: Some((*mode, tls)), throttles: Some(Arc::default()) })
     }
 
-    /// Reads the files once.
-    pub(super) fn of_tool(proof: Option<&Proof>) -> Result<Security, String> {
-        let tls = proof.cloned().map(PeerTls::read).transpose()?;
-        Ok(Security { tls: tls.map(|tls| (Mode::Require, tls)), said: None })
+    /// Loads a command-line tool's credentials once.
+    pub(super) fn of_tool(credentials: Option<&Proof>) -> Result<Security, String> {
+        let tls = credentials.cloned().map(PeerTls::read).transpose()?;
+        Ok(Security { tls: tls.map(|tls| (Mode::Require, tls)), throttles: None })
     }
 
-    /// The TLS with which others are called, if any.
+    /// The TLS configuration for outgoing connections; `None` for plaintext.
     pub(super) fn of_calls(&self) -> Option<&PeerTls> {
         self.tls.as_ref().filter(|(mode, _)| *mode != Mode::Accept).map(|(_, tls)| tls)
     }
 
-    /// Makes a new connection to `address` ready for calls.
+    /// Runs the TLS handshake on a new connection to `address`, if outgoing TLS is enabled.
     pub(super) async fn call(&self, stream: TcpStream, address: &str) -> Result<Wire, String> {
         let Some(tls) = self.of_calls() else {
             return Ok(Box::new(stream));
         };
-        let made = timeout(PEER_HANDSHAKE_TIMEOUT, tls.connect(stream)).await;
-        made.map_err(|_| "no TLS handshake in time")?.inspect_err(|why| {
-            let what = format!("{address} {why}");
-            if self.said.as_ref().is_some_and(|said| said.of_called.is_due(&what)) {
-                tracing::warn!(address, err = why, "no TLS with another replica");
+        let handshake = timeout(PEER_HANDSHAKE_TIMEOUT, tls.connect(stream)).await;
+        handshake.map_err(|_| "the TLS handshake timed out")?.inspect_err(|why| {
+            let key = format!("{address} {why}");
+            if self.throttles.as_ref().is_some_and(|throttles| throttles.outgoing.is_due(&key)) {
+                tracing::warn!(address, err = why, "TLS handshake with a peer failed");
             }
         })
     }
 
-    /// Those of the guests who may call. Each handshake has a task and a time of its own.
+    /// Yields the connections that are allowed in. Each handshake has its own task and timeout.
     pub(super) fn admitted(
         self,
-        guests: impl Stream<Item = io::Result<Guest<TcpStream, TcpConnectInfo>>>,
+        connections: impl Stream<Item = io::Result<Guest<TcpStream, TcpConnectInfo>>>,
     ) -> impl Stream<Item = io::Result<Guest<Wire, TcpConnectInfo>>> {
-        let handshakes = guests.map(move |guest| {
+        let handshakes = connections.map(move |connection| {
             let security = self.clone();
             AbortOnDropHandle::new(tokio::spawn(async move {
-                let admitted = guest.ok()?.through(|stream| security.admit(stream));
+                let admitted = connection.ok()?.through(|stream| security.admit(stream));
                 timeout(PEER_GREETING_TIMEOUT, admitted).await.ok()?
             }))
         });
-        // One more than have a place, so that whoever finds none is still taken and closed.
+        // One more than the limit, so that excess connections are still accepted and closed.
         let ended = handshakes.buffer_unordered(PEER_CONNECTIONS_ACCEPTED_MAX + 1);
-        ended.filter_map(|guest| std::future::ready(guest.ok().flatten().map(Ok)))
+        ended.filter_map(|connection| std::future::ready(connection.ok().flatten().map(Ok)))
     }
 
     async fn admit(&self, stream: TcpStream) -> Option<Wire> {
         let Some((mode, tls)) = &self.tls else { return Some(Box::new(stream)) };
         let (from, mut first) = (stream.peer_addr().ok()?, [0]);
-        // A probe that only connects is not worth a line.
+        // Do not log health checks that connect without sending anything.
         stream.peek(&mut first).await.ok().filter(|count| *count > 0)?;
-        if first == [HANDSHAKE] {
-            return tls.accept(stream).await.inspect_err(|why| self.refused(from, why)).ok();
+        if first == [TLS_HANDSHAKE_BYTE] {
+            return tls.accept(stream).await.inspect_err(|why| self.log_rejection(from, why)).ok();
         }
         if *mode != Mode::Require {
             return Some(Box::new(stream));
         }
-        self.refused(from, REQUIRED);
-        refuse_calls(stream).await;
+        self.log_rejection(from, TLS_REQUIRED);
+        reject_calls(stream).await;
         None
     }
 
-    fn refused(&self, from: SocketAddr, why: &str) {
+    fn log_rejection(&self, from: SocketAddr, why: &str) {
         let from = from.ip().to_canonical();
-        if self.said.as_ref().is_some_and(|said| said.of_callers.is_due(&format!("{from} {why}"))) {
-            tracing::warn!(%from, err = why, "no TLS with a caller at the port between replicas");
+        if let Some(throttles) = &self.throttles
+            && throttles.incoming.is_due(&format!("{from} {why}"))
+        {
+            tracing::warn!(%from, err = why, "TLS handshake with a caller on the peer port failed");
         }
     }
 }
 
-/// Answers each call with the reason, unread: of a closed connection the caller could make nothing.
-async fn refuse_calls(stream: TcpStream) {
-    let refusal = service_fn(|_| async {
-        Ok::<_, Infallible>(Status::failed_precondition(REQUIRED).into_http::<String>())
+/// Fails every call with [`TLS_REQUIRED`], which explains more than a closed connection would.
+async fn reject_calls(stream: TcpStream) {
+    let reject = service_fn(|_| async {
+        Ok::<_, Infallible>(Status::failed_precondition(TLS_REQUIRED).into_http::<String>())
     });
     let mut server = http2::Builder::new(TokioExecutor::new());
-    server.max_concurrent_streams(REFUSED_STREAMS_MAX);
-    let _ended = server.serve_connection(TokioIo::new(stream), refusal).await;
+    server.max_concurrent_streams(REJECTED_STREAMS_MAX);
+    let _ended = server.serve_connection(TokioIo::new(stream), reject).await;
 }

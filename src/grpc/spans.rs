@@ -1,20 +1,20 @@
-//! Carries a trace from one replica to another in the headers of a call.
+//! Propagates the trace context between replicas in gRPC headers.
 
 use tonic::metadata::MetadataMap;
 
 use crate::telemetry::trace::{Context, Span};
 
-/// Has a call continue what this task works on.
+/// Adds the current span's trace context to the headers of an outgoing call.
 pub(super) fn write(headers: &mut MetadataMap) {
-    let said = Span::current().context().headers().into_iter().flatten();
-    for (name, value) in said.filter(|(_, value)| !value.is_empty()) {
+    let context = Span::current().context().headers().into_iter().flatten();
+    for (name, value) in context.filter(|(_, value)| !value.is_empty()) {
         if let Ok(value) = value.parse() {
             headers.insert(name, value);
         }
     }
 }
 
-/// Begins the span of an answer, if the caller's is recorded.
+/// Starts the server span of an incoming call, if the caller's trace is sampled.
 pub(super) fn answering(headers: &MetadataMap, name: &str, method: &str) -> Span {
     Context::of_headers(|header| headers.get(header)?.to_str().ok()).answering(name, method)
 }

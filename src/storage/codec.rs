@@ -1,6 +1,6 @@
-//! Reading fixed-size fields from bytes that may be damaged: running out yields `None`.
+//! Encoding helpers for on-disk records. Reads past the end of the input return `None`.
 
-/// A cursor over bytes.
+/// A cursor that reads little-endian fields from a byte slice.
 pub(super) struct Fields<'a>(pub(super) &'a [u8]);
 
 impl<'a> Fields<'a> {
@@ -30,27 +30,27 @@ impl<'a> Fields<'a> {
         self.array().map(u128::from_le_bytes)
     }
 
-    /// Bytes preceded by their length in 16 bits.
+    /// Reads bytes with a 16-bit length prefix.
     pub(super) fn short_bytes(&mut self) -> Option<&'a [u8]> {
         let len = self.u16()?;
         self.take(usize::from(len))
     }
 }
 
-/// Appends bytes preceded by their length in 16 bits; longer ones are refused.
+/// Appends bytes with a 16-bit length prefix. Returns `None` if they are too long.
 pub(super) fn put_short_bytes(out: &mut Vec<u8>, bytes: &[u8]) -> Option<()> {
     out.extend_from_slice(&u16::try_from(bytes.len()).ok()?.to_le_bytes());
     out.extend_from_slice(bytes);
     Some(())
 }
 
-/// Appends the checksum of everything in `out`.
+/// Appends the CRC-32 of everything in `out`.
 pub(super) fn seal(out: &mut Vec<u8>) {
     let checksum = crc32fast::hash(out);
     out.extend_from_slice(&checksum.to_le_bytes());
 }
 
-/// The bytes without the checksum that [`seal`] appended, if it fits them.
+/// Verifies and strips the checksum that [`append_checksum`] added.
 pub(super) fn unseal(sealed: &[u8]) -> Option<&[u8]> {
     let (body, checksum) = sealed.split_last_chunk::<4>()?;
     (crc32fast::hash(body) == u32::from_le_bytes(*checksum)).then_some(body)

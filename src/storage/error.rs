@@ -1,30 +1,30 @@
-//! What can go wrong on disk, told in one line that an operator can act on.
+//! Storage errors. Each displays as one line with the path, the cause and a remedy.
 
 use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// What the caller has to tell apart.
+/// The class of a storage error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// The bytes on disk are not the bytes that were written.
     Damaged,
-    /// The operating system refused: no space, no permission, a failing device.
+    /// An I/O error: no space, no permission, a failing device.
     Io,
-    /// It is not there any more.
+    /// A file or directory was removed or moved while the replica was running.
     Gone,
-    /// Another process works on the same folder.
+    /// Another process holds the lock.
     InUse,
-    /// Written by a newer version, in a format that this one does not know.
+    /// A newer version wrote the data in a format that this version cannot read.
     WrongFormat,
-    /// Something is there that must not be moved or removed.
+    /// A mount point or a foreign file prevents replacing the data directory's content.
     InTheWay,
 }
 
-/// The thing on disk that an error is about.
+/// The file or directory that an error is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Subject {
-    /// The storage folder itself, with its lock.
+    /// The data directory itself, or its lock.
     Folder,
     /// The `IDENTITY` file.
     Identity,
@@ -38,50 +38,42 @@ pub(crate) enum Subject {
     Snapshot,
     /// The `WITNESS` file.
     Witness,
+    /// The `NOTES` file.
     Notes,
 }
 
-/// What was being done to it.
+/// The operation that failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verb {
-    /// Opening or creating.
     Open,
-    /// Reading and checking.
     Read,
-    /// Writing.
     Write,
-    /// Waiting until it is durable.
     Sync,
 }
 
-/// A failure of the storage layer. It is fatal to whatever was being done; nothing retries it.
+/// A storage failure. It ends the current operation; the storage layer does not retry.
 #[derive(Debug, thiserror::Error)]
 #[error("{}", self.line())]
 pub(crate) struct Error {
-    /// How it is to be treated.
     pub(crate) kind: Kind,
-    /// What it is about.
     pub(crate) subject: Subject,
-    /// What was being done.
     pub(crate) verb: Verb,
-    /// Where.
     pub(crate) path: PathBuf,
-    /// What was found there.
+    /// The underlying cause, on one line.
     pub(crate) detail: String,
 }
 
 impl Error {
-    /// The bytes at `path` cannot be trusted.
+    /// Creates an error for corrupt data at `path`.
     pub(crate) fn damaged(subject: Subject, path: &Path, detail: impl fmt::Display) -> Error {
         Error::new(Kind::Damaged, subject, Verb::Read, path, detail)
     }
 
-    /// The operating system refused.
+    /// Wraps an I/O error.
     pub(crate) fn io(subject: Subject, verb: Verb, path: &Path, cause: &io::Error) -> Error {
         Error::new(Kind::Io, subject, verb, path, cause)
     }
 
-    /// An error of any kind.
     pub(crate) fn new(
         kind: Kind,
         subject: Subject,
@@ -92,8 +84,8 @@ impl Error {
         Error { kind, subject, verb, path: path.to_path_buf(), detail: one_line(detail) }
     }
 
-    /// Whether something written may not be on the disk although the system took it, because a sync
-    /// failed or its directory is gone: that ends the process.
+    /// Whether the process must exit, because written data may not be on disk: a sync failed, or the
+    /// directory is missing.
     pub(crate) fn is_fatal(&self) -> bool {
         self.verb == Verb::Sync || self.kind == Kind::Gone
     }
@@ -102,15 +94,15 @@ impl Error {
         let (verb, subject) = (self.verb, self.subject);
         let (path, detail, advice) = (self.path.display(), &self.detail, self.advice());
         match self.kind {
-            Kind::Damaged => format!("{subject} is damaged: {path}: {detail}; {advice}"),
+            Kind::Damaged => format!("{subject} is corrupt: {path}: {detail}; {advice}"),
             Kind::Io => format!("cannot {verb} {subject}: {path}: {detail}; {advice}"),
-            Kind::Gone => format!("{subject} is gone: {path}: {detail}; {advice}"),
+            Kind::Gone => format!("{subject} is missing: {path}: {detail}; {advice}"),
             Kind::InUse => format!("{subject} is in use: {path}: {detail}; {advice}"),
             Kind::WrongFormat => {
                 format!("{subject} has an unknown format: {path}: {detail}; {advice}")
             }
             Kind::InTheWay => {
-                format!("cannot change what is in {subject}: {path}: {detail}; {advice}")
+                format!("cannot replace the content of {subject}: {path}: {detail}; {advice}")
             }
         }
     }
@@ -120,19 +112,17 @@ impl Error {
             (Kind::Damaged, Subject::State) => "it is rebuilt from the newest snapshot and the log",
             (Kind::Damaged, Subject::Snapshot) => "an older snapshot is used if there is one",
             (Kind::Damaged, _) => {
-                "nothing was changed: restore the storage folder from a backup, or move it away \
+                "nothing was changed: restore the data directory from a backup, or move it away \
                  (and keep it) to start empty"
             }
             (Kind::Io, Subject::Folder) => {
-                "check --storage.path, the disk, its free space and its permissions, then start again"
+                "check --storage.path, the disk, its free space and its permissions, then restart"
             }
-            (Kind::Io, _) => "check the disk, its free space and its permissions, then start again",
-            (Kind::Gone, _) => {
-                "put the folder back where it was, or restore it from a backup, then start again"
-            }
-            (Kind::InUse, _) => "stop the other process or use another storage folder",
+            (Kind::Io, _) => "check the disk, its free space and its permissions, then restart",
+            (Kind::Gone, _) => "move the directory back, or restore it from a backup, then restart",
+            (Kind::InUse, _) => "stop the other process or use another data directory",
             (Kind::WrongFormat, _) => "start the version that wrote it or a newer one",
-            (Kind::InTheWay, _) => "nothing was changed: take it away first",
+            (Kind::InTheWay, _) => "nothing was changed: move or unmount it, then retry",
         }
     }
 }
@@ -140,14 +130,14 @@ impl Error {
 impl fmt::Display for Subject {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(match self {
-            Subject::Folder => "the storage folder",
-            Subject::Identity => "the identity of this replica",
+            Subject::Folder => "the data directory",
+            Subject::Identity => "the replica's identity file",
             Subject::RaftLog => "the raft log",
             Subject::HighWater => "the high-water mark of the raft log",
             Subject::State => "the state database",
             Subject::Snapshot => "a snapshot",
-            Subject::Witness => "what is known of the other replicas",
-            Subject::Notes => "the notes of this replica",
+            Subject::Witness => "the file of the peers' durable log indexes",
+            Subject::Notes => "the replica's metadata file",
         })
     }
 }
@@ -163,7 +153,7 @@ impl fmt::Display for Verb {
     }
 }
 
-/// Folds line breaks: the texts of the engines may have some, a log line must not.
+/// Joins lines: errors of sled and raft-engine may have several, and a log record must have one.
 fn one_line(text: impl fmt::Display) -> String {
     let text = text.to_string();
     if !text.contains(['\n', '\r']) {
@@ -177,13 +167,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_says_what_where_and_what_to_do() {
-        let damaged =
+    fn message_has_path_cause_and_remedy() {
+        let corrupt =
             Error::damaged(Subject::HighWater, Path::new("/d/high-water"), "both\n slots");
         assert_eq!(
-            damaged.to_string(),
-            "the high-water mark of the raft log is damaged: /d/high-water: both slots; nothing \
-             was changed: restore the storage folder from a backup, or move it away (and keep it) \
+            corrupt.to_string(),
+            "the high-water mark of the raft log is corrupt: /d/high-water: both slots; nothing \
+             was changed: restore the data directory from a backup, or move it away (and keep it) \
              to start empty"
         );
         let full = io::Error::from_raw_os_error(28);

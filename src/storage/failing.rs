@@ -1,52 +1,52 @@
-//! Disks whose reads fail, for tests: once or for good, without any damage.
+//! Injects read errors in tests, without changing the files.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 
-/// Of all threads, since raft-engine reads on some of its own.
-static ORDERS: Mutex<Vec<Order>> = Mutex::new(Vec::new());
+/// Global rather than thread-local, because raft-engine reads on its own threads.
+static FAULTS: Mutex<Vec<ReadFault>> = Mutex::new(Vec::new());
 
-struct Order {
-    below: PathBuf,
-    /// Reads that succeed before.
+struct ReadFault {
+    dir: PathBuf,
+    /// Number of reads that succeed first.
     after: u64,
-    /// Reads that fail then.
+    /// Number of reads that fail after those.
     times: u64,
 }
 
-/// Has `times` reads of files below a folder fail, after so many that succeed.
-pub(crate) fn reads(below: &Path, after: u64, times: u64) {
-    orders().push(Order { below: below.to_path_buf(), after, times });
+/// Makes `times` reads under `dir` fail, after `after` successful ones.
+pub(crate) fn reads(dir: &Path, after: u64, times: u64) {
+    faults().push(ReadFault { dir: dir.to_path_buf(), after, times });
 }
 
-/// Lets reads below a folder succeed again; whether any that were to fail have not.
-pub(crate) fn no_reads(below: &Path) -> bool {
-    let mut orders = orders();
-    let before = orders.len();
-    orders.retain(|order| order.below != below);
-    orders.len() < before
+/// Removes the faults for `dir`. Returns whether any injected failures were still pending.
+pub(crate) fn no_reads(dir: &Path) -> bool {
+    let mut faults = faults();
+    let before = faults.len();
+    faults.retain(|fault| fault.dir != dir);
+    faults.len() < before
 }
 
-/// A file is about to be read.
+/// Hook before each read of a file. Fails if a fault is due.
 pub(super) fn read(path: &Path) -> io::Result<()> {
-    let mut orders = orders();
-    let Some(at) = orders.iter().position(|order| path.starts_with(&order.below)) else {
+    let mut faults = faults();
+    let Some(at) = faults.iter().position(|fault| path.starts_with(&fault.dir)) else {
         return Ok(());
     };
-    let order = &mut orders[at];
-    if order.after > 0 {
-        order.after -= 1;
+    let fault = &mut faults[at];
+    if fault.after > 0 {
+        fault.after -= 1;
         return Ok(());
     }
-    order.times -= 1;
-    if order.times == 0 {
-        orders.remove(at);
+    fault.times -= 1;
+    if fault.times == 0 {
+        faults.remove(at);
     }
     Err(rustix::io::Errno::IO.into())
 }
 
-fn orders() -> parking_lot::MutexGuard<'static, Vec<Order>> {
-    ORDERS.lock()
+fn faults() -> parking_lot::MutexGuard<'static, Vec<ReadFault>> {
+    FAULTS.lock()
 }

@@ -1,4 +1,4 @@
-//! The few file-system operations that durability rests on.
+//! File system helpers for durable writes, with hooks for the simulated disks of tests.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -7,19 +7,19 @@ use std::path::Path;
 #[cfg(test)]
 use super::{failing, power};
 
-/// Makes the names in a folder durable: without it a power cut can forget a new or renamed file.
+/// Syncs a directory. Without this, a power loss can undo the creation or renaming of a file.
 pub(crate) fn sync_dir(dir: &Path) -> io::Result<()> {
     synced(dir, || File::open(dir)?.sync_all())
 }
 
-/// Makes a file or the names in a folder durable. Simulated disks have to know.
+/// Runs `sync` for a file or directory, and notifies the simulated disk.
 pub(crate) fn synced(path: &Path, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
     power::sync(path);
     sync()
 }
 
-/// Has a file read from the disk from here on. After a sync that failed, the system takes what it could
-/// not write for written and goes on to show it to whoever reads, until it needs the memory.
+/// Syncs a file and evicts it from the page cache. After a failed fsync, the kernel marks unwritten
+/// pages as clean and keeps serving them, which would hide what is really on disk.
 pub(crate) fn forget_cached(path: &Path) -> io::Result<()> {
     let file = File::open(path)?;
     synced(path, || file.sync_data())?;
@@ -29,8 +29,7 @@ pub(crate) fn forget_cached(path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Tells simulated disks that a part of a file, or all of a new one, is about to be overwritten; `old`
-/// is what is there.
+/// Test hook before a write. `old` returns the bytes that are about to be overwritten.
 pub(crate) fn writing(
     path: &Path,
     offset: u64,
@@ -40,18 +39,18 @@ pub(crate) fn writing(
     power::write(path, offset, len, old)
 }
 
-/// Tells simulated disks that a file is about to be read, which may fail.
+/// Test hook before a read. It may inject an error.
 pub(crate) fn reading(path: &Path) -> io::Result<()> {
     failing::read(path)
 }
 
-/// Renames a file; durable once the folder is.
+/// Renames a file. The new name is durable once the directory is synced.
 pub(crate) fn rename(from: &Path, to: &Path) -> io::Result<()> {
     power::rename(from, to);
     fs::rename(from, to)
 }
 
-/// Outside of tests no disk is simulated.
+/// No-op hooks for builds without tests.
 #[cfg(not(test))]
 mod power {
     use std::io;
@@ -75,7 +74,7 @@ mod failing {
     }
 }
 
-/// Creates a folder, and its parents, durably.
+/// Creates a directory and its parents, durably.
 pub(crate) fn create_dir(dir: &Path) -> io::Result<()> {
     if dir.is_dir() {
         return Ok(());
@@ -110,7 +109,7 @@ pub(crate) fn free_bytes(path: &Path) -> io::Result<u64> {
     Ok(stat.f_bavail.saturating_mul(stat.f_frsize))
 }
 
-/// Bytes that the files below `path` occupy on disk. Files that vanish meanwhile count nothing.
+/// Disk usage of the files under `path`. Files that are deleted during the scan count as 0.
 pub(crate) fn bytes_on_disk(path: &Path) -> io::Result<u64> {
     use std::os::unix::fs::MetadataExt as _;
     let mut total = 0;
@@ -129,29 +128,29 @@ pub(crate) fn bytes_on_disk(path: &Path) -> io::Result<u64> {
     Ok(total)
 }
 
-/// Whether something else is mounted there, so that it cannot be renamed.
+/// Whether `path` is a mount point, which cannot be renamed.
 pub(super) fn is_mount_point(path: &Path) -> io::Result<bool> {
     use std::os::unix::fs::MetadataExt as _;
-    let here = match fs::symlink_metadata(path) {
+    let meta = match fs::symlink_metadata(path) {
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(false),
-        here => here?,
+        meta => meta?,
     };
-    // Only the system knows of a folder that is mounted from elsewhere in the same file system.
+    // A bind mount within one file system has the same device number; only statx detects it.
     #[cfg(target_os = "linux")]
-    if let Ok(told) = rustix::fs::statx(
+    if let Ok(stat) = rustix::fs::statx(
         rustix::fs::CWD,
         path,
         rustix::fs::AtFlags::SYMLINK_NOFOLLOW,
         rustix::fs::StatxFlags::empty(),
-    ) && told.stx_attributes_mask.contains(rustix::fs::StatxAttributes::MOUNT_ROOT)
+    ) && stat.stx_attributes_mask.contains(rustix::fs::StatxAttributes::MOUNT_ROOT)
     {
-        return Ok(told.stx_attributes.contains(rustix::fs::StatxAttributes::MOUNT_ROOT));
+        return Ok(stat.stx_attributes.contains(rustix::fs::StatxAttributes::MOUNT_ROOT));
     }
     let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-    Ok(here.dev() != fs::metadata(parent.unwrap_or_else(|| Path::new(".")))?.dev())
+    Ok(meta.dev() != fs::metadata(parent.unwrap_or_else(|| Path::new(".")))?.dev())
 }
 
-/// Gives back the space of all files below `path`, also of those that are open, which are to be removed.
+/// Truncates all files under `path`. Unlike removal, this also frees the space of open files.
 pub(super) fn empty_files(path: &Path) -> io::Result<()> {
     let entries = match fs::read_dir(path) {
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -166,13 +165,13 @@ pub(super) fn empty_files(path: &Path) -> io::Result<()> {
             }
             _ => Ok(()),
         };
-        // Whoever removes files meanwhile does the same.
+        // A file that was removed concurrently needs no truncation.
         emptied.or_else(|e| if e.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(e) })?;
     }
     Ok(())
 }
 
-/// Whether a folder is there and holds anything.
+/// Whether a directory exists and is not empty.
 pub(super) fn has_entries(dir: &Path) -> io::Result<bool> {
     match fs::read_dir(dir) {
         Ok(mut entries) => Ok(entries.next().transpose()?.is_some()),
@@ -199,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn free_and_used_bytes_are_told() {
+    fn reports_free_and_used_bytes() {
         let dir = tempfile::tempdir().unwrap();
         assert!(free_bytes(dir.path()).unwrap() > 0);
         assert!(!has_entries(dir.path()).unwrap());

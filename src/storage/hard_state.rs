@@ -1,8 +1,8 @@
-//! What the Raft log remembers beside its entries, as one small record.
+//! The Raft log's metadata: vote, index range, commit hint and purge marker, in one small record.
 //!
-//! Every batch written to the log carries the whole record, and the high-water mark keeps a copy of
-//! the newest durable one. So vote, purge point and log end can never be of different ages, and
-//! comparing two sequences tells whether the log lost anything at all.
+//! Every batch contains the complete record, and the high-water mark keeps a copy of the newest
+//! durable one. The fields are therefore always consistent with each other, and comparing the two
+//! sequence numbers shows whether the log lost a batch.
 
 use bytes::Bytes;
 
@@ -15,10 +15,10 @@ pub(crate) const FIELD_BYTES_MAX: usize = 128;
 const _: () = assert!(ENCODED_BYTES_MAX <= slots::RECORD_BYTES_MAX);
 const ENCODED_BYTES_MAX: usize = 3 * 8 + 3 * (3 + FIELD_BYTES_MAX) + 4;
 
-/// The record.
+/// The log's metadata as of one batch. `vote`, `committed` and the purge `marker` are opaque bytes.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct HardState {
-    /// Counts the batches written; 0 before the first.
+    /// Number of batches written; 0 before the first.
     pub(super) sequence: u64,
     /// The lowest index that is not purged.
     pub(super) first: u64,
@@ -55,8 +55,8 @@ impl HardState {
             Some(present.then_some(bytes))
         };
         let (vote, committed, marker) = (field()?, field()?, field()?);
-        let whole = fields.0.is_empty() && first <= next;
-        whole.then_some(HardState { sequence, first, next, vote, committed, marker })
+        let is_valid = fields.0.is_empty() && first <= next;
+        is_valid.then_some(HardState { sequence, first, next, vote, committed, marker })
     }
 }
 

@@ -1,14 +1,13 @@
-//! The high-water mark: what the Raft log had made durable, kept apart from the log itself.
+//! The high-water mark: a copy of the Raft log's newest durable [`HardState`], in a separate file.
 //!
-//! No log can notice by itself that its tail is gone: a shorter log looks like an older one. So
-//! after each fsync of the log, and before anyone is told, the newest durable [`HardState`] is
-//! written here. At start a log that is behind its mark has lost what was promised to others.
+//! A log cannot detect the loss of its own tail, because a shorter log looks like an older one. So
+//! the mark is written after each fsync of the log, before the write is acknowledged. A log that is
+//! behind its mark at startup has lost acknowledged writes.
 //!
-//! The mark is made durable behind the log, at most once per interval, by a thread of its own: a
-//! push waits for one fsync, not two. Hence the mark never exceeds what is durable; after the death
-//! of the process it is exact; after a power cut it lags by at most the interval (and the sync), so
-//! that a log which loses its tail at the same moment *and beyond what the disk had confirmed* could
-//! go unnoticed for the batches of that interval.
+//! A background thread syncs the mark at most once per interval, so a push waits for one fsync, not
+//! two. The mark never exceeds what is durable. It is exact after a process crash, and lags by at most
+//! the interval (plus the sync) after a power loss. If the disk also loses *synced* batches in that
+//! power loss, those of the last interval can go unnoticed.
 
 use std::io;
 use std::path::Path;
@@ -22,7 +21,7 @@ use super::error::{Error, Subject, Verb};
 use super::hard_state::HardState;
 use super::slots::Slots;
 
-/// The mark of a log that is open.
+/// The high-water mark of an open log, with the thread that syncs it.
 #[derive(Debug)]
 pub(super) struct HighWater {
     shared: Arc<Shared>,
@@ -41,24 +40,24 @@ struct Shared {
 struct Pending {
     dirty: bool,
     closing: bool,
-    /// A failed sync is never retried: what it should have written may be gone.
+    /// A failed sync is never retried: the unwritten data may be lost.
     failed: Option<(io::ErrorKind, String)>,
 }
 
-/// What the mark says at start.
+/// The mark as read at startup.
 #[derive(Debug)]
 pub(super) struct Mark {
     pub(super) state: HardState,
     pub(super) slot_spoiled: bool,
 }
 
-/// Makes the mark of an empty log, durably.
+/// Durably creates the mark of an empty log.
 pub(super) fn create(path: &Path) -> Result<(), Error> {
     Slots::create(path, Subject::HighWater, &HardState::default().encode())
 }
 
 impl HighWater {
-    /// Reads the mark and starts its thread, unless there is no interval: then it is synced by hand.
+    /// Reads the mark and starts the sync thread. Without an interval, the caller must sync manually.
     pub(super) fn open(
         path: &Path,
         interval: Option<Duration>,
@@ -66,24 +65,24 @@ impl HighWater {
         let (slots, latest) = Slots::open(path, Subject::HighWater)?;
         let state = HardState::decode(&latest.record)
             .filter(|state| state.sequence == latest.sequence)
-            .ok_or_else(|| Error::damaged(Subject::HighWater, path, "its fields do not fit"))?;
+            .ok_or_else(|| Error::damaged(Subject::HighWater, path, "its fields are invalid"))?;
         let mark = Mark { state, slot_spoiled: latest.other_spoiled };
         let pending = Mutex::default();
-        let unattended = interval.is_none();
+        let is_manual = interval.is_none();
         let interval = interval.unwrap_or_default();
         let shared = Arc::new(Shared { slots, pending, changed: Condvar::new(), interval });
-        if unattended {
+        if is_manual {
             return Ok((HighWater { shared, thread: None }, mark));
         }
         let thread = std::thread::Builder::new().name("high-water".into()).spawn({
             let shared = shared.clone();
-            move || shared.sync_behind()
+            move || shared.sync_loop()
         });
         let thread = thread.map_err(|e| Error::io(Subject::HighWater, Verb::Open, path, &e))?;
         Ok((HighWater { shared, thread: Some(thread) }, mark))
     }
 
-    /// Notes that `state` is durable in the log.
+    /// Records that `state` is durable in the log. Fails if an earlier sync of the mark failed.
     pub(super) fn record(&self, state: &HardState) -> io::Result<()> {
         self.shared.slots.write(state.sequence, &state.encode())?;
         let mut pending = self.shared.pending.lock();
@@ -97,7 +96,7 @@ impl HighWater {
         Ok(())
     }
 
-    /// Makes the mark durable, if it has changed, in place of the thread.
+    /// Syncs the mark if it has changed. For tests that run without the sync thread.
     #[cfg(test)]
     pub(super) fn sync_by_hand(&self) {
         let mut pending = self.shared.pending.lock();
@@ -106,16 +105,16 @@ impl HighWater {
         }
     }
 
-    /// Makes the mark durable and ends its thread.
+    /// Syncs the mark and stops the thread.
     pub(super) fn close(mut self) -> io::Result<()> {
-        self.end();
+        self.stop();
         match &self.shared.pending.lock().failed {
             Some((kind, text)) => Err(io::Error::new(*kind, text.clone())),
             None => Ok(()),
         }
     }
 
-    fn end(&mut self) {
+    fn stop(&mut self) {
         self.shared.pending.lock().closing = true;
         self.shared.changed.notify_all();
         if let Some(thread) = self.thread.take() {
@@ -126,12 +125,12 @@ impl HighWater {
 
 impl Drop for HighWater {
     fn drop(&mut self) {
-        self.end();
+        self.stop();
     }
 }
 
 impl Shared {
-    fn sync_behind(&self) {
+    fn sync_loop(&self) {
         let mut pending = self.pending.lock();
         loop {
             while !pending.dirty && !pending.closing {
@@ -140,7 +139,7 @@ impl Shared {
             if !pending.dirty {
                 return;
             }
-            // Waiting first is what coalesces the batches of one interval into one sync.
+            // Wait first, to coalesce the batches of one interval into one sync.
             self.changed.wait_while_for(&mut pending, |p| !p.closing, self.interval);
             pending.dirty = false;
             drop(pending);
@@ -160,7 +159,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_mark_is_what_was_recorded_last() {
+    fn reopening_returns_the_last_recorded_state() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("high-water");
         create(&path).unwrap();

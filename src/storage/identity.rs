@@ -1,4 +1,4 @@
-//! Who this replica is: the `IDENTITY` file. It belongs to the disk, not to the machine or its name.
+//! The `IDENTITY` file. A replica's identity belongs to its disk, not to the machine or host name.
 
 use std::path::Path;
 use std::{fs, io};
@@ -8,21 +8,21 @@ use super::error::{Error, Kind, Subject, Verb};
 use super::fsutil;
 
 const MAGIC: &[u8; 8] = b"QG-IDENT";
-/// The version of everything on disk. A newer one is refused, an older one is read.
+/// Version of the on-disk format. Older versions are read, newer ones are rejected.
 pub(crate) const FORMAT: u32 = 1;
 const NAME_BYTES_MAX: usize = 1024;
 
-/// In place of the cluster of a replica that waits for one.
+/// The cluster id of a replica that has not joined a cluster yet.
 pub(crate) const NO_CLUSTER: [u8; 16] = [0; 16];
 
-/// The identity that a storage folder got at its first start and keeps for ever.
+/// The cluster id, node id and name of the replica that owns a data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Identity {
-    /// The cluster this replica belongs to, random; [`NO_CLUSTER`] until it has one.
+    /// Random cluster id; [`NO_CLUSTER`] until the replica has joined one.
     pub(crate) cluster: [u8; 16],
-    /// This replica's id in the cluster, random, never 0 and never used again for another disk.
+    /// Random node id. Never 0, and never reused for another disk.
     pub(crate) node: u64,
-    /// The name that the operator knows it by.
+    /// The name shown to operators.
     pub(crate) name: String,
 }
 
@@ -32,15 +32,15 @@ pub(super) fn read(path: &Path) -> Result<Option<Identity>, Error> {
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
         read => read.map_err(|e| Error::io(Subject::Identity, Verb::Read, path, &e))?,
     };
-    let damaged = |detail| Error::damaged(Subject::Identity, path, detail);
-    let body = codec::unseal(&content).ok_or_else(|| damaged("its checksum does not fit"))?;
+    let corrupt = |detail| Error::damaged(Subject::Identity, path, detail);
+    let body = codec::unseal(&content).ok_or_else(|| corrupt("checksum mismatch"))?;
     let mut fields = Fields(body);
     if fields.array() != Some(*MAGIC) {
-        return Err(damaged("it is no identity file"));
+        return Err(corrupt("it is not an identity file"));
     }
-    let format = fields.u32().ok_or_else(|| damaged("it is cut short"))?;
+    let format = fields.u32().ok_or_else(|| corrupt("it is truncated"))?;
     if format > FORMAT {
-        let detail = format!("its format is {format}, this version knows {FORMAT}");
+        let detail = format!("its format is {format}, this version supports up to {FORMAT}");
         return Err(Error::new(Kind::WrongFormat, Subject::Identity, Verb::Read, path, detail));
     }
     let mut parse = || {
@@ -48,7 +48,7 @@ pub(super) fn read(path: &Path) -> Result<Option<Identity>, Error> {
         let name = String::from_utf8(fields.short_bytes()?.to_vec()).ok()?;
         (node != 0 && fields.0.is_empty()).then_some(Identity { cluster, node, name })
     };
-    parse().map(Some).ok_or_else(|| damaged("its fields do not fit"))
+    parse().map(Some).ok_or_else(|| corrupt("its fields are invalid"))
 }
 
 /// Writes the file durably and atomically.
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read() {
+    fn round_trip() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("IDENTITY");
         assert_eq!(read(&path).unwrap(), None);
@@ -93,16 +93,16 @@ mod tests {
     }
 
     #[test]
-    fn every_flipped_bit_and_every_cut_is_noticed() {
+    fn detects_every_bit_flip_and_truncation() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("IDENTITY");
         write(&path, &identity()).unwrap();
         let good = fs::read(&path).unwrap();
         for offset in 0..good.len() {
             for bit in 0..8 {
-                let mut spoiled = good.clone();
-                spoiled[offset] ^= 1 << bit;
-                fs::write(&path, &spoiled).unwrap();
+                let mut corrupted = good.clone();
+                corrupted[offset] ^= 1 << bit;
+                fs::write(&path, &corrupted).unwrap();
                 assert_eq!(read(&path).unwrap_err().kind, Kind::Damaged, "{offset} {bit}");
             }
             fs::write(&path, &good[..offset]).unwrap();
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_format_is_refused_as_such() {
+    fn rejects_a_newer_format() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("IDENTITY");
         write(&path, &identity()).unwrap();

@@ -1,38 +1,37 @@
-//! Everything on disk, as bytes and indexes. It knows neither groups nor openraft; nothing else in
-//! the process names raft-engine or sled.
+//! On-disk storage, in terms of bytes and log indexes. It depends on neither groups nor openraft, and
+//! is the only module that uses raft-engine and sled.
 //!
-//! | under the storage folder | what | written | durable | when it is damaged |
+//! | in the data directory | content | written | durable | if corrupt |
 //! |---|---|---|---|---|
-//! | `LOCK` | held by the one process that works here | at start | no need | made anew |
-//! | `IDENTITY` | cluster, node id, name, format version | once, at first start | before anything is served | refuse to start |
-//! | `raft-log/` | entries, vote, purge marker (raft-engine) | each batch | before each answer | refuse to vote, or heal from newer verified state |
-//! | `high-water` | what the Raft log had made durable | each batch | 100 ms behind | refuse to vote |
-//! | `state/` | what the log adds up to (sled) | behind the apply path | at checkpoints | set aside, rebuild |
-//! | `state-mark` | the write that the last checkpoint covered | each checkpoint | with it | set `state/` aside, rebuild |
-//! | `state.opening` | the state database is being opened | at start | no need | – |
-//! | `state.damaged-N` | the last state database set aside, for inspection | rarely | – | – |
-//! | `set-aside-N/` | all of the above, of a replica that had to begin anew | then | then | for inspection only |
-//! | `WITNESS` | what is known to be durable on peers | every few seconds | then | taken for empty |
-//! | `NOTES` | where the cluster comes from, and what this replica has told it | at each start, and when that changes | then | taken for empty |
-//! | `MOVING` | the content is being moved aside | then | before the first move | – |
-//! | `new-content/` | what an operator's command is about to put in the place of all of the above; `UNFINISHED` in it tells it from somebody's own | then | before anything is moved | made anew |
-//! | `snapshots/` | the two newest snapshots | now and then | before the log is purged below | fall back to the older |
+//! | `LOCK` | process lock | at start | not needed | recreated |
+//! | `IDENTITY` | cluster id, node id, name, format version | at first start | before serving | startup fails |
+//! | `raft-log/` | entries, vote, purge marker (raft-engine) | each batch | before each acknowledgement | no voting, or repaired from newer verified state |
+//! | `high-water` | how far the Raft log was durable | each batch | 100 ms later | no voting |
+//! | `state/` | the applied state (sled) | asynchronously after apply | at checkpoints | quarantined, rebuilt |
+//! | `state-mark` | the last write that a checkpoint covered | each checkpoint | with the checkpoint | `state/` is quarantined, rebuilt |
+//! | `state.opening` | marker: the state database is being opened | at start | not needed | – |
+//! | `state.damaged-N` | the last quarantined state database, for inspection | rarely | – | – |
+//! | `set-aside-N/` | the replica's data from before a reset | at a reset | at once | for inspection only |
+//! | `WITNESS` | log indexes known to be durable on peers | every few seconds | at once | treated as empty |
+//! | `NOTES` | node metadata: cluster lineage, fence, incarnation | at start and on change | at once | treated as empty |
+//! | `MOVING` | marker: a move to `set-aside-N/` is in progress | at a reset | before the first move | – |
+//! | `new-content/` | staged replacement for the replica's data, marked as ours by `UNFINISHED` | by offline commands | before the first move | recreated |
+//! | `snapshots/` | the two newest snapshots | periodically | before log compaction | the older one is used |
 //!
-//! Promises:
-//! - What was reported as done survives the death of the process and a power cut.
-//! - What is read is what was written, or an [`Error`] or a field of [`Recovered`] says what is not.
-//!   Nothing is silently shorter, older or different.
-//! - What the disk does not give is not taken for damaged before a second look, and nothing of it is cut
-//!   off.
-//! - One fsync serves everything that waits for one. A failed fsync is never tried again.
-//! - Nothing here is asynchronous: what may block says so, and belongs on a thread for it.
+//! Guarantees:
+//! - An acknowledged write survives a process crash and a power loss.
+//! - Reads return what was written. Lost, stale or altered data is always reported, as an [`Error`] or
+//!   in [`Recovered`].
+//! - A failed read is retried before the data counts as corrupt, and never causes a truncation.
+//! - One fsync covers all waiting writes. A failed fsync is never retried.
+//! - Nothing here is async. Blocking functions are documented as such and belong on a blocking thread.
 //!
-//! raft-engine panics when an fsync fails. The process's panic hook ends the process on it, before
-//! any waiter is told; [`tolerating_panics`] tells the hook about the few panics that are answered
-//! instead. Without such a hook the panic becomes an error of this and every later operation.
+//! raft-engine panics when an fsync fails, and the panic hook aborts the process before any waiter is
+//! notified. [`is_panic_tolerated`] exempts the few panics that become errors instead. Without the
+//! hook, the panic fails the current and every later operation.
 //!
-//! Never: interpret an entry, read a clock, retry a failed write, delete the only copy of anything
-//! that was acknowledged.
+//! This module never interprets an entry, reads the clock, retries a failed write, or deletes the only
+//! copy of acknowledged data.
 
 mod codec;
 mod error;
@@ -78,13 +77,12 @@ pub(crate) use snapshots::{
 pub(crate) use state_db::{Change, Item, Opened, StateDb};
 pub(crate) use witness::Known;
 
-/// When something is read once more that the system did not give, as when a disk behind a network is away
-/// for a moment.
+/// Delay before a failed read is retried, to ride out a short outage of network storage.
 const SECOND_LOOK_AFTER: Duration = Duration::from_secs(1);
 
 /// Fails if anything that a running replica needs was removed, moved or replaced. May block.
-pub(crate) fn check_in_place(folder: &Folder, log: &RaftLog) -> Result<(), Error> {
-    folder.check_in_place()?;
+pub(crate) fn check_in_place(data_dir: &Folder, log: &RaftLog) -> Result<(), Error> {
+    data_dir.check_in_place()?;
     log.check_in_place()?;
     removal::clear();
     Ok(())

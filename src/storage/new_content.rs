@@ -1,4 +1,4 @@
-//! New content for a storage folder: made beside the old, and put in its place once it is complete.
+//! Replaces a data directory's content: the new content is staged in a subdirectory, then moved up.
 
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -8,54 +8,55 @@ use super::error::{Error, Kind, Subject, Verb};
 use super::folder::{CONTENT, Folder};
 use super::fsutil;
 
-/// Where new content is made before it takes the place of the old.
+/// Name of the staging directory.
 pub(super) const NEW_CONTENT: &str = "new-content";
-/// Stands in there from the beginning. Whatever else has that name is somebody's own.
-const OURS: &str = "UNFINISHED";
+/// Marks a staging directory as created by this program. A foreign directory is never removed.
+const STAGING_MARKER: &str = "UNFINISHED";
 
 fn failed(verb: Verb, path: &Path) -> impl Fn(io::Error) -> Error {
     move |err| Error::io(Subject::Folder, verb, path, &err)
 }
 
 impl Folder {
-    fn new_content_path(&self) -> PathBuf {
+    fn staging_path(&self) -> PathBuf {
         self.path().join(NEW_CONTENT)
     }
 
-    /// An empty folder within this one, for content that is to take the place of what is here.
+    /// Creates and locks an empty staging directory inside this one.
     pub(crate) fn new_content(&self) -> Result<Folder, Error> {
         self.check_movable()?;
-        // Of a command that was cut short.
+        // Remove what an interrupted command left behind.
         self.drop_new_content()?;
-        let path = self.new_content_path();
+        let path = self.staging_path();
         if path.exists() {
-            let detail = "somebody has put it where new content is made";
+            let detail = "this path is needed for staging, but quorumgate did not create it";
             return Err(Error::new(Kind::InTheWay, Subject::Folder, Verb::Write, &path, detail));
         }
         let new = Folder::lock(&path)?;
-        fsutil::replace_file(&path.join(OURS), b"").map_err(failed(Verb::Write, &path))?;
+        fsutil::replace_file(&path.join(STAGING_MARKER), b"")
+            .map_err(failed(Verb::Write, &path))?;
         Ok(new)
     }
 
-    /// Takes over the complete content that was made in [`Folder::new_content`], once nothing else is
-    /// here any more. Cut short, it is completed by [`Folder::identity`].
+    /// Moves the content of [`DataDir::create_staging`] into this directory, whose old content must
+    /// have been set aside. After a crash, [`DataDir::identity`] completes the move.
     pub(crate) fn take_over(&self, new: Folder) -> Result<(), Error> {
         drop(new);
-        self.finish_taking_over()
+        self.move_staged_content()
     }
 
-    /// Completes what a process that died before or in [`Folder::take_over`] had begun: content that
-    /// has an identity is complete.
+    /// Completes a [`DataDir::commit_staging`] that a crash interrupted or prevented. Staged content
+    /// is complete if it has an identity.
     pub(super) fn resume_taking_over(&self) -> Result<(), Error> {
-        // One that cannot be looked up is not missing.
-        let is_there = |path: PathBuf| fs::exists(&path).map_err(failed(Verb::Read, &path));
-        let here = is_there(self.path().join("IDENTITY"))?;
-        let waits = is_there(self.new_content_path().join("IDENTITY"))?;
-        if waits && !here { self.finish_taking_over() } else { Ok(()) }
+        // A failed lookup is an error, not a missing file.
+        let exists = |path: PathBuf| fs::exists(&path).map_err(failed(Verb::Read, &path));
+        let has_identity = exists(self.path().join("IDENTITY"))?;
+        let is_staged = exists(self.staging_path().join("IDENTITY"))?;
+        if is_staged && !has_identity { self.move_staged_content() } else { Ok(()) }
     }
 
-    fn finish_taking_over(&self) -> Result<(), Error> {
-        let (path, new) = (self.path(), self.new_content_path());
+    fn move_staged_content(&self) -> Result<(), Error> {
+        let (path, new) = (self.path(), self.staging_path());
         for name in CONTENT {
             let (from, to) = (new.join(name), path.join(name));
             if fs::exists(&from).map_err(failed(Verb::Read, &from))? {
@@ -67,9 +68,9 @@ impl Folder {
         self.drop_new_content()
     }
 
-    /// Removes new content that was never taken over, and never will be.
+    /// Removes the staging directory, unless it is foreign.
     pub(crate) fn drop_new_content(&self) -> Result<(), Error> {
-        let path = self.new_content_path();
+        let path = self.staging_path();
         if !is_ours(&path).map_err(failed(Verb::Read, &path))? {
             return Ok(());
         }
@@ -80,9 +81,9 @@ impl Folder {
     }
 }
 
-/// Whether new content was made there, or nothing that anybody could miss.
+/// Whether `path` is a staging directory of ours, or holds nothing of value.
 fn is_ours(path: &Path) -> io::Result<bool> {
-    if path.join(OURS).exists() {
+    if path.join(STAGING_MARKER).exists() {
         return Ok(true);
     }
     let entries = match fs::read_dir(path) {
@@ -93,7 +94,7 @@ fn is_ours(path: &Path) -> io::Result<bool> {
     };
     for entry in entries {
         let name = entry?.file_name();
-        // Cut short before it could say so.
+        // A crash before the marker was written leaves only these files.
         if name != "LOCK" && name != "UNFINISHED.tmp" {
             return Ok(false);
         }
@@ -111,83 +112,81 @@ mod tests {
     }
 
     #[test]
-    fn new_content_takes_the_place_of_the_old() {
+    fn staged_content_replaces_the_old() {
         let dir = tempfile::tempdir().unwrap();
-        let folder = Folder::lock(dir.path()).unwrap();
-        folder.initialise(&new_identity()).unwrap();
-        fs::write(folder.raft_log().join("old"), b"x").unwrap();
-        // Left by one that was cut short.
-        folder.new_content().unwrap().initialise(&new_identity()).unwrap();
-        let (new, other) = (folder.new_content().unwrap(), Identity { node: 6, ..new_identity() });
+        let data_dir = Folder::lock(dir.path()).unwrap();
+        data_dir.initialise(&new_identity()).unwrap();
+        fs::write(data_dir.raft_log().join("old"), b"x").unwrap();
+        // Left by an interrupted command.
+        data_dir.new_content().unwrap().initialise(&new_identity()).unwrap();
+        let (new, other) =
+            (data_dir.new_content().unwrap(), Identity { node: 6, ..new_identity() });
         assert_eq!(new.identity().unwrap(), None);
         new.initialise(&other).unwrap();
-        assert_eq!(folder.identity().unwrap(), Some(new_identity()), "not yet");
-        let aside = folder.set_aside().unwrap();
-        // Cut short in the middle, and completed by a start.
-        fs::rename(new.raft_log(), folder.raft_log()).unwrap();
-        assert_eq!(folder.identity().unwrap(), Some(other));
+        assert_eq!(data_dir.identity().unwrap(), Some(new_identity()), "not yet");
+        let aside = data_dir.set_aside().unwrap();
+        // Crash in the middle of the move; the next start completes it.
+        fs::rename(new.raft_log(), data_dir.raft_log()).unwrap();
+        assert_eq!(data_dir.identity().unwrap(), Some(other));
         drop(new);
-        let new = folder.new_content().unwrap();
+        let new = data_dir.new_content().unwrap();
         new.initialise(&new_identity()).unwrap();
-        folder.set_aside().unwrap();
-        folder.take_over(new).unwrap();
-        assert_eq!(folder.identity().unwrap(), Some(new_identity()));
-        assert!(aside.join("raft-log/old").exists() && !folder.raft_log().join("old").exists());
+        data_dir.set_aside().unwrap();
+        data_dir.take_over(new).unwrap();
+        assert_eq!(data_dir.identity().unwrap(), Some(new_identity()));
+        assert!(aside.join("raft-log/old").exists() && !data_dir.raft_log().join("old").exists());
         assert!(!dir.path().join(NEW_CONTENT).exists());
     }
 
     #[test]
-    fn what_somebody_has_put_there_stays() {
+    fn foreign_files_are_kept() {
         let dir = tempfile::tempdir().unwrap();
-        let folder = Folder::lock(dir.path()).unwrap();
-        folder.initialise(&new_identity()).unwrap();
+        let data_dir = Folder::lock(dir.path()).unwrap();
+        data_dir.initialise(&new_identity()).unwrap();
         let path = dir.path().join(NEW_CONTENT);
         for name in ["thesis.txt", "IDENTITY"] {
             fs::create_dir(&path).unwrap();
             fs::write(path.join(name), "mine").unwrap();
-            folder.drop_new_content().unwrap();
-            let refused = folder.new_content().unwrap_err();
-            assert!(refused.to_string().contains("somebody has put it"), "{refused}");
+            data_dir.drop_new_content().unwrap();
+            let error = data_dir.new_content().unwrap_err();
+            assert!(error.to_string().contains("quorumgate did not create it"), "{error}");
             assert_eq!(fs::read(path.join(name)).unwrap(), b"mine");
             fs::remove_dir_all(&path).unwrap();
         }
         fs::write(&path, "a file").unwrap();
-        folder.drop_new_content().unwrap();
-        assert_eq!(folder.new_content().unwrap_err().kind, Kind::InTheWay);
+        data_dir.drop_new_content().unwrap();
+        assert_eq!(data_dir.new_content().unwrap_err().kind, Kind::InTheWay);
         assert_eq!(fs::read(&path).unwrap(), b"a file");
         fs::remove_file(&path).unwrap();
-        // One that was cut short before it was marked.
+        // A staging directory whose creation was interrupted before the marker was written.
         fs::create_dir(&path).unwrap();
         fs::write(path.join("LOCK"), "").unwrap();
-        folder.drop_new_content().unwrap();
+        data_dir.drop_new_content().unwrap();
         assert!(!path.exists());
     }
 
     #[test]
     #[ignore = "needs root"]
-    fn nothing_moves_where_a_part_cannot() {
+    fn a_mount_point_prevents_any_move() {
         let dir = tempfile::tempdir().unwrap();
-        let folder = Folder::lock(dir.path()).unwrap();
-        folder.initialise(&new_identity()).unwrap();
-        fs::create_dir(folder.snapshots()).unwrap();
-        let at = folder.snapshots().display().to_string();
-        let run = |program: &str, words: &[&str]| {
-            assert!(std::process::Command::new(program).args(words).status().unwrap().success());
+        let data_dir = Folder::lock(dir.path()).unwrap();
+        data_dir.initialise(&new_identity()).unwrap();
+        fs::create_dir(data_dir.snapshots()).unwrap();
+        let at = data_dir.snapshots().display().to_string();
+        let run = |program: &str, args: &[&str]| {
+            assert!(std::process::Command::new(program).args(args).status().unwrap().success());
         };
-        // The second is of the same file system.
+        // The second is a bind mount within the same file system.
         for mount in [&["-t", "tmpfs", "none", &at][..], &["--bind", &at, &at]] {
             run("mount", mount);
-            let (aside, new) = (folder.set_aside(), folder.new_content().map(drop));
+            let (aside, new) = (data_dir.set_aside(), data_dir.new_content().map(drop));
             run("umount", &[&at]);
-            for refused in [aside.map(drop).unwrap_err(), new.unwrap_err()] {
-                assert_eq!(refused.kind, Kind::InTheWay, "{refused}");
-                assert!(
-                    refused.to_string().contains("snapshots: it is a mount point"),
-                    "{refused}"
-                );
+            for error in [aside.map(drop).unwrap_err(), new.unwrap_err()] {
+                assert_eq!(error.kind, Kind::InTheWay, "{error}");
+                assert!(error.to_string().contains("snapshots: it is a mount point"), "{error}");
             }
-            assert_eq!(folder.identity().unwrap(), Some(new_identity()));
+            assert_eq!(data_dir.identity().unwrap(), Some(new_identity()));
         }
-        folder.set_aside().unwrap();
+        data_dir.set_aside().unwrap();
     }
 }

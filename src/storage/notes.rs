@@ -1,7 +1,7 @@
-//! What a replica keeps beside its identity: the `NOTES` file.
+//! Node metadata: the `NOTES` file.
 //!
-//! An older version knows no such file and leaves it where it is, so it says whose notes they are.
-//! Nothing in it is needed to read what is stored: a file that is missing or damaged says nothing.
+//! The file records its owner's identity, because an older version leaves it behind when it resets
+//! the directory. It is not needed to read the data: a missing or corrupt file yields the defaults.
 
 use std::path::Path;
 use std::{fs, io};
@@ -12,34 +12,34 @@ use super::fsutil;
 use super::identity::Identity;
 
 const MAGIC: &[u8; 8] = b"QG-NOTES";
-/// Entries that are stored of each list.
+/// Maximum number of entries stored per list.
 const LIST_MAX: usize = 64;
-/// Longer texts are cut.
+/// Longer strings are truncated.
 const TEXT_BYTES_MAX: usize = 4096;
 /// Stored for older versions, which keep a replica fenced while this text is not empty.
 const FENCED: &str = "a newer version has fenced this disk: start that version to see why, or move the directory away";
 
-/// Where a cluster comes from. Its members share this.
+/// The origin of a cluster, shared by its members and used to resolve a split brain.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Lineage {
     /// The clusters that it was recovered or restored from, the newest first.
     pub(crate) sources: Vec<[u8; 16]>,
-    /// Whether an operator made it to replace its sources; otherwise it is a copy.
+    /// Whether an operator created it to replace its sources; otherwise it is a copy.
     pub(crate) replaces_sources: bool,
     /// Whether no client has changed it since it was created.
     pub(crate) unserved: bool,
     /// The clusters whose fence an operator has lifted.
     pub(crate) overridden: Vec<[u8; 16]>,
-    /// Groups that it held when it was settled.
+    /// Number of groups that it held when it became settled.
     pub(crate) groups: u64,
-    /// The replica that it began on.
+    /// Name of the replica that it was created on.
     pub(crate) name: String,
-    /// Not set: a standalone gateway that has never run with a peer port.
+    /// False only for a standalone gateway that has never run with a peer port.
     pub(crate) settled: bool,
 }
 
 impl Lineage {
-    /// Combines what two members of one cluster know. Members of an older version may know less.
+    /// Merges the lineages of two members of one cluster. An older version may report fewer fields.
     pub(crate) fn merge(self, other: Lineage) -> Lineage {
         let rank = |it: &Lineage| (it.settled, it.sources.len(), it.groups, it.name.clone());
         let (mut best, rest) =
@@ -54,7 +54,7 @@ impl Lineage {
     }
 }
 
-/// Another replica, as a fence or a message names it.
+/// Identifies another replica in a fence or a message.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Party {
     pub(crate) cluster: [u8; 16],
@@ -63,35 +63,35 @@ pub(crate) struct Party {
     pub(crate) label: String,
 }
 
-/// Why a fence outlasts a restart.
+/// The reason for a persistent fence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FenceKind {
     /// An operator has replaced this cluster with the other one.
     Replaced = 1,
-    /// This replica met a live cluster before it had served.
+    /// This replica found a live cluster before it had served a client.
     Yielded = 2,
     /// This disk is a clone of the disk of a running replica.
     Duplicate = 3,
 }
 
-/// A fence that outlasts a restart.
+/// A fence that persists across restarts and keeps the replica from serving.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Fence {
     pub(crate) kind: FenceKind,
-    /// Empty if an older version stored the fence.
+    /// The replica that caused the fence. Empty if an older version stored it.
     pub(crate) by: Party,
 }
 
 /// A membership, and the committed log indexes at which it is known to be in effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct MembershipSpan {
-    /// Of the entry that holds it.
+    /// Index of the log entry that holds the membership.
     pub(crate) first: u64,
     pub(crate) last: u64,
     pub(crate) hash: u64,
 }
 
-/// Since when a version that supports a log format has used this disk.
+/// When a version that supports log format `format` first used this disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Upgraded {
     pub(crate) format: u32,
@@ -101,19 +101,19 @@ pub(crate) struct Upgraded {
     pub(crate) term: u64,
 }
 
-/// What a replica keeps for itself.
+/// Per-node state that is persisted outside the Raft log.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Notes {
     /// How many times Raft was started on this disk, or a copy of it.
     pub(crate) incarnation: u64,
-    /// The --cluster.bootstrap-expect that the cluster was told last.
+    /// The `--cluster.bootstrap-expect` value that this node last reported to the cluster.
     pub(crate) expect: u64,
-    /// Not empty: why this disk must not be gone on with.
+    /// Why the data on this disk must not be used; empty if it may be.
     pub(crate) distrusted: String,
     pub(crate) fence: Option<Fence>,
     pub(crate) lineage: Lineage,
     pub(crate) upgraded: Option<Upgraded>,
-    /// A hash of the --cluster.join with which Raft last started; 0: unknown.
+    /// Hash of the `--cluster.join` value at the last start of Raft; 0 if unknown.
     pub(crate) join_hash: u64,
     /// The last committed memberships, the oldest first.
     pub(crate) memberships: Vec<MembershipSpan>,
@@ -134,82 +134,87 @@ impl Notes {
     }
 }
 
-/// Reads the notes of this replica; of another one they say nothing.
-pub(super) fn read(path: &Path, of: &Identity) -> Result<Notes, Error> {
+/// Reads the file. Returns the default if it is missing, corrupt or belongs to another identity.
+pub(super) fn read(path: &Path, identity: &Identity) -> Result<Notes, Error> {
     let content = match fs::read(path) {
         Err(err) if err.kind() == io::ErrorKind::NotFound => return Ok(Notes::default()),
         read => read.map_err(|err| Error::io(Subject::Notes, Verb::Read, path, &err))?,
     };
-    Ok(parse(&content, of).unwrap_or_default())
+    Ok(parse(&content, identity).unwrap_or_default())
 }
 
-/// What follows the last field is of a newer version.
-fn parse(content: &[u8], of: &Identity) -> Option<Notes> {
+/// Ignores trailing bytes, which are fields of a newer version.
+fn parse(content: &[u8], identity: &Identity) -> Option<Notes> {
     let mut fields = Fields(codec::unseal(content)?);
-    let theirs = (fields.array()?, fields.array()?, fields.u64()?);
-    if theirs != (*MAGIC, of.cluster, of.node) {
+    let header = (fields.array()?, fields.array()?, fields.u64()?);
+    if header != (*MAGIC, identity.cluster, identity.node) {
         return None;
     }
     let (incarnation, expect) = (fields.u64()?, fields.u64()?);
-    let (distrusted, replaced) = (text(&mut fields)?, text(&mut fields)?);
-    let (groups, name, settled) = (fields.u64()?, text(&mut fields)?, fields.array()? == [1]);
-    let sources = list(&mut fields, Fields::array)?;
-    let upgraded = upgraded(&mut fields);
-    // What the fields of an older version imply.
+    let (distrusted, replaced) = (read_text(&mut fields)?, read_text(&mut fields)?);
+    let (groups, name, settled) = (fields.u64()?, read_text(&mut fields)?, fields.array()? == [1]);
+    let sources = read_list(&mut fields, Fields::array)?;
+    let upgraded = read_upgrade(&mut fields);
+    // Derive the newer fields, in case an older version wrote the file.
     let unserved = incarnation == 0 && !sources.is_empty();
     let lineage = Lineage { sources, unserved, groups, name, settled, ..Lineage::default() };
     let fence = Fence { kind: FenceKind::Replaced, by: Party::default() };
     let fence = (!replaced.is_empty()).then_some(fence);
     let older =
         Notes { incarnation, expect, distrusted, fence, lineage, upgraded, ..Notes::default() };
-    Some(with_fencing(older.clone(), &mut fields).unwrap_or(older))
+    Some(read_newer_fields(older.clone(), &mut fields).unwrap_or(older))
 }
 
 /// Adds the fields after `upgraded`, which older versions do not write.
-fn with_fencing(mut notes: Notes, fields: &mut Fields<'_>) -> Option<Notes> {
+fn read_newer_fields(mut metadata: Notes, fields: &mut Fields<'_>) -> Option<Notes> {
     let [replaces_sources, unserved, kind] = fields.array()?;
-    notes.lineage.replaces_sources = replaces_sources == 1;
-    notes.lineage.unserved = unserved == 1;
+    metadata.lineage.replaces_sources = replaces_sources == 1;
+    metadata.lineage.unserved = unserved == 1;
     let cluster = fields.array()?;
-    let by = Party { cluster, name: text(fields)?, address: text(fields)?, label: text(fields)? };
+    let by = Party {
+        cluster,
+        name: read_text(fields)?,
+        address: read_text(fields)?,
+        label: read_text(fields)?,
+    };
     let kinds = [FenceKind::Replaced, FenceKind::Yielded, FenceKind::Duplicate];
     let kind = kinds.into_iter().find(|known| *known as u8 == kind);
-    notes.fence = kind.map(|kind| Fence { kind, by });
-    notes.lineage.overridden = list(fields, Fields::array)?;
-    notes.join_hash = fields.u64()?;
-    notes.memberships = list(fields, |fields| {
+    metadata.fence = kind.map(|kind| Fence { kind, by });
+    metadata.lineage.overridden = read_list(fields, Fields::array)?;
+    metadata.join_hash = fields.u64()?;
+    metadata.memberships = read_list(fields, |fields| {
         Some(MembershipSpan { first: fields.u64()?, last: fields.u64()?, hash: fields.u64()? })
     })?;
-    notes.moves = list(fields, Fields::u64)?;
-    notes.unserved_since = Some(fields.u64()?).filter(|index| *index != u64::MAX);
-    Some(notes)
+    metadata.moves = read_list(fields, Fields::u64)?;
+    metadata.unserved_since = Some(fields.u64()?).filter(|index| *index != u64::MAX);
+    Some(metadata)
 }
 
-fn list<'a, T>(
+fn read_list<'a, T>(
     fields: &mut Fields<'a>,
     item: impl Fn(&mut Fields<'a>) -> Option<T>,
 ) -> Option<Vec<T>> {
     (0..fields.u16()?).map(|_| item(fields)).collect()
 }
 
-/// Older versions do not write it. Format 0 stands for none.
-fn upgraded(fields: &mut Fields<'_>) -> Option<Upgraded> {
+/// Reads the upgrade record, which older versions do not write. Format 0 means none.
+fn read_upgrade(fields: &mut Fields<'_>) -> Option<Upgraded> {
     let format = u32::from_le_bytes(fields.array()?);
     let upgraded = Upgraded { format, at_nanos: fields.u64()?.cast_signed(), term: fields.u64()? };
     (format > 0).then_some(upgraded)
 }
 
-fn text(fields: &mut Fields<'_>) -> Option<String> {
+fn read_text(fields: &mut Fields<'_>) -> Option<String> {
     String::from_utf8(fields.short_bytes()?.to_vec()).ok()
 }
 
 /// Writes the file durably and atomically.
-pub(super) fn write(path: &Path, of: &Identity, notes: &Notes) -> Result<(), Error> {
-    let Notes { incarnation, expect, distrusted, fence, lineage, upgraded, .. } = notes;
+pub(super) fn write(path: &Path, identity: &Identity, metadata: &Notes) -> Result<(), Error> {
+    let Notes { incarnation, expect, distrusted, fence, lineage, upgraded, .. } = metadata;
     let kind = fence.as_ref().map(|fence| fence.kind);
     let mut out = MAGIC.to_vec();
-    out.extend_from_slice(&of.cluster);
-    for number in [of.node, *incarnation, *expect] {
+    out.extend_from_slice(&identity.cluster);
+    for number in [identity.node, *incarnation, *expect] {
         out.extend_from_slice(&number.to_le_bytes());
     }
     put_text(&mut out, distrusted);
@@ -230,12 +235,12 @@ pub(super) fn write(path: &Path, of: &Identity, notes: &Notes) -> Result<(), Err
         put_text(&mut out, text);
     }
     put_list(&mut out, &lineage.overridden, |id| id.to_vec());
-    out.extend_from_slice(&notes.join_hash.to_le_bytes());
-    put_list(&mut out, &notes.memberships, |span| {
+    out.extend_from_slice(&metadata.join_hash.to_le_bytes());
+    put_list(&mut out, &metadata.memberships, |span| {
         [span.first, span.last, span.hash].map(u64::to_le_bytes).concat()
     });
-    put_list(&mut out, &notes.moves, |hash| hash.to_le_bytes().to_vec());
-    out.extend_from_slice(&notes.unserved_since.unwrap_or(u64::MAX).to_le_bytes());
+    put_list(&mut out, &metadata.moves, |hash| hash.to_le_bytes().to_vec());
+    out.extend_from_slice(&metadata.unserved_since.unwrap_or(u64::MAX).to_le_bytes());
     codec::seal(&mut out);
     fsutil::replace_file(path, &out)
         .map_err(|err| Error::io(Subject::Notes, Verb::Write, path, &err))
@@ -249,7 +254,7 @@ fn put_list<T>(out: &mut Vec<u8>, items: &[T], bytes: impl Fn(&T) -> Vec<u8>) {
 
 fn put_text(out: &mut Vec<u8>, text: &str) {
     let (text, _) = text.split_at(text.floor_char_boundary(TEXT_BYTES_MAX));
-    codec::put_short_bytes(out, text.as_bytes()).expect("it was cut");
+    codec::put_short_bytes(out, text.as_bytes()).expect("the text was truncated to fit");
 }
 
 #[cfg(test)]
@@ -260,7 +265,7 @@ mod tests {
         Identity { cluster: [7; 16], node: 42, name: "gate-0".into() }
     }
 
-    fn notes() -> Notes {
+    fn metadata() -> Notes {
         let lineage = Lineage {
             sources: vec![[1; 16], [2; 16]],
             replaces_sources: true,
@@ -287,17 +292,17 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read_and_damage_says_nothing() {
+    fn round_trip_and_corruption_yields_defaults() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("NOTES");
         assert_eq!(read(&path, &identity()).unwrap(), Notes::default());
-        write(&path, &identity(), &notes()).unwrap();
-        assert_eq!(read(&path, &identity()).unwrap(), notes());
+        write(&path, &identity(), &metadata()).unwrap();
+        assert_eq!(read(&path, &identity()).unwrap(), metadata());
         let good = fs::read(&path).unwrap();
         for offset in 0..good.len() {
-            let mut spoiled = good.clone();
-            spoiled[offset] ^= 1;
-            fs::write(&path, &spoiled).unwrap();
+            let mut corrupted = good.clone();
+            corrupted[offset] ^= 1;
+            fs::write(&path, &corrupted).unwrap();
             assert_eq!(read(&path, &identity()).unwrap(), Notes::default(), "{offset}");
             fs::write(&path, &good[..offset]).unwrap();
             assert_eq!(read(&path, &identity()).unwrap(), Notes::default(), "cut at {offset}");
@@ -305,16 +310,16 @@ mod tests {
     }
 
     #[test]
-    fn notes_of_another_replica_say_nothing_and_what_is_too_long_is_cut() {
+    fn ignores_foreign_metadata_and_truncates_long_fields() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("NOTES");
-        write(&path, &identity(), &notes()).unwrap();
+        write(&path, &identity(), &metadata()).unwrap();
         for other in
             [Identity { node: 43, ..identity() }, Identity { cluster: [8; 16], ..identity() }]
         {
             assert_eq!(read(&path, &other).unwrap(), Notes::default());
         }
-        let mut long = notes();
+        let mut long = metadata();
         long.distrusted = "ä".repeat(TEXT_BYTES_MAX);
         long.lineage.sources = vec![[9; 16]; 1000];
         write(&path, &identity(), &long).unwrap();
@@ -323,9 +328,9 @@ mod tests {
         assert_eq!(kept.lineage.sources.len(), LIST_MAX);
     }
 
-    /// The fields of f562ca8, which drops all later ones when it rewrites the file.
+    /// Uses the layout of commit f562ca8, which drops all later fields when it rewrites the file.
     #[test]
-    fn an_older_versions_notes_keep_their_fence_and_replace_no_cluster() {
+    fn older_metadata_keeps_its_fence_and_replaces_no_cluster() {
         let older = |incarnation: u64, replaced: &str| {
             let mut out = [&MAGIC[..], &identity().cluster].concat();
             out.extend([identity().node, incarnation, 3].into_iter().flat_map(u64::to_le_bytes));
@@ -346,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn every_fence_outlasts_a_rollback() {
+    fn every_fence_survives_a_rollback() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("NOTES");
         for kind in [FenceKind::Replaced, FenceKind::Yielded, FenceKind::Duplicate] {
@@ -355,7 +360,10 @@ mod tests {
             let content = fs::read(&path).unwrap();
             // As f562ca8 reads it: the magic, the identity, two numbers, and two texts.
             let mut fields = Fields(&content[8 + 16 + 3 * 8..]);
-            assert_eq!([text(&mut fields).unwrap(), text(&mut fields).unwrap()], ["", FENCED]);
+            assert_eq!(
+                [read_text(&mut fields).unwrap(), read_text(&mut fields).unwrap()],
+                ["", FENCED]
+            );
         }
     }
 
@@ -364,11 +372,11 @@ mod tests {
     fn fields_of_a_newer_version_are_skipped() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("NOTES");
-        write(&path, &identity(), &notes()).unwrap();
+        write(&path, &identity(), &metadata()).unwrap();
         let mut content = codec::unseal(&fs::read(&path).unwrap()).unwrap().to_vec();
         content.extend_from_slice(b"more");
         codec::seal(&mut content);
         fs::write(&path, &content).unwrap();
-        assert_eq!(read(&path, &identity()).unwrap(), notes());
+        assert_eq!(read(&path, &identity()).unwrap(), metadata());
     }
 }

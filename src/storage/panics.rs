@@ -1,8 +1,8 @@
-//! Panics inside an engine that are answered instead of ending the process.
+//! Turns expected panics of sled and raft-engine into errors.
 //!
-//! The process ends on any panic (its hook logs and aborts). The exceptions are sections in which a
-//! damaged file can make an engine panic although nothing is lost by it; they run inside
-//! [`catching`], and the hook asks [`tolerating_panics`] on the thread that panicked.
+//! The panic hook normally logs and aborts. A corrupt file can make an engine panic although the
+//! replica can recover, so such calls run inside [`catch`], and the hook checks
+//! [`is_panic_tolerated`] on the panicking thread.
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 static SLED: AtomicUsize = AtomicUsize::new(0);
 static RAFT_ENGINE: AtomicUsize = AtomicUsize::new(0);
 
-/// What sled's threads are called, all of them.
+/// Name prefix of all of sled's threads.
 const SLED_THREADS: &str = "sled-";
 
 thread_local! {
@@ -23,20 +23,20 @@ thread_local! {
 /// Decides, at the moment of a panic, whether it is tolerated.
 type Condition = Box<dyn Fn() -> bool>;
 
-/// Whose panics are answered.
+/// The threads whose panics are tolerated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scope {
-    /// Only those of the calling thread.
+    /// Only the calling thread.
     Thread,
-    /// Those of the calling thread and of sled's own.
+    /// The calling thread and sled's threads.
     Sled,
-    /// Those of the calling thread and of the threads without a name on which raft-engine reads its
-    /// files. Only for the start of the process; all other threads of ours have names.
+    /// The calling thread and all unnamed threads, on which raft-engine reads its files. Only for
+    /// startup; all of this program's own threads have names.
     RaftEngine,
 }
 
 impl Scope {
-    /// How often its other threads are answered for at the moment.
+    /// The counter of active guards that covers this scope's other threads.
     fn others(self) -> Option<&'static AtomicUsize> {
         match self {
             Scope::Thread => None,
@@ -46,8 +46,7 @@ impl Scope {
     }
 }
 
-/// Whether a panic on the calling thread is expected and answered, so that a panic hook must not
-/// end the process for it.
+/// Whether a panic on the calling thread is expected and handled, so the panic hook must not abort.
 pub(crate) fn tolerating_panics() -> bool {
     // The thread may be panicking in the destructor of a thread-local.
     let holds = CONDITION.try_with(|condition| condition.borrow().as_ref().is_some_and(|c| c()));
@@ -62,13 +61,13 @@ pub(crate) fn tolerating_panics() -> bool {
     THREAD.get() > 0 || others.load(Ordering::SeqCst) > 0
 }
 
-/// Runs `work`; a panic inside it comes back as its message.
+/// Runs `work`, and returns the message of a panic as an error.
 pub(super) fn catching<T>(scope: Scope, work: impl FnOnce() -> T) -> Result<T, String> {
     let _guard = Guard::enter(scope);
     catch_unwind(AssertUnwindSafe(work)).map_err(|payload| message(payload.as_ref()))
 }
 
-/// Like [`catching`] for the calling thread, but the hook only tolerates a panic if `condition` holds then.
+/// Like [`catch`] for the calling thread, but the hook tolerates a panic only if `condition` holds then.
 pub(super) fn catching_if<T>(
     condition: impl Fn() -> bool + 'static,
     work: impl FnOnce() -> T,
@@ -79,7 +78,7 @@ pub(super) fn catching_if<T>(
     result.map_err(|payload| message(payload.as_ref()))
 }
 
-/// What a panic said.
+/// Extracts the message from a panic payload.
 fn message(payload: &(dyn Any + Send)) -> String {
     let text = payload
         .downcast_ref::<&str>()
@@ -88,6 +87,7 @@ fn message(payload: &(dyn Any + Send)) -> String {
     text.unwrap_or("panicked").to_owned()
 }
 
+/// Tolerates panics in a scope until dropped.
 struct Guard(Scope);
 
 impl Guard {
@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_panic_comes_back_as_its_message() {
+    fn panic_is_returned_as_its_message() {
         assert_eq!(catching(Scope::Thread, || 1), Ok(1));
         let inside = catching(Scope::Thread, tolerating_panics);
         assert_eq!(inside, Ok(true));
@@ -131,7 +131,7 @@ mod tests {
         assert!(!tolerating_panics());
     }
 
-    /// Asks on a thread of that name, or of none.
+    /// Calls [`is_panic_tolerated`] on a new thread with this name.
     fn tolerated_on(name: Option<&str>) -> bool {
         let thread = std::thread::Builder::new();
         let thread = name.iter().fold(thread, |thread, name| thread.name((*name).to_owned()));
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn only_threads_of_the_engine_at_work_may_panic() {
+    fn only_threads_in_scope_may_panic() {
         let ours = [Some("state-db"), Some("raft-log"), Some("tokio-rt-worker"), Some("main")];
         for scope in [Scope::Thread, Scope::Sled, Scope::RaftEngine] {
             catching(scope, || {
@@ -147,7 +147,7 @@ mod tests {
                 for name in ours {
                     assert!(!tolerated_on(name), "{scope:?} {name:?}");
                 }
-                // Other tests may be opening an engine at this moment, so only what must be is asked.
+                // Other tests may be opening an engine concurrently, so only assert the positive cases.
                 assert!(scope != Scope::Sled || tolerated_on(Some("sled-io-3")));
                 assert!(scope != Scope::RaftEngine || tolerated_on(None));
             })
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn the_threads_of_sled_have_the_name_that_is_looked_for() {
+    fn sled_threads_have_the_expected_prefix() {
         let names = || -> Vec<String> {
             let tasks = std::fs::read_dir("/proc/self/task").unwrap();
             let name = |task: std::io::Result<std::fs::DirEntry>| {

@@ -1,12 +1,12 @@
-//! Power cuts for the simulator: what a disk holds that has forgotten what was not synced.
+//! Simulated power loss for tests: a disk that loses unsynced writes.
 //!
-//! Files are real ones in a folder in memory. What is written and not synced is noted on the thread
-//! that does it, with what was there before. A cut copies the folder to another one and takes back
-//! some or all of it there: nothing, everything, all after some moment, or any 512 bytes by
-//! themselves, which tears a write. What goes on in the old folder afterwards is of no account.
+//! The files are real, in a directory on tmpfs. Each unsynced write is recorded on the writing thread,
+//! with the bytes that it replaced. A power loss copies the directory and undoes writes in the copy:
+//! none, all, all after some point, or individual 512-byte sectors (torn writes). Later changes to
+//! the original directory are ignored.
 //!
-//! More forgiving than a disk: removals, new folders and new files of the log are durable at once,
-//! and a rename keeps its place among the writes.
+//! The model is more forgiving than a real disk: removals, new directories and new log files are
+//! durable at once, and renames are not reordered with writes.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -19,16 +19,16 @@ use super::testing::{Rng, copy_dir};
 
 const SECTOR_BYTES: usize = 512;
 
-/// How a process ends.
+/// The kind of crash, which determines the unsynced writes that are lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Cut {
-    /// It is killed: the system keeps all that was written.
+    /// The process is killed; the kernel keeps all writes.
     Killed,
-    /// All that was not synced is gone.
+    /// All unsynced writes are lost.
     LosesAll,
-    /// What was written after some moment is gone.
+    /// Unsynced writes after a random point are lost.
     LosesLast,
-    /// Any part of what was not synced is gone.
+    /// Random sectors of the unsynced writes are lost.
     Tears,
 }
 
@@ -36,7 +36,7 @@ impl Cut {
     pub(crate) const ALL: [Cut; 4] = [Cut::Killed, Cut::LosesAll, Cut::LosesLast, Cut::Tears];
 }
 
-/// Something that is not durable yet.
+/// An operation that is not durable yet.
 #[derive(Debug, Clone)]
 enum Unsynced {
     Wrote { path: PathBuf, offset: u64, len: usize, old: Vec<u8> },
@@ -47,10 +47,11 @@ enum Unsynced {
 struct Disk {
     unsynced: Vec<Unsynced>,
     armed: Option<Armed>,
-    /// Whether what was armed has happened.
-    gone: bool,
+    /// Whether the power has been cut.
+    is_off: bool,
 }
 
+/// A power loss that is scheduled after a number of further operations.
 #[derive(Debug)]
 struct Armed {
     operations: u64,
@@ -60,21 +61,21 @@ struct Armed {
 }
 
 thread_local! {
-    /// By folder; files elsewhere are not watched. As text, since comparing paths is slow.
+    /// The simulated disks by root directory. Keyed by string, because comparing paths is slow.
     static DISKS: RefCell<BTreeMap<OsString, Disk>> = const { RefCell::new(BTreeMap::new()) };
 }
 
-/// Watches a folder from now on.
+/// Starts simulating a disk at `root`.
 pub(crate) fn watch(root: &Path) {
     DISKS.with_borrow_mut(|disks| disks.insert(root.into(), Disk::default()));
 }
 
-/// Watches it no longer.
+/// Stops simulating the disk at `root`.
 pub(crate) fn forget(root: &Path) {
     DISKS.with_borrow_mut(|disks| disks.remove(root.as_os_str()));
 }
 
-/// Cuts the power now; the folder `to` has what is left.
+/// Cuts the power now, and writes the surviving data to the directory `to`.
 pub(crate) fn cut(root: &Path, to: &Path, cut: Cut, seed: u64) {
     DISKS.with_borrow_mut(|disks| {
         if let Some(disk) = disks.get_mut(root.as_os_str()) {
@@ -83,7 +84,7 @@ pub(crate) fn cut(root: &Path, to: &Path, cut: Cut, seed: u64) {
     });
 }
 
-/// Cuts the power after so many more operations on the disk.
+/// Schedules a [`cut`] after `operations` more disk operations.
 pub(crate) fn arm(root: &Path, to: &Path, cut: Cut, seed: u64, operations: u64) {
     let armed = Armed { operations, cut, seed, to: to.to_path_buf() };
     DISKS.with_borrow_mut(|disks| {
@@ -93,7 +94,7 @@ pub(crate) fn arm(root: &Path, to: &Path, cut: Cut, seed: u64, operations: u64) 
     });
 }
 
-/// Cuts nothing that was armed.
+/// Cancels a scheduled cut.
 pub(crate) fn disarm(root: &Path) {
     DISKS.with_borrow_mut(|disks| {
         if let Some(disk) = disks.get_mut(root.as_os_str()) {
@@ -102,12 +103,12 @@ pub(crate) fn disarm(root: &Path) {
     });
 }
 
-/// Whether the power was cut.
+/// Whether the power was cut, or `root` is not a simulated disk.
 pub(crate) fn is_gone(root: &Path) -> bool {
-    DISKS.with_borrow(|disks| disks.get(root.as_os_str()).is_none_or(|disk| disk.gone))
+    DISKS.with_borrow(|disks| disks.get(root.as_os_str()).is_none_or(|disk| disk.is_off))
 }
 
-/// Flips a bit or spoils a page of one of the files below; tells which.
+/// Corrupts or removes a random file under `root`, and returns a description of the change.
 pub(crate) fn spoil(root: &Path, seed: u64) -> Option<String> {
     let mut rng = Rng(seed);
     let mut files = super::testing::files(root);
@@ -117,7 +118,7 @@ pub(crate) fn spoil(root: &Path, seed: u64) -> Option<String> {
     Some(super::testing::spoil(file, &mut rng))
 }
 
-/// A part of a file is about to be overwritten.
+/// Hook before a write: records the old bytes.
 pub(super) fn write(
     path: &Path,
     offset: u64,
@@ -135,16 +136,16 @@ pub(super) fn write(
     result
 }
 
-/// A file or the names in a folder are about to be durable.
+/// Hook before the sync of a file or directory: marks its pending operations as durable.
 pub(super) fn sync(path: &Path) {
     with_disk(path, |disk| {
         let mut left: Vec<Unsynced> = Vec::new();
         for unsynced in disk.unsynced.drain(..) {
             match unsynced {
                 Unsynced::Renamed { from, to, .. } if to.parent() == Some(path) => {
-                    // The name lasts from now on, whatever becomes of the content.
+                    // The rename is durable from now on, even if the content is not.
                     for before in &mut left {
-                        before.follow(&from, &to);
+                        before.apply_rename(&from, &to);
                     }
                 }
                 other => left.push(other),
@@ -155,7 +156,7 @@ pub(super) fn sync(path: &Path) {
     });
 }
 
-/// A file is about to get another name.
+/// Hook before a rename: records the file that it replaces.
 pub(super) fn rename(from: &Path, to: &Path) {
     with_disk(to, |disk| {
         let (from, replaced) = (from.to_path_buf(), fs::read(to).ok());
@@ -163,13 +164,13 @@ pub(super) fn rename(from: &Path, to: &Path) {
     });
 }
 
-/// Counts an operation, which may be the one before which the power is cut.
-fn with_disk(path: &Path, note: impl FnOnce(&mut Disk)) {
+/// Runs `record` on the disk that holds `path`, unless a scheduled cut is due first.
+fn with_disk(path: &Path, record: impl FnOnce(&mut Disk)) {
     DISKS.with_borrow_mut(|disks| {
         let Some((root, disk)) = disks.iter_mut().find(|(root, _)| is_below(path, root)) else {
             return;
         };
-        if disk.gone {
+        if disk.is_off {
             return;
         }
         if let Some(armed) = &mut disk.armed {
@@ -179,11 +180,11 @@ fn with_disk(path: &Path, note: impl FnOnce(&mut Disk)) {
             }
             armed.operations -= 1;
         }
-        note(disk);
+        record(disk);
     });
 }
 
-/// As [`Path::starts_with`], but without taking both apart: every write and sync asks.
+/// A faster [`Path::starts_with`], because every write and sync calls it.
 fn is_below(path: &Path, root: &OsStr) -> bool {
     let rest = path.as_os_str().as_encoded_bytes().strip_prefix(root.as_encoded_bytes());
     rest.is_some_and(|rest| matches!(rest.first(), None | Some(b'/')))
@@ -191,10 +192,10 @@ fn is_below(path: &Path, root: &OsStr) -> bool {
 
 impl Disk {
     fn cut(&mut self, root: &Path, to: &Path, cut: Cut, seed: u64) {
-        if self.gone {
+        if self.is_off {
             return;
         }
-        self.gone = true;
+        self.is_off = true;
         copy_dir(root, to);
         let mut rng = Rng(seed);
         let count = self.unsynced.len() as u64;
@@ -210,9 +211,9 @@ impl Disk {
             let lost = unsynced.len() as u64 >= kept;
             match last {
                 Unsynced::Wrote { path, offset, len, old } => {
-                    let (path, number) = (moved(&path, root, to), unsynced.len() as u64);
-                    take_back(&path, offset, len, &old, |sector| {
-                        // A sector is as it was at some moment, never a mix of two.
+                    let (path, number) = (rebase(&path, root, to), unsynced.len() as u64);
+                    undo_write(&path, offset, len, &old, |sector| {
+                        // A sector holds its content from one point in time, never a mix.
                         let moment = moments.entry((path.clone(), sector));
                         let moment = *moment.or_insert_with(|| rng.below(count + 1));
                         lost || (cut == Cut::Tears && number >= moment)
@@ -220,15 +221,15 @@ impl Disk {
                 }
                 Unsynced::Renamed { from, to: new, replaced } => {
                     if lost || (cut == Cut::Tears && rng.below(2) == 0) {
-                        let (from, new) = (moved(&from, root, to), moved(&new, root, to));
-                        // What is not there was removed meanwhile.
+                        let (from, new) = (rebase(&from, root, to), rebase(&new, root, to));
+                        // The file may have been removed since.
                         drop(fs::rename(&new, &from));
                         if let Some(replaced) = replaced {
                             fs::write(&new, replaced).unwrap();
                         }
                     } else {
                         for before in &mut unsynced {
-                            before.follow(&from, &new);
+                            before.apply_rename(&from, &new);
                         }
                     }
                 }
@@ -238,8 +239,8 @@ impl Disk {
 }
 
 impl Unsynced {
-    /// What was written to a file is in the file that it has become.
-    fn follow(&mut self, from: &Path, to: &Path) {
+    /// Updates the path of a recorded write after a rename.
+    fn apply_rename(&mut self, from: &Path, to: &Path) {
         if let Unsynced::Wrote { path, .. } = self
             && let Ok(below) = path.strip_prefix(from)
         {
@@ -248,13 +249,13 @@ impl Unsynced {
     }
 }
 
-fn moved(path: &Path, root: &Path, to: &Path) -> PathBuf {
+fn rebase(path: &Path, root: &Path, to: &Path) -> PathBuf {
     to.join(path.strip_prefix(root).unwrap())
 }
 
-/// Puts back what was there before, sector by sector where `lost` says so. What was beyond the end is
-/// empty then, as in a file whose space was reserved.
-fn take_back(
+/// Restores the old bytes of each sector for which `lost` returns true. Bytes beyond the old end
+/// become zeros, as in a preallocated file.
+fn undo_write(
     path: &Path,
     offset: u64,
     len: usize,
@@ -268,8 +269,8 @@ fn take_back(
     while at < end {
         let next = ((at / SECTOR_BYTES + 1) * SECTOR_BYTES).min(end);
         if lost(at / SECTOR_BYTES) {
-            for (place, byte) in content[at..next].iter_mut().enumerate() {
-                *byte = old.get(at - offset + place).copied().unwrap_or(0);
+            for (index, byte) in content[at..next].iter_mut().enumerate() {
+                *byte = old.get(at - offset + index).copied().unwrap_or(0);
             }
         }
         at = next;
@@ -283,7 +284,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_not_synced_is_gone_and_nothing_else() {
+    fn only_unsynced_data_is_lost() {
         let dir = testing::scratch();
         let (disk, left) = (dir.path().join("disk"), dir.path().join("left"));
         fs::create_dir(&disk).unwrap();
@@ -309,7 +310,7 @@ mod tests {
             watch(&disk);
             arm(&disk, &left, Cut::LosesAll, 1, operations);
             fsutil::replace_file(&disk.join("f"), b"content").unwrap();
-            // Write, sync, rename, sync of the folder: only the last makes it last.
+            // Write, sync, rename, directory sync: the file is durable only after the last.
             cut(&disk, &left, Cut::LosesAll, 1);
             assert!(!left.join("f").exists(), "{operations}");
             forget(&disk);

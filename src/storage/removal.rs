@@ -1,4 +1,4 @@
-//! Noticing that the data directory, or a part of it, was removed under a running replica.
+//! Detects that the data directory, or a part of it, was removed under a running replica.
 
 use std::fs;
 use std::path::Path;
@@ -8,7 +8,7 @@ use super::error::{Error, Kind, Subject, Verb};
 
 static DETECTED: AtomicBool = AtomicBool::new(false);
 
-/// Whether something was found missing, and no [`super::check_in_place`] has passed since.
+/// Whether something was found missing, and no [`super::check_present`] has passed since.
 pub(crate) fn removal_detected() -> bool {
     DETECTED.load(Ordering::Relaxed)
 }
@@ -26,6 +26,6 @@ pub(super) fn check_exists(path: &Path) -> Result<(), Error> {
 /// Records that `path` is gone, and returns the error for it.
 pub(super) fn report(path: &Path) -> Error {
     DETECTED.store(true, Ordering::Relaxed);
-    let detail = "it was removed, moved or replaced while this process worked there";
+    let detail = "it was removed, moved or replaced while the replica was running";
     Error::new(Kind::Gone, Subject::Folder, Verb::Read, path, detail)
 }

@@ -1,4 +1,4 @@
-//! A copy of a storage folder that is only to be read: raft-engine and sled write to whatever they open.
+//! Temporary copies of a data directory, for read-only use: raft-engine and sled write to what they open.
 
 use std::fs::{self, File, Permissions, TryLockError};
 use std::io::{self, ErrorKind};
@@ -12,67 +12,67 @@ use super::error::{Error, Kind, Subject, Verb};
 use super::folder::{CONTENT, MOVING, in_use};
 use super::new_content::NEW_CONTENT;
 
-/// Nothing of ours lies deeper, and links may go round in circles.
+/// No file of a replica lies deeper. The limit guards against symlink loops.
 const DEPTH_MAX: usize = 4;
 
-/// The copies that there are.
+/// Paths of the existing copies.
 static COPIES: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 
-/// Removes all copies, for a process that is about to end by a signal.
+/// Removes all copies. Called before the process exits on a signal.
 pub(crate) fn drop_scratch() {
     for path in COPIES.lock().iter() {
-        // Out of the way of whoever still writes there.
-        let away = path.with_extension("gone");
-        let _left = fs::rename(path, &away).and_then(|()| fs::remove_dir_all(away));
+        // Rename first, because another thread may still be writing there.
+        let renamed = path.with_extension("gone");
+        let _left = fs::rename(path, &renamed).and_then(|()| fs::remove_dir_all(renamed));
     }
 }
 
-/// Keeps replicas off a folder for as long as the file is held, and writes nothing. One without a lock
-/// has no replica either.
-pub(crate) fn hold_still(folder: &Path) -> Result<Option<File>, Error> {
-    let failed = |err| Error::io(Subject::Folder, Verb::Open, folder, &err);
-    let file = match File::open(folder.join("LOCK")) {
+/// Takes a shared lock on a data directory without writing to it, so that no replica can start there
+/// while the returned file is open. Returns `None` if there is no lock file, and hence no replica.
+pub(crate) fn hold_still(data_dir: &Path) -> Result<Option<File>, Error> {
+    let failed = |err| Error::io(Subject::Folder, Verb::Open, data_dir, &err);
+    let file = match File::open(data_dir.join("LOCK")) {
         Err(err) if err.kind() == ErrorKind::NotFound => return Ok(None),
         opened => opened.map_err(failed)?,
     };
     match file.try_lock_shared() {
         Ok(()) => Ok(Some(file)),
-        Err(TryLockError::WouldBlock) => Err(in_use(folder)),
+        Err(TryLockError::WouldBlock) => Err(in_use(data_dir)),
         Err(TryLockError::Error(err)) => Err(failed(err)),
     }
 }
 
-/// The copy; removed when dropped.
+/// A temporary copy of a data directory, removed on drop.
 pub(crate) struct Scratch(TempDir);
 
 impl Scratch {
-    /// Copies a folder to that for temporary files, or else to one within itself: a container may be
-    /// able to write nowhere but to its volume.
-    pub(crate) fn of(folder: &Path) -> Result<Scratch, Error> {
+    /// Copies a data directory to `TMPDIR`, or else to a subdirectory of itself: in a container, the
+    /// volume may be the only writable location.
+    pub(crate) fn of(data_dir: &Path) -> Result<Scratch, Error> {
         let temporary = std::env::temp_dir();
-        Scratch::within(&temporary, folder).or_else(|err| {
-            Scratch::within(folder, folder).map_err(|_| {
-                let place = temporary.display();
+        Scratch::create_in(&temporary, data_dir).or_else(|err| {
+            Scratch::create_in(data_dir, data_dir).map_err(|_| {
+                let parent = temporary.display();
                 let detail = format!(
-                    "a copy is read in its place, and none can be made in {place} (TMPDIR): {err}"
+                    "cannot create the temporary copy needed to read it in {parent} (TMPDIR): {err}"
                 );
-                Error::new(Kind::Io, Subject::Folder, Verb::Read, folder, detail)
+                Error::new(Kind::Io, Subject::Folder, Verb::Read, data_dir, detail)
             })
         })
     }
 
-    fn within(place: &Path, folder: &Path) -> io::Result<Scratch> {
+    fn create_in(parent: &Path, data_dir: &Path) -> io::Result<Scratch> {
         let mut builder = tempfile::Builder::new();
         builder.prefix("quorumgate-copy-").permissions(Permissions::from_mode(0o700));
-        let scratch = Scratch(builder.tempdir_in(place)?);
+        let scratch = Scratch(builder.tempdir_in(parent)?);
         COPIES.lock().push(scratch.path().to_path_buf());
-        for entry in fs::read_dir(folder)? {
+        for entry in fs::read_dir(data_dir)? {
             let name = entry?.file_name();
-            let (from, to) = (folder.join(&name), scratch.path().join(&name));
+            let (from, to) = (data_dir.join(&name), scratch.path().join(&name));
             if CONTENT.iter().chain(&[MOVING, NEW_CONTENT]).any(|ours| name == *ours) {
                 copy(&from, &to, DEPTH_MAX)?;
             } else if name.as_encoded_bytes().starts_with(b"set-aside") {
-                // A move that was cut short is completed there.
+                // Create it empty, as the target of an interrupted move.
                 fs::create_dir(to)?;
             }
         }
@@ -90,15 +90,17 @@ impl Drop for Scratch {
     }
 }
 
-/// Follows links and leaves modes behind: the copy is written to, and must not lead back.
+/// Copies recursively. Follows symlinks and drops modes: the copy must be writable and independent.
 fn copy(from: &Path, to: &Path, depth: usize) -> io::Result<()> {
-    let named = |err: io::Error| io::Error::new(err.kind(), format!("{}: {err}", from.display()));
-    let found = fs::metadata(from).map_err(named)?;
-    if found.is_file() {
-        io::copy(&mut File::open(from).map_err(named)?, &mut File::create(to)?).map_err(named)?;
-    } else if found.is_dir() && depth > 0 && !from.ends_with("lost+found") {
+    let with_path =
+        |err: io::Error| io::Error::new(err.kind(), format!("{}: {err}", from.display()));
+    let meta = fs::metadata(from).map_err(with_path)?;
+    if meta.is_file() {
+        io::copy(&mut File::open(from).map_err(with_path)?, &mut File::create(to)?)
+            .map_err(with_path)?;
+    } else if meta.is_dir() && depth > 0 && !from.ends_with("lost+found") {
         fs::create_dir(to)?;
-        for entry in fs::read_dir(from).map_err(named)? {
+        for entry in fs::read_dir(from).map_err(with_path)? {
             let name = entry?.file_name();
             copy(&from.join(&name), &to.join(&name), depth - 1)?;
         }

@@ -1,4 +1,4 @@
-//! Bounds the `set-aside-*` directories, which hold what a data directory had before it was reset.
+//! Retention of the `set-aside-*` directories, which hold a replica's data from before a reset.
 //!
 //! Only a directory that is marked as redundant is ever deleted: any other may hold the only copy of an
 //! acknowledged push.
@@ -24,19 +24,20 @@ pub(crate) struct SetAsideUsage {
 
 impl Folder {
     /// Marks a set-aside directory as redundant, and deletes the redundant ones before it.
-    pub(crate) fn keep_as_redundant(&self, aside: &Path) -> Result<(), Error> {
+    pub(crate) fn keep_as_redundant(&self, set_aside_dir: &Path) -> Result<(), Error> {
         for older in self.set_aside_directories().iter().filter(|path| is_redundant(path)) {
             delete(older).map_err(|err| failed(older, &err))?;
         }
-        fsutil::replace_file(&aside.join(REDUNDANT), b"").map_err(|err| failed(aside, &err))
+        fsutil::replace_file(&set_aside_dir.join(REDUNDANT), b"")
+            .map_err(|err| failed(set_aside_dir, &err))
     }
 
-    /// Keeps a set-aside directory in place of the one from the previous removal.
-    pub(crate) fn keep_as_removed(&self, aside: &Path) -> Result<(), Error> {
+    /// Renames a set-aside directory to `set-aside-removed`, replacing that of the previous removal.
+    pub(crate) fn keep_as_removed(&self, set_aside_dir: &Path) -> Result<(), Error> {
         let path = self.path().join(REMOVED);
         match fs::remove_dir_all(&path) {
             Err(err) if err.kind() != io::ErrorKind::NotFound => Err(failed(&path, &err)),
-            _ => fsutil::rename(aside, &path).map_err(|err| failed(&path, &err)),
+            _ => fsutil::rename(set_aside_dir, &path).map_err(|err| failed(&path, &err)),
         }
     }
 
@@ -46,7 +47,7 @@ impl Folder {
         all.iter().filter(|path| !is_redundant(path) && !path.ends_with(REMOVED)).count()
     }
 
-    /// Directories that cannot be read count as empty.
+    /// Counts and measures the set-aside directories. Unreadable ones count as empty.
     pub(crate) fn set_aside_usage(&self) -> SetAsideUsage {
         let all = self.set_aside_directories();
         let bytes = all.iter().map(|path| fsutil::bytes_on_disk(path).unwrap_or(0)).sum();
@@ -63,13 +64,13 @@ impl Folder {
     }
 }
 
-/// An operator who renames a directory, say to `set-aside-1.keep`, keeps it.
+/// Whether a directory may be deleted. Renaming it, for example to `set-aside-1.keep`, protects it.
 fn is_redundant(path: &Path) -> bool {
     let number = path.file_name().and_then(|name| name.to_str()?.strip_prefix("set-aside-"));
     number.is_some_and(|number| number.parse::<u32>().is_ok()) && path.join(REDUNDANT).exists()
 }
 
-/// Removes the mark last, so that an interrupted deletion is repeated.
+/// Deletes a directory, and its marker after the data, so that an interrupted deletion is retried.
 fn delete(directory: &Path) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
@@ -92,26 +93,26 @@ mod tests {
     #[test]
     fn only_older_redundant_directories_are_deleted() {
         let dir = tempfile::tempdir().unwrap();
-        let folder = Folder::lock(dir.path()).unwrap();
+        let data_dir = Folder::lock(dir.path()).unwrap();
         let set_aside = |content: &str| {
-            folder.initialise(&Identity { cluster: [1; 16], node: 5, name: "a".into() }).unwrap();
-            fs::write(folder.raft_log().join("log"), content).unwrap();
-            folder.set_aside().unwrap()
+            data_dir.initialise(&Identity { cluster: [1; 16], node: 5, name: "a".into() }).unwrap();
+            fs::write(data_dir.raft_log().join("log"), content).unwrap();
+            data_dir.set_aside().unwrap()
         };
         set_aside("diverged");
-        folder.keep_as_removed(&set_aside("removed")).unwrap();
+        data_dir.keep_as_removed(&set_aside("removed")).unwrap();
         let renamed = set_aside("renamed");
-        folder.keep_as_redundant(&renamed).unwrap();
+        data_dir.keep_as_redundant(&renamed).unwrap();
         fs::rename(&renamed, renamed.with_extension("keep")).unwrap();
         for content in ["first", "second", "third"] {
-            folder.keep_as_redundant(&set_aside(content)).unwrap();
+            data_dir.keep_as_redundant(&set_aside(content)).unwrap();
         }
         let content = |path: &PathBuf| fs::read_to_string(path.join("raft-log/log")).unwrap();
-        let mut kept: Vec<String> = folder.set_aside_directories().iter().map(content).collect();
+        let mut kept: Vec<String> = data_dir.set_aside_directories().iter().map(content).collect();
         kept.sort();
         assert_eq!(kept, ["diverged", "removed", "renamed", "third"]);
-        assert_eq!(folder.irreplaceable_directories(), 2);
-        let usage = folder.set_aside_usage();
+        assert_eq!(data_dir.irreplaceable_directories(), 2);
+        let usage = data_dir.set_aside_usage();
         assert!(usage.directories == 4 && usage.bytes > 0, "{usage:?}");
     }
 }

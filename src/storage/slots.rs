@@ -1,8 +1,8 @@
-//! A small record that is overwritten in place again and again without ever being lost.
+//! A crash-safe file for one small record that is overwritten frequently.
 //!
-//! Two slots, each in a page of its own, are written in turn. A crash in the middle of a write can
-//! spoil the slot being written, never the other one. The valid slot with the higher sequence
-//! counts. A record fits one disk sector, so that in practice even the slot being written survives.
+//! Two slots, each in its own page, are written alternately. A crash during a write can corrupt only
+//! the slot being written. The valid slot with the higher sequence number wins. A record fits in one
+//! disk sector, so in practice even the slot being written survives.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -22,7 +22,7 @@ const FRAME_BYTES: usize = 8 + 8 + 2 + 4;
 /// The longest record.
 pub(super) const RECORD_BYTES_MAX: usize = SECTOR_BYTES - FRAME_BYTES;
 
-/// The two-slot file.
+/// An open two-slot file.
 #[derive(Debug)]
 pub(super) struct Slots {
     file: File,
@@ -30,14 +30,12 @@ pub(super) struct Slots {
     subject: Subject,
 }
 
-/// What the file holds.
+/// The newest valid record of a two-slot file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Latest {
-    /// The sequence of the newest valid record.
     pub(super) sequence: u64,
-    /// The newest valid record.
     pub(super) record: Vec<u8>,
-    /// Whether the other slot is spoiled: by a crash while it was written, or by damage.
+    /// Whether the other slot is invalid, after a torn write or corruption.
     pub(super) other_spoiled: bool,
 }
 
@@ -52,8 +50,7 @@ impl Slots {
         fsutil::replace_file(path, &content).map_err(|e| Error::io(subject, Verb::Write, path, &e))
     }
 
-    /// Opens the file and reads the newest record. A missing file is damage: the caller knows when
-    /// there cannot be one yet.
+    /// Opens the file and reads the newest record. A missing file is reported as corrupt.
     pub(super) fn open(path: &Path, subject: Subject) -> Result<(Slots, Latest), Error> {
         let file = match OpenOptions::new().read(true).write(true).open(path) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => {
@@ -63,15 +60,15 @@ impl Slots {
         };
         let mut content = vec![0; 2 * SLOT_BYTES];
         file.read_exact_at(&mut content, 0).map_err(|e| match e.kind() {
-            io::ErrorKind::UnexpectedEof => Error::damaged(subject, path, "the file is cut short"),
+            io::ErrorKind::UnexpectedEof => Error::damaged(subject, path, "the file is truncated"),
             _ => Error::io(subject, Verb::Read, path, &e),
         })?;
         let mut slots = Vec::new();
         for half in content.chunks_exact(SLOT_BYTES) {
             match unframe(half) {
                 Frame::Valid(sequence, record) => slots.push((sequence, record.to_vec())),
-                Frame::Spoiled => {}
-                Frame::Newer => {
+                Frame::Corrupt => {}
+                Frame::NewerFormat => {
                     let detail = "a newer version wrote it";
                     return Err(Error::new(Kind::WrongFormat, subject, Verb::Read, path, detail));
                 }
@@ -100,7 +97,7 @@ impl Slots {
         self.file.write_all_at(&slot, offset)
     }
 
-    /// Makes what was written durable.
+    /// Makes earlier writes durable.
     pub(super) fn sync(&self) -> io::Result<()> {
         if fault_injection::bug(Bug::BareSledFlush) {
             return Ok(());
@@ -111,7 +108,7 @@ impl Slots {
         }
     }
 
-    /// An error about this file.
+    /// Wraps an I/O error on this file.
     pub(super) fn error(&self, verb: Verb, cause: &io::Error) -> Error {
         Error::io(self.subject, verb, &self.path, cause)
     }
@@ -127,10 +124,11 @@ fn frame(sequence: u64, record: &[u8]) -> Vec<u8> {
     out
 }
 
+/// The decoded content of one slot.
 enum Frame<'a> {
     Valid(u64, &'a [u8]),
-    Spoiled,
-    Newer,
+    Corrupt,
+    NewerFormat,
 }
 
 fn unframe(slot: &[u8]) -> Frame<'_> {
@@ -145,8 +143,8 @@ fn unframe(slot: &[u8]) -> Frame<'_> {
     };
     match parse() {
         Some((magic, sequence, record)) if magic == *MAGIC => Frame::Valid(sequence, record),
-        Some((magic, ..)) if magic.starts_with(b"QG-SLOT") => Frame::Newer,
-        _ => Frame::Spoiled,
+        Some((magic, ..)) if magic.starts_with(b"QG-SLOT") => Frame::NewerFormat,
+        _ => Frame::Corrupt,
     }
 }
 
@@ -159,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_record_counts() {
+    fn newest_record_wins() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("slots");
         assert_eq!(latest(&path).unwrap_err().kind, Kind::Damaged);
@@ -175,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn any_spoiled_byte_yields_an_older_record_or_an_error() {
+    fn any_corrupt_byte_yields_an_older_record_or_an_error() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("slots");
         Slots::create(&path, Subject::HighWater, b"zero").unwrap();
@@ -185,16 +183,16 @@ mod tests {
         let good = std::fs::read(&path).unwrap();
         for offset in 0..60 {
             for bit in 0..8 {
-                let mut spoiled = good.clone();
-                spoiled[SLOT_BYTES + offset] ^= 1 << bit;
-                std::fs::write(&path, &spoiled).unwrap();
+                let mut corrupted = good.clone();
+                corrupted[SLOT_BYTES + offset] ^= 1 << bit;
+                std::fs::write(&path, &corrupted).unwrap();
                 match latest(&path) {
                     Ok(read) if read.sequence == 7 => assert_eq!(read.record, b"seven"),
                     Ok(read) => assert_eq!((read.sequence, read.other_spoiled), (6, true)),
                     Err(e) => assert_eq!(e.kind, Kind::WrongFormat),
                 }
-                spoiled[offset] ^= 1 << bit;
-                std::fs::write(&path, &spoiled).unwrap();
+                corrupted[offset] ^= 1 << bit;
+                std::fs::write(&path, &corrupted).unwrap();
                 if let Ok(read) = latest(&path) {
                     assert!(offset >= FRAME_BYTES + 3 && read.record.len() >= 3, "{offset}");
                 }

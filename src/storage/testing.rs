@@ -1,11 +1,11 @@
-//! What the tests of this layer share: reproducible chance, crash images and damage.
+//! Test helpers: a seeded random generator, crash images and file corruption.
 
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-/// A folder for one test. In memory where possible: these tests sync thousands of times, and what
-/// they check does not depend on the device.
+/// Creates a temporary directory, on tmpfs if possible: these tests sync thousands of times, and do
+/// not depend on the device.
 pub(crate) fn scratch() -> tempfile::TempDir {
     let memory = Path::new("/dev/shm");
     if memory.is_dir() {
@@ -36,9 +36,9 @@ impl Rng {
     }
 }
 
-/// Copies a folder as a crash would leave it: with whatever the files hold at this moment.
+/// Copies a directory with the current content of its files, as a crash would leave it.
 pub(crate) fn copy_dir(from: &Path, to: &Path) {
-    // sled removes files that it has replaced from a thread of its own, also while they are copied.
+    // Retry, because a background thread of sled may remove files during the copy.
     while let Err(error) = try_copy_dir(from, to) {
         assert!(
             error.kind() == ErrorKind::NotFound && from.is_dir(),
@@ -63,7 +63,7 @@ fn try_copy_dir(from: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Spoils one file in one of the ways of disks; tells how.
+/// Flips a bit, zeroes a page, truncates or removes the file. Returns a description of the change.
 pub(super) fn spoil(file: &Path, rng: &mut Rng) -> String {
     let mut content = fs::read(file).unwrap();
     let len = content.len() as u64;
@@ -97,7 +97,7 @@ pub(super) fn spoil(file: &Path, rng: &mut Rng) -> String {
     format!("{name} of {len} bytes: {how}")
 }
 
-/// The files below a folder, in the order of their names.
+/// All files under `dir` except `LOCK`, sorted by path.
 pub(super) fn files(dir: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(dir).unwrap() {

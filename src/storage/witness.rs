@@ -1,7 +1,7 @@
-//! What this replica knows to be durable on its peers: the `WITNESS` file.
+//! The `WITNESS` file: the log index that this replica knows to be durable on each peer.
 //!
-//! A replica whose disk was put back to an old copy cannot tell by itself; its peers can. What they
-//! know must outlive them, and need not be the latest: it is a lower bound.
+//! A replica whose disk was rolled back to an old copy cannot detect that, but its peers can. Their
+//! knowledge must survive restarts. It may be stale, because it is only a lower bound.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -13,10 +13,10 @@ use super::fsutil;
 
 const MAGIC: &[u8; 8] = b"QG-WITN1";
 
-/// Log indexes by node id.
+/// By node id, a lower bound of the log index that is durable on that peer.
 pub(crate) type Known = BTreeMap<u64, u64>;
 
-/// Reads the file. A file that is missing or damaged knows nothing.
+/// Reads the file. Returns an empty map if it is missing or corrupt.
 pub(super) fn read(path: &Path) -> Result<Known, Error> {
     let content = match fs::read(path) {
         Err(err) if err.kind() == io::ErrorKind::NotFound => return Ok(Known::new()),
@@ -30,17 +30,17 @@ fn parse(content: &[u8]) -> Option<Known> {
     if fields.array() != Some(*MAGIC) {
         return None;
     }
-    let mut known = Known::new();
+    let mut indexes = Known::new();
     while !fields.0.is_empty() {
-        known.insert(fields.u64()?, fields.u64()?);
+        indexes.insert(fields.u64()?, fields.u64()?);
     }
-    Some(known)
+    Some(indexes)
 }
 
 /// Writes the file durably and atomically.
-pub(super) fn write(path: &Path, known: &Known) -> Result<(), Error> {
+pub(super) fn write(path: &Path, indexes: &Known) -> Result<(), Error> {
     let mut out = MAGIC.to_vec();
-    for (node, index) in known {
+    for (node, index) in indexes {
         out.extend_from_slice(&node.to_le_bytes());
         out.extend_from_slice(&index.to_le_bytes());
     }
@@ -54,18 +54,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_written_is_read_and_damage_knows_nothing() {
+    fn round_trip_and_corruption_yields_an_empty_map() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("WITNESS");
         assert!(read(&path).unwrap().is_empty());
-        let known = Known::from([(7, 100), (u64::MAX, 3)]);
-        write(&path, &known).unwrap();
-        assert_eq!(read(&path).unwrap(), known);
+        let indexes = Known::from([(7, 100), (u64::MAX, 3)]);
+        write(&path, &indexes).unwrap();
+        assert_eq!(read(&path).unwrap(), indexes);
         let good = fs::read(&path).unwrap();
         for offset in 0..good.len() {
-            let mut spoiled = good.clone();
-            spoiled[offset] ^= 1;
-            fs::write(&path, &spoiled).unwrap();
+            let mut corrupted = good.clone();
+            corrupted[offset] ^= 1;
+            fs::write(&path, &corrupted).unwrap();
             assert!(read(&path).unwrap().is_empty(), "{offset}");
             fs::write(&path, &good[..offset]).unwrap();
             assert!(read(&path).unwrap().is_empty(), "cut at {offset}");

@@ -1,4 +1,4 @@
-//! What a certificate says of itself; whether that is true is for a verifier to tell.
+//! Reads fields of a certificate without verifying it.
 
 use std::net::IpAddr;
 
@@ -6,7 +6,7 @@ use rustls::pki_types::CertificateDer;
 use x509_parser::extensions::GeneralName;
 use x509_parser::parse_x509_certificate;
 
-/// Its subject alternative names: DNS, e-mail, IP and URI. The common name is none of them.
+/// The subject alternative names: DNS, e-mail, IP and URI. The common name is not included.
 pub(crate) fn names(certificate: &CertificateDer<'_>) -> Vec<String> {
     let Ok((_, parsed)) = parse_x509_certificate(certificate) else { return Vec::new() };
     let Ok(Some(names)) = parsed.subject_alternative_name() else { return Vec::new() };
@@ -24,7 +24,7 @@ pub(crate) fn names(certificate: &CertificateDer<'_>) -> Vec<String> {
     names.value.general_names.iter().filter_map(text).collect()
 }
 
-/// When the first of some certificates ends, in seconds since the Unix epoch.
+/// The earliest expiry time of these certificates, in seconds since the Unix epoch.
 pub(crate) fn earliest_end(certificates: &[CertificateDer<'_>]) -> Option<i64> {
     let parsed = certificates.iter().filter_map(|der| parse_x509_certificate(der).ok());
     parsed.map(|(_, certificate)| certificate.validity().not_after.timestamp()).min()

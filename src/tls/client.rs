@@ -1,4 +1,4 @@
-//! TLS of the tools at the port for clients, and of traces on their way to a collector.
+//! TLS client for the command-line tools (to the client port) and for the trace exporter.
 
 use std::io;
 use std::path::Path;
@@ -20,7 +20,7 @@ use super::wire::{Duplex, Wire};
 use super::{explain, files, names, provider};
 use crate::reload::Sources;
 
-/// The flags `--tls.*`; empty: not given.
+/// The `--tls.*` flags. An empty string means unset.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ClientFlags {
     pub(crate) ca_file: String,
@@ -29,7 +29,7 @@ pub(crate) struct ClientFlags {
     pub(crate) server_name: String,
 }
 
-/// Whom a tool trusts, and what it shows.
+/// A TLS client configuration: trusted CAs, client certificate and server name override.
 #[derive(Debug, Clone)]
 pub(crate) struct ClientTls {
     config: Arc<ClientConfig>,
@@ -37,7 +37,7 @@ pub(crate) struct ClientTls {
 }
 
 impl ClientTls {
-    /// `pinned` is the certificate of the very server that is meant, from that server's own files.
+    /// Loads the files. A server that presents the `pinned` certificate is trusted without further checks.
     pub(crate) fn read(
         flags: &ClientFlags,
         pinned: Option<CertificateDer<'static>>,
@@ -53,44 +53,46 @@ impl ClientTls {
             .with_safe_default_protocol_versions()
             .map_err(|err| err.to_string())?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(Servers { roots, trusted, pinned }));
+            .with_custom_certificate_verifier(Arc::new(ServerVerifier { roots, trusted, pinned }));
         let config = match (flags.cert_file.as_str(), flags.key_file.as_str()) {
             ("", "") => config.with_no_client_auth(),
             ("", _) | (_, "") => {
-                return Err("--tls.cert-file and --tls.key-file need each other".to_owned());
+                return Err("--tls.cert-file and --tls.key-file must be set together".to_owned());
             }
             (cert, key) => {
-                let own = files::identity(&mut sources, Path::new(cert), Path::new(key))?;
-                // A server's refusal would not say since when.
-                if let Some(Err(err)) = own.cert.first().map(|leaf| in_time(leaf, UnixTime::now()))
+                let identity = files::identity(&mut sources, Path::new(cert), Path::new(key))?;
+                // Check locally, because the server's alert would not include the date.
+                if let Some(Err(err)) =
+                    identity.cert.first().map(|leaf| check_validity_period(leaf, UnixTime::now()))
                 {
                     return Err(format!("{cert}: {}", explain(&err).unwrap_or_default()));
                 }
-                config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own)))
+                config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity)))
             }
         };
         Ok(ClientTls { config: Arc::new(config), server_name: flags.server_name.clone() })
     }
 
-    /// For who makes the handshake by themselves.
+    /// Returns the rustls configuration, for callers that run the handshake themselves.
     pub(crate) fn into_config(self) -> ClientConfig {
         Arc::unwrap_or_clone(self.config)
     }
 
-    /// The handshake with `host`.
+    /// Runs the TLS handshake with `host`.
     pub(crate) async fn connect(&self, stream: impl Duplex, host: &str) -> Result<Wire, String> {
         let name = if self.server_name.is_empty() { host } else { &self.server_name };
-        let name = ServerName::try_from(name.to_owned()).map_err(|_| {
-            format!("no certificate can have the name {name:?} (--tls.server-name)")
-        })?;
+        let name = ServerName::try_from(name.to_owned())
+            .map_err(|_| format!("{name:?} is not a valid TLS server name (--tls.server-name)"))?;
         match TlsConnector::from(Arc::clone(&self.config)).connect(name, stream).await {
             Ok(stream) => Ok(Box::new(stream)),
-            Err(err) => Err(refusal(&err).unwrap_or_else(|| format!("no TLS handshake: {err}"))),
+            Err(err) => {
+                Err(refusal(&err).unwrap_or_else(|| format!("TLS handshake failed: {err}")))
+            }
         }
     }
 }
 
-/// What TLS had against a connection, if that is what ended it, with the flag that helps.
+/// Explains a TLS error and names the flag that may fix it. Returns `None` for other I/O errors.
 pub(crate) fn refusal(err: &io::Error) -> Option<String> {
     let remedy = match err.get_ref()?.downcast_ref()? {
         Error::InvalidCertificate(UnknownIssuer | BadSignature) => " (--tls.ca-file)",
@@ -102,18 +104,19 @@ pub(crate) fn refusal(err: &io::Error) -> Option<String> {
     Some(explain(err)? + remedy)
 }
 
+/// Verifies server certificates. Also accepts the pinned one and trusted self-signed ones.
 #[derive(Debug)]
-struct Servers {
+struct ServerVerifier {
     roots: RootCertStore,
     trusted: Vec<CertificateDer<'static>>,
     pinned: Option<CertificateDer<'static>>,
 }
 
-impl ServerCertVerifier for Servers {
+impl ServerCertVerifier for ServerVerifier {
     fn verify_server_cert(
         &self,
         leaf: &CertificateDer<'_>,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         name: &ServerName<'_>,
         _ocsp: &[u8],
         now: UnixTime,
@@ -122,17 +125,17 @@ impl ServerCertVerifier for Servers {
             return Ok(ServerCertVerified::assertion());
         }
         let parsed = ParsedCertificate::try_from(leaf)?;
-        // What `openssl req -x509` makes is its own CA, which curl and Go take and rustls does not.
+        // Like curl and Go, but unlike rustls, accept a trusted CA as the leaf (`openssl req -x509`).
         if self.trusted.contains(leaf) {
-            in_time(leaf, now)?;
-        } else if is_own_authority(leaf) {
+            check_validity_period(leaf, now)?;
+        } else if is_self_signed_ca(leaf) {
             return Err(UnknownIssuer.into());
         } else {
             let algorithms = provider().signature_verification_algorithms.all;
             verify_server_cert_signed_by_trust_anchor(
                 &parsed,
                 &self.roots,
-                between,
+                intermediates,
                 now,
                 algorithms,
             )?;
@@ -146,12 +149,12 @@ impl ServerCertVerifier for Servers {
     verify_signatures!();
 }
 
-fn is_own_authority(leaf: &CertificateDer<'_>) -> bool {
+fn is_self_signed_ca(leaf: &CertificateDer<'_>) -> bool {
     x509_parser::parse_x509_certificate(leaf)
         .is_ok_and(|(_, leaf)| leaf.is_ca() && leaf.issuer() == leaf.subject())
 }
 
-fn in_time(leaf: &CertificateDer<'_>, time: UnixTime) -> Result<(), Error> {
+fn check_validity_period(leaf: &CertificateDer<'_>, time: UnixTime) -> Result<(), Error> {
     let (_, leaf) =
         x509_parser::parse_x509_certificate(leaf).map_err(|_| CertificateError::BadEncoding)?;
     let unix = |at: ASN1Time| {

@@ -1,4 +1,4 @@
-//! Certificates and keys from files, with errors that name the file.
+//! Loads certificates and keys from files, with errors that name the file.
 
 use std::path::Path;
 
@@ -8,6 +8,7 @@ use rustls::sign::CertifiedKey;
 use super::pem;
 use crate::reload::Sources;
 
+/// Loads all certificates of a PEM file.
 pub(crate) fn certificates(
     files: &mut Sources,
     path: &Path,
@@ -15,7 +16,7 @@ pub(crate) fn certificates(
     pem::certificates(&files.text(path)?).map_err(|why| format!("{}: {why}", path.display()))
 }
 
-/// A chain with its key.
+/// Loads a certificate chain and its private key.
 pub(super) fn identity(
     files: &mut Sources,
     cert: &Path,

@@ -1,4 +1,4 @@
-//! Making a CA and certificates, for people who have no tool for it.
+//! Generates a CA and certificates, for operators without their own PKI.
 
 use std::path::Path;
 use std::time::Duration;
@@ -10,15 +10,15 @@ use rustls::pki_types::UnixTime;
 use super::{earliest_end, files};
 use crate::reload::Sources;
 
-/// The name of replicas whose CA serves one cluster only. No host can have it.
+/// The DNS name in generated member certificates, whose CA serves one cluster. No host can have it.
 pub(crate) const MEMBER_NAME: &str = "replica.quorumgate.invalid";
 /// How long a new CA is valid.
 pub(crate) const CA_DAYS: u32 = 3650;
 const DAY: Duration = Duration::from_hours(24);
-/// A certificate is valid at once, also where a clock is so far behind.
+/// Certificates are backdated by this much, to tolerate clock skew.
 const BACKDATED: Duration = Duration::from_hours(1);
 
-/// Whom a certificate is for. Only a cluster's is good for both ends, so no other passes for a member.
+/// The purpose of a certificate. Only `Cluster` allows both server and client use, as members need.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) enum Holder {
     #[default]
@@ -31,7 +31,7 @@ pub(crate) enum Holder {
 pub(crate) struct Issued {
     pub(crate) cert: String,
     pub(crate) key: String,
-    /// Seconds since the Unix epoch.
+    /// Expiry time in seconds since the Unix epoch.
     pub(crate) end: i64,
 }
 
@@ -43,42 +43,43 @@ pub(super) fn authority_params(name: &str) -> CertificateParams {
     params
 }
 
-/// A new CA.
+/// Generates a self-signed CA.
 pub(crate) fn authority() -> Result<Issued, rcgen::Error> {
     let key = new_key()?;
-    // Two CAs of one name confuse some clients while both are trusted.
+    // Use a unique name: two trusted CAs with the same name confuse some clients.
     let name = format!("quorumgate CA {:08x}", crc32fast::hash(key.public_key_raw()));
     let mut params = authority_params(&name);
-    let end = date(&mut params, now() + DAY * CA_DAYS);
+    let end = set_validity(&mut params, now() + DAY * CA_DAYS);
     Ok(Issued { cert: params.self_signed(&key)?.pem(), key: key.serialize_pem(), end })
 }
 
-/// A certificate of the CA in these files, which ends with it at the latest.
+/// Issues a certificate from the CA in these files. It expires after `days`, or earlier with the CA.
 pub(crate) fn certificate(
     ca: &Path,
     ca_key: &Path,
-    holder: &Holder,
+    role: &Holder,
     days: u32,
 ) -> Result<Issued, String> {
     let mut sources = Sources::default();
     let chain = files::identity(&mut sources, ca, ca_key)?.cert;
-    let ca_end = chain.get(..1).and_then(earliest_end).and_then(|end| end.try_into().ok());
-    let ca_end = ca_end.map(Duration::from_secs).filter(|end| *end > now());
-    let ca_end =
-        ca_end.ok_or_else(|| format!("{}: has expired; begin a new folder", ca.display()))?;
+    let ca_expiry = chain.get(..1).and_then(earliest_end).and_then(|end| end.try_into().ok());
+    let ca_expiry = ca_expiry.map(Duration::from_secs).filter(|end| *end > now());
+    let ca_expiry = ca_expiry.ok_or_else(|| {
+        format!("{}: the CA has expired; create a new one in an empty directory", ca.display())
+    })?;
     let key = KeyPair::from_pem(&sources.text(ca_key)?);
-    let key = key.map_err(|err| format!("{}: no key in PKCS #8: {err}", ca_key.display()))?;
+    let key = key.map_err(|err| format!("{}: not a PKCS #8 key: {err}", ca_key.display()))?;
     let issuer = Issuer::from_ca_cert_pem(&sources.text(ca)?, key);
-    let signed = issuer.and_then(|issuer| sign(&issuer, holder, ca_end.min(now() + DAY * days)));
+    let signed = issuer.and_then(|issuer| sign(&issuer, role, ca_expiry.min(now() + DAY * days)));
     signed.map_err(|err| format!("{}: {err}", ca.display()))
 }
 
 fn sign(
     issuer: &Issuer<'_, KeyPair>,
-    holder: &Holder,
+    role: &Holder,
     end: Duration,
 ) -> Result<Issued, rcgen::Error> {
-    let (names, purposes) = match holder {
+    let (names, purposes) = match role {
         Holder::Cluster => (vec![MEMBER_NAME.to_owned()], vec![ServerAuth, ClientAuth]),
         Holder::Server(hosts) => (hosts.clone(), vec![ServerAuth]),
         Holder::Client(name) => (vec![name.clone()], vec![ClientAuth]),
@@ -90,7 +91,7 @@ fn sign(
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = purposes;
     params.use_authority_key_identifier_extension = true;
-    let (end, key) = (date(&mut params, end), new_key()?);
+    let (end, key) = (set_validity(&mut params, end), new_key()?);
     Ok(Issued { cert: params.signed_by(&key, issuer)?.pem(), key: key.serialize_pem(), end })
 }
 
@@ -98,13 +99,13 @@ fn now() -> Duration {
     Duration::from_secs(UnixTime::now().as_secs())
 }
 
-fn date(params: &mut CertificateParams, end: Duration) -> i64 {
+fn set_validity(params: &mut CertificateParams, end: Duration) -> i64 {
     let epoch = rcgen::date_time_ymd(1970, 1, 1);
     (params.not_before, params.not_after) = (epoch + now() - BACKDATED, epoch + end);
     params.not_after.unix_timestamp()
 }
 
-/// On P-256: the library's default, P-384, makes each handshake several times as dear.
+/// Generates a P-256 key. The library's default, P-384, makes each handshake several times slower.
 pub(super) fn new_key() -> Result<KeyPair, rcgen::Error> {
     KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
 }

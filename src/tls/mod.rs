@@ -1,6 +1,6 @@
-//! TLS for both ports and for the tools: one provider, certificates and keys, and words for what fails.
+//! TLS for the client port, the peer port and the command-line tools.
 //!
-//! What it must never do: show a key, or read a file other than through `reload`.
+//! This module never prints a key, and reads files only through `reload`.
 
 mod certificate;
 pub(crate) mod client;
@@ -20,7 +20,7 @@ pub(crate) use explain::explain;
 use rustls::crypto::CryptoProvider;
 pub(crate) use wire::Wire;
 
-/// The cryptography of every connection.
+/// The crypto provider of all connections.
 #[expect(
     deprecated,
     reason = "ring has no post-quantum key exchange, but is small and builds fast"

@@ -1,7 +1,7 @@
-//! What all verifiers of certificates have in common.
+//! Code shared by all certificate verifiers.
 
-/// The methods by which a verifier checks that the other side has the key of its certificate. A macro,
-/// since rustls asks for them in two traits.
+/// Implements the handshake signature methods of a verifier. A macro, because rustls requires them in
+/// two traits.
 macro_rules! verify_signatures {
     () => {
         verify_signatures!(verify_tls12_signature);

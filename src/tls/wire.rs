@@ -1,10 +1,11 @@
-//! A connection, whether it has TLS or not.
+//! A byte stream with or without TLS.
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
-/// What carries bytes both ways.
+/// A bidirectional async byte stream.
 pub(crate) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> Duplex for T {}
 
+/// A type-erased connection, plaintext or TLS.
 pub(crate) type Wire = Box<dyn Duplex>;

@@ -1,56 +1,56 @@
-//! The log thread's work without the thread, for the simulator, whose time is its own.
+//! Runs the log writer step by step without a thread, for the simulator and its virtual time.
 
 use super::live::Queued;
 use super::writer::{Gone, Writer};
 
-/// How the work is handed over.
+/// Callbacks through which a test replaces the writer thread.
 pub(crate) struct Hands {
-    /// Called whenever there may be something to do.
+    /// Called whenever there may be work.
     pub(crate) woken: Box<dyn Fn() + Send + Sync>,
-    /// Called once, with what does it.
+    /// Called once when the log is opened, with the writer to drive.
     pub(crate) take_over: Box<dyn FnOnce(ByHand) + Send>,
 }
 
-/// Does what the log thread does, one piece at a time. Dropped without [`ByHand::finish`], it leaves
-/// the log as the death of the process would.
+/// A log writer that the caller drives one batch at a time. Dropping it without
+/// [`ManualWriter::finish`] leaves the log as a process crash would.
 pub(crate) struct ByHand {
     writer: Writer,
-    _gone: Gone,
+    _guard: Gone,
 }
 
-/// What one batch is going to be.
-pub(crate) struct Taken(Vec<Queued>);
+/// Operations that were dequeued to be written as one batch.
+pub(crate) struct PendingBatch(Vec<Queued>);
 
 impl ByHand {
     pub(super) fn new(writer: Writer) -> ByHand {
-        let gone = Gone(writer.shared.clone());
-        ByHand { writer, _gone: gone }
+        let guard = Gone(writer.shared.clone());
+        ByHand { writer, _guard: guard }
     }
 
-    /// What waits, up to so many bytes but at least one operation; `None` if nothing does.
-    pub(crate) fn take(&mut self, bytes_max: usize) -> Option<Taken> {
-        let taken = self.writer.take_waiting(bytes_max);
-        (!taken.is_empty()).then_some(Taken(taken))
+    /// Dequeues up to `bytes_max` bytes, but at least one operation. Returns `None` if the queue is empty.
+    pub(crate) fn take(&mut self, bytes_max: usize) -> Option<PendingBatch> {
+        let batch = self.writer.take_waiting(bytes_max);
+        (!batch.is_empty()).then_some(PendingBatch(batch))
     }
 
-    /// Writes it, syncs, tells. Whether the log can go on.
-    pub(crate) fn work_off(&mut self, taken: Taken) -> bool {
-        let purges = taken.0.iter().any(|queued| super::writer::is_purge(&queued.operation));
-        self.writer.work_off(taken.0) && (!purges || self.writer.reclaim())
+    /// Writes and syncs a batch, and runs its callbacks. Returns whether the engine is still usable.
+    pub(crate) fn work_off(&mut self, batch: PendingBatch) -> bool {
+        let purges = batch.0.iter().any(|queued| super::writer::is_purge(&queued.operation));
+        self.writer.work_off(batch.0) && (!purges || self.writer.reclaim())
     }
 
-    /// Makes the high-water mark durable, if it has changed.
+    /// Syncs the high-water mark if it has changed.
     pub(crate) fn sync_mark(&self) {
         self.writer.high_water.sync_by_hand();
     }
 
-    /// Whether the log was closed and everything is done.
+    /// Whether the log is closed and its queue is empty.
     pub(crate) fn is_done(&self) -> bool {
         let live = self.writer.shared.live.lock();
         live.closing && live.queue.is_empty()
     }
 
-    /// Ends as the thread would.
+    /// Shuts down cleanly, as the writer thread would.
     pub(crate) fn finish(self) {
         self.writer.high_water.sync_by_hand();
         self.writer.finish();

@@ -1,19 +1,18 @@
-//! The only place that says raft-engine: one region, entries, and the hard state in one key.
+//! Wrapper around raft-engine: one region holds the entries, and one key holds the hard state.
 //!
-//! How raft-engine works decides how it is used here:
-//! - It has no way to drop entries from the end. The hard state, written with every batch, says where
-//!   the log ends; what the engine still has beyond it is never looked at and is overwritten in time.
-//! - Its compaction of old files, which versions up to 0.2.0 used, can forget that entries were purged.
-//!   The hard state says where the log begins, too.
-//! - That compaction writes what is still needed again before it deletes anything, which can take the
-//!   last space of a disk. Here files are deleted once nothing in them is needed, and nothing is moved.
-//! - Its block cache is one per *thread*, keyed by file number and offset, but not by engine. So an
-//!   engine's entries are only ever read by the one reader thread that belongs to it.
-//! - Its `sync` does nothing without something to write; a sync is asked for with a batch.
-//! - Recycling of files is off, so that purging gives space back, and what follows the end of a file
-//!   cannot be an older record.
-//! - Compression is off: entries are written once and mostly read from memory, and the time would
-//!   lie on the path of every push.
+//! Properties of raft-engine that shape this code:
+//! - It cannot truncate the tail. The hard state, written with every batch, records where the log
+//!   ends; entries beyond that are ignored and eventually overwritten.
+//! - Its rewrite of old files, which versions up to 0.2.0 used, can bring purged entries back. So the
+//!   hard state also records where the log begins.
+//! - That rewrite copies live entries before it deletes anything, which can fill the disk. This code
+//!   never rewrites, and deletes a file once none of its entries is needed.
+//! - Its block cache is per *thread*, keyed by file number and offset but not by engine. So each
+//!   engine's entries are read only by that engine's reader thread.
+//! - Its `sync` does nothing without a write, so a sync is always requested with a batch.
+//! - File recycling is off, so that purging frees space and no stale record can follow a file's end.
+//! - Compression is off: entries are written once and mostly read from memory, and it would add
+//!   latency to every push.
 
 use std::fs;
 use std::io;
@@ -35,40 +34,39 @@ use super::files::Files;
 
 const REGION: u64 = 1;
 const HARD_STATE: &[u8] = b"hard-state";
-/// Bytes of records up to which the engine's buffer is used again for the next batch.
-const BUFFER_KEPT_MAX: usize = 1 << 20;
-/// Bytes of entries that were moved by a compaction from which on their files are worth deleting, once
-/// none of them is needed.
-const MOVED_MIN: u64 = 1 << 20;
-/// Free space that the file takes which has to take their place.
-const MOVED_ROOM: u64 = 4 << 20;
-/// How raft-engine calls their files.
-const MOVED: &str = "rewrite";
+/// The engine's write buffer is reused only after batches up to this size.
+const BUFFER_REUSE_MAX: usize = 1 << 20;
+/// Minimum size of the rewrite files for them to be worth deleting once they are obsolete.
+const REWRITE_BYTES_MIN: u64 = 1 << 20;
+/// Free space needed for the file that replaces the rewrite files.
+const REWRITE_FREE_BYTES_MIN: u64 = 4 << 20;
+/// Extension of raft-engine's rewrite files.
+const REWRITE_EXTENSION: &str = "rewrite";
 /// The index and the checksum before each record's bytes.
 const PREFIX_BYTES: usize = 8 + 4;
 
-/// An open engine.
+/// An open raft-engine instance.
 pub(super) struct LogEngine {
     engine: Engine<Files>,
     files: Arc<Files>,
     dir: PathBuf,
-    /// One past the last entry that a compaction may have moved; 0 if there are none to care about.
-    moved_end: AtomicU64,
-    /// An fsync has failed, or the files are gone.
+    /// One past the last entry that may be in a rewrite file; 0 if there is nothing to clean up.
+    rewrite_end: AtomicU64,
+    /// Set after an fsync failed or the files went missing.
     broken: AtomicBool,
 }
 
-/// A batch that failed.
+/// A failure to write a batch or to reclaim space.
 pub(super) struct Failure {
     pub(super) cause: io::Error,
-    /// An fsync has failed or the files are gone: the engine must not be asked for anything more.
+    /// An fsync failed or the files are missing: the engine must not be used again.
     pub(super) fatal: bool,
 }
 
-/// Why an entry was not read.
+/// A failure to read an entry.
 pub(super) struct Unreadable {
     pub(super) detail: String,
-    /// The system did not give its bytes, as when a disk behind a network is away; another time it may.
+    /// The cause is an I/O error, such as an outage of network storage, so a retry may succeed.
     pub(super) withheld: bool,
 }
 
@@ -78,7 +76,7 @@ impl<T: Into<String>> From<T> for Unreadable {
     }
 }
 
-/// Tells raft-engine where in a message the index is.
+/// Lets raft-engine extract the log index from an entry.
 struct Entries;
 
 impl MessageExt for Entries {
@@ -89,11 +87,11 @@ impl MessageExt for Entries {
     }
 }
 
-/// Changes that are written together or not at all.
+/// Changes that are written atomically.
 #[derive(Default)]
 pub(super) struct Batch {
     items: LogBatch,
-    /// Records not yet handed over: consecutive ones go in one piece.
+    /// Consecutive records that have not been added to `items` yet.
     entries: Vec<BytesValue>,
     pub(super) records: usize,
     pub(super) bytes: usize,
@@ -110,7 +108,7 @@ impl Batch {
         self.bytes += record.bytes.len();
     }
 
-    /// The entries that follow may begin at any index, instead of continuing those before.
+    /// Ends the current run of consecutive entries, so that the next entry may have any index.
     pub(super) fn break_sequence(&mut self) -> io::Result<()> {
         let added = self.items.add_entries::<Entries>(REGION, &self.entries);
         self.entries.clear();
@@ -130,11 +128,11 @@ impl Batch {
 }
 
 impl LogEngine {
-    /// Opens the files in `dir`, which must exist. A torn end of the newest file is cut off, as
-    /// after a crash; the caller finds out whether that was more than a crash explains.
+    /// Opens the log in `dir`, which must exist. Truncates a torn tail of the newest file; the caller
+    /// must check whether that lost more than a crash explains.
     pub(super) fn open(dir: &Path, file_bytes: u64) -> Result<LogEngine, Error> {
-        let damaged = |why: &dyn std::fmt::Display| {
-            let detail = format!("it cannot be opened, so nothing tells where it ended: {why}");
+        let corrupt = |why: &dyn std::fmt::Display| {
+            let detail = format!("it cannot be opened, so its last index is unknown: {why}");
             Err(Error::damaged(Subject::RaftLog, dir, detail))
         };
         let Some(name) = dir.to_str() else {
@@ -159,33 +157,33 @@ impl LogEngine {
             Ok(Err(e)) if e.to_string().contains("another instance") => {
                 return Err(Error::new(Kind::InUse, Subject::RaftLog, Verb::Open, dir, e));
             }
-            // Cutting a file that is not the newest fails with this error: it is opened to be read.
+            // `InvalidInput` is corruption: raft-engine tried to truncate an older, read-only file.
             Ok(Err(raft_engine::Error::Io(e))) if e.kind() != io::ErrorKind::InvalidInput => {
                 return Err(Error::io(Subject::RaftLog, Verb::Open, dir, &e));
             }
-            Ok(Err(e)) => return damaged(&e),
-            Err(panic) => return damaged(&panic),
+            Ok(Err(e)) => return corrupt(&e),
+            Err(panic) => return corrupt(&panic),
         };
         fsutil::sync_dir(dir).map_err(|e| Error::io(Subject::RaftLog, Verb::Sync, dir, &e))?;
-        let moved = moved_bytes(dir);
-        let moved = moved.map_err(|e| Error::io(Subject::RaftLog, Verb::Read, dir, &e))?;
-        let moved_end = match engine.last_index(REGION) {
-            _ if moved < MOVED_MIN => 0,
+        let rewritten = rewrite_bytes(dir);
+        let rewritten = rewritten.map_err(|e| Error::io(Subject::RaftLog, Verb::Read, dir, &e))?;
+        let rewrite_end = match engine.last_index(REGION) {
+            _ if rewritten < REWRITE_BYTES_MIN => 0,
             last => last.unwrap_or(0).saturating_add(1),
         };
-        let (dir, moved_end) = (dir.to_path_buf(), moved_end.into());
-        Ok(LogEngine { engine, files, dir, moved_end, broken: false.into() })
+        let (dir, rewrite_end) = (dir.to_path_buf(), rewrite_end.into());
+        Ok(LogEngine { engine, files, dir, rewrite_end, broken: false.into() })
     }
 
     /// The hard state of the newest batch, or `None` when none was ever written.
     pub(super) fn hard_state(&self) -> Result<Option<HardState>, Error> {
-        let damaged = |detail| Error::damaged(Subject::RaftLog, &self.dir, detail);
+        let corrupt = |detail| Error::damaged(Subject::RaftLog, &self.dir, detail);
         match self.engine.get(REGION, HARD_STATE) {
             Some(encoded) => HardState::decode(&encoded)
                 .map(Some)
-                .ok_or_else(|| damaged("the vote and the ends of the log are unreadable")),
+                .ok_or_else(|| corrupt("its hard state (vote and index range) is unreadable")),
             None if self.engine.last_index(REGION).is_some() => {
-                Err(damaged("there are entries but no vote and no ends of the log"))
+                Err(corrupt("it has entries but no hard state (vote and index range)"))
             }
             None => Ok(None),
         }
@@ -193,15 +191,15 @@ impl LogEngine {
 
     /// Writes a batch; with `sync` it is durable when this returns.
     pub(super) fn write(&self, batch: &mut Batch, sync: bool) -> Result<(), Failure> {
-        let large = batch.bytes > BUFFER_KEPT_MAX;
+        let large = batch.bytes > BUFFER_REUSE_MAX;
         (batch.records, batch.bytes) = (0, 0);
-        let written = self.changing(|| self.engine.write(&mut batch.items, sync));
+        let written = self.mutate(|| self.engine.write(&mut batch.items, sync));
         if large {
             batch.items = LogBatch::default();
         }
         written?;
-        // As bad as a failed fsync: the batch must not be reported as durable.
-        self.files.check_newest().map_err(|gone| self.give_up(io::Error::other(gone)))
+        // Treat a missing file like a failed fsync: the batch must not be reported as durable.
+        self.files.check_newest().map_err(|missing| self.mark_broken(io::Error::other(missing)))
     }
 
     /// Fails if a file of the log was removed, moved or replaced.
@@ -209,7 +207,7 @@ impl LogEngine {
         self.files.check_all()
     }
 
-    /// Reads and checks one entry. Only for the reader thread.
+    /// Reads and verifies one entry. Only the reader thread may call this.
     pub(super) fn read(&self, index: u64) -> Result<Record, Unreadable> {
         let read = || self.engine.get_entry::<Entries>(REGION, index);
         let entry = panics::catching(Scope::Thread, read)?.map_err(|e| {
@@ -220,78 +218,80 @@ impl LogEngine {
         let mut fields = Fields(&value);
         let (found, sum) = fields.u64().zip(fields.u32()).ok_or("it is too short")?;
         if found != index {
-            return Err(format!("entry {found} is in its place").into());
+            return Err(format!("found entry {found} instead").into());
         }
         if checksum(index, fields.0) != sum {
-            return Err("its checksum does not fit".into());
+            return Err("checksum mismatch".into());
         }
         Ok(Record { index, bytes: Bytes::from(value).slice(PREFIX_BYTES..) })
     }
 
-    /// Deletes the files of which nothing is needed any more. One caller at a time; entries may be
-    /// written meanwhile.
+    /// Deletes files that hold only purged entries. May run concurrently with writes, but not with itself.
     pub(super) fn reclaim(&self) -> Result<(), Failure> {
         let io = |cause| Failure { cause, fatal: false };
         let purger = self.engine.purge_manager();
-        self.changing(|| {
-            // It moves the entries of the files up to this one, and there is none before the first.
+        self.mutate(|| {
+            // Rewriting up to file 0 copies nothing, because files are numbered from 1.
             purger.must_rewrite_append_queue(Some(0), None);
             Ok(())
         })?;
-        let moved_end = self.moved_end.load(Ordering::Relaxed);
-        let needed = self.engine.first_index(REGION).is_some_and(|first| first < moved_end);
-        if moved_end > 0 && !needed && fsutil::free_bytes(&self.dir).map_err(io)? >= MOVED_ROOM {
-            self.changing(|| {
+        let rewrite_end = self.rewrite_end.load(Ordering::Relaxed);
+        let needed = self.engine.first_index(REGION).is_some_and(|first| first < rewrite_end);
+        if rewrite_end > 0
+            && !needed
+            && fsutil::free_bytes(&self.dir).map_err(io)? >= REWRITE_FREE_BYTES_MIN
+        {
+            self.mutate(|| {
                 purger.must_rewrite_rewrite_queue();
                 Ok(())
             })?;
-            self.moved_end.store(0, Ordering::Relaxed);
+            self.rewrite_end.store(0, Ordering::Relaxed);
         }
         self.files.delete_stale().map_err(io)
     }
 
-    /// Whether an fsync has failed, after which the engine must not be used any more.
+    /// Whether a fatal failure has made the engine unusable.
     pub(super) fn is_broken(&self) -> bool {
         self.broken.load(Ordering::Relaxed)
     }
 
-    /// Runs something that may sync. The panic of a failed sync is to end the process, so it is only
-    /// answered here where no hook does that. raft-engine also panics when it creates a file in a directory
-    /// that is gone: that panic is tolerated and becomes an error.
-    fn changing<T>(&self, work: impl FnOnce() -> raft_engine::Result<T>) -> Result<T, Failure> {
+    /// Runs an engine call that may sync. A failed sync panics, and becomes a fatal error here unless the
+    /// panic hook aborts first. raft-engine also panics when it creates a file in a missing directory;
+    /// the hook tolerates that panic.
+    fn mutate<T>(&self, work: impl FnOnce() -> raft_engine::Result<T>) -> Result<T, Failure> {
         let files = Arc::clone(&self.files);
         match panics::catching_if(move || files.check_all().is_err(), work) {
             Ok(result) => result.map_err(|e| Failure { cause: to_io(&e), fatal: false }),
             Err(why) => {
-                Err(self.give_up(io::Error::other(format!("the log's engine gave up: {why}"))))
+                Err(self.mark_broken(io::Error::other(format!("raft-engine panicked: {why}"))))
             }
         }
     }
 
-    fn give_up(&self, cause: io::Error) -> Failure {
+    fn mark_broken(&self, cause: io::Error) -> Failure {
         self.broken.store(true, Ordering::Relaxed);
         Failure { cause, fatal: true }
     }
 
-    /// An error about an entry.
+    /// Builds the error for an entry that could not be read.
     pub(super) fn unread_entry(&self, index: u64, why: &Unreadable) -> Error {
         let kind = if why.withheld { Kind::Io } else { Kind::Damaged };
         let detail = format_args!("entry {index}: {}", why.detail);
         Error::new(kind, Subject::RaftLog, Verb::Read, &self.dir, detail)
     }
 
-    /// An error about the whole log.
+    /// Wraps an I/O error on the log.
     pub(super) fn failed(&self, verb: Verb, cause: &io::Error) -> Error {
         Error::io(Subject::RaftLog, verb, &self.dir, cause)
     }
 }
 
-/// What a compaction has moved.
-fn moved_bytes(dir: &Path) -> io::Result<u64> {
+/// Total size of the rewrite files.
+fn rewrite_bytes(dir: &Path) -> io::Result<u64> {
     let mut bytes = 0;
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
-        if entry.path().extension().is_some_and(|extension| extension == MOVED) {
+        if entry.path().extension().is_some_and(|extension| extension == REWRITE_EXTENSION) {
             bytes += entry.metadata()?.len();
         }
     }
@@ -308,7 +308,7 @@ fn checksum(index: u64, bytes: &[u8]) -> u32 {
 fn to_io(error: &raft_engine::Error) -> io::Error {
     match error {
         raft_engine::Error::Io(e) => io::Error::new(e.kind(), e.to_string()),
-        // Asked to try again, as raft-engine does after it made room in vain: the disk is full.
+        // raft-engine returns this when the disk is full.
         raft_engine::Error::TryAgain(text) => {
             io::Error::new(io::ErrorKind::StorageFull, text.clone())
         }

@@ -1,4 +1,4 @@
-//! raft-engine's way to its files: the system's, with a look at what is written and synced.
+//! The file system that raft-engine uses: the real one, with deferred deletion, checks and test hooks.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::fs::{self, File};
@@ -15,58 +15,58 @@ use super::super::error::Error;
 use super::super::{fsutil, removal};
 use crate::instrument::fault_injection::{self, Bug};
 
-type SystemHandle = <DefaultFileSystem as FileSystem>::Handle;
-type SystemWriter = <DefaultFileSystem as FileSystem>::Writer;
+type InnerHandle = <DefaultFileSystem as FileSystem>::Handle;
+type InnerWriter = <DefaultFileSystem as FileSystem>::Writer;
 
-/// How raft-engine calls the files that entries are appended to.
-const APPENDED: &str = "raftlog";
+/// Extension of the files that raft-engine appends entries to.
+const APPEND_EXTENSION: &str = "raftlog";
 
-/// The files of the log.
+/// A [`FileSystem`] that tracks which files of the log are in use.
 #[derive(Default)]
 pub(super) struct Files {
-    /// The newest one that entries are appended to, and its name.
+    /// The file that is currently appended to, and its path.
     newest: Mutex<Option<(Arc<File>, PathBuf)>>,
-    /// Those that raft-engine has opened and still needs.
+    /// Files that raft-engine has opened and still needs.
     needed: Mutex<BTreeSet<PathBuf>>,
-    /// Those that raft-engine does not need any more, oldest first.
+    /// Files that wait for deletion, oldest first.
     stale: Mutex<VecDeque<PathBuf>>,
 }
 
 /// An open file of the log.
 pub(super) struct LogFile {
-    system: Arc<SystemHandle>,
-    /// To read from: the errors of the system's handle do not say what went wrong.
+    inner: Arc<InnerHandle>,
+    /// A second handle for reads, because the errors of raft-engine's handle omit the cause.
     content: Arc<File>,
     path: PathBuf,
-    /// The error of the last read that failed; 0 if none has.
-    unread: AtomicI32,
+    /// The errno of the last failed read; 0 if none has failed.
+    read_errno: AtomicI32,
 }
 
-/// Reads one.
+/// Sequential reader of a log file.
 pub(super) struct LogFileReader {
     file: Arc<LogFile>,
-    at: u64,
+    position: u64,
 }
 
-/// Writes one.
+/// Sequential writer of a log file.
 pub(super) struct LogFileWriter {
-    system: SystemWriter,
+    inner: InnerWriter,
     file: Arc<LogFile>,
-    at: u64,
+    position: u64,
 }
 
 impl Files {
-    fn opened(&self, system: SystemHandle, path: &Path) -> io::Result<LogFile> {
+    fn track(&self, inner: InnerHandle, path: &Path) -> io::Result<LogFile> {
         let (content, path) = (Arc::new(File::open(path)?), path.to_path_buf());
-        if path.extension().is_some_and(|extension| extension == APPENDED) {
+        if path.extension().is_some_and(|extension| extension == APPEND_EXTENSION) {
             *self.newest.lock() = Some((Arc::clone(&content), path.clone()));
         }
         self.needed.lock().insert(path.clone());
-        Ok(LogFile { system: Arc::new(system), content, path, unread: AtomicI32::new(0) })
+        Ok(LogFile { inner: Arc::new(inner), content, path, read_errno: AtomicI32::new(0) })
     }
 
-    /// Fails if the path of the file that is appended to no longer leads to that file. A sync of it would
-    /// still succeed, and the next start would not find the entries.
+    /// Fails if the current file was removed, moved or replaced. A sync would still succeed, but the
+    /// next start would not find the entries.
     pub(super) fn check_newest(&self) -> Result<(), Error> {
         let Some((file, path)) = self.newest.lock().clone() else { return Ok(()) };
         match (file.metadata(), fs::metadata(&path)) {
@@ -90,8 +90,8 @@ impl Files {
         })
     }
 
-    /// Deletes what raft-engine does not need any more. What fails is tried again the next time, before
-    /// anything newer: a gap between the files would hide those before it from the next start.
+    /// Deletes stale files, oldest first, and stops at a failure to retry it next time: a gap in the
+    /// sequence would hide the earlier files from the next start.
     pub(super) fn delete_stale(&self) -> io::Result<()> {
         let next = || self.stale.lock().front().cloned();
         while let Some(path) = next() {
@@ -111,17 +111,17 @@ impl FileSystem for Files {
 
     fn create<P: AsRef<Path>>(&self, path: P) -> io::Result<LogFile> {
         let path = path.as_ref();
-        self.opened(DefaultFileSystem.create(path)?, path)
+        self.track(DefaultFileSystem.create(path)?, path)
     }
 
     fn open<P: AsRef<Path>>(&self, path: P, permission: Permission) -> io::Result<LogFile> {
         let path = path.as_ref();
         fsutil::forget_cached(path)?;
-        self.opened(DefaultFileSystem.open(path, permission)?, path)
+        self.track(DefaultFileSystem.open(path, permission)?, path)
     }
 
-    /// Only notes it: raft-engine asks once, holds up others meanwhile, and gives up what follows if it
-    /// fails.
+    /// Only queues the file. raft-engine blocks other calls while it deletes, never retries, and
+    /// skips the remaining files after a failure.
     fn delete<P: AsRef<Path>>(&self, path: P) -> io::Result<()> {
         self.needed.lock().remove(path.as_ref());
         self.stale.lock().push_back(path.as_ref().to_path_buf());
@@ -134,40 +134,39 @@ impl FileSystem for Files {
     }
 
     fn new_reader(&self, file: Arc<LogFile>) -> io::Result<LogFileReader> {
-        Ok(LogFileReader { file, at: 0 })
+        Ok(LogFileReader { file, position: 0 })
     }
 
     fn new_writer(&self, file: Arc<LogFile>) -> io::Result<LogFileWriter> {
-        let system = DefaultFileSystem.new_writer(Arc::clone(&file.system))?;
-        Ok(LogFileWriter { system, file, at: 0 })
+        let inner = DefaultFileSystem.new_writer(Arc::clone(&file.inner))?;
+        Ok(LogFileWriter { inner, file, position: 0 })
     }
 }
 
 impl Handle for LogFile {
-    /// raft-engine cuts off what it could not read, as if a crash had torn it. What the disk did not
-    /// give may be there the next time.
+    /// Fails if a read of this file has failed: raft-engine would truncate the unread part as a torn
+    /// tail, although the read error may be temporary.
     fn truncate(&self, offset: usize) -> io::Result<()> {
-        match self.unread.load(Ordering::Relaxed) {
-            0 => self.system.truncate(offset),
+        match self.read_errno.load(Ordering::Relaxed) {
+            0 => self.inner.truncate(offset),
             errno => {
                 let cause = io::Error::from_raw_os_error(errno);
                 let name = self.path.file_name().unwrap_or_default().display();
-                let why =
-                    format!("{name} could not be read, and nothing of it was cut off: {cause}");
+                let why = format!("{name} could not be read, and was left unchanged: {cause}");
                 Err(io::Error::new(cause.kind(), why))
             }
         }
     }
 
     fn file_size(&self) -> io::Result<usize> {
-        self.system.file_size()
+        self.inner.file_size()
     }
 
     fn sync(&self) -> io::Result<()> {
         if fault_injection::bug(Bug::BareSledFlush) {
             return Ok(());
         }
-        match fsutil::synced(&self.path, || self.system.sync()) {
+        match fsutil::synced(&self.path, || self.inner.sync()) {
             Err(_) if fault_injection::bug(Bug::FsyncErrorIgnored) => Ok(()),
             synced => synced,
         }
@@ -177,56 +176,59 @@ impl Handle for LogFile {
 impl Read for LogFileReader {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         let read = fsutil::reading(&self.file.path)
-            .and_then(|()| self.file.content.read_at(into, self.at))
+            .and_then(|()| self.file.content.read_at(into, self.position))
             .inspect_err(|err| {
                 if err.kind() != io::ErrorKind::Interrupted {
                     let errno = err.raw_os_error().unwrap_or(rustix::io::Errno::IO.raw_os_error());
-                    self.file.unread.store(errno, Ordering::Relaxed);
+                    self.file.read_errno.store(errno, Ordering::Relaxed);
                 }
             })?;
-        self.at += read as u64;
+        self.position += read as u64;
         Ok(read)
     }
 }
 
 impl Seek for LogFileReader {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
-        let SeekFrom::Start(at) = to else {
-            return Err(io::Error::new(io::ErrorKind::Unsupported, "only from the start"));
+        let SeekFrom::Start(position) = to else {
+            return Err(io::Error::new(
+                io::ErrorKind::Unsupported,
+                "only SeekFrom::Start is supported",
+            ));
         };
-        self.at = at;
-        Ok(at)
+        self.position = position;
+        Ok(position)
     }
 }
 
 impl Write for LogFileWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        fsutil::writing(&self.file.path, self.at, bytes.len(), || Ok(Vec::new()))?;
-        let written = self.system.write(bytes)?;
-        self.at += written as u64;
+        fsutil::writing(&self.file.path, self.position, bytes.len(), || Ok(Vec::new()))?;
+        let written = self.inner.write(bytes)?;
+        self.position += written as u64;
         Ok(written)
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.system.flush()
+        self.inner.flush()
     }
 }
 
 impl Seek for LogFileWriter {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
-        self.at = self.system.seek(to)?;
-        Ok(self.at)
+        self.position = self.inner.seek(to)?;
+        Ok(self.position)
     }
 }
 
 impl WriteExt for LogFileWriter {
     fn truncate(&mut self, offset: usize) -> io::Result<()> {
-        self.system.truncate(offset)?;
-        self.at = offset as u64;
+        self.inner.truncate(offset)?;
+        self.position = offset as u64;
         Ok(())
     }
 
     fn allocate(&mut self, offset: usize, size: usize) -> io::Result<()> {
-        self.system.allocate(offset, size)
+        self.inner.allocate(offset, size)
     }
 }

@@ -1,4 +1,4 @@
-//! What reads see: the log as submitted, of which the newest part is still on its way to the disk.
+//! The in-memory view of the log, including changes that are not on disk yet.
 
 use std::collections::VecDeque;
 use std::io;
@@ -9,15 +9,15 @@ use bytes::Bytes;
 use super::super::hard_state::{FIELD_BYTES_MAX, HardState};
 use super::{Done, Record};
 
-/// Operations waiting for the log thread, and their bytes. Beyond it submitting blocks until the disk has
-/// caught up; the proposers stay far below it.
+/// Limits of the write queue. Beyond them, submitting blocks until the disk has caught up. Proposals
+/// stay far below them.
 const QUEUE_LEN_MAX: usize = 8192;
 const QUEUE_BYTES_MAX: usize = 256 << 20;
 
-/// What a record costs in memory and queue beside its bytes.
+/// Estimated memory per record, in addition to its payload.
 const RECORD_OVERHEAD: usize = 64;
 
-/// A change of the log.
+/// A change to the log.
 #[derive(Debug)]
 pub(super) enum Operation {
     Append(Vec<Record>),
@@ -29,7 +29,7 @@ pub(super) enum Operation {
         first: u64,
         marker: Bytes,
     },
-    /// As [`Operation::Purge`], with the end and the vote that were settled for it.
+    /// A purge that repairs a corrupt log. `next` and `vote` are filled in when it is enqueued.
     Reset {
         first: u64,
         next: u64,
@@ -38,24 +38,24 @@ pub(super) enum Operation {
     },
 }
 
-/// A change on its way to the disk, or the refusal that takes its place in the order of `Done`.
+/// A queued change. A rejected change is queued as its error, so that callbacks run in order.
 pub(super) struct Queued {
     pub(super) operation: io::Result<Operation>,
     pub(super) number: u64,
     pub(super) done: Done,
 }
 
-/// Why a log refuses changes, and what it takes to use it again.
+/// Why the log rejects changes until it is reset, and what the reset must drop.
 #[derive(Debug, Clone)]
 pub(super) struct Held {
     pub(super) reason: String,
-    /// A reset must purge at least to here.
+    /// The reset must purge all entries below this index.
     pub(super) first_min: u64,
-    /// Whether what lies beyond a reset is to be dropped too.
+    /// Whether the reset must also drop all later entries.
     pub(super) drop_rest: bool,
 }
 
-/// The log in memory, and the queue of changes that are not on disk yet.
+/// The log as reads see it, and the queue of changes that are not on disk yet.
 #[derive(Default)]
 pub(super) struct Live {
     /// The lowest index not purged.
@@ -65,18 +65,17 @@ pub(super) struct Live {
     pub(super) vote: Option<Bytes>,
     pub(super) committed: Option<Bytes>,
     pub(super) marker: Option<Bytes>,
-    /// The newest records, consecutive and ending at `next`: everything that is not yet written,
-    /// and as much more as fits. Each with the number of the operation that brought it.
+    /// The newest records, consecutive and ending at `next`: all unwritten ones, plus a bounded cache.
+    /// Each is paired with the number of the operation that appended it.
     recent: VecDeque<(u64, Record)>,
     recent_bytes: usize,
     /// The number of the last operation that is durable.
     written: u64,
-    /// Counts the times that entries were dropped.
+    /// Incremented whenever entries are dropped, so that a concurrent disk read can detect it.
     pub(super) epoch: u64,
     pub(super) queue: VecDeque<Queued>,
     pub(super) queue_bytes: usize,
-    /// The number of operations in the queue at which the log thread is to be woken, beside the
-    /// first.
+    /// The writer is woken when the queue reaches this length, and when it stops being empty.
     pub(super) wanted: usize,
     operations: u64,
     pub(super) closing: bool,
@@ -86,7 +85,7 @@ pub(super) struct Live {
 }
 
 impl Live {
-    /// The log as found on disk.
+    /// Creates the view from the hard state on disk.
     pub(super) fn new(state: &HardState) -> Live {
         Live {
             first: state.first,
@@ -98,48 +97,48 @@ impl Live {
         }
     }
 
-    /// Applies a change to what reads see and queues it for the disk.
+    /// Applies a change in memory and queues it for the writer, or queues its rejection.
     pub(super) fn accept(&mut self, operation: Operation, done: Done) {
         self.operations += 1;
         let number = self.operations;
-        let operation = match self.refusal(&operation) {
-            Some(refusal) => Err(refusal),
+        let operation = match self.rejection(&operation) {
+            Some(rejection) => Err(rejection),
             None => Ok(self.apply(operation)),
         };
-        self.queue_bytes += operation.as_ref().map_or(0, cost);
+        self.queue_bytes += operation.as_ref().map_or(0, queued_size);
         self.queue.push_back(Queued { operation, number, done });
     }
 
-    /// Whether the next change has to wait. Once the log is closed it is refused instead.
+    /// Whether the next change must wait. False for a closed log, which rejects it instead.
     pub(super) fn is_full(&self) -> bool {
         let full = self.queue.len() >= QUEUE_LEN_MAX || self.queue_bytes >= QUEUE_BYTES_MAX;
         full && !self.closing
     }
 
-    /// The part of a range that the log has.
+    /// Restricts `range` to the indexes in the log.
     pub(super) fn clamp(&self, range: &Range<u64>) -> Range<u64> {
         range.start.max(self.first)..range.end.min(self.next)
     }
 
-    /// One past the highest index up to which all is durable.
+    /// One past the last index of the log's durable prefix.
     pub(super) fn durable_end(&self) -> u64 {
         let durable = self.recent.partition_point(|(number, _)| *number <= self.written);
         self.recent.get(durable).map_or(self.next, |(_, record)| record.index)
     }
 
-    /// One past the highest index that only the disk has.
+    /// One past the highest index that must be read from disk.
     pub(super) fn cold_end(&self) -> u64 {
         self.recent.front().map_or(self.next, |(_, record)| record.index)
     }
 
-    /// Records from memory, at least one if there is any: `range` must lie between
-    /// [`Live::cold_end`] and the end.
+    /// Returns records from memory, up to `bytes_max` but at least one. `range` must not start
+    /// below [`LogState::cold_end`].
     pub(super) fn recent(&self, range: Range<u64>, bytes_max: usize) -> Vec<Record> {
         let first_len = self.recent_from(range.start).next().map_or(0, |r| r.bytes.len());
         self.recent_within(range, bytes_max.max(first_len))
     }
 
-    /// As [`Live::recent`], but only as many as really fit.
+    /// Like [`LogState::recent`], but never exceeds `bytes_max`, so it may return no record.
     pub(super) fn recent_within(&self, range: Range<u64>, bytes_max: usize) -> Vec<Record> {
         let mut left = bytes_max;
         let fits = |record: &&Record| {
@@ -155,24 +154,24 @@ impl Live {
         self.recent.iter().skip(skip).map(|(_, record)| record)
     }
 
-    /// Notes what is durable, and lets go of the oldest of it, down to the limit.
+    /// Marks operations up to `written` as durable, and evicts the oldest durable records over the limit.
     pub(super) fn evict(&mut self, written: u64, bytes_max: usize) {
         self.written = written;
         while self.recent_bytes > bytes_max
             && self.recent.front().is_some_and(|(number, _)| *number <= written)
         {
             if let Some((_, record)) = self.recent.pop_front() {
-                self.recent_bytes -= weight(&record);
+                self.recent_bytes -= record_size(&record);
             }
         }
     }
 
-    /// Takes what is waiting, oldest first, up to a limit of bytes but at least one.
+    /// Dequeues the oldest operations, up to `bytes_max` but at least one.
     pub(super) fn take(&mut self, bytes_max: usize) -> Vec<Queued> {
         let mut taken = Vec::new();
         let mut bytes = 0;
         while let Some(queued) = self.queue.pop_front() {
-            let cost = queued.operation.as_ref().map_or(0, cost);
+            let cost = queued.operation.as_ref().map_or(0, queued_size);
             if !taken.is_empty() && bytes + cost > bytes_max {
                 self.queue.push_front(queued);
                 break;
@@ -194,14 +193,14 @@ impl Live {
         self.next == 0 && self.marker.is_none()
     }
 
-    /// Where these records must begin. A new log begins where its first record does.
+    /// The index that `records` must start at. A new log starts at its first record.
     fn next_for(&self, records: &[Record]) -> u64 {
         let first = records.first().map(|record| record.index);
         first.filter(|_| self.is_new()).unwrap_or(self.next)
     }
 
-    /// Why a change cannot be made, if it cannot.
-    fn refusal(&self, operation: &Operation) -> Option<io::Error> {
+    /// Returns the error with which `operation` must be rejected, if any.
+    fn rejection(&self, operation: &Operation) -> Option<io::Error> {
         if let Some((kind, text)) = &self.failed {
             return Some(io::Error::new(*kind, text.clone()));
         }
@@ -217,27 +216,29 @@ impl Live {
                 let found = records.iter().map(|record| record.index);
                 let gap = expected.zip(found).find(|(expected, found)| expected != found);
                 gap.and_then(|(expected, found)| {
-                    invalid(format!("entry {found} was appended where {expected} belongs"))
+                    invalid(format!("entry {found} was appended, but the next index is {expected}"))
                 })
             }
             Operation::Vote(bytes) => too_long(bytes),
             Operation::Truncate { next } if *next < self.first => {
-                invalid(format!("entries from {next} on are purged already"))
+                invalid(format!("cannot truncate at entry {next}: it is already purged"))
             }
             Operation::Truncate { .. } => None,
             Operation::Purge { marker, .. } => too_long(marker),
             Operation::Reset { first, marker, .. } => {
                 let needed = self.held.as_ref().map_or(0, |held| held.first_min);
                 if *first < needed {
-                    return invalid(format!("entries up to {needed} are damaged or lost"));
+                    return invalid(format!(
+                        "the reset must cover entries below {needed}, which are corrupt or lost"
+                    ));
                 }
                 too_long(marker)
             }
         }
     }
 
-    /// Makes the change in memory. What comes back is what the disk has to do, with its bounds
-    /// settled: the log thread sees them in the order in which they were settled here.
+    /// Applies a change in memory and returns it with its final bounds. The writer receives changes
+    /// in this same order, so the bounds are valid on disk too.
     fn apply(&mut self, operation: Operation) -> Operation {
         match operation {
             Operation::Append(records) => {
@@ -245,7 +246,7 @@ impl Live {
                     self.first = self.next_for(&records);
                 }
                 for record in &records {
-                    self.recent_bytes += weight(record);
+                    self.recent_bytes += record_size(record);
                     self.recent.push_back((self.operations, record.clone()));
                     self.next = record.index + 1;
                 }
@@ -261,7 +262,7 @@ impl Live {
                 Operation::Truncate { next }
             }
             Operation::Purge { first, marker } => {
-                // Purging less than what is purged already keeps the newer marker.
+                // A purge below the current purge point keeps the newer marker.
                 let (first, marker) = match self.marker.clone() {
                     Some(kept) if first <= self.first => (self.first, kept),
                     _ => (first.max(self.first), marker),
@@ -287,29 +288,29 @@ impl Live {
         self.next = next;
         while self.recent.back().is_some_and(|(_, record)| record.index >= next) {
             if let Some((_, record)) = self.recent.pop_back() {
-                self.recent_bytes -= weight(&record);
+                self.recent_bytes -= record_size(&record);
             }
         }
         while self.recent.front().is_some_and(|(_, record)| record.index < first) {
             if let Some((_, record)) = self.recent.pop_front() {
-                self.recent_bytes -= weight(&record);
+                self.recent_bytes -= record_size(&record);
             }
         }
     }
 }
 
 fn too_long(field: &Bytes) -> Option<io::Error> {
-    let text = "a vote or marker is longer than the log can keep";
+    let text = "the vote or purge marker exceeds the size limit";
     (field.len() > FIELD_BYTES_MAX).then(|| io::Error::new(io::ErrorKind::InvalidInput, text))
 }
 
-fn weight(record: &Record) -> usize {
+fn record_size(record: &Record) -> usize {
     record.bytes.len() + RECORD_OVERHEAD
 }
 
-fn cost(operation: &Operation) -> usize {
+fn queued_size(operation: &Operation) -> usize {
     match operation {
-        Operation::Append(records) => records.iter().map(weight).sum(),
+        Operation::Append(records) => records.iter().map(record_size).sum(),
         _ => RECORD_OVERHEAD,
     }
 }

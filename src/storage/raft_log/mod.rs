@@ -1,19 +1,18 @@
-//! The Raft log: entries, vote and purge marker, durable before anyone is told.
+//! The Raft log: entries, vote and purge marker. Changes are durable before they are acknowledged.
 //!
 //! ```text
-//!  append, save_vote, truncate_after, purge ──► queue ──► log thread ──► one batch, one fsync
-//!        │ at once                              (bounded)                 │ high-water mark
-//!        ▼                                                                ▼
-//!  what reads see (ends, vote, recent records)                     Done … Done, in order
+//!  append, save_vote, truncate_after, purge ──► queue ──► writer thread ──► one batch, one fsync
+//!        │ at once                             (bounded)                     │ high-water mark
+//!        ▼                                                                   ▼
+//!  in-memory view (index range, vote, recent records)               callbacks, in order
 //! ```
 //!
-//! A change is visible to reads at once and durable when its [`Done`] is called. Everything goes
-//! through one queue, so that the order of submission is the order on disk and the order of `Done`.
-//! While one batch is being synced the next gathers, whatever its size: that is all of group commit.
+//! A change is visible to reads at once, and durable when its [`OnDurable`] callback runs. There is
+//! one queue, so changes reach the disk and complete in submission order. Changes that arrive during
+//! a sync form the next batch (group commit).
 //!
-//! After a failed write or sync the log stays failed: every operation from then on is answered with
-//! that error. What a failed fsync covered may or may not be on disk, and asking again could only
-//! turn that into a false yes.
+//! After a failed write or sync, every later operation returns the same error. The data of a failed
+//! fsync may or may not be on disk, and a retry could falsely report success.
 
 #[cfg(test)]
 mod by_hand;
@@ -49,10 +48,10 @@ use super::error::{Error, Subject, Verb};
 use super::fsutil;
 use super::hard_state::FIELD_BYTES_MAX;
 
-/// An open log. Dropping it finishes what is queued, makes everything durable and ends the threads.
+/// An open Raft log. Dropping it flushes the queue and stops its threads.
 pub(crate) struct RaftLog {
     shared: Arc<Shared>,
-    /// None once the log is closed, as the next one.
+    /// `None` once the log is closed, like `writer`.
     reader: Mutex<Option<Arc<Reader>>>,
     writer: Mutex<Option<JoinHandle<()>>>,
     dir: PathBuf,
@@ -60,11 +59,11 @@ pub(crate) struct RaftLog {
 
 struct Shared {
     live: Mutex<Live>,
-    /// The log thread has something to do.
+    /// Wakes the writer thread.
     work: Condvar,
-    /// The queue has room again.
+    /// Wakes submitters that wait for space in the queue.
     room: Condvar,
-    /// In place of the log thread.
+    /// Wakes a [`ManualWriter`].
     #[cfg(test)]
     woken: Option<Box<dyn Fn() + Send + Sync>>,
 }
@@ -80,9 +79,8 @@ impl Shared {
 }
 
 impl RaftLog {
-    /// Appends records that follow the last one. They are readable at once. Returns at once, unless
-    /// the disk has stalled for so long that the queue [is full](RaftLog::is_full); so do the other
-    /// changes.
+    /// Appends records after the last one; they are readable at once. Like all changes, this blocks
+    /// only if the disk has stalled for so long that the queue [is full](RaftLog::is_full).
     pub(crate) fn append(&self, records: Vec<Record>, done: Done) {
         self.submit(Operation::Append(records), done);
     }
@@ -92,8 +90,8 @@ impl RaftLog {
         self.submit(Operation::Vote(vote), done);
     }
 
-    /// Remembers how far the log is committed, as a hint: it reaches the disk with the next
-    /// operation or when the log is closed, and may be older after a crash.
+    /// Saves the committed log id as a hint. It is written with the next batch or on close, so it may
+    /// be stale after a crash.
     pub(crate) fn save_committed(&self, committed: Bytes) {
         if committed.len() <= FIELD_BYTES_MAX {
             self.shared.live.lock().committed = Some(committed);
@@ -106,9 +104,8 @@ impl RaftLog {
         self.submit(Operation::Truncate { next }, done);
     }
 
-    /// Drops every entry up to and including `upto`, which may lie beyond the end: the next entry
-    /// then is the one after it. `marker` is kept for [`RaftLog::purged_marker`]. The space is given
-    /// back to the disk a little later.
+    /// Drops all entries up to and including `upto`. If that is beyond the end, the next entry is
+    /// `upto + 1`. `marker` is stored for [`RaftLog::purged_marker`]. Space is freed asynchronously.
     pub(crate) fn purge(&self, upto: u64, marker: Bytes, done: Done) {
         self.submit(Operation::Purge { first: upto.saturating_add(1), marker }, done);
     }
@@ -133,13 +130,13 @@ impl RaftLog {
             };
             let live = self.shared.live.lock();
             if live.epoch != epoch {
-                // Entries were dropped meanwhile; what was read may be no longer true.
+                // Entries were dropped during the read, so the result may be stale.
                 continue;
             }
             let mut records = read?;
             let bytes: usize = records.iter().map(|r| r.bytes.len()).sum();
             let complete = records.last().is_some_and(|r| r.index + 1 == cold.end);
-            // Records may have left memory meanwhile; then the caller asks again for the rest.
+            // If records were evicted during the read, the caller must request the rest again.
             if complete && live.cold_end() == cold.end {
                 let rest = live.clamp(&(cold.end..range.end));
                 records.extend(live.recent_within(rest, bytes_max.saturating_sub(bytes)));
@@ -155,7 +152,7 @@ impl RaftLog {
         (live.first < live.next).then_some(live.first)
     }
 
-    /// Up to where entries were purged; 0: none were.
+    /// The highest purged index; 0 if nothing was purged.
     pub(crate) fn purged_index(&self) -> u64 {
         self.shared.live.lock().first.saturating_sub(1)
     }
@@ -166,17 +163,17 @@ impl RaftLog {
         (live.first < live.next).then(|| live.next - 1)
     }
 
-    /// The highest index up to which all is durable, here or in what made the log be purged.
+    /// The highest index up to which all entries are durable. Purged entries count as durable.
     pub(crate) fn durable_index(&self) -> Option<u64> {
         self.shared.live.lock().durable_end().checked_sub(1)
     }
 
-    /// The vote saved last.
+    /// The last saved vote.
     pub(crate) fn vote(&self) -> Option<Bytes> {
         self.shared.live.lock().vote.clone()
     }
 
-    /// The hint saved last.
+    /// The last saved commit hint.
     pub(crate) fn committed(&self) -> Option<Bytes> {
         self.shared.live.lock().committed.clone()
     }
@@ -186,17 +183,17 @@ impl RaftLog {
         self.shared.live.lock().marker.clone()
     }
 
-    /// Whether a change would have to wait for the disk.
+    /// Whether the write queue is full, so that submitting a change would block.
     pub(crate) fn is_full(&self) -> bool {
         self.shared.live.lock().is_full()
     }
 
-    /// Bytes of the changes that wait for the disk.
+    /// Size of the changes in the write queue.
     pub(crate) fn waiting_bytes(&self) -> usize {
         self.shared.live.lock().queue_bytes
     }
 
-    /// Why purged space was not given back the last time, if it was not.
+    /// The error of the last attempt to delete purged files, if it failed.
     pub(crate) fn reclaim_error(&self) -> Option<String> {
         self.shared.live.lock().reclaim_error.clone()
     }
@@ -207,7 +204,7 @@ impl RaftLog {
         reader.map_or(Ok(()), |reader| reader.check_in_place())
     }
 
-    /// Figures for the operator. Looks at the files, so it may block.
+    /// Returns disk usage, entry count and queue length. Reads file metadata, so it may block.
     pub(crate) fn stats(&self) -> Result<Stats, Error> {
         let bytes_on_disk =
             fsutil::bytes_on_disk(&self.dir).map_err(|e| self.error(Verb::Read, &e))?;
@@ -215,26 +212,25 @@ impl RaftLog {
         Ok(Stats { bytes_on_disk, entries: live.next - live.first, waiting: live.queue.len() })
     }
 
-    /// Drops the log up to and including `index` and takes it into use again, after [`Recovered`]
-    /// told of damage or a lost tail. Only for a caller whose own verified state includes `index`.
-    /// It must cover all that is damaged or lost; after a lost tail nothing beyond it is kept.
-    /// The vote is the newest known, from the mark if the log lost it. Blocks until durable.
+    /// Makes the log writable again after [`Recovered`] reported corruption or a lost tail, by dropping
+    /// all entries up to and including `index`. The caller's verified state must include `index`, which
+    /// must cover all corrupt or lost entries. After a lost tail, later entries are dropped too, and the
+    /// vote comes from the high-water mark. Blocks until durable.
     pub(crate) fn reset_to(&self, index: u64, marker: Bytes) -> Result<(), Error> {
-        let (told, answer) = std::sync::mpsc::sync_channel(1);
-        let done: Done = Box::new(move |result| drop(told.send(result)));
+        let (sender, receiver) = std::sync::mpsc::sync_channel(1);
+        let done: Done = Box::new(move |result| drop(sender.send(result)));
         let first = index.saturating_add(1);
         self.submit(Operation::Reset { first, next: first, vote: None, marker }, done);
-        let result = answer.recv().unwrap_or_else(|_| Err(closed()));
+        let result = receiver.recv().unwrap_or_else(|_| Err(closed()));
         result.map_err(|e| self.error(Verb::Write, &e))
     }
 
-    /// Finishes what is queued, makes everything durable and ends the threads. Blocks, for as long
-    /// as the disk does; who comes second does not wait.
+    /// Flushes the queue and stops the threads. Blocks on the disk; a concurrent second call does not.
     pub(crate) fn close(&self) {
         self.shared.live.lock().closing = true;
         self.shared.wake();
         self.shared.room.notify_all();
-        // The reader goes first, so that the log thread holds the engine alone and closes it.
+        // Stop the reader first, so that the writer holds the last reference and closes the engine.
         let reader = self.reader.lock().take();
         drop(reader);
         let writer = self.writer.lock().take();

@@ -1,4 +1,4 @@
-//! Opening a log: read everything, compare it with the mark, and only then go on from it.
+//! Opens a log: verifies every entry and compares the log with its high-water mark.
 
 use std::fs;
 use std::path::Path;
@@ -18,11 +18,11 @@ use super::writer::{Expected, Writer};
 use super::{LostTail, Options, RaftLog, Recovered, Shared};
 
 impl RaftLog {
-    /// Opens the log in `dir` with its mark; both must exist since the first start of the folder.
-    /// Reads every entry, so it blocks for as long as that takes.
+    /// Opens the log in `dir` and its high-water mark, which must both exist. Blocks while it reads
+    /// every entry.
     ///
-    /// An error means that nothing can be used. Damage that a caller may be able to make good is
-    /// told in [`Recovered`], and the log refuses changes until it has been.
+    /// An error means that the log is unusable. Corruption that the caller may be able to repair is
+    /// reported in [`Recovered`], and the log rejects changes until [`RaftLog::reset_to`].
     pub(crate) fn open(
         dir: &Path,
         high_water: &Path,
@@ -37,7 +37,7 @@ impl RaftLog {
         let (high_water, Mark { state: mark, slot_spoiled }) =
             HighWater::open(high_water, interval)?;
         if !fs::exists(dir).map_err(|e| Error::io(Subject::RaftLog, Verb::Open, dir, &e))? {
-            return Err(Error::damaged(Subject::RaftLog, dir, "the folder is missing"));
+            return Err(Error::damaged(Subject::RaftLog, dir, "the directory is missing"));
         }
         let engine = Arc::new(LogEngine::open(dir, options.file_bytes)?);
         let state = engine.hard_state()?.unwrap_or_default();
@@ -48,9 +48,9 @@ impl RaftLog {
             mark_slot_spoiled: slot_spoiled,
         };
         let mut live = Live::new(&state);
-        live.held = held(&recovered);
+        live.held = required_reset(&recovered);
         if recovered.lost_tail.is_some() {
-            // The mark is newer: its vote is the one that was promised to others.
+            // The mark is newer than the log, so it holds the vote that peers have seen.
             live.vote.clone_from(&mark.vote);
         }
         let shared = Arc::new(Shared {
@@ -86,7 +86,7 @@ impl RaftLog {
         let reclaimer = Reclaimer::start(&writer.engine, &shared);
         let reclaimer = reclaimer.map_err(|e| Error::io(Subject::RaftLog, Verb::Open, dir, &e))?;
         if recovered.damage.is_none() && recovered.lost_tail.is_none() {
-            // What a process that was killed had not given back yet.
+            // Delete purged files that a killed process left behind.
             reclaimer.ask();
         }
         writer.reclaimer = Some(reclaimer);
@@ -100,13 +100,12 @@ impl RaftLog {
 }
 
 impl Writer {
-    /// What was read may not be durable yet: a killed process leaves it to the operating system,
-    /// and from here on others are told that it is there. The engine syncs only what it writes, and
-    /// one batch more makes all before it durable.
+    /// Makes the log durable before peers are notified of its content: after a kill, recent writes may
+    /// be only in the page cache. The engine syncs only on a write, so this writes one more batch.
     fn first_sync(&mut self, dir: &Path) -> Result<(), Error> {
         let failed = |e| Error::io(Subject::RaftLog, Verb::Sync, dir, &e);
         self.state.sequence += 1;
-        // Moved entries may have come back that were purged, and would keep their files for good.
+        // Purge again: purged entries may have reappeared from rewrite files and would pin them.
         self.batch.purge(self.state.first).map_err(failed)?;
         self.batch.hard_state(&self.state).map_err(failed)?;
         self.engine.write(&mut self.batch, true).map_err(|failure| failed(failure.cause))?;
@@ -114,10 +113,10 @@ impl Writer {
     }
 }
 
-/// Whether the log is behind its mark. Being ahead is what a power cut leaves.
+/// Returns what was lost if the log is behind its mark. A log ahead of it is normal after a power loss.
 fn lost_tail(dir: &Path, state: &HardState, mark: &HardState) -> Result<Option<LostTail>, Error> {
     if state.sequence == mark.sequence && state != mark {
-        let detail = "its newest batch is not the one that the high-water mark saw";
+        let detail = "its newest batch does not match the high-water mark";
         return Err(Error::new(Kind::Damaged, Subject::RaftLog, Verb::Read, dir, detail));
     }
     let behind = mark.sequence.saturating_sub(state.sequence);
@@ -125,12 +124,13 @@ fn lost_tail(dir: &Path, state: &HardState, mark: &HardState) -> Result<Option<L
     Ok((behind > 0).then_some(lost))
 }
 
-fn held(recovered: &Recovered) -> Option<Held> {
+/// Returns the reset that the log needs before it accepts changes, if any.
+fn required_reset(recovered: &Recovered) -> Option<Held> {
     let damage_end = recovered.damage.as_ref().map_or(0, |damage| damage.last.saturating_add(1));
     let mark_end = recovered.lost_tail.as_ref().map_or(0, |lost| lost.mark_next);
     let reason = match (&recovered.damage, &recovered.lost_tail) {
         (Some(damage), _) => {
-            format!("entry {} of the raft log is damaged: {}", damage.first, damage.detail)
+            format!("entry {} of the raft log is corrupt: {}", damage.first, damage.detail)
         }
         (None, Some(lost)) => {
             format!("the raft log lost its newest {} batches", lost.batches)

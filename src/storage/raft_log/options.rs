@@ -5,18 +5,17 @@ use std::time::Duration;
 
 use super::OnSync;
 
-/// How a log is to be kept.
+/// Tuning parameters and hooks of a Raft log.
 pub(crate) struct Options {
-    /// Size at which a file of the log is closed and the next one begun. Disk use follows the
-    /// log's logical size in steps of this.
+    /// Size at which the log rotates to a new file. Disk usage changes in steps of this size.
     pub(crate) file_bytes: u64,
-    /// Bytes of recent records kept in memory; what is not yet written always is.
+    /// Size of the cache of recent records. Unwritten records stay in memory regardless.
     pub(crate) tail_bytes_max: usize,
-    /// The longest that the high-water mark stays behind the log in durability.
+    /// Maximum delay before the high-water mark is synced.
     pub(crate) mark_interval: Duration,
     /// See [`OnSync`].
     pub(crate) on_sync: OnSync,
-    /// Who does the log thread's work instead of it.
+    /// If set, no writer thread is started and the test drives the writer.
     #[cfg(test)]
     pub(crate) by_hand: Option<super::Hands>,
 }

@@ -10,25 +10,25 @@ use super::super::error::{Error, Verb};
 use super::engine::{LogEngine, Unreadable};
 use super::{Damage, Record, closed};
 
-/// Reads waiting at once; one more waits for a place.
-const WAITING_MAX: usize = 64;
+/// Capacity of the request queue. Further callers block.
+const QUEUE_LEN_MAX: usize = 64;
 
-/// The one reader of an engine's entries.
+/// Handle to the only thread that reads an engine's entries.
 pub(super) struct Reader {
     requests: Option<SyncSender<Request>>,
     thread: Option<JoinHandle<()>>,
-    /// For errors only: callers never read through it.
+    /// Only for errors and file checks: entries must be read on the reader thread.
     engine: Arc<LogEngine>,
 }
 
 enum Request {
-    Read { range: Range<u64>, bytes_max: usize, answer: SyncSender<Result<Vec<Record>, Error>> },
-    Verify { range: Range<u64>, answer: SyncSender<Option<Damage>> },
+    Read { range: Range<u64>, bytes_max: usize, reply: SyncSender<Result<Vec<Record>, Error>> },
+    Verify { range: Range<u64>, reply: SyncSender<Option<Damage>> },
 }
 
 impl Reader {
     pub(super) fn start(engine: Arc<LogEngine>) -> Result<Reader, Error> {
-        let (requests, received) = sync_channel(WAITING_MAX);
+        let (requests, received) = sync_channel(QUEUE_LEN_MAX);
         let thread = std::thread::Builder::new().name("raft-log-read".into()).spawn({
             let engine = engine.clone();
             move || serve(&engine, &received)
@@ -37,14 +37,14 @@ impl Reader {
         Ok(Reader { requests: Some(requests), thread: Some(thread), engine })
     }
 
-    /// Reads entries that are all there, in order, until `bytes_max` is reached but at least one.
+    /// Reads existing entries in order, up to `bytes_max` but at least one.
     pub(super) fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<Record>, Error> {
-        self.ask(|answer| Request::Read { range, bytes_max, answer })?
+        self.call(|reply| Request::Read { range, bytes_max, reply })?
     }
 
-    /// Reads and checks every entry of a range.
+    /// Verifies every entry in `range`, and returns the span of those that are unreadable.
     pub(super) fn verify(&self, range: Range<u64>) -> Result<Option<Damage>, Error> {
-        self.ask(|answer| Request::Verify { range, answer })
+        self.call(|reply| Request::Verify { range, reply })
     }
 
     /// Fails if a file of the log was removed, moved or replaced.
@@ -52,11 +52,11 @@ impl Reader {
         self.engine.check_in_place()
     }
 
-    fn ask<T>(&self, request: impl FnOnce(SyncSender<T>) -> Request) -> Result<T, Error> {
-        let (answer, answered) = sync_channel(1);
-        let sent = self.requests.as_ref().and_then(|r| r.send(request(answer)).ok());
-        let received = sent.and_then(|()| answered.recv().ok());
-        received.ok_or_else(|| self.engine.failed(Verb::Read, &closed()))
+    fn call<T>(&self, request: impl FnOnce(SyncSender<T>) -> Request) -> Result<T, Error> {
+        let (reply, receiver) = sync_channel(1);
+        let sent = self.requests.as_ref().and_then(|r| r.send(request(reply)).ok());
+        let result = sent.and_then(|()| receiver.recv().ok());
+        result.ok_or_else(|| self.engine.failed(Verb::Read, &closed()))
     }
 }
 
@@ -70,13 +70,13 @@ impl Drop for Reader {
 }
 
 fn serve(engine: &LogEngine, requests: &Receiver<Request>) {
-    // Whoever asked may have gone; then nobody misses the answer.
+    // A failed send means that the caller no longer waits for the reply.
     while let Ok(request) = requests.recv() {
         match request {
-            Request::Read { range, bytes_max, answer } => {
-                drop(answer.send(read(engine, range, bytes_max)));
+            Request::Read { range, bytes_max, reply } => {
+                drop(reply.send(read(engine, range, bytes_max)));
             }
-            Request::Verify { range, answer } => drop(answer.send(verify(engine, range))),
+            Request::Verify { range, reply } => drop(reply.send(verify(engine, range))),
         }
     }
 }
@@ -103,23 +103,23 @@ fn read(engine: &LogEngine, range: Range<u64>, bytes_max: usize) -> Result<Vec<R
 }
 
 fn verify(engine: &LogEngine, range: Range<u64>) -> Option<Damage> {
-    let (damage, withheld) = damage(engine, range.clone())?;
+    let (corruption, withheld) = find_corruption(engine, range.clone())?;
     if !withheld {
-        return Some(damage);
+        return Some(corruption);
     }
     std::thread::sleep(SECOND_LOOK_AFTER);
-    self::damage(engine, range).map(|(damage, _)| damage)
+    find_corruption(engine, range).map(|(corruption, _)| corruption)
 }
 
-/// What cannot be read, and whether the system is to blame for a part of it.
-fn damage(engine: &LogEngine, range: Range<u64>) -> Option<(Damage, bool)> {
+/// Returns the span of unreadable entries, and whether any failed with an I/O error.
+fn find_corruption(engine: &LogEngine, range: Range<u64>) -> Option<(Damage, bool)> {
     let mut found: Option<(Damage, bool)> = None;
     for index in range {
         if let Err(Unreadable { detail, withheld }) = engine.read(index) {
-            let (damage, any_withheld) =
+            let (corruption, any_transient) =
                 found.get_or_insert((Damage { first: index, last: index, detail }, withheld));
-            damage.last = index;
-            *any_withheld |= withheld;
+            corruption.last = index;
+            *any_transient |= withheld;
         }
     }
     found

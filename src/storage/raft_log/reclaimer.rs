@@ -1,4 +1,4 @@
-//! Gives purged space back on a thread of its own: no push waits while files are deleted.
+//! Deletes purged log files on a background thread, so that no push waits for it.
 
 use std::io;
 use std::sync::Arc;
@@ -9,44 +9,44 @@ use super::Shared;
 use super::engine::{Failure, LogEngine};
 use crate::instrument::fault_injection::{self, Place};
 
-/// The running thread. Dropping it waits for what it is doing.
+/// Handle to the thread that deletes purged files. Dropping it waits for the current run.
 pub(super) struct Reclaimer {
-    asked: Option<SyncSender<()>>,
+    sender: Option<SyncSender<()>>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Reclaimer {
     pub(super) fn start(engine: &Arc<LogEngine>, shared: &Arc<Shared>) -> io::Result<Reclaimer> {
-        let (asked, orders) = sync_channel(1);
+        let (sender, requests) = sync_channel(1);
         let thread = std::thread::Builder::new().name("raft-log-purge".into()).spawn({
             let (engine, shared) = (engine.clone(), shared.clone());
             move || {
-                while orders.recv().is_ok() {
+                while requests.recv().is_ok() {
                     reclaim(&engine, &shared);
                 }
             }
         })?;
-        Ok(Reclaimer { asked: Some(asked), thread: Some(thread) })
+        Ok(Reclaimer { sender: Some(sender), thread: Some(thread) })
     }
 
-    /// Has the space of everything purged so far given back.
+    /// Requests the deletion of all files that are purged so far.
     pub(super) fn ask(&self) {
-        // One that waits already covers this one, too.
-        let _full = self.asked.as_ref().map(|asked| asked.try_send(()));
+        // If the channel is full, the pending request covers this one.
+        let _full = self.sender.as_ref().map(|sender| sender.try_send(()));
     }
 }
 
 impl Drop for Reclaimer {
     fn drop(&mut self) {
-        drop(self.asked.take());
+        drop(self.sender.take());
         if let Some(thread) = self.thread.take() {
             drop(thread.join());
         }
     }
 }
 
-/// Gives purged space back. That it fails costs space and nothing else, and the next purge tries again;
-/// but a failed sync is fatal here as everywhere.
+/// Deletes purged files. A failure only wastes space until the next purge retries, except that a
+/// failed sync fails the log.
 pub(super) fn reclaim(engine: &LogEngine, shared: &Shared) {
     let result = fault_injection::at(Place::PurgeAfter)
         .map_err(|cause| Failure { cause, fatal: false })

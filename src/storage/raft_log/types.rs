@@ -1,4 +1,4 @@
-//! What goes into a log and what it tells about itself.
+//! Records, callbacks and reports of the Raft log.
 
 use std::io;
 use std::time::Duration;
@@ -8,55 +8,54 @@ use bytes::Bytes;
 /// One entry of the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Record {
-    /// Its place in the log.
     pub(crate) index: u64,
-    /// What the caller wrote there.
+    /// The payload, opaque to the log.
     pub(crate) bytes: Bytes,
 }
 
-/// Told once an operation is durable, or why it never will be. Called on the log thread: it must be
+/// Called once an operation is durable or has failed. It runs on the writer thread, so it must be
 /// quick and must not submit to the same log.
 pub(crate) type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
 
-/// Told after each fsync: how long write and fsync took, how many records and bytes it covered.
+/// Called after each fsync with the duration of write and fsync, and the number of records and bytes.
 pub(crate) type OnSync = Box<dyn Fn(Duration, usize, usize) + Send + Sync>;
 
-/// What opening a log found. With `damage` or `lost_tail` the log can be read but refuses every
-/// change until [`super::RaftLog::reset_to`] has cut off what is not to be trusted.
+/// Problems found while opening a log. With `corruption` or `lost_tail`, the log is readable but
+/// rejects every change until [`super::RaftLog::reset_to`].
 #[derive(Debug, Default)]
-#[must_use = "a damaged log must not be used as if it were whole"]
+#[must_use = "a corrupt log must not be treated as intact"]
 pub(crate) struct Recovered {
     /// Entries that are unreadable or missing.
     pub(crate) damage: Option<Damage>,
-    /// The log ends before what it had made durable.
+    /// The log ends before its high-water mark.
     pub(crate) lost_tail: Option<LostTail>,
-    /// One of the mark's two slots was spoiled, as a power cut can do; the other one was used.
+    /// One of the high-water mark's two slots was invalid, as after a power loss; the other was used.
     pub(crate) mark_slot_spoiled: bool,
 }
 
-/// Entries between the purge point and the end that cannot be read.
+/// The span of log entries that cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Damage {
     /// The lowest index affected.
     pub(crate) first: u64,
-    /// The highest index affected: state that includes it makes the log whole again.
+    /// The highest index affected. A reset to this index or later repairs the log.
     pub(crate) last: u64,
-    /// What is wrong with the first.
+    /// The error of the first unreadable entry.
     pub(crate) detail: String,
 }
 
-/// The log is older than its high-water mark: entries, a vote or a truncation are gone.
+/// The log is behind its high-water mark: entries, a vote or a truncation were lost.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct LostTail {
     /// One past the last index that had been durable.
     pub(crate) mark_next: u64,
-    /// One past the last index that is there.
+    /// One past the last index that is still in the log.
     pub(crate) next: u64,
-    /// How many synced batches are gone.
+    /// Number of synced batches that were lost.
     pub(crate) batches: u64,
 }
 
-/// Figures for the operator.
+/// Size and backlog of the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Stats {
     /// Bytes that the log's files occupy.

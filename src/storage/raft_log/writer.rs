@@ -1,4 +1,4 @@
-//! The log thread: all writing, one batch and one fsync for everything that waits.
+//! The writer thread: writes all queued operations as one batch with one fsync.
 
 use std::io;
 use std::sync::Arc;
@@ -15,26 +15,26 @@ use super::reclaimer::Reclaimer;
 use super::{OnSync, Shared, closed};
 use crate::instrument::fault_injection::{self, Bug, Place};
 
-/// Bytes of records after which a batch is written although more is waiting.
+/// Maximum size of a batch, unless a single operation is larger.
 const BATCH_BYTES_MAX: usize = 8 << 20;
 
-/// Operations below which nobody is waited for: a few make no group that is worth a delay.
+/// The writer delays a batch only if it expects at least this many operations.
 const GATHER_MIN: usize = 8;
-/// The longest wait for a group, as this part of the time that the last sync took.
-const GATHER_SHARE: u32 = 4;
+/// The writer delays a batch by at most the duration of the last sync divided by this.
+const GATHER_DIVISOR: u32 = 4;
 
-/// What the log thread owns.
+/// The state of the writer thread.
 pub(super) struct Writer {
     pub(super) shared: Arc<Shared>,
     pub(super) engine: Arc<LogEngine>,
     pub(super) high_water: HighWater,
-    /// None where the work is done by hand.
+    /// `None` under a manual writer.
     pub(super) reclaimer: Option<Reclaimer>,
-    /// What the next batch carries on from.
+    /// The hard state of the last batch, which the next batch updates.
     pub(super) state: HardState,
-    /// How far the log is committed, for the next batch that is written anyway.
+    /// The commit hint to include in the next batch.
     pub(super) hint: Option<Bytes>,
-    /// A reset continues above what the mark says, so that the mark becomes true again.
+    /// The high-water mark's sequence number at startup. A reset continues above it.
     pub(super) sequence_min: u64,
     pub(super) tail_bytes_max: usize,
     pub(super) on_sync: OnSync,
@@ -42,20 +42,20 @@ pub(super) struct Writer {
     pub(super) expected: Expected,
 }
 
-/// What the next group may become.
+/// The expected size of the next batch, and how long to wait for it.
 pub(super) struct Expected {
-    /// All that were told last, and all that waited meanwhile.
+    /// The operations of the last batch, plus those that were queued while it was written.
     pub(super) operations: usize,
     pub(super) until: Instant,
 }
 
 impl Writer {
-    /// Works until the log is closed and the queue is empty.
+    /// Writes batches until the log is closed and the queue is empty.
     pub(super) fn run(mut self) {
-        let _gone = Gone(self.shared.clone());
-        while let Some(taken) = self.take() {
-            let purges = taken.iter().any(|queued| is_purge(&queued.operation));
-            let usable = self.work_off(taken);
+        let _guard = Gone(self.shared.clone());
+        while let Some(pending) = self.take() {
+            let purges = pending.iter().any(|queued| is_purge(&queued.operation));
+            let usable = self.work_off(pending);
             if let Some(reclaimer) = self.reclaimer.as_ref().filter(|_| purges && usable) {
                 reclaimer.ask();
             }
@@ -63,7 +63,7 @@ impl Writer {
         self.finish();
     }
 
-    /// Waits for operations. `None` once the log is closed and everything is done.
+    /// Waits for the next batch. Returns `None` once the log is closed and the queue is empty.
     fn take(&mut self) -> Option<Vec<Queued>> {
         let mut live = self.shared.live.lock();
         while live.queue.is_empty() {
@@ -76,25 +76,24 @@ impl Writer {
         Some(self.take_waiting(BATCH_BYTES_MAX))
     }
 
-    /// Takes what waits, up to the size of one batch.
+    /// Dequeues up to `bytes_max` bytes of operations without waiting.
     pub(super) fn take_waiting(&mut self, bytes_max: usize) -> Vec<Queued> {
         let mut live = self.shared.live.lock();
-        let mut taken = live.take(bytes_max);
-        // What is committed may be among the entries that still wait, or take the place of some.
+        let mut pending = live.take(bytes_max);
+        // The hint may refer to entries that are still queued, so use it only once none are.
         if live.queue.is_empty() {
             self.hint.clone_from(&live.committed);
         }
         drop(live);
         self.shared.room.notify_all();
         if fault_injection::bug(Bug::AckBeforeFsync) {
-            answer_early(&mut taken);
+            acknowledge_early(&mut pending);
         }
-        taken
+        pending
     }
 
-    /// Those who were told at the last sync are about to come back, while those who came too late
-    /// for it wait already: taken at once, they would go on in two halves for ever. So whoever comes
-    /// within a fraction of what a sync takes comes along.
+    /// Briefly waits for the expected number of operations. Clients of the last batch are about to submit
+    /// again; without this delay, they and the clients already queued would alternate in half-size batches.
     fn gather<'a>(&self, mut live: MutexGuard<'a, Live>) -> MutexGuard<'a, Live> {
         let expected = self.expected.operations;
         if expected < GATHER_MIN {
@@ -112,49 +111,49 @@ impl Writer {
         live
     }
 
-    /// Writes, syncs, tells. Whether the engine may be used any more.
-    pub(super) fn work_off(&mut self, taken: Vec<Queued>) -> bool {
-        let begun = Instant::now();
-        let last = taken.last().map_or(0, |queued| queued.number);
-        let written = self.write(&taken);
-        let took = begun.elapsed();
+    /// Writes and syncs a batch, and runs its callbacks. Returns whether the engine is still usable.
+    pub(super) fn work_off(&mut self, pending: Vec<Queued>) -> bool {
+        let start = Instant::now();
+        let last = pending.last().map_or(0, |queued| queued.number);
+        let written = self.write(&pending);
+        let elapsed = start.elapsed();
         let mut live = self.shared.live.lock();
         match written {
             Ok(Written { synced, records, bytes }) => {
                 live.evict(last, self.tail_bytes_max);
-                let operations = taken.len() + live.queue.len();
+                let operations = pending.len() + live.queue.len();
                 drop(live);
-                for queued in taken {
+                for queued in pending {
                     (queued.done)(queued.operation.map(drop));
                 }
                 self.expected =
-                    Expected { operations, until: Instant::now() + took / GATHER_SHARE };
+                    Expected { operations, until: Instant::now() + elapsed / GATHER_DIVISOR };
                 if synced {
-                    (self.on_sync)(took, records, bytes);
+                    (self.on_sync)(elapsed, records, bytes);
                 }
                 true
             }
             Err(Failure { cause, fatal }) => {
                 let (kind, text) = live.record_failure(&cause);
                 drop(live);
-                for queued in taken {
-                    let answer = queued.operation.and_then(|_| Err(io::Error::new(kind, &*text)));
-                    (queued.done)(answer);
+                for queued in pending {
+                    let result = queued.operation.and_then(|_| Err(io::Error::new(kind, &*text)));
+                    (queued.done)(result);
                 }
                 !fatal
             }
         }
     }
 
-    fn write(&mut self, taken: &[Queued]) -> Result<Written, Failure> {
+    fn write(&mut self, pending: &[Queued]) -> Result<Written, Failure> {
         let not_fatal = |cause| Failure { cause, fatal: false };
         if let Some((kind, text)) = &self.shared.live.lock().failed
-            && taken.iter().any(|queued| queued.operation.is_ok())
+            && pending.iter().any(|queued| queued.operation.is_ok())
         {
             return Err(not_fatal(io::Error::new(*kind, text.clone())));
         }
         let mut changed = false;
-        for operation in taken.iter().filter_map(|queued| queued.operation.as_ref().ok()) {
+        for operation in pending.iter().filter_map(|queued| queued.operation.as_ref().ok()) {
             changed |= self.add(operation).map_err(not_fatal)?;
         }
         if !changed {
@@ -171,7 +170,7 @@ impl Writer {
         Ok(Written { synced: true, records, bytes })
     }
 
-    /// Adds one operation to the batch. Whether it has anything for the disk.
+    /// Adds one operation to the batch. Returns whether it needs a write.
     fn add(&mut self, operation: &Operation) -> io::Result<bool> {
         match operation {
             Operation::Append(records) => {
@@ -181,7 +180,9 @@ impl Writer {
                     (self.state.first, self.state.next) = (first.index, first.index);
                 }
                 if records.first().is_some_and(|record| record.index != self.state.next) {
-                    return Err(io::Error::other("the log thread lost count of the entries"));
+                    return Err(io::Error::other(
+                        "internal error: the appended entries do not follow the log's last index",
+                    ));
                 }
                 for record in records {
                     self.batch.append(record);
@@ -213,13 +214,14 @@ impl Writer {
         Ok(true)
     }
 
-    /// Gives purged space back, in place of the thread. Whether the engine may be used any more.
+    /// Deletes purged files on the calling thread. Returns whether the engine is still usable.
     #[cfg(test)]
     pub(super) fn reclaim(&self) -> bool {
         super::reclaimer::reclaim(&self.engine, &self.shared);
         !self.engine.is_broken()
     }
 
+    /// Writes the last commit hint, and closes the high-water mark and the engine.
     pub(super) fn finish(mut self) {
         drop(self.reclaimer.take());
         let usable = !self.engine.is_broken();
@@ -231,7 +233,7 @@ impl Writer {
         if usable && !idle {
             self.state.committed = committed;
             self.state.sequence += 1;
-            // Nobody waits for this hint, so nobody is told if it does not get there.
+            // The hint is optional, so errors are ignored.
             if self.batch.hard_state(&self.state).is_ok() {
                 drop(self.engine.write(&mut self.batch, false));
             }
@@ -240,13 +242,13 @@ impl Writer {
         if usable {
             drop(self.engine);
         } else {
-            // Closing the engine would sync once more what could not be synced.
+            // Closing the engine would retry the failed sync.
             std::mem::forget(self.engine);
         }
     }
 }
 
-/// What one batch did.
+/// The result of writing one batch.
 #[derive(Default)]
 struct Written {
     synced: bool,
@@ -258,14 +260,14 @@ pub(super) fn is_purge(operation: &io::Result<Operation>) -> bool {
     matches!(operation, Ok(Operation::Purge { .. } | Operation::Reset { .. }))
 }
 
-/// Tells all who append that it is done.
-fn answer_early(taken: &mut [Queued]) {
-    for queued in taken.iter_mut().filter(|q| matches!(q.operation, Ok(Operation::Append(_)))) {
+/// Injected bug: acknowledges appends before the fsync.
+fn acknowledge_early(pending: &mut [Queued]) {
+    for queued in pending.iter_mut().filter(|q| matches!(q.operation, Ok(Operation::Append(_)))) {
         std::mem::replace(&mut queued.done, Box::new(|_| {}))(Ok(()));
     }
 }
 
-/// Answers what is still queued when the log thread ends, even if by a panic: nobody waits for ever.
+/// Closes the log and fails all queued operations when the writer exits, even by a panic.
 pub(super) struct Gone(pub(super) Arc<Shared>);
 
 impl Drop for Gone {

@@ -1,4 +1,4 @@
-//! The fixed parts of a snapshot file.
+//! Constants and checks of the snapshot file format.
 
 use std::hash::Hasher as _;
 
@@ -7,7 +7,7 @@ use siphasher::sip128::{Hasher128 as _, SipHasher13};
 use crate::storage::codec;
 
 pub(super) const MAGIC: &[u8; 8] = b"QG-SNAP\x01";
-/// What every version's magic begins with.
+/// The prefix that the magic has in every format version.
 pub(super) const MAGIC_STEM: &[u8; 7] = b"QG-SNAP";
 pub(super) const BLOCK: u8 = 1;
 pub(super) const FOOTER: u8 = 2;
@@ -20,21 +20,21 @@ pub(super) const BLOCK_HEADER_BYTES: usize = 1 + 4;
 /// Items, bytes and hash.
 pub(super) const FOOTER_BYTES: usize = 8 + 8 + 16;
 
-/// Bytes of a whole footer, which is the end of a file.
+/// Size of the complete footer, with its kind byte and checksum.
 pub(crate) const SNAPSHOT_END_BYTES: usize = 1 + FOOTER_BYTES + 4;
 
-/// Whether a file that begins like this is a snapshot, of whichever version.
+/// Whether `head` is the start of a snapshot file of any format version.
 pub(crate) fn begins_snapshot(head: &[u8]) -> bool {
     head.starts_with(MAGIC_STEM)
 }
 
-/// Whether these last bytes of a file are a footer: it was written to its end.
+/// Whether `end`, the last bytes of a file, is a valid footer, so that the file is not truncated.
 pub(crate) fn ends_snapshot(end: &[u8]) -> bool {
-    let is_whole = end.len() == SNAPSHOT_END_BYTES && end.first() == Some(&FOOTER);
-    is_whole && codec::unseal(end).is_some()
+    let is_footer = end.len() == SNAPSHOT_END_BYTES && end.first() == Some(&FOOTER);
+    is_footer && codec::unseal(end).is_some()
 }
 
-/// The hash of a whole file. It guards against accidents: its key is arbitrary.
+/// The hash over an entire file. It detects accidental corruption only, so its key is arbitrary.
 #[derive(Debug)]
 pub(super) struct FileHash(SipHasher13);
 

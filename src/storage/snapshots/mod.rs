@@ -1,19 +1,18 @@
-//! Snapshot files: the whole state at one log id, as a sequence of items.
+//! Snapshot files: the complete state at one log id, as a sequence of items.
 //!
 //! ```text
 //! header   magic "QG-SNAP\1" | index | term | length of meta | meta | crc32 of all that
 //! block    1 | length (at most 256 KiB) | that many bytes of the item stream | crc32     (repeated)
-//! footer   2 | items | bytes of the item stream | hash of the whole file so far | crc32
+//! footer   2 | items | bytes of the item stream | hash of all preceding bytes | crc32
 //! ```
 //!
 //! The item stream is each item's length in 32 bits followed by the item; items may span blocks.
-//! Nothing follows the footer. No length is trusted before the bytes it announces are there and
-//! their checksum fits, so a damaged file costs no more memory than it has bytes.
+//! Nothing follows the footer. Memory is allocated only as verified bytes arrive, so a corrupt length
+//! field cannot cause a large allocation.
 //!
-//! A file gets its name once it is durable and complete. The caller keeps two that it knows to be
-//! whole: should the newest be damaged, the older one and a longer piece of the log still make up
-//! the state, as long as the log is purged only below the older one. Only a file below both of them
-//! is removed: what is damaged, unknown or unread counts for nothing, whatever its name says.
+//! A file gets its final name once it is complete and durable. The caller keeps two verified
+//! snapshots and purges the log only below the older one, so the state can be rebuilt if the newer one
+//! is corrupt. Only files older than both are removed; corrupt or unverified files never count as kept.
 
 mod format;
 mod reader;
@@ -38,45 +37,44 @@ use super::{SECOND_LOOK_AFTER, fsutil, removal};
 use crate::instrument::fault_injection::{self, Bug, Place};
 use crate::time::clock::UnixNanos;
 
-/// What a file's name says.
+/// The log id in a snapshot's file name.
 type IndexAndTerm = (u64, u64);
 
-/// The folder of the snapshots.
+/// The snapshot directory.
 #[derive(Debug, Clone)]
 pub(crate) struct Snapshots {
     dir: PathBuf,
-    /// Tells apart the files that have no name of their own yet.
+    /// Number of the next temporary file.
     next_temporary: Arc<AtomicU64>,
 }
 
-/// A complete snapshot that was verified from its first byte to its last.
+/// A complete snapshot file that was just written or fully verified.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SnapshotFile {
     /// Index of the last log entry that it includes.
     pub(crate) index: u64,
     /// Term of that entry.
     pub(crate) term: u64,
-    /// What the caller wrote into the header.
+    /// The caller's metadata from the header.
     pub(crate) meta: Bytes,
-    /// Where it is.
     pub(crate) path: PathBuf,
-    /// Its size.
+    /// File size.
     pub(crate) bytes: u64,
     /// When it was finished.
     pub(crate) created: UnixNanos,
 }
 
-/// What was found among the snapshots.
+/// The result of searching for the newest intact snapshot.
 #[derive(Debug, Default)]
 pub(crate) struct Newest {
-    /// The newest one that is whole.
+    /// The newest intact snapshot, if any.
     pub(crate) file: Option<SnapshotFile>,
-    /// Those newer than it that are not, for the operator.
+    /// The errors of newer snapshots that were skipped.
     pub(crate) damaged: Vec<Error>,
 }
 
 impl Snapshots {
-    /// Takes the folder into use: creates it, and removes what an interrupted write left.
+    /// Creates the directory if necessary, and removes temporary files of interrupted writes.
     pub(crate) fn open(dir: &Path) -> Result<Snapshots, Error> {
         let io = |e| Error::io(Subject::Snapshot, Verb::Open, dir, &e);
         fsutil::create_dir(dir).map_err(io)?;
@@ -84,7 +82,7 @@ impl Snapshots {
         for entry in fs::read_dir(dir).map_err(io)? {
             let path = entry.map_err(io)?.path();
             if path.extension().is_some_and(|extension| extension == "tmp") {
-                // Whoever let go of the folder a moment ago may still be writing to it.
+                // Do not reuse the number: the previous owner may still be writing to the file.
                 let number = path.file_stem().and_then(|stem| stem.to_str()?.parse().ok());
                 next = next.max(number.map_or(0, |number: u64| number.saturating_add(1)));
                 fs::remove_file(&path).map_err(io)?;
@@ -93,7 +91,7 @@ impl Snapshots {
         Ok(Snapshots { dir: dir.to_path_buf(), next_temporary: Arc::new(next.into()) })
     }
 
-    /// Begins a snapshot of the state at a log id. `meta` is the caller's, for the header.
+    /// Starts writing a snapshot of the state at a log id. `meta` is stored in the header.
     pub(crate) fn create(
         &self,
         index: u64,
@@ -103,22 +101,25 @@ impl Snapshots {
         SnapshotWriter::create(self, index, term, meta)
     }
 
-    /// Begins to receive a snapshot file that another replica has written.
+    /// Starts receiving a snapshot file from another replica.
     pub(crate) fn receive(&self) -> Result<Incoming, Error> {
         Incoming::create(self)
     }
 
-    /// Finds the newest snapshot that is whole, reading it completely. Blocks for as long.
+    /// Finds the newest intact snapshot. Blocks while it verifies the entire file.
     pub(crate) fn newest(&self) -> Result<Newest, Error> {
         let mut newest = Newest::default();
         for (_, path) in self.list()? {
-            match verify_patiently(&path) {
+            match verify_with_retry(&path) {
                 Ok(file) if file.path == self.path_of(file.index, file.term) => {
                     newest.file = Some(file);
                     break;
                 }
                 Ok(file) => {
-                    let detail = format!("its name is not that of index {}", file.index);
+                    let detail = format!(
+                        "its name does not match its content, which is at index {}",
+                        file.index
+                    );
                     newest.damaged.push(Error::damaged(Subject::Snapshot, &path, detail));
                 }
                 Err(error) => newest.damaged.push(error),
@@ -127,7 +128,7 @@ impl Snapshots {
         Ok(newest)
     }
 
-    /// The files that have a name, with the log index and term in it, newest first.
+    /// Lists the finished files with the log id in their name, newest first.
     fn list(&self) -> Result<Vec<(IndexAndTerm, PathBuf)>, Error> {
         let io = |e| Error::io(Subject::Snapshot, Verb::Read, &self.dir, &e);
         let mut names = Vec::new();
@@ -146,13 +147,13 @@ impl Snapshots {
         self.dir.join(format!("{index:020}-{term:020}.snapshot"))
     }
 
-    /// A missing directory is fatal; other write errors only postpone the snapshot.
+    /// Wraps a write error. A missing directory is fatal; other errors only postpone the snapshot.
     fn write_error(&self, path: &Path, cause: &io::Error) -> Error {
         let gone = removal::check_exists(&self.dir).err();
         gone.unwrap_or_else(|| Error::io(Subject::Snapshot, Verb::Write, path, cause))
     }
 
-    /// Gives a finished temporary file its name, durably.
+    /// Durably renames a finished temporary file to its final name.
     fn publish(&self, temporary: &Path, file: &SnapshotFile) -> Result<(), Error> {
         let io = |e| self.write_error(&file.path, &e);
         fault_injection::at(Place::SnapshotRenameBefore).map_err(io)?;
@@ -181,20 +182,19 @@ impl Snapshots {
 }
 
 impl SnapshotFile {
-    /// Verifies a file from its first byte to its last, wherever it is. Blocks for as long.
+    /// Verifies a snapshot file at any path. Blocks while it reads the entire file.
     pub(crate) fn verify(path: &Path) -> Result<SnapshotFile, Error> {
         reader::verify(path)
     }
 
-    /// Reads the items one by one, verifying again what is read.
+    /// Iterates over the items, verifying them again.
     pub(crate) fn items(&self) -> Result<Items, Error> {
         Items::open(&self.path)
     }
 }
 
-/// Looks twice if the system does not give the file: whoever takes it for damaged may have to give up more
-/// than that.
-fn verify_patiently(path: &Path) -> Result<SnapshotFile, Error> {
+/// Verifies a file, and retries once after an I/O error: treating it as corrupt may discard more data.
+fn verify_with_retry(path: &Path) -> Result<SnapshotFile, Error> {
     reader::verify(path).or_else(|err| {
         if err.kind != Kind::Io {
             return Err(err);
@@ -210,7 +210,7 @@ fn parse_name(path: &Path) -> Option<IndexAndTerm> {
     Some((index.parse().ok()?, term.parse().ok()?))
 }
 
-/// Size of a file and when it was last written.
+/// Returns a file's size and modification time.
 fn measure(file: &fs::File) -> io::Result<(u64, UnixNanos)> {
     let meta = file.metadata()?;
     let since_epoch = meta.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();

@@ -21,7 +21,7 @@ fn read(file: &SnapshotFile) -> Result<Vec<Vec<u8>>, Error> {
 }
 
 #[test]
-fn what_was_written_is_read() {
+fn round_trip() {
     let dir = scratch();
     let snapshots = Snapshots::open(&dir.path().join("snapshots")).unwrap();
     assert_eq!(snapshots.newest().unwrap().file, None);
@@ -37,7 +37,7 @@ fn what_was_written_is_read() {
 }
 
 #[test]
-fn only_what_is_older_than_the_oldest_needed_is_removed() {
+fn removes_only_older_snapshots() {
     let dir = scratch();
     let snapshots = Snapshots::open(dir.path()).unwrap();
     let files: Vec<_> = [9, 10, 20, 100].map(|index| write(&snapshots, index, &items())).into();
@@ -61,7 +61,7 @@ fn unfinished_files_leave_nothing() {
 }
 
 #[test]
-fn a_damaged_newest_falls_back_to_the_older_one() {
+fn corrupt_newest_falls_back_to_the_older_one() {
     let dir = scratch();
     let snapshots = Snapshots::open(dir.path()).unwrap();
     let older = write(&snapshots, 10, &items());
@@ -73,14 +73,14 @@ fn a_damaged_newest_falls_back_to_the_older_one() {
     assert_eq!(newest.file, Some(older.clone()));
     assert_eq!(newest.damaged.len(), 1);
     assert_eq!(newest.damaged[0].kind, Kind::Damaged);
-    // A file under another's name is not what it says.
+    // A file whose name does not match its content is corrupt.
     fs::copy(&older.path, &newer.path).unwrap();
     let newest = snapshots.newest().unwrap();
     assert_eq!((newest.file, newest.damaged.len()), (Some(older), 1));
 }
 
 #[test]
-fn every_flip_and_every_cut_of_a_small_file_is_noticed() {
+fn detects_every_bit_flip_and_truncation() {
     let dir = scratch();
     let snapshots = Snapshots::open(dir.path()).unwrap();
     let file = write(&snapshots, 10, &[b"one".to_vec(), vec![], b"three".to_vec()]);
@@ -92,9 +92,9 @@ fn every_flip_and_every_cut_of_a_small_file_is_noticed() {
     };
     for offset in 0..good.len() {
         for bit in 0..8 {
-            let mut spoiled = good.clone();
-            spoiled[offset] ^= 1 << bit;
-            check(&spoiled, format!("byte {offset} bit {bit}"));
+            let mut corrupted = good.clone();
+            corrupted[offset] ^= 1 << bit;
+            check(&corrupted, format!("byte {offset} bit {bit}"));
         }
         check(&good[..offset], format!("cut at {offset}"));
     }
@@ -103,7 +103,7 @@ fn every_flip_and_every_cut_of_a_small_file_is_noticed() {
 }
 
 #[test]
-fn damage_of_a_large_file_is_never_silent() {
+fn corruption_of_a_large_file_is_never_silent() {
     let dir = scratch();
     let snapshots = Snapshots::open(dir.path()).unwrap();
     let items = items();
@@ -113,11 +113,11 @@ fn damage_of_a_large_file_is_never_silent() {
     for trial in 0..12 {
         fs::write(&file.path, &good).unwrap();
         let how = spoil(&file.path, &mut rng);
-        let mut given = 0;
+        let mut count = 0;
         let result = file.items().and_then(|mut reader| {
             reader.try_for_each(|item| {
-                assert_eq!(item?, items[given], "{trial}: {how}");
-                given += 1;
+                assert_eq!(item?, items[count], "{trial}: {how}");
+                count += 1;
                 Ok(())
             })
         });
@@ -136,7 +136,7 @@ fn announced_lengths_are_not_trusted() {
     header.extend_from_slice(&0_u32.to_le_bytes());
     super::super::codec::seal(&mut header);
     let huge_block = [&header[..], &[format::BLOCK], &u32::MAX.to_le_bytes()].concat();
-    // A valid block that begins an item of 4 GiB: only what is there is read.
+    // A valid block that announces a 4 GiB item: only the existing bytes may be read.
     let mut block = vec![format::BLOCK];
     block.extend_from_slice(&4_u32.to_le_bytes());
     block.extend_from_slice(&u32::MAX.to_le_bytes());

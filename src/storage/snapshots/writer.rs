@@ -1,5 +1,4 @@
-//! Writing a snapshot: from items to a file or elsewhere, or as the bytes of a file that another
-//! replica sends.
+//! Writes snapshots: encodes items, or stores a file that another replica sends.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -15,21 +14,21 @@ use super::format::{self, BLOCK, BLOCK_BYTES_MAX, FOOTER, FileHash, MAGIC, META_
 use super::{SnapshotFile, Snapshots, measure, reader};
 use crate::instrument::fault_injection::{self, Bug};
 
-/// A file that has no name of its own yet; removed unless it gets one.
+/// A temporary file that is removed on drop unless it was renamed.
 #[derive(Debug)]
-struct Temporary {
+struct TempFile {
     file: File,
     path: PathBuf,
     written: u64,
 }
 
-impl Temporary {
-    fn create(snapshots: &Snapshots) -> Result<Temporary, Error> {
+impl TempFile {
+    fn create(snapshots: &Snapshots) -> Result<TempFile, Error> {
         let number = snapshots.next_temporary.fetch_add(1, Ordering::Relaxed);
         let path = snapshots.dir.join(format!("{number}.tmp"));
         let file = File::options().write(true).create(true).truncate(true).open(&path);
         let file = file.map_err(|e| snapshots.write_error(&path, &e))?;
-        Ok(Temporary { file, path, written: 0 })
+        Ok(TempFile { file, path, written: 0 })
     }
 
     fn error(&self, verb: Verb, cause: &io::Error) -> Error {
@@ -45,7 +44,7 @@ impl Temporary {
     }
 }
 
-impl Write for Temporary {
+impl Write for TempFile {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         fsutil::writing(&self.path, self.written, bytes.len(), || Ok(Vec::new()))?;
         let written = self.file.write(bytes)?;
@@ -58,14 +57,14 @@ impl Write for Temporary {
     }
 }
 
-impl Drop for Temporary {
+impl Drop for TempFile {
     fn drop(&mut self) {
-        // Gone already if it was renamed; a leftover is removed at the next start.
+        // Fails harmlessly after a rename. Leftovers are removed at the next start.
         drop(fs::remove_file(&self.path));
     }
 }
 
-/// Writes the format, wherever the bytes go.
+/// Encodes the snapshot format to any writer.
 #[derive(Debug)]
 pub(crate) struct Encoder<W> {
     out: W,
@@ -77,7 +76,7 @@ pub(crate) struct Encoder<W> {
 }
 
 impl<W: Write> Encoder<W> {
-    /// Begins a snapshot of the state at a log id. `meta` is the caller's, for the header.
+    /// Writes the header of a snapshot of the state at a log id. `meta` is stored in the header.
     pub(crate) fn begin(out: W, index: u64, term: u64, meta: &[u8]) -> io::Result<Encoder<W>> {
         let block = Vec::with_capacity(BLOCK_BYTES_MAX);
         let mut encoder = Encoder { out, block, items: 0, bytes: 0, hash: FileHash::new() };
@@ -102,7 +101,7 @@ impl<W: Write> Encoder<W> {
         Ok(())
     }
 
-    /// Completes the format and gives back what it was written to.
+    /// Writes the last block and the footer, and returns the writer.
     pub(crate) fn finish(mut self) -> io::Result<W> {
         self.end_block()?;
         let mut footer = vec![FOOTER];
@@ -116,8 +115,8 @@ impl<W: Write> Encoder<W> {
 
     fn stream(&mut self, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty() {
-            let room = BLOCK_BYTES_MAX - self.block.len();
-            let (now, later) = bytes.split_at_checked(room).unwrap_or((bytes, &[]));
+            let free = BLOCK_BYTES_MAX - self.block.len();
+            let (now, later) = bytes.split_at_checked(free).unwrap_or((bytes, &[]));
             self.block.extend_from_slice(now);
             self.bytes += now.len() as u64;
             bytes = later;
@@ -151,15 +150,15 @@ fn too_long(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidInput, format!("{what} is too long"))
 }
 
-/// A snapshot that is being written. Dropped unfinished, it leaves nothing.
+/// Writes a new snapshot file. Dropping it before `finish` removes the file.
 #[derive(Debug)]
 pub(crate) struct SnapshotWriter {
     snapshots: Snapshots,
-    encoder: Encoder<Temporary>,
+    encoder: Encoder<TempFile>,
     index: u64,
     term: u64,
     meta: Bytes,
-    /// Of the temporary file, for errors.
+    /// Path of the temporary file, for errors.
     path: PathBuf,
 }
 
@@ -170,7 +169,7 @@ impl SnapshotWriter {
         term: u64,
         meta: &[u8],
     ) -> Result<SnapshotWriter, Error> {
-        let temporary = Temporary::create(snapshots)?;
+        let temporary = TempFile::create(snapshots)?;
         let path = temporary.path.clone();
         let encoder = Encoder::begin(temporary, index, term, meta);
         let encoder = encoder.map_err(|e| Error::io(Subject::Snapshot, Verb::Write, &path, &e))?;
@@ -184,7 +183,7 @@ impl SnapshotWriter {
         written.map_err(|e| Error::io(Subject::Snapshot, Verb::Write, &self.path, &e))
     }
 
-    /// Completes the file: durable, and then named.
+    /// Completes and syncs the file, then gives it its final name.
     pub(crate) fn finish(self) -> Result<SnapshotFile, Error> {
         let SnapshotWriter { snapshots, encoder, index, term, meta, path } = self;
         let temporary = encoder.finish();
@@ -200,16 +199,16 @@ impl SnapshotWriter {
     }
 }
 
-/// A snapshot file on its way from another replica. Dropped unfinished, it leaves nothing.
+/// A snapshot file being received from another replica. Dropping it before `finish` removes the file.
 #[derive(Debug)]
 pub(crate) struct Incoming {
     snapshots: Snapshots,
-    temporary: Temporary,
+    temporary: TempFile,
 }
 
 impl Incoming {
     pub(super) fn create(snapshots: &Snapshots) -> Result<Incoming, Error> {
-        let temporary = Temporary::create(snapshots)?;
+        let temporary = TempFile::create(snapshots)?;
         Ok(Incoming { snapshots: snapshots.clone(), temporary })
     }
 
@@ -219,8 +218,7 @@ impl Incoming {
         written.map_err(|e| self.temporary.error(Verb::Write, &e))
     }
 
-    /// Verifies what arrived from its first byte to its last and keeps it, durably. A snapshot that
-    /// was spoiled on its way is refused here and leaves nothing.
+    /// Syncs and verifies the received file, then gives it its final name. A corrupt file is removed.
     pub(crate) fn finish(self) -> Result<SnapshotFile, Error> {
         self.temporary.sync()?;
         let mut file = reader::verify(&self.temporary.path)?;

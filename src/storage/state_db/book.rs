@@ -1,4 +1,4 @@
-//! The bookkeeping that makes a set of items prove that it is whole.
+//! Integrity checks for the state database: a hash per item, and totals over all items.
 
 use std::hash::Hasher as _;
 
@@ -9,22 +9,22 @@ use siphasher::sip128::{Hasher128 as _, SipHasher13 as SipHasher13x128};
 use super::super::codec::Fields;
 use super::Item;
 
-/// The first byte of the bookkeeping item's key and of all the others'.
-const BOOK: u8 = 0;
+/// Key prefixes of the totals record and of the caller's items.
+const TOTALS: u8 = 0;
 const ITEM: u8 = 1;
 const HASH_BYTES: usize = 16;
 const FORMAT: u8 = 1;
-/// The hashes guard against accidents and are read by nobody else: the key is arbitrary.
+/// The hashes only detect accidental corruption, so the key is arbitrary.
 const HASH_KEY: [u8; 16] = *b"quorumgate-state";
 
-/// What is stored, as sums.
+/// Tracks the count and hash sum of all stored items, to detect lost or altered items at load.
 #[derive(Debug, Default)]
 pub(super) struct Book {
     totals: Totals,
-    /// Each item's hash by a hash of its key. Two keys that collide would make the sums wrong at
-    /// the next start, and the database would be rebuilt needlessly: once in a thousand ages.
+    /// Item hashes by key hash. A key collision is very unlikely, and would only cause a needless
+    /// rebuild at the next start.
     hashes: HashMap<u64, u128>,
-    /// The totals that the bookkeeping item claims, while loading.
+    /// The stored totals, kept during loading until they are verified.
     claimed: Option<Totals>,
 }
 
@@ -36,33 +36,33 @@ struct Totals {
 }
 
 impl Book {
-    /// The number of the last write.
+    /// The sequence number of the last write.
     pub(super) fn sequence(&self) -> u64 {
         self.totals.sequence
     }
 
-    /// Notes a new value; what to store for it.
+    /// Accounts for a new value, and returns the key and value to store.
     pub(super) fn put(&mut self, key: &[u8], value: &[u8]) -> (Vec<u8>, Vec<u8>) {
-        self.forget(key);
+        self.subtract(key);
         let (key_hash, stored_key) = (hash_key(key), prefixed(ITEM, key));
         let hash = hash(&stored_key, value);
-        self.note(key_hash, hash);
+        self.add(key_hash, hash);
         let mut stored = Vec::with_capacity(HASH_BYTES + value.len());
         stored.extend_from_slice(&hash.to_le_bytes());
         stored.extend_from_slice(value);
         (stored_key, stored)
     }
 
-    /// Notes a removal; the key that it is stored under.
+    /// Accounts for a removal, and returns the stored key to remove.
     pub(super) fn remove(&mut self, key: &[u8]) -> Vec<u8> {
-        self.forget(key);
+        self.subtract(key);
         prefixed(ITEM, key)
     }
 
-    /// Ends a write; the bookkeeping item to store with it.
+    /// Ends a write, and returns the totals record to store in the same batch.
     pub(super) fn close(&mut self) -> (Vec<u8>, Vec<u8>) {
         self.totals.sequence += 1;
-        let key = vec![BOOK];
+        let key = vec![TOTALS];
         let mut value = vec![FORMAT];
         value.extend_from_slice(&self.totals.sequence.to_le_bytes());
         value.extend_from_slice(&self.totals.items.to_le_bytes());
@@ -72,32 +72,35 @@ impl Book {
         (key, stored)
     }
 
-    /// Takes in a stored item; the caller's item, unless it is the bookkeeping one.
+    /// Verifies and accounts for a stored record. Returns the caller's item, or `None` for the totals.
     pub(super) fn load(&mut self, key: &[u8], stored: &[u8]) -> Result<Option<Item>, String> {
         let mut fields = Fields(stored);
-        let claimed = fields.u128().ok_or_else(|| format!("item {} is cut", name(key)))?;
+        let claimed =
+            fields.u128().ok_or_else(|| format!("item {} is truncated", display_key(key)))?;
         if hash(key, fields.0) != claimed {
-            return Err(format!("the hash of item {} does not fit", name(key)));
+            return Err(format!("hash mismatch in item {}", display_key(key)));
         }
         match key.split_first() {
             Some((&ITEM, key)) => {
-                self.note(hash_key(key), claimed);
+                self.add(hash_key(key), claimed);
                 Ok(Some((key.to_vec(), fields.0.to_vec())))
             }
-            Some((&BOOK, [])) => {
-                self.claimed = Some(decode(fields.0).ok_or("its bookkeeping is unreadable")?);
+            Some((&TOTALS, [])) => {
+                self.claimed = Some(decode(fields.0).ok_or("its totals record is unreadable")?);
                 Ok(None)
             }
-            _ => Err(format!("there is an item {} that nobody stored", name(key))),
+            _ => Err(format!("it has an unexpected item {}", display_key(key))),
         }
     }
 
-    /// Whether everything taken in adds up and is at least as new as the last flush.
+    /// Checks that the loaded items match the stored totals, and include write number `flushed`.
     pub(super) fn verify(&mut self, flushed: u64) -> Result<(), String> {
         let claimed = self.claimed.take().unwrap_or_default();
         if (claimed.items, claimed.sum) != (self.totals.items, self.totals.sum) {
             let (found, expected) = (self.totals.items, claimed.items);
-            return Err(format!("its items do not add up: {found} found, {expected} expected"));
+            return Err(format!(
+                "its items do not match the stored totals: {found} found, {expected} expected"
+            ));
         }
         if claimed.sequence < flushed {
             let sequence = claimed.sequence;
@@ -107,13 +110,13 @@ impl Book {
         Ok(())
     }
 
-    fn note(&mut self, key_hash: u64, hash: u128) {
+    fn add(&mut self, key_hash: u64, hash: u128) {
         self.hashes.insert(key_hash, hash);
         self.totals.items += 1;
         self.totals.sum = self.totals.sum.wrapping_add(hash);
     }
 
-    fn forget(&mut self, key: &[u8]) {
+    fn subtract(&mut self, key: &[u8]) {
         if let Some(hash) = self.hashes.remove(&hash_key(key)) {
             self.totals.items -= 1;
             self.totals.sum = self.totals.sum.wrapping_sub(hash);
@@ -139,7 +142,7 @@ fn hash_key(key: &[u8]) -> u64 {
     SipHasher13::new_with_key(&HASH_KEY).hash(key)
 }
 
-/// The key's length goes first, so that no byte can move from key to value unnoticed.
+/// Hashes an item. The key's length is included, so that the boundary to the value is covered.
 fn hash(stored_key: &[u8], value: &[u8]) -> u128 {
     let mut hasher = SipHasher13x128::new_with_key(&HASH_KEY);
     hasher.write(&(stored_key.len() as u64).to_le_bytes());
@@ -148,7 +151,7 @@ fn hash(stored_key: &[u8], value: &[u8]) -> u128 {
     hasher.finish128().as_u128()
 }
 
-/// A key for a message: its start, escaped.
-fn name(key: &[u8]) -> String {
+/// Shortens and escapes a key for an error message.
+fn display_key(key: &[u8]) -> String {
     key.get(..48).unwrap_or(key).escape_ascii().to_string()
 }

@@ -1,4 +1,4 @@
-//! The files around sled: its folder, the mark of the last flush, the marker of an open under way.
+//! The files of the state database: sled's directory, the flush mark and the `state.opening` marker.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -12,7 +12,7 @@ use super::super::slots::Slots;
 use super::super::{Folder, fsutil};
 use super::aside_path;
 
-/// Where things are.
+/// The paths of the state database, and the file operations that sled does not provide.
 #[derive(Debug, Clone)]
 pub(super) struct Files {
     parent: PathBuf,
@@ -24,8 +24,8 @@ pub(super) struct Files {
 }
 
 impl Files {
-    pub(super) fn of(folder: &Folder) -> Files {
-        let (parent, state) = (folder.path().to_path_buf(), folder.state());
+    pub(super) fn of(data_dir: &Folder) -> Files {
+        let (parent, state) = (data_dir.path().to_path_buf(), data_dir.state());
         let (mark, opening) = (parent.join("state-mark"), parent.join("state.opening"));
         Files { parent, state, mark, opening, synced_blobs: BTreeSet::new() }
     }
@@ -38,17 +38,17 @@ impl Files {
         Error::io(Subject::State, verb, &self.state, &io::Error::other(detail.to_owned()))
     }
 
-    /// Neither the folder nor the mark is there.
+    /// Whether neither the directory nor the flush mark exists.
     pub(super) fn is_new(&self) -> Result<bool, Error> {
-        let there = fs::exists(&self.state).and_then(|state| Ok(state || fs::exists(&self.mark)?));
-        Ok(!there.map_err(|e| self.error(Verb::Open, &e.to_string()))?)
+        let exists = fs::exists(&self.state).and_then(|state| Ok(state || fs::exists(&self.mark)?));
+        Ok(!exists.map_err(|e| self.error(Verb::Open, &e.to_string()))?)
     }
 
     pub(super) fn create_mark(&self) -> Result<(), Error> {
         Slots::create(&self.mark, Subject::State, &[])
     }
 
-    /// The mark, and the write that the last flush covered.
+    /// Opens the flush mark, and returns it with the number of the last flushed write.
     pub(super) fn open_mark(&self) -> Result<(Slots, u64), Error> {
         let (mark, latest) = Slots::open(&self.mark, Subject::State)?;
         Ok((mark, latest.sequence))
@@ -58,8 +58,8 @@ impl Files {
         self.opening.exists()
     }
 
-    /// Runs something that opens sled and may panic, end the process or hang. A marker tells the
-    /// next start about the last two.
+    /// Runs `work`, which opens sled and may panic, abort or hang. A panic is returned as the inner
+    /// error; after an abort or hang, the next start finds the marker file.
     pub(super) fn guard<T>(&self, work: impl FnOnce() -> T) -> Result<Result<T, String>, Error> {
         let io = |e: io::Error| self.error(Verb::Open, &e.to_string());
         File::create(&self.opening).map_err(io)?;
@@ -68,10 +68,10 @@ impl Files {
         Ok(result)
     }
 
-    /// Moves the database out of the way, keeping only this one for inspection.
+    /// Moves the database to `state.damaged-N` for inspection, and deletes older such directories.
     pub(super) fn set_aside(&self) -> Result<(), Error> {
         let io = |e: io::Error| self.error(Verb::Write, &e.to_string());
-        let older = self.set_aside_before().map_err(io)?;
+        let older = self.list_quarantined().map_err(io)?;
         let number = older.iter().map(|(number, _)| *number).max().unwrap_or(0) + 1;
         match fs::rename(&self.state, aside_path(&self.state, number)) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -79,16 +79,16 @@ impl Files {
         }
         fsutil::sync_dir(&self.parent).map_err(io)?;
         for (_, path) in older {
-            // What cannot be removed costs space only.
+            // A failure only wastes space.
             drop(fs::remove_dir_all(path));
         }
         Ok(())
     }
 
-    /// Removes the database, which nobody needs any more.
+    /// Deletes the database.
     pub(super) fn remove(&self) -> Result<(), Error> {
         let io = |e: io::Error| self.error(Verb::Write, &e.to_string());
-        // One that has failed is never closed, and would keep its space for as long as this process runs.
+        // Truncate first: a failed database is never closed, so its open files would keep their space.
         fsutil::empty_files(&self.state).map_err(io)?;
         match fs::remove_dir_all(&self.state) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => {}
@@ -97,7 +97,7 @@ impl Files {
         fsutil::sync_dir(&self.parent).map_err(io)
     }
 
-    fn set_aside_before(&self) -> io::Result<Vec<(u64, PathBuf)>> {
+    fn list_quarantined(&self) -> io::Result<Vec<(u64, PathBuf)>> {
         let mut found = Vec::new();
         for entry in fs::read_dir(&self.parent)? {
             let entry = entry?;
@@ -110,7 +110,7 @@ impl Files {
         Ok(found)
     }
 
-    /// Makes the names of sled's files durable; sled itself never does.
+    /// Syncs the directories of sled's files, which sled never does.
     pub(super) fn sync_names(&self) -> Result<(), Error> {
         let sync = || {
             fsutil::sync_dir(&self.state.join("blobs"))?;
@@ -120,7 +120,7 @@ impl Files {
         sync().map_err(|e| self.error(Verb::Sync, &e.to_string()))
     }
 
-    /// Makes what sled wrote to its files durable; its own flush does not.
+    /// Syncs sled's files, which its own flush does not.
     pub(super) fn sync(&mut self) -> io::Result<()> {
         for entry in fs::read_dir(&self.state)? {
             let entry = entry?;
@@ -145,7 +145,7 @@ impl Files {
     }
 }
 
-/// sled removes files when it likes; one that is gone needs no sync.
+/// Syncs a file, unless sled has removed it in the meantime.
 fn sync_data(path: &Path) -> io::Result<()> {
     match File::open(path) {
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),

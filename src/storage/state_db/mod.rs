@@ -1,22 +1,20 @@
-//! The state database: what the Raft log adds up to, on sled, as keys and values.
+//! The state database: the applied state as keys and values, stored in sled.
 //!
-//! It can always be rebuilt from a snapshot and the log, so it is never the reason for losing
-//! anything; but it must never be *wrong*. sled 0.34 answers damage with a panic, an error or by
-//! silently dropping everything after it, and its `flush` never reaches the disk. So beside the
-//! caller's items there is a bookkeeping item, written in the same atomic batch each time:
-//! the number of the write, the number of items and the sum of all their 128-bit hashes. Each value
-//! carries its own hash, too. What is loaded has to add up exactly; and the number of the write that
-//! the last [`StateDb::flush`] made durable is kept in a file apart, so that an older state that adds
-//! up is noticed as well.
+//! It can always be rebuilt from a snapshot and the log, so losing it is harmless, but it must never
+//! be *wrong*. On corruption, sled 0.34 panics, fails or silently drops all later data, and its `flush`
+//! does not reach the disk. So each value carries a hash, and each atomic batch also writes a totals
+//! record: the write's sequence number, the item count and the sum of all 128-bit item hashes. Loaded
+//! data must match the totals exactly. A separate file holds the sequence number of the last
+//! [`StateDb::flush`], so that a consistent but stale database is detected too.
 //!
 //! ```text
-//! open ──► adds up, not older than the last flush ──► Loaded: every item
-//!   └────► error, panic, hang or kill during the last open ──► set aside ──► Rebuild: empty
+//! open ──► matches the totals, not older than the last flush ──► Loaded: every item
+//!   └────► error, panic, hang or kill during the last open ──► quarantine ──► Rebuild: empty
 //! ```
 //!
-//! All calls block, but not for ever: a flush of sled waits for a thread of its own that may have failed
-//! to write, and nobody wakes it then. After an error every later call fails: the caller goes on without
-//! it or calls [`StateDb::rewrite`].
+//! All calls block. Writes have a timeout, because sled's flush waits forever if one of its threads
+//! failed to write. After an error, every later call fails: the caller continues without the database
+//! or calls [`StateDb::recreate`].
 
 mod book;
 mod files;
@@ -43,33 +41,32 @@ pub(crate) type Change = (Vec<u8>, Option<Vec<u8>>);
 /// sled's page cache. Reads happen only at start, so this bounds what writing keeps around.
 const CACHE_BYTES: u64 = 2 << 20;
 
-/// A segment of sled's file, and a buffer of its log. Used buffers wait until a thread of sled's has
-/// 64 things to free, so this bounds what they take; what is larger is written to a file of its own.
+/// Size of a file segment and of a log buffer in sled. Used buffers are freed only 64 at a time, so
+/// this bounds their memory. Larger values go to separate blob files.
 const SEGMENT_BYTES: usize = 128 << 10;
 
-/// How often sled is asked to free garbage after a write. Each time it frees some hundreds of
-/// things at most, of which a change leaves about five; when nothing is left it takes under 1 µs.
+/// Garbage collection rounds after a write. A round frees at most a few hundred objects, and a change
+/// leaves about five. A round with nothing to free takes under 1 µs.
 const GARBAGE_ROUNDS_MIN: usize = 32;
 const CHANGES_PER_GARBAGE_ROUND: usize = 32;
 
-/// How often and how far apart the database's lock is tried for.
+/// Number of attempts to take sled's lock, and the pause between them.
 const LOCK_TRIES: u32 = 100;
 const LOCK_PAUSE: Duration = Duration::from_millis(10);
 
-/// How long sled may take for one thing that is asked of it.
-const PATIENCE: Duration = Duration::from_mins(1);
+/// Timeout of one sled operation.
+const OPERATION_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// What opening led to.
+/// The result of opening the state database.
 #[derive(Debug)]
 pub(crate) enum Opened {
-    /// Everything that was there, verified. Empty at the first start.
+    /// The database is intact. It is empty at the first start.
     Loaded {
-        /// The open database.
         db: StateDb,
         /// All its items, in the order of their keys.
         items: Vec<Item>,
     },
-    /// What was there could not be trusted and was set aside.
+    /// The database could not be trusted and was quarantined. The caller must rebuild the state.
     Rebuild {
         /// A new, empty database.
         db: StateDb,
@@ -81,63 +78,62 @@ pub(crate) enum Opened {
 /// An open state database.
 #[derive(Debug)]
 pub(crate) struct StateDb {
-    /// Present until dropped; left alone for ever once sled has failed.
+    /// `None` after a failure, when the handle is leaked instead of closed.
     db: Option<sled::Db>,
     files: Files,
     mark: Slots,
     book: Book,
-    /// Changes written since it was last tidied.
+    /// Number of changes since the last [`StateDb::collect_garbage`].
     garbage: usize,
     failed: Option<String>,
     patience: Duration,
 }
 
 impl StateDb {
-    /// Opens the database and verifies every item; whatever is wrong with it leads to
-    /// [`Opened::Rebuild`]. An error means that there cannot be a database here at all.
-    pub(crate) fn open(folder: &Folder) -> Result<Opened, Error> {
-        let files = Files::of(folder);
+    /// Opens the database and verifies every item. Any corruption yields [`OpenOutcome::Rebuild`]; an
+    /// error means that no database can be created here.
+    pub(crate) fn open(data_dir: &Folder) -> Result<Opened, Error> {
+        let files = Files::of(data_dir);
         let reason = match load(&files) {
             Ok((db, items)) => return Ok(Opened::Loaded { db, items }),
-            Err(Unusable::Refused(error)) => return Err(error),
-            Err(Unusable::Damaged(reason)) => reason,
+            Err(Unusable::Inaccessible(error)) => return Err(error),
+            Err(Unusable::Corrupt(reason)) => reason,
         };
-        let db = StateDb::replace_damaged(folder)?;
+        let db = StateDb::replace_corrupt(data_dir)?;
         Ok(Opened::Rebuild { db, reason })
     }
 
-    /// Removes what is there, which is out of date or has failed, and makes a new, empty database.
-    pub(crate) fn rewrite(folder: &Folder) -> Result<StateDb, Error> {
-        StateDb::discard(folder)?;
-        StateDb::make_new(&Files::of(folder))
+    /// Replaces a stale or failed database with an empty one.
+    pub(crate) fn rewrite(data_dir: &Folder) -> Result<StateDb, Error> {
+        StateDb::discard(data_dir)?;
+        StateDb::create_empty(&Files::of(data_dir))
     }
 
-    /// Removes what is there; nobody may have it open.
-    pub(crate) fn discard(folder: &Folder) -> Result<(), Error> {
-        Files::of(folder).remove()
+    /// Deletes the database, which must not be in use.
+    pub(crate) fn discard(data_dir: &Folder) -> Result<(), Error> {
+        Files::of(data_dir).remove()
     }
 
-    /// Sets aside what is there, which is damaged, and makes a new, empty database.
-    fn replace_damaged(folder: &Folder) -> Result<StateDb, Error> {
-        let files = Files::of(folder);
+    /// Quarantines a corrupt database and creates an empty one.
+    fn replace_corrupt(data_dir: &Folder) -> Result<StateDb, Error> {
+        let files = Files::of(data_dir);
         files.set_aside()?;
-        StateDb::make_new(&files)
+        StateDb::create_empty(&files)
     }
 
-    fn make_new(files: &Files) -> Result<StateDb, Error> {
-        // Only now: a mark that forgets its write while the old database is still in place would
-        // make that one look good enough.
+    fn create_empty(files: &Files) -> Result<StateDb, Error> {
+        // Reset the mark only after the old database is removed, or that one would pass as current.
         files.create_mark()?;
-        let made = files.guard(|| make(files))?;
-        made.unwrap_or_else(|panic| Err(files.error(Verb::Open, &panic)))
+        let created = files.guard(|| open_empty(files))?;
+        created.unwrap_or_else(|panic| Err(files.error(Verb::Open, &panic)))
     }
 
-    fn opened(db: sled::Db, files: &Files, mark: Slots, book: Book) -> StateDb {
-        let (files, patience) = (files.clone(), PATIENCE);
+    fn new(db: sled::Db, files: &Files, mark: Slots, book: Book) -> StateDb {
+        let (files, patience) = (files.clone(), OPERATION_TIMEOUT);
         StateDb { db: Some(db), files, mark, book, garbage: 0, failed: None, patience }
     }
 
-    /// Makes all the changes or none. Durable only after [`StateDb::flush`].
+    /// Applies the changes atomically. They are durable only after [`StateDb::flush`].
     pub(crate) fn write(&mut self, changes: Vec<Change>) -> Result<(), Error> {
         let mut batch = sled::Batch::default();
         let count = changes.len();
@@ -154,7 +150,7 @@ impl StateDb {
         batch.insert(key, stored);
         self.run(Verb::Write, move |db| {
             db.apply_batch(batch).map_err(|e| e.to_string())?;
-            // Hands sled's log buffers to the system; they are in memory until then.
+            // Passes sled's log buffers to the kernel; until then they exist only in this process.
             db.flush().map_err(|e| e.to_string())?;
             free_garbage(count);
             Ok(())
@@ -163,8 +159,8 @@ impl StateDb {
         Ok(())
     }
 
-    /// Frees what the last writes left behind and could not free at once, because a thread of sled's
-    /// was still busy with it. For when there is nothing to write; costs nothing a second time.
+    /// Frees memory that sled's threads still held after the last writes. Call it when idle; a
+    /// repeated call is free.
     pub(crate) fn tidy(&mut self) -> Result<(), Error> {
         match std::mem::take(&mut self.garbage) {
             0 => Ok(()),
@@ -186,7 +182,7 @@ impl StateDb {
         synced.map_err(|e| self.fail(Verb::Sync, e.to_string()))
     }
 
-    /// Runs something on sled. A panic in it is an error like any other, and so is no answer.
+    /// Runs `work` on a new thread. An error, a panic or a timeout marks the database as failed.
     fn run(
         &mut self,
         verb: Verb,
@@ -198,20 +194,21 @@ impl StateDb {
         let Some(db) = &self.db else {
             return Err(self.files.error(verb, "it is closed"));
         };
-        let (told, answer) = sync_channel(1);
+        let (sender, receiver) = sync_channel(1);
         let db = db.clone();
-        // Left to itself when it hangs.
+        // The thread is abandoned if it hangs.
         let thread =
             std::thread::Builder::new().name("state-db-work".to_owned()).spawn(move || {
                 let result =
                     panics::catching(Scope::Thread, || work(&db)).and_then(|result| result);
                 drop(db);
-                // Nobody waits any more if it took too long.
-                drop(told.send(result));
+                // The send fails if the caller has timed out.
+                drop(sender.send(result));
             });
         let result = thread.map_err(|e| e.to_string()).and_then(|_| {
-            let silent = |_| format!("it has not answered for {} s", self.patience.as_secs());
-            answer.recv_timeout(self.patience).map_err(silent)?
+            let timed_out =
+                |_| format!("the operation timed out after {} s", self.patience.as_secs());
+            receiver.recv_timeout(self.patience).map_err(timed_out)?
         });
         result.map_err(|text| self.fail(verb, text))
     }
@@ -219,7 +216,7 @@ impl StateDb {
     fn fail(&mut self, verb: Verb, text: String) -> Error {
         let error = self.files.error(verb, &text);
         self.failed.get_or_insert(text);
-        // Dropping a failed sled flushes, and may panic or block for ever.
+        // Dropping a failed sled flushes, and may panic or block forever.
         std::mem::forget(self.db.take());
         error
     }
@@ -235,55 +232,55 @@ impl Drop for StateDb {
 
 /// Why a database cannot be used.
 enum Unusable {
-    /// It can be set aside and rebuilt.
-    Damaged(String),
-    /// It cannot even be looked at.
-    Refused(Error),
+    /// It is corrupt, and can be quarantined and rebuilt.
+    Corrupt(String),
+    /// It cannot be accessed, so a rebuild would not help.
+    Inaccessible(Error),
 }
 
 fn load(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
-    if files.is_new().map_err(Unusable::Refused)? {
-        files.create_mark().map_err(Unusable::Refused)?;
+    if files.is_new().map_err(Unusable::Inaccessible)? {
+        files.create_mark().map_err(Unusable::Inaccessible)?;
     } else if files.last_open_failed() {
-        let reason = "the process ended or was killed while it was being opened";
-        return Err(Unusable::Damaged(reason.to_owned()));
+        let reason = "the process exited or was killed while it was being opened";
+        return Err(Unusable::Corrupt(reason.to_owned()));
     }
-    let loaded = files.guard(|| read(files)).map_err(Unusable::Refused)?;
-    loaded.unwrap_or_else(|panic| Err(Unusable::Damaged(panic)))
+    let loaded = files.guard(|| read(files)).map_err(Unusable::Inaccessible)?;
+    loaded.unwrap_or_else(|panic| Err(Unusable::Corrupt(panic)))
 }
 
 fn read(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
-    let damaged = |text: String| Unusable::Damaged(text);
-    let (mark, flushed) = files.open_mark().map_err(|e| damaged(e.to_string()))?;
+    let corrupt = |text: String| Unusable::Corrupt(text);
+    let (mark, flushed) = files.open_mark().map_err(|e| corrupt(e.to_string()))?;
     let existed = files.dir().is_dir();
     if !existed && flushed > 0 {
-        return Err(damaged("its folder is missing".to_owned()));
+        return Err(corrupt("its directory is missing".to_owned()));
     }
     let db = open_sled(files)?;
-    // Not dropped on failure: that would flush, and may panic or block for ever.
+    // Not dropped on failure: that would flush, and may panic or block forever.
     let db = std::mem::ManuallyDrop::new(db);
     let mut book = Book::default();
     let mut items = Vec::new();
     for item in db.iter() {
-        let (key, stored) = item.map_err(|e| damaged(e.to_string()))?;
-        if let Some(item) = book.load(&key, &stored).map_err(damaged)? {
+        let (key, stored) = item.map_err(|e| corrupt(e.to_string()))?;
+        if let Some(item) = book.load(&key, &stored).map_err(corrupt)? {
             items.push(item);
         }
     }
-    book.verify(flushed).map_err(damaged)?;
-    files.sync_names().map_err(Unusable::Refused)?;
+    book.verify(flushed).map_err(corrupt)?;
+    files.sync_names().map_err(Unusable::Inaccessible)?;
     let db = std::mem::ManuallyDrop::into_inner(db);
-    Ok((StateDb::opened(db, files, mark, book), items))
+    Ok((StateDb::new(db, files, mark, book), items))
 }
 
-fn make(files: &Files) -> Result<StateDb, Error> {
+fn open_empty(files: &Files) -> Result<StateDb, Error> {
     let (mark, _) = files.open_mark()?;
     let db = open_sled(files).map_err(|unusable| match unusable {
-        Unusable::Refused(error) => error,
-        Unusable::Damaged(text) => files.error(Verb::Open, &text),
+        Unusable::Inaccessible(error) => error,
+        Unusable::Corrupt(text) => files.error(Verb::Open, &text),
     })?;
     files.sync_names()?;
-    Ok(StateDb::opened(db, files, mark, Book::default()))
+    Ok(StateDb::new(db, files, mark, Book::default()))
 }
 
 fn open_sled(files: &Files) -> Result<sled::Db, Unusable> {
@@ -293,31 +290,30 @@ fn open_sled(files: &Files) -> Result<sled::Db, Unusable> {
         .segment_size(SEGMENT_BYTES)
         .use_compression(false)
         .flush_every_ms(None);
-    // Dropped in this same process, sled lets go of its lock only when its threads are done.
+    // A handle that this process just dropped holds the lock until sled's threads have finished.
     for _ in 0..LOCK_TRIES {
         match config.open() {
             Ok(db) => return Ok(db),
             Err(e) if e.to_string().contains("could not acquire lock") => {
                 std::thread::sleep(LOCK_PAUSE);
             }
-            Err(e) => return Err(Unusable::Damaged(e.to_string())),
+            Err(e) => return Err(Unusable::Corrupt(e.to_string())),
         }
     }
-    let detail = "another user holds its lock";
+    let detail = "its lock is already held";
     let error = Error::new(Kind::InUse, Subject::State, Verb::Open, files.dir(), detail);
-    Err(Unusable::Refused(error))
+    Err(Unusable::Inaccessible(error))
 }
 
-/// Frees what a write of so many changes left behind. Every change of a page leaves the page's old
-/// version to be freed later, which sled does only in the course of later calls; so without this,
-/// a large write followed by none would keep many times its size for ever.
+/// Frees old page versions after a write of `changes` changes. sled frees them only during later
+/// calls, so a large write followed by none would otherwise hold many times its size in memory.
 fn free_garbage(changes: usize) {
     for _ in 0..GARBAGE_ROUNDS_MIN + changes / CHANGES_PER_GARBAGE_ROUND {
         sled::pin().flush();
     }
 }
 
-/// The folder that a database is set aside to.
+/// The path of the quarantined database with this number.
 fn aside_path(state: &Path, number: u64) -> PathBuf {
     state.with_extension(format!("damaged-{number}"))
 }

@@ -8,22 +8,22 @@ use super::*;
 type Model = BTreeMap<Vec<u8>, Vec<u8>>;
 
 fn loaded(path: &Path) -> (StateDb, Model) {
-    let folder = Folder::lock(path).unwrap();
-    match StateDb::open(&folder).unwrap() {
+    let data_dir = Folder::lock(path).unwrap();
+    match StateDb::open(&data_dir).unwrap() {
         Opened::Loaded { db, items } => (db, items.into_iter().collect()),
         Opened::Rebuild { reason, .. } => panic!("{reason}"),
     }
 }
 
 fn rebuilt(path: &Path) -> (StateDb, String) {
-    let folder = Folder::lock(path).unwrap();
-    match StateDb::open(&folder).unwrap() {
+    let data_dir = Folder::lock(path).unwrap();
+    match StateDb::open(&data_dir).unwrap() {
         Opened::Rebuild { db, reason } => (db, reason),
         Opened::Loaded { .. } => panic!("it was loaded"),
     }
 }
 
-/// Makes random changes to both.
+/// Applies random changes to both the database and the model.
 fn change(db: &mut StateDb, model: &mut Model, rng: &mut Rng, keys: u64, bytes_max: u64) {
     let mut changes = Vec::new();
     for _ in 0..=rng.below(5) {
@@ -42,7 +42,7 @@ fn change(db: &mut StateDb, model: &mut Model, rng: &mut Rng, keys: u64, bytes_m
 }
 
 #[test]
-fn what_was_written_is_loaded_again() {
+fn round_trip() {
     let dir = scratch();
     let mut model = Model::new();
     let mut rng = Rng(1);
@@ -52,7 +52,7 @@ fn what_was_written_is_loaded_again() {
         for _ in 0..50 {
             change(&mut db, &mut model, &mut rng, 40, 2000);
         }
-        // Large values go to files of their own.
+        // Large values go to separate blob files.
         let large = rng.bytes(900_000);
         model.insert(b"large".to_vec(), large.clone());
         db.write(vec![(b"large".to_vec(), Some(large))]).unwrap();
@@ -88,10 +88,10 @@ fn a_crash_leaves_the_state_after_some_write_since_the_last_flush() {
     }
 }
 
-/// Whatever happens to one file, the state is exactly what was written or it is set aside.
+/// After any corruption of one file, the database is either unchanged or quarantined.
 #[test]
-fn damage_is_never_silent() {
-    let mut set_aside = 0;
+fn corruption_is_never_silent() {
+    let mut quarantined = 0;
     for (seed, writes, bytes_max) in [(1, 5, 300), (2, 40, 1000), (3, 120, 20_000)] {
         let dir = scratch();
         let (mut db, mut model) = loaded(dir.path());
@@ -105,19 +105,19 @@ fn damage_is_never_silent() {
             let victim = scratch();
             copy_dir(dir.path(), victim.path());
             let candidates = files(victim.path());
-            // Mostly the data file: it is where the data is.
+            // Prefer the main data file.
             let data = victim.path().join("state/db");
             let any = &candidates[usize::try_from(rng.below(candidates.len() as u64)).unwrap()];
             let file = if rng.below(4) > 0 { &data } else { any };
             let how = spoil(file, &mut rng);
-            let folder = Folder::lock(victim.path()).unwrap();
-            match StateDb::open(&folder).unwrap() {
+            let data_dir = Folder::lock(victim.path()).unwrap();
+            match StateDb::open(&data_dir).unwrap() {
                 Opened::Loaded { items, .. } => {
                     let found: Model = items.into_iter().collect();
                     assert_eq!(found, model, "seed {seed} trial {trial}: {how}");
                 }
                 Opened::Rebuild { mut db, reason } => {
-                    set_aside += 1;
+                    quarantined += 1;
                     assert!(!reason.is_empty());
                     assert!(
                         victim.path().join("state.damaged-1").exists() || how.contains("removed")
@@ -127,11 +127,11 @@ fn damage_is_never_silent() {
             }
         }
     }
-    assert!(set_aside > 20, "most damage hits something: {set_aside}");
+    assert!(quarantined > 20, "most corruptions must be detected: {quarantined}");
 }
 
 #[test]
-fn an_open_that_did_not_end_is_set_aside_and_only_the_last_is_kept() {
+fn interrupted_open_quarantines_and_keeps_only_the_last_copy() {
     let dir = scratch();
     for round in 1..=3 {
         let (mut db, _) = loaded(dir.path());
@@ -152,7 +152,7 @@ fn an_open_that_did_not_end_is_set_aside_and_only_the_last_is_kept() {
 }
 
 #[test]
-fn an_older_copy_and_a_missing_folder_are_noticed() {
+fn detects_a_stale_copy_and_a_missing_directory() {
     let dir = scratch();
     let (mut db, _) = loaded(dir.path());
     db.write(vec![(b"k".to_vec(), Some(b"1".to_vec()))]).unwrap();
@@ -175,35 +175,35 @@ fn an_older_copy_and_a_missing_folder_are_noticed() {
     drop(db);
     fs::remove_dir_all(dir.path().join("state")).unwrap();
     let (_, reason) = rebuilt(dir.path());
-    assert_eq!(reason, "its folder is missing");
+    assert_eq!(reason, "its directory is missing");
 }
 
 #[test]
-fn a_failed_database_stays_failed_until_it_is_made_anew() {
+fn failed_database_stays_failed_until_recreated() {
     let dir = scratch();
     let (mut db, _) = loaded(dir.path());
     db.write(vec![(b"k".to_vec(), Some(b"1".to_vec()))]).unwrap();
-    // A file that cannot be synced: its folder is gone.
+    // Make the sync fail by removing the directory.
     fs::remove_dir_all(dir.path().join("state")).unwrap();
     assert!(db.flush().is_err());
     fs::create_dir_all(dir.path().join("state/blobs")).unwrap();
     assert!(db.flush().is_err());
     assert_eq!(db.write(vec![]).unwrap_err().kind, Kind::Io);
-    let folder = Folder::lock(dir.path()).unwrap();
-    let mut db = StateDb::rewrite(&folder).unwrap();
+    let data_dir = Folder::lock(dir.path()).unwrap();
+    let mut db = StateDb::rewrite(&data_dir).unwrap();
     db.write(vec![(b"k".to_vec(), Some(b"2".to_vec()))]).unwrap();
     db.flush().unwrap();
-    drop((db, folder));
+    drop((db, data_dir));
     assert_eq!(loaded(dir.path()).1, Model::from([(b"k".to_vec(), b"2".to_vec())]));
 }
 
-/// A flush of sled waits for ever when one of its threads has failed to write.
+/// sled's flush waits forever when one of its threads has failed to write.
 #[test]
-fn a_database_that_does_not_answer_has_failed() {
+fn timeout_fails_the_database() {
     let dir = scratch();
     let (mut db, _) = loaded(dir.path());
     db.patience = Duration::from_millis(100);
-    let refusal = db
+    let error = db
         .run(Verb::Write, |_| {
             loop {
                 std::thread::park();
@@ -211,14 +211,14 @@ fn a_database_that_does_not_answer_has_failed() {
         })
         .unwrap_err()
         .to_string();
-    assert!(refusal.contains("it has not answered for 0 s"), "{refusal}");
+    assert!(error.contains("timed out after 0 s"), "{error}");
     assert!(db.write(vec![]).is_err());
-    let folder = Folder::lock(dir.path()).unwrap();
-    let mut db = StateDb::rewrite(&folder).unwrap();
+    let data_dir = Folder::lock(dir.path()).unwrap();
+    let mut db = StateDb::rewrite(&data_dir).unwrap();
     db.write(vec![(b"k".to_vec(), Some(b"v".to_vec()))]).unwrap();
 }
 
-/// It is never closed, so that removing its files alone gives no space back.
+/// A failed database is never closed, so removing its files alone would free no space.
 #[test]
 fn a_failed_database_does_not_keep_its_space() {
     let dir = scratch();
@@ -232,10 +232,10 @@ fn a_failed_database_does_not_keep_its_space() {
 }
 
 #[test]
-fn another_user_of_the_same_database_is_no_damage() {
+fn held_lock_is_not_corruption() {
     let dir = scratch();
     let (_db, _) = loaded(dir.path());
-    let folder = Folder::lock(dir.path()).unwrap();
-    assert_eq!(StateDb::open(&folder).unwrap_err().kind, Kind::InUse);
+    let data_dir = Folder::lock(dir.path()).unwrap();
+    assert_eq!(StateDb::open(&data_dir).unwrap_err().kind, Kind::InUse);
     assert!(!dir.path().join("state.damaged-1").exists());
 }

@@ -1,4 +1,4 @@
-//! A connection that ends with the trust in its certificate: those between replicas last for months.
+//! Re-verifies the peer's certificate on open connections, which can last for months.
 
 use std::io;
 use std::pin::Pin;
@@ -16,39 +16,40 @@ use crate::reload::Reloaded;
 use crate::tls::wire::Duplex;
 use crate::tls::{earliest_end, explain};
 
-/// Checks before it reads. That needs no timer: who is silent does nothing, and fails the pings.
+/// A TLS stream whose reads fail once the peer's certificate has expired or is no longer trusted.
+/// It needs no timer: a peer that sends nothing fails the keep-alive pings.
 pub(super) struct Checked<S> {
     stream: TlsStream<S>,
     trust: Reloaded<Trust>,
-    /// `None` at first, since a slow handshake may have begun under other files.
-    passed: Option<Instant>,
-    passed_under: Arc<Trust>,
+    /// Time of the last check. `None` at first, because the files may have changed during the handshake.
+    verified_at: Option<Instant>,
+    verified_with: Arc<Trust>,
 }
 
 impl<S> Checked<S> {
     pub(super) fn new(
         stream: TlsStream<S>,
         trust: Reloaded<Trust>,
-        passed_under: Arc<Trust>,
+        verified_with: Arc<Trust>,
     ) -> Self {
-        Checked { stream, trust, passed: None, passed_under }
+        Checked { stream, trust, verified_at: None, verified_with }
     }
 
     fn check(&mut self) -> io::Result<()> {
-        if self.passed.is_some_and(|at| at.elapsed() < PEER_TRUSTED_FOR) {
+        if self.verified_at.is_some_and(|at| at.elapsed() < PEER_TRUSTED_FOR) {
             return Ok(());
         }
         let (trust, now) = (self.trust.current(), UnixTime::now());
         let chain = self.stream.get_ref().1.peer_certificates().unwrap_or_default();
-        // Signatures cost time, and say the same until the files change or a certificate ends.
-        let is_same = Arc::ptr_eq(&self.passed_under, &trust)
+        // Signature checks are slow, and their result holds until the files change or a certificate expires.
+        let is_unchanged = Arc::ptr_eq(&self.verified_with, &trust)
             && earliest_end(chain).is_some_and(|end| now.as_secs().cast_signed() < end);
-        if !is_same && let Err(err) = trust.rule.check(chain, now) {
+        if !is_unchanged && let Err(err) = trust.rule.check(chain, now) {
             let reason = explain(&err).unwrap_or_default();
             tracing::info!(reason, "closing a connection whose certificate is no longer trusted");
             return Err(io::Error::new(io::ErrorKind::ConnectionAborted, reason));
         }
-        (self.passed, self.passed_under) = (Some(Instant::now()), trust);
+        (self.verified_at, self.verified_with) = (Some(Instant::now()), trust);
         Ok(())
     }
 }

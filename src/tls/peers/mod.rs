@@ -1,8 +1,8 @@
 //! Mutual TLS between replicas, and from the tools that call them.
 //!
-//! Promises: both ends are held to one rule, at the handshake and for as long as the connection lasts.
-//! Never: is a session resumed, which would skip that rule, or a certificate shown by a caller to
-//! somebody who has not passed it.
+//! Both ends apply the same certificate check, at the handshake and for the life of the connection.
+//! Sessions are never resumed, because that would skip the check. A client presents its certificate
+//! only to a server that has passed the check.
 
 mod checked;
 mod rule;
@@ -28,49 +28,49 @@ use super::wire::{Duplex, Wire};
 use crate::reload::{Reloaded, Verdict};
 use crate::telemetry::Metrics;
 
-/// One end of connections between replicas, as its files are now.
+/// Mutual TLS for both directions of peer connections, using the most recently loaded credentials.
 #[derive(Clone)]
 pub(crate) struct PeerTls(Reloaded<Trust>);
 
 impl PeerTls {
-    fn open(proof: Proof) -> Result<PeerTls, String> {
-        let judge = |old: &Trust, new: &Trust| match new.own_fault() {
+    fn open(credentials: Proof) -> Result<PeerTls, String> {
+        let validate = |old: &Trust, new: &Trust| match new.own_fault() {
             Some(_) => Verdict::Refuse("--cluster.tls.cert-file is expired, or not valid yet"),
-            // Else the replica would leave its cluster for that of a misplaced file.
+            // Otherwise a misplaced file would make the replica leave its cluster.
             None if new.rule.names != old.rule.names => Verdict::Refuse(
-                "--cluster.tls.cert-file has another name than before; --cluster.tls.allowed-name can allow both",
+                "--cluster.tls.cert-file has a different name than before; allow both with --cluster.tls.allowed-name",
             ),
             None => Verdict::Take,
         };
-        Reloaded::open_judged("cluster", move |files| Trust::load(&proof, files), judge)
+        Reloaded::open_judged("cluster", move |files| Trust::load(&credentials, files), validate)
             .map(PeerTls)
     }
 
-    /// For a tool, which cannot wait for a better certificate.
-    pub(crate) fn read(proof: Proof) -> Result<PeerTls, String> {
-        let tls = PeerTls::open(proof)?;
+    /// Loads a command-line tool's credentials. Fails if its own certificate is not currently valid.
+    pub(crate) fn read(credentials: Proof) -> Result<PeerTls, String> {
+        let tls = PeerTls::open(credentials)?;
         tls.0.current().own_fault().map_or(Ok(tls), Err)
     }
 
-    /// For a replica, which follows the files.
-    pub(crate) fn watched(proof: Proof, metrics: &Metrics) -> Result<PeerTls, String> {
-        let tls = PeerTls::open(proof)?;
+    /// Loads a replica's credentials, and reloads them when the files change.
+    pub(crate) fn watched(credentials: Proof, metrics: &Metrics) -> Result<PeerTls, String> {
+        let tls = PeerTls::open(credentials)?;
         if let Some(err) = tls.0.current().own_fault() {
-            tracing::error!(err, "other replicas refuse this one until its certificate is valid");
+            tracing::error!(err, "peers will reject this replica until its certificate is valid");
         }
         tls.0.watch_and(metrics, Trust::show_ends);
         Ok(tls)
     }
 
-    /// The caller's handshake; it is over when the other side has sent something.
+    /// Runs the client handshake, and waits for the server's first bytes.
     pub(crate) async fn connect(&self, stream: impl Duplex) -> Result<Wire, String> {
         let trust = self.0.current();
         let handshake = async {
-            // The rule has the names; an address is neither sent nor compared.
-            let anybody = ServerName::from(std::net::IpAddr::from(Ipv4Addr::UNSPECIFIED));
+            // The verifier checks the names. An IP address is neither sent as SNI nor compared.
+            let placeholder = ServerName::from(std::net::IpAddr::from(Ipv4Addr::UNSPECIFIED));
             let mut stream =
-                TlsConnector::from(Arc::clone(&trust.client)).connect(anybody, stream).await?;
-            // A refusal comes after the handshake, in place of the settings that HTTP/2 sends unasked.
+                TlsConnector::from(Arc::clone(&trust.client)).connect(placeholder, stream).await?;
+            // In TLS 1.3 a rejection arrives after the handshake, instead of the HTTP/2 SETTINGS frame.
             stream.fill_buf().await?;
             Ok::<_, io::Error>(stream)
         };
@@ -78,7 +78,7 @@ impl PeerTls {
         Ok(Box::new(Checked::new(stream.into(), self.0.clone(), trust)))
     }
 
-    /// The handshake of who is called.
+    /// Runs the server handshake.
     pub(crate) async fn accept(&self, stream: impl Duplex) -> Result<Wire, String> {
         let trust = self.0.current();
         let stream = TlsAcceptor::from(Arc::clone(&trust.server)).accept(stream).await;

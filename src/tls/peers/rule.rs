@@ -1,4 +1,4 @@
-//! Which certificates are those of members.
+//! Decides whether a certificate belongs to a cluster member.
 
 use std::sync::Arc;
 
@@ -13,19 +13,19 @@ use x509_parser::extensions::GeneralName;
 use crate::tls::signatures::verify_signatures;
 use crate::tls::{pem, provider};
 
-/// Of a trusted CA, valid for both ends of a connection, and with one of the names.
+/// Accepts certificates from a trusted CA that allow server and client use and have an allowed name.
 #[derive(Debug)]
 pub(super) struct Rule {
     roots: Arc<RootCertStore>,
-    of_clients: Arc<dyn ClientCertVerifier>,
+    client_verifier: Arc<dyn ClientCertVerifier>,
     pub(super) names: Vec<String>,
 }
 
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "not of this cluster: it is for [{found:.300}], and --cluster.tls.allowed-name is [{allowed}]"
+    "not a cluster member: it is for [{found:.300}], and --cluster.tls.allowed-name is [{allowed}]"
 )]
-struct Stranger {
+struct NameNotAllowed {
     found: String,
     allowed: String,
 }
@@ -36,37 +36,47 @@ impl Rule {
         names: Vec<String>,
     ) -> Result<Rule, String> {
         let roots = Arc::new(pem::roots(authorities)?);
-        let of_clients =
+        let client_verifier =
             WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider());
-        Ok(Rule { roots, of_clients: of_clients.build().map_err(|err| err.to_string())?, names })
+        Ok(Rule {
+            roots,
+            client_verifier: client_verifier.build().map_err(|err| err.to_string())?,
+            names,
+        })
     }
 
     pub(super) fn check(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> Result<(), Error> {
-        let (leaf, between) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
-        self.verify(leaf, between, now)
+        let (leaf, intermediates) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
+        self.verify(leaf, intermediates, now)
     }
 
     fn verify(
         &self,
         leaf: &CertificateDer<'_>,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<(), Error> {
-        self.of_clients.verify_client_cert(leaf, between, now)?;
+        self.client_verifier.verify_client_cert(leaf, intermediates, now)?;
         let parsed = ParsedCertificate::try_from(leaf)?;
         let algorithms = provider().signature_verification_algorithms.all;
-        verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, between, now, algorithms)?;
-        // Not as a browser compares: a company's wildcard would be a member of all its clusters.
+        verify_server_cert_signed_by_trust_anchor(
+            &parsed,
+            &self.roots,
+            intermediates,
+            now,
+            algorithms,
+        )?;
+        // Compare literally, or a company's wildcard certificate would be a member of all its clusters.
         let found = dns_names(leaf);
         if found.iter().any(|name| self.names.iter().any(|ours| ours.eq_ignore_ascii_case(name))) {
             return Ok(());
         }
-        let stranger = Stranger { found: found.join(", "), allowed: self.names.join(", ") };
-        Err(CertificateError::Other(OtherError(Arc::new(stranger))).into())
+        let error = NameNotAllowed { found: found.join(", "), allowed: self.names.join(", ") };
+        Err(CertificateError::Other(OtherError(Arc::new(error))).into())
     }
 }
 
-/// Only these count: a CA that guards a domain may let anybody have the same text as another kind of name.
+/// The DNS names of a certificate. Other name types do not count: a CA may issue them unchecked.
 pub(super) fn dns_names(certificate: &CertificateDer<'_>) -> Vec<String> {
     let parsed = x509_parser::parse_x509_certificate(certificate).ok();
     let all = parsed.as_ref().and_then(|(_, parsed)| parsed.subject_alternative_name().ok()?);
@@ -81,12 +91,12 @@ impl ServerCertVerifier for Rule {
     fn verify_server_cert(
         &self,
         leaf: &CertificateDer<'_>,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         _dialled: &ServerName<'_>,
         _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.verify(leaf, between, now).map(|()| ServerCertVerified::assertion())
+        self.verify(leaf, intermediates, now).map(|()| ServerCertVerified::assertion())
     }
 
     verify_signatures!();
@@ -100,10 +110,10 @@ impl ClientCertVerifier for Rule {
     fn verify_client_cert(
         &self,
         leaf: &CertificateDer<'_>,
-        between: &[CertificateDer<'_>],
+        intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        self.verify(leaf, between, now).map(|()| ClientCertVerified::assertion())
+        self.verify(leaf, intermediates, now).map(|()| ClientCertVerified::assertion())
     }
 
     verify_signatures!();

@@ -1,6 +1,6 @@
-//! Certificates from a shared secret, so that it takes the same way as any others.
+//! Derives certificates from a shared secret, so that both kinds of credentials use the same TLS code.
 //!
-//! Key and name of the CA are part of the protocol: replicas of all versions must derive the same.
+//! The CA's key and name are part of the protocol: all versions must derive the same ones.
 
 use std::collections::BTreeSet;
 
@@ -15,28 +15,28 @@ use super::MEMBER_NAME;
 use crate::tls::{issue, pem};
 
 const CHARACTERS_MIN: usize = 32;
-/// So few that no random text falls short, and a row of one letter does.
-const DIFFERENT_MIN: usize = 6;
+/// Minimum number of distinct characters. Any random secret passes; a repeated letter does not.
+const DISTINCT_MIN: usize = 6;
 const SECRETS_MAX: usize = 8;
 const SALT: &[u8] = b"quorumgate cluster CA 1";
-/// What stands before the 32 bytes of an Ed25519 key in PKCS #8 (RFC 8410).
-const ED25519_HEAD: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
+/// The PKCS #8 prefix of a 32-byte Ed25519 key (RFC 8410).
+const ED25519_PREFIX: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
 
 type Authority = CertifiedIssuer<'static, KeyPair>;
 
-/// The CA of each line, and a new certificate from that of the first.
+/// Derives a CA from each secret (one per line), and issues a new certificate from the first CA.
 pub(super) fn derive(text: &str) -> Result<(Vec<CertificateDer<'static>>, CertifiedKey), String> {
     let mut authorities = Vec::new();
     for (number, line) in (1..).zip(text.lines().map(str::trim)) {
-        // A remark must not become a secret that anybody can guess.
+        // A comment must not become a guessable secret.
         if line.is_empty() || line.starts_with('#') {
             continue;
         }
-        let different = line.chars().collect::<BTreeSet<_>>().len();
-        if line.len() < CHARACTERS_MIN || different < DIFFERENT_MIN || line.contains(' ') {
+        let distinct = line.chars().collect::<BTreeSet<_>>().len();
+        if line.len() < CHARACTERS_MIN || distinct < DISTINCT_MIN || line.contains(' ') {
             return Err(format!(
-                "line {number}: a secret is at least {CHARACTERS_MIN} random characters without a \
-                 space; `quorumgate ctl secret` makes one"
+                "line {number}: a secret must have at least {CHARACTERS_MIN} random characters without a \
+                 space; generate one with `quorumgate ctl secret`"
             ));
         }
         if authorities.len() == SECRETS_MAX {
@@ -44,21 +44,22 @@ pub(super) fn derive(text: &str) -> Result<(Vec<CertificateDer<'static>>, Certif
         }
         authorities.push(authority(line).map_err(|err| err.to_string())?);
     }
-    let first = authorities.first().ok_or("holds no secret; `quorumgate ctl secret` makes one")?;
-    let (certificate, key) = member(first).map_err(|err| err.to_string())?;
+    let first =
+        authorities.first().ok_or("holds no secret; generate one with `quorumgate ctl secret`")?;
+    let (certificate, key) = issue_member_certificate(first).map_err(|err| err.to_string())?;
     let own = pem::certified_key(vec![certificate], key)?;
     Ok((authorities.iter().map(|authority| authority.der().clone()).collect(), own))
 }
 
 fn authority(secret: &str) -> Result<Authority, rcgen::Error> {
-    // The first step of HKDF, whose result is just as long as a key.
+    // HKDF-Extract, whose output has the length of an Ed25519 key.
     let seed = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, SALT), secret.as_bytes());
-    let key = KeyPair::try_from([ED25519_HEAD, seed.as_ref()].concat())?;
+    let key = KeyPair::try_from([ED25519_PREFIX, seed.as_ref()].concat())?;
     let name = URL_SAFE_NO_PAD.encode(key.public_key_raw());
     CertifiedIssuer::self_signed(issue::authority_params(&name), key)
 }
 
-fn member(
+fn issue_member_certificate(
     authority: &Authority,
 ) -> Result<(CertificateDer<'static>, PrivateKeyDer<'static>), rcgen::Error> {
     let key = issue::new_key()?;

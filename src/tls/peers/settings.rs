@@ -1,19 +1,19 @@
-//! What the flags say about TLS between replicas, those of a replica and those of a tool alike.
+//! The flags for mutual TLS on the peer port, shared by replicas and command-line tools.
 
 use std::path::{Path, PathBuf};
 
-/// The steps from plain to TLS. Replicas at neighbouring steps work together.
+/// The steps of a rolling migration from plaintext to TLS. Adjacent modes interoperate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mode {
-    /// Calls plain, answers both.
+    /// Connects in plaintext; accepts plaintext and TLS.
     Accept,
-    /// Calls by TLS, answers both.
+    /// Connects with TLS; accepts plaintext and TLS.
     Prefer,
-    /// Nothing but TLS.
+    /// Connects with TLS; accepts only TLS.
     Require,
 }
 
-/// By what members know each other.
+/// The files with which members authenticate each other: a shared secret, or certificates.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Proof {
     Secret(PathBuf),
@@ -21,26 +21,26 @@ pub(crate) enum Proof {
 }
 
 impl Proof {
-    /// The same for a process that works in another folder.
-    pub(crate) fn below(self, folder: &Path) -> Proof {
+    /// Resolves relative paths against `dir`, for use from another working directory.
+    pub(crate) fn below(self, dir: &Path) -> Proof {
         match self {
-            Proof::Secret(file) => Proof::Secret(folder.join(file)),
+            Proof::Secret(file) => Proof::Secret(dir.join(file)),
             Proof::Certificate { cert, key, ca, names } => {
-                let [cert, key, ca] = [cert, key, ca].map(|file| folder.join(file));
+                let [cert, key, ca] = [cert, key, ca].map(|file| dir.join(file));
                 Proof::Certificate { cert, key, ca, names }
             }
         }
     }
 }
 
-/// Flags that fit together.
+/// Validated TLS settings of the peer port.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PeerSettings {
     pub(crate) mode: Mode,
     pub(crate) proof: Proof,
 }
 
-/// The flags as they were given; empty: not at all.
+/// The raw flag values. Empty means unset.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct PeerFlags {
     pub(crate) secret_file: String,
@@ -54,7 +54,7 @@ pub(crate) struct PeerFlags {
 const FILES: &str = "--cluster.tls.cert-file, --cluster.tls.key-file and --cluster.tls.ca-file";
 
 impl PeerFlags {
-    /// `None` only where none was given: half of what TLS needs never means plain.
+    /// Validates the flags. Returns `None` only if none is set: incomplete flags never mean plaintext.
     pub(crate) fn check(&self) -> Result<Option<PeerSettings>, String> {
         let PeerFlags { secret_file, cert_file, key_file, ca_file, allowed_names, mode } = self;
         let mut all =
@@ -72,10 +72,10 @@ impl PeerFlags {
                 ));
             }
         };
-        Ok(Some(PeerSettings { mode, proof: self.proof()? }))
+        Ok(Some(PeerSettings { mode, proof: self.credentials()? }))
     }
 
-    fn proof(&self) -> Result<Proof, String> {
+    fn credentials(&self) -> Result<Proof, String> {
         let names = self.allowed_names.iter().flat_map(|names| names.split(',')).map(str::trim);
         let names: Vec<_> = names.filter(|name| !name.is_empty()).map(str::to_owned).collect();
         let files = [&self.cert_file, &self.key_file, &self.ca_file];
@@ -88,10 +88,8 @@ impl PeerFlags {
                 Err(format!("TLS between replicas needs --cluster.secret-file, or all of {FILES}"))
             }
             (secret, [false, false, false]) if names.is_empty() => Ok(Proof::Secret(secret.into())),
-            _ => {
-                Err("either --cluster.secret-file or the files and names of --cluster.tls.*"
-                    .to_owned())
-            }
+            _ => Err("set either --cluster.secret-file or the files and names of --cluster.tls.*"
+                .to_owned()),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Flags, secrets, and certificates that run out under an open connection.
+//! Tests of flags, secrets, and certificates that expire on an open connection.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::tls::issue;
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 
 #[test]
-fn half_of_the_flags_never_means_plain() {
+fn incomplete_flags_never_mean_plaintext() {
     for (flags, part) in [
         ("tls.mode=require", "needs --cluster.secret-file, or all of"),
         ("tls.allowed-name=a", "needs --cluster.secret-file, or all of"),
@@ -30,7 +30,7 @@ fn half_of_the_flags_never_means_plain() {
 
 /// The expected key was computed with Python's `hmac` and `openssl pkey`.
 #[test]
-fn a_secret_makes_the_same_authority_in_every_version() {
+fn secret_derives_the_same_ca_in_every_version() {
     let (authorities, _) = secret::derive(&format!("# since May\n\n {SECRET} \n")).unwrap();
     let (_, only) = x509_parser::parse_x509_certificate(&authorities[0]).unwrap();
     assert_eq!(only.subject().to_string(), "CN=LHvQARgzu4IlgwOSJVbYH1UhEVOhTCOPB2NNRKtIbE0");
@@ -38,7 +38,7 @@ fn a_secret_makes_the_same_authority_in_every_version() {
 }
 
 #[test]
-fn weak_secrets_are_refused_and_not_shown() {
+fn weak_secrets_are_rejected_and_not_printed() {
     for (text, part) in [
         (String::new(), "holds no secret"),
         (format!("{SECRET}\nhunter2"), "line 2"),
@@ -51,27 +51,27 @@ fn weak_secrets_are_refused_and_not_shown() {
     }
 }
 
-/// Both ends of a connection whose certificate ends so soon; none if the handshake came too late.
-async fn ending_in(seconds: u64) -> Option<[Wire; 2]> {
+/// Connects two ends with a certificate that expires in `seconds`; `None` if it expired too early.
+async fn connect_expiring_in(seconds: u64) -> Option<[Wire; 2]> {
     let [ca_key, key] = [(); 2].map(|()| KeyPair::generate().unwrap());
     let ca = CertifiedIssuer::self_signed(issue::authority_params("ca"), ca_key).unwrap();
     let mut params = CertificateParams::new([MEMBER_NAME.to_owned()]).unwrap();
     let end = Duration::from_secs(UnixTime::now().as_secs() + seconds);
     params.not_after = rcgen::date_time_ymd(1970, 1, 1) + end;
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let cert = params.signed_by(&key, &ca).unwrap().pem();
     let [cert, key, ca] =
         [("cert", cert), ("key", key.serialize_pem()), ("ca", ca.pem())].map(|(name, text)| {
-            std::fs::write(folder.path().join(name), text).unwrap();
-            folder.path().join(name)
+            std::fs::write(dir.path().join(name), text).unwrap();
+            dir.path().join(name)
         });
     let tls = PeerTls::open(Proof::Certificate { cert, key, ca, names: Vec::new() }).unwrap();
     let (near, far) = duplex(1 << 16);
-    let called = async {
+    let server = async {
         let mut wire = tls.accept(far).await.ok()?;
         wire.write_u8(1).await.ok().map(|()| wire)
     };
-    let (near, far) = tokio::join!(tls.connect(near), called);
+    let (near, far) = tokio::join!(tls.connect(near), server);
     let mut ends = [near.ok()?, far?];
     ends[0].write_u8(1).await.ok()?;
     for end in &mut ends {
@@ -83,7 +83,7 @@ async fn ending_in(seconds: u64) -> Option<[Wire; 2]> {
 #[tokio::test]
 async fn both_ends_stop_reading_when_the_certificate_has_expired() {
     for seconds in [1, 4, 16] {
-        let Some(mut ends) = ending_in(seconds).await else { continue };
+        let Some(mut ends) = connect_expiring_in(seconds).await else { continue };
         tokio::time::sleep(Duration::from_secs(seconds) + crate::limits::PEER_TRUSTED_FOR).await;
         for end in &mut ends {
             end.write_u8(2).await.unwrap();

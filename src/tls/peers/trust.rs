@@ -1,4 +1,4 @@
-//! What the files come to at one time: whom this end trusts, and what it shows.
+//! The rustls configurations built from one version of the credential files.
 
 use std::io;
 use std::sync::Arc;
@@ -17,6 +17,7 @@ use crate::reload::Sources;
 use crate::telemetry::Metrics;
 use crate::tls::{earliest_end, explain, files, provider};
 
+/// One loaded version of the peer credentials: this end's certificate, and the peers that it trusts.
 pub(super) struct Trust {
     pub(super) rule: Arc<Rule>,
     pub(super) client: Arc<ClientConfig>,
@@ -27,12 +28,12 @@ pub(super) struct Trust {
 
 enum Origin {
     Secret,
-    Files { ca_end: Option<i64> },
+    Files { ca_expiry: Option<i64> },
 }
 
 impl Trust {
-    pub(super) fn load(proof: &Proof, sources: &mut Sources) -> Result<Trust, String> {
-        let trust = match proof {
+    pub(super) fn load(credentials: &Proof, sources: &mut Sources) -> Result<Trust, String> {
+        let trust = match credentials {
             Proof::Secret(path) => {
                 let derived = secret::derive(&sources.text(path)?);
                 let (authorities, own) =
@@ -46,9 +47,9 @@ impl Trust {
             Proof::Certificate { cert, key, ca, names } => {
                 let own = files::identity(sources, cert, key)?;
                 let authorities = files::certificates(sources, ca)?;
-                let of_cert = |why| format!("{}: {why}", cert.display());
+                let with_cert_path = |why| format!("{}: {why}", cert.display());
                 let names = if names.is_empty() {
-                    only_name(&own).map_err(of_cert)?
+                    only_name(&own).map_err(with_cert_path)?
                 } else {
                     names.clone()
                 };
@@ -59,9 +60,9 @@ impl Trust {
                     | Err(Error::InvalidCertificate(
                         ExpiredContext { .. } | NotValidYetContext { .. },
                     )) => {}
-                    Err(err) => return Err(of_cert(explain(&err).unwrap_or_default())),
+                    Err(err) => return Err(with_cert_path(explain(&err).unwrap_or_default())),
                 }
-                Trust::new(rule, own, Origin::Files { ca_end: earliest_end(&authorities) })
+                Trust::new(rule, own, Origin::Files { ca_expiry: earliest_end(&authorities) })
             }
         };
         trust.map_err(|err| err.to_string())
@@ -87,23 +88,24 @@ impl Trust {
         Ok(Trust { rule, client: Arc::new(client), server: Arc::new(server), own, origin })
     }
 
-    /// Why others would refuse this end now; all but the time was checked when it was loaded.
+    /// Why peers would reject this end's certificate now. After loading, only its dates can be wrong.
     pub(super) fn own_fault(&self) -> Option<String> {
         let why = explain(&self.rule.check(&self.own, UnixTime::now()).err()?)?;
         Some(format!("--cluster.tls.cert-file: {why}"))
     }
 
+    /// Publishes the certificates' expiry times as self-metrics.
     pub(super) fn show_ends(&self, metrics: &Metrics) {
-        if let Origin::Files { ca_end } = self.origin {
+        if let Origin::Files { ca_expiry } = self.origin {
             metrics.set_certificate_end("cluster", earliest_end(&self.own));
-            metrics.set_certificate_end("cluster_ca", ca_end);
+            metrics.set_certificate_end("cluster_ca", ca_expiry);
         }
     }
 
-    /// Why a handshake failed.
+    /// Describes a failed handshake, with a hint at the likely misconfiguration.
     pub(super) fn explain(&self, err: &io::Error) -> String {
-        let why =
-            explain(err).unwrap_or_else(|| format!("it broke off the handshake ({})", err.kind()));
+        let why = explain(err)
+            .unwrap_or_else(|| format!("the other side aborted the handshake ({})", err.kind()));
         match (err.get_ref().and_then(|err| err.downcast_ref()), &self.origin) {
             (
                 Some(
@@ -111,9 +113,9 @@ impl Trust {
                     | Error::AlertReceived(AlertDescription::UnknownCA),
                 ),
                 Origin::Secret,
-            ) => "it has another secret (--cluster.secret-file), or certificates".to_owned(),
+            ) => "the other side uses a different secret (--cluster.secret-file), or certificate files".to_owned(),
             (Some(Error::AlertReceived(AlertDescription::CertificateUnknown)), _) => {
-                format!("{why}, as when it is not of this cluster (--cluster.tls.allowed-name)")
+                format!("{why}; perhaps this end is not a cluster member (--cluster.tls.allowed-name)")
             }
             (Some(Error::AlertReceived(AlertDescription::CertificateExpired)), _) => {
                 let own = self.own_fault().unwrap_or_else(|| "do the clocks differ?".to_owned());
@@ -124,15 +126,17 @@ impl Trust {
     }
 }
 
-/// Of several names none is guessed: the wrong one would let in other clusters, and nobody would notice.
+/// Returns the certificate's only DNS name. Guessing among several could silently admit other clusters.
 fn only_name(own: &CertifiedKey) -> Result<Vec<String>, String> {
     let names = own.cert.first().map(dns_names).unwrap_or_default();
     match names.as_slice() {
-        [] => Err("has no DNS name among its alternative names, by which members know each other"
-            .to_owned()),
+        [] => {
+            Err("has no DNS subject alternative name, which members need to recognise each other"
+                .to_owned())
+        }
         [only] if !only.contains('*') && only != "localhost" => Ok(names),
         _ => Err(format!(
-            "is for [{}]: say with --cluster.tls.allowed-name which name only this cluster has",
+            "is for [{}]: set --cluster.tls.allowed-name to the name that is unique to this cluster",
             names.join(", ")
         )),
     }

@@ -1,4 +1,4 @@
-//! Versions, cipher suites and curves: from Go's names to what rustls has.
+//! Maps Go's names for TLS versions, cipher suites and curves to rustls.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use rustls::{ConfigBuilder, NamedGroup, ServerConfig, SupportedCipherSuite, Want
 
 use super::Section;
 
-/// What the original knows and rustls does not.
+/// Suites that the Pushgateway supports and rustls does not.
 const CBC_SUITES: [&str; 4] = [
     "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA",
     "TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA",
@@ -37,7 +37,7 @@ pub(super) enum Curve {
 }
 
 impl Curve {
-    fn is(self, group: &dyn SupportedKxGroup) -> bool {
+    fn matches(self, group: &dyn SupportedKxGroup) -> bool {
         let name = match self {
             Curve::P256 => NamedGroup::secp256r1,
             Curve::P384 => NamedGroup::secp384r1,
@@ -48,7 +48,7 @@ impl Curve {
     }
 }
 
-/// The beginning of a configuration that offers nothing but what the section allows.
+/// Starts a server configuration with only the versions, suites and curves that `section` allows.
 pub(super) fn chosen(
     section: &Section,
     warnings: &mut Vec<&'static str>,
@@ -59,7 +59,7 @@ pub(super) fn chosen(
         return Err("max_version must be TLS12 or TLS13, and not below min_version".to_owned());
     }
     if min < Version::Tls12 {
-        warnings.push("min_version: nothing older than TLS 1.2 is served");
+        warnings.push("min_version: versions before TLS 1.2 are not supported");
     }
     let versions = [(Version::Tls13, &TLS13), (Version::Tls12, &TLS12)].into_iter();
     let versions: Vec<_> = versions
@@ -71,20 +71,22 @@ pub(super) fn chosen(
         keep_suites(&mut provider.cipher_suites, names, warnings)?;
     }
     if let Some(curves @ [_, ..]) = section.curve_preferences.as_deref() {
-        provider.kx_groups.retain(|group| curves.iter().any(|curve| curve.is(*group)));
+        provider.kx_groups.retain(|group| curves.iter().any(|curve| curve.matches(*group)));
         if provider.kx_groups.is_empty() {
-            return Err("curve_preferences: CurveP521 is not served; add another curve".to_owned());
+            return Err(
+                "curve_preferences: CurveP521 is not supported; add another curve".to_owned()
+            );
         }
         if curves.contains(&Curve::P521) {
-            warnings.push("curve_preferences: CurveP521 is not served");
+            warnings.push("curve_preferences: CurveP521 is not supported");
         }
     }
     ServerConfig::builder_with_provider(Arc::new(provider))
         .with_protocol_versions(&versions)
-        .map_err(|_| "cipher_suites has none for the versions up to max_version".to_owned())
+        .map_err(|_| "cipher_suites has no suite for the versions up to max_version".to_owned())
 }
 
-/// Those of TLS 1.3 may be named, and stay either way.
+/// Keeps only the named suites. TLS 1.3 suites may be named, but are always kept.
 fn keep_suites(
     suites: &mut Vec<SupportedCipherSuite>,
     names: &[String],
@@ -97,15 +99,17 @@ fn keep_suites(
     let is_cbc = |name: &String| CBC_SUITES.contains(&name.as_str());
     if let Some(name) = names.iter().find(|name| !known.contains(name) && !is_cbc(name)) {
         return Err(format!(
-            "cipher_suites: unknown cipher {name:?}; known are {}",
+            "cipher_suites: unknown cipher {name:?}; expected one of {}",
             known.join(", ")
         ));
     }
     if names.iter().all(is_cbc) {
-        return Err("cipher_suites: CBC is not served; add a suite with GCM or CHACHA20".to_owned());
+        return Err(
+            "cipher_suites: CBC is not supported; add a suite with GCM or CHACHA20".to_owned()
+        );
     }
     if names.iter().any(is_cbc) {
-        warnings.push("cipher_suites: CBC is not served");
+        warnings.push("cipher_suites: CBC is not supported");
     }
     suites.retain(|suite| suite.tls13().is_some() || names.contains(&name_of(suite)));
     Ok(())

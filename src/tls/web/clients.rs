@@ -1,4 +1,4 @@
-//! Which certificates of clients get through a handshake.
+//! Verification of client certificates on the client port.
 
 use std::sync::Arc;
 
@@ -10,40 +10,41 @@ use rustls::{CertificateError, DistinguishedName, Error};
 use crate::tls::signatures::verify_signatures;
 use crate::tls::{names, pem, provider};
 
-/// What a `client_auth_type` does about a certificate.
+/// Whether a `client_auth_type` requests, requires and verifies a client certificate.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Policy {
-    asks: bool,
+    requests: bool,
     requires: bool,
     pub(super) verifies: bool,
 }
 
 const POLICIES: [(&str, Policy); 6] = [
-    ("NoClientCert", Policy { asks: false, requires: false, verifies: false }),
-    ("RequestClientCert", Policy { asks: true, requires: false, verifies: false }),
-    ("RequireAnyClientCert", Policy { asks: true, requires: true, verifies: false }),
-    ("RequireClientCert", Policy { asks: true, requires: true, verifies: false }),
-    ("VerifyClientCertIfGiven", Policy { asks: true, requires: false, verifies: true }),
-    ("RequireAndVerifyClientCert", Policy { asks: true, requires: true, verifies: true }),
+    ("NoClientCert", Policy { requests: false, requires: false, verifies: false }),
+    ("RequestClientCert", Policy { requests: true, requires: false, verifies: false }),
+    ("RequireAnyClientCert", Policy { requests: true, requires: true, verifies: false }),
+    ("RequireClientCert", Policy { requests: true, requires: true, verifies: false }),
+    ("VerifyClientCertIfGiven", Policy { requests: true, requires: false, verifies: true }),
+    ("RequireAndVerifyClientCert", Policy { requests: true, requires: true, verifies: true }),
 ];
 
 impl Policy {
-    pub(super) fn named(word: Option<&str>) -> Result<Policy, String> {
-        let word = word.unwrap_or("NoClientCert");
-        POLICIES.iter().find(|(name, _)| *name == word).map(|(_, policy)| *policy).ok_or_else(
+    pub(super) fn named(value: Option<&str>) -> Result<Policy, String> {
+        let value = value.unwrap_or("NoClientCert");
+        POLICIES.iter().find(|(name, _)| *name == value).map(|(_, policy)| *policy).ok_or_else(
             || {
                 let known = POLICIES.map(|(name, _)| name).join(", ");
-                format!("client_auth_type: unknown word {word:?}; known are {known}")
+                format!("client_auth_type: unknown value {value:?}; expected one of {known}")
             },
         )
     }
 }
 
+/// Checks client certificates against the policy, the CAs and `client_allowed_sans`.
 #[derive(Debug)]
 pub(super) struct Clients {
     policy: Policy,
-    /// There if the policy verifies.
-    chains: Option<Arc<dyn ClientCertVerifier>>,
+    /// Set if the policy verifies certificates.
+    chain_verifier: Option<Arc<dyn ClientCertVerifier>>,
     authorities: Vec<DistinguishedName>,
     allowed_names: Option<Vec<String>>,
 }
@@ -54,7 +55,7 @@ impl Clients {
         authorities: &[CertificateDer<'static>],
         allowed_names: Option<Vec<String>>,
     ) -> Result<Clients, String> {
-        if !policy.asks && !authorities.is_empty() {
+        if !policy.requests && !authorities.is_empty() {
             return Err(
                 "client_ca needs a client_auth_type, such as RequireAndVerifyClientCert".to_owned()
             );
@@ -62,20 +63,20 @@ impl Clients {
         let roots = Arc::new(pem::roots(authorities).map_err(|why| format!("client_ca {why}"))?);
         let authorities = roots.subjects();
         let build = || WebPkiClientVerifier::builder_with_provider(roots, provider()).build();
-        let chains = policy.verifies.then(build).transpose();
-        let chains =
-            chains.map_err(|_| "this client_auth_type needs client_ca or client_ca_file")?;
-        Ok(Clients { policy, chains, authorities, allowed_names })
+        let chain_verifier = policy.verifies.then(build).transpose();
+        let chain_verifier = chain_verifier
+            .map_err(|_| "this client_auth_type needs client_ca or client_ca_file")?;
+        Ok(Clients { policy, chain_verifier, authorities, allowed_names })
     }
 }
 
 impl ClientCertVerifier for Clients {
     fn offer_client_auth(&self) -> bool {
-        self.policy.asks
+        self.policy.requests
     }
 
     fn client_auth_mandatory(&self) -> bool {
-        self.policy.requires || (self.policy.asks && self.allowed_names.is_some())
+        self.policy.requires || (self.policy.requests && self.allowed_names.is_some())
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
@@ -88,8 +89,8 @@ impl ClientCertVerifier for Clients {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        if let Some(chains) = &self.chains {
-            chains.verify_client_cert(leaf, intermediates, now)?;
+        if let Some(chain_verifier) = &self.chain_verifier {
+            chain_verifier.verify_client_cert(leaf, intermediates, now)?;
         }
         if let Some(allowed) = &self.allowed_names
             && !names(leaf).iter().any(|name| allowed.contains(name))

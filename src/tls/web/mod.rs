@@ -16,7 +16,7 @@ use self::clients::{Clients, Policy};
 use super::{earliest_end, pem};
 use crate::reload::Sources;
 
-/// The section as it is written. An empty text is as good as none.
+/// The `tls_server_config` section of the web configuration file. Empty strings count as unset.
 #[derive(Default, PartialEq, serde::Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Section {
@@ -31,40 +31,40 @@ pub(crate) struct Section {
     min_version: Option<Version>,
     max_version: Option<Version>,
     cipher_suites: Option<Vec<String>>,
-    /// Without effect, as in the original.
+    /// Ignored, as in the Pushgateway.
     prefer_server_cipher_suites: Option<bool>,
     curve_preferences: Option<Vec<Curve>>,
 }
 
-/// What a handshake goes by.
+/// The loaded TLS configuration of the client port.
 pub(crate) struct WebTls {
     pub(crate) config: Arc<ServerConfig>,
-    /// Whether a certificate that a client gets in with is signed by a CA of the file.
+    /// Whether client certificates are verified against the configured CAs.
     pub(crate) verifies_clients: bool,
     pub(crate) certificate_end: Option<i64>,
     pub(crate) client_ca_end: Option<i64>,
-    /// How many settings and entries of lists it is made of.
+    /// Number of settings and list entries, used to detect a truncated file on reload.
     pub(crate) settings: usize,
-    /// What does not work as the section suggests.
+    /// Warnings about settings that do not have their apparent effect.
     pub(crate) warnings: Vec<&'static str>,
 }
 
 impl Section {
-    /// Reads the files that it names, from `folder`; nothing for a section without content.
+    /// Loads the configuration, resolving paths against `dir`. Returns `None` for an empty section.
     pub(crate) fn load(
         mut self,
         sources: &mut Sources,
-        folder: &Path,
+        dir: &Path,
         alpn: bool,
     ) -> Result<Option<WebTls>, String> {
-        for text in self.texts() {
+        for text in self.string_fields() {
             text.take_if(|text| text.is_empty());
         }
         if self == Section::default() {
             return Ok(None);
         }
-        let settings = self.settings();
-        let mut files = Files { sources, folder };
+        let settings = self.count_settings();
+        let mut files = Files { sources, dir };
         let chain = files.read("cert", [&self.cert_file, &self.cert], pem::certificates)?;
         let chain = chain.ok_or("missing one of cert or cert_file")?;
         let key = files.read("key", [&self.key_file, &self.key], pem::private_key)?;
@@ -77,7 +77,7 @@ impl Section {
         let policy = Policy::named(self.client_auth_type.as_deref())?;
         if self.client_allowed_sans.is_some() && !policy.verifies {
             warnings
-                .push("client_allowed_sans protects nothing: client_auth_type checks no signature");
+                .push("client_allowed_sans protects nothing: this client_auth_type does not verify certificates");
         }
         let clients = Clients::new(policy, &authorities, self.client_allowed_sans)?;
         let certificate_end = earliest_end(&key.cert);
@@ -88,7 +88,7 @@ impl Section {
             config.alpn_protocols = vec![b"http/1.1".to_vec(), b"http/1.0".to_vec()];
         }
         config.session_storage = Arc::new(NoServerSessionStorage {});
-        // From ticket to ticket, a session would outlive the client's certificate.
+        // Tickets can be renewed indefinitely, so a session could outlive the client's certificate.
         if !policy.verifies {
             config.ticketer = Ticketer::new().map_err(|error| error.to_string())?;
         }
@@ -102,13 +102,13 @@ impl Section {
         }))
     }
 
-    fn texts(&mut self) -> [&mut Option<String>; 7] {
+    fn string_fields(&mut self) -> [&mut Option<String>; 7] {
         let Section { cert, cert_file, key, key_file, client_ca, client_ca_file, .. } = self;
         [cert, cert_file, key, key_file, client_ca, client_ca_file, &mut self.client_auth_type]
     }
 
-    fn settings(&mut self) -> usize {
-        self.texts().into_iter().flatten().count()
+    fn count_settings(&mut self) -> usize {
+        self.string_fields().into_iter().flatten().count()
             + [self.min_version, self.max_version].iter().flatten().count()
             + self.client_allowed_sans.as_ref().map_or(0, |names| 1 + names.len())
             + self.cipher_suites.as_ref().map_or(0, Vec::len)
@@ -118,11 +118,11 @@ impl Section {
 
 struct Files<'a> {
     sources: &'a mut Sources,
-    folder: &'a Path,
+    dir: &'a Path,
 }
 
 impl Files<'_> {
-    /// What is given as a file, or else inline.
+    /// Parses the setting `key` from its file if one is given, or else from its inline value.
     fn read<T>(
         &mut self,
         key: &str,
@@ -132,11 +132,11 @@ impl Files<'_> {
         let Some(file) = file else {
             return inline.as_deref().map(parse).transpose().map_err(|why| format!("{key} {why}"));
         };
-        // As the name of a missing file, a key would be in the log.
+        // Otherwise the "file not found" error would write a private key to the log.
         if file.contains("-----BEGIN") {
-            return Err(format!("{key}_file is to be a path; PEM itself goes under `{key}`"));
+            return Err(format!("{key}_file must be a path; put inline PEM under `{key}`"));
         }
-        let path = self.folder.join(file);
+        let path = self.dir.join(file);
         let text = self.sources.text(&path).map_err(|why| format!("{key}_file {why}"))?;
         parse(&text).map(Some).map_err(|why| format!("{key}_file {} {why}", path.display()))
     }

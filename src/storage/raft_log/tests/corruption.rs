@@ -2,18 +2,18 @@
 
 use super::*;
 
-/// Every possible place to cut the newest file, at the boundaries of batches too.
+/// Truncates the newest file throughout its length, including at batch boundaries.
 #[test]
-fn every_lost_tail_is_noticed_and_can_be_healed() {
+fn every_lost_tail_is_detected_and_can_be_repaired() {
     let dir = scratch();
-    new_folder(dir.path());
+    init_data_dir(dir.path());
     let log = open(dir.path());
     for index in 0..12 {
         append(&log, vec![record(index, 20)]);
-        log.save_vote(Bytes::from(format!("vote {index}")), quick());
+        log.save_vote(Bytes::from(format!("vote {index}")), expect_ok());
     }
-    log.truncate_after(Some(8), quick());
-    settle(&log);
+    log.truncate_after(Some(8), expect_ok());
+    flush(&log);
     log.close();
     let file = "raft-log/0000000000000001.raftlog";
     let content = std::fs::read(dir.path().join(file)).unwrap();
@@ -25,14 +25,14 @@ fn every_lost_tail_is_noticed_and_can_be_healed() {
         let lost = recovered.lost_tail.unwrap();
         assert!(lost.mark_next == 9 && lost.batches > 0, "{len}: {lost:?}");
         assert_eq!(log.vote(), Some(Bytes::from_static(b"vote 11")), "the mark knows the vote");
-        let (done, answer) = waiting();
+        let (done, receiver) = callback();
         log.save_vote(Bytes::from_static(b"another"), done);
-        assert_eq!(answer.recv().unwrap().unwrap_err().kind(), io::ErrorKind::InvalidData);
+        assert_eq!(receiver.recv().unwrap().unwrap_err().kind(), io::ErrorKind::InvalidData);
         drop(log);
         if len % 5 > 0 {
             continue;
         }
-        // The next start finds it again.
+        // The next start detects the loss again.
         let (log, recovered) = open_with(victim.path(), small()).unwrap();
         assert_eq!(recovered.lost_tail.unwrap().mark_next, 9);
         assert!(log.reset_to(7, Bytes::new()).is_err(), "entry 8 was durable");
@@ -47,9 +47,9 @@ fn every_lost_tail_is_noticed_and_can_be_healed() {
 }
 
 #[test]
-fn damaged_entries_are_told_and_can_be_purged_away() {
+fn corrupt_entries_are_reported_and_can_be_purged() {
     let dir = scratch();
-    new_folder(dir.path());
+    init_data_dir(dir.path());
     let log = open(dir.path());
     for index in 0..30 {
         append(&log, vec![record(index, 500)]);
@@ -78,16 +78,16 @@ fn damaged_entries_are_told_and_can_be_purged_away() {
 }
 
 #[test]
-fn yesterdays_log_beside_todays_mark_is_noticed() {
+fn stale_log_with_newer_mark_is_detected() {
     let dir = scratch();
-    new_folder(dir.path());
+    init_data_dir(dir.path());
     let log = open(dir.path());
     append(&log, vec![record(0, 10)]);
     log.close();
     let yesterday = scratch();
     copy_dir(&dir.path().join("raft-log"), yesterday.path());
     let log = open(dir.path());
-    log.save_vote(Bytes::from_static(b"today"), quick());
+    log.save_vote(Bytes::from_static(b"today"), expect_ok());
     log.close();
     std::fs::remove_dir_all(dir.path().join("raft-log")).unwrap();
     copy_dir(yesterday.path(), &dir.path().join("raft-log"));
@@ -96,11 +96,11 @@ fn yesterdays_log_beside_todays_mark_is_noticed() {
     assert_eq!(log.vote(), Some(Bytes::from_static(b"today")));
 }
 
-/// A file that is not the newest and has no header: no crash leaves that, so nothing is cut off.
+/// No crash leaves an older file without a valid header, so nothing may be truncated.
 #[test]
-fn a_log_that_cannot_be_opened_is_refused_in_one_line_and_left_alone() {
+fn unopenable_log_is_rejected_in_one_line_and_left_unchanged() {
     let dir = scratch();
-    new_folder(dir.path());
+    init_data_dir(dir.path());
     let log = open(dir.path());
     for index in 0..40 {
         append(&log, vec![record(index, 10_000)]);
@@ -110,27 +110,27 @@ fn a_log_that_cannot_be_opened_is_refused_in_one_line_and_left_alone() {
     let mut logs = before.iter().filter(|path| path.extension().is_some_and(|e| e == "raftlog"));
     let file = logs.next().unwrap();
     assert!(logs.count() > 2);
-    let whole = std::fs::read(file).unwrap();
-    let mut spoiled = whole.clone();
-    spoiled[3] ^= 1;
-    std::fs::write(file, &spoiled).unwrap();
+    let intact = std::fs::read(file).unwrap();
+    let mut corrupted = intact.clone();
+    corrupted[3] ^= 1;
+    std::fs::write(file, &corrupted).unwrap();
     for _ in 0..2 {
-        let refusal = open_with(dir.path(), small()).unwrap_err();
-        assert_eq!(refusal.kind, Kind::Damaged);
-        let (line, folder) = (refusal.to_string(), dir.path().join("raft-log"));
-        let begin = format!(
-            "the raft log is damaged: {}: it cannot be opened, so nothing tells where it ended: ",
-            folder.display()
+        let error = open_with(dir.path(), small()).unwrap_err();
+        assert_eq!(error.kind, Kind::Damaged);
+        let (line, log_dir) = (error.to_string(), dir.path().join("raft-log"));
+        let prefix = format!(
+            "the raft log is corrupt: {}: it cannot be opened, so its last index is unknown: ",
+            log_dir.display()
         );
-        assert!(line.starts_with(&begin), "{line}");
-        let advice = "; nothing was changed: restore the storage folder from a backup, or move it \
+        assert!(line.starts_with(&prefix), "{line}");
+        let advice = "; nothing was changed: restore the data directory from a backup, or move it \
                       away (and keep it) to start empty";
         assert!(line.ends_with(advice), "{line}");
         assert!(!line.contains('\n'), "{line}");
-        assert_eq!(std::fs::read(file).unwrap(), spoiled);
+        assert_eq!(std::fs::read(file).unwrap(), corrupted);
     }
-    // As from a backup: everything is there.
-    std::fs::write(file, &whole).unwrap();
+    // Restoring the file from a backup recovers all entries.
+    std::fs::write(file, &intact).unwrap();
     let log = open(dir.path());
     assert_eq!((log.first_index(), log.last_index()), (Some(0), Some(39)));
 }

@@ -12,26 +12,26 @@ use super::super::testing::{Rng, copy_dir, files, scratch};
 use super::super::{Folder, Identity};
 use super::*;
 
-/// Small files, so that short tests rotate and purge; next to no tail, so that reads go to disk.
+/// Small files, so that short tests rotate and purge, and a tiny cache, so that reads go to disk.
 fn small() -> Options {
     Options { file_bytes: 64 << 10, tail_bytes_max: 4 << 10, ..Options::default() }
 }
 
-fn new_folder(dir: &Path) {
-    let folder = Folder::lock(dir).unwrap();
-    folder.initialise(&Identity { cluster: [1; 16], node: 1, name: "a".into() }).unwrap();
+fn init_data_dir(dir: &Path) {
+    let data_dir = Folder::lock(dir).unwrap();
+    data_dir.initialise(&Identity { cluster: [1; 16], node: 1, name: "a".into() }).unwrap();
 }
 
 fn open_with(dir: &Path, options: Options) -> Result<(RaftLog, Recovered), Error> {
     RaftLog::open(&dir.join("raft-log"), &dir.join("high-water"), options)
 }
 
-fn open_by_hand(dir: &Path) -> (RaftLog, ByHand) {
-    let (handed, taken) = sync_channel(1);
-    let take_over = Box::new(move |by_hand| handed.send(by_hand).unwrap());
+fn open_manual(dir: &Path) -> (RaftLog, ByHand) {
+    let (sender, receiver) = sync_channel(1);
+    let take_over = Box::new(move |by_hand| sender.send(by_hand).unwrap());
     let by_hand = Some(Hands { woken: Box::new(|| {}), take_over });
     let (log, _) = open_with(dir, Options { by_hand, ..small() }).unwrap();
-    (log, taken.recv().unwrap())
+    (log, receiver.recv().unwrap())
 }
 
 fn open(dir: &Path) -> RaftLog {
@@ -41,9 +41,9 @@ fn open(dir: &Path) -> RaftLog {
     log
 }
 
-fn waiting() -> (Done, Receiver<io::Result<()>>) {
-    let (told, answer) = sync_channel(1);
-    (Box::new(move |result| told.send(result).unwrap()), answer)
+fn callback() -> (Done, Receiver<io::Result<()>>) {
+    let (sender, receiver) = sync_channel(1);
+    (Box::new(move |result| sender.send(result).unwrap()), receiver)
 }
 
 fn record(index: u64, len: u64) -> Record {
@@ -51,16 +51,16 @@ fn record(index: u64, len: u64) -> Record {
 }
 
 fn append(log: &RaftLog, records: Vec<Record>) {
-    let (done, answer) = waiting();
+    let (done, receiver) = callback();
     log.append(records, done);
-    answer.recv().unwrap().unwrap();
+    receiver.recv().unwrap().unwrap();
 }
 
-fn quick() -> Done {
+fn expect_ok() -> Done {
     Box::new(|result| result.unwrap())
 }
 
 /// Waits until everything submitted is durable.
-fn settle(log: &RaftLog) {
+fn flush(log: &RaftLog) {
     append(log, Vec::new());
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::*;
 use crate::storage::testing::spoil;
 
-/// What a log has to hold.
+/// The expected content of a log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct Model {
     records: BTreeMap<u64, Bytes>,
@@ -17,7 +17,7 @@ struct Model {
 }
 
 impl Model {
-    fn of(log: &RaftLog) -> Result<Model, Error> {
+    fn from_log(log: &RaftLog) -> Result<Model, Error> {
         let (first, next) = {
             let live = log.shared.live.lock();
             (live.first, live.next)
@@ -37,13 +37,13 @@ impl Model {
         Ok(Model { records, first, next, vote, marker, committed })
     }
 
-    /// The committed hint may be older on disk.
+    /// Drops the commit hint, which may be stale on disk.
     fn durable(mut self) -> Model {
         self.committed = None;
         self
     }
 
-    /// Does one random thing to the log and to the model.
+    /// Applies one random operation to both the log and the model.
     fn step(&mut self, log: &RaftLog, rng: &mut Rng, done: Done) {
         match rng.below(20) {
             0 | 1 => {
@@ -58,7 +58,7 @@ impl Model {
                 log.truncate_after(kept.checked_sub(1), done);
             }
             3 | 4 => {
-                // Now and then beyond the end, as after the install of a snapshot.
+                // Sometimes purge beyond the end, as after a snapshot install.
                 let beyond = if rng.below(4) == 0 { 40 } else { 0 };
                 let upto = self.first + rng.below(self.next - self.first + 1 + beyond);
                 let marker = Bytes::from(rng.bytes(30));
@@ -93,52 +93,52 @@ impl Model {
 fn run(dir: &Path, model: &mut Model, rng: &mut Rng, steps: u64) -> RaftLog {
     let log = open(dir);
     for _ in 0..steps {
-        model.step(&log, rng, quick());
+        model.step(&log, rng, expect_ok());
     }
-    settle(&log);
+    flush(&log);
     log
 }
 
-/// Copies the folder as a crash at this moment would leave it: the log thread stands still.
+/// Copies the data directory as a crash would leave it, while the writer thread is paused.
 fn crash(log: &RaftLog, dir: &Path, image: &Path) {
-    let (told, answer) = sync_channel(1);
+    let (sender, receiver) = sync_channel(1);
     let (dir, image) = (dir.to_path_buf(), image.to_path_buf());
     let copy: Done = Box::new(move |result| {
         result.unwrap();
         copy_dir(&dir, &image);
-        told.send(()).unwrap();
+        sender.send(()).unwrap();
     });
     log.append(Vec::new(), copy);
-    answer.recv().unwrap();
+    receiver.recv().unwrap();
 }
 
 #[test]
 fn any_order_of_operations_survives_restarts_and_crashes() {
     for seed in 0..6 {
         let dir = scratch();
-        new_folder(dir.path());
+        init_data_dir(dir.path());
         let (mut model, mut rng) = (Model::default(), Rng(seed));
         for round in 0..4 {
             let log = run(dir.path(), &mut model, &mut rng, 150);
-            assert_eq!(Model::of(&log).unwrap(), model, "seed {seed} round {round}");
+            assert_eq!(Model::from_log(&log).unwrap(), model, "seed {seed} round {round}");
             let image = scratch();
             crash(&log, dir.path(), image.path());
-            let image = Model::of(&open(image.path())).unwrap();
+            let image = Model::from_log(&open(image.path())).unwrap();
             assert_eq!(image.durable(), model.clone().durable(), "seed {seed} round {round}");
             log.close();
-            let reopened = Model::of(&open(dir.path())).unwrap();
+            let reopened = Model::from_log(&open(dir.path())).unwrap();
             assert_eq!(reopened, model, "seed {seed} round {round}");
         }
     }
 }
 
-/// The heart: whatever happens to one file, the log is the same or says that it is not.
+/// After any corruption of one file, the log is either unchanged or reports the problem.
 #[test]
-fn damage_is_never_silent() {
-    let mut told = 0;
+fn corruption_is_never_silent() {
+    let mut detected = 0;
     for seed in 0..8 {
         let dir = scratch();
-        new_folder(dir.path());
+        init_data_dir(dir.path());
         let (mut model, mut rng) = (Model::default(), Rng(1000 + seed));
         run(dir.path(), &mut model, &mut rng, 200).close();
         let log = run(dir.path(), &mut model, &mut rng, 60);
@@ -162,17 +162,19 @@ fn damage_is_never_silent() {
             match open_with(victim.path(), small()) {
                 Err(error) => {
                     assert_eq!(error.kind, Kind::Damaged, "{what}: {error}");
-                    told += 1;
+                    detected += 1;
                 }
                 Ok((
                     _,
                     Recovered { damage: Some(_), .. } | Recovered { lost_tail: Some(_), .. },
                 )) => {
-                    told += 1;
+                    detected += 1;
                 }
-                Ok((log, _)) => assert_eq!(Model::of(&log).unwrap().durable(), expected, "{what}"),
+                Ok((log, _)) => {
+                    assert_eq!(Model::from_log(&log).unwrap().durable(), expected, "{what}")
+                }
             }
         }
     }
-    assert!(told > 40, "too little damage hit anything that counts: {told}");
+    assert!(detected > 40, "too few corruptions were detected: {detected}");
 }

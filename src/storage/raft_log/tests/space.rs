@@ -1,19 +1,19 @@
-//! Purged space goes back to the disk, and nothing is written for it.
+//! Disk space: purging frees it without rewriting entries, and a full disk loses nothing.
 
 use std::time::{Duration, Instant};
 
 use super::*;
 
-/// Waits for the thread that deletes files.
-fn eventually(what: &str, is_so: impl Fn() -> bool) {
+/// Polls until the reclaimer thread has made `condition` true.
+fn eventually(what: &str, condition: impl Fn() -> bool) {
     let end = Instant::now() + Duration::from_secs(30);
-    while !is_so() {
+    while !condition() {
         assert!(Instant::now() < end, "waited too long for {what}");
         std::thread::sleep(Duration::from_millis(1));
     }
 }
 
-/// Bytes of the log's files whose names end so.
+/// Total size of the log's files with this extension.
 fn bytes_of(dir: &Path, extension: &str) -> u64 {
     let files = files(&dir.join("raft-log")).into_iter();
     let files = files.filter(|file| file.extension().is_some_and(|found| found == extension));
@@ -21,19 +21,19 @@ fn bytes_of(dir: &Path, extension: &str) -> u64 {
 }
 
 fn purge(log: &RaftLog, upto: u64) {
-    log.purge(upto, Bytes::from_static(b"m"), quick());
-    settle(log);
+    log.purge(upto, Bytes::from_static(b"m"), expect_ok());
+    flush(log);
 }
 
 #[test]
-fn purging_gives_the_space_back() {
+fn purging_frees_space() {
     let dir = scratch();
-    new_folder(dir.path());
+    init_data_dir(dir.path());
     let log = open(dir.path());
     let mut next = 0;
     for round in 0..5 {
         let end = next + 1500;
-        // Not all at once: what is waiting is written in one piece, into one file.
+        // Append in steps, because all queued records are written as one batch to one file.
         while next < end {
             append(&log, (next..next + 20).map(|index| record(index, 1000)).collect());
             next += 20;
@@ -41,20 +41,20 @@ fn purging_gives_the_space_back() {
         let full = log.stats().unwrap();
         assert!(full.bytes_on_disk > 1_500_000, "round {round}: {full:?}");
         purge(&log, next - 10);
-        eventually("the space", || log.stats().unwrap().bytes_on_disk < 300_000);
+        eventually("space to be freed", || log.stats().unwrap().bytes_on_disk < 300_000);
         assert_eq!((log.stats().unwrap().entries, log.reclaim_error()), (9, None));
     }
     log.close();
     assert_eq!(open(dir.path()).first_index(), Some(next - 9));
 }
 
-/// raft-engine's own purge writes what is still needed again, which a full disk has no room for.
+/// raft-engine's own purge rewrites live entries, which fails on a full disk.
 #[test]
-fn nothing_is_written_again_to_give_space_back() {
+fn purging_rewrites_nothing() {
     let dir = scratch();
-    new_folder(dir.path());
+    init_data_dir(dir.path());
     let log = open(dir.path());
-    // Few and large, as the pushes of many series are.
+    // Few, large entries, like pushes with many series.
     append(&log, vec![record(0, 1)]);
     for index in 1..=40 {
         append(&log, vec![record(index, 50_000)]);
@@ -62,7 +62,7 @@ fn nothing_is_written_again_to_give_space_back() {
     for upto in [12, 20, 28] {
         purge(&log, upto);
         let needed = (40 - upto) * 50_000;
-        eventually("the space", || bytes_of(dir.path(), "raftlog") < needed + 200_000);
+        eventually("space to be freed", || bytes_of(dir.path(), "raftlog") < needed + 200_000);
         assert!(bytes_of(dir.path(), "rewrite") < 100);
     }
     log.close();
@@ -71,11 +71,11 @@ fn nothing_is_written_again_to_give_space_back() {
     assert_eq!(log.read(29..41, usize::MAX).unwrap().len(), 12);
 }
 
-/// As version 0.2.0 leaves them.
+/// Version 0.2.0 leaves such rewrite files.
 #[test]
-fn entries_that_were_written_again_go_once_they_are_purged() {
+fn rewrite_files_are_deleted_once_purged() {
     let dir = scratch();
-    new_folder(dir.path());
+    init_data_dir(dir.path());
     let log = open(dir.path());
     for index in 0..100 {
         append(&log, vec![record(index, 100_000)]);
@@ -101,24 +101,24 @@ fn entries_that_were_written_again_go_once_they_are_purged() {
     let log = open(dir.path());
     assert_eq!(log.read(71..101, usize::MAX).unwrap().len(), 30);
     purge(&log, 99);
-    // The next start does not know which of them were there before, and looks again.
+    // After a restart, any existing entry may be in a rewrite file, so purge past all of them.
     append(&log, vec![record(101, 10)]);
     purge(&log, 100);
-    eventually("the space", || bytes_of(dir.path(), "rewrite") < 100);
+    eventually("space to be freed", || bytes_of(dir.path(), "rewrite") < 100);
     log.close();
     let log = open(dir.path());
     assert_eq!((log.first_index(), log.last_index()), (Some(101), Some(101)));
 }
 
 #[test]
-fn a_file_that_cannot_be_deleted_is_told_and_tried_again() {
+fn failed_deletion_is_reported_and_retried() {
     let dir = scratch();
-    new_folder(dir.path());
+    init_data_dir(dir.path());
     let log = open(dir.path());
     for index in 0..20 {
         append(&log, vec![record(index, 50_000)]);
     }
-    // Not even root deletes a folder as a file.
+    // Removing a directory as a file fails even for root.
     let first = dir.path().join("raft-log/0000000000000001.raftlog");
     std::fs::rename(&first, dir.path().join("away")).unwrap();
     std::fs::create_dir(&first).unwrap();
@@ -127,8 +127,8 @@ fn a_file_that_cannot_be_deleted_is_told_and_tried_again() {
     assert!(bytes_of(dir.path(), "raftlog") > 800_000, "a gap would hide what is before it");
     std::fs::remove_dir(&first).unwrap();
     purge(&log, 15);
-    eventually("the space", || bytes_of(dir.path(), "raftlog") < 300_000);
-    eventually("the end of it", || log.reclaim_error().is_none());
+    eventually("space to be freed", || bytes_of(dir.path(), "raftlog") < 300_000);
+    eventually("the error to clear", || log.reclaim_error().is_none());
 }
 
 #[test]
@@ -152,24 +152,24 @@ fn a_full_disk_fails_writes_and_loses_nothing() {
 
 fn fill_the_disk(dir: &Path) {
     let path = dir.join("storage");
-    new_folder(&path);
+    init_data_dir(&path);
     std::fs::write(dir.join("filler"), vec![0; 300 << 10]).unwrap();
     let log = open(&path);
     let mut acknowledged = 0;
     let error = loop {
-        let (done, answer) = waiting();
+        let (done, receiver) = callback();
         log.append(vec![record(acknowledged, 5000)], done);
-        match answer.recv().unwrap() {
+        match receiver.recv().unwrap() {
             Ok(()) => acknowledged += 1,
             Err(error) => break error,
         }
     };
     assert!(acknowledged > 50 && error.to_string().contains("space"), "{error}");
-    // It stays failed although there is room again: what is on disk has to be read anew.
+    // The log stays failed after space is freed: it must be reopened to learn what is on disk.
     std::fs::remove_file(dir.join("filler")).unwrap();
-    let (done, answer) = waiting();
+    let (done, receiver) = callback();
     log.save_vote(Bytes::from_static(b"v"), done);
-    assert!(answer.recv().unwrap().is_err());
+    assert!(receiver.recv().unwrap().is_err());
     log.close();
     let log = open(&path);
     assert!(log.last_index().unwrap() + 1 >= acknowledged);

@@ -5,15 +5,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use super::*;
 
 #[test]
-fn a_new_log_is_empty_and_remembers_what_it_is_told() {
+fn new_log_is_empty_and_persists_changes() {
     let dir = scratch();
-    new_folder(dir.path());
+    init_data_dir(dir.path());
     let log = open(dir.path());
     assert_eq!((log.first_index(), log.last_index(), log.vote()), (None, None, None));
     append(&log, (0..10).map(|index| record(index, 100)).collect());
-    let (done, answer) = waiting();
+    let (done, receiver) = callback();
     log.save_vote(Bytes::from_static(b"vote"), done);
-    answer.recv().unwrap().unwrap();
+    receiver.recv().unwrap().unwrap();
     log.save_committed(Bytes::from_static(b"nine"));
     assert_eq!(log.read(3..5, usize::MAX).unwrap(), vec![record(3, 100), record(4, 100)]);
     log.close();
@@ -29,10 +29,10 @@ fn a_new_log_is_empty_and_remembers_what_it_is_told() {
 }
 
 #[test]
-fn what_is_on_its_way_to_the_disk_is_not_durable() {
+fn queued_entries_are_not_durable() {
     let dir = scratch();
-    new_folder(dir.path());
-    let (log, mut thread) = open_by_hand(dir.path());
+    init_data_dir(dir.path());
+    let (log, mut thread) = open_manual(dir.path());
     let mut work = || {
         let batch = thread.take(usize::MAX).unwrap();
         assert!(thread.work_off(batch));
@@ -44,7 +44,7 @@ fn what_is_on_its_way_to_the_disk_is_not_durable() {
     assert_eq!((log.last_index(), log.durable_index()), (Some(4), Some(0)));
     work();
     assert_eq!(log.durable_index(), Some(4));
-    // Others take the place of durable ones, and are not yet what those were.
+    // Entries that replace durable ones are not durable until they are synced.
     log.truncate_after(Some(2), Box::new(|_| {}));
     append(3..7);
     assert_eq!((log.last_index(), log.durable_index()), (Some(6), Some(2)));
@@ -55,13 +55,13 @@ fn what_is_on_its_way_to_the_disk_is_not_durable() {
     assert_eq!((log.last_index(), log.durable_index()), (None, Some(6)));
 }
 
-/// It may be about entries that are not in the batch: a crash would leave it without them, or with
-/// those whose place they take.
+/// The hint may refer to entries that are not in the batch. After a crash it would point to missing
+/// entries, or to the ones that they replace.
 #[test]
-fn a_hint_goes_to_the_disk_with_the_last_that_waits() {
+fn commit_hint_is_written_with_the_last_queued_operation() {
     let dir = scratch();
-    new_folder(dir.path());
-    let (log, mut thread) = open_by_hand(dir.path());
+    init_data_dir(dir.path());
+    let (log, mut thread) = open_manual(dir.path());
     for index in 1..4 {
         log.append(vec![record(index, 10)], Box::new(|_| {}));
     }
@@ -80,9 +80,9 @@ fn a_hint_goes_to_the_disk_with_the_last_that_waits() {
 }
 
 #[test]
-fn reads_while_writing_never_show_what_was_dropped() {
+fn concurrent_reads_never_return_dropped_entries() {
     let dir = scratch();
-    new_folder(dir.path());
+    init_data_dir(dir.path());
     let log = open(dir.path());
     std::thread::scope(|scope| {
         let reader = scope.spawn(|| {
@@ -92,11 +92,10 @@ fn reads_while_writing_never_show_what_was_dropped() {
                 for pair in read.windows(2) {
                     assert_eq!(pair[0].index + 1, pair[1].index);
                 }
-                // Each record tells its index, and in which rewriting of the log it was made.
+                // Each record holds its index and the round in which it was written.
                 for pair in read.windows(2) {
-                    let rewriting =
-                        |r: &Record| u64::from_le_bytes(r.bytes[8..16].try_into().unwrap());
-                    assert!(rewriting(&pair[0]) <= rewriting(&pair[1]));
+                    let round = |r: &Record| u64::from_le_bytes(r.bytes[8..16].try_into().unwrap());
+                    assert!(round(&pair[0]) <= round(&pair[1]));
                 }
                 for record in &read {
                     assert_eq!(record.bytes[..8], record.index.to_le_bytes());
@@ -106,46 +105,46 @@ fn reads_while_writing_never_show_what_was_dropped() {
         });
         let mut rng = Rng(7);
         let (mut next, mut first) = (0_u64, 0_u64);
-        for rewriting in 0_u64.. {
+        for round in 0_u64.. {
             if reader.is_finished() {
                 break;
             }
             for _ in 0..20 {
-                let mut bytes = [next.to_le_bytes(), rewriting.to_le_bytes()].concat();
+                let mut bytes = [next.to_le_bytes(), round.to_le_bytes()].concat();
                 bytes.resize(400, 0);
-                log.append(vec![Record { index: next, bytes: bytes.into() }], quick());
+                log.append(vec![Record { index: next, bytes: bytes.into() }], expect_ok());
                 next += 1;
             }
-            settle(&log);
+            flush(&log);
             if rng.below(3) == 0 {
                 next -= rng.below(10);
-                log.truncate_after(Some(next - 1), quick());
+                log.truncate_after(Some(next - 1), expect_ok());
             }
             if next - first > 100 {
                 first = next - 50;
-                log.purge(first - 1, Bytes::new(), quick());
+                log.purge(first - 1, Bytes::new(), expect_ok());
             }
         }
     });
 }
 
 #[test]
-fn done_is_called_in_order_and_waiting_operations_share_one_sync() {
+fn callbacks_run_in_order_and_queued_operations_share_one_sync() {
     let dir = scratch();
-    new_folder(dir.path());
+    init_data_dir(dir.path());
     let syncs = Arc::new(Mutex::new(Vec::new()));
     let on_sync: OnSync = Box::new({
         let syncs = syncs.clone();
         move |_, records, bytes| syncs.lock().push((records, bytes))
     });
     let (log, _) = open_with(dir.path(), Options { on_sync, ..small() }).unwrap();
-    // The first operation's answer holds the log thread while the others gather.
-    let (go_on, told) = sync_channel::<()>(0);
+    // The first callback blocks the writer thread while the other operations queue up.
+    let (resume, resumed) = sync_channel::<()>(0);
     let (entered, inside) = sync_channel::<()>(0);
     let hold: Done = Box::new(move |result| {
         result.unwrap();
         entered.send(()).unwrap();
-        told.recv().unwrap();
+        resumed.recv().unwrap();
     });
     log.append(vec![record(0, 10)], hold);
     inside.recv().unwrap();
@@ -157,17 +156,17 @@ fn done_is_called_in_order_and_waiting_operations_share_one_sync() {
             Box::new(move |result| order.lock().push((index, result.is_ok()))),
         );
     }
-    // A wrong one is refused in its place.
+    // An invalid append is rejected in submission order.
     let wrong = order.clone();
     log.append(vec![record(500, 1)], Box::new(move |r| wrong.lock().push((500, r.is_ok()))));
     assert_eq!(log.last_index(), Some(100), "readable before it is durable");
-    assert_eq!(log.durable_index(), Some(0), "nobody may hold this disk to the others yet");
+    assert_eq!(log.durable_index(), Some(0), "unsynced entries must not count as durable");
     assert_eq!(log.read(0..200, usize::MAX).unwrap().len(), 101);
-    let (done, answer) = waiting();
+    let (done, receiver) = callback();
     log.save_vote(Bytes::from_static(b"v"), done);
     assert_eq!(order.lock().len(), 0);
-    go_on.send(()).unwrap();
-    answer.recv().unwrap().unwrap();
+    resume.send(()).unwrap();
+    receiver.recv().unwrap().unwrap();
     let expected: Vec<_> = (1..=100).map(|i| (i, true)).chain([(500, false)]).collect();
     assert_eq!(*order.lock(), expected);
     assert_eq!(log.durable_index(), Some(100));
@@ -178,7 +177,7 @@ fn done_is_called_in_order_and_waiting_operations_share_one_sync() {
 #[test]
 fn a_hint_alone_is_not_synced() {
     let dir = scratch();
-    new_folder(dir.path());
+    init_data_dir(dir.path());
     let syncs = Arc::new(AtomicUsize::new(0));
     let on_sync: OnSync = Box::new({
         let syncs = syncs.clone();
@@ -188,30 +187,30 @@ fn a_hint_alone_is_not_synced() {
     });
     let (log, _) = open_with(dir.path(), Options { on_sync, ..small() }).unwrap();
     log.save_committed(Bytes::from_static(b"c"));
-    settle(&log);
+    flush(&log);
     log.close();
     assert_eq!(syncs.load(Ordering::SeqCst), 0);
     assert_eq!(open(dir.path()).committed(), Some(Bytes::from_static(b"c")));
 }
 
 #[test]
-fn what_does_not_fit_is_refused() {
+fn invalid_operations_are_rejected() {
     let dir = scratch();
-    new_folder(dir.path());
+    init_data_dir(dir.path());
     let log = open(dir.path());
     append(&log, (0..20).map(|index| record(index, 10)).collect());
-    log.purge(9, Bytes::new(), quick());
+    log.purge(9, Bytes::new(), expect_ok());
     let oversized = Bytes::from(vec![0; FIELD_BYTES_MAX + 1]);
-    let refused = |submit: &dyn Fn(Done)| {
-        let (done, answer) = waiting();
+    let assert_rejected = |submit: &dyn Fn(Done)| {
+        let (done, receiver) = callback();
         submit(done);
-        assert_eq!(answer.recv().unwrap().unwrap_err().kind(), io::ErrorKind::InvalidInput);
+        assert_eq!(receiver.recv().unwrap().unwrap_err().kind(), io::ErrorKind::InvalidInput);
     };
-    refused(&|done| log.append(vec![record(22, 1)], done));
-    refused(&|done| log.append(vec![record(20, 1), record(22, 1)], done));
-    refused(&|done| log.save_vote(oversized.clone(), done));
-    refused(&|done| log.purge(12, oversized.clone(), done));
-    refused(&|done| log.truncate_after(Some(5), done));
+    assert_rejected(&|done| log.append(vec![record(22, 1)], done));
+    assert_rejected(&|done| log.append(vec![record(20, 1), record(22, 1)], done));
+    assert_rejected(&|done| log.save_vote(oversized.clone(), done));
+    assert_rejected(&|done| log.purge(12, oversized.clone(), done));
+    assert_rejected(&|done| log.truncate_after(Some(5), done));
     append(&log, vec![record(20, 1)]);
     assert_eq!((log.first_index(), log.last_index()), (Some(10), Some(20)));
 }
