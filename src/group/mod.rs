@@ -1,25 +1,24 @@
-//! The replicated state machine: all that was pushed, and what follows from it.
+//! The replicated state machine: all pushed metrics, and the indexes derived from them.
 //!
-//! What it is: grouping keys, groups and their families; the changes that clients ask for; applying
-//! them in the order of the log; the check that keeps all series consistent; the pictures from which
-//! scrapes and the API are answered; the items in which the state is persisted.
+//! From the bottom up: `model` has keys and stored groups, `select` selectors, `change` the log
+//! entries, `state` the store and its views, and `check` the consistency check. On top are
+//! `sanitize`, `apply`, `render` and `restore`.
 //!
-//! What it promises:
+//! Guarantees:
 //!
-//! * Applying is total and deterministic: outcomes and state follow from the entries alone. Replicas
-//!   that applied the same entries have the same digest and the same bytes in every exposition, also
-//!   compressed, and also if one of them started from a snapshot.
-//! * A push costs what it carries and what it replaces, not what is stored.
+//! * Applying never fails and is deterministic. Replicas that applied the same entries have the same
+//!   digest and the same scrape bytes, also when compressed or after a restore from a snapshot.
+//! * The cost of a push depends on what it carries and replaces, not on the size of the state.
 //! * No sequence of changes leads to a state that cannot be scraped.
-//! * A request takes effect at most once within the window of remembered requests.
-//! * Reading never holds up applying: a [`View`] is immutable and shares all that did not change.
+//! * A request takes effect at most once within the deduplication window.
+//! * Readers never block applying: a [`View`] is immutable and shares all unchanged data.
 //!
-//! What it must never do: read a clock, a random number, a file or the environment, wait, log, or
-//! let the order of a hash map reach anything that replicas must agree on.
+//! This module must never read a clock, a random number, a file or the environment, block, log, or
+//! let hash map order affect anything that replicas must agree on.
 //!
-//! The way through: [`prepare_push`] makes a [`Change`] of parsed families where they arrive;
-//! [`GroupStore::apply`] applies [`Batch`]es of them; [`GroupStore::view`] gives the picture;
-//! [`GroupStore::take_dirty`], [`View::items`] and [`Restore`] persist it.
+//! Data flow: [`prepare_push`] turns parsed families into a [`Change`] on the receiving replica;
+//! [`GroupStore::apply`] applies [`Batch`]es of changes; [`GroupStore::view`] serves reads;
+//! [`GroupStore::take_dirty`], [`View::items`] and [`Restore`] save and load the state.
 
 mod apply;
 mod change;

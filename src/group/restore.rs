@@ -1,4 +1,4 @@
-//! Builds a store from persisted items, and proves that it is what was persisted.
+//! Rebuilds a store from persisted items, and verifies its counts and digest.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,51 +27,51 @@ use crate::group::state::usage::JobUsage;
 use crate::instrument::fault_injection::{self, Bug};
 use crate::time::clock::UnixNanos;
 
-/// Why items do not add up to a state.
+/// Why persisted items do not form a valid state.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RestoreError {
-    /// An item that cannot be read.
-    #[error("state item {0:?} is damaged or of an unknown kind")]
+    /// An item cannot be decoded.
+    #[error("state item {0:?} is corrupt or of an unknown kind")]
     Damaged(String),
-    /// The same item came twice.
-    #[error("state item {0:?} is there twice")]
+    /// An item occurs twice.
+    #[error("state item {0:?} occurs twice")]
     Repeated(String),
-    /// Nothing says what the state should be.
-    #[error("the state's description is missing")]
+    /// The metadata item, with the expected counts and digest, is missing.
+    #[error("the state's metadata item is missing")]
     NoMeta,
-    /// Written by a version with another format.
+    /// The state has a format that this version does not know.
     #[error(
         "the state has format {0}, this version reads formats up to {newest}",
         newest = BatchFormat::NEWEST.number()
     )]
     Format(u32),
-    /// Items were lost or do not belong here.
-    #[error("the state has {found} {what}, it should have {expected}")]
+    /// Items are missing or extraneous.
+    #[error("the state has {found} {what}, but its metadata specifies {expected}")]
     Count {
         /// What was counted.
         what: &'static str,
-        /// How many the state's description names.
+        /// The count in the metadata.
         expected: u64,
-        /// How many there are.
+        /// The actual count.
         found: u64,
     },
-    /// A family whose group is missing.
-    #[error("a family of the group {0} is there without the group")]
+    /// A family's group item is missing.
+    #[error("the state has a family of the group {0}, but not the group itself")]
     NoGroup(String),
-    /// Two groups have the same series, or types differ.
-    #[error("the family {0:?} contradicts another one in the state")]
+    /// Two groups have the same series, or the same metric name with different types.
+    #[error("the state has duplicate series or conflicting types in the family {0:?}")]
     Inconsistent(String),
-    /// The items are not those that were persisted.
-    #[error("the state's digest is {found:032x}, it should be {expected:032x}")]
+    /// The digest of the items differs from the persisted digest.
+    #[error("the state's digest is {found:032x}, but its metadata specifies {expected:032x}")]
     Digest {
-        /// What the state's description names.
+        /// The digest in the metadata.
         expected: u128,
-        /// What the items add up to.
+        /// The digest computed from the items.
         found: u128,
     },
 }
 
-/// Takes items in any order.
+/// Rebuilds a [`GroupStore`] from persisted items, which may arrive in any order.
 #[derive(Debug)]
 pub struct Restore {
     hashes: Hashes,
@@ -80,7 +80,7 @@ pub struct Restore {
     meta: Option<LoadedMeta>,
 }
 
-/// What is known of a group so far.
+/// The items read so far for one group.
 #[derive(Debug, Default)]
 pub(crate) struct Loaded {
     pub(crate) times: Option<GroupTimes>,
@@ -90,7 +90,7 @@ pub(crate) struct Loaded {
 }
 
 impl Restore {
-    /// `hash_key` must be the one with which the store that was persisted was made.
+    /// Starts a restore. `hash_key` must be the key that the persisted store was created with.
     pub fn new(hash_key: HashKey) -> Self {
         Restore {
             hashes: Hashes::new(&hash_key),
@@ -100,10 +100,10 @@ impl Restore {
         }
     }
 
-    /// Takes an item.
+    /// Adds an item.
     pub fn push(&mut self, key: &[u8], value: &[u8]) -> Result<(), RestoreError> {
-        let shown = || shown(key);
-        let repeated = match read(key, value).ok_or_else(|| RestoreError::Damaged(shown()))? {
+        let display_key = || display_key(key);
+        let repeated = match read(key, value).ok_or_else(|| RestoreError::Damaged(display_key()))? {
             Piece::Family { key, name, family } => {
                 self.groups.entry(key).or_default().families.insert(name, family).is_some()
             }
@@ -117,41 +117,40 @@ impl Restore {
             }
             Piece::Meta(meta) => self.meta.replace(meta).is_some(),
         };
-        if repeated { Err(RestoreError::Repeated(shown())) } else { Ok(()) }
+        if repeated { Err(RestoreError::Repeated(display_key())) } else { Ok(()) }
     }
 
-    /// Takes an item as [`Item::encode`] wrote it.
+    /// Adds an item in the encoding of [`Item::encode`].
     pub fn push_encoded(&mut self, item: &[u8]) -> Result<(), RestoreError> {
-        let item = Item::decode(item).ok_or_else(|| RestoreError::Damaged(shown(item)))?;
+        let item = Item::decode(item).ok_or_else(|| RestoreError::Damaged(display_key(item)))?;
         self.push(&item.key, &item.value)
     }
 
-    /// Puts the store together if the items are all there, and as they were persisted.
+    /// Builds the store, and verifies that no item is missing or altered.
     pub fn finish(self) -> Result<GroupStore, RestoreError> {
         let (store, expected) = self.build()?;
         let found = store.totals.digest.to_u128();
-        let forgetful = fault_injection::bug(Bug::SnapshotForgets);
-        if expected == found || forgetful {
+        let skip_check = fault_injection::bug(Bug::SnapshotForgets);
+        if expected == found || skip_check {
             Ok(store)
         } else {
             Err(RestoreError::Digest { expected, found })
         }
     }
 
-    /// As [`Restore::finish`], for items that were persisted under another key than this one's: their
-    /// digest is another one and proves nothing. For items that have been proven otherwise.
-    /// A key that log entries have brought stays behind, too.
+    /// Like [`Restore::finish`], for items persisted under another hash key. The digest cannot be
+    /// verified, so the caller must have verified the items. A key set by a log entry is discarded too.
     pub fn finish_under_new_key(self) -> Result<GroupStore, RestoreError> {
         let meta = self.meta.map(|meta| LoadedMeta { hash_key: None, ..meta });
         Ok(Restore { meta, ..self }.build()?.0)
     }
 
-    /// The store, and the digest that it should have.
+    /// Returns the store and its expected digest.
     fn build(self) -> Result<(GroupStore, u128), RestoreError> {
         let meta = self.meta.ok_or(RestoreError::NoMeta)?;
         let format =
             BatchFormat::of_number(meta.format).ok_or(RestoreError::Format(meta.format))?;
-        // The digest has the formats of entries, but not this one, which is the highest of them.
+        // The digest covers the format of each entry but not the state's, which must be their maximum.
         if self.recent.values().any(|((of_entry, _), _)| *of_entry > format) {
             return Err(RestoreError::Damaged("m".to_owned()));
         }
@@ -169,8 +168,8 @@ impl Restore {
     }
 }
 
-/// The beginning of a key, for people.
-fn shown(key: &[u8]) -> String {
+/// The start of an item key, escaped for an error message.
+fn display_key(key: &[u8]) -> String {
     const SHOWN_BYTES_MAX: usize = 128;
     key.get(..SHOWN_BYTES_MAX).unwrap_or(key).escape_ascii().to_string()
 }
@@ -179,7 +178,7 @@ fn check_counts(totals: &Totals, meta: &LoadedMeta) -> Result<(), RestoreError> 
     for (what, expected, found) in [
         ("groups", meta.groups, totals.groups),
         ("families", meta.families, totals.family_items),
-        ("remembered log entries", meta.recent_indexes, totals.recent_indexes),
+        ("deduplication entries", meta.recent_indexes, totals.recent_indexes),
     ] {
         if expected != found && !fault_injection::bug(Bug::SnapshotForgets) {
             return Err(RestoreError::Count { what, expected, found });
@@ -188,7 +187,7 @@ fn check_counts(totals: &Totals, meta: &LoadedMeta) -> Result<(), RestoreError> 
     Ok(())
 }
 
-/// Builds the parts of a store in one go: groups come in order.
+/// Builds a store in bulk from groups that are added in key order.
 pub(crate) struct Builder {
     hashes: Hashes,
     groups: Vec<Arc<Group>>,
@@ -199,7 +198,7 @@ pub(crate) struct Builder {
 }
 
 impl Builder {
-    /// `totals` are those of an empty state.
+    /// `totals` must be those of an empty state.
     pub(crate) fn new(
         hashes: Hashes,
         totals: Totals,

@@ -1,26 +1,26 @@
-//! The encoding of the file: Go's gob, as far as this one type needs it.
+//! Decodes the subset of Go's gob encoding that the persistence file uses.
 //!
-//! The file is a run of messages. Those that describe types are passed over; the one with the value
-//! is a map from the key of a group to a struct of its labels and its families, each with a time.
-//! Numbers are one byte, or a negative count of bytes and the bytes; a struct is a run of fields, each
-//! behind the distance of its number to the one before, and ends with a distance of 0.
+//! The file is a sequence of messages. Type descriptions are skipped; the value is a map from a group's
+//! key to a struct of its labels and its timestamped families. An integer is one byte, or a negated
+//! byte count and the bytes. A struct is a sequence of fields, each preceded by the delta of its field
+//! number, and ends with a delta of 0.
 
 use super::{Damaged, is_persistence_file};
 use crate::time::clock::UnixNanos;
 
-/// Seconds from the year 1, from which Go counts, to 1970.
+/// Seconds from Go's epoch, the year 1, to 1970.
 const UNIX_EPOCH_SECONDS: i64 = 62_135_596_800;
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
 
-/// What a disk loses at once.
+/// The unit in which a disk loses unsynced data.
 const PAGE_BYTES: usize = 4096;
-/// Zeros at the end of a file that may have been written.
+/// A final partial page of at most this many zeros may be valid data.
 const LAST_ZEROS_MAX: usize = 512;
 
-/// What the original puts between the labels of a group to make its key.
+/// The byte with which the Pushgateway joins label names and values into a group's key.
 const KEY_SEPARATOR: u8 = 0xff;
 
-/// A group as it was stored.
+/// A group as the Pushgateway stored it.
 #[derive(Debug, Default)]
 pub(super) struct Group<'a> {
     pub(super) labels: Vec<(&'a [u8], &'a [u8])>,
@@ -31,31 +31,31 @@ pub(super) struct Group<'a> {
 #[derive(Debug)]
 pub(super) struct Family<'a> {
     pub(super) name: &'a [u8],
-    /// When it was pushed.
+    /// When the family was pushed.
     pub(super) at: UnixNanos,
     /// The family as protobuf.
     pub(super) message: &'a [u8],
-    /// Where in the file that ends.
+    /// The file offset at which `message` ends.
     pub(super) end: usize,
 }
 
-/// The groups of a file, in no order.
+/// Decodes the groups of a file, in arbitrary order.
 pub(super) fn groups(file: &[u8]) -> Result<Vec<Group<'_>>, Damaged> {
-    if let Some(at) = lost_page(file) {
-        return Err(Damaged { what: "nothing but zeros, as a power cut leaves them,", at });
+    if let Some(at) = find_zeroed_page(file) {
+        return Err(Damaged { what: "zeroed page (typical after a power loss)", at });
     }
     let mut reader = Reader { file, at: 0 };
     if !file.is_empty() && !is_persistence_file(file) {
-        return reader.damaged("it does not begin like one");
+        return reader.corrupt("unrecognized header");
     }
     loop {
         let end = reader.length()?;
         if reader.int()? >= 0 {
-            // A value that is no struct comes behind a zero.
+            // A top-level value that is not a struct is preceded by a zero.
             reader.uint()?;
             let groups = reader.map(Reader::group)?;
             if reader.at != end || end != file.len() {
-                return reader.damaged("something follows its last group");
+                return reader.corrupt("unexpected data after the last group");
             }
             return Ok(groups);
         }
@@ -63,14 +63,14 @@ pub(super) fn groups(file: &[u8]) -> Result<Vec<Group<'_>>, Damaged> {
     }
 }
 
-/// Where a page begins that the disk never got: the file has its length then, and zeros in that place.
-fn lost_page(file: &[u8]) -> Option<usize> {
+/// The offset of the first all-zero page, which indicates a write that never reached the disk.
+fn find_zeroed_page(file: &[u8]) -> Option<usize> {
     let is_lost = |page: &[u8]| page.len() > LAST_ZEROS_MAX && page.iter().all(|byte| *byte == 0);
     Some(file.chunks(PAGE_BYTES).position(is_lost)? * PAGE_BYTES)
 }
 
 impl Group<'_> {
-    /// What the original calls it: the labels in their order.
+    /// The Pushgateway's map key for this group: its sorted labels, joined.
     fn key(&self) -> Vec<u8> {
         let mut labels = self.labels.clone();
         labels.sort_unstable();
@@ -85,13 +85,13 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn damaged<T>(&self, what: &'static str) -> Result<T, Damaged> {
+    fn corrupt<T>(&self, what: &'static str) -> Result<T, Damaged> {
         Err(Damaged { what, at: self.at })
     }
 
     fn take(&mut self, len: usize) -> Result<&'a [u8], Damaged> {
         let rest = self.file.get(self.at..).unwrap_or_default();
-        let Some(taken) = rest.get(..len) else { return self.damaged("it ends too early") };
+        let Some(taken) = rest.get(..len) else { return self.corrupt("unexpected end of file") };
         self.at += len;
         Ok(taken)
     }
@@ -103,7 +103,7 @@ impl<'a> Reader<'a> {
         }
         let count = usize::from(first.wrapping_neg());
         if count > size_of::<u64>() {
-            return self.damaged("a number is too long");
+            return self.corrupt("integer too long");
         }
         let bytes = self.take(count)?;
         Ok(bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte)))
@@ -115,12 +115,12 @@ impl<'a> Reader<'a> {
         Ok(if bits & 1 == 1 { !number } else { number })
     }
 
-    /// Where what comes behind its length ends.
+    /// Reads a length prefix and returns the offset at which the data after it ends.
     fn length(&mut self) -> Result<usize, Damaged> {
         let length = usize::try_from(self.uint()?).unwrap_or(usize::MAX);
         match self.at.checked_add(length).filter(|end| *end <= self.file.len()) {
             Some(end) => Ok(end),
-            None => self.damaged("it ends too early"),
+            None => self.corrupt("unexpected end of file"),
         }
     }
 
@@ -129,12 +129,12 @@ impl<'a> Reader<'a> {
         self.take(end - self.at)
     }
 
-    /// Reads the values of a map, each with its key.
+    /// Reads a map, calling `value` with each key to read its value.
     fn map<T>(
         &mut self,
         mut value: impl FnMut(&mut Self, &'a [u8]) -> Result<T, Damaged>,
     ) -> Result<Vec<T>, Damaged> {
-        // The count is not trusted: there is no room made for it.
+        // The count is untrusted, so nothing is preallocated.
         let count = self.uint()?;
         let mut values = Vec::new();
         for _ in 0..count {
@@ -144,7 +144,7 @@ impl<'a> Reader<'a> {
         Ok(values)
     }
 
-    /// Reads the fields of a struct; they count from 1, and empty ones are left out.
+    /// Reads a struct, calling `read` with each field number (from 1). Gob omits empty fields.
     fn fields(
         &mut self,
         mut read: impl FnMut(&mut Self, u64) -> Result<(), Damaged>,
@@ -153,7 +153,7 @@ impl<'a> Reader<'a> {
         loop {
             match self.uint()? {
                 0 => return Ok(()),
-                distance => field = field.saturating_add(distance),
+                delta => field = field.saturating_add(delta),
             }
             read(self, field)?;
         }
@@ -165,12 +165,12 @@ impl<'a> Reader<'a> {
             match field {
                 1 => group.labels = reader.map(|reader, name| Ok((name, reader.bytes()?)))?,
                 2 => group.families = reader.map(Reader::family)?,
-                _ => return reader.damaged("a group has an unknown field"),
+                _ => return reader.corrupt("a group has an unknown field"),
             }
             Ok(())
         })?;
         if group.labels.is_empty() || group.key() != key {
-            return self.damaged("a group has other labels than its key");
+            return self.corrupt("a group's labels do not match its key");
         }
         Ok(group)
     }
@@ -181,14 +181,14 @@ impl<'a> Reader<'a> {
             match field {
                 1 => family.at = reader.time()?,
                 2 => (family.message, family.end) = (reader.bytes()?, reader.at),
-                _ => return reader.damaged("a family has an unknown field"),
+                _ => return reader.corrupt("a family has an unknown field"),
             }
             Ok(())
         })?;
         Ok(family)
     }
 
-    /// A version, seconds and nanoseconds; what follows is the time zone, in which it is shown.
+    /// Reads a Go `time.Time`: version, seconds and nanoseconds. The time zone is ignored.
     fn time(&mut self) -> Result<UnixNanos, Damaged> {
         let bytes = self.bytes()?;
         let parts = bytes.split_first_chunk::<1>().and_then(|([version], rest)| {
@@ -201,6 +201,6 @@ impl<'a> Reader<'a> {
             let seconds = seconds.checked_sub(UNIX_EPOCH_SECONDS)?;
             seconds.checked_mul(NANOS_PER_SECOND)?.checked_add(i64::from(nanos))
         });
-        nanos.map_or_else(|| self.damaged("a time is none"), |nanos| Ok(UnixNanos(nanos)))
+        nanos.map_or_else(|| self.corrupt("invalid timestamp"), |nanos| Ok(UnixNanos(nanos)))
     }
 }

@@ -1,13 +1,10 @@
-//! What an original Pushgateway has stored: its persistence file, read as the changes that led there.
+//! Reads the Pushgateway's persistence file as a list of changes, to migrate its groups.
 //!
-//! What it is: the way of an operator who puts quorumgate in the place of a Pushgateway and keeps
-//! what jobs have pushed to that one.
+//! The parser never panics, whatever the input. A corrupt file is rejected, never read in part. Each
+//! group keeps its push times. Groups and families that cannot be migrated are reported and skipped,
+//! and do not block the rest.
 //!
-//! What it promises: it is total, for any bytes; a file that is not as it was written is refused, not
-//! read in part; each group comes with the times of its pushes; what cannot be taken over is named, and
-//! never keeps the rest from being taken over.
-//!
-//! What it must never do: read a file itself, or write one.
+//! This module must never read or write a file itself.
 
 mod gob;
 
@@ -22,48 +19,48 @@ use crate::group::{
 use crate::pb::client::{Gauge, MetricFamily};
 use crate::time::clock::UnixNanos;
 
-/// The type that the file begins by describing.
+/// The name of the Go type that the file describes first.
 const TYPE_NAME: &[u8] = b"GroupingKeyToMetricGroup";
-/// It is named within the first so many bytes.
+/// The type name occurs within this many bytes of the start.
 const TYPE_NAME_WITHIN: usize = 64;
 
-/// Why a persistence file cannot be read.
+/// The error for a persistence file that is corrupt, truncated or of another kind.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("it is no whole persistence file of a Pushgateway: {what} at byte {at}")]
+#[error("corrupt or not a Pushgateway persistence file: {what} at byte {at}")]
 pub struct Damaged {
     what: &'static str,
     at: usize,
 }
 
-/// What led to the contents of a persistence file.
+/// The contents of a persistence file, as changes that recreate them.
 #[derive(Debug, Clone, Default)]
 pub struct Past {
-    /// The changes with their times, in that order.
+    /// The changes with their times, oldest first.
     pub changes: Vec<(UnixNanos, Change)>,
-    /// Groups and families that cannot be taken over, and why.
+    /// Descriptions of the groups and families that cannot be migrated, with the reasons.
     pub left_out: Vec<String>,
 }
 
-/// Whether a file that begins like this is a persistence file.
+/// Whether `head` is the start of a Pushgateway persistence file.
 pub fn is_persistence_file(head: &[u8]) -> bool {
     let head = head.get(..TYPE_NAME_WITHIN).unwrap_or(head);
     head.windows(TYPE_NAME.len()).any(|window| window == TYPE_NAME)
 }
 
-/// Reads a whole persistence file.
+/// Parses a complete persistence file.
 pub fn read(file: &[u8], rules: &PushRules<'_>) -> Result<Past, Damaged> {
-    let mut past = Past::default();
+    let mut contents = Past::default();
     for group in gob::groups(file)? {
-        match key_of(&group) {
-            Ok(key) => past.take_over(&key, &group, rules)?,
-            Err(why) => past.left_out.push(why),
+        match decode_key(&group) {
+            Ok(key) => contents.add_group(&key, &group, rules)?,
+            Err(why) => contents.left_out.push(why),
         }
     }
-    past.changes.sort_by_key(|(at, _)| *at);
-    Ok(past)
+    contents.changes.sort_by_key(|(at, _)| *at);
+    Ok(contents)
 }
 
-fn key_of(group: &gob::Group<'_>) -> Result<GroupingKey, String> {
+fn decode_key(group: &gob::Group<'_>) -> Result<GroupingKey, String> {
     let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec());
     let labels: Result<Vec<_>, _> = group
         .labels
@@ -72,14 +69,14 @@ fn key_of(group: &gob::Group<'_>) -> Result<GroupingKey, String> {
         .collect();
     let labels = labels.map_err(|_| "a group whose labels are not UTF-8".to_owned())?;
     let key = GroupingKey::new(labels);
-    let shown = is_showable(&key);
-    if shown { Ok(key) } else { Err(format!("the group {key:?}: no scrape could show its labels")) }
+    let is_valid = is_showable(&key);
+    if is_valid { Ok(key) } else { Err(format!("the group {key:?}: its label names are invalid")) }
 }
 
 impl Past {
-    /// Adds the pushes that a group shows: one for each family, so that none has to answer for another,
-    /// and the last ones that succeeded and failed.
-    fn take_over(
+    /// Adds the changes that recreate a group: one push per family, so that an invalid family does not
+    /// affect the others, and the last successful and failed pushes.
+    fn add_group(
         &mut self,
         key: &GroupingKey,
         group: &gob::Group<'_>,
@@ -91,12 +88,12 @@ impl Past {
         };
         let succeeded = || prepare_push(key.clone(), PushMode::Merge, Vec::new(), rules);
         for stored in &group.families {
-            let damaged = |what| Damaged { what, at: stored.end };
+            let corrupt = |what| Damaged { what, at: stored.end };
             let family = match family_of(stored.message) {
                 Ok(family) if family.name().as_bytes() == stored.name => family,
-                Ok(_) => return Err(damaged("a family has another name than its key")),
+                Ok(_) => return Err(corrupt("a family's name does not match its key")),
                 Err(_) if MetricFamily::decode(stored.message).is_err() => {
-                    return Err(damaged("a family cannot be decoded"));
+                    return Err(corrupt("a family cannot be decoded"));
                 }
                 Err(why) => {
                     let name = String::from_utf8_lossy(stored.name);
@@ -108,15 +105,15 @@ impl Past {
                 let mut others = group.families.iter().filter(|other| other.name != stored.name);
                 others.all(|other| other.at > stored.at)
             };
-            let change = match (family.name(), is_set(&family)) {
-                // A time of 0 dates from the group's first push, which had the other outcome; it is only
-                // needed where nothing else is left of that push.
+            let change = match (family.name(), has_time(&family)) {
+                // A time of 0 was written by the group's first push, which had the opposite outcome.
+                // Replay that push only if no other family records it.
                 (PUSH_TIME | PUSH_FAILURE_TIME, false) if !is_oldest() => continue,
                 (PUSH_TIME, true) | (PUSH_FAILURE_TIME, false) => succeeded(),
                 (PUSH_TIME, false) | (PUSH_FAILURE_TIME, true) => failed(),
                 _ => match prepare_push(key.clone(), PushMode::Merge, vec![family], rules) {
                     Change::FailedPush { reason, .. } => {
-                        self.left_out.push(format!("of the group {key:?}: {reason}"));
+                        self.left_out.push(format!("a family of the group {key:?}: {reason}"));
                         continue;
                     }
                     change => change,
@@ -128,7 +125,8 @@ impl Past {
     }
 }
 
-fn is_set(time: &MetricFamily) -> bool {
+/// Whether a push time family has a non-zero value.
+fn has_time(time: &MetricFamily) -> bool {
     let gauges = time.metric.iter().filter_map(|metric| metric.gauge.as_ref());
     gauges.map(Gauge::value).any(|seconds| seconds > 0.0)
 }

@@ -5,8 +5,8 @@ use super::*;
 const FILE: &[u8] = include_bytes!("../../tests/data/persistence/pushgateway-1.11.2.data");
 const RULES: PushRules<'_> = PushRules { labels_max: usize::MAX, own: &[] };
 
-/// What a change is about, e.g. `j a,b` for a push of two families, and `j -` for a failed one.
-fn shown(change: &Change) -> String {
+/// Summarizes a change, e.g. `j a,b` for a push of two families, and `j -` for a failed one.
+fn summary(change: &Change) -> String {
     match change {
         Change::Push { key, families, .. } => {
             let names: Vec<&str> = families.iter().map(|family| &*family.name).collect();
@@ -18,7 +18,7 @@ fn shown(change: &Change) -> String {
 }
 
 #[test]
-fn of_a_quantile_or_bucket_that_was_stored_twice_the_first_stays() {
+fn first_of_duplicate_quantiles_or_buckets_is_kept() {
     let parsed = |text: &str| {
         crate::exposition::parse_text(text.as_bytes(), &ParseRules::UNLIMITED).unwrap().remove(0)
     };
@@ -30,12 +30,13 @@ fn of_a_quantile_or_bucket_that_was_stored_twice_the_first_stays() {
 }
 
 #[test]
-fn a_file_of_the_original_is_read() {
+fn a_pushgateway_file_is_read() {
     assert!(is_persistence_file(FILE));
-    let past = read(FILE, &RULES).unwrap();
-    assert_eq!(past.left_out, Vec::<String>::new());
-    let mut changes: Vec<String> = past.changes.iter().map(|(_, change)| shown(change)).collect();
-    // Those of one push have one time, and come in no order.
+    let contents = read(FILE, &RULES).unwrap();
+    assert_eq!(contents.left_out, Vec::<String>::new());
+    let mut changes: Vec<String> =
+        contents.changes.iter().map(|(_, change)| summary(change)).collect();
+    // The changes of one push share a time, so their order is arbitrary.
     changes[..2].sort();
     changes[2..4].sort();
     changes[6..8].sort();
@@ -56,39 +57,41 @@ fn a_file_of_the_original_is_read() {
             "utf8 d.e"
         ]
     );
-    let at = past.changes.iter().map(|(at, _)| at.0);
-    // To the nanosecond, as its API has told them.
+    let at = contents.changes.iter().map(|(at, _)| at.0);
+    // Exactly the time that the Pushgateway's API reported.
     assert_eq!(at.clone().nth(4), Some(1_797_487_643_960_526_027));
     assert!(at.is_sorted());
-    let Some((_, Change::Push { key, .. })) = past.changes.last() else { panic!("{past:?}") };
+    let Some((_, Change::Push { key, .. })) = contents.changes.last() else {
+        panic!("{contents:?}")
+    };
     let labels: Vec<_> = key.labels().collect();
     assert_eq!(labels, [("job", "utf8"), ("x", "é/ "), ("y", "")]);
 }
 
 #[test]
-fn damage_is_told_with_its_place() {
-    let told = |file: &[u8]| read(file, &RULES).unwrap_err().to_string();
-    let shape = "it is no whole persistence file of a Pushgateway: ";
-    assert_eq!(told(b""), format!("{shape}it ends too early at byte 0"));
-    assert_eq!(told(&FILE[..2000]), format!("{shape}it ends too early at byte 1467"));
-    assert_eq!(told(b"something else"), format!("{shape}it does not begin like one at byte 0"));
+fn corruption_is_reported_with_its_offset() {
+    let error = |file: &[u8]| read(file, &RULES).unwrap_err().to_string();
+    let prefix = "corrupt or not a Pushgateway persistence file: ";
+    assert_eq!(error(b""), format!("{prefix}unexpected end of file at byte 0"));
+    assert_eq!(error(&FILE[..2000]), format!("{prefix}unexpected end of file at byte 1467"));
+    assert_eq!(error(b"something else"), format!("{prefix}unrecognized header at byte 0"));
 }
 
-/// A power cut leaves the length that a file had, and zeros for what the disk never got.
+/// After a power loss, a file keeps its length but has zeros where writes were lost.
 #[test]
-fn a_part_of_a_file_is_not_taken_for_all_of_it() {
-    let told = |file: &[u8]| read(file, &RULES).unwrap_err().to_string();
-    let shape = "it is no whole persistence file of a Pushgateway: ";
-    let zeros = "nothing but zeros, as a power cut leaves them, at byte";
-    assert_eq!(told(&[0; 4096]), format!("{shape}{zeros} 0"));
-    assert_eq!(told(&[&[0; 4096], &FILE[..900]].concat()), format!("{shape}{zeros} 0"));
-    assert_eq!(told(&[FILE, &[0; 9000]].concat()), format!("{shape}{zeros} 4096"));
-    assert_eq!(told(&[0; 20]), format!("{shape}it does not begin like one at byte 0"));
+fn partially_written_files_are_rejected() {
+    let error = |file: &[u8]| read(file, &RULES).unwrap_err().to_string();
+    let prefix = "corrupt or not a Pushgateway persistence file: ";
+    let zeros = "zeroed page (typical after a power loss) at byte";
+    assert_eq!(error(&[0; 4096]), format!("{prefix}{zeros} 0"));
+    assert_eq!(error(&[&[0; 4096], &FILE[..900]].concat()), format!("{prefix}{zeros} 0"));
+    assert_eq!(error(&[FILE, &[0; 9000]].concat()), format!("{prefix}{zeros} 4096"));
+    assert_eq!(error(&[0; 20]), format!("{prefix}unrecognized header at byte 0"));
     assert_eq!(
-        told(&[FILE, FILE].concat()),
-        format!("{shape}something follows its last group at byte {}", FILE.len())
+        error(&[FILE, FILE].concat()),
+        format!("{prefix}unexpected data after the last group at byte {}", FILE.len())
     );
-    // Whatever number of groups is lost within a page, from wherever on.
+    // Zeros from any offset within a page are detected, however many groups they cover.
     let groups = FILE.windows(4).position(|bytes| bytes == b"job\xff").unwrap();
     for from in (groups - 3..FILE.len() - 20).step_by(3) {
         let mut file = FILE.to_vec();
@@ -98,21 +101,21 @@ fn a_part_of_a_file_is_not_taken_for_all_of_it() {
 }
 
 #[test]
-fn what_no_scrape_could_show_is_left_out() {
-    // The label `y` of one group becomes one that is not UTF-8, in its key as well.
+fn groups_with_invalid_labels_are_skipped() {
+    // Make one group's label name `y` invalid UTF-8, also in its key.
     let mut file = FILE.to_vec();
     for (found, at) in [(b"\xffy\xff".as_slice(), 1), (b"\x01y\x00", 1)] {
-        let place = FILE.windows(found.len()).position(|bytes| bytes == found).unwrap();
-        file[place + at] = 0xfe;
+        let offset = FILE.windows(found.len()).position(|bytes| bytes == found).unwrap();
+        file[offset + at] = 0xfe;
     }
-    let past = read(&file, &RULES).unwrap();
-    assert_eq!(past.left_out, ["a group whose labels are not UTF-8"]);
-    assert_eq!(past.changes.len(), 9);
+    let contents = read(&file, &RULES).unwrap();
+    assert_eq!(contents.left_out, ["a group whose labels are not UTF-8"]);
+    assert_eq!(contents.changes.len(), 9);
 }
 
 proptest! {
     #[test]
-    fn reading_is_total(
+    fn reading_never_panics(
         changes in prop::collection::vec((0..FILE.len(), any::<u8>()), 1..4),
         len in 0..=FILE.len(),
         noise in prop::collection::vec(any::<u8>(), 0..200),

@@ -10,16 +10,16 @@ use crate::group::state::store::GroupStore;
 use crate::instrument::fault_injection::{self, Bug};
 use crate::time::clock::UnixNanos;
 
-/// Work, counted in series, that takes some milliseconds.
+/// The most work, counted in series, that counts as cheap: a few milliseconds.
 const CHEAP_COST_MAX: u64 = 50_000;
 
 impl GroupStore {
-    /// Applies one log entry and tells what became of each of its mutations. Total: the outcomes and
-    /// the state after it follow from the state before it and the entry, and from nothing else.
+    /// Applies one log entry and returns the outcome of each mutation. The outcomes and the new state
+    /// depend only on the previous state and the entry.
     ///
     /// # Panics
     ///
-    /// If an entry comes twice or late: the layer above would be broken beyond repair.
+    /// If `index` is not above the applied index, which means that the Raft layer is broken.
     pub fn apply(&mut self, index: u64, batch: &Batch) -> Vec<Outcome> {
         assert!(
             index > self.totals.applied_index,
@@ -39,9 +39,9 @@ impl GroupStore {
         let mut outcomes = Vec::with_capacity(batch.mutations.len());
         for mutation in &batch.mutations {
             let so_far = (index, &*requests);
-            let known = self.recent.find(&self.hashes, mutation.id, so_far);
-            if let Some(known) = known.filter(|_| !fault_injection::bug(Bug::NoDedupe)) {
-                outcomes.push(known);
+            let previous = self.recent.find(&self.hashes, mutation.id, so_far);
+            if let Some(previous) = previous.filter(|_| !fault_injection::bug(Bug::NoDedupe)) {
+                outcomes.push(previous);
                 continue;
             }
             let before = self.totals;
@@ -59,8 +59,8 @@ impl GroupStore {
         outcomes
     }
 
-    /// Whether applying this entry may take long although it is short: it rehashes the state, or changes
-    /// many or large groups.
+    /// Whether this entry may be slow to apply even if it is small: it rehashes the state, matches
+    /// selectors, or changes many or large groups.
     pub(crate) fn is_expensive(&self, batch: &Batch) -> bool {
         let mut changes = batch.mutations.iter().map(|mutation| &mutation.change);
         if self.total_cost() <= CHEAP_COST_MAX {
@@ -75,6 +75,7 @@ impl GroupStore {
             })
     }
 
+    /// Adds the outcomes of an entry to the deduplication window.
     fn remember(&mut self, index: u64, terms: &Terms, requests: Vec<(RequestId, Outcome)>) {
         if requests.is_empty() {
             return;
@@ -89,6 +90,7 @@ impl GroupStore {
         self.totals.recent_indexes = self.recent.by_index().len() as u64;
     }
 
+    /// Sets the applied index and time, and updates the digest.
     pub(super) fn advance(&mut self, index: u64, at: UnixNanos) {
         let totals = &mut self.totals;
         let before = self.hashes.base(totals.applied_index, totals.last_at);

@@ -13,7 +13,7 @@ use crate::limits::SELECTION_UNTRIED_STEPS_MAX;
 use crate::time::clock::UnixNanos;
 
 impl Deletion {
-    /// Deletes everything that a selection matches, which has been tried on this view.
+    /// Creates a deletion without exemptions. `tried_on` is the view used for the selection's dry run.
     pub fn new(selection: Selection, tried_on: &View) -> Deletion {
         Deletion {
             untried_bytes_max: (SELECTION_UNTRIED_STEPS_MAX / selection.steps_per_byte()) as u64,
@@ -26,13 +26,14 @@ impl Deletion {
 }
 
 impl GroupStore {
+    /// Applies a deletion, unless the groups created since its dry run exceed the matching budget.
     pub(super) fn delete_groups(
         &mut self,
         id: RequestId,
         now: UnixNanos,
         deletion: &Deletion,
     ) -> Outcome {
-        // A group from the future was dated by a wrong clock, before the trial.
+        // A creation time in the future came from a wrong clock, before the dry run.
         let is_untried = |at| deletion.tried_until < at && at <= now;
         let untried = self.groups.iter().filter(|it| is_untried(it.created_at()));
         let bytes: u64 = untried.map(|it| deletion.selection.bytes_read(it.key()) as u64).sum();
@@ -46,7 +47,7 @@ impl GroupStore {
         self.delete_selected(id, &deletion.selection, |group| deletion.keeps(group))
     }
 
-    /// Deletes the selected groups, except those that are to be kept.
+    /// Deletes the selected groups, except those for which `keeps` returns true.
     pub(super) fn delete_selected(
         &mut self,
         id: RequestId,

@@ -1,4 +1,4 @@
-//! Expiry, and the record of the groups that an entry removed without naming them.
+//! Removes expired groups and marks overdue ones.
 
 use std::sync::Arc;
 
@@ -13,12 +13,12 @@ use crate::group::state::store::GroupStore;
 use crate::time::clock::UnixNanos;
 
 impl GroupStore {
-    /// When an entry with [`crate::group::Change::Expire`] has something to do next.
+    /// The earliest deadline of any group: when the next [`crate::group::Change::Expire`] is needed.
     pub fn next_deadline(&self) -> Option<UnixNanos> {
         self.agenda.iter().next().map(|(at, _)| *at)
     }
 
-    /// What went by the entry that was applied last.
+    /// Takes the keys of the groups that the last entry removed by expiry or selector.
     pub fn take_swept(&mut self) -> Swept {
         std::mem::take(&mut self.swept)
     }
@@ -37,7 +37,7 @@ impl GroupStore {
         Outcome::Applied
     }
 
-    /// The series is there already and keeps its size, so nothing has to be checked or booked.
+    /// Sets `push_overdue` to 1. The series exists and keeps its size, so no check or accounting is needed.
     fn mark_overdue(&mut self, old: &Arc<Group>, at: UnixNanos) {
         let (key, deadlines) = (&old.key, old.deadlines());
         let expected = deadlines.expected.map(|expected| Expected { overdue: true, ..expected });

@@ -1,7 +1,7 @@
-//! Stores a group that comes from another gateway.
+//! Applies imports of groups from another gateway.
 //!
-//! Unlike a push, an import inherits nothing from a group of the same key, can be limited to groups that
-//! are absent, and leaves no trace when it is rejected.
+//! Unlike a push, an import inherits nothing from an existing group, can be limited to absent groups,
+//! and records no failure on the group when it is rejected.
 
 use std::borrow::Cow;
 
@@ -15,6 +15,7 @@ use crate::group::model::schedule::Deadlines;
 use crate::group::state::store::GroupStore;
 
 impl Import {
+    /// The imported families, plus `push_overdue` if the group expects pushes.
     fn stored_families(&self) -> Cow<'_, [PushedFamily]> {
         match self.schedule.expect_every {
             Some(every) if !every.is_zero() => overdue::among(&self.key, &self.families).into(),
@@ -37,8 +38,8 @@ impl GroupStore {
         }
     }
 
-    /// An import as an entry of a format before 4, or its outcome if it needs no entry. The entry has the
-    /// effect of the import only if it is the next one that is applied to this store.
+    /// Translates an import to mutations of a log format before 4; `Err` is its outcome if it needs no
+    /// entry. The mutations are equivalent only if they are the next entry applied to this store.
     pub(crate) fn import_in_older_format(
         &self,
         terms: Terms,
@@ -68,7 +69,7 @@ impl GroupStore {
         families: &'a [PushedFamily],
     ) -> Result<Plan<'a>, Outcome> {
         let group = self.groups.get(key).cloned();
-        // A group that has had failed pushes only holds nothing that could be lost.
+        // A group that has had only failed pushes has no data to lose.
         if !replace && group.as_ref().is_some_and(|group| group.push_time().is_some()) {
             return Err(Outcome::Rejected(GROUP_EXISTS.to_owned()));
         }

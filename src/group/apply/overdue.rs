@@ -1,7 +1,7 @@
-//! The family that says whether a group's next push is overdue.
+//! The `push_overdue` family, which shows whether a group's expected push is late.
 //!
-//! It is stored as if it had been pushed, so its name is free for everybody who expects no pushes, and
-//! checks, limits, snapshots and scrapes need not know it.
+//! It is stored like a pushed family, so checks, limits, snapshots and scrapes need no special case,
+//! and groups that expect no pushes may use the name themselves.
 
 use crate::exposition::wire::encode_metrics;
 use crate::group::change::mutation::PushedFamily;
@@ -9,9 +9,9 @@ use crate::group::model::key::GroupingKey;
 use crate::group::model::time_families::time_metric;
 use crate::pb::client::{Gauge, Metric, MetricType};
 
-/// Its name.
+/// The name of the gauge that is 1 while a group's expected push is late.
 pub const PUSH_OVERDUE: &str = "push_overdue";
-/// Part of the digest: another text needs another format.
+/// Part of the digest: changing it requires a new log format.
 const HELP: &str = "Whether the next successful push to this group is overdue (1) or not (0).";
 
 pub(crate) fn family(key: &GroupingKey, overdue: bool) -> PushedFamily {
@@ -24,7 +24,7 @@ pub(crate) fn family(key: &GroupingKey, overdue: bool) -> PushedFamily {
     }
 }
 
-/// The families of a push that comes, with this one in the place of any of its name.
+/// Returns the pushed families with `push_overdue` set to 0, replacing a pushed one of that name.
 pub(crate) fn among(key: &GroupingKey, pushed: &[PushedFamily]) -> Vec<PushedFamily> {
     let mut all: Vec<_> = pushed.iter().filter(|one| one.name != PUSH_OVERDUE).cloned().collect();
     all.insert(all.partition_point(|one| &*one.name < PUSH_OVERDUE), family(key, false));

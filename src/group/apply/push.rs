@@ -1,4 +1,4 @@
-//! What each kind of change does to the state.
+//! Dispatches each kind of change, and applies successful and failed pushes.
 
 use std::sync::Arc;
 
@@ -22,19 +22,23 @@ use crate::group::model::times::{
 use crate::group::state::store::GroupStore;
 use crate::time::clock::UnixNanos;
 
-/// A failure is this much later than the success it follows, even within one batch: more than the
-/// resolution of the doubles that show the times, so that an alert sees which was later.
+/// The minimum gap between a success and a later failure, even within one batch. It exceeds the
+/// resolution of the `f64` timestamps, so that an alert can see which came last.
 const FAILURE_AFTER_SUCCESS_NANOS: i64 = 1_000;
 const MALFORMED: &str = "malformed push";
 
-/// Refuses to store more of something than its limit.
+/// The error text for a push that would exceed a limit.
 fn over_limit(what: &str, flag: &str, count: u64, max: u64) -> String {
     format!("{count} {what} would be more than the limit of {max} (--limits.{flag})")
 }
 
-/// A group with its times as they are read now, and which families of times change: those that are to
-/// change anyway, or both where a clock had been wrong.
-fn reread<'a>(old: &Group, now: UnixNanos, changing: &'a [&'a str]) -> (Group, &'a [&'a str]) {
+/// Copies a group with future times clamped to `now`. Also returns the push time families to rebuild:
+/// `changing`, or both if a time was clamped.
+fn with_clamped_times<'a>(
+    old: &Group,
+    now: UnixNanos,
+    changing: &'a [&'a str],
+) -> (Group, &'a [&'a str]) {
     let times = old.times.as_read(now);
     let changed = if times == old.times { changing } else { &TIME_FAMILIES };
     (Group { times, ..Group::clone(old) }, changed)
@@ -67,7 +71,7 @@ impl GroupStore {
         }
     }
 
-    /// Why a change would be refused at this time because of what is stored, if it would be.
+    /// Returns why a push would fail the consistency check at `at`, without applying it.
     pub fn refusal(&self, at: UnixNanos, change: &Change) -> Option<String> {
         let Change::Push { key, mode, families, .. } = change else { return None };
         let group = self.groups.get(key).cloned();
@@ -107,6 +111,7 @@ impl GroupStore {
         Outcome::Applied
     }
 
+    /// Plans a push, or rejects it as malformed.
     pub(super) fn plan<'a>(
         &self,
         group: Option<Arc<Group>>,
@@ -122,7 +127,7 @@ impl GroupStore {
         Checker { format, hashes: &self.hashes, families: &self.families, index: &self.index }
     }
 
-    /// Which limit a push would exceed. What does not add to the state passes even above a limit.
+    /// Returns an error text if `growth` exceeds a limit. What does not grow passes even above a limit.
     pub(super) fn exceeded(&self, terms: Terms, growth: &Growth) -> Option<String> {
         let (totals, max) = (&self.totals, terms.limits);
         let checks = [
@@ -137,7 +142,7 @@ impl GroupStore {
         })
     }
 
-    /// Notes that a push failed: the group's failure time, for which the group may be created.
+    /// Records a failed push on its group, creating the group if that is valid and within the limits.
     fn fail(
         &mut self,
         terms: Terms,
@@ -145,18 +150,19 @@ impl GroupStore {
         schedule: &Schedule,
         reason: String,
     ) -> Outcome {
-        let note = |group: &mut Group| {
+        let record_failure = |group: &mut Group| {
             let now = terms.agreed_at.unwrap_or(terms.at);
-            let has_delivered = group.times.succeeded.is_some();
-            group.deadlines = group.deadlines().after_failure(schedule, now, has_delivered).kept();
+            let has_succeeded = group.times.succeeded.is_some();
+            group.deadlines = group.deadlines().after_failure(schedule, now, has_succeeded).kept();
             group.failure = Some(kept_reason(&reason));
         };
         if let Some(old) = self.groups.get(key).cloned() {
-            let (mut group, changed_times) = reread(&old, terms.at, &[PUSH_FAILURE_TIME]);
+            let (mut group, changed_times) =
+                with_clamped_times(&old, terms.at, &[PUSH_FAILURE_TIME]);
             let succeeded = group.times.succeeded.unwrap_or_default();
             let after = succeeded.0.saturating_add(FAILURE_AFTER_SUCCESS_NANOS);
             group.times.failed = Some(terms.at.max(UnixNanos(after)));
-            note(&mut group);
+            record_failure(&mut group);
             let hasher = self.hashes.group(key);
             self.store_group(group, &hasher, changed_times);
         } else if key.is_exposable()
@@ -166,12 +172,13 @@ impl GroupStore {
             let times = GroupTimes { created: terms.at, succeeded: None, failed: Some(terms.at) };
             let hasher = self.hashes.group(key);
             let mut group = self.new_group(key, &hasher, times);
-            note(&mut group);
+            record_failure(&mut group);
             self.store_group(group, &hasher, &[PUSH_FAILURE_TIME, PUSH_TIME]);
         }
         Outcome::Rejected(reason)
     }
 
+    /// Stores a push that has passed all checks.
     pub(super) fn commit(
         &mut self,
         plan: Plan<'_>,
@@ -186,7 +193,7 @@ impl GroupStore {
         }
         let hasher = self.hashes.group(plan.key);
         let (mut group, changed_times): (Group, &[&str]) = if let Some(group) = &plan.group {
-            reread(group, at, &[PUSH_TIME])
+            with_clamped_times(group, at, &[PUSH_TIME])
         } else {
             let times = GroupTimes { created: at, succeeded: None, failed: None };
             (self.new_group(plan.key, &hasher, times), &[PUSH_FAILURE_TIME, PUSH_TIME])
@@ -225,8 +232,8 @@ impl GroupStore {
         }
     }
 
-    /// Puts a new or changed group into the state, with those of its two families of push times that
-    /// changed; its other families are in the state already.
+    /// Stores a new or changed group, and rebuilds the push time families in `changed_times`. Its other
+    /// families must be stored already.
     pub(super) fn store_group(
         &mut self,
         mut group: Group,
@@ -236,8 +243,8 @@ impl GroupStore {
         for name in changed_times {
             let texts = self.time_texts(name);
             let family = Arc::new(time_family(&group.key, group.mark, &group.times, texts));
-            let place = group.families.iter_mut().find(|old| &*old.name == *name);
-            let old = place.map(|place| std::mem::replace(place, Arc::clone(&family)));
+            let existing = group.families.iter_mut().find(|old| &*old.name == *name);
+            let old = existing.map(|existing| std::mem::replace(existing, Arc::clone(&family)));
             if old.is_none() {
                 for series in fingerprints(&family.metrics(), &self.hashes.series(name)) {
                     self.index.insert(series, group.slot);
@@ -256,7 +263,7 @@ impl GroupStore {
         self.agenda.follow(old.as_deref(), Some(&group));
     }
 
-    /// Puts one family of a push into the state.
+    /// Stores one pushed family, and updates the series index, totals and digest.
     pub(super) fn store_family(
         &mut self,
         group: &Group,
@@ -312,7 +319,7 @@ impl GroupStore {
         self.families.put(&self.hashes, Member { key: Arc::clone(key), family });
     }
 
-    /// Takes a family out of everything but its group.
+    /// Removes a family from the indexes, totals and digest, but not from its group.
     pub(super) fn drop_family(&mut self, key: &Arc<GroupingKey>, family: &StoredFamily) {
         for series in fingerprints(&family.metrics(), &self.hashes.series(&family.name)) {
             self.index.remove(series);
@@ -327,6 +334,7 @@ impl GroupStore {
         }
     }
 
+    /// The name and help text of a push time family, shared with other groups if possible.
     fn time_texts(&self, name: &str) -> (Arc<str>, Arc<str>) {
         let entry = self.families.get(name);
         let first = entry.and_then(|entry| Some((entry, &entry.members.iter().next()?.family)));

@@ -1,7 +1,7 @@
-//! A new key for all hashes of a state.
+//! Rehashes the state under a new hash key.
 //!
-//! A cluster begins with its id for a key, which its API shows. Who knows the key can choose labels whose
-//! hashes collide, or make chunks grow without end. So one of the first log entries brings another one.
+//! A new cluster uses its id as the key, and the API shows the id. A client that knows the key can craft
+//! labels that collide or make chunks grow without bound, so an early log entry sets a secret key.
 
 use std::sync::Arc;
 
@@ -17,30 +17,30 @@ use crate::group::state::items::{LoadedFamily, Totals};
 use crate::group::state::store::GroupStore;
 use crate::group::state::view::View;
 
-/// The same state under another key.
+/// A copy of the state, rehashed under a new key.
 #[derive(Debug)]
 pub struct Rekeyed {
     store: GroupStore,
-    /// The state that it stands for.
+    /// The state that `store` is a copy of.
     of: View,
 }
 
 impl View {
-    /// The state under the key that a log entry brings, if it is to have it. Costs what it takes to load
-    /// all that is stored.
+    /// Rehashes the state under the key in a batch header; `None` if the header has no key or an earlier
+    /// entry has set one. As expensive as loading the entire state.
     pub fn rekeyed(&self, terms: &Terms) -> Option<Rekeyed> {
         let key = terms.hash_key.filter(|_| self.totals().hash_key.is_none())?;
         Some(self.under(key))
     }
 
-    /// The same state under this key.
+    /// Rehashes the state under `key`.
     pub(crate) fn under(&self, key: HashKey) -> Rekeyed {
         let (hashes, now) = (Hashes::new(&key), self.totals());
         let totals = Totals::new(now.format, Some(key));
         let mut builder = Builder::new(hashes, totals, (now.applied_index, now.last_at));
         for group in self.groups() {
             let added = builder.add_group(group.key().clone(), loaded(group));
-            added.expect("what is stored contradicts nothing");
+            added.expect("the stored groups are consistent");
         }
         for recent in self.recent().iter() {
             builder.add_recent(recent.rekeyed(&hashes));
@@ -54,17 +54,17 @@ impl Rekeyed {
         self.store.totals.hash_key
     }
 
-    /// Makes it stand for a later state, at the cost of what has changed. Returns how many series that was.
+    /// Updates the copy to a later state, rehashing only changed groups. Returns their number of series.
     pub(crate) fn catch_up(&mut self, now: View) -> u64 {
         let store = &mut self.store;
         // All removals come first: a series may have moved to another group.
-        for old in changed(&self.of, &now) {
+        for old in changed_groups(&self.of, &now) {
             if let Some(group) = store.groups.get(old.key()).cloned() {
                 store.unlink(&group);
             }
         }
         let mut series = 0;
-        for group in changed(&now, &self.of) {
+        for group in changed_groups(&now, &self.of) {
             store.insert_copy(group);
             series += group.series();
         }
@@ -78,7 +78,7 @@ impl Rekeyed {
 }
 
 /// The groups of `view` that `other` lacks, or has in another version.
-fn changed<'a>(view: &'a View, other: &'a View) -> impl Iterator<Item = &'a Group> {
+fn changed_groups<'a>(view: &'a View, other: &'a View) -> impl Iterator<Item = &'a Group> {
     let mut others = other.groups().peekable();
     view.groups().filter(move |group| {
         while let Some(next) = others.peek() {
@@ -96,15 +96,15 @@ fn changed<'a>(view: &'a View, other: &'a View) -> impl Iterator<Item = &'a Grou
 }
 
 impl GroupStore {
-    /// Goes on with the same state under another key. It must be of this very state.
+    /// Replaces the store with its rehashed copy, which must be up to date.
     pub fn adopt(&mut self, Rekeyed { store, .. }: Rekeyed) {
-        // What is persisted has no hashes in it, so the same items are to be written as before.
+        // Persisted items contain no hashes, so the dirty set stays valid.
         let dirty = std::mem::take(&mut self.dirty);
         let jobs = std::mem::take(&mut self.jobs);
         *self = GroupStore { jobs, dirty, ..store };
     }
 
-    /// Adds a group of a store with another key, with all its times.
+    /// Copies a group, with its times, from a store that has another hash key.
     fn insert_copy(&mut self, source: &Group) {
         let (key, hasher) = (source.key(), self.hashes.group(source.key()));
         let mut group = self.new_group(key, &hasher, source.times);
@@ -117,7 +117,7 @@ impl GroupStore {
                 metrics: family.metrics().into_owned().into(),
             }];
             let plan = Plan::new(&self.hashes, &self.families, None, key, PushMode::Merge, &pushed);
-            for planned in plan.expect("what is stored is well-formed").pushed {
+            for planned in plan.expect("the stored families are well-formed").pushed {
                 let stored = self.store_family(&group, &hasher, planned, family.pushed_at);
                 group.families.push(stored);
             }
@@ -125,7 +125,7 @@ impl GroupStore {
         self.store_group(group, &hasher, &TIME_FAMILIES);
     }
 
-    /// Replaces the remembered requests by those of a state with another key.
+    /// Replaces the deduplication window with that of a state that has another hash key.
     fn copy_recent(&mut self, source: &View) {
         for old in std::mem::take(&mut self.recent).by_index().iter() {
             self.totals.digest = self.totals.digest.minus(old.digest);

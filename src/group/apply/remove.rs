@@ -1,7 +1,7 @@
 //! Removes groups from the state.
 //!
-//! Removing one group costs a look-up for each of its series and families. For a large part of the state
-//! one pass over everything is many times faster. Both ways lead to the same state.
+//! Removing one group costs a lookup per series and family. For a large part of the state, one pass
+//! over everything is many times faster. Both methods lead to the same state.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::group::state::store::GroupStore;
 
 /// Removing a family costs about as much as removing this many series.
 const FAMILY_COST: u64 = 16;
-/// One pass over the state costs about as much as removing this fraction of it group by group.
+/// One pass costs about as much as removing 1/`PASS_FRACTION` of the state group by group.
 const PASS_FRACTION: u64 = 12;
 /// Below this cost the pass is never used, since it drops the rendered text of every family it touches.
 const PASS_COST_MIN: u64 = 50_000;
@@ -31,7 +31,7 @@ impl GroupStore {
         self.totals.series + FAMILY_COST * (self.totals.family_items + 2 * self.totals.groups)
     }
 
-    /// Removes stored groups, each of which is named once.
+    /// Removes stored groups by the cheaper method. `groups` must have no duplicates.
     pub(super) fn remove(&mut self, groups: Vec<Arc<Group>>) {
         let (threshold, mut sum) = ((self.total_cost() / PASS_FRACTION).max(PASS_COST_MIN), 0);
         let is_large = groups.iter().any(|group| {
@@ -49,7 +49,7 @@ impl GroupStore {
         }
     }
 
-    /// Removes a stored group from everything but the usage of its job.
+    /// Removes a stored group without updating its job's usage.
     pub(super) fn unlink(&mut self, group: &Group) {
         self.groups.remove(&group.key);
         for family in &group.families {

@@ -13,15 +13,15 @@ use crate::group::state::usage::JobUsage;
 use crate::limits::FAILURE_REASON_BYTES_MAX;
 
 impl GroupStore {
-    /// Books a push on its job: it touched one group, so all that the totals moved by is the job's.
-    /// Removals book themselves.
+    /// Charges a push or import to its job. It touched one group, so the entire change in the totals
+    /// belongs to that job. Removals update usage themselves.
     pub(crate) fn book(&mut self, change: &Change, outcome: &Outcome, before: &Totals) {
         if let Some(key) = change.key().filter(|_| !matches!(change, Change::Delete { .. })) {
             self.book_group(key, true, outcome, before);
         }
     }
 
-    /// Takes removed groups, which are in order, off their jobs.
+    /// Subtracts removed groups, sorted by key, from the usage of their jobs.
     pub(super) fn unbook(&mut self, removed: &[Arc<Group>]) {
         let mut removed = removed.iter().peekable();
         let remaining = self.jobs.iter().cloned().filter_map(|mut job| {
@@ -35,6 +35,7 @@ impl GroupStore {
         self.jobs = Chunked::from_sorted(remaining.collect());
     }
 
+    /// Adds the change in the totals since `before` to the usage of the job of `key`.
     pub(super) fn book_group(
         &mut self,
         key: &GroupingKey,
@@ -43,7 +44,7 @@ impl GroupStore {
         before: &Totals,
     ) {
         let after = &self.totals;
-        let book = |job: &mut JobUsage| {
+        let update = |job: &mut JobUsage| {
             job.groups = job.groups + after.groups - before.groups;
             job.series = job.series + after.series - before.series;
             job.bytes = job.bytes + after.state_bytes - before.state_bytes;
@@ -51,20 +52,20 @@ impl GroupStore {
             job.refused += u64::from(*outcome != Outcome::Applied);
             job.groups
         };
-        match self.jobs.modify(key.job(), book) {
+        match self.jobs.modify(key.job(), update) {
             Some(0) => drop(self.jobs.remove(key.job())),
             Some(_) => {}
             None => {
                 let Some(group) = self.groups.get(key) else { return };
                 let mut job = JobUsage::empty(group);
-                book(&mut job);
+                update(&mut job);
                 self.jobs.insert(job);
             }
         }
     }
 }
 
-/// A long reason loses its middle: it begins with the metric, and ends with what is wrong with it.
+/// Cuts out the middle of a long reason, since its start names the metric and its end the error.
 pub(crate) fn kept_reason(reason: &str) -> Arc<str> {
     if reason.len() <= FAILURE_REASON_BYTES_MAX {
         return reason.into();

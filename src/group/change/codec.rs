@@ -1,4 +1,4 @@
-//! Batches as bytes: what log entries carry.
+//! Encodes and decodes batches, the payload of log entries, as protobuf.
 
 use std::time::Duration;
 
@@ -20,37 +20,37 @@ use crate::pb::v1::mutation::Change as Encoded;
 use crate::pb::v1::scheduled::Change as Scheduled;
 use crate::time::clock::UnixNanos;
 
-/// Why bytes are not a batch that this version understands. Whoever meets one has to stop: to skip
-/// an entry of the log is to diverge from the other replicas.
+/// Why a batch cannot be decoded. The replica must stop: skipping a log entry would make it diverge
+/// from the others.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum DecodeError {
-    /// Not protobuf.
+    /// The bytes are not valid protobuf.
     #[error("malformed batch: {0}")]
     Protobuf(#[from] prost::DecodeError),
-    /// Written by a version with another format.
+    /// The batch has a log format that this version does not know.
     #[error(
         "batch has format {0}, this version reads formats up to {newest}",
         newest = BatchFormat::NEWEST.number()
     )]
     Format(u32),
-    /// A change of a kind that this version does not know, or none.
+    /// A mutation has no change, or one of a kind that this version does not know.
     #[error("batch has a change of unknown kind: it was written by a newer version")]
     UnknownChange,
     /// A push mode or metric type that this version does not know.
     #[error("batch has an unknown {0}")]
     UnknownValue(&'static str),
-    /// A field that breaks a rule which every writer keeps.
+    /// A field has a value that no version writes.
     #[error("batch has a malformed {0}")]
     Malformed(&'static str),
 }
 
 impl Batch {
-    /// The bytes that [`Batch::decode`] reads.
+    /// Encodes the batch for a log entry.
     pub fn encode(&self) -> Bytes {
         encode_batch(&self.terms, self.mutations.iter())
     }
 
-    /// Reads what [`Batch::encode`] wrote. The batch keeps `bytes` alive.
+    /// Decodes the output of [`Batch::encode`]. The batch borrows from `bytes` and keeps it alive.
     pub fn decode(bytes: Bytes) -> Result<Batch, DecodeError> {
         let batch = v1::Batch::decode(bytes)?;
         let format =
@@ -80,7 +80,7 @@ impl Batch {
     }
 }
 
-/// The bytes of a [`Batch`] of these parts.
+/// Like [`Batch::encode`], for a header and mutations that are not in a [`Batch`].
 pub(crate) fn encode_batch<'a>(
     terms: &Terms,
     mutations: impl Iterator<Item = &'a Mutation>,

@@ -1,4 +1,4 @@
-//! A deletion by selector as format 4 has it: it can keep groups, and its cost is bounded.
+//! Deletion by selector in log format 4: it can exempt groups, and its cost is bounded.
 
 use std::collections::BTreeSet;
 
@@ -7,31 +7,31 @@ use crate::group::select::Selection;
 use crate::pb::v1;
 use crate::time::clock::UnixNanos;
 
-/// Which groups to delete.
+/// A request to delete the groups that match a selection.
 ///
-/// The proposer times the selection on a view of the state, and proposes only what is affordable there.
-/// Groups that are created between that trial and the entry get a budget of their own.
+/// The proposer first times the selection in a dry run on a view, and proposes it only if it is fast
+/// enough. Groups created after the dry run have a separate matching budget.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Deletion {
-    /// The candidates.
+    /// The groups to delete, unless they are exempt.
     pub selection: Selection,
-    /// Whether groups stay that have a TTL of their own or expect a push.
+    /// Whether to keep groups that have their own TTL or expect a push.
     pub keep_scheduled: bool,
-    /// Jobs whose groups stay.
+    /// Jobs whose groups are kept.
     pub keep_jobs: BTreeSet<String>,
-    /// The trial covered the groups that were created up to this time.
+    /// The dry run covered the groups created up to this time.
     pub(crate) tried_until: UnixNanos,
-    /// Bytes of label values of later groups that the regular expressions may read.
+    /// The most label value bytes that regular expressions may read in groups created later.
     pub(crate) untried_bytes_max: u64,
 }
 
 impl Deletion {
-    /// Whether a selected group stays.
+    /// Whether a selected group is exempt from deletion.
     pub fn keeps(&self, group: &Group) -> bool {
         (self.keep_scheduled && group.is_scheduled()) || self.keep_jobs.contains(group.key().job())
     }
 
-    /// Whether it can leave any selected group in place.
+    /// Whether the deletion has any exemptions.
     pub(crate) fn keeps_any(&self) -> bool {
         self.keep_scheduled || !self.keep_jobs.is_empty()
     }

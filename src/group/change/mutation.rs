@@ -1,4 +1,4 @@
-//! What a client asks to change, and what became of it.
+//! The changes that clients request, and the batches that carry them through the log.
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -12,7 +12,7 @@ use crate::group::select::Selection;
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
-/// How a push treats the families of its group that it does not carry.
+/// What a push does with the stored families of its group that it does not contain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PushMode {
     /// `PUT`: they are removed.
@@ -28,14 +28,13 @@ pub struct PushedFamily {
     pub name: String,
     /// The help text, empty if there is none.
     pub help: String,
-    /// The type of every metric in it.
+    /// The type of every metric in the family.
     pub kind: MetricType,
-    /// The encoded `metric` fields: grouping labels imposed, labels sorted by name, metrics in the
-    /// order in which they will be exposed.
+    /// The encoded `metric` fields in exposition order, with grouping labels set and labels sorted.
     pub metrics: Bytes,
 }
 
-/// One change that a client asks for.
+/// One change to the state.
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub enum Change {
@@ -47,16 +46,16 @@ pub enum Change {
         mode: PushMode,
         /// Sorted by name, each name once.
         families: Vec<PushedFamily>,
-        /// The deadlines that it asks for.
+        /// The expiry settings of the push.
         schedule: Option<Box<Schedule>>,
     },
-    /// A push that was refused where it arrived, for a reason that marks its group as failed.
+    /// Records a push that the receiving replica rejected, which marks its group as failed.
     FailedPush {
         /// The group to mark.
         key: GroupingKey,
-        /// What to tell the client.
+        /// The error text for the client.
         reason: String,
-        /// The deadlines that it asks for.
+        /// The expiry settings of the push.
         schedule: Option<Box<Schedule>>,
     },
     /// Removes a group.
@@ -66,64 +65,64 @@ pub enum Change {
     },
     /// Removes all groups.
     Wipe,
-    /// Removes the groups that match when it is applied.
+    /// Removes the groups that match at apply time.
     DeleteSelected(Selection),
-    /// Removes groups whose time is up, and marks those whose push is overdue.
+    /// Removes expired groups, and marks groups whose expected push is overdue.
     Expire {
-        /// Deadlines up to here have passed.
+        /// Deadlines up to and including this time have passed.
         until: UnixNanos,
-        /// Of so many groups at most, the earliest first.
+        /// The most groups to process, earliest deadline first.
         most: u32,
     },
-    /// Stores a group of another gateway.
+    /// Stores a group migrated from another gateway.
     Import(Box<Import>),
-    /// Removes the groups that match when it is applied, except those that it keeps.
+    /// Removes the groups that match at apply time, except for exempt ones.
     DeleteGroups(Box<Deletion>),
-    /// Changes no group, and needs the newest format: it ends the downgrade window.
+    /// Changes no group but requires the newest format, which ends the downgrade window.
     Upgrade,
-    /// Changes nothing. A later entry brings this key, and replicas can rehash their state meanwhile.
+    /// Changes nothing. Announces the hash key of a later entry, so that replicas can rehash ahead.
     AnnounceHashKey(HashKey),
 }
 
-/// A change and the request that asks for it.
+/// A change with the id of the request that submitted it.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Mutation {
-    /// The request.
+    /// The request id, for deduplication.
     pub id: RequestId,
-    /// What it asks for.
+    /// The requested change.
     pub change: Change,
 }
 
-/// Bytes for key and length of an encoded field, and for small values.
+/// Estimated bytes for the tag and length of a protobuf field, or for a small value.
 const FIELD: usize = 16;
 
 impl Mutation {
-    /// About how many bytes this adds to a log entry; never much less than the truth.
+    /// Estimates the bytes that this mutation adds to a log entry; never much too low.
     pub fn encoded_len(&self) -> usize {
         2 * FIELD + self.change.encoded_len()
     }
 }
 
 impl Change {
-    /// The same push with these deadlines.
+    /// Returns the change with these expiry settings; see [`Change::set_schedule`].
     #[must_use]
-    pub fn scheduled(mut self, wanted: Schedule) -> Change {
-        self.set_schedule(wanted);
+    pub fn scheduled(mut self, settings: Schedule) -> Change {
+        self.set_schedule(settings);
         self
     }
 
-    /// Replaces the deadlines of a push or an import.
-    pub fn set_schedule(&mut self, wanted: Schedule) {
+    /// Replaces the expiry settings of a push or an import. Other changes are unaffected.
+    pub fn set_schedule(&mut self, settings: Schedule) {
         match self {
             Change::Push { schedule, .. } | Change::FailedPush { schedule, .. } => {
-                *schedule = (wanted != Schedule::default()).then(|| Box::new(wanted));
+                *schedule = (settings != Schedule::default()).then(|| Box::new(settings));
             }
-            Change::Import(import) => import.schedule = wanted,
+            Change::Import(import) => import.schedule = settings,
             _ => {}
         }
     }
 
-    /// The deadlines of a push or an import that has any.
+    /// The expiry settings of a push or an import, if it has any.
     pub fn schedule(&self) -> Option<&Schedule> {
         match self {
             Change::Push { schedule, .. } | Change::FailedPush { schedule, .. } => {
@@ -136,7 +135,7 @@ impl Change {
         }
     }
 
-    /// The one group that it changes, if it names one.
+    /// The key of the affected group, if the change targets a single group.
     pub fn key(&self) -> Option<&GroupingKey> {
         match self {
             Change::Push { key, .. } | Change::FailedPush { key, .. } | Change::Delete { key } => {
@@ -147,17 +146,17 @@ impl Change {
         }
     }
 
-    /// Whether it matches selectors against all groups.
+    /// Whether the change matches selectors against all groups.
     pub(crate) fn selects(&self) -> bool {
         matches!(self, Change::DeleteSelected(_) | Change::DeleteGroups(_))
     }
 
-    /// Whether it may change any number of groups that it does not name.
+    /// Whether the change is an expiry or a deletion by selector, which can affect many groups.
     pub fn sweeps(&self) -> bool {
         self.selects() || matches!(self, Change::Expire { .. })
     }
 
-    /// The oldest format that has it.
+    /// The oldest log format that can express this change.
     pub fn format(&self) -> BatchFormat {
         match self {
             Change::Import(_) | Change::DeleteGroups(_) | Change::AnnounceHashKey(_) => {
@@ -169,7 +168,7 @@ impl Change {
         }
     }
 
-    /// As [`Mutation::encoded_len`], of the change alone.
+    /// Like [`Mutation::encoded_len`], without the request id.
     pub fn encoded_len(&self) -> usize {
         let key_len =
             |key: &GroupingKey| FIELD + key.text_bytes() + key.labels().len().saturating_mul(FIELD);
@@ -190,34 +189,34 @@ impl Change {
     }
 }
 
-/// How much may be stored; 0 stands for no limit.
+/// Limits on the size of the state; 0 means unlimited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct StateLimits {
-    /// Groups.
+    /// The maximum number of groups.
     pub groups: u64,
-    /// Series, those of push times included.
+    /// The maximum number of series, including the push time series.
     pub series: u64,
-    /// Bytes, as [`crate::group::View::state_bytes`] counts them.
+    /// The maximum size, as [`crate::group::View::state_bytes`] counts it.
     pub bytes: u64,
 }
 
-/// What all mutations of a log entry have in common.
+/// The parameters that all mutations of a log entry share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Terms {
-    /// By which rules the entry is applied.
+    /// The log format, which decides the rules for applying the entry.
     pub format: BatchFormat,
-    /// Keys the hashes of the state from this entry on, if nothing but the cluster's id has so far.
+    /// The secret hash key to use from this entry on. Ignored if an earlier entry has set one.
     pub hash_key: Option<HashKey>,
-    /// The proposing leader's clock.
+    /// The time of the proposing leader's clock.
     pub at: UnixNanos,
-    /// From when deadlines count, if a quorum of clocks shows another time than that.
+    /// The time that a quorum of clocks agrees on, if it differs from `at`. Deadlines count from it.
     pub agreed_at: Option<UnixNanos>,
-    /// The proposing leader's limits, so that all replicas use the same.
+    /// The proposing leader's limits, so that all replicas enforce the same ones.
     pub limits: StateLimits,
 }
 
 impl Terms {
-    /// Those of an entry in the newest format.
+    /// Creates a header in the newest format.
     pub fn new(at: UnixNanos, limits: StateLimits) -> Terms {
         Terms { format: BatchFormat::NEWEST, hash_key: None, at, agreed_at: None, limits }
     }
@@ -226,34 +225,34 @@ impl Terms {
 /// The payload of one log entry: mutations that share a time stamp and an fsync.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Batch {
-    /// What they have in common.
+    /// The header: format, time and limits.
     pub terms: Terms,
-    /// Applied in this order.
+    /// The mutations, applied in this order.
     pub mutations: Vec<Mutation>,
 }
 
 impl Batch {
-    /// One in the newest format.
+    /// Creates a batch in the newest format.
     pub fn new(at: UnixNanos, limits: StateLimits, mutations: Vec<Mutation>) -> Batch {
         Batch { terms: Terms::new(at, limits), mutations }
     }
 }
 
-/// A group to store.
+/// A group to migrate from another gateway.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Import {
-    /// Its key.
+    /// The grouping key.
     pub key: GroupingKey,
     /// Sorted by name, each name once.
     pub families: Vec<PushedFamily>,
-    /// Its expiry settings.
+    /// The group's expiry settings.
     pub schedule: Schedule,
-    /// Whether it replaces a group that has had a successful push.
+    /// Whether to overwrite an existing group that has had a successful push.
     pub replace: bool,
 }
 
 impl Import {
-    /// The push that stores the same where the group is absent.
+    /// Converts the import to a push, which is equivalent if the group does not exist.
     pub(crate) fn to_push(&self) -> Change {
         let (key, families) = (self.key.clone(), self.families.clone());
         Change::Push { key, mode: PushMode::Replace, families, schedule: None }

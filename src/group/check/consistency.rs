@@ -1,8 +1,8 @@
-//! Checks a push against everything else that is stored.
+//! Checks that a push is consistent with the stored series.
 //!
-//! A push is held against the state as it would be without what the push displaces, and against the
-//! families of the push that come before in the order of names. So the answer does not depend on
-//! chance, and what passes leaves a state that can be scraped.
+//! Each pushed family is compared with the state minus what the push replaces or removes, and with
+//! the pushed families that sort before it. So the result is deterministic, and an accepted push
+//! leaves a state that can be scraped.
 
 use crate::exposition::goquote::quote;
 use crate::exposition::wire::MetricsIter;
@@ -19,29 +19,29 @@ use crate::group::state::index::SeriesIndex;
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
-/// What is wrong with a series that is there already.
+/// The Pushgateway's error text for a duplicate series.
 pub(crate) const COLLECTED_BEFORE: &str =
     "was collected before with the same name and label values";
 
-/// What a push is held against.
+/// Checks pushes against the stored families and the series index.
 pub(crate) struct Checker<'a> {
-    /// Of the log entry with the push.
+    /// The format of the log entry that carries the push.
     pub(crate) format: BatchFormat,
     pub(crate) hashes: &'a Hashes,
     pub(crate) families: &'a Families,
     pub(crate) index: &'a SeriesIndex,
 }
 
-/// What the check of one push has found so far.
+/// The errors found so far in one push.
 #[derive(Default)]
 struct Findings {
     reasons: Reasons,
-    /// Families of the push that collide with others, sorted. They are in nobody else's way.
+    /// Sorted names of pushed families with a suffix collision. Later checks ignore these families.
     colliding: Vec<String>,
 }
 
 impl Checker<'_> {
-    /// Why a push that would be applied at this time has to be refused, if it has to be.
+    /// Returns the rejection reason for a push applied at `at`, or `None` if it is consistent.
     pub(crate) fn check(&self, plan: &Plan<'_>, at: UnixNanos) -> Option<String> {
         let mut findings = Findings::default();
         let split = plan.pushed.partition_point(|p| &*p.family.name < PUSH_FAILURE_TIME);
@@ -61,8 +61,8 @@ impl Checker<'_> {
         findings.reasons.into_text()
     }
 
-    /// Whether the series of push times of a new group would collide with those of another group:
-    /// of two keys one of which has an empty `instance` and the other none.
+    /// Whether a new group's push time series would duplicate another group's. This happens when two
+    /// keys differ only in that one has an empty `instance` and the other has none.
     pub(crate) fn times_collide(&self, key: &GroupingKey) -> bool {
         let metrics = time_metrics(key, None);
         [PUSH_FAILURE_TIME, PUSH_TIME].iter().any(|name| {
@@ -70,6 +70,7 @@ impl Checker<'_> {
         })
     }
 
+    /// Checks that a push time series of a new group is not a duplicate.
     fn check_time(
         &self,
         plan: &Plan<'_>,
@@ -90,8 +91,8 @@ impl Checker<'_> {
         let colliding = &mut findings.colliding;
         let present = |name: &str| {
             let pushed = || plan.pushed(name).filter(|p| p.family.name < family.name);
-            let is_sound = |p: &&Planned<'_>| colliding.binary_search(&p.family.name).is_err();
-            let pushed = || pushed().filter(is_sound).map(|p| p.family.kind);
+            let is_valid = |p: &&Planned<'_>| colliding.binary_search(&p.family.name).is_err();
+            let pushed = || pushed().filter(is_valid).map(|p| p.family.kind);
             self.remaining_kind(plan, name).or_else(pushed)
         };
         if let Some(reason) = suffix_collision(&family.name, family.kind, present) {
@@ -113,7 +114,7 @@ impl Checker<'_> {
         }
     }
 
-    /// The type of a family as far as the push leaves any of it in the state.
+    /// The type of a stored family, unless the push replaces or removes its only member.
     fn remaining_kind(&self, plan: &Plan<'_>, name: &str) -> Option<MetricType> {
         let entry = self.families.get(name)?;
         let displaced = usize::from(plan.displaces(name));
@@ -129,7 +130,7 @@ impl Checker<'_> {
     ) {
         let slot = plan.group.as_ref().map(|group| group.slot);
         for (metric, fingerprint) in MetricsIter::new(metrics).zip(fingerprints) {
-            // A series of this very group is one that the push replaces.
+            // A series that this group already owns is replaced by the push.
             if self.index.owner(*fingerprint).is_some_and(|owner| Some(owner) != slot) {
                 reasons.add(|| about_stored(name, metric, COLLECTED_BEFORE, self.format));
             }
@@ -137,8 +138,8 @@ impl Checker<'_> {
     }
 }
 
-/// Whether a family would share line names with a summary or histogram, as `x_count` does with a
-/// summary `x`. `present` tells the types of the families that are there.
+/// Returns an error text if a family's sample names collide with a summary or histogram, as `x_count`
+/// does with a summary `x`. `present` looks up the type of an existing family.
 pub(crate) fn suffix_collision(
     name: &str,
     kind: MetricType,
@@ -173,11 +174,11 @@ pub(crate) fn suffix_collision(
     ))
 }
 
-/// The reason for a family whose type is not the one that the name has already.
-pub(crate) fn wrong_family_kind(name: &str, kind: MetricType, should: MetricType) -> String {
+/// The Pushgateway's error text for a family whose name already exists with another type.
+pub(crate) fn wrong_family_kind(name: &str, kind: MetricType, expected: MetricType) -> String {
     format!(
         "gathered metric family {name} has type {} but should have {}",
         kind.as_str_name(),
-        should.as_str_name()
+        expected.as_str_name()
     )
 }

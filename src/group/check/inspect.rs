@@ -1,4 +1,4 @@
-//! Looks through encoded metrics once before they are stored.
+//! Validates, counts and fingerprints encoded metrics in one pass before they are stored.
 
 use prost::encoding::encoded_len_varint;
 
@@ -11,20 +11,20 @@ use crate::pb::client::MetricType;
 /// Field number of `Metric.label`.
 const METRIC_LABEL: u32 = 1;
 
-/// What there is to know about encoded metrics.
+/// The result of inspecting the encoded metrics of a family.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Examined {
     /// Number of metrics.
     pub(crate) series: u32,
-    /// Whether a scrape may have to change a name.
+    /// Whether a metric or label name is outside the legacy character set.
     pub(crate) needs_escaping: bool,
-    /// The series in stored order, or None if they are those of the family that is replaced.
+    /// Series fingerprints in stored order; `None` if they equal those of the replaced family.
     pub(crate) fingerprints: Option<Vec<Fingerprint>>,
 }
 
-/// Examines the metrics of one family, of which `replaced` is the present version in its group.
+/// Inspects the metrics of one family. `replaced` is the version that its group stores now.
 ///
-/// None: the bytes are not what [`crate::group::sanitize`] makes. They must not be stored.
+/// Returns `None` if [`crate::group::sanitize`] cannot have produced the bytes: do not store them.
 pub(crate) fn examine(
     name: &str,
     kind: MetricType,
@@ -46,14 +46,14 @@ pub(crate) fn examine(
         metric.value(kind)?;
         fingerprints.push(hasher.fingerprint(label_bytes(metric)));
     }
-    if !iter.is_at_end() || has_repetition(&fingerprints) {
+    if !iter.is_at_end() || has_duplicates(&fingerprints) {
         return None;
     }
     let series = u32::try_from(fingerprints.len()).ok()?;
     Some(Examined { series, needs_escaping, fingerprints: Some(fingerprints) })
 }
 
-/// The fingerprints of metrics that were examined before.
+/// The fingerprints of metrics that have already passed [`inspect`].
 pub(crate) fn fingerprints(
     metrics: &[u8],
     hasher: &SeriesHasher,
@@ -72,8 +72,8 @@ pub(crate) fn label_bytes(metric: MetricRef<'_>) -> &[u8] {
     metric.body().get(..end).unwrap_or_default()
 }
 
-/// Whether both hold metrics with the same labels in the same order. The commonest push by far
-/// brings new values for the series that it brought the last time.
+/// Whether both hold metrics with the same labels in the same order. This is the fast path: most
+/// pushes only bring new values for the same series.
 fn same_series(old: &[u8], new: &[u8]) -> bool {
     let (mut old, mut new) = (MetricsIter::new(old), MetricsIter::new(new));
     loop {
@@ -85,7 +85,7 @@ fn same_series(old: &[u8], new: &[u8]) -> bool {
     }
 }
 
-/// Checks that the labels are well-formed, sorted and in front. Tells whether all names are legacy.
+/// Returns whether all label names are legacy; `None` unless labels are well-formed, sorted and first.
 fn check_labels(metric: MetricRef<'_>) -> Option<bool> {
     let mut legacy = true;
     let mut before: Option<&str> = None;
@@ -109,7 +109,7 @@ fn check_labels(metric: MetricRef<'_>) -> Option<bool> {
     fields.is_at_end().then_some(legacy)
 }
 
-fn has_repetition(fingerprints: &[Fingerprint]) -> bool {
+fn has_duplicates(fingerprints: &[Fingerprint]) -> bool {
     let mut sorted = fingerprints.to_vec();
     sorted.sort_unstable();
     !sorted.is_sorted_by(|a, b| a < b)
@@ -142,7 +142,7 @@ mod tests {
             (vec![metric(&[])], Some((1, false))),
             (vec![metric(&[("a", "1")]), metric(&[("a", "2")])], Some((2, false))),
             (vec![metric(&[("a-b", "1")])], Some((1, true))),
-            // Repeated, unsorted, without a value.
+            // Duplicate, unsorted, without a value.
             (vec![metric(&[("a", "1")]), metric(&[("b", "")]), metric(&[("a", "1")])], None),
             (vec![metric(&[("b", "1"), ("a", "1")])], None),
             (vec![metric(&[("a", "1"), ("a", "2")])], None),
@@ -155,12 +155,12 @@ mod tests {
     }
 
     #[test]
-    fn damaged_bytes_are_refused() {
+    fn corrupt_bytes_are_rejected() {
         let bytes = encode_metrics(&[metric(&[("a", "1"), ("b", "2")]), metric(&[])]);
-        let whole = examined(&bytes).unwrap();
+        let intact = examined(&bytes).unwrap();
         for cut in 1..bytes.len() {
             let found = examined(&bytes[..cut]);
-            assert!(found.is_none_or(|f| f.series < whole.series), "cut at {cut}");
+            assert!(found.is_none_or(|f| f.series < intact.series), "cut at {cut}");
         }
         assert_eq!(examined(b"\x0a\x00"), None);
     }
@@ -176,7 +176,7 @@ mod tests {
                 fingerprints(&bytes, &hashes.series(name)).collect::<Vec<_>>()
             })
             .collect();
-        assert!(!has_repetition(&all));
+        assert!(!has_duplicates(&all));
         let other_value = Metric { untyped: Some(Untyped { value: Some(2.0) }), ..a.clone() };
         assert!(same_series(
             &encode_metrics(std::slice::from_ref(&a)),

@@ -1,4 +1,4 @@
-//! What a push would do, worked out before anything is changed.
+//! Computes the effect of a push before the state is changed.
 
 use std::sync::Arc;
 
@@ -12,35 +12,35 @@ use crate::group::model::times::{TIME_FAMILIES, is_time_family};
 use crate::group::state::families::Families;
 use crate::pb::client::MetricType;
 
-/// A push, held against the group that it changes.
+/// The families that a push would store and remove in its group.
 #[derive(Debug)]
 pub(crate) struct Plan<'a> {
     pub(crate) key: &'a GroupingKey,
-    /// The group as it is, if there is one.
+    /// The existing group, if any.
     pub(crate) group: Option<Arc<Group>>,
-    /// What is to be stored, sorted by name.
+    /// The families to store, sorted by name.
     pub(crate) pushed: Vec<Planned<'a>>,
-    /// What goes without being replaced, sorted by name.
+    /// The stored families to remove without replacement, sorted by name.
     pub(crate) removed: Vec<Arc<StoredFamily>>,
 }
 
-/// One family of a push.
+/// One pushed family, with what the state already holds under its name.
 #[derive(Debug)]
 pub(crate) struct Planned<'a> {
     pub(crate) family: &'a PushedFamily,
-    /// The group's present family of this name.
+    /// The group's current family of this name.
     pub(crate) replaced: Option<Arc<StoredFamily>>,
     pub(crate) examined: Examined,
-    /// The type that the name has in other groups, if it is there.
+    /// The type of this name in other groups, if any has it.
     pub(crate) kind_of_others: Option<MetricType>,
-    /// Name and help as they are stored already, to be shared.
+    /// The name and help text that are already stored, for sharing their allocations.
     pub(crate) texts: Option<(Arc<str>, Arc<str>)>,
-    /// Makes the fingerprints of its series.
+    /// Computes the fingerprints of the family's series.
     pub(crate) series: SeriesHasher,
 }
 
 impl<'a> Plan<'a> {
-    /// None: the push is not what [`crate::group::sanitize`] makes. It must not be stored.
+    /// Plans a push; `None` if it is malformed (not the output of [`crate::group::sanitize`]).
     pub(crate) fn new(
         hashes: &Hashes,
         stored: &Families,
@@ -69,7 +69,7 @@ impl<'a> Plan<'a> {
         Some(Plan { key, group, pushed, removed })
     }
 
-    /// Has a family go that a `POST` would leave.
+    /// Also removes this family if the push lacks it, even for a `POST`.
     pub(crate) fn remove_unless_pushed(&mut self, name: &str) {
         if !self.displaces(name) {
             self.removed.extend(self.group.as_ref().and_then(|group| group.family(name)).cloned());
@@ -88,7 +88,7 @@ impl<'a> Plan<'a> {
             || self.removed.binary_search_by(|old| (*old.name).cmp(name)).is_ok()
     }
 
-    /// What the push adds to the state and takes away.
+    /// How the push changes the size of the state.
     pub(crate) fn growth(&self) -> Growth {
         let mut growth = match self.group {
             Some(_) => Growth::default(),
@@ -108,7 +108,7 @@ impl<'a> Plan<'a> {
     }
 }
 
-/// What a change does to the size of the state.
+/// The change in the number of groups, series and bytes of the state.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Growth {
     pub(crate) groups: Delta,
@@ -116,7 +116,7 @@ pub(crate) struct Growth {
     pub(crate) bytes: Delta,
 }
 
-/// How much comes, and how much goes.
+/// Amounts added and removed.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Delta {
     pub(crate) added: u64,
@@ -124,7 +124,7 @@ pub(crate) struct Delta {
 }
 
 impl Growth {
-    /// A group without families but those of push times.
+    /// The growth from a new group that has only the two push time families.
     pub(crate) fn of_new_group(key: &GroupingKey) -> Growth {
         let added = |added| Delta { added, gone: 0 };
         Growth {
@@ -136,8 +136,7 @@ impl Growth {
 }
 
 impl<'a> Planned<'a> {
-    /// Name and help: the stored copies where they are the same. Most groups have the same families
-    /// with the same help.
+    /// The name and help text, sharing the stored allocations where equal, as they usually are.
     pub(crate) fn shared_texts(&self) -> (Arc<str>, Arc<str>) {
         let Some((name, help)) = &self.texts else {
             return (Arc::from(&*self.family.name), Arc::from(&*self.family.help));

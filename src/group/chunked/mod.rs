@@ -1,13 +1,13 @@
-//! A sorted list that is cheap to copy, cheap to change, and cut in the same places everywhere.
+//! A copy-on-write sorted list, split into chunks at content-defined boundaries.
 //!
-//! * A copy shares everything: it costs one reference count.
-//! * A change copies only the chunk it touches (and the short list of chunks around it), and only
-//!   where a copy still shares it. The cache of a touched chunk is emptied, all others stay.
-//! * Where a chunk begins depends on the entries alone, never on the order in which they came: two
-//!   replicas with different histories have the same chunks, hence the same compressed bytes.
+//! * A clone shares everything and costs one reference count increment.
+//! * A change copies only the affected chunk, its page and the page list, and only if they are shared.
+//!   It clears the caches of that chunk and page, and no others.
+//! * Chunk boundaries depend only on the entries, never on insertion order, so replicas with different
+//!   histories have the same chunks and therefore the same compressed bytes.
 //!
-//! Pages group chunks so that the lists that a change copies stay short. Where they are cut may differ
-//! between replicas, so nothing that comes of what a page remembers may depend on it.
+//! Pages group chunks so that the copied lists stay short. Page boundaries may differ between
+//! replicas, so output built from page caches must not depend on them.
 
 use std::fmt;
 use std::ops::Deref;
@@ -16,28 +16,28 @@ use std::sync::Arc;
 #[cfg(test)]
 mod tests;
 
-/// Chunks that a page may always have. Beyond that it has at most as many chunks as there are pages:
-/// a change copies one page and the list of pages, so both should grow alike.
+/// A page is split when it has more chunks than this and than there are pages. A change copies one
+/// page and the page list, so both should grow at the same rate.
 const PAGE_CHUNKS: usize = 8;
 
-/// What a [`Chunked`] list holds.
+/// An element of a [`Chunked`] list.
 pub(crate) trait Entry: Clone {
-    /// What entries are sorted by.
+    /// The sort key.
     type Key: Ord + ?Sized;
-    /// What each chunk remembers about its entries until one changes.
+    /// Data cached per chunk until one of its entries changes.
     type Cache: Default;
-    /// What each page remembers about its chunks until one changes.
+    /// Data cached per page until one of its chunks changes.
     type PageCache: Default;
 
-    /// What this entry is sorted by.
+    /// The entry's sort key.
     fn key(&self) -> &Self::Key;
-    /// Whether a chunk begins at this entry: true for one in a few, by its hash and its size.
+    /// Whether a chunk starts at this entry, decided by its hash and size.
     fn opens_chunk(&self) -> bool;
     /// Whether this entry is so large that it has a chunk of its own.
     fn fills_chunk(&self) -> bool;
 }
 
-/// Adjacent entries and what is remembered about them.
+/// A run of adjacent entries with their cache.
 pub(crate) struct Chunk<E: Entry> {
     entries: Vec<E>,
     cache: E::Cache,
@@ -49,7 +49,7 @@ impl<E: Entry> Chunk<E> {
         &self.entries
     }
 
-    /// What is remembered about exactly these entries.
+    /// The cache, which is valid for exactly these entries.
     pub(crate) fn cache(&self) -> &E::Cache {
         &self.cache
     }
@@ -60,13 +60,13 @@ impl<E: Entry> Chunk<E> {
 }
 
 impl<E: Entry> Clone for Chunk<E> {
-    /// The copy exists to be changed, so it starts with an empty cache.
+    /// A chunk is cloned only to be changed, so the clone starts with an empty cache.
     fn clone(&self) -> Self {
         Chunk { entries: self.entries.clone(), cache: E::Cache::default() }
     }
 }
 
-/// Adjacent chunks and what is remembered about them.
+/// A run of adjacent chunks with their cache.
 pub(crate) struct Page<E: Entry> {
     chunks: Vec<Arc<Chunk<E>>>,
     cache: E::PageCache,
@@ -77,14 +77,14 @@ impl<E: Entry> Page<E> {
         Arc::new(Page { chunks, cache: E::PageCache::default() })
     }
 
-    /// Its chunks, to be changed: no longer shared, and nothing remembered about them.
+    /// Unshares the page, clears its cache, and returns its chunks for modification.
     fn change(self: &mut Arc<Self>) -> &mut Vec<Arc<Chunk<E>>> {
         let page = Arc::make_mut(self);
         page.cache = E::PageCache::default();
         &mut page.chunks
     }
 
-    /// What is remembered about exactly these chunks.
+    /// The cache, which is valid for exactly these chunks.
     pub(crate) fn cache(&self) -> &E::PageCache {
         &self.cache
     }
@@ -99,13 +99,13 @@ impl<E: Entry> Deref for Page<E> {
 }
 
 impl<E: Entry> Clone for Page<E> {
-    /// The copy exists to be changed, so it starts with an empty cache.
+    /// A page is cloned only to be changed, so the clone starts with an empty cache.
     fn clone(&self) -> Self {
         Page { chunks: self.chunks.clone(), cache: E::PageCache::default() }
     }
 }
 
-/// The list. See the module's text.
+/// A copy-on-write sorted list with unique keys and a cache per chunk.
 pub(crate) struct Chunked<E: Entry> {
     pages: Arc<Vec<Arc<Page<E>>>>,
     len: usize,
@@ -135,8 +135,8 @@ struct Position {
     chunk: usize,
 }
 
-/// Whether a chunk begins at `entry` when `before` stands in front of it.
-fn starts<E: Entry>(before: &E, entry: &E) -> bool {
+/// Whether there is a chunk boundary between the adjacent entries `before` and `entry`.
+fn is_boundary<E: Entry>(before: &E, entry: &E) -> bool {
     entry.opens_chunk() || entry.fills_chunk() || before.fills_chunk()
 }
 
@@ -149,7 +149,7 @@ fn split<E: Entry>(run: Vec<E>) -> Vec<Arc<Chunk<E>>> {
         }
     };
     for entry in run {
-        if entries.last().is_some_and(|before| starts(before, &entry)) {
+        if entries.last().is_some_and(|before| is_boundary(before, &entry)) {
             close(std::mem::take(&mut entries));
         }
         entries.push(entry);
@@ -169,13 +169,13 @@ fn into_pages<E: Entry>(chunks: Vec<Arc<Chunk<E>>>) -> Vec<Arc<Page<E>>> {
 }
 
 impl<E: Entry> Chunked<E> {
-    /// A list of entries that are sorted already, each key once.
+    /// Builds a list from entries that are sorted and have unique keys.
     pub(crate) fn from_sorted(entries: Vec<E>) -> Self {
         let len = entries.len();
         Chunked { pages: Arc::new(into_pages(split(entries))), len }
     }
 
-    /// Entries.
+    /// Number of entries.
     pub(crate) fn len(&self) -> usize {
         self.len
     }
@@ -208,7 +208,7 @@ impl<E: Entry> Chunked<E> {
         entries.get(index)
     }
 
-    /// Adds an entry, or replaces the one with its key and returns that.
+    /// Inserts an entry, and returns the one that it replaces, if any.
     pub(crate) fn insert(&mut self, entry: E) -> Option<E> {
         let Some(at) = self.locate(entry.key()) else {
             self.len = 1;
@@ -220,13 +220,13 @@ impl<E: Entry> Chunked<E> {
             Err(index) => {
                 self.len += 1;
                 let entries = &mut self.chunk_mut(at)?.entries;
-                // Amid a chunk, an entry that does not begin one and does not fill one leaves the
-                // cuts around it where they are.
+                // An entry inside a chunk that neither starts nor fills one moves no boundary.
                 let before = index.checked_sub(1).and_then(|i| entries.get(i));
-                let cuts_stay = before.is_some_and(|b| !starts(b, &entry)) && !entry.fills_chunk();
+                let same_boundaries =
+                    before.is_some_and(|b| !is_boundary(b, &entry)) && !entry.fills_chunk();
                 entries.insert(index, entry);
-                if !cuts_stay {
-                    self.cut_again(at);
+                if !same_boundaries {
+                    self.rechunk(at);
                 }
                 None
             }
@@ -251,7 +251,7 @@ impl<E: Entry> Chunked<E> {
         let removed = self.chunk_mut(at)?.entries.remove(index);
         self.len -= 1;
         if index == 0 || removed.fills_chunk() {
-            self.cut_again(at);
+            self.rechunk(at);
         }
         Some(removed)
     }
@@ -266,7 +266,7 @@ impl<E: Entry> Chunked<E> {
         let before = (entry.opens_chunk(), entry.fills_chunk());
         let result = change(entry);
         if before != (entry.opens_chunk(), entry.fills_chunk()) {
-            self.cut_again(at);
+            self.rechunk(at);
         }
         Some(result)
     }
@@ -289,7 +289,7 @@ impl<E: Entry> Chunked<E> {
         self.pages.get(at.page)?.get(at.chunk).map(|chunk| &**chunk)
     }
 
-    /// The chunk to be changed: no longer shared, its cache empty.
+    /// Unshares a chunk, clears its cache, and returns it for modification.
     fn chunk_mut(&mut self, at: Position) -> Option<&mut Chunk<E>> {
         let page = Arc::make_mut(&mut self.pages).get_mut(at.page)?.change();
         let chunk = Arc::make_mut(page.get_mut(at.chunk)?);
@@ -313,16 +313,15 @@ impl<E: Entry> Chunked<E> {
         Some(Position { page, chunk: self.pages.get(page)?.len().checked_sub(1)? })
     }
 
-    /// Cuts a changed chunk (which may have become empty) and, where the change moved a boundary,
-    /// its neighbours anew.
-    fn cut_again(&mut self, at: Position) {
+    /// Recomputes the boundaries of a changed, possibly empty chunk, merging with neighbours as needed.
+    fn rechunk(&mut self, at: Position) {
         let (previous, next) = (self.previous(at), self.next(at));
         let mut run = self.chunk_mut(at).map_or_else(Vec::new, |c| std::mem::take(&mut c.entries));
 
         if let Some(next) = next {
             let before = run.last().or_else(|| self.chunk(previous?)?.entries.last());
             let first = self.chunk(next).and_then(|c| c.entries.first());
-            let joined = matches!((before, first), (Some(b), Some(f)) if !starts(b, f));
+            let joined = matches!((before, first), (Some(b), Some(f)) if !is_boundary(b, f));
             if joined {
                 run.append(&mut self.remove_chunk(next));
             }
@@ -330,7 +329,7 @@ impl<E: Entry> Chunked<E> {
         self.remove_chunk(at);
         if let Some(previous) = previous {
             let before = self.chunk(previous).and_then(|c| c.entries.last());
-            let joined = matches!((before, run.first()), (Some(b), Some(f)) if !starts(b, f));
+            let joined = matches!((before, run.first()), (Some(b), Some(f)) if !is_boundary(b, f));
             if joined {
                 let mut longer = self.remove_chunk(previous);
                 longer.append(&mut run);
@@ -340,7 +339,7 @@ impl<E: Entry> Chunked<E> {
         self.insert_run(run);
     }
 
-    /// Removes a chunk. Positions in front of it stay valid.
+    /// Removes a chunk. Earlier positions stay valid.
     fn remove_chunk(&mut self, at: Position) -> Vec<E> {
         let pages = Arc::make_mut(&mut self.pages);
         let Some(page) = pages.get_mut(at.page).map(Page::change) else { return Vec::new() };
@@ -361,16 +360,16 @@ impl<E: Entry> Chunked<E> {
         removed.entries
     }
 
-    /// Inserts adjacent entries, none of which any chunk holds, as chunks of their own.
+    /// Inserts a run of adjacent entries, none of which is in the list, as new chunks.
     fn insert_run(&mut self, run: Vec<E>) {
         let Some(first) = run.first() else { return };
-        let place = self.locate(first.key()).map(|at| {
+        let position = self.locate(first.key()).map(|at| {
             let behind = self.chunk(at).and_then(Chunk::first_key) < Some(first.key());
             Position { chunk: at.chunk + usize::from(behind), ..at }
         });
         let chunks = split(run);
         let pages = Arc::make_mut(&mut self.pages);
-        let Some(at) = place else {
+        let Some(at) = position else {
             *pages = into_pages(chunks);
             return;
         };

@@ -76,7 +76,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn behaves_like_a_map_and_is_cut_as_if_built_from_scratch(
+    fn behaves_like_a_map_with_history_independent_chunks(
         steps in prop::collection::vec(step(), 1..400),
     ) {
         let mut list = Chunked::default();

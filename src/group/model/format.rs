@@ -1,32 +1,30 @@
-//! The formats of log entries, and the rules that each stands for.
+//! Log formats: versions of the rules for applying an entry.
 //!
-//! What applying an entry does follows from the state, the entry and its format, never from the version
-//! that applies it: replicas of two versions work side by side while a cluster is upgraded. So whoever
-//! changes a rule, or a text that a format keeps in the digest, makes a new format for it and leaves the
-//! ones before as they are. `tests/data/released/` has entries of each with the digests that they lead
-//! to.
+//! The effect of an entry depends on the state, the entry and its format, never on the binary's
+//! version, because two versions run side by side during an upgrade. To change a rule, or a text that
+//! is part of the digest, add a new format and leave the older ones unchanged.
+//! `tests/data/released/` has entries of each format with their expected digests.
 
 /// The format of a log entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum BatchFormat {
-    /// The texts of refusals, as versions up to 0.1 word them, are part of the digest up to their
-    /// 256th byte.
+    /// The first 256 bytes of each rejection text, in the wording of version 0.1, are in the digest.
     V1 = 1,
-    /// The digest has what became of each request, but no text. Refusals show no more of a summary or
-    /// histogram than its labels. An entry can bring the key of all hashes.
+    /// The digest covers each request's outcome, but not its text. Rejection texts show only the labels
+    /// of a summary or histogram. An entry can set the hash key.
     V2 = 2,
-    /// Pushes with deadlines, their expiry, and deletions by selector.
+    /// Adds pushes with expiry settings, expiry, and deletion by selector.
     V3 = 3,
-    /// Imports, deletions that keep groups and bound their cost, and the announcement of a hash key.
+    /// Adds imports, deletions with exemptions and a cost bound, and hash key announcements.
     V4 = 4,
 }
 
 impl BatchFormat {
-    /// The newest that this version knows.
+    /// The newest format that this version supports.
     pub const NEWEST: BatchFormat = BatchFormat::V4;
 
-    /// Its number on disk and between replicas.
+    /// The format's number on disk and on the wire.
     pub fn number(self) -> u32 {
         self as u32
     }
@@ -39,10 +37,10 @@ impl BatchFormat {
     }
 }
 
-/// Keys the hashes of a state.
+/// The key for all hashes of a state.
 pub type HashKey = [u8; 16];
 
-/// The key in these bytes.
+/// Decodes a hash key; `None` unless there are exactly 16 bytes.
 pub(crate) fn decode_hash_key(bytes: &[u8]) -> Option<HashKey> {
     bytes.try_into().ok()
 }

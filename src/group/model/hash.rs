@@ -1,8 +1,6 @@
-//! Keyed hashes: SipHash-1-3 under a key that replicas share and clients do not know, so that these
-//! cannot aim at collisions.
+//! Keyed hashes: SipHash-1-3 with a key that only replicas know, so clients cannot craft collisions.
 //!
-//! Every use has a domain of its own. Texts go in with their lengths, so that no two inputs run
-//! together to the same bytes.
+//! Each use has its own domain. Strings are length-prefixed, so that inputs are unambiguous.
 
 use std::hash::{Hash, Hasher};
 
@@ -17,7 +15,7 @@ use crate::group::model::schedule::Deadlines;
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
-/// What is hashed. The numbers are part of the digest: never reuse one.
+/// Domain separation tags. The numbers are part of the digest: never reuse one.
 #[derive(Debug, Clone, Copy)]
 enum Domain {
     Series = 1,
@@ -30,7 +28,7 @@ enum Domain {
     RecentOutcomes = 8,
 }
 
-/// Stands for a family name with a label set. Two series with equal fingerprints are the same.
+/// The hash of a family name and a label set. Series with equal fingerprints count as identical.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Fingerprint {
     high: u64,
@@ -38,7 +36,7 @@ pub(crate) struct Fingerprint {
 }
 
 impl Fingerprint {
-    /// A number below `count`, evenly spread.
+    /// Maps the fingerprint uniformly to a shard number below `count`.
     pub(crate) fn shard(self, count: usize) -> usize {
         let count = count as u64;
         usize::try_from(self.high.checked_rem(count).unwrap_or_default()).unwrap_or_default()
@@ -51,10 +49,10 @@ impl Hash for Fingerprint {
     }
 }
 
-/// A hash that adds up: the digest of the state is the sum of the hashes of its parts, so that it
-/// follows each change at the cost of that change.
+/// An additive hash: the state's digest is the sum of the hashes of its parts, so that it can be
+/// updated incrementally.
 ///
-/// Two halves, and not a `u128`: allocators take a detour for what has to be aligned to 16 bytes.
+/// Two halves instead of a `u128`, because 16-byte alignment takes a slower path in allocators.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Digest {
     high: u64,
@@ -82,7 +80,7 @@ impl From<u128> for Digest {
     }
 }
 
-/// The hasher of maps keyed by something that is a good hash itself.
+/// A pass-through hasher for maps whose keys are already good hashes.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Identity(u64);
 
@@ -105,7 +103,7 @@ impl Hasher for Identity {
     }
 }
 
-/// The source of all hashes of one store.
+/// Computes all hashes of one store, with its hash key.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Hashes {
     keyed: SipHasher13,
@@ -116,28 +114,28 @@ impl Hashes {
         Hashes { keyed: SipHasher13::new_with_key(key) }
     }
 
-    fn start(&self, domain: Domain) -> Feed {
-        let mut feed = Feed(self.keyed);
-        feed.0.write_u8(domain as u8);
-        feed
+    fn start(&self, domain: Domain) -> HashWriter {
+        let mut writer = HashWriter(self.keyed);
+        writer.0.write_u8(domain as u8);
+        writer
     }
 
-    /// Fingerprints of the series of one family.
+    /// Returns the hasher that fingerprints the series of one family.
     pub(crate) fn series(&self, family: &str) -> SeriesHasher {
-        let mut feed = self.start(Domain::Series);
-        feed.bytes(family.as_bytes());
-        SeriesHasher(feed)
+        let mut writer = self.start(Domain::Series);
+        writer.bytes(family.as_bytes());
+        SeriesHasher(writer)
     }
 
-    /// Decides where chunks begin (see [`crate::group::chunked`]).
+    /// Computes a mark: the hash that decides chunk boundaries (see [`crate::group::chunked`]).
     pub(crate) fn mark(&self, bytes: &[u8]) -> u32 {
-        let mut feed = self.start(Domain::Mark);
-        feed.bytes(bytes);
+        let mut writer = self.start(Domain::Mark);
+        writer.bytes(bytes);
         // The low half of a hash is as good as any.
-        u32::try_from(feed.finish().low & u64::from(u32::MAX)).unwrap_or_default()
+        u32::try_from(writer.finish().low & u64::from(u32::MAX)).unwrap_or_default()
     }
 
-    /// The hashes that have to do with one group.
+    /// Returns the hasher for one group and its families.
     pub(crate) fn group(&self, key: &GroupingKey) -> GroupHasher {
         let mut canonical = Vec::with_capacity(key.text_bytes() + 64);
         key.write_canonical(&mut canonical);
@@ -147,14 +145,14 @@ impl Hashes {
         GroupHasher { group, family, mark: self.mark(&canonical) }
     }
 
-    /// Spreads request ids evenly, whoever chose them.
+    /// Hashes a request id for the deduplication table; the result is uniform even for crafted ids.
     pub(crate) fn request(&self, id: &RequestId) -> u64 {
-        let mut feed = self.start(Domain::Request);
-        feed.bytes(&id.0);
-        feed.0.finish128().h1
+        let mut writer = self.start(Domain::Request);
+        writer.bytes(&id.0);
+        writer.0.finish128().h1
     }
 
-    /// The part of the digest that one remembered log index has.
+    /// The digest contribution of one log entry in the deduplication window.
     pub(crate) fn recent(
         &self,
         index: u64,
@@ -163,79 +161,78 @@ impl Hashes {
     ) -> Digest {
         let with_texts = format < BatchFormat::V2;
         let domain = if with_texts { Domain::Recent } else { Domain::RecentOutcomes };
-        let mut feed = self.start(domain);
+        let mut writer = self.start(domain);
         if format >= BatchFormat::V3 {
-            feed.number(format.number().into());
+            writer.number(format.number().into());
         }
-        feed.number(index);
-        feed.number(at.0.cast_unsigned());
+        writer.number(index);
+        writer.number(at.0.cast_unsigned());
         for (id, outcome) in requests {
-            feed.bytes(&id.0);
+            writer.bytes(&id.0);
             let (kind, reason) = match outcome {
                 Outcome::Applied => (0, ""),
                 Outcome::Rejected(reason) => (1, &**reason),
                 Outcome::OverLimit(reason) => (2, &**reason),
             };
-            feed.number(kind);
+            writer.number(kind);
             if with_texts {
-                feed.bytes(reason.as_bytes());
+                writer.bytes(reason.as_bytes());
             }
         }
-        feed.finish()
+        writer.finish()
     }
 
-    /// The part of the digest that belongs to the store as a whole.
+    /// The digest contribution of the applied index and the time of the last entry.
     pub(crate) fn base(&self, applied_index: u64, last_at: UnixNanos) -> Digest {
-        let mut feed = self.start(Domain::Base);
-        feed.number(applied_index);
-        feed.number(last_at.0.cast_unsigned());
-        feed.finish()
+        let mut writer = self.start(Domain::Base);
+        writer.number(applied_index);
+        writer.number(last_at.0.cast_unsigned());
+        writer.finish()
     }
 }
 
 /// Hashes the series of one family.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct SeriesHasher(Feed);
+pub(crate) struct SeriesHasher(HashWriter);
 
 impl SeriesHasher {
-    /// `labels`: the canonical bytes of a label set.
+    /// Fingerprints a series, given the canonical encoding of its labels.
     pub(crate) fn fingerprint(&self, labels: &[u8]) -> Fingerprint {
-        let mut feed = self.0;
-        feed.bytes(labels);
-        let hash = feed.0.finish128();
+        let mut writer = self.0;
+        writer.bytes(labels);
+        let hash = writer.0.finish128();
         Fingerprint { high: hash.h1, low: hash.h2 }
     }
 }
 
-/// Hashes what belongs to one group.
+/// Computes the digest contributions of one group and its families.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct GroupHasher {
-    group: Feed,
-    family: Feed,
-    /// The mark of the key (see [`Hashes::mark`]).
+    group: HashWriter,
+    family: HashWriter,
+    /// The chunk boundary hash of the grouping key (see [`Hashes::mark`]).
     pub(crate) mark: u32,
 }
 
 impl GroupHasher {
-    /// The part of the digest that the group itself has: when it was created, when its last
-    /// push succeeded and failed, and its deadlines.
+    /// The digest contribution of the group's creation, success and failure times, and its deadlines.
     pub(crate) fn group(
         &self,
         times: [Option<UnixNanos>; 3],
         deadlines: Option<&Deadlines>,
     ) -> Digest {
-        let mut feed = self.group;
+        let mut writer = self.group;
         for time in times {
-            feed.number(u64::from(time.is_some()));
-            feed.number(time.unwrap_or_default().0.cast_unsigned());
+            writer.number(u64::from(time.is_some()));
+            writer.number(time.unwrap_or_default().0.cast_unsigned());
         }
         if let Some(deadlines) = deadlines {
-            feed.bytes(&deadlines.to_pb().encode_to_vec());
+            writer.bytes(&deadlines.to_pb().encode_to_vec());
         }
-        feed.finish()
+        writer.finish()
     }
 
-    /// The part of the digest that one family of the group has.
+    /// The digest contribution of one family of the group.
     pub(crate) fn family(
         &self,
         name: &str,
@@ -244,21 +241,21 @@ impl GroupHasher {
         metrics: &[u8],
         pushed_at: UnixNanos,
     ) -> Digest {
-        let mut feed = self.family;
-        feed.bytes(name.as_bytes());
-        feed.bytes(help.as_bytes());
-        feed.number(u64::from(kind_number(kind)));
-        feed.number(pushed_at.0.cast_unsigned());
-        feed.bytes(metrics);
-        feed.finish()
+        let mut writer = self.family;
+        writer.bytes(name.as_bytes());
+        writer.bytes(help.as_bytes());
+        writer.number(u64::from(kind_number(kind)));
+        writer.number(pushed_at.0.cast_unsigned());
+        writer.bytes(metrics);
+        writer.finish()
     }
 }
 
-/// A hash under way.
+/// A hash in progress, fed with numbers and length-prefixed bytes.
 #[derive(Debug, Clone, Copy)]
-struct Feed(SipHasher13);
+struct HashWriter(SipHasher13);
 
-impl Feed {
+impl HashWriter {
     fn number(&mut self, number: u64) {
         self.0.write(&number.to_le_bytes());
     }

@@ -1,4 +1,4 @@
-//! What identifies a group: its labels.
+//! The grouping key: the labels that identify a group.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -17,20 +17,20 @@ pub(crate) const INSTANCE: &str = "instance";
 pub struct GroupingKey {
     labels: Box<[(Box<str>, Box<str>)]>,
     job: u32,
-    /// Compares like the key itself: keys are compared far more often than they are made.
+    /// A precomputed sort key, since keys are compared far more often than they are created.
     order: Box<[u8]>,
 }
 
 impl GroupingKey {
-    /// The key with these labels. Of labels with the same name the last one counts.
+    /// Creates a key. If a label name repeats, the last value wins.
     ///
-    /// A key without `job` is kept as if its job were empty: refusing it is the edge's task.
+    /// A key without `job` is treated as having an empty job; rejecting it is up to the HTTP layer.
     pub fn new(labels: impl IntoIterator<Item = (String, String)>) -> Self {
         let sorted: BTreeMap<String, String> = labels.into_iter().collect();
         Self::from_sorted(sorted.into_iter().map(|(n, v)| (n.into(), v.into())).collect())
     }
 
-    /// The key with these labels if they are sorted by name with each name once.
+    /// Creates a key; `None` unless the labels are sorted by name and unique.
     pub(crate) fn try_from_sorted(labels: Vec<(String, String)>) -> Option<Self> {
         let sorted = labels.is_sorted_by(|(a, _), (b, _)| a < b);
         sorted.then(|| {
@@ -69,8 +69,7 @@ impl GroupingKey {
         self.labels.get(at).map(|(_, value)| &**value)
     }
 
-    /// Appends the bytes that stand for this key in persistent keys and hashes: no two keys share
-    /// them, and none are a prefix of another's.
+    /// Appends the canonical encoding, used in persisted keys and hashes. It is unique and prefix-free.
     pub(crate) fn write_canonical(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(&len_u32(self.labels.len()).to_be_bytes());
         for (name, value) in &self.labels {
@@ -81,7 +80,7 @@ impl GroupingKey {
         }
     }
 
-    /// Reads what [`Self::write_canonical`] wrote and returns what follows it.
+    /// Decodes the output of [`Self::write_canonical`], and returns the key and the remaining bytes.
     pub(crate) fn read_canonical(bytes: &[u8]) -> Option<(Self, &[u8])> {
         let (count, mut rest) = read_u32(bytes)?;
         let mut labels = Vec::new();
@@ -94,22 +93,22 @@ impl GroupingKey {
         Some((Self::try_from_sorted(labels)?, rest))
     }
 
-    /// Whether series may carry these labels: Prometheus keeps names that begin with `__` to itself.
+    /// Whether no label name is empty or starts with `__`, which Prometheus reserves.
     pub(crate) fn is_exposable(&self) -> bool {
         self.labels.iter().all(|(name, _)| !name.is_empty() && !name.starts_with("__"))
     }
 
-    /// Bytes of text in the labels.
+    /// The total length of all label names and values.
     pub(crate) fn text_bytes(&self) -> usize {
         self.labels.iter().map(|(name, value)| name.len() + value.len()).sum()
     }
 }
 
-/// Ends a text in the bytes by which keys are compared: less than any byte of a longer text.
+/// Terminates a string in the sort key; sorts before any byte of a longer string.
 const TEXT_END: [u8; 2] = [0, 1];
-/// Stands for the character NUL in them: more than the end of a text, less than other characters.
+/// Encodes NUL in the sort key; sorts after [`TEXT_END`] and before all other characters.
 const TEXT_NUL: [u8; 2] = [0, 0xff];
-/// Ends the labels in them: less than one more label.
+/// Terminates the labels in the sort key; sorts before any further label.
 const LIST_END: [u8; 2] = [0, 0];
 
 fn write_ordered(out: &mut Vec<u8>, text: &str) {
@@ -123,8 +122,7 @@ fn write_ordered(out: &mut Vec<u8>, text: &str) {
     out.extend_from_slice(&TEXT_END);
 }
 
-/// The limits keep every text and count far below 4 GiB; a longer one would only read back as
-/// damaged.
+/// Saturates. The limits keep lengths far below 4 GiB; a larger one would read back as corrupt.
 fn len_u32(len: usize) -> u32 {
     u32::try_from(len).unwrap_or(u32::MAX)
 }
@@ -167,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn labels_are_sorted_and_the_last_of_a_name_counts() {
+    fn labels_are_sorted_and_the_last_duplicate_wins() {
         let k = key(&[("x", "1"), ("job", "j"), ("a", "2"), ("x", "3")]);
         assert_eq!(k.labels().collect::<Vec<_>>(), [("a", "2"), ("job", "j"), ("x", "3")]);
         assert_eq!(k.job(), "j");
@@ -197,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn canonical_bytes_are_read_back_and_no_prefix_of_each_other() {
+    fn canonical_encoding_round_trips_and_is_prefix_free() {
         let keys = [
             key(&[]),
             key(&[("job", "")]),
@@ -225,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn canonical_bytes_out_of_order_are_refused() {
+    fn unsorted_labels_are_rejected() {
         let out = GroupingKey::try_from_sorted(vec![
             ("b".to_owned(), String::new()),
             ("a".to_owned(), String::new()),

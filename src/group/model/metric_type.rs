@@ -2,12 +2,12 @@
 
 use crate::pb::client::MetricType;
 
-/// The number of a metric type on disk.
+/// Encodes a metric type as its protobuf number.
 pub(crate) fn kind_number(kind: MetricType) -> u32 {
     u32::try_from(i32::from(kind)).unwrap_or_default()
 }
 
-/// The metric type with this number.
+/// Decodes a metric type from its protobuf number.
 pub(crate) fn decode_kind(number: u32) -> Option<MetricType> {
     MetricType::try_from(i32::try_from(number).ok()?).ok()
 }

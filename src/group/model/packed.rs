@@ -1,13 +1,11 @@
-//! Encoded metrics as they are kept: compressed, since the series of a family repeat each other's
-//! labels.
+//! Compresses stored metrics in memory, which pays because the series of a family share labels.
 
 use std::borrow::Cow;
 
-/// Snappy never makes more of its bytes: a copy of 64 bytes takes three.
+/// Snappy's maximum compression ratio: a 64-byte copy takes 3 bytes.
 const RATIO_MAX: usize = 22;
 
-/// Encoded metrics (see [`crate::exposition::wire`]), as one raw block of snappy where that is
-/// shorter.
+/// Encoded metrics (see [`crate::exposition::wire`]), as a raw snappy block if that is shorter.
 #[derive(Debug)]
 pub(crate) struct Packed {
     bytes: Box<[u8]>,
@@ -16,15 +14,15 @@ pub(crate) struct Packed {
 
 impl Packed {
     pub(crate) fn new(metrics: &[u8]) -> Packed {
-        // It fails only beyond 4 GiB, and then they are kept as they are.
-        let mut room = vec![0; snap::raw::max_compress_len(metrics.len())];
-        let compressed = snap::raw::Encoder::new().compress(metrics, &mut room).ok();
+        // Compression fails only above 4 GiB; the metrics then stay uncompressed.
+        let mut buffer = vec![0; snap::raw::max_compress_len(metrics.len())];
+        let compressed = snap::raw::Encoder::new().compress(metrics, &mut buffer).ok();
         let shorter =
-            compressed.and_then(|len| room.get(..len)).filter(|c| c.len() < metrics.len());
+            compressed.and_then(|len| buffer.get(..len)).filter(|c| c.len() < metrics.len());
         Packed { bytes: Box::from(shorter.unwrap_or(metrics)), len: metrics.len() }
     }
 
-    /// Bytes of the metrics, unpacked.
+    /// The uncompressed length.
     pub(crate) fn len(&self) -> usize {
         self.len
     }
@@ -32,17 +30,17 @@ impl Packed {
     pub(crate) fn unpack(&self) -> Cow<'_, [u8]> {
         match self.compressed() {
             None => Cow::Borrowed(&self.bytes),
-            Some(block) => Cow::Owned(unpack(block).expect("it was compressed here")),
+            Some(block) => Cow::Owned(unpack(block).expect("Packed::new wrote a valid block")),
         }
     }
 
-    /// The block of snappy, if that is how they are kept.
+    /// The snappy block, if the metrics are stored compressed.
     pub(crate) fn compressed(&self) -> Option<&[u8]> {
         (self.bytes.len() < self.len).then_some(&*self.bytes)
     }
 }
 
-/// Reads a block of snappy. None if it is damaged.
+/// Decompresses a snappy block; `None` if it is corrupt.
 pub(crate) fn unpack(block: &[u8]) -> Option<Vec<u8>> {
     let len = snap::raw::decompress_len(block).ok()?;
     if len > block.len().saturating_mul(RATIO_MAX) {
@@ -74,14 +72,14 @@ mod tests {
         }
 
         #[test]
-        fn damage_is_noticed_or_stays_small(block in prop::collection::vec(any::<u8>(), 0..200)) {
+        fn corrupt_block_is_rejected_or_stays_small(block in prop::collection::vec(any::<u8>(), 0..200)) {
             let unpacked = unpack(&block);
             prop_assert!(unpacked.is_none_or(|bytes| bytes.len() <= RATIO_MAX * block.len()));
         }
     }
 
     #[test]
-    fn the_best_that_snappy_can_do_is_within_the_bound() {
+    fn best_compression_ratio_is_within_the_bound() {
         let metrics = vec![b'x'; 1 << 20];
         let packed = Packed::new(&metrics);
         assert!(packed.compressed().is_some_and(|block| block.len() * 20 < metrics.len()));

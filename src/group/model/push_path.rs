@@ -1,4 +1,4 @@
-//! Where pushes to a group go.
+//! Builds the URL path for pushes to a group.
 
 use std::fmt::Write as _;
 
@@ -9,13 +9,12 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use crate::exposition::name::{Escaping, path_label_name};
 use crate::group::model::key::{GroupingKey, JOB};
 
-/// What no escaped name of a label has.
-const FOREIGN: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_');
+/// Characters to percent-encode: those that cannot occur in a legacy label name.
+const NON_LEGACY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_');
 
 impl GroupingKey {
-    /// The path of the group's pushes and deletes, relative to the root. Everything is encoded, and a `=`
-    /// at the end lets values be empty. Only with `utf8_names` are the names of labels unescaped when
-    /// they arrive.
+    /// The relative URL path for pushing to or deleting this group. Values are base64 with a trailing
+    /// `=`, so that they may be empty. `utf8_names` is whether the server unescapes label names.
     pub fn push_path(&self, utf8_names: bool) -> String {
         let encoded = |value: &str| URL_SAFE_NO_PAD.encode(value);
         let mut path = format!("metrics/job@base64/{}=", encoded(self.job()));
@@ -25,7 +24,7 @@ impl GroupingKey {
             } else {
                 Escaping::Values.escape_label(name)
             };
-            let name = utf8_percent_encode(&name, FOREIGN);
+            let name = utf8_percent_encode(&name, NON_LEGACY);
             // Writing to a String cannot fail.
             let _ = write!(path, "/{name}@base64/{}=", encoded(value));
         }
@@ -42,12 +41,12 @@ mod tests {
     }
 
     #[test]
-    fn names_groups_in_paths() {
+    fn keys_are_encoded_as_paths() {
         for (labels, utf8_names, expected) in [
             (&[("job", "foo")][..], true, "metrics/job@base64/Zm9v="),
             (&[("job", "a/b"), ("x", "")], true, "metrics/job@base64/YS9i=/x@base64/="),
             (&[("job", "a"), ("é", "/")], true, "metrics/job@base64/YQ=/U___e9_@base64/Lw="),
-            // Upstream's escaping cannot hold this character, so it goes as it is.
+            // The Pushgateway's escaping cannot represent this character, so it is percent-encoded.
             (
                 &[("job", "a"), ("\u{100000}?", "/")],
                 true,

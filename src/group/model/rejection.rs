@@ -1,4 +1,4 @@
-//! The texts with which pushes are refused.
+//! Builds the error texts of rejected pushes.
 
 use std::borrow::Cow;
 
@@ -9,12 +9,12 @@ use crate::group::model::format::BatchFormat;
 use crate::limits::REFUSAL_REASONS_MAX;
 use crate::pb::client::Metric;
 
-/// Bytes of reasons listed in one refusal. Reasons quote labels, which may be very long.
-const REFUSAL_BYTES_MAX: usize = 64 << 10;
-/// Ends a text that was cut.
-const CUT: &str = "...";
+/// The most bytes of reasons in one rejection. Reasons quote labels, which may be very long.
+const REJECTION_BYTES_MAX: usize = 64 << 10;
+/// Appended to a truncated text.
+const ELLIPSIS: &str = "...";
 
-/// Collects the reasons for a refusal in a fixed order: by family name, then by metric.
+/// Collects the reasons for rejecting a push, in a fixed order: by family name, then by metric.
 #[derive(Debug, Default)]
 pub(crate) struct Reasons {
     found: usize,
@@ -23,18 +23,18 @@ pub(crate) struct Reasons {
 }
 
 impl Reasons {
-    /// Adds a reason. Its text is only made if it will be listed.
+    /// Adds a reason. `text` is called only if the list is not full yet.
     pub(crate) fn add(&mut self, text: impl FnOnce() -> String) {
         self.found += 1;
-        if self.listed.len() < REFUSAL_REASONS_MAX && self.bytes < REFUSAL_BYTES_MAX {
+        if self.listed.len() < REFUSAL_REASONS_MAX && self.bytes < REJECTION_BYTES_MAX {
             let text = text();
-            let text = shorten(&text, REFUSAL_BYTES_MAX - self.bytes).into_owned();
+            let text = shorten(&text, REJECTION_BYTES_MAX - self.bytes).into_owned();
             self.bytes += text.len();
             self.listed.push(text);
         }
     }
 
-    /// The text of the refusal: a lone reason as it is, several as a list. None without a reason.
+    /// The error text: a single reason unchanged, several as a list, `None` if there are none.
     pub(crate) fn into_text(self) -> Option<String> {
         if self.found <= 1 {
             return self.listed.into_iter().next();
@@ -48,34 +48,34 @@ impl Reasons {
     }
 }
 
-/// A reason that blames one metric.
+/// Formats a reason that concerns one metric, as the Pushgateway does.
 pub(crate) fn about_metric(family: &str, metric: &Metric, what: &str) -> String {
-    let shown = dump(metric, REFUSAL_BYTES_MAX);
+    let shown = dump(metric, REJECTION_BYTES_MAX);
     format!("collected metric {} {shown} {what}", quote(family.as_bytes()))
 }
 
-/// The same for a metric in a log entry of this format.
+/// Like [`metric_reason`], for an encoded metric in a log entry of this format.
 pub(crate) fn about_stored(
     family: &str,
     metric: MetricRef<'_>,
     what: &str,
     format: BatchFormat,
 ) -> String {
-    let mut metric = metric.decode_beginning(REFUSAL_BYTES_MAX).unwrap_or_default();
+    let mut metric = metric.decode_beginning(REJECTION_BYTES_MAX).unwrap_or_default();
     if format >= BatchFormat::V2 {
         (metric.summary, metric.histogram) = (None, None);
     }
     about_metric(family, &metric, what)
 }
 
-/// The text, cut to about this many bytes.
+/// Truncates a text to about `bytes_max` bytes, ending it with `...`.
 pub(crate) fn shorten(text: &str, bytes_max: usize) -> Cow<'_, str> {
     if text.len() <= bytes_max {
         return Cow::Borrowed(text);
     }
-    let end = text.floor_char_boundary(bytes_max.saturating_sub(CUT.len()));
+    let end = text.floor_char_boundary(bytes_max.saturating_sub(ELLIPSIS.len()));
     let mut short = text.get(..end).unwrap_or_default().to_owned();
-    short.push_str(CUT);
+    short.push_str(ELLIPSIS);
     Cow::Owned(short)
 }
 
@@ -107,12 +107,12 @@ mod tests {
         assert!(many.starts_with("1000 error(s) occurred:\n* x"));
         assert_eq!(many.lines().count(), 1 + REFUSAL_REASONS_MAX);
         let long = text(&vec!["é".repeat(40_000); 3]).unwrap();
-        assert!(long.len() < REFUSAL_BYTES_MAX + 100, "{}", long.len());
-        assert!(long.starts_with("3 error(s)") && long.ends_with(CUT));
+        assert!(long.len() < REJECTION_BYTES_MAX + 100, "{}", long.len());
+        assert!(long.starts_with("3 error(s)") && long.ends_with(ELLIPSIS));
     }
 
     #[test]
-    fn texts_are_cut_between_characters() {
+    fn texts_are_truncated_at_character_boundaries() {
         assert_eq!(shorten("ééé", 6), "ééé");
         assert_eq!(shorten("éééé", 7), "éé...");
         assert_eq!(shorten("éééé", 6), "é...");

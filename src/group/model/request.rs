@@ -1,27 +1,26 @@
 //! The id and the outcome of a client request.
 
-/// Names one request of a client, the same at every retry, so that it takes effect at most once.
+/// Identifies a client request. Retries reuse the id, so that the request takes effect at most once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct RequestId(pub [u8; 16]);
 
-/// The request id in these bytes.
+/// Decodes a request id; `None` unless there are exactly 16 bytes.
 pub(crate) fn decode_request_id(bytes: &[u8]) -> Option<RequestId> {
     bytes.try_into().ok().map(RequestId)
 }
 
-/// What became of a mutation. The same on every replica.
+/// The result of applying a mutation. Identical on every replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// It took effect.
+    /// The change took effect.
     Applied,
-    /// The push contradicts itself or what is stored. Only the group's failure time was touched.
+    /// The push is invalid or conflicts with stored series. At most the group's failure is recorded.
     Rejected(String),
-    /// The push would exceed a limit on the whole state. Nothing was touched.
+    /// The change would exceed a limit, such as on the size of the state. Nothing was changed.
     OverLimit(String),
 }
 
-/// The reason with which an import is rejected because its group exists. Replicas store and exchange
-/// it, so it never changes.
+/// The rejection reason of an import whose group exists. Persisted and replicated: never change it.
 pub const GROUP_EXISTS: &str = "group_exists";
 
 impl Outcome {

@@ -1,4 +1,4 @@
-//! When a group expires, and when its next push is due.
+//! Expiry settings and deadlines: when a group expires, and when its next push is due.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,67 +6,73 @@ use std::time::Duration;
 use crate::pb::v1;
 use crate::time::clock::UnixNanos;
 
-/// What a push asks for beside its metrics. No time stands for never.
+/// The expiry settings of a push. A zero duration means never.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Schedule {
-    /// How long the group outlives each push from now on; `None`: as it was asked for before.
+    /// The TTL that the client sets for this and later pushes; `None` keeps the previous one.
     pub ttl: Option<Duration>,
-    /// The same by the operator's rules, which count while no push has asked, and for this push only.
+    /// The TTL from the operator's rules, for this push only. Applies if no client has set a TTL.
     pub ttl_by_rule: Duration,
-    /// How soon each successful push is to be followed by the next; `None`: as before.
+    /// The expected interval between successful pushes; `None` keeps the previous one.
     pub expect_every: Option<Duration>,
 }
 
 impl Schedule {
-    /// Whether the client itself asks for something.
+    /// Whether the client set a TTL or an expected interval.
     pub fn is_asked_for(&self) -> bool {
         self.ttl.is_some() || self.expect_every.is_some()
     }
 }
 
-/// What a group keeps of the schedules of its pushes.
+/// A group's expiry state, derived from the [`Schedule`]s of its pushes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Deadlines {
-    /// The last [`Schedule::ttl`] that was asked for.
+    /// The last [`Schedule::ttl`] that a client set.
     pub ttl: Option<Duration>,
-    /// When it goes, unless a push comes first.
+    /// When the group expires, unless a push comes first.
     pub expires_at: Option<UnixNanos>,
-    /// The push that it waits for.
+    /// The next expected push, if any.
     pub expected: Option<Expected>,
 }
 
-/// A push that is to come.
+/// The next push that a group expects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Expected {
-    /// The last [`Schedule::expect_every`] that was asked for.
+    /// The last [`Schedule::expect_every`] that a client set.
     pub every: Duration,
-    /// When it is due.
+    /// When the push is due.
     pub by: UnixNanos,
-    /// Whether a log entry has said that this time has passed.
+    /// Whether an applied log entry has marked the push as overdue.
     pub overdue: bool,
 }
 
 impl Deadlines {
-    /// After a refused push: a job that fails is not forgotten, and has not delivered either.
-    /// Its own time to live must not cost what an earlier push `has_delivered`.
+    /// The deadlines after a rejected push: the TTL restarts, but an expected push stays due. If an
+    /// earlier push succeeded (`has_succeeded`), the rejected push's TTL cannot bring expiry forward.
     pub(crate) fn after_failure(
         self,
         schedule: &Schedule,
         now: UnixNanos,
-        has_delivered: bool,
+        has_succeeded: bool,
     ) -> Deadlines {
-        let asked = self.renewed(schedule, now);
-        let unasked = self.renewed(&Schedule { ttl: None, ..*schedule }, now);
+        let with_new_ttl = self.renewed(schedule, now);
+        let with_old_ttl = self.renewed(&Schedule { ttl: None, ..*schedule }, now);
         let end = |deadlines: Deadlines| deadlines.expires_at.map_or(i64::MAX, |at| at.0);
-        if has_delivered && end(asked) < end(unasked) { unasked } else { asked }
+        if has_succeeded && end(with_new_ttl) < end(with_old_ttl) {
+            with_old_ttl
+        } else {
+            with_new_ttl
+        }
     }
 
+    /// Restarts the TTL.
     fn renewed(self, schedule: &Schedule, now: UnixNanos) -> Deadlines {
         let ttl = schedule.ttl.or(self.ttl);
-        let lasts = Some(ttl.unwrap_or(schedule.ttl_by_rule)).filter(|lasts| !lasts.is_zero());
-        // A rule that the job may not know of must not end its alert before that has begun.
+        let lifetime =
+            Some(ttl.unwrap_or(schedule.ttl_by_rule)).filter(|lifetime| !lifetime.is_zero());
+        // A rule's TTL starts when the expected push is due, so the group cannot expire before it alerts.
         let from = self.expected.filter(|_| ttl.is_none()).map_or(now, |push| push.by.max(now));
-        Deadlines { ttl, expires_at: lasts.map(|lasts| from.plus(lasts)), ..self }
+        Deadlines { ttl, expires_at: lifetime.map(|lifetime| from.plus(lifetime)), ..self }
     }
 
     pub(crate) fn after_success(self, schedule: &Schedule, now: UnixNanos) -> Deadlines {
@@ -76,13 +82,13 @@ impl Deadlines {
         Deadlines { expected, ..self }.renewed(schedule, now)
     }
 
-    /// When something is to happen to the group next.
+    /// The earliest pending deadline: expiry, or the due time of the expected push.
     pub(crate) fn next(&self) -> Option<UnixNanos> {
         let due = self.expected.filter(|expected| !expected.overdue).map(|expected| expected.by);
         due.into_iter().chain(self.expires_at).min()
     }
 
-    /// As a group holds them: most have none, and pay a pointer for it.
+    /// The form that a group stores: `None` for the default, so that most groups pay only a pointer.
     pub(crate) fn kept(self) -> Option<Arc<Deadlines>> {
         (self != Deadlines::default()).then(|| Arc::new(self))
     }

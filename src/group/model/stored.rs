@@ -1,4 +1,4 @@
-//! What is stored: groups and their families.
+//! Stored groups and their metric families.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -14,16 +14,16 @@ use crate::group::render_cache::{JoinedCache, RenderCache};
 use crate::pb::client::{MetricFamily, MetricType};
 use crate::time::clock::UnixNanos;
 
-/// Bytes of encoded metrics that a chunk holds on average. A chunk is the unit of rendering and of
-/// compression: smaller ones save work after a change, larger ones compress better.
+/// Average bytes of encoded metrics per chunk. A chunk is the unit of rendering and compression:
+/// smaller chunks mean less work after a change, larger ones compress better.
 pub(crate) const CHUNK_BYTES: usize = 1792;
-/// About what a family takes in memory beside its texts and its metrics.
+/// The approximate memory overhead of a family, excluding its name, help text and metrics.
 const FAMILY_BYTES: usize = 192;
-/// Groups that a chunk of the list of groups holds on average.
+/// Average number of groups per chunk of the group list.
 const CHUNK_GROUPS: u32 = 32;
 
-/// Whether a chunk that is to hold about [`CHUNK_BYTES`] begins at an entry of this size: the larger
-/// the likelier, so that chunks of many small entries and of few large ones weigh the same.
+/// Whether an entry with this hash and size starts a chunk. The probability is proportional to the
+/// size, so chunks average [`CHUNK_BYTES`] whatever the size of their entries.
 pub(crate) fn opens_chunk_of_bytes(mark: u32, bytes: usize) -> bool {
     mark as usize % CHUNK_BYTES < bytes
 }
@@ -35,11 +35,10 @@ pub struct StoredFamily {
     pub(crate) help: Arc<str>,
     pub(crate) metrics: Packed,
     pub(crate) pushed_at: UnixNanos,
-    /// What this family adds to the digest of the state; nothing if it follows from the group's
-    /// times.
+    /// This family's digest contribution; zero for the push time families, which are derived.
     pub(crate) digest: Digest,
     pub(crate) series: u32,
-    /// The mark of the grouping key.
+    /// The hash of the grouping key that decides chunk boundaries.
     pub(crate) mark: u32,
     pub(crate) kind: MetricType,
     pub(crate) needs_escaping: bool,
@@ -71,12 +70,12 @@ impl StoredFamily {
         self.series
     }
 
-    /// When it was pushed. For the two families of push times: when they last changed.
+    /// When the family was pushed; for the push time families, when their value last changed.
     pub fn pushed_at(&self) -> UnixNanos {
         self.pushed_at
     }
 
-    /// The family as protobuf knows it.
+    /// Decodes the family into its protobuf message.
     pub fn decode(&self) -> MetricFamily {
         MetricFamily {
             name: Some(self.name.as_ref().to_owned()),
@@ -86,21 +85,21 @@ impl StoredFamily {
         }
     }
 
-    /// Bytes that count as its size.
+    /// The family's contribution to the size of the state.
     pub(crate) fn state_bytes(&self) -> u64 {
         family_bytes(&self.name, &self.help, self.metrics.len())
     }
 }
 
-/// What a family counts as. It follows from what is stored, so that all replicas count the same.
+/// The accounted size of a family. It depends on the contents only, so that all replicas agree.
 pub(crate) fn family_bytes(name: &str, help: &str, metrics_bytes: usize) -> u64 {
     (FAMILY_BYTES + name.len() + help.len() + metrics_bytes) as u64
 }
 
-/// One group's share of a metric name.
+/// One group's series of one metric name.
 ///
-/// The key stands here and not in the family: finding a group among thousands compares keys, which
-/// all names share and so are close at hand, and should not have to fetch a family for each.
+/// The key is stored here and not in the family, so that a search among thousands of groups touches
+/// only keys, which all metric names share and which are therefore likely in the CPU cache.
 #[derive(Debug, Clone)]
 pub(crate) struct Member {
     pub(crate) key: Arc<GroupingKey>,
@@ -125,31 +124,31 @@ impl Entry for Member {
     }
 }
 
-/// Everything pushed under one key.
+/// All metrics pushed under one grouping key.
 #[derive(Debug, Clone)]
 pub struct Group {
     pub(crate) key: Arc<GroupingKey>,
-    /// Sorted by name; the two families of push times are among them.
+    /// Sorted by name, including the two push time families.
     pub(crate) families: Vec<Arc<StoredFamily>>,
     pub(crate) times: GroupTimes,
     pub(crate) deadlines: Option<Arc<Deadlines>>,
-    /// Why the last failed push failed. Known to this process only.
+    /// The reason of the last failed push. Not persisted.
     pub(crate) failure: Option<Arc<str>>,
-    /// Names this group in the series index of this process, and nowhere else.
+    /// The group's id in the series index. Local to this process.
     pub(crate) slot: u64,
-    /// The mark of the key.
+    /// The hash of the key that decides chunk boundaries.
     pub(crate) mark: u32,
-    /// What the group itself adds to the digest of the state.
+    /// The digest contribution of the group's times and deadlines.
     pub(crate) digest: Digest,
 }
 
 impl Group {
-    /// Its labels.
+    /// The grouping key.
     pub fn key(&self) -> &GroupingKey {
         &self.key
     }
 
-    /// All its families sorted by name, those of push times among them.
+    /// The families sorted by name, including the push time families.
     pub fn families(&self) -> impl ExactSizeIterator<Item = &StoredFamily> {
         self.families.iter().map(|family| &**family)
     }
@@ -159,7 +158,7 @@ impl Group {
         self.times.failed <= self.times.succeeded
     }
 
-    /// When its first push was applied.
+    /// When the first push was applied.
     pub fn created_at(&self) -> UnixNanos {
         self.times.created
     }
@@ -174,32 +173,32 @@ impl Group {
         self.times.failed
     }
 
-    /// When the last push of either kind was applied.
+    /// When the last push, successful or failed, was applied.
     pub fn last_push_at(&self) -> UnixNanos {
         self.times.succeeded.max(self.times.failed).unwrap_or(self.times.created)
     }
 
-    /// When it expires, and when its next push is due.
+    /// When the group expires, and when its next push is due.
     pub fn deadlines(&self) -> Deadlines {
         self.deadlines.as_deref().copied().unwrap_or_default()
     }
 
-    /// Whether a push has given it a TTL, `never` included, or it expects a push.
+    /// Whether a client has set a TTL (including `never`) or an expected push interval.
     pub fn is_scheduled(&self) -> bool {
         self.deadlines.as_ref().is_some_and(|it| it.ttl.is_some() || it.expected.is_some())
     }
 
-    /// Why the last failed push failed, if that was after the state was loaded.
+    /// The reason of the last failed push, if it was applied since the state was loaded.
     pub fn failure_reason(&self) -> Option<&str> {
         self.failure.as_deref()
     }
 
-    /// Number of series, those of push times included.
+    /// Number of series, including the push time series.
     pub fn series(&self) -> u64 {
         self.families().map(|family| u64::from(family.series)).sum()
     }
 
-    /// Its share of [`crate::group::View::state_bytes`].
+    /// The group's share of [`crate::group::View::state_bytes`].
     pub fn bytes(&self) -> u64 {
         self.families().map(StoredFamily::state_bytes).sum()
     }

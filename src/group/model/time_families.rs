@@ -1,7 +1,7 @@
-//! The two families that show when each group changed.
+//! The push time families: `push_time_seconds` and `push_failure_time_seconds`.
 //!
-//! They are families like all others, so that scrapes, the API and the consistency check need not
-//! know them. But what they hold follows from the times of the group, so they are never persisted.
+//! They are stored like pushed families, so scrapes, the API and the consistency check need no special
+//! case. Their values derive from the group's times, so they are never persisted.
 
 use std::sync::Arc;
 
@@ -20,18 +20,18 @@ const PUSH_TIME_HELP: &str =
 const PUSH_FAILURE_TIME_HELP: &str =
     "Last Unix time when changing this group in the Pushgateway failed.";
 
-/// The encoded metric of one of the two families of push times; never is 0.
+/// The encoded form of [`time_metric`].
 pub(crate) fn time_metrics(key: &GroupingKey, at: Option<UnixNanos>) -> Vec<u8> {
     encode_metrics(&[time_metric(key, at)])
 }
 
-/// What the two families of push times of a group count as, whatever the times are.
+/// The accounted size of a group's two push time families, which does not depend on the times.
 pub(crate) fn time_bytes(key: &GroupingKey) -> u64 {
     let metrics_bytes = time_metrics(key, None).len();
     TIME_FAMILIES.map(|name| family_bytes(name, time_help(name), metrics_bytes)).into_iter().sum()
 }
 
-/// The metric of one of the two families of push times; never is 0.
+/// A gauge with the group's labels whose value is `at` in seconds, or 0 for `None`.
 pub(crate) fn time_metric(key: &GroupingKey, at: Option<UnixNanos>) -> Metric {
     let pair = |(name, value): (&str, &str)| LabelPair {
         name: Some(name.to_owned()),
@@ -46,7 +46,7 @@ pub(crate) fn time_metric(key: &GroupingKey, at: Option<UnixNanos>) -> Metric {
     Metric { label, gauge: Some(Gauge { value }), ..Metric::default() }
 }
 
-/// One of the two families of push times, as it follows from the times of its group.
+/// Builds one push time family from the group's times.
 pub(crate) fn time_family(
     key: &GroupingKey,
     mark: u32,
@@ -67,7 +67,7 @@ pub(crate) fn time_family(
     }
 }
 
-/// The help text of one of the two families of push times.
+/// The help text of a push time family.
 pub(crate) fn time_help(name: &str) -> &'static str {
     if name == PUSH_TIME { PUSH_TIME_HELP } else { PUSH_FAILURE_TIME_HELP }
 }

@@ -1,27 +1,26 @@
-//! When each group changed.
+//! A group's creation and push times.
 
 use crate::group::model::hash::{Digest, GroupHasher};
 use crate::group::model::schedule::Deadlines;
 use crate::limits::CLOCK_BEHIND_MAX;
 use crate::time::clock::UnixNanos;
 
-/// The family that holds when each group was last pushed to successfully.
+/// The name of the family with each group's last successful push time.
 pub const PUSH_TIME: &str = "push_time_seconds";
-/// The family that holds when a push to each group last failed.
+/// The name of the family with each group's last failed push time.
 pub const PUSH_FAILURE_TIME: &str = "push_failure_time_seconds";
 
-/// Both. Each holds one series of a group.
+/// The push time families, sorted. Each has one series per group.
 pub(crate) const TIME_FAMILIES: [&str; 2] = [PUSH_FAILURE_TIME, PUSH_TIME];
 
-/// Whether a name is one of the two families that a group has of its own.
+/// Whether `name` is one of the two push time families that every group has.
 pub(crate) fn is_time_family(name: &str) -> bool {
     name == PUSH_TIME || name == PUSH_FAILURE_TIME
 }
 
-/// What a time that was noted earlier stands for at `now`: one that is far ahead comes from a clock that
-/// was wrong, and counts as now.
-pub(crate) fn as_read(noted: UnixNanos, now: UnixNanos) -> UnixNanos {
-    if noted.since(now) > CLOCK_BEHIND_MAX { now } else { noted }
+/// Returns a recorded time, or `now` if it is so far in the future that a wrong clock must have set it.
+pub(crate) fn as_read(recorded: UnixNanos, now: UnixNanos) -> UnixNanos {
+    if recorded.since(now) > CLOCK_BEHIND_MAX { now } else { recorded }
 }
 
 /// When a group was created, and when its last push succeeded and failed.
@@ -33,22 +32,22 @@ pub(crate) struct GroupTimes {
 }
 
 impl GroupTimes {
-    /// What they stand for at `now`.
+    /// Applies [`clamp_future`] to each time.
     pub(crate) fn as_read(self, now: UnixNanos) -> GroupTimes {
-        let read = |noted| as_read(noted, now);
+        let clamp = |recorded| as_read(recorded, now);
         GroupTimes {
-            created: read(self.created),
-            succeeded: self.succeeded.map(read),
-            failed: self.failed.map(read),
+            created: clamp(self.created),
+            succeeded: self.succeeded.map(clamp),
+            failed: self.failed.map(clamp),
         }
     }
 
-    /// What a group with these times adds to the digest.
+    /// The digest contribution of a group with these times and deadlines.
     pub(crate) fn digest(&self, hasher: &GroupHasher, deadlines: Option<&Deadlines>) -> Digest {
         hasher.group([Some(self.created), self.succeeded, self.failed], deadlines)
     }
 
-    /// The value and the change time of one of the two families of push times.
+    /// The value of a push time family, and when that value last changed.
     pub(crate) fn of_family(&self, name: &str) -> (Option<UnixNanos>, UnixNanos) {
         let value = if name == PUSH_TIME { self.succeeded } else { self.failed };
         (value, value.unwrap_or(self.created))

@@ -1,13 +1,13 @@
-//! Puts the body of a scrape together from pieces, most of which are kept from the last time.
+//! Assembles a scrape body from pieces, most of which are cached from earlier scrapes.
 
 use bytes::Bytes;
 
 use crate::group::render_cache::FormCache;
 use crate::group::render_cache::deflate::{Deflated, Deflater, Gzip};
 
-/// Bytes up to which what is not kept is gathered into one piece.
+/// Uncached output is collected into frames of about this size.
 const FRAME_BYTES: usize = 64 << 10;
-/// Bytes from which a kept piece is shared instead of being copied.
+/// Pieces of at least this size are shared; smaller ones are copied.
 const SHARED_FRAME_MIN: usize = 512;
 
 /// The body of a scrape, ready to be sent.
@@ -15,42 +15,42 @@ const SHARED_FRAME_MIN: usize = 512;
 pub struct Exposition {
     /// The body in pieces; most share their bytes with the state's caches.
     pub frames: Vec<Bytes>,
-    /// Bytes of all frames.
+    /// The total length of the frames.
     pub len: usize,
 }
 
 impl Exposition {
-    /// The whole body in one piece.
+    /// Copies the body into one buffer.
     pub fn to_vec(&self) -> Vec<u8> {
         self.frames.concat()
     }
 }
 
-/// A body under construction.
+/// A scrape body under construction.
 pub(crate) struct Body<'r> {
     done: Exposition,
     /// Bytes for the next frame.
     open: Vec<u8>,
-    /// What is rendered, not kept, and not compressed yet; gathered so that it compresses well.
+    /// Uncached output, collected before compression so that it compresses well.
     pending: Vec<u8>,
     gzip: Option<Gzip>,
-    /// Whether new renderings are kept for the next scrape.
+    /// Whether new renderings are cached for the next scrape.
     keep: bool,
-    /// Made when the first piece has to be compressed: it takes a quarter of a megabyte.
+    /// Created on first use, because it takes 256 KiB.
     deflater: Option<Box<Deflater>>,
-    /// Bytes of `done` and `open` that no cache shares.
-    own_bytes: usize,
-    /// Whether the body may take so many bytes of its own in all.
-    room: &'r mut dyn FnMut(usize) -> bool,
-    /// Whether it may not; then nothing more is gathered.
-    out_of_room: bool,
+    /// Bytes of `done` and `open` that are not shared with a cache.
+    unshared_bytes: usize,
+    /// Reserves memory: returns whether the body may hold this many unshared bytes in total.
+    reserve: &'r mut dyn FnMut(usize) -> bool,
+    /// Whether a reservation has failed; all further output is discarded.
+    over_budget: bool,
 }
 
 impl<'r> Body<'r> {
-    pub(crate) fn new(gzip: bool, keep: bool, room: &'r mut dyn FnMut(usize) -> bool) -> Self {
-        let begun = gzip.then(Gzip::begin);
-        let open = begun.as_ref().map_or_else(Vec::new, |(_, header)| header.to_vec());
-        let gzip = begun.map(|(gzip, _)| gzip);
+    pub(crate) fn new(gzip: bool, keep: bool, reserve: &'r mut dyn FnMut(usize) -> bool) -> Self {
+        let started = gzip.then(Gzip::begin);
+        let open = started.as_ref().map_or_else(Vec::new, |(_, header)| header.to_vec());
+        let gzip = started.map(|(gzip, _)| gzip);
         Body {
             done: Exposition::default(),
             open,
@@ -58,26 +58,26 @@ impl<'r> Body<'r> {
             gzip,
             keep,
             deflater: None,
-            own_bytes: 0,
-            room,
-            out_of_room: false,
+            unshared_bytes: 0,
+            reserve,
+            over_budget: false,
         }
     }
 
-    /// Adds a piece that is kept; `render` makes it if it is not there yet.
+    /// Appends a cacheable piece, calling `render` on a cache miss.
     pub(crate) fn kept(&mut self, cache: &FormCache, render: impl FnOnce(&mut Vec<u8>)) {
         if !self.keep {
-            return self.passing(cache, render);
+            return self.append_without_caching(cache, render);
         }
         if self.is_compressed() {
             let piece = self.deflated(cache, render);
             return self.compressed(piece);
         }
         self.flush_pending();
-        self.push(cache.plain.get_or_init(|| rendered(render)), Share::Kept);
+        self.push(cache.plain.get_or_init(|| rendered(render)), Ownership::Cached);
     }
 
-    /// The compressed form of a piece that is kept; `render` makes the piece if need be.
+    /// Returns the compressed piece from the cache, filling the cache on a miss.
     pub(crate) fn deflated<'c>(
         &mut self,
         cache: &'c FormCache,
@@ -89,17 +89,17 @@ impl<'r> Body<'r> {
         })
     }
 
-    /// Adds a kept piece to a body that is compressed.
+    /// Appends a cached, compressed piece. Does nothing unless the body is compressed.
     pub(crate) fn compressed(&mut self, piece: &Deflated) {
         self.flush_pending();
         if let Some(gzip) = &mut self.gzip {
             gzip.add(piece);
-            self.push(&piece.bytes, Share::Kept);
+            self.push(&piece.bytes, Ownership::Cached);
         }
     }
 
-    /// As [`Body::kept`], but what is not there yet is not kept either.
-    fn passing(&mut self, cache: &FormCache, render: impl FnOnce(&mut Vec<u8>)) {
+    /// Like [`Body::append_cached`], but does not fill the cache on a miss.
+    fn append_without_caching(&mut self, cache: &FormCache, render: impl FnOnce(&mut Vec<u8>)) {
         if self.gzip.is_none() && cache.plain.get().is_none() {
             return render(self.write());
         }
@@ -107,13 +107,13 @@ impl<'r> Body<'r> {
         let Body { gzip, deflater, .. } = self;
         let Some(gzip) = gzip else {
             if let Some(piece) = cache.plain.get() {
-                self.push(piece, Share::Kept);
+                self.push(piece, Ownership::Cached);
             }
             return;
         };
-        let made;
-        let (piece, share) = if let Some(piece) = cache.deflated.get() {
-            (piece, Share::Kept)
+        let fresh;
+        let (piece, ownership) = if let Some(piece) = cache.deflated.get() {
+            (piece, Ownership::Cached)
         } else {
             let mut rendered = Vec::new();
             let plain: &[u8] = if let Some(plain) = cache.plain.get() {
@@ -122,14 +122,14 @@ impl<'r> Body<'r> {
                 render(&mut rendered);
                 &rendered
             };
-            made = deflater.get_or_insert_default().deflate(plain);
-            (&made, Share::Own)
+            fresh = deflater.get_or_insert_default().deflate(plain);
+            (&fresh, Ownership::Exclusive)
         };
         gzip.add(piece);
-        self.push(&piece.bytes, share);
+        self.push(&piece.bytes, ownership);
     }
 
-    /// Whether what is rendered is kept for the next scrape.
+    /// Whether new renderings are cached for the next scrape.
     pub(crate) fn keeps(&self) -> bool {
         self.keep
     }
@@ -139,25 +139,25 @@ impl<'r> Body<'r> {
         self.gzip.is_some()
     }
 
-    /// Where to write what is not kept.
+    /// The buffer for uncached output.
     pub(crate) fn write(&mut self) -> &mut Vec<u8> {
         if self.pending.len() >= FRAME_BYTES {
             self.flush_pending();
         }
-        if self.out_of_room {
+        if self.over_budget {
             self.pending.clear();
         }
         &mut self.pending
     }
 
-    /// Asks for room for so many bytes more, before they are made. Whether there is some.
+    /// Reserves memory for `bytes` more before they are rendered. Returns whether that succeeded.
     pub(crate) fn claim(&mut self, bytes: usize) -> bool {
-        let bytes = self.own_bytes.saturating_add(self.pending.len()).saturating_add(bytes);
-        self.out_of_room = self.out_of_room || !(self.room)(bytes);
-        !self.out_of_room
+        let bytes = self.unshared_bytes.saturating_add(self.pending.len()).saturating_add(bytes);
+        self.over_budget = self.over_budget || !(self.reserve)(bytes);
+        !self.over_budget
     }
 
-    /// The body, if there was room for it.
+    /// Returns the body, or `None` if it exceeded the memory budget.
     pub(crate) fn finish(mut self) -> Option<Exposition> {
         self.flush_pending();
         if let Some(gzip) = self.gzip.take() {
@@ -175,16 +175,17 @@ impl<'r> Body<'r> {
         if let Some(gzip) = &mut self.gzip {
             let deflated: Deflated = self.deflater.get_or_insert_default().deflate(&plain);
             gzip.add(&deflated);
-            self.push(&deflated.bytes, Share::Own);
+            self.push(&deflated.bytes, Ownership::Exclusive);
         } else {
-            // Without the room that growing has left.
-            self.push(&Bytes::from(plain.into_boxed_slice()), Share::Own);
+            // Drop the spare capacity.
+            self.push(&Bytes::from(plain.into_boxed_slice()), Ownership::Exclusive);
         }
     }
 
-    fn push(&mut self, piece: &Bytes, share: Share) {
+    fn push(&mut self, piece: &Bytes, ownership: Ownership) {
         let is_small = piece.len() < SHARED_FRAME_MIN;
-        self.own_bytes += if is_small || share == Share::Own { piece.len() } else { 0 };
+        self.unshared_bytes +=
+            if is_small || ownership == Ownership::Exclusive { piece.len() } else { 0 };
         if !self.claim(0) {
             return;
         }
@@ -208,7 +209,7 @@ impl<'r> Body<'r> {
 
     fn add_frame(&mut self, frame: Bytes) {
         self.done.len += frame.len();
-        self.own_bytes += size_of::<Bytes>();
+        self.unshared_bytes += size_of::<Bytes>();
         self.done.frames.push(frame);
     }
 }
@@ -219,11 +220,11 @@ fn rendered(render: impl FnOnce(&mut Vec<u8>)) -> Bytes {
     Bytes::from(out.into_boxed_slice())
 }
 
-/// Who holds the bytes of a piece.
+/// Whether the bytes of a piece count against the body's memory budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Share {
-    /// A cache of the state, too.
-    Kept,
-    /// The body alone.
-    Own,
+enum Ownership {
+    /// Shared with a cache of the state.
+    Cached,
+    /// Held only by this body.
+    Exclusive,
 }

@@ -1,12 +1,11 @@
-//! The body of a scrape: all families of all groups, and the replica's own.
+//! Renders a scrape body: the families of all groups, merged with the replica's self-metrics.
 //!
-//! Families come in the order of their names, their samples in the order of groups. What was
-//! rendered or compressed once is kept with the chunk it belongs to, so that a scrape costs what
-//! changed since the last one and the copying of the rest:
+//! Families are sorted by name, and their samples by grouping key. Rendered and compressed output is
+//! cached per chunk, so a scrape renders only what has changed and copies the rest:
 //!
-//! * small families share a chunk of the list of families, which keeps all of them in one piece;
-//! * a large family has that chunk for itself, which keeps its header, and its samples are kept with
-//!   the chunks of its members, and compressed with the pages of these chunks as well.
+//! * Small families share a chunk of the family list, which caches them as one piece.
+//! * A large family has its own chunk, which caches its header. Its samples are cached in the chunks
+//!   of its members, and in compressed form also in the pages of those chunks.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -30,29 +29,29 @@ use crate::instrument::fault_injection::{self, Bug};
 use crate::pb::client::{MetricFamily, MetricType};
 
 impl View {
-    /// The body of a scrape in this format, compressed if asked for. `own` are families that the
-    /// answering replica adds; where one has the name of a stored family, its header counts and its
-    /// samples come first. One whose type differs from the stored family's is left out, as is one
-    /// whose lines would have the name of a stored family's.
+    /// Renders a scrape body, merging in the replica's self-metrics (`own`). If a self-metric has the
+    /// name of a stored family, its header wins and its samples come first. It is omitted if the types
+    /// differ, or if its sample names would collide with a stored family's.
     pub fn exposition(&self, own: &[MetricFamily], format: Format, gzip: bool) -> Exposition {
-        let wish = Wish { gzip, keep: true };
-        self.exposition_within(own, format, wish, &mut |_| true).unwrap_or_default()
+        let options = Wish { gzip, keep: true };
+        self.exposition_within(own, format, options, &mut |_| true).unwrap_or_default()
     }
 
-    /// The same bytes as far as there is room: `room` is asked again and again whether the body may
-    /// take so many bytes in all, beside those that it shares with the state. None if it may not.
+    /// Like [`View::exposition`], within a memory budget. `reserve` is called repeatedly with the total
+    /// bytes that the body does not share with the state; if it returns false, the result is `None`.
     pub fn exposition_within(
         &self,
         own: &[MetricFamily],
         format: Format,
-        wish: Wish,
-        room: &mut dyn FnMut(usize) -> bool,
+        options: Wish,
+        reserve: &mut dyn FnMut(usize) -> bool,
     ) -> Option<Exposition> {
-        let mut own = own_families(own);
+        let mut own = encode_self_metrics(own);
         let stored = |name: &str| self.families().get(name).map(|family| family.kind);
         own.retain(|own| suffix_collision(own.name, own.kind, stored).is_none());
         own.sort_by(|a, b| a.name.cmp(b.name));
-        let mut gatherer = Gatherer { body: Body::new(wish.gzip, wish.keep, room), format };
+        let mut gatherer =
+            Gatherer { body: Body::new(options.gzip, options.keep, reserve), format };
         let mut own = &*own;
         for chunk in self.families().list().chunks() {
             if !gatherer.body.claim(0) {
@@ -61,20 +60,20 @@ impl View {
             let last = chunk.entries().last().map_or("", |entry| &*entry.name);
             let first = chunk.entries().first().map_or("", |entry| &*entry.name);
             let (before, rest) = split_at_name(own, |name| name < first);
-            let (amid, after) = split_at_name(rest, |name| name <= last);
-            gatherer.write_own(before);
-            if amid.is_empty() {
+            let (within, after) = split_at_name(rest, |name| name <= last);
+            gatherer.write_self_metrics(before);
+            if within.is_empty() {
                 gatherer.chunk(chunk);
             } else {
-                gatherer.mixed(chunk.entries(), amid);
+                gatherer.write_mixed(chunk.entries(), within);
             }
             own = after;
         }
-        gatherer.write_own(own);
+        gatherer.write_self_metrics(own);
         gatherer.body.finish()
     }
 
-    /// Bytes that renderings kept for the next scrape take. Looks at every chunk.
+    /// The size of all render caches in bytes. Visits every chunk.
     pub fn cache_bytes(&self) -> u64 {
         let of_families = self.families().list().chunks().map(|chunk| {
             let large = chunk.entries().iter().filter(|family| family.is_large());
@@ -89,27 +88,26 @@ impl View {
     }
 }
 
-/// How a body is wanted, beside its format.
+/// Options for rendering a scrape body.
 #[derive(Debug, Clone, Copy)]
 pub struct Wish {
-    /// Compressed.
+    /// Whether to compress the body.
     pub gzip: bool,
-    /// Whether what is rendered is kept for the next scrape. If not, what was kept before is used,
-    /// but nothing more is kept.
+    /// Whether to cache new renderings for the next scrape. Existing caches are used either way.
     pub keep: bool,
 }
 
-/// A family that the answering replica adds.
-struct OwnFamily<'a> {
+/// A family of the replica's self-metrics, with its metrics encoded.
+struct SelfMetric<'a> {
     name: &'a str,
     help: &'a str,
     kind: MetricType,
     metrics: Vec<u8>,
 }
 
-fn own_families(families: &[MetricFamily]) -> Vec<OwnFamily<'_>> {
+fn encode_self_metrics(families: &[MetricFamily]) -> Vec<SelfMetric<'_>> {
     let with_metrics = families.iter().filter(|family| !family.metric.is_empty());
-    let own = with_metrics.map(|family| OwnFamily {
+    let own = with_metrics.map(|family| SelfMetric {
         name: family.name(),
         help: family.help(),
         kind: family.r#type(),
@@ -119,9 +117,9 @@ fn own_families(families: &[MetricFamily]) -> Vec<OwnFamily<'_>> {
 }
 
 fn split_at_name<'a, 'b>(
-    own: &'a [OwnFamily<'b>],
+    own: &'a [SelfMetric<'b>],
     is_first: impl Fn(&str) -> bool,
-) -> (&'a [OwnFamily<'b>], &'a [OwnFamily<'b>]) {
+) -> (&'a [SelfMetric<'b>], &'a [SelfMetric<'b>]) {
     own.split_at_checked(own.partition_point(|own| is_first(own.name))).unwrap_or_default()
 }
 
@@ -131,7 +129,7 @@ struct Gatherer<'r> {
 }
 
 impl Gatherer<'_> {
-    /// The encoding as far as renderings in it are kept.
+    /// The requested encoding, if renderings in it can be cached.
     fn form(&self) -> Option<Form> {
         match self.format.encoding {
             Encoding::Text => Some(Form::Text),
@@ -140,8 +138,8 @@ impl Gatherer<'_> {
         }
     }
 
-    /// The form to keep what has these facts in: the same for all who may ask for it.
-    fn kept_form(&self, facts: &Facts) -> Option<Form> {
+    /// The encoding to cache a chunk under; `None` if its output depends on the escaping scheme.
+    fn cacheable_encoding(&self, facts: &Facts) -> Option<Form> {
         let form = self.form()?;
         let as_stored = form == Form::Delimited && self.format.escaping == Escaping::AllowUtf8;
         (as_stored || !facts.needs_escaping).then_some(form)
@@ -150,12 +148,12 @@ impl Gatherer<'_> {
     fn chunk(&mut self, chunk: &Chunk<Arc<FamilyEntry>>) {
         match chunk.entries() {
             [family] if family.is_large() => self.large(family, Some(chunk.cache()), None),
-            families => self.small(families, chunk.cache()),
+            families => self.write_small(families, chunk.cache()),
         }
     }
 
-    /// Small families that share a chunk.
-    fn small(&mut self, families: &[Arc<FamilyEntry>], cache: &RenderCache) {
+    /// Renders small families that share a chunk.
+    fn write_small(&mut self, families: &[Arc<FamilyEntry>], cache: &RenderCache) {
         let facts = cache.facts(|| Facts {
             needs_escaping: families
                 .iter()
@@ -163,7 +161,7 @@ impl Gatherer<'_> {
                 .any(|m| m.family.needs_escaping),
             help: None,
         });
-        if let Some(form) = self.kept_form(facts) {
+        if let Some(form) = self.cacheable_encoding(facts) {
             let format = self.format;
             self.body.kept(cache.form(form), |out| {
                 for family in families {
@@ -177,14 +175,13 @@ impl Gatherer<'_> {
         }
     }
 
-    /// Families of a chunk with own families amid them, for which nothing is kept but what large
-    /// families keep.
-    fn mixed(&mut self, families: &[Arc<FamilyEntry>], own: &[OwnFamily<'_>]) {
+    /// Renders a chunk interleaved with self-metrics. Only the samples of large families are cached.
+    fn write_mixed(&mut self, families: &[Arc<FamilyEntry>], own: &[SelfMetric<'_>]) {
         let mut own = own;
         for family in families {
             let (before, rest) = split_at_name(own, |name| name < &*family.name);
             let (same, after) = split_at_name(rest, |name| name <= &*family.name);
-            self.write_own(before);
+            self.write_self_metrics(before);
             let same = same.first().filter(|own| own.kind == family.kind);
             if family.is_large() {
                 self.large(family, None, same);
@@ -193,46 +190,46 @@ impl Gatherer<'_> {
             }
             own = after;
         }
-        self.write_own(own);
+        self.write_self_metrics(own);
     }
 
-    /// A family whose samples are kept in chunks; `cache` is where its header is kept.
+    /// Renders a family whose samples are cached per chunk. `cache` holds its header.
     fn large(
         &mut self,
         family: &FamilyEntry,
         cache: Option<&RenderCache>,
-        own: Option<&OwnFamily<'_>>,
+        own: Option<&SelfMetric<'_>>,
     ) {
-        let whole = Facts { needs_escaping: family.needs_escaping(), help: None };
+        let facts = Facts { needs_escaping: family.needs_escaping(), help: None };
         let Some(form) = self.form() else { return self.write_family(Some(family), own) };
-        let kept_form = self.kept_form(&whole);
-        if form == Form::Delimited && kept_form.is_none() {
-            // The length in front of the family counts the names as they are shown.
+        let cacheable_encoding = self.cacheable_encoding(&facts);
+        if form == Form::Delimited && cacheable_encoding.is_none() {
+            // The family's length prefix depends on the escaped names.
             return self.write_family(Some(family), own);
         }
         let format = self.format;
-        match cache.filter(|_| own.is_none() && kept_form.is_some()) {
+        match cache.filter(|_| own.is_none() && cacheable_encoding.is_some()) {
             Some(cache) => self.body.kept(cache.form(form), |out| {
-                write_front(out, format, Some(family), None);
+                write_preamble(out, format, Some(family), None);
             }),
-            None => write_front(self.body.write(), format, Some(family), own),
+            None => write_preamble(self.body.write(), format, Some(family), own),
         }
         for page in family.members.pages() {
             if !self.body.claim(0) {
                 return;
             }
-            match kept_form.filter(|_| self.body.is_compressed()) {
+            match cacheable_encoding.filter(|_| self.body.is_compressed()) {
                 Some(form) => self.page(page, form),
-                None => page.iter().for_each(|chunk| self.samples(chunk)),
+                None => page.iter().for_each(|chunk| self.write_chunk_samples(chunk)),
             }
         }
     }
 
-    /// The compressed samples of a page, all of which are kept in this form.
+    /// Appends the compressed samples of a page. All its chunks must be cacheable in `form`.
     fn page(&mut self, page: &Page<Member>, form: Form) {
         let (format, joined) = (self.format, page.cache().form(form));
         if !self.body.keeps() && joined.get().is_none() {
-            page.iter().for_each(|chunk| self.samples(chunk));
+            page.iter().for_each(|chunk| self.write_chunk_samples(chunk));
             return;
         }
         let joined = joined.get_or_init(|| {
@@ -245,36 +242,36 @@ impl Gatherer<'_> {
         self.body.compressed(joined);
     }
 
-    /// The samples of a chunk.
-    fn samples(&mut self, chunk: &Chunk<Member>) {
+    /// Renders the samples of one chunk of a large family.
+    fn write_chunk_samples(&mut self, chunk: &Chunk<Member>) {
         let format = self.format;
         let render = |out: &mut Vec<u8>| write_members(out, format, chunk.entries());
-        // To render these is to copy them, which takes no longer than to copy what was kept.
+        // Rendering uncompressed protobuf is only a copy, so a cache would not be faster.
         let is_copy = self.form() == Some(Form::Delimited) && !self.body.is_compressed();
-        let kept_form = self.kept_form(member_facts(chunk)).filter(|_| !is_copy);
-        // What is rendered for this body alone, before its length is known.
-        let alone = kept_form.is_none() || !self.body.keeps();
-        if !self.body.claim(if alone { rendered_bytes_about(chunk) } else { 0 }) {
+        let cacheable_encoding = self.cacheable_encoding(member_facts(chunk)).filter(|_| !is_copy);
+        // Uncached output needs a reservation before its length is known.
+        let is_uncached = cacheable_encoding.is_none() || !self.body.keeps();
+        if !self.body.claim(if is_uncached { estimate_rendered_bytes(chunk) } else { 0 }) {
             return;
         }
-        match kept_form {
+        match cacheable_encoding {
             Some(form) => self.body.kept(chunk.cache().form(form), render),
             None => render(self.body.write()),
         }
     }
 
-    fn write_own(&mut self, own: &[OwnFamily<'_>]) {
+    fn write_self_metrics(&mut self, own: &[SelfMetric<'_>]) {
         for own in own {
             self.write_family(None, Some(own));
         }
     }
 
-    fn write_family(&mut self, family: Option<&FamilyEntry>, own: Option<&OwnFamily<'_>>) {
+    fn write_family(&mut self, family: Option<&FamilyEntry>, own: Option<&SelfMetric<'_>>) {
         match self.format.encoding {
             Encoding::ProtoText => self.write_prototext(Layout::Multiline, family, own),
             Encoding::ProtoCompact => self.write_prototext(Layout::Compact, family, own),
             Encoding::Text | Encoding::ProtoDelimited => {
-                // It is written in one piece, which is put together before if names are escaped.
+                // The family is written in one piece, and assembled in a buffer first if names are escaped.
                 let bytes = family.map_or(0, |family| len(family.bytes));
                 if self.body.claim(bytes.saturating_mul(3)) {
                     write_family(self.body.write(), self.format, family, own);
@@ -283,12 +280,12 @@ impl Gatherer<'_> {
         }
     }
 
-    /// Metric by metric: this form is several times as long as what is stored.
+    /// Writes protobuf text metric by metric, because it is several times the stored size.
     fn write_prototext(
         &mut self,
         layout: Layout,
         family: Option<&FamilyEntry>,
-        own: Option<&OwnFamily<'_>>,
+        own: Option<&SelfMetric<'_>>,
     ) {
         let Some(header) = header(family, own) else { return };
         let escaping = self.format.escaping;
@@ -315,8 +312,8 @@ fn member_facts(chunk: &Chunk<Member>) -> &Facts {
     })
 }
 
-/// About how long the samples of a chunk become.
-fn rendered_bytes_about(chunk: &Chunk<Member>) -> usize {
+/// Estimates the rendered size of a chunk's samples.
+fn estimate_rendered_bytes(chunk: &Chunk<Member>) -> usize {
     let stored: usize = chunk.entries().iter().map(|member| member.family.metrics.len()).sum();
     stored.saturating_mul(2)
 }
@@ -325,23 +322,23 @@ fn len(bytes: u64) -> usize {
     usize::try_from(bytes).unwrap_or(usize::MAX)
 }
 
-/// Who has samples of a family, in the order in which they are exposed.
+/// The members of a family in exposition order.
 fn members(family: Option<&FamilyEntry>) -> impl Iterator<Item = &Member> {
     let members = family.into_iter().flat_map(|family| family.members.iter());
     fault_injection::ordered(Bug::HashOrder, members, |member| member.family.mark.into())
 }
 
-/// Writes a family, stored or own or both in one, as text or delimited, without keeping anything.
+/// Writes a stored family, a self-metric or both merged, as text or delimited protobuf, without caching.
 fn write_family(
     out: &mut Vec<u8>,
     format: Format,
     family: Option<&FamilyEntry>,
-    own: Option<&OwnFamily<'_>>,
+    own: Option<&SelfMetric<'_>>,
 ) {
     let escaped = family.is_some_and(FamilyEntry::needs_escaping);
     let escaped = format.escaping != Escaping::AllowUtf8 && (escaped || own.is_some());
     if format.encoding == Encoding::Text || !escaped {
-        write_front(out, format, family, own);
+        write_preamble(out, format, family, own);
         return write_members(out, format, members(family));
     }
     let Some(header) = header(family, own) else { return };
@@ -352,12 +349,12 @@ fn write_family(
     write_delimited(out, header, &metrics, format.escaping);
 }
 
-/// Writes what comes before the stored samples of a family: its header and the own samples.
-fn write_front(
+/// Writes what precedes a family's stored samples: the header and any self-metric samples.
+fn write_preamble(
     out: &mut Vec<u8>,
     format: Format,
     family: Option<&FamilyEntry>,
-    own: Option<&OwnFamily<'_>>,
+    own: Option<&SelfMetric<'_>>,
 ) {
     let Some(FamilyHeader { name, help, kind }) = header(family, own) else { return };
     let own_metrics = own.map_or(&[][..], |own| &own.metrics);
@@ -372,7 +369,7 @@ fn write_front(
     out.extend_from_slice(own_metrics);
 }
 
-/// Writes the samples of groups.
+/// Writes the stored samples of these members.
 fn write_members<'a>(
     out: &mut Vec<u8>,
     format: Format,
@@ -387,10 +384,10 @@ fn write_members<'a>(
     }
 }
 
-/// The header of a family. None if there are no samples to come after it.
+/// The header of a family; `None` if it has no samples.
 fn header<'a>(
     family: Option<&'a FamilyEntry>,
-    own: Option<&'a OwnFamily<'_>>,
+    own: Option<&'a SelfMetric<'_>>,
 ) -> Option<FamilyHeader<'a>> {
     if let Some(own) = own {
         return Some(FamilyHeader { name: own.name, help: own.help, kind: own.kind });

@@ -1,18 +1,16 @@
-//! Pieces of a gzip body that are compressed apart and joined later.
+//! Builds a gzip body from independently compressed pieces.
 //!
-//! Each piece is a run of deflate blocks that refers to nothing before it and ends at a byte
-//! boundary. So pieces can be put one behind the other in any selection; the checksum of the whole
-//! follows from the checksums of the pieces.
+//! Each piece is a run of deflate blocks that has no back-references to other pieces and ends at a byte
+//! boundary. So any pieces can be concatenated, and their checksums combined.
 
 use bytes::Bytes;
 use flate2::{Compress, Compression, FlushCompress, Status};
 
-/// How hard to compress. Pieces are small and often changed: level 6 would make a scrape a fifth
-/// smaller for three times the work.
+/// The compression level. Pieces are small and change often; level 6 would save 20 % for 3 times the work.
 const LEVEL: u32 = 1;
-/// The most that a stored block holds.
+/// The maximum length of a stored (uncompressed) deflate block.
 const STORED_BLOCK_MAX: usize = 0xffff;
-/// Identification, deflate, no flags, no time, no hint, unknown system.
+/// Magic number, deflate, no flags, no mtime, no extra flags, unknown OS.
 const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
 /// An empty block that ends the stream.
 const LAST_BLOCK: [u8; 2] = [3, 0];
@@ -22,21 +20,21 @@ const LAST_BLOCK: [u8; 2] = [3, 0];
 pub(crate) struct Deflated {
     pub(crate) bytes: Bytes,
     checksum: Checksum,
-    /// Bytes that were compressed.
+    /// The uncompressed length.
     len: usize,
 }
 
-/// The CRC-32 of some bytes, and what it takes to put them behind others.
+/// A CRC-32, with the factor needed to append it to another one.
 ///
-/// As polynomials over GF(2), the checksum of two pieces is that of the first, times x to the number
-/// of bits of the second, plus that of the second.
+/// As polynomials over GF(2), `crc(a ++ b) = crc(a) * shift(b) + crc(b)`, where `shift(b)` is x to the
+/// power of the number of bits in `b`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Checksum {
     crc: u32,
     shift: u32,
 }
 
-/// The polynomial of CRC-32. The lowest power is the highest bit, as everywhere below.
+/// The CRC-32 polynomial. Like all polynomials here, it has the lowest power in the highest bit.
 const POLYNOMIAL: u32 = 0xedb8_8320;
 /// The polynomial 1.
 const ONE: u32 = 1 << 31;
@@ -44,10 +42,10 @@ const ONE: u32 = 1 << 31;
 const BYTE: u32 = 1 << 23;
 
 impl Deflated {
-    /// Pieces one behind the other, as one.
+    /// Concatenates pieces into one.
     pub(crate) fn join<'a>(pieces: impl IntoIterator<Item = &'a Deflated>) -> Deflated {
         let (mut bytes, mut len) = (Vec::new(), 0);
-        let mut checksum = Checksum::NOTHING;
+        let mut checksum = Checksum::EMPTY;
         for piece in pieces {
             bytes.extend_from_slice(&piece.bytes);
             checksum = checksum.then(piece.checksum);
@@ -58,10 +56,10 @@ impl Deflated {
 }
 
 impl Checksum {
-    /// That of no bytes.
-    const NOTHING: Checksum = Checksum { crc: 0, shift: ONE };
+    /// The checksum of no bytes.
+    const EMPTY: Checksum = Checksum { crc: 0, shift: ONE };
 
-    fn of(bytes: &[u8]) -> Checksum {
+    fn from_bytes(bytes: &[u8]) -> Checksum {
         let (mut shift, mut square, mut left) = (ONE, BYTE, bytes.len());
         while left > 0 {
             if left % 2 == 1 {
@@ -73,18 +71,18 @@ impl Checksum {
         Checksum { crc: crc32fast::hash(bytes), shift }
     }
 
-    /// That of these bytes with others behind them.
+    /// The checksum of these bytes followed by those of `next`.
     fn then(self, next: Checksum) -> Checksum {
         let crc = product(self.crc, next.shift) ^ next.crc;
         Checksum { crc, shift: product(self.shift, next.shift) }
     }
 }
 
-/// The product of two polynomials, modulo that of CRC-32.
+/// Multiplies two polynomials modulo the CRC-32 polynomial.
 fn product(a: u32, mut b: u32) -> u32 {
     let mut sum = 0;
     for power in (0..u32::BITS).rev() {
-        // Without branches: the bits are as good as random.
+        // Branchless, because the bits are unpredictable.
         sum ^= b & ((a >> power) & 1).wrapping_neg();
         b = (b >> 1) ^ (POLYNOMIAL & (b & 1).wrapping_neg());
     }
@@ -111,7 +109,7 @@ impl Deflater {
         } else {
             self.try_deflate(plain).unwrap_or_else(|| store(plain))
         };
-        let checksum = Checksum::of(plain);
+        let checksum = Checksum::from_bytes(plain);
         Deflated { bytes: Bytes::from(bytes.into_boxed_slice()), checksum, len: plain.len() }
     }
 
@@ -125,7 +123,7 @@ impl Deflater {
             if status.ok()? != Status::Ok {
                 return None;
             }
-            // Room left means that the flush is complete.
+            // Spare capacity means that the flush is complete.
             if out.len() < out.capacity() && self.state.total_in() == plain.len() as u64 {
                 return Some(out);
             }
@@ -147,27 +145,27 @@ fn store(plain: &[u8]) -> Vec<u8> {
     out
 }
 
-/// The frame around the pieces of a gzip body.
+/// Writes the gzip header and trailer around compressed pieces.
 #[derive(Debug)]
 pub(crate) struct Gzip {
-    /// Of everything so far.
+    /// The checksum of all pieces so far.
     checksum: Checksum,
     len: usize,
 }
 
 impl Gzip {
-    /// What comes before the first piece.
+    /// Starts a gzip stream and returns its header.
     pub(crate) fn begin() -> (Self, &'static [u8]) {
-        (Gzip { checksum: Checksum::NOTHING, len: 0 }, &GZIP_HEADER)
+        (Gzip { checksum: Checksum::EMPTY, len: 0 }, &GZIP_HEADER)
     }
 
-    /// Takes account of a piece.
+    /// Adds a piece to the checksum and length.
     pub(crate) fn add(&mut self, piece: &Deflated) {
         self.checksum = self.checksum.then(piece.checksum);
         self.len += piece.len;
     }
 
-    /// What comes behind the last piece.
+    /// Returns the final block and the gzip trailer.
     pub(crate) fn finish(self) -> Vec<u8> {
         let mut out = LAST_BLOCK.to_vec();
         out.extend_from_slice(&self.checksum.crc.to_le_bytes());

@@ -1,4 +1,4 @@
-//! What a chunk remembers of its last rendering.
+//! Caches of rendered and compressed scrape output, per chunk and per page.
 
 pub(super) mod deflate;
 
@@ -8,40 +8,40 @@ use bytes::Bytes;
 
 use crate::group::render_cache::deflate::Deflated;
 
-/// The encodings whose renderings are kept.
+/// The encodings whose renderings are cached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Form {
     Text,
     Delimited,
 }
 
-/// The cache of one chunk. It lives and dies with the chunk, so nothing in it is ever out of date.
+/// The cache of one chunk. It is cleared when the chunk changes, so it is never stale.
 #[derive(Debug, Default)]
 pub(crate) struct RenderCache {
     facts: OnceLock<Facts>,
     text: FormCache,
-    /// Few scrapers ask for protobuf, so it takes room only when one does.
+    /// Allocated on first use, since few scrapers request protobuf.
     delimited: OnceLock<Box<FormCache>>,
 }
 
-/// What a scrape asks of the entries of a chunk.
+/// Cached properties of a chunk's entries that every scrape needs.
 #[derive(Debug, Default)]
 pub(crate) struct Facts {
-    /// Whether some name is outside the legacy alphabet, so that schemes show it differently.
+    /// Whether a name is outside the legacy character set, so that output depends on the escaping scheme.
     pub(crate) needs_escaping: bool,
     /// The first help text that is not empty.
     pub(crate) help: Option<Arc<str>>,
 }
 
-/// Renderings in one encoding: as they are, and compressed.
+/// A chunk's cached output in one encoding, plain and compressed.
 #[derive(Debug, Default)]
 pub(crate) struct FormCache {
     pub(crate) plain: OnceLock<Bytes>,
     pub(crate) deflated: OnceLock<Deflated>,
 }
 
-/// The compressed renderings of all chunks of a page as one piece, so that a scrape need not look at
-/// each chunk of a page that has not changed.
+/// The compressed output of all chunks of a page, concatenated, so that a scrape need not visit the
+/// chunks of an unchanged page.
 #[derive(Debug, Default)]
 pub(crate) struct JoinedCache {
     text: OnceLock<Deflated>,
@@ -56,7 +56,7 @@ impl JoinedCache {
         }
     }
 
-    /// Bytes kept.
+    /// The cached bytes.
     pub(crate) fn bytes(&self) -> usize {
         let joined = [&self.text, &self.delimited].into_iter().filter_map(OnceLock::get);
         joined.map(|joined| joined.bytes.len()).sum()
@@ -75,7 +75,7 @@ impl RenderCache {
         }
     }
 
-    /// Bytes kept.
+    /// The cached bytes.
     pub(crate) fn bytes(&self) -> usize {
         let delimited = self.delimited.get().map_or(0, |form| form.bytes());
         self.text.bytes() + delimited

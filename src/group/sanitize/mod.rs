@@ -1,7 +1,7 @@
-//! Turns parsed families into a change: what a replica does with a push before anyone else sees it.
+//! Validates and normalizes a parsed push into a [`Change`], before it is proposed.
 //!
-//! Everything that can be said about a push without looking at the state is said here, where it
-//! costs the receiving replica and not the state machine of all of them.
+//! All checks that need no state run here, so that they cost only the receiving replica and not every
+//! replica's state machine.
 
 mod bounds;
 mod names;
@@ -25,32 +25,30 @@ const TIMESTAMPS: &str = "pushed metrics must not have timestamps";
 const QUANTILE: &str = "quantile";
 const BUCKET_BOUND: &str = "le";
 
-/// What pushes are held against where they arrive.
+/// The rules that the receiving replica checks a push against.
 #[derive(Debug, Clone, Copy)]
 pub struct PushRules<'a> {
-    /// Labels of one metric, grouping labels included.
+    /// The most labels per metric, including grouping labels.
     pub labels_max: usize,
-    /// Names and types of the families that replicas expose of themselves, sorted by name. A push
-    /// may add series to them, but not with another type.
+    /// Names and types of the self-metrics, sorted by name. A push may add series of the same type.
     pub own: &'a [(&'static str, MetricType)],
 }
 
 impl PushRules<'_> {
-    /// Why a family cannot be in one scrape with the own ones, if it cannot.
+    /// Returns an error text if a family conflicts with a self-metric by type or by sample names.
     pub fn collision(&self, name: &str, kind: MetricType) -> Option<String> {
         let own = |name: &str| {
             let at = self.own.binary_search_by(|(own, _)| (*own).cmp(name)).ok()?;
             self.own.get(at).map(|(_, kind)| *kind)
         };
         match own(name) {
-            Some(should) => (should != kind).then(|| wrong_family_kind(name, kind, should)),
+            Some(expected) => (expected != kind).then(|| wrong_family_kind(name, kind, expected)),
             None => suffix_collision(name, kind, own),
         }
     }
 }
 
-/// The change that a push of these families asks for: to store them, or, when they cannot be, to
-/// mark the group as failed.
+/// Turns a push into a [`Change::Push`], or into a [`Change::FailedPush`] if it is invalid.
 pub fn prepare_push(
     key: GroupingKey,
     mode: PushMode,
@@ -60,12 +58,12 @@ pub fn prepare_push(
     if families.iter().flat_map(|f| &f.metric).any(|m| m.timestamp_ms.is_some()) {
         return Change::FailedPush { key, reason: TIMESTAMPS.to_owned(), schedule: None };
     }
-    // Of families with the same name the last one counts. The push times are ours to tell.
+    // If a family name repeats, the last one wins. Pushed push time families are ignored.
     let mut by_name: BTreeMap<String, MetricFamily> =
         families.into_iter().map(|family| (family.name().to_owned(), family)).collect();
     by_name.retain(|name, _| !is_time_family(name));
     if !is_showable(&key) {
-        // They would have the labels that are refused, even if nothing else is pushed.
+        // The push time series would carry the invalid labels, even if the push is empty.
         for name in [PUSH_FAILURE_TIME, PUSH_TIME] {
             by_name.insert(name.to_owned(), time_family(name, &key));
         }
@@ -81,8 +79,8 @@ pub fn prepare_push(
     }
 }
 
-/// Whether every scrape could show a group with this key, be it only with the time of a failure. A
-/// push to any other fails without a trace: it must not reach the state machine.
+/// Whether the key's label names are valid under every escaping scheme. A push to an invalid key must
+/// not reach the state machine, since even its failure time series would break scrapes.
 pub fn is_showable(key: &GroupingKey) -> bool {
     key.is_exposable() && names::labels_fault(&key.labels().map(|(name, _)| name)).is_none()
 }
@@ -105,11 +103,11 @@ fn prepare_family(
     let kind = family.r#type();
     let MetricFamily { name, help, metric: mut metrics, .. } = family;
     let (name, help) = (name.unwrap_or_default(), help.unwrap_or_default());
-    let refused_as_a_whole = rules.collision(&name, kind).or_else(|| names::metric_fault(&name));
+    let family_error = rules.collision(&name, kind).or_else(|| names::metric_fault(&name));
     for metric in &mut metrics {
-        impose_labels(metric, key);
+        apply_grouping_labels(metric, key);
     }
-    if let Some(reason) = refused_as_a_whole {
+    if let Some(reason) = family_error {
         reasons.add(|| reason);
     } else {
         check_metrics(&name, kind, &metrics, rules, reasons);
@@ -122,9 +120,9 @@ fn prepare_family(
 }
 
 /// Sets the grouping labels, gives every metric an `instance`, and sorts the labels.
-fn impose_labels(metric: &mut Metric, key: &GroupingKey) {
+fn apply_grouping_labels(metric: &mut Metric, key: &GroupingKey) {
     for (name, value) in key.labels() {
-        // Only the first of several: the others then stand out as repeated.
+        // Overwrite only the first, so that a repeated label is still detected as a duplicate.
         match metric.label.iter_mut().find(|label| label.name() == name) {
             Some(label) => label.value = Some(value.to_owned()),
             None => metric.label.push(label(name, value)),
@@ -154,16 +152,16 @@ fn check_metrics(
 ) {
     let faults: Vec<Option<String>> =
         metrics.iter().map(|metric| metric_fault(kind, metric, rules)).collect();
-    // Of metrics with the same labels the first one pushed is right, the others are blamed.
+    // Among metrics with equal labels, all but the first pushed are reported as duplicates.
     let mut repeated = vec![false; metrics.len()];
-    let mut sound: Vec<(usize, &Metric)> = metrics
+    let mut valid: Vec<(usize, &Metric)> = metrics
         .iter()
         .enumerate()
         .zip(&faults)
         .filter_map(|(metric, fault)| fault.is_none().then_some(metric))
         .collect();
-    sound.sort_by(|(_, a), (_, b)| canonical_order(a, b));
-    for pair in sound.windows(2) {
+    valid.sort_by(|(_, a), (_, b)| canonical_order(a, b));
+    for pair in valid.windows(2) {
         let [(_, first), (later, second)] = pair else { continue };
         if first.label == second.label
             && let Some(repeated) = repeated.get_mut(*later)
@@ -179,7 +177,7 @@ fn check_metrics(
     }
 }
 
-/// What is wrong with one metric by itself.
+/// Returns an error text if a metric is invalid on its own.
 fn metric_fault(kind: MetricType, metric: &Metric, rules: &PushRules<'_>) -> Option<String> {
     if !has_value_of(metric, kind) {
         return Some(format!("is not a {}", kind.as_str_name()));
@@ -225,7 +223,7 @@ fn has_value_of(metric: &Metric, kind: MetricType) -> bool {
     }
 }
 
-/// Drops values of other types than the family's.
+/// Drops values whose type differs from the family's.
 fn keep_value_of(metric: &mut Metric, kind: MetricType) {
     let all = std::mem::take(metric);
     metric.label = all.label;

@@ -1,5 +1,4 @@
-//! Names as scrapers see them: a scrape shows foreign ones in the alphabet that was asked for, and
-//! what comes out must not break it.
+//! Checks that non-legacy names stay valid and distinct under every escaping scheme of a scrape.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -11,7 +10,7 @@ use crate::group::model::times::is_time_family;
 const METRIC_NAME: &str = "__name__";
 const ESCAPINGS: [Escaping; 3] = [Escaping::Underscores, Escaping::Dots, Escaping::Values];
 
-/// Why Prometheus would refuse a scrape with a series of these labels, if it would.
+/// Returns an error text if Prometheus would reject a scrape that has a series with these label names.
 pub(super) fn labels_fault<'a>(names: &(impl Iterator<Item = &'a str> + Clone)) -> Option<String> {
     if names.clone().all(is_legacy_label_name) {
         return None;
@@ -20,17 +19,19 @@ pub(super) fn labels_fault<'a>(names: &(impl Iterator<Item = &'a str> + Clone)) 
         return Some(format!("has a label with an invalid name: {name:?}"));
     }
     ESCAPINGS.into_iter().find_map(|escaping| {
-        let mut shown = BTreeSet::from([Cow::Borrowed(METRIC_NAME)]);
-        let twice =
-            names.clone().map(|n| escaping.escape_label(n)).find(|n| !shown.insert(n.clone()));
-        twice.map(|twice| {
+        let mut escaped = BTreeSet::from([Cow::Borrowed(METRIC_NAME)]);
+        let duplicate =
+            names.clone().map(|n| escaping.escape_label(n)).find(|n| !escaped.insert(n.clone()));
+        duplicate.map(|duplicate| {
             let scheme = escaping.as_str();
-            format!("has two or more labels with the same name when escaped with {scheme}: {twice}")
+            format!(
+                "has two or more labels with the same name when escaped with {scheme}: {duplicate}"
+            )
         })
     })
 }
 
-/// Why no series may have this name of a metric, if none may.
+/// Returns an error text if a metric name contains NUL or escapes to a push time family's name.
 pub(super) fn metric_fault(name: &str) -> Option<String> {
     if is_legacy_metric_name(name) {
         return None;
@@ -39,11 +40,11 @@ pub(super) fn metric_fault(name: &str) -> Option<String> {
         return Some(format!("invalid metric name {name:?}"));
     }
     ESCAPINGS.into_iter().find_map(|escaping| {
-        let shown = escaping.escape(name);
-        is_time_family(&shown).then(|| {
+        let escaped = escaping.escape(name);
+        is_time_family(&escaped).then(|| {
             let scheme = escaping.as_str();
             format!(
-                "metric {name:?} has the name {shown} when escaped with {scheme}, which is reserved"
+                "metric {name:?} has the name {escaped} when escaped with {scheme}, which is reserved"
             )
         })
     })

@@ -1,11 +1,11 @@
-//! Native histograms: Prometheus refuses a whole scrape for one that contradicts itself.
+//! Validates native histograms: a single inconsistent one makes Prometheus reject the entire scrape.
 
 use crate::pb::client::{BucketSpan, Histogram};
 
-/// Buckets from 16 times as wide as the one before to 256 for each power of two.
+/// Valid schemas: from a growth factor of 2^16 per bucket to 256 buckets per power of two.
 const SCHEMAS: std::ops::RangeInclusive<i32> = -4..=8;
 
-/// What is wrong with the native buckets, if there are any and something is.
+/// Returns an error text if the histogram has native buckets and they are inconsistent.
 pub(super) fn fault(histogram: &Histogram) -> Option<String> {
     let h = histogram;
     let is_native = !h.positive_span.is_empty()
@@ -19,25 +19,25 @@ pub(super) fn fault(histogram: &Histogram) -> Option<String> {
         return Some(format!("has a native histogram of the unknown schema {}", h.schema()));
     }
     let found = if h.sample_count_float() > 0.0 || h.zero_count_float() > 0.0 {
-        of_floats(h)
+        float_fault(h)
     } else {
-        of_integers(h)
+        integer_fault(h)
     };
     found.map(|fault| format!("has a native histogram {fault}"))
 }
 
-fn of_floats(h: &Histogram) -> Option<String> {
+fn float_fault(h: &Histogram) -> Option<String> {
     if h.zero_count_float() < 0.0 || h.sample_count_float() < 0.0 {
         return Some("with a negative count".to_owned());
     }
     let sides = [(&h.positive_span, &h.positive_count), (&h.negative_span, &h.negative_count)];
     sides.into_iter().find_map(|(spans, counts)| {
         spans_fault(spans, counts.len())
-            .or_else(|| counts.iter().any(|count| *count < 0.0).then(negative))
+            .or_else(|| counts.iter().any(|count| *count < 0.0).then(negative_bucket_text))
     })
 }
 
-fn of_integers(h: &Histogram) -> Option<String> {
+fn integer_fault(h: &Histogram) -> Option<String> {
     let mut sum = Some(h.zero_count());
     let sides = [(&h.positive_span, &h.positive_delta), (&h.negative_span, &h.negative_delta)];
     for (spans, deltas) in sides {
@@ -47,13 +47,13 @@ fn of_integers(h: &Histogram) -> Option<String> {
         let mut count = 0_i64;
         for delta in deltas {
             let Some(next) = count.checked_add(*delta).filter(|next| *next >= 0) else {
-                return Some(negative());
+                return Some(negative_bucket_text());
             };
             count = next;
             sum = sum.and_then(|sum| sum.checked_add(count.unsigned_abs()));
         }
     }
-    // Observations that are no numbers are counted, and in no bucket.
+    // `NaN` observations are in the count but in no bucket.
     let fits = if h.sample_sum().is_nan() {
         sum.is_some_and(|sum| sum <= h.sample_count())
     } else {
@@ -64,7 +64,7 @@ fn of_integers(h: &Histogram) -> Option<String> {
         .then(|| format!("with {sum} observations in buckets and a count of {}", h.sample_count()))
 }
 
-fn negative() -> String {
+fn negative_bucket_text() -> String {
     "with a negative count in a bucket".to_owned()
 }
 
@@ -116,9 +116,9 @@ mod tests {
     }
 
     #[test]
-    fn sound_ones_pass() {
+    fn valid_histograms_pass() {
         let classic = Histogram { sample_count: Some(7), ..Histogram::default() };
-        // A span without buckets says that a histogram without observations is a native one.
+        // An empty span marks a histogram without observations as native.
         let empty = Histogram { positive_span: spans(&[(0, 0)]), ..Histogram::default() };
         let with_nan =
             Histogram { sample_count: Some(5), sample_sum: Some(f64::NAN), ..integers() };
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn those_that_contradict_themselves_are_refused() {
+    fn inconsistent_histograms_are_rejected() {
         for (histogram, expected) in [
             (Histogram { schema: Some(9), ..integers() }, "of the unknown schema 9"),
             (Histogram { zero_count_float: Some(-1.0), ..floats() }, "with a negative count"),

@@ -89,7 +89,7 @@ fn families_are_sorted_and_push_times_are_dropped() {
 }
 
 #[test]
-fn of_families_with_the_same_name_the_last_one_counts() {
+fn last_family_of_a_name_wins() {
     let first = family("a", MetricType::Untyped, vec![untyped(&[], 1.0)]);
     let last = family("a", MetricType::Gauge, vec![]);
     let families = prepare(&key(&[("job", "j")]), vec![first, last]).unwrap();
@@ -98,7 +98,7 @@ fn of_families_with_the_same_name_the_last_one_counts() {
 }
 
 #[test]
-fn reasons() {
+fn rejection_texts_match_the_pushgateway() {
     let j = [("job", "j")];
     let dump = |rest: &str| format!(r#"{{ label:{{name:"instance"  value:""}}  {rest}"#);
     let job = r#"label:{name:"job"  value:"j"}"#;
@@ -154,7 +154,7 @@ fn reasons() {
 }
 
 #[test]
-fn several_reasons_come_by_family_then_as_pushed() {
+fn reasons_are_ordered_by_family_then_push_order() {
     let body = "b{__x=\"1\"} 1\na{__z=\"1\"} 1\na 1\na{__y=\"1\"} 1\n";
     let reason = prepare(&key(&[("job", "j")]), text(body)).unwrap_err();
     let ends: Vec<&str> = reason.lines().map(|l| l.rsplit(' ').next().unwrap()).collect();
@@ -163,7 +163,7 @@ fn several_reasons_come_by_family_then_as_pushed() {
 }
 
 #[test]
-fn what_upstream_accepts_passes() {
+fn pushes_that_the_pushgateway_accepts_pass() {
     let j = key(&[("job", "j")]);
     for families in [
         text("# TYPE process_open_fds gauge\nprocess_open_fds 1\n"),
@@ -184,7 +184,7 @@ fn what_upstream_accepts_passes() {
 }
 
 #[test]
-fn what_would_break_a_scrape_is_refused() {
+fn pushes_that_would_break_a_scrape_are_rejected() {
     let j = key(&[("job", "j")]);
     let bucket_bound = Metric {
         label: vec![label("le", "1")],
@@ -236,16 +236,16 @@ fn a_key_that_cannot_be_exposed_fails_even_without_families() {
 }
 
 #[test]
-fn a_key_that_no_scrape_can_show_is_no_group() {
-    for (labels, showable) in [
+fn keys_with_invalid_label_names_are_rejected() {
+    for (labels, is_valid) in [
         (&[("job", "j"), ("x.y", "1")][..], true),
         (&[("job", "j"), ("x.y", "1"), ("x-y", "2")], false),
         (&[("job", "j"), ("--name--", "x")], false),
         (&[("job", "j"), ("a\0", "x")], false),
         (&[("job", "j"), ("__x", "x")], false),
     ] {
-        assert_eq!(is_showable(&key(labels)), showable, "{labels:?}");
-        assert_eq!(prepare(&key(labels), vec![]).is_ok(), showable, "{labels:?}");
+        assert_eq!(is_showable(&key(labels)), is_valid, "{labels:?}");
+        assert_eq!(prepare(&key(labels), vec![]).is_ok(), is_valid, "{labels:?}");
     }
 }
 

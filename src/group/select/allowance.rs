@@ -1,10 +1,10 @@
-//! What the regular expressions of one request may cost, counted before the work is done.
+//! Limits the cost of one request's regular expressions before they are compiled.
 
 use regex_syntax::ast::{self, Ast, ClassSetBinaryOp, ClassSetItem, Flag, Flags, Visitor};
 
 use crate::limits::{SELECTION_CLASSES_MAX, SELECTION_EXPRESSIONS_MAX, SELECTION_LARGE_MAX};
 
-/// What they have taken so far.
+/// Counts a request's expressions, Unicode classes and large expressions against their limits.
 #[derive(Default)]
 pub(super) struct Allowance {
     expressions: usize,
@@ -13,37 +13,41 @@ pub(super) struct Allowance {
 }
 
 impl Allowance {
-    /// One more expression, before its classes are looked up.
-    pub(super) fn take(&mut self, typed: &Ast) -> Result<(), String> {
-        one_more(&mut self.expressions, SELECTION_EXPRESSIONS_MAX, "regular expressions")?;
-        ast::visit(typed, Classes { taken: &mut self.classes, folds_case: false })
+    /// Counts an expression and its classes, before the classes are expanded.
+    pub(super) fn take(&mut self, parsed: &Ast) -> Result<(), String> {
+        increment(&mut self.expressions, SELECTION_EXPRESSIONS_MAX, "regular expressions")?;
+        ast::visit(parsed, ClassCounter { used: &mut self.classes, folds_case: false })
     }
 
-    /// That expression has turned out to be a large one.
+    /// Counts an expression that compiles to a large automaton.
     pub(super) fn take_large(&mut self) -> Result<(), String> {
-        one_more(&mut self.large, SELECTION_LARGE_MAX, r"large ones; [a-z] is far smaller than \pL")
+        increment(
+            &mut self.large,
+            SELECTION_LARGE_MAX,
+            r"large regular expressions; use smaller classes, such as [a-z] for \pL",
+        )
     }
 }
 
-fn one_more(taken: &mut usize, max: usize, what: &str) -> Result<(), String> {
-    *taken += 1;
-    if *taken > max { Err(format!("a request may have {max} {what}")) } else { Ok(()) }
+fn increment(used: &mut usize, max: usize, what: &str) -> Result<(), String> {
+    *used += 1;
+    if *used > max { Err(format!("a request may have at most {max} {what}")) } else { Ok(()) }
 }
 
-/// Counts the classes that need Unicode's tables: two bytes become kilobytes, or take milliseconds.
-struct Classes<'a> {
-    taken: &'a mut usize,
-    /// Whether `(?i)` has been seen, wherever it ends.
+/// Counts classes that need Unicode tables, where two bytes of pattern cost kilobytes or milliseconds.
+struct ClassCounter<'a> {
+    used: &'a mut usize,
+    /// Whether `(?i)` has occurred so far, regardless of its scope.
     folds_case: bool,
 }
 
-impl Classes<'_> {
+impl ClassCounter<'_> {
     fn count(&mut self) -> Result<(), String> {
-        one_more(self.taken, SELECTION_CLASSES_MAX, r"classes such as \pL, or [a-z] after (?i)")
+        increment(self.used, SELECTION_CLASSES_MAX, r"classes such as \pL, or [a-z] after (?i)")
     }
 }
 
-impl Visitor for Classes<'_> {
+impl Visitor for ClassCounter<'_> {
     type Output = ();
     type Err = String;
 

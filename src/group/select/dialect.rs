@@ -1,9 +1,9 @@
 //! Translates a regular expression from the syntax of Go, which Prometheus uses, to that of
 //! `regex-syntax`.
 //!
-//! The two look alike and read some texts differently: `[a&&b]`, `[[a]b]`, `a{2, 3}`, `\<`, `\w`. Every
-//! construct that Go accepts keeps the meaning that it has there. What Go rejects passes through
-//! unchanged, for the parser to accept or reject.
+//! The two look alike but differ on patterns such as `[a&&b]`, `[[a]b]`, `a{2, 3}`, `\<` and `\w`.
+//! Every construct that Go accepts keeps its Go meaning. Anything else passes through unchanged, for
+//! the parser to accept or reject.
 
 const DIGIT: &str = "0-9";
 const SPACE: &str = r"\t\n\f\r\x20";
@@ -13,7 +13,7 @@ const POSIX_CLASSES: [&str; 14] = [
     "space", "upper", "word", "xdigit",
 ];
 
-/// The same expression for `regex-syntax`.
+/// Translates a Go pattern to an equivalent one for `regex-syntax`.
 pub(super) fn translate(pattern: &str) -> Result<String, String> {
     let mut translator = Translator { rest: pattern, out: String::new() };
     while let Some(next) = translator.next() {
@@ -21,7 +21,7 @@ pub(super) fn translate(pattern: &str) -> Result<String, String> {
             '[' => translator.class()?,
             '\\' => translator.escape()?,
             '{' if !begins_count(translator.rest) => translator.literal('{'),
-            // Go has no flag x, and it changes what blanks and `#` mean everywhere.
+            // Go has no flag `x`, which changes the meaning of whitespace and `#` everywhere.
             '(' if sets_verbose_flag(translator.rest) => return Ok(pattern.to_owned()),
             other => translator.out.push(other),
         }
@@ -57,7 +57,7 @@ impl<'a> Translator<'a> {
         regex_syntax::escape_into(character.encode_utf8(&mut [0; 4]), &mut self.out);
     }
 
-    /// After a backslash outside a class.
+    /// Translates what follows a backslash outside a class.
     fn escape(&mut self) -> Result<(), String> {
         if self.eat("Q") {
             let quoted = self.until(r"\E");
@@ -75,7 +75,7 @@ impl<'a> Translator<'a> {
         Ok(())
     }
 
-    /// After a backslash: translates `\d`, `\pL` and their like, if one follows.
+    /// After a backslash: translates a class such as `\d` or `\pL`, and returns whether there was one.
     fn named_class(&mut self) -> Result<bool, String> {
         let Some(letter) = self.rest.chars().next().filter(|c| "dswpDSWP".contains(*c)) else {
             return Ok(false);
@@ -102,12 +102,12 @@ impl<'a> Translator<'a> {
         Ok(())
     }
 
-    /// After an opening brace: the text up to the closing one.
+    /// After an opening brace: consumes and returns the text up to the closing one.
     fn braced(&mut self) -> Result<&'a str, String> {
         self.rest.contains('}').then(|| self.until("}")).ok_or_else(|| "a { is not closed".into())
     }
 
-    /// After a backslash that does not begin a class.
+    /// Translates what follows a backslash that does not start a class.
     fn escaped_character(&mut self) -> Result<(), String> {
         let octal = self.rest.bytes().take(3).take_while(|b| matches!(b, b'0'..=b'7')).count();
         // A single digit other than 0 would be a backreference, which the parser rejects.
@@ -141,7 +141,7 @@ impl<'a> Translator<'a> {
         Ok(())
     }
 
-    /// After an opening bracket. Go has neither nested classes nor operators in a class.
+    /// Translates a class after its opening bracket. Go has neither nested classes nor set operators.
     fn class(&mut self) -> Result<(), String> {
         let opening = if self.eat("^") { "[^" } else { "[" };
         self.out.push_str(opening);
@@ -180,7 +180,7 @@ impl<'a> Translator<'a> {
     fn class_character(&mut self) -> Result<(), String> {
         match self.next().ok_or("unclosed character class")? {
             '\\' => self.escaped_character()?,
-            // The parser would take `[:` for the beginning of a named class.
+            // The parser would read `[:` as the start of a POSIX class.
             ':' => self.out.push_str(r"\x3A"),
             other => self.literal(other),
         }
@@ -188,7 +188,7 @@ impl<'a> Translator<'a> {
     }
 }
 
-/// Whether the text after an opening brace is a count for Go. Otherwise the brace is a literal.
+/// Whether Go reads the text after an opening brace as a repetition count, and not as a literal.
 fn begins_count(rest: &str) -> bool {
     let is_number =
         |text: &str| text.bytes().all(|b| b.is_ascii_digit()) && (text == "0" || text >= "1");

@@ -1,7 +1,7 @@
-//! Regular expressions that mean the same to every version, and match in bounded memory.
+//! Regular expressions that have the same meaning in every version, and match in bounded memory.
 //!
-//! What `\pL` or `(?i)` stand for changes with Unicode. So the log has each class of characters spelt out,
-//! and a replica that applies it needs no table.
+//! The meaning of `\pL` or `(?i)` depends on the Unicode version. So the log stores each character class
+//! expanded to ranges, and a replica needs no Unicode tables to apply it.
 
 use regex_automata::hybrid::dfa::{Cache, DFA};
 use regex_automata::nfa::thompson::{self, NFA, WhichCaptures};
@@ -17,17 +17,17 @@ use crate::limits::{
     EXPRESSION_BYTES_MAX, EXPRESSION_CACHE_BYTES, EXPRESSION_DEPTH_MAX, EXPRESSION_SMALL_BYTES,
 };
 
-/// An expression as text. Only [`Expression::compile`] takes memory worth mentioning.
+/// A regular expression in expanded text form. It is small until [`Expression::compile`] is called.
 #[derive(Debug, Clone)]
 pub(super) struct Expression {
     spelt_out: String,
-    /// In how many states a match may be at once; 0 for an expression from the log.
+    /// The most NFA states that can be active at once; 0 for an expression read from the log.
     states: usize,
-    /// Bytes of the longest value that it can match.
+    /// The length in bytes of the longest possible match.
     longest: usize,
 }
 
-/// An expression that is ready to match.
+/// A compiled expression: a lazy DFA with its cache.
 pub(super) struct Compiled {
     dfa: DFA,
     cache: Cache,
@@ -37,33 +37,35 @@ impl Expression {
     /// Parses an expression in the syntax of Prometheus.
     pub(super) fn new(text: &str, allowance: &mut Allowance) -> Result<Expression, String> {
         let text = &dialect::translate(text)?;
-        let typed = ParserBuilder::new().nest_limit(EXPRESSION_DEPTH_MAX).build().parse(text);
-        let typed = typed.map_err(|error| error.kind().to_string())?;
-        allowance.take(&typed)?;
+        let parsed = ParserBuilder::new().nest_limit(EXPRESSION_DEPTH_MAX).build().parse(text);
+        let parsed = parsed.map_err(|error| error.kind().to_string())?;
+        allowance.take(&parsed)?;
         let mut translator = TranslatorBuilder::new().dot_matches_new_line(true).build();
-        let hir = translator.translate(text, &typed).map_err(|error| error.kind().to_string())?;
+        let hir = translator.translate(text, &parsed).map_err(|error| error.kind().to_string())?;
         if hir.properties().look_set().contains_word_unicode() {
-            return Err(r"write the boundary of a word as (?-u:\b)".to_owned());
+            return Err(r"Unicode word boundaries are not supported; use (?-u:\b)".to_owned());
         }
-        let spelt_out = spell_out(&hir);
+        let spelt_out = expand(&hir);
         let fits = |bytes| nfa(&spelt_out, bytes, EXPRESSION_DEPTH_MAX).is_some();
         if !fits(EXPRESSION_SMALL_BYTES) {
             allowance.take_large()?;
             if !fits(EXPRESSION_BYTES_MAX) {
-                return Err(r"it is too large; [a-z] is far smaller than \pL".to_owned());
+                return Err(
+                    r"it is too large; use smaller classes, such as [a-z] for \pL".to_owned()
+                );
             }
         }
         let longest = hir.properties().maximum_len().unwrap_or(usize::MAX);
         Ok(Expression { spelt_out, states: states(&hir), longest })
     }
 
-    /// Matches exactly these texts, in one step for each byte.
+    /// Builds an expression that matches exactly these strings, in one step per byte.
     pub(super) fn any_of<'a>(texts: impl Iterator<Item = &'a str>) -> Expression {
         let hir = Hir::alternation(texts.map(|text| Hir::literal(text.as_bytes())).collect());
-        Expression { spelt_out: spell_out(&hir), states: 1, longest: usize::MAX }
+        Expression { spelt_out: expand(&hir), states: 1, longest: usize::MAX }
     }
 
-    /// `None`: no version would have written it.
+    /// Reads an expanded expression from the log; `None` if it does not compile.
     pub(super) fn of_log(spelt_out: String) -> Option<Expression> {
         compile(&spelt_out)?;
         Some(Expression { spelt_out, states: 0, longest: usize::MAX })
@@ -77,12 +79,12 @@ impl Expression {
         compile(&self.spelt_out).expect("it was compiled when it was read")
     }
 
-    /// Steps for each byte of a value, at worst.
+    /// The worst-case number of steps per byte of input.
     pub(super) fn states(&self) -> usize {
         self.states
     }
 
-    /// Steps that matching this text takes at worst.
+    /// The worst-case number of steps to match `text`.
     pub(super) fn steps(&self, text: &str) -> usize {
         self.states.saturating_mul(text.len().min(self.longest))
     }
@@ -96,7 +98,7 @@ impl Compiled {
     }
 }
 
-/// The limits are generous: what one version has accepted, no other may reject.
+/// Compiles with generous limits, so that no version rejects what another has accepted.
 fn compile(spelt_out: &str) -> Option<Compiled> {
     let nfa = nfa(spelt_out, 16 * EXPRESSION_BYTES_MAX, 16 * EXPRESSION_DEPTH_MAX)?;
     let config =
@@ -105,7 +107,7 @@ fn compile(spelt_out: &str) -> Option<Compiled> {
     Some(Compiled { cache: dfa.create_cache(), dfa })
 }
 
-/// Groups never capture: matching would need memory for each of them in each state.
+/// Builds an NFA without captures, which would need memory per group and state.
 fn nfa(spelt_out: &str, bytes_max: usize, depth_max: u32) -> Option<NFA> {
     let config =
         thompson::Config::new().which_captures(WhichCaptures::None).nfa_size_limit(Some(bytes_max));
@@ -113,7 +115,7 @@ fn nfa(spelt_out: &str, bytes_max: usize, depth_max: u32) -> Option<NFA> {
     NFA::compiler().configure(config).syntax(syntax).build(spelt_out).ok()
 }
 
-/// Its length with every counted repetition written out.
+/// Estimates the number of NFA states: the pattern's length with counted repetitions unrolled.
 fn states(hir: &Hir) -> usize {
     match hir.kind() {
         HirKind::Repetition(Repetition { min, max, sub, .. }) => {
@@ -124,20 +126,21 @@ fn states(hir: &Hir) -> usize {
     }
 }
 
-/// Anchored at both ends, and without captures, for which replicas of format 3 would need much memory.
-fn spell_out(hir: &Hir) -> String {
-    let whole = Hir::concat(vec![Hir::look(Look::Start), bracketed(hir), Hir::look(Look::End)]);
-    // No literal is mistaken for a group: its parenthesis would be escaped, and so would its question mark.
-    whole.to_string().replace("(?P<repeated>", "(?:")
+/// Prints the expression anchored and without captures, which cost format 3 replicas much memory.
+fn expand(hir: &Hir) -> String {
+    let anchored =
+        Hir::concat(vec![Hir::look(Look::Start), strip_captures(hir), Hir::look(Look::End)]);
+    // The replacement cannot hit a literal, whose parenthesis and question mark would be escaped.
+    anchored.to_string().replace("(?P<repeated>", "(?:")
 }
 
-/// Drops all groups, and puts a repeated repetition into one named `repeated`: without parentheses,
-/// `(?:a+)?` would be printed as `a+?`.
-fn bracketed(hir: &Hir) -> Hir {
-    let all = |parts: &[Hir]| parts.iter().map(bracketed).collect();
+/// Removes all capture groups, and wraps a nested repetition in a group named `repeated`: without
+/// parentheses, `(?:a+)?` would be printed as `a+?`.
+fn strip_captures(hir: &Hir) -> Hir {
+    let all = |parts: &[Hir]| parts.iter().map(strip_captures).collect();
     match hir.kind() {
         HirKind::Repetition(repetition) => {
-            let mut sub = bracketed(&repetition.sub);
+            let mut sub = strip_captures(&repetition.sub);
             if matches!(sub.kind(), HirKind::Repetition(_)) {
                 sub = Hir::capture(Capture {
                     index: 1,
@@ -147,7 +150,7 @@ fn bracketed(hir: &Hir) -> Hir {
             }
             Hir::repetition(Repetition { sub: Box::new(sub), ..*repetition })
         }
-        HirKind::Capture(capture) => bracketed(&capture.sub),
+        HirKind::Capture(capture) => strip_captures(&capture.sub),
         HirKind::Concat(parts) => Hir::concat(all(parts)),
         HirKind::Alternation(parts) => Hir::alternation(all(parts)),
         HirKind::Empty | HirKind::Literal(_) | HirKind::Class(_) | HirKind::Look(_) => hir.clone(),

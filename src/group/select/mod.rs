@@ -1,7 +1,7 @@
-//! Groups by their labels and their age.
+//! Selects groups by their labels and their age.
 //!
-//! Selectors are those of Prometheus, held against grouping keys: a label that is missing is empty, and
-//! a regular expression must match a whole value.
+//! Selectors are Prometheus selectors, matched against grouping keys: a missing label is empty, and a
+//! regular expression must match the entire value.
 
 mod allowance;
 mod dialect;
@@ -20,16 +20,16 @@ use crate::pb::v1;
 use crate::time::clock::UnixNanos;
 use expression::Expression;
 
-/// Which groups are meant.
+/// A filter on groups: label selectors and a minimum age.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Selection {
-    /// One of them must match, if there are any.
+    /// A group must match at least one selector. An empty list matches all groups.
     pub selectors: Vec<Selector>,
-    /// Only groups without a push, refused or not, since then.
+    /// Selects only groups whose last push, successful or failed, was before this time.
     pub before: Option<UnixNanos>,
 }
 
-/// Conditions on labels, all of which must hold.
+/// A list of label matchers, all of which must match.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Selector(Vec<Matcher>);
 
@@ -43,18 +43,18 @@ struct Matcher {
 #[derive(Debug, Clone, PartialEq)]
 enum Value {
     Exact(String),
-    Like(Expression),
+    Regex(Expression),
 }
 
 impl Selection {
-    /// Whether this group is among them. It compiles the regular expressions at each call: for more than
-    /// one group, use [`Selection::find`].
+    /// Whether the group is selected. Compiles the regular expressions on each call: for more than one
+    /// group, use [`Selection::find`].
     pub fn has(&self, group: &Group) -> bool {
         self.find([group], || true).is_some_and(|found| !found.is_empty())
     }
 
-    /// The selected ones of these groups, in their order. `may_continue` is asked before each match, and
-    /// the result is `None` once it says no.
+    /// Returns the selected groups in their input order, or `None` if `may_continue`, which is called
+    /// before each match, returns false.
     ///
     /// Only one regular expression is compiled at a time, so memory does not grow with their number.
     pub fn find<G: Deref<Target = Group>>(
@@ -87,18 +87,18 @@ impl Selection {
         Some(groups.into_iter().filter_map(|(group, found)| found.then_some(group)).collect())
     }
 
-    /// How many steps its regular expressions take for this key at worst: a match cannot be interrupted.
+    /// The worst-case number of regex steps for this key. Needed because a match cannot be interrupted.
     pub fn steps(&self, key: &GroupingKey) -> usize {
         let steps = self.expressions_for(key).map(|(expression, text)| expression.steps(text));
         steps.fold(0, usize::saturating_add)
     }
 
-    /// How many bytes of this key its regular expressions read at most.
+    /// The most bytes of this key that the regular expressions read.
     pub(super) fn bytes_read(&self, key: &GroupingKey) -> usize {
         self.expressions_for(key).map(|(_, text)| text.len()).sum()
     }
 
-    /// Steps for each of those bytes at worst, and at least 1.
+    /// The worst-case number of regex steps per byte read; at least 1.
     pub(super) fn steps_per_byte(&self) -> usize {
         let matchers = self.selectors.iter().flat_map(|selector| &selector.0);
         matchers.filter_map(Matcher::expression).map(Expression::states).fold(1, usize::max)
@@ -117,7 +117,7 @@ impl Selection {
         matchers.filter_map(|matcher| Some((matcher.expression()?, matcher.value_in(key))))
     }
 
-    /// The same selection without the groups of these jobs; `None`: it would be too large.
+    /// Returns a selection that also excludes these jobs; `None` if it would be too large.
     pub(crate) fn except_jobs(&self, jobs: &BTreeSet<&str>) -> Option<Selection> {
         let mut selection = self.clone();
         if jobs.is_empty() {
@@ -131,7 +131,7 @@ impl Selection {
         if copies > SELECTION_EXPRESSIONS_MAX || copies * bytes > SELECTION_EXCEPTED_BYTES_MAX {
             return None;
         }
-        let value = Value::Like(Expression::any_of(jobs.iter().copied()));
+        let value = Value::Regex(Expression::any_of(jobs.iter().copied()));
         let matcher = Matcher { label: JOB.to_owned(), negated: true, value };
         selection.selectors.iter_mut().for_each(|selector| selector.0.push(matcher.clone()));
         Some(selection)
@@ -141,7 +141,7 @@ impl Selection {
         let matcher = |Matcher { label, negated, value }: &Matcher| {
             let (value, is_expression) = match value {
                 Value::Exact(text) => (text.clone(), false),
-                Value::Like(expression) => (expression.spelt_out().to_owned(), true),
+                Value::Regex(expression) => (expression.spelt_out().to_owned(), true),
             };
             v1::Matcher { label: label.clone(), negated: *negated, value, is_expression }
         };
@@ -153,7 +153,7 @@ impl Selection {
     pub(super) fn from_pb(pb: v1::Selection) -> Option<Selection> {
         let matcher = |v1::Matcher { label, negated, value, is_expression }| {
             let value = if is_expression {
-                Value::Like(Expression::of_log(value)?)
+                Value::Regex(Expression::of_log(value)?)
             } else {
                 Value::Exact(value)
             };
@@ -177,16 +177,16 @@ impl Selector {
         exact.chain(self.0.iter().filter(|matcher| matcher.expression().is_some()))
     }
 
-    /// Whether it asks for no label to have a value, as when a script's variable was not set.
+    /// Whether the selector matches a key without labels, as when a script's variable was unset.
     pub fn is_open(&self) -> bool {
         self.cheapest_first().all(|matcher| matcher.compile()(""))
     }
 
-    /// The only job that it can match, if it names one.
+    /// The job that the selector requires by an exact match, if any.
     pub fn job(&self) -> Option<&str> {
         self.0.iter().find_map(|matcher| match &matcher.value {
             Value::Exact(job) if matcher.label == JOB && !matcher.negated => Some(&**job),
-            Value::Exact(_) | Value::Like(_) => None,
+            Value::Exact(_) | Value::Regex(_) => None,
         })
     }
 }
@@ -198,12 +198,12 @@ impl Matcher {
 
     fn expression(&self) -> Option<&Expression> {
         match &self.value {
-            Value::Like(expression) => Some(expression),
+            Value::Regex(expression) => Some(expression),
             Value::Exact(_) => None,
         }
     }
 
-    /// A function that tells whether it accepts a value.
+    /// Compiles the matcher into a predicate on label values.
     fn compile(&self) -> impl FnMut(&str) -> bool {
         let mut compiled = self.expression().map(|expression| Box::new(expression.compile()));
         move |text| {

@@ -1,4 +1,4 @@
-//! Selectors as people write them: `{job="backup",instance=~"db-.*"}`, with or without the braces.
+//! Parses selectors such as `{job="backup",instance=~"db-.*"}`, with or without the braces.
 
 use std::str::Chars;
 
@@ -11,10 +11,10 @@ use crate::limits::SELECTION_BYTES_MAX;
 const QUOTES: [char; 3] = ['"', '\'', '`'];
 
 impl Selector {
-    /// Reads those of one request, which share their limits.
+    /// Parses the selectors of one request, which share the size and regex limits.
     pub fn parse_all(texts: &[&str]) -> Result<Vec<Selector>, String> {
         if texts.iter().map(|text| text.len()).sum::<usize>() > SELECTION_BYTES_MAX {
-            return Err(format!("selectors may have {SELECTION_BYTES_MAX} bytes together"));
+            return Err(format!("selectors may have at most {SELECTION_BYTES_MAX} bytes in total"));
         }
         let mut parser = Parser { rest: "", allowance: Allowance::default() };
         let one = |text| {
@@ -32,17 +32,17 @@ struct Parser<'a> {
 }
 
 impl Parser<'_> {
-    fn take(&mut self, sign: &str) -> bool {
+    fn eat(&mut self, operator: &str) -> bool {
         self.rest = self.rest.trim_start();
-        self.rest.strip_prefix(sign).map(|rest| self.rest = rest.trim_start()).is_some()
+        self.rest.strip_prefix(operator).map(|rest| self.rest = rest.trim_start()).is_some()
     }
 
     fn selector(&mut self) -> Result<Selector, String> {
-        let end = if self.take("{") { "}" } else { "" };
+        let end = if self.eat("{") { "}" } else { "" };
         let mut matchers = Vec::new();
         while self.rest.trim() != end || (end.is_empty() && matchers.is_empty()) {
             matchers.push(self.matcher()?);
-            if !self.take(",") && self.rest.trim() != end {
+            if !self.eat(",") && self.rest.trim() != end {
                 let end = if end.is_empty() { "the end" } else { "a } at the end" };
                 return Err(format!("a comma or {end} must follow a value"));
             }
@@ -52,19 +52,20 @@ impl Parser<'_> {
 
     fn matcher(&mut self) -> Result<Matcher, String> {
         let label = if self.rest.starts_with(QUOTES) { self.text()? } else { self.word() };
-        let sign = ["=~", "!~", "!=", "="].into_iter().find(|sign| self.take(sign));
-        let Some(sign) = sign.filter(|_| !label.is_empty() && label != "__name__") else {
+        let operator = ["=~", "!~", "!=", "="].into_iter().find(|operator| self.eat(operator));
+        let Some(operator) = operator.filter(|_| !label.is_empty() && label != "__name__") else {
             let example = r#"{job="backup",instance=~"db-.*"}"#;
-            return Err(format!("name labels of the grouping key and no metric, as in {example}"));
+            return Err(format!("expected grouping labels and no metric name, as in {example}"));
         };
         let text = self.text()?;
-        let value = if sign.ends_with('~') { self.expression(&text)? } else { Value::Exact(text) };
-        Ok(Matcher { label, negated: sign.starts_with('!'), value })
+        let value =
+            if operator.ends_with('~') { self.expression(&text)? } else { Value::Exact(text) };
+        Ok(Matcher { label, negated: operator.starts_with('!'), value })
     }
 
     fn expression(&mut self, text: &str) -> Result<Value, String> {
-        let wrong = |why| format!("regular expression {}: {why}", quote(text.as_bytes()));
-        Expression::new(text, &mut self.allowance).map(Value::Like).map_err(wrong)
+        let with_context = |why| format!("regular expression {}: {why}", quote(text.as_bytes()));
+        Expression::new(text, &mut self.allowance).map(Value::Regex).map_err(with_context)
     }
 
     fn word(&mut self) -> String {
@@ -76,13 +77,14 @@ impl Parser<'_> {
 
     fn text(&mut self) -> Result<String, String> {
         let mut chars = self.rest.chars();
-        let opened = chars.next().filter(|c| QUOTES.contains(c));
-        let opened = opened.ok_or("a value needs quotes, which a shell may have taken away")?;
+        let delimiter = chars.next().filter(|c| QUOTES.contains(c));
+        let delimiter =
+            delimiter.ok_or("a value needs quotes, which the shell may have removed")?;
         let mut text = String::new();
         loop {
             match chars.next().ok_or("a quote is not closed")? {
-                c if c == opened => break,
-                '\\' if opened != '`' => text
+                c if c == delimiter => break,
+                '\\' if delimiter != '`' => text
                     .push(escaped(&mut chars).ok_or(r"unknown escape: write \\ for a backslash")?),
                 c => text.push(c),
             }
@@ -92,7 +94,7 @@ impl Parser<'_> {
     }
 }
 
-/// What follows a backslash, as Go quotes it.
+/// Decodes the Go escape sequence that follows a backslash.
 fn escaped(chars: &mut Chars<'_>) -> Option<char> {
     let letter = chars.next()?;
     let mut number = |digits: usize| {

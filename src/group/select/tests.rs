@@ -5,7 +5,7 @@ use super::*;
 use crate::exposition::goquote::quote;
 use crate::group::tests::key;
 
-/// As a replica has it that reads it from the log.
+/// Parses a selector and round-trips it through its log encoding.
 fn logged(text: &str) -> Result<Selector, String> {
     let selection = Selection { selectors: Selector::parse_all(&[text])?, before: None };
     let mut read = Selection::from_pb(selection.to_pb()).unwrap();
@@ -14,7 +14,7 @@ fn logged(text: &str) -> Result<Selector, String> {
 }
 
 #[test]
-fn selectors_match_as_those_of_prometheus() {
+fn selectors_match_as_in_prometheus() {
     let keys = ["a", "a/i=x1", "a/i=y\n", "ab/i=x1", "Ä/k.l=1"];
     for (text, expected) in [
         (r#"{job="a"}"#, "a a/i=x1 a/i=y\n"),
@@ -39,10 +39,10 @@ fn selectors_match_as_those_of_prometheus() {
 }
 
 #[test]
-fn what_is_no_selector_is_told_why() {
+fn invalid_selectors_report_the_reason() {
     for (text, why) in [
-        ("", "name labels"),
-        ("backup", "name labels"),
+        ("", "expected grouping labels"),
+        ("backup", "expected grouping labels"),
         (r#"up{job="a"}"#, "no metric"),
         (r#"{__name__="up"}"#, "no metric"),
         ("{job=a}", "needs quotes"),
@@ -59,8 +59,8 @@ fn what_is_no_selector_is_told_why() {
         (&r#"a=~"b","#.repeat(33), "32 regular expressions"),
         (&format!("a=~`(?i){}`", r"[\s\S]".repeat(1300)), "128 classes"),
         (&format!("a=~`(?i:{})`", "[ -\u{10ffff}]".repeat(900)), "128 classes"),
-        (&r"a=~`\pL{40}`,".repeat(5), "4 large ones"),
-        (&"a".repeat(20_000), "bytes together"),
+        (&r"a=~`\pL{40}`,".repeat(5), "4 large regular expressions"),
+        (&"a".repeat(20_000), "bytes in total"),
     ] {
         let found = logged(text).unwrap_err();
         assert!(found.contains(why), "{text}: {found}");
@@ -68,9 +68,9 @@ fn what_is_no_selector_is_told_why() {
 }
 
 #[test]
-fn selectors_take_bounded_memory_whether_they_are_taken_or_not() {
+fn parsing_uses_bounded_memory_for_accepted_and_rejected_selectors() {
     let one = |part: &str, times| format!("a=~`{}`,", part.repeat(times));
-    for (text, is_taken) in [
+    for (text, is_accepted) in [
         (one(r"\pL", 2700), false),
         (one(r"[^\pL]", 128), false),
         (one(r"\pL{40}", 1).repeat(32), false),
@@ -80,7 +80,7 @@ fn selectors_take_bounded_memory_whether_they_are_taken_or_not() {
     ] {
         let (parsed, memory) =
             crate::instrument::peak_memory::measured(|| Selector::parse_all(&[&text]));
-        assert_eq!(parsed.is_ok(), is_taken, "{text:.40}");
+        assert_eq!(parsed.is_ok(), is_accepted, "{text:.40}");
         assert!(memory.most < 32 << 20, "{text:.40}: {memory:?}");
     }
 }
@@ -96,7 +96,7 @@ fn the_log_gets_no_capture_groups() {
 }
 
 #[test]
-fn thousands_of_jobs_can_be_left_out_but_not_of_many_selectors() {
+fn thousands_of_jobs_can_be_excluded_from_one_selector_only() {
     let names: Vec<_> = (0..5000).map(|n| format!("monthly.report-{n}")).collect();
     let jobs = names.iter().map(String::as_str).collect();
     let except = Selection::default().except_jobs(&jobs).unwrap();
@@ -112,19 +112,19 @@ fn thousands_of_jobs_can_be_left_out_but_not_of_many_selectors() {
 
 proptest! {
     #[test]
-    fn a_value_is_selected_as_it_is_shown(value in any::<Vec<char>>()) {
+    fn quoted_values_round_trip(value in any::<Vec<char>>()) {
         let value = String::from_iter(value);
         let selector = logged(&format!("{{job={}}}", quote(value.as_bytes()))).unwrap();
         prop_assert_eq!(selector.job(), Some(&*value));
     }
 
     #[test]
-    fn spelling_out_changes_no_meaning(
-        typed in r"((a|b|\.|\^|\||\(\?:[ab]([+*?]|\{2\})?\)|\((a\||ab|)\))([+*?]|\{2\}|\?\?)?){0,4}",
+    fn expansion_preserves_meaning(
+        pattern in r"((a|b|\.|\^|\||\(\?:[ab]([+*?]|\{2\})?\)|\((a\||ab|)\))([+*?]|\{2\}|\?\?)?){0,4}",
         values in prop::collection::vec("[ab]{0,4}", 20),
     ) {
-        if let Ok(expression) = Expression::new(&typed, &mut allowance::Allowance::default()) {
-            let plain = Regex::new(&format!("^(?s:{typed})$")).unwrap();
+        if let Ok(expression) = Expression::new(&pattern, &mut allowance::Allowance::default()) {
+            let plain = Regex::new(&format!("^(?s:{pattern})$")).unwrap();
             for value in values {
                 prop_assert_eq!(expression.compile().matches(&value), plain.is_match(&value), "{}", value);
             }

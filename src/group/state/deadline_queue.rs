@@ -1,4 +1,4 @@
-//! The groups that have a deadline, by the next one of each, so that none has to be searched for.
+//! Orders groups by their next deadline, so that expiry needs no scan.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use crate::time::clock::UnixNanos;
 
 type Due = (UnixNanos, Arc<GroupingKey>);
 
-/// Follows from the groups, and is not persisted.
+/// The groups that have a deadline, earliest first. Derived from the groups and not persisted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Agenda(BTreeSet<Due>);
 
@@ -18,7 +18,7 @@ impl Agenda {
         Agenda(groups.filter_map(|group| due(group)).collect())
     }
 
-    /// Follows a group that comes, changes or goes.
+    /// Updates the queue for a group that was created, changed or removed.
     pub(crate) fn follow(&mut self, old: Option<&Group>, new: Option<&Group>) {
         if let Some(old) = old.and_then(due) {
             self.0.remove(&old);
@@ -26,7 +26,7 @@ impl Agenda {
         self.0.extend(new.and_then(due));
     }
 
-    /// The earliest first.
+    /// Iterates over the deadlines, earliest first.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Due> {
         self.0.iter()
     }

@@ -1,4 +1,4 @@
-//! Which items changed since they were last taken for writing.
+//! Tracks which persisted items have changed since the last write.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,17 +11,17 @@ use crate::group::state::items::{
 };
 use crate::group::state::view::View;
 
-/// Names of changed items. Changing one twice takes no more room than once.
+/// The keys of changed items. An item that changes twice is recorded once.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct DirtyNames {
     groups: BTreeMap<Arc<GroupingKey>, BTreeSet<Arc<str>>>,
-    /// Groups that were removed in one pass. Listing their items is left to whoever takes the changes.
+    /// Groups removed in bulk. [`Dirty::into_items`] lists their items later, off the apply path.
     removed: Vec<Arc<Group>>,
     recent: BTreeSet<u64>,
 }
 
 impl DirtyNames {
-    /// Notes a change of the group and returns where to note its families.
+    /// Marks a group as changed, and returns the set of its changed family names.
     pub(crate) fn group(&mut self, key: &Arc<GroupingKey>) -> &mut BTreeSet<Arc<str>> {
         self.groups.entry(Arc::clone(key)).or_default()
     }
@@ -35,7 +35,7 @@ impl DirtyNames {
     }
 }
 
-/// The items that changed, not encoded yet: so taking them holds up nobody.
+/// The changed items with a view of their values. Encoding is deferred, so it does not block applying.
 #[derive(Debug)]
 pub struct Dirty {
     names: DirtyNames,
@@ -47,18 +47,18 @@ impl Dirty {
         Dirty { names, now }
     }
 
-    /// The state that the changes lead to, for writing all of it.
+    /// The state after the changes, for a caller that rewrites everything.
     pub(crate) fn into_view(self) -> View {
         self.now
     }
 
-    /// About how many of the items belong to groups that were removed in one pass.
+    /// Estimates how many of the items belong to groups that were removed in bulk.
     pub(crate) fn removed_in_bulk(&self) -> usize {
         self.names.removed.iter().map(|group| group.families.len()).sum()
     }
 
-    /// Keys and values of the changed items, None for an item that is gone. The last one, always
-    /// there, is the item about the state as a whole.
+    /// Encodes the changed items as keys and values, with `None` for a deleted item. The last item is
+    /// always the state's metadata.
     pub fn into_items(mut self) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
         for group in std::mem::take(&mut self.names.removed) {
             let names = group.families.iter().map(|family| Arc::clone(&family.name));

@@ -1,4 +1,4 @@
-//! All there is of one metric name, over all groups.
+//! Indexes the stored families by metric name, across all groups.
 
 use std::sync::Arc;
 
@@ -9,33 +9,34 @@ use crate::group::model::stored::{CHUNK_BYTES, Member, StoredFamily, opens_chunk
 use crate::group::render_cache::RenderCache;
 use crate::pb::client::MetricType;
 
-/// One metric name: its type, and who has series of it.
+/// One metric name: its type, and the groups that have series of it.
 #[derive(Debug, Clone)]
 pub(crate) struct FamilyEntry {
     pub(crate) name: Arc<str>,
     /// The type that all members have.
     pub(crate) kind: MetricType,
-    /// In the order of groups; never empty.
+    /// Sorted by grouping key; never empty.
     pub(crate) members: Chunked<Member>,
     pub(crate) series: u64,
     /// Encoded bytes of all metrics.
     pub(crate) bytes: u64,
-    /// Members with a name that schemes show differently.
+    /// Number of members with a metric or label name that needs escaping.
     escaped: u64,
     mark: u32,
 }
 
 impl FamilyEntry {
-    /// Whether it is so large that its members are cut into chunks of their own for a scrape.
+    /// Whether the family is large enough for its members to be rendered and cached chunk by chunk.
     pub(crate) fn is_large(&self) -> bool {
         self.bytes >= CHUNK_BYTES as u64
     }
 
-    /// Whether some name is outside the legacy alphabet.
+    /// Whether a metric or label name is outside the legacy character set.
     pub(crate) fn needs_escaping(&self) -> bool {
         self.escaped > 0
     }
 
+    /// Updates the totals for an added and a removed member.
     fn count(&mut self, added: Option<&StoredFamily>, removed: Option<&StoredFamily>) {
         let size = |f: Option<&StoredFamily>| {
             let size = |f: &StoredFamily| {
@@ -68,7 +69,7 @@ impl Entry for Arc<FamilyEntry> {
     }
 }
 
-/// All metric names.
+/// All stored families, by metric name.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Families {
     list: Chunked<Arc<FamilyEntry>>,
@@ -79,7 +80,7 @@ impl Families {
         self.list.get(name)
     }
 
-    /// In the order of names.
+    /// The entries, sorted by name.
     pub(crate) fn list(&self) -> &Chunked<Arc<FamilyEntry>> {
         &self.list
     }
@@ -111,7 +112,7 @@ impl Families {
         }
     }
 
-    /// Keeps only these members. A name that loses none keeps its rendered text.
+    /// Keeps only the members that satisfy `keep`. Unchanged entries keep their render caches.
     pub(crate) fn retain(&mut self, keep: impl Fn(&Member) -> bool) {
         let retained = |entry: &Arc<FamilyEntry>| {
             if entry.members.iter().all(&keep) {
@@ -123,7 +124,7 @@ impl Families {
         self.list = Chunked::from_sorted(self.list.iter().filter_map(retained).collect());
     }
 
-    /// All names at once: those of one name are adjacent, in the order of groups.
+    /// Builds the index from one member list per name, sorted by name and then by grouping key.
     pub(crate) fn from_sorted(hashes: &Hashes, by_name: Vec<Vec<Member>>) -> Self {
         let entry = |members: Vec<Member>| {
             let mark = members.first().map_or(0, |m| hashes.mark(m.family.name.as_bytes()));

@@ -1,4 +1,4 @@
-//! Which group a series belongs to.
+//! Maps each series to its group, to detect duplicates across groups.
 
 use std::hash::BuildHasherDefault;
 
@@ -6,15 +6,13 @@ use hashbrown::HashMap;
 
 use crate::group::model::hash::{Fingerprint, Identity};
 
-/// Parts of the index. A map that grows moves all it holds; many small ones grow in small steps, so
-/// that no push has to wait for a big one.
+/// Number of shards. Resizing a map moves all its entries; small maps keep that pause short.
 const SHARDS: usize = 256;
 
 type Shard = HashMap<Fingerprint, u64, BuildHasherDefault<Identity>>;
 
-/// The owner of each stored series: the slot of its group.
-///
-/// Nothing depends on the order inside the maps.
+/// Maps the fingerprint of each stored series to the slot (process-local id) of its group.
+/// Nothing depends on the iteration order.
 #[derive(Debug, Clone)]
 pub(crate) struct SeriesIndex {
     shards: Vec<Shard>,
@@ -32,12 +30,12 @@ impl SeriesIndex {
         self.shards.get(series.shard(SHARDS))?.get(&series).copied()
     }
 
-    /// Notes the owner of a series and returns the one before.
+    /// Sets the owner of a series and returns the previous owner.
     pub(crate) fn insert(&mut self, series: Fingerprint, slot: u64) -> Option<u64> {
         self.shards.get_mut(series.shard(SHARDS))?.insert(series, slot)
     }
 
-    /// Forgets a series.
+    /// Removes a series.
     pub(crate) fn remove(&mut self, series: Fingerprint) {
         if let Some(shard) = self.shards.get_mut(series.shard(SHARDS)) {
             shard.remove(&series);
@@ -52,7 +50,7 @@ impl SeriesIndex {
         }
     }
 
-    /// Series known.
+    /// Number of indexed series.
     #[cfg(test)]
     pub(crate) fn len(&self) -> usize {
         self.shards.iter().map(Shard::len).sum()

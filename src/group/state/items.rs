@@ -1,13 +1,13 @@
-//! The persisted form: items of a key and a value, the same in the state database and in snapshots.
+//! The persisted form of the state: key-value items, used in the state database and in snapshots.
 //!
 //! | key | value | one per |
 //! |---|---|---|
 //! | `f`, canonical grouping key, family name | `StoredFamily` | family of a group |
 //! | `g`, canonical grouping key | `StoredGroup` | group |
 //! | `m` | `StateMeta` | state |
-//! | `q`, log index (8 bytes, big endian) | `RecentRequests` | remembered log index |
+//! | `q`, log index (8 bytes, big endian) | `RecentRequests` | entry in the deduplication window |
 //!
-//! The two families of push times have no items: they follow from their group.
+//! The push time families have no items: they are derived from the group's times.
 
 use bytes::Bytes;
 use prost::Message;
@@ -32,17 +32,17 @@ const GROUP: u8 = b'g';
 const META: u8 = b'm';
 const RECENT: u8 = b'q';
 
-/// Figures about the state, kept up to date with each change.
+/// The state's counters, digest and metadata, updated with each change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Totals {
-    /// The highest format of a log entry in it.
+    /// The highest format of any applied log entry.
     pub(crate) format: BatchFormat,
-    /// What keys the hashes, if it is not the key that the store was made with.
+    /// The hash key that a log entry has set; `None` while the initial key is in use.
     pub(crate) hash_key: Option<HashKey>,
     pub(crate) applied_index: u64,
     pub(crate) last_at: UnixNanos,
     pub(crate) groups: u64,
-    /// Families of groups, without those of push times.
+    /// Number of families in all groups, excluding the push time families.
     pub(crate) family_items: u64,
     pub(crate) recent_indexes: u64,
     pub(crate) series: u64,
@@ -51,7 +51,7 @@ pub(crate) struct Totals {
 }
 
 impl Totals {
-    /// Those of a state without anything in it.
+    /// The totals of an empty state.
     pub(crate) fn new(format: BatchFormat, hash_key: Option<HashKey>) -> Totals {
         Totals {
             format,
@@ -68,12 +68,12 @@ impl Totals {
     }
 }
 
-/// A piece of the state as it is persisted. Opaque to the layers that keep it.
+/// One persisted key-value pair of the state. Opaque to the storage layer.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Item {
-    /// Where it is kept.
+    /// The item's key.
     pub key: Bytes,
-    /// What is kept there.
+    /// The encoded value.
     pub value: Bytes,
 }
 
@@ -82,19 +82,19 @@ impl Item {
         Item { key: key.into(), value: value.into() }
     }
 
-    /// Key and value in one piece, for where they are not kept apart.
+    /// Encodes key and value as one message, as snapshots store them.
     pub fn encode(&self) -> Vec<u8> {
         v1::Item { key: self.key.clone(), value: self.value.clone() }.encode_to_vec()
     }
 
-    /// Reads what [`Item::encode`] wrote.
+    /// Decodes the output of [`Item::encode`].
     pub(crate) fn decode(bytes: &[u8]) -> Option<Item> {
         let v1::Item { key, value } = v1::Item::decode(bytes).ok()?;
         Some(Item { key, value })
     }
 }
 
-/// An item read back.
+/// A decoded [`Item`].
 #[derive(Debug)]
 pub(crate) enum Piece {
     Family { key: GroupingKey, name: String, family: LoadedFamily },
@@ -157,7 +157,7 @@ pub(crate) fn family_value(family: &StoredFamily) -> Vec<u8> {
     value.encode_to_vec()
 }
 
-/// The metrics of a family. None if they are damaged.
+/// Decompresses the metrics of a persisted family; `None` if they are corrupt.
 fn read_metrics(value: &v1::StoredFamily) -> Option<Vec<u8>> {
     match &*value.metrics_snappy {
         [] => Some(value.metrics.to_vec()),
@@ -182,7 +182,7 @@ pub(crate) fn recent_value(recent: &RecentIndex) -> Vec<u8> {
         rejected: rejected.map(str::to_owned),
     };
     let requests = recent.requests().map(request).collect();
-    // The first version wrote none.
+    // Format 1 is written as 0, because the first release had no such field.
     let later = Some(recent.format).filter(|format| *format > BatchFormat::V1);
     let format = later.map_or(0, BatchFormat::number);
     v1::RecentRequests { requests, at_nanos: recent.at.0, format }.encode_to_vec()
@@ -202,7 +202,7 @@ pub(crate) fn meta_item(totals: &Totals) -> Item {
     Item::new(vec![META], value.encode_to_vec())
 }
 
-/// Reads an item. None if it is damaged or of a kind that this version does not know.
+/// Decodes an item; `None` if it is corrupt or of an unknown kind.
 pub(crate) fn read(key: &[u8], value: &[u8]) -> Option<Piece> {
     match key.split_first()? {
         (&FAMILY, rest) => {

@@ -1,9 +1,8 @@
-//! The requests applied lately, so that a retry is answered instead of applied again.
+//! The deduplication window: a retry of a recent request gets the stored outcome and is not reapplied.
 //!
-//! The window is counted in requests and in the time of the state, which all replicas share: the
-//! last [`RECENT_REQUESTS_MIN`] whatever their age, and before them those of [`RECENT_SPAN`], up to
-//! [`RECENT_REQUESTS_MAX`] in all. So a quiet replica pays for a short window, and a busy one covers
-//! a retry until its deadline. Should a clock jump ahead, the count still stands.
+//! The window holds the last [`RECENT_REQUESTS_MIN`] requests whatever their age, plus those younger
+//! than [`RECENT_SPAN`] in log time, up to [`RECENT_REQUESTS_MAX`] in total. So it stays small on a
+//! quiet cluster, and covers the retry timeout on a busy one. The minimum survives a clock jump.
 
 use std::sync::Arc;
 
@@ -17,35 +16,33 @@ use crate::group::model::request::{Outcome, RequestId};
 use crate::limits::{RECENT_REQUESTS_MAX, RECENT_REQUESTS_MIN, RECENT_SPAN};
 use crate::time::clock::UnixNanos;
 
-/// Log indexes that a chunk holds.
+/// Log indexes per chunk.
 const CHUNK_INDEXES: u64 = 32;
-/// Bytes of a reason that are remembered. A retry that meets a refusal gets a shortened text rather
-/// than the window growing with the length of refusals.
+/// Rejection reasons are truncated to this length in the window, to bound its memory.
 const REASON_BYTES_MAX: usize = 256;
-/// Log indexes forgotten for their age by one entry: more than it adds, and not all that a busy
-/// time has left at once.
-const FORGOTTEN_AT_ONCE: usize = 2;
+/// The most entries that one new entry evicts by age: enough to shrink the window, but gradually.
+const EVICTIONS_PER_ENTRY: usize = 2;
 
-/// The format of a log entry, and its time as the state counts it.
+/// The format of a log entry, and the time at which it was applied.
 pub(crate) type Stamp = (BatchFormat, UnixNanos);
 
-/// What one log entry did.
+/// The request ids and outcomes of one log entry.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct RecentIndex {
     pub(crate) index: u64,
     /// The entry's format.
     pub(crate) format: BatchFormat,
-    /// When, as the state counts time.
+    /// The entry's time.
     pub(crate) at: UnixNanos,
     ids: Box<[RequestId]>,
-    /// Which of them were rejected, in order, and why.
+    /// Positions in `ids` of the rejected requests, ascending, with their reasons.
     rejected: Box<[(usize, Box<str>)]>,
-    /// What it adds to the digest of the state.
+    /// The entry's digest contribution.
     pub(crate) digest: Digest,
 }
 
 impl RecentIndex {
-    /// `requests` with their outcomes as they are [`remembered`].
+    /// The outcomes in `requests` must come from [`outcome_to_store`].
     pub(crate) fn new(
         hashes: &Hashes,
         index: u64,
@@ -54,15 +51,15 @@ impl RecentIndex {
     ) -> Self {
         let digest = hashes.recent(index, (format, at), &requests);
         let ids = requests.iter().map(|(id, _)| *id).collect();
-        let reason = |(place, (_, outcome)): (usize, (RequestId, Outcome))| match outcome {
-            Outcome::Rejected(reason) => Some((place, reason.into_boxed_str())),
+        let reason = |(position, (_, outcome)): (usize, (RequestId, Outcome))| match outcome {
+            Outcome::Rejected(reason) => Some((position, reason.into_boxed_str())),
             Outcome::Applied | Outcome::OverLimit(_) => None,
         };
         let rejected = requests.into_iter().enumerate().filter_map(reason).collect();
         RecentIndex { index, format, at, ids, rejected, digest }
     }
 
-    /// The same under other hashes.
+    /// Copies the entry, with its digest recomputed under another hash key.
     pub(crate) fn rekeyed(&self, hashes: &Hashes) -> Self {
         let outcome = |reason: Option<&str>| {
             reason.map_or(Outcome::Applied, |reason| Outcome::Rejected(reason.to_owned()))
@@ -73,17 +70,17 @@ impl RecentIndex {
 
     /// The requests in order, each with the reason if it was rejected.
     pub(crate) fn requests(&self) -> impl Iterator<Item = (&RequestId, Option<&str>)> {
-        self.ids.iter().enumerate().map(|(place, id)| (id, self.reason(place)))
+        self.ids.iter().enumerate().map(|(position, id)| (id, self.reason(position)))
     }
 
-    fn reason(&self, place: usize) -> Option<&str> {
-        let at = self.rejected.binary_search_by_key(&place, |(place, _)| *place).ok()?;
+    fn reason(&self, position: usize) -> Option<&str> {
+        let at = self.rejected.binary_search_by_key(&position, |(position, _)| *position).ok()?;
         self.rejected.get(at).map(|(_, reason)| &**reason)
     }
 
     fn outcome(&self, id: RequestId) -> Option<Outcome> {
-        let place = self.ids.iter().position(|other| *other == id)?;
-        let rejected = self.reason(place).map(|reason| Outcome::Rejected(reason.to_owned()));
+        let position = self.ids.iter().position(|other| *other == id)?;
+        let rejected = self.reason(position).map(|reason| Outcome::Rejected(reason.to_owned()));
         Some(rejected.unwrap_or(Outcome::Applied))
     }
 }
@@ -106,31 +103,30 @@ impl Entry for Arc<RecentIndex> {
     }
 }
 
-/// At which log index a request was applied. The request stands there; here is only its keyed hash,
-/// which spreads ids evenly, whoever chose them. Should two ids ever share a hash, the older request
-/// is forgotten early, and on all replicas alike.
+/// Maps the keyed hash of a request id to the log index that applied it. If two ids ever collide, the
+/// older request leaves the window early, identically on all replicas.
 #[derive(Debug, Clone, Copy)]
-struct Known {
+struct Location {
     hash: u64,
     index: u64,
 }
 
-/// The window of remembered requests: whole log indexes, the oldest forgotten first.
+/// The deduplication window. It evicts complete log entries, oldest first.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Recent {
     by_index: Chunked<Arc<RecentIndex>>,
-    /// Where each request is found. Never iterated.
-    known: HashTable<Known>,
+    /// The log index of each request. Never iterated.
+    known: HashTable<Location>,
 }
 
 impl Recent {
-    /// What is remembered, by log index.
+    /// The entries in the window, by log index.
     pub(crate) fn by_index(&self) -> &Chunked<Arc<RecentIndex>> {
         &self.by_index
     }
 
-    /// What became of a request, which may be one of those that the entry being applied, the one
-    /// at `index`, has done so far.
+    /// Looks up the outcome of a request in the window, or in `so_far`: the requests already processed
+    /// in the entry at `index`, which is being applied.
     pub(crate) fn find(
         &self,
         hashes: &Hashes,
@@ -138,29 +134,28 @@ impl Recent {
         (index, so_far): (u64, &[(RequestId, Outcome)]),
     ) -> Option<Outcome> {
         let hash = hashes.request(&id);
-        let known = self.known.find(hash, |known| known.hash == hash)?;
-        match self.by_index.get(&known.index) {
+        let location = self.known.find(hash, |location| location.hash == hash)?;
+        match self.by_index.get(&location.index) {
             Some(recent) => recent.outcome(id),
-            None if known.index == index => {
+            None if location.index == index => {
                 so_far.iter().find(|(other, _)| *other == id).map(|(_, outcome)| outcome.clone())
             }
             None => None,
         }
     }
 
-    /// Notes at which entry a request was applied.
+    /// Records the log index at which a request was applied.
     pub(crate) fn note(&mut self, hashes: &Hashes, id: RequestId, index: u64) {
         let hash = hashes.request(&id);
-        let new = Known { hash, index };
+        let new = Location { hash, index };
         *self
             .known
-            .entry(hash, |known| known.hash == hash, |known| known.hash)
+            .entry(hash, |location| location.hash == hash, |location| location.hash)
             .or_insert(new)
             .get_mut() = new;
     }
 
-    /// Remembers what one log entry did, and forgets what is too old for that. Returns what it
-    /// forgot.
+    /// Adds an entry, evicts those that are too old or too many, and returns the evicted ones.
     pub(crate) fn remember(
         &mut self,
         hashes: &Hashes,
@@ -168,22 +163,22 @@ impl Recent {
     ) -> Vec<Arc<RecentIndex>> {
         let now = recent.at;
         self.add(hashes, recent);
-        let mut forgotten = Vec::new();
+        let mut evicted = Vec::new();
         while let Some(oldest) = self.oldest() {
             let left = self.known.len().saturating_sub(oldest.ids.len());
-            let aged = left >= RECENT_REQUESTS_MIN && is_over(&oldest, now);
+            let aged = left >= RECENT_REQUESTS_MIN && is_expired(&oldest, now);
             if self.known.len() <= RECENT_REQUESTS_MAX
-                && !(aged && forgotten.len() < FORGOTTEN_AT_ONCE)
+                && !(aged && evicted.len() < EVICTIONS_PER_ENTRY)
             {
                 break;
             }
-            self.forget(hashes, &oldest);
-            forgotten.push(oldest);
+            self.evict(hashes, &oldest);
+            evicted.push(oldest);
         }
-        forgotten
+        evicted
     }
 
-    /// Adds what one log entry did.
+    /// Adds an entry without evicting any.
     pub(crate) fn add(&mut self, hashes: &Hashes, recent: RecentIndex) {
         for id in &recent.ids {
             self.note(hashes, *id, recent.index);
@@ -195,30 +190,31 @@ impl Recent {
         self.by_index.iter().next().cloned()
     }
 
-    fn forget(&mut self, hashes: &Hashes, oldest: &RecentIndex) {
+    fn evict(&mut self, hashes: &Hashes, oldest: &RecentIndex) {
         self.by_index.remove(&oldest.index);
         for id in &oldest.ids {
             let hash = hashes.request(id);
-            let here = |known: &Known| known.hash == hash && known.index == oldest.index;
+            let here =
+                |location: &Location| location.hash == hash && location.index == oldest.index;
             if let Ok(found) = self.known.find_entry(hash, here) {
                 found.remove();
             }
         }
-        // What a busy time has taken is given back after it.
+        // Release memory after a burst.
         if self.known.len() < self.known.capacity() / 4 {
-            self.known.shrink_to(2 * self.known.len(), |known| known.hash);
+            self.known.shrink_to(2 * self.known.len(), |location| location.hash);
         }
     }
 }
 
-/// Whether the time for which a request is remembered at any rate has passed.
-fn is_over(recent: &RecentIndex, now: UnixNanos) -> bool {
+/// Whether an entry is older than [`RECENT_SPAN`].
+fn is_expired(recent: &RecentIndex, now: UnixNanos) -> bool {
     let age = now.0.saturating_sub(recent.at.0);
     u128::try_from(age).is_ok_and(|age| age > RECENT_SPAN.as_nanos())
 }
 
-/// The outcome as it is remembered, or None if it is not: a push over a limit did nothing, so a
-/// retry of it deserves to be tried.
+/// The outcome to keep in the window, with its reason truncated. `None` for a change over a limit:
+/// it had no effect, so a retry should run again.
 pub(crate) fn remembered(outcome: &Outcome) -> Option<Outcome> {
     match outcome {
         Outcome::Applied => Some(Outcome::Applied),

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use crate::group::model::key::GroupingKey;
 use crate::group::model::request::RequestId;
 
-/// Groups that went by one change.
+/// The keys of the groups that one change removed.
 pub type Gone = Arc<[Arc<GroupingKey>]>;
 
-/// Which groups a log entry has taken away without naming them. For people: no outcome depends on it.
+/// The groups that a log entry removed by expiry or selector. For reporting: no outcome depends on it.
 #[derive(Debug, Clone, Default)]
 pub struct Swept {
-    /// By their deadlines.
+    /// Groups that expired.
     pub expired: Vec<Arc<GroupingKey>>,
-    /// By each request with a selection.
+    /// Groups deleted by selector, per request.
     pub selected: Vec<(RequestId, Gone)>,
 }

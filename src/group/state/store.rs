@@ -1,4 +1,4 @@
-//! The replicated state and the only way to change it.
+//! The store that holds the replicated state. `apply` has the methods that change it.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::group::state::removed::Swept;
 use crate::group::state::usage::JobUsage;
 use crate::group::state::view::View;
 
-/// All groups, and what it takes to keep them consistent.
+/// The replicated state: all groups, their indexes and the deduplication window.
 #[derive(Debug, Clone)]
 pub struct GroupStore {
     pub(crate) hashes: Hashes,
@@ -28,14 +28,14 @@ pub struct GroupStore {
     pub(crate) swept: Swept,
     pub(crate) recent: Recent,
     pub(crate) totals: Totals,
-    /// The slot of the next group. Slots are never reused.
+    /// The series index id of the next new group. Slots are never reused.
     pub(crate) next_slot: u64,
     pub(crate) dirty: DirtyNames,
 }
 
 impl GroupStore {
-    /// An empty store. `hash_key` must be the same on all replicas; the first log entries bring one that
-    /// is secret from clients, too.
+    /// Creates an empty store. `hash_key` must be the same on all replicas; an early log entry replaces
+    /// it with a key that clients cannot know.
     pub fn new(hash_key: HashKey) -> Self {
         let hashes = Hashes::new(&hash_key);
         let mut totals = Totals::new(BatchFormat::V1, None);
@@ -55,12 +55,12 @@ impl GroupStore {
         }
     }
 
-    /// As [`View::digest`], without taking a view.
+    /// Like [`View::digest`], without creating a view.
     pub fn digest(&self) -> u128 {
         self.totals.digest.to_u128()
     }
 
-    /// The state as it is now. Costs a few reference counts.
+    /// Returns an immutable view of the current state. Costs only a few reference count increments.
     pub fn view(&self) -> View {
         View::new(
             self.groups.clone(),
@@ -71,8 +71,8 @@ impl GroupStore {
         )
     }
 
-    /// The items that changed since the last call, as they are now. The caller encodes them, with
-    /// [`Dirty::into_items`], where it holds up nobody.
+    /// Takes the items that changed since the last call. The caller encodes them with
+    /// [`Dirty::into_items`], off the apply path.
     pub fn take_dirty(&mut self) -> Dirty {
         Dirty::new(std::mem::take(&mut self.dirty), self.view())
     }

@@ -1,6 +1,5 @@
-//! What each job costs, and why a group's last push failed.
-//!
-//! Both are for people. Neither is persisted or part of the digest, and no outcome depends on them.
+//! Resource usage per job. For reporting only: it is not persisted or part of the digest, and no
+//! outcome depends on it.
 
 use std::sync::Arc;
 
@@ -8,24 +7,24 @@ use crate::group::chunked::{Chunked, Entry};
 use crate::group::model::key::GroupingKey;
 use crate::group::model::stored::Group;
 
-/// Jobs that a chunk holds on average.
+/// Average number of jobs per chunk.
 const CHUNK_JOBS: u32 = 16;
 
-/// What the groups of one job add up to. It goes with the last of them, so it has their bound.
+/// The totals of one job. Removed with the job's last group, so the group limit bounds their number.
 #[derive(Debug, Clone)]
 pub struct JobUsage {
-    /// Of a group that it has or had, so that the name is not stored twice.
+    /// The key of a current or former group of the job, which avoids a copy of the name.
     key: Arc<GroupingKey>,
     mark: u32,
     /// Groups stored.
     pub groups: u64,
-    /// Series stored, those of push times included.
+    /// Series stored, including the push time series.
     pub series: u64,
-    /// Its share of [`crate::group::View::state_bytes`].
+    /// The job's share of [`crate::group::View::state_bytes`].
     pub bytes: u64,
-    /// Pushes applied since the state was loaded, whatever became of them.
+    /// Pushes processed since the state was loaded, including rejected ones.
     pub pushes: u64,
-    /// Those of them that were refused.
+    /// Pushes rejected since the state was loaded.
     pub refused: u64,
 }
 
@@ -40,7 +39,7 @@ impl JobUsage {
         JobUsage { key, mark, groups: 0, series: 0, bytes: 0, pushes: 0, refused: 0 }
     }
 
-    /// Of groups that are in order.
+    /// Computes the usage of every job from groups sorted by key.
     pub(crate) fn of_all(groups: &[Arc<Group>]) -> Chunked<JobUsage> {
         let of_job = |groups: &[Arc<Group>]| {
             Some(JobUsage {

@@ -1,4 +1,4 @@
-//! An immutable picture of the state.
+//! Immutable point-in-time views of the state.
 
 use std::sync::Arc;
 
@@ -17,8 +17,7 @@ use crate::group::state::usage::JobUsage;
 use crate::instrument::fault_injection::{self, Bug};
 use crate::time::clock::UnixNanos;
 
-/// The state as it was after some log entry. Copies share everything; writers never wait for those
-/// who read one, nor do readers for writers.
+/// The state after some log entry. Cheap to clone; readers and the writer never block each other.
 #[derive(Debug, Clone)]
 pub struct View {
     groups: Chunked<Arc<Group>>,
@@ -39,7 +38,7 @@ impl View {
         View { groups, jobs, families, recent, totals }
     }
 
-    /// All groups in order.
+    /// All groups, sorted by key.
     pub fn groups(&self) -> impl Iterator<Item = &Group> {
         self.groups.iter().map(|group| &**group)
     }
@@ -49,7 +48,7 @@ impl View {
         self.groups.get(key).map(|group| &**group)
     }
 
-    /// What each job costs, in the order of their names.
+    /// The usage of each job, sorted by job name.
     pub fn jobs(&self) -> impl Iterator<Item = &JobUsage> {
         self.jobs.iter()
     }
@@ -64,48 +63,48 @@ impl View {
         self.totals.groups
     }
 
-    /// Number of metric names, the two of push times included.
+    /// Number of metric names, including the two push time families.
     pub fn family_count(&self) -> u64 {
         self.families.list().len() as u64
     }
 
-    /// Number of series, those of push times included.
+    /// Number of series, including the push time series.
     pub fn series_count(&self) -> u64 {
         self.totals.series
     }
 
-    /// Bytes of what is stored: encoded metrics, names and help texts, and a fixed number for each
-    /// family. Indexes, caches and the allocator come on top; compression of metrics takes off.
+    /// The accounted size of the state: uncompressed metrics, names, help texts and a fixed overhead per
+    /// family. Excludes indexes, caches and allocator overhead.
     pub fn state_bytes(&self) -> u64 {
         self.totals.state_bytes
     }
 
-    /// The index of the newest batch in it, 0 before the first.
+    /// The log index of the last applied batch; 0 before the first.
     pub fn applied_index(&self) -> u64 {
         self.totals.applied_index
     }
 
-    /// The time of the newest batch in it.
+    /// The time of the last applied batch.
     pub fn last_at(&self) -> UnixNanos {
         self.totals.last_at
     }
 
-    /// The newest format of a batch in it; `None`: there was no batch yet.
+    /// The highest format of any applied batch; `None` before the first.
     pub fn newest_format(&self) -> Option<BatchFormat> {
         (self.totals.applied_index > 0).then_some(self.totals.format)
     }
 
-    /// Whether its hashes have a key that a batch has brought.
+    /// Whether a batch has replaced the initial hash key.
     pub fn has_hash_key(&self) -> bool {
         self.totals.hash_key.is_some()
     }
 
-    /// Proves what it holds: replicas that applied the same entries have the same digest.
+    /// A hash of the entire state: replicas that applied the same entries have the same digest.
     pub fn digest(&self) -> u128 {
         self.totals.digest.to_u128()
     }
 
-    /// Everything there is to persist, for a snapshot.
+    /// Encodes the entire state as items, for a snapshot.
     pub fn items(&self) -> impl Iterator<Item = Item> + '_ {
         let of_recent =
             |recent: &Arc<RecentIndex>| Item::new(recent_key(recent.index), recent_value(recent));
@@ -132,7 +131,7 @@ impl View {
     }
 }
 
-/// Made one by one: all of a group at once could be a large part of the state.
+/// Encodes a group's items lazily, since one group can be a large part of the state.
 fn group_items(group: &Group) -> impl Iterator<Item = Item> + '_ {
     let own = std::iter::once_with(|| Item::new(group_key(&group.key), group_value(group)));
     let families = group.families.iter().filter(|f| !is_time_family(&f.name));

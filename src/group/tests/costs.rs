@@ -1,4 +1,4 @@
-//! What applying each kind of entry may allocate. `docs/limits.md` states the bounds.
+//! Bounds on the memory that applying each kind of entry allocates; see `docs/limits.md`.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use crate::instrument::peak_memory::measured;
 use crate::pb::v1;
 
 const GROUPS: usize = 1000;
-/// For the regular expressions of an entry.
+/// The memory allowed for the regular expressions of an entry.
 const MATCHING_BYTES: usize = 32 << 20;
 
 fn body(families: usize, series: usize) -> String {
@@ -30,7 +30,7 @@ fn selection(text: &str) -> Selection {
     Selection { selectors: Selector::parse_all(&[text]).unwrap(), before: None }
 }
 
-/// Bytes at most while the entry is decoded and applied, with a view held as a scrape would.
+/// Peak bytes allocated while the entry is decoded and applied, with a view held as by a scrape.
 fn peak(store: &GroupStore, batch: &Batch) -> usize {
     let (mut store, bytes) = (store.clone(), batch.encode());
     drop(store.take_dirty());
@@ -76,7 +76,7 @@ fn each_kind_of_entry_stays_within_its_bound() {
     }
 }
 
-/// As the first version with format 3 wrote it: every repetition is a capture group.
+/// A deletion as the first release of format 3 logged it: every repetition is a capture group.
 fn as_logged_before(expressions: &[String]) -> Change {
     let selector = |value: &String| {
         let matcher = v1::Matcher {
@@ -95,7 +95,7 @@ fn as_logged_before(expressions: &[String]) -> Change {
 
 #[test]
 fn selectors_in_a_log_match_within_32_mib_however_many_an_entry_has() {
-    // No period, so that the automaton meets a new state at every byte.
+    // Aperiodic, so that the automaton reaches a new state at every byte.
     let letters: String =
         (0..300_u32).map(|n| if (n * n).count_ones() % 2 == 0 { 'a' } else { 'b' }).collect();
     let hosts = ["web-9999.example.com:9100", "web-0042.example.com", &letters];

@@ -1,4 +1,4 @@
-//! Deadlines as their manual tells them. Each entry is a second after the one before, the first at 1 s.
+//! Expiry as the manual describes it. Entries are one second apart, starting at 1 s.
 
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ fn jobs(fixture: &Fixture) -> String {
 }
 
 #[test]
-fn every_push_renews_and_what_a_client_asked_for_goes_before_rules() {
+fn every_push_renews_the_ttl_and_client_ttls_override_rules() {
     let (mut fixture, none) = (Fixture::new(), Schedule::default());
     for (body, schedule, expires) in [
         ("refused 1 5\n", rule(10), Some(11)),
@@ -44,15 +44,15 @@ fn every_push_renews_and_what_a_client_asked_for_goes_before_rules() {
 }
 
 #[test]
-fn a_refused_push_cannot_shorten_the_life_of_what_was_taken() {
-    let (mut fixture, refused) = (Fixture::new(), "refused 1 5\n");
+fn a_rejected_push_cannot_shorten_the_ttl_of_accepted_data() {
+    let (mut fixture, rejected) = (Fixture::new(), "refused 1 5\n");
     for (body, seconds, expires) in [
-        (refused, 10, Some(11)),
+        (rejected, 10, Some(11)),
         ("a 1\n", 0, None),
-        (refused, 1, None),
+        (rejected, 1, None),
         ("a 1\n", 100, Some(104)),
-        (refused, 1, Some(105)),
-        (refused, 200, Some(206)),
+        (rejected, 1, Some(105)),
+        (rejected, 200, Some(206)),
     ] {
         fixture.apply(put("j", body).scheduled(ttl(seconds)));
         assert_eq!(fixture.store.next_deadline().map(|at| at.0 / SECOND), expires);
@@ -69,7 +69,7 @@ fn a_rule_counts_from_when_an_expected_push_is_due() {
 }
 
 #[test]
-fn groups_go_by_an_entry_alone_and_the_earliest_first() {
+fn groups_expire_only_by_an_entry_and_earliest_first() {
     let lives = [("a", 30), ("b", 1), ("c", 10), ("d", 50), ("e", 0)];
     let mut fixture = Fixture::with(lives.map(|(job, s)| put(job, "m 1\n").scheduled(ttl(s))));
     for (until, left) in [(2, "abcde"), (40, "ade"), (53, "de"), (54, "e"), (9999, "e")] {
@@ -79,7 +79,7 @@ fn groups_go_by_an_entry_alone_and_the_earliest_first() {
 }
 
 #[test]
-fn only_a_successful_push_ends_being_overdue() {
+fn only_a_successful_push_clears_overdue() {
     let mut fixture = Fixture::new();
     for (change, expected) in [
         (put("j", "a 1\n").scheduled(every(10)), Some("0")),
@@ -89,7 +89,7 @@ fn only_a_successful_push_ends_being_overdue() {
         (put("j", "push_overdue 7\n"), Some("0")),
         (expire(15), Some("1")),
         (post("j", "a 1\n").scheduled(every(0)), None),
-        // The name is anybody's who expects nothing.
+        // A group that expects no push may use the name itself.
         (post("j", "push_overdue 7\n"), Some("7")),
         (expire(9999), Some("7")),
     ] {
@@ -101,7 +101,7 @@ fn only_a_successful_push_ends_being_overdue() {
 }
 
 #[test]
-fn a_selection_takes_what_matches_and_is_old_enough() {
+fn a_selection_deletes_matching_groups_that_are_old_enough() {
     let mut fixture = Fixture::with(["a", "b", "c", "d", "e"].map(|job| put(job, "m 1\n")));
     fixture.apply(put("a", "refused 1 5\n"));
     let selectors = Selector::parse_all(&[r#"job=~"a|b|e""#, r#"job="d""#]).unwrap();

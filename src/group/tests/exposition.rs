@@ -1,4 +1,4 @@
-//! Scrapes: order, headers, own families, escaping, and what is kept between two of them.
+//! Scrapes: order, headers, self-metrics, escaping and render caches.
 
 use std::fmt::Write as _;
 
@@ -26,7 +26,7 @@ fn without_times(text: &str) -> String {
 }
 
 #[test]
-fn the_first_help_that_is_not_empty_counts() {
+fn the_first_non_empty_help_wins() {
     let fixture = Fixture::with([
         put("c", "# HELP a third\n# TYPE a gauge\na 3\n"),
         put("b", "# HELP a second\n# TYPE a gauge\na 2\n"),
@@ -40,7 +40,7 @@ fn the_first_help_that_is_not_empty_counts() {
 }
 
 #[test]
-fn own_families_are_merged_by_name() {
+fn self_metrics_are_merged_by_name() {
     let fixture = Fixture::with([put(
         "j",
         "b 1\n# HELP d pushed\n# TYPE d gauge\nd 4\n# TYPE e gauge\ne 5\nf 6\n",
@@ -68,7 +68,7 @@ fn own_families_are_merged_by_name() {
 }
 
 #[test]
-fn own_families_alone_are_a_scrape() {
+fn an_empty_state_exposes_self_metrics() {
     let view = GroupStore::new(HASH_KEY).view();
     let own = [own("a", MetricType::Gauge, 1.0)];
     let text = view.exposition(&own, TEXT, false).to_vec();
@@ -119,7 +119,7 @@ fn large() -> Fixture {
 }
 
 #[test]
-fn a_large_state_has_the_same_bytes_however_it_came_about() {
+fn a_large_state_renders_the_same_bytes_whatever_its_history() {
     let fixture = large();
     let view = fixture.store.view();
     let large = view.families().get("large").unwrap();
@@ -135,62 +135,62 @@ fn a_large_state_has_the_same_bytes_however_it_came_about() {
 }
 
 #[test]
-fn what_did_not_change_is_neither_rendered_nor_copied_again() {
+fn unchanged_chunks_are_neither_rendered_nor_copied_again() {
     let mut fixture = large();
     let before = fixture.store.view();
     let first = before.exposition(&[], TEXT, true);
     let kept = before.cache_bytes();
-    // Each piece, and once more joined with those beside it.
+    // Each piece is cached alone, and again joined with the others of its page.
     assert!(kept > 0 && kept < 2 * first.len as u64);
     assert_eq!(before.exposition(&[], TEXT, true), first);
     assert_eq!(before.cache_bytes(), kept);
     fixture.apply(post("job5", "large{series=\"0\"} 77\n"));
     let after = fixture.store.view();
     let left = after.cache_bytes();
-    // All pieces but one; joined they were with that one, since there are few.
-    assert!(left > kept * 2 / 5, "{left} of {kept} bytes are still good");
+    // All pieces but the changed one stay cached. The joined copy is dropped: they share one page.
+    assert!(left > kept * 2 / 5, "{left} of {kept} bytes are still cached");
     assert_ne!(gunzip(&after.exposition(&[], TEXT, true).to_vec()), gunzip(&first.to_vec()));
-    assert_eq!(before.exposition(&[], TEXT, true), first, "the old picture stays");
+    assert_eq!(before.exposition(&[], TEXT, true), first, "the old view is unchanged");
 }
 
 #[test]
-fn who_passes_by_gets_the_same_bytes_and_leaves_nothing_behind() {
+fn a_non_caching_scrape_gets_the_same_bytes_and_fills_no_cache() {
     let fixture = large();
     let view = fixture.store.view();
     let delimited = Format { encoding: Encoding::ProtoDelimited, ..TEXT };
     for (format, gzip) in [(TEXT, false), (TEXT, true), (delimited, false), (delimited, true)] {
         let kept = view.cache_bytes();
-        let first = passing(&view, &[], format, gzip);
+        let first = without_caching(&view, &[], format, gzip);
         assert_eq!(view.cache_bytes(), kept);
         assert_eq!(view.exposition(&[], format, gzip).to_vec(), first);
         assert!(view.cache_bytes() > kept);
-        assert_eq!(passing(&view, &[], format, gzip), first);
+        assert_eq!(without_caching(&view, &[], format, gzip), first);
     }
 }
 
-/// What is never kept stands in its place among what is.
+/// Output that is never cached keeps its position among cached pieces.
 #[test]
-fn who_passes_by_gets_everything_in_its_order() {
+fn a_non_caching_scrape_keeps_the_order() {
     let fixture = large();
     let own = [own("large", MetricType::Untyped, 1.0), own("small_2_2", MetricType::Gauge, 1.0)];
     let escaped = Format { escaping: Escaping::Underscores, ..TEXT };
     for (format, gzip) in [(TEXT, false), (TEXT, true), (escaped, false), (escaped, true)] {
         let view = fixture.store.view();
-        let first = passing(&view, &own, format, gzip);
+        let first = without_caching(&view, &own, format, gzip);
         let first = if gzip { gunzip(&first) } else { first };
         let kept = view.exposition(&own, format, gzip).to_vec();
         assert_eq!(first, if gzip { gunzip(&kept) } else { kept });
     }
 }
 
-fn passing(view: &View, own: &[MetricFamily], format: Format, gzip: bool) -> Vec<u8> {
-    let wish = Wish { gzip, keep: false };
-    view.exposition_within(own, format, wish, &mut |_| true).unwrap().to_vec()
+fn without_caching(view: &View, own: &[MetricFamily], format: Format, gzip: bool) -> Vec<u8> {
+    let options = Wish { gzip, keep: false };
+    view.exposition_within(own, format, options, &mut |_| true).unwrap().to_vec()
 }
 
-/// What is shared with the state's caches needs no room, what a body holds alone does.
+/// Only bytes that are not shared with the state's caches count against the budget.
 #[test]
-fn a_body_is_given_up_where_there_is_no_room_for_it() {
+fn rendering_stops_at_the_memory_budget() {
     let fixture = large();
     let view = fixture.store.view();
     for encoding in
@@ -208,18 +208,18 @@ fn a_body_is_given_up_where_there_is_no_room_for_it() {
                 let made = view.exposition_within(&[], format, Wish { gzip, keep }, &mut room);
                 (made, asked)
             };
-            let (whole, most) = within(usize::MAX);
-            let whole = whole.unwrap();
-            // Compressed, the pieces of this state are so short that they are copied.
+            let (complete, most) = within(usize::MAX);
+            let complete = complete.unwrap();
+            // When compressed, the pieces of this state are so short that they are copied.
             if keep && !gzip && encoding == Encoding::Text {
-                assert!(most < whole.len / 2, "{what}: {most} of {} bytes", whole.len);
+                assert!(most < complete.len / 2, "{what}: {most} of {} bytes", complete.len);
             } else if !keep && !gzip {
-                assert!(most >= whole.len, "{what}: {most} of {} bytes", whole.len);
+                assert!(most >= complete.len, "{what}: {most} of {} bytes", complete.len);
             }
-            assert_eq!(within(most).0, Some(whole), "{what}");
+            assert_eq!(within(most).0, Some(complete), "{what}");
             let (none, asked) = within(most / 2);
             assert_eq!(none, None, "{what}");
-            // It is given up where the room ends, not at the end of the body.
+            // Rendering stops when the budget runs out, not at the end of the body.
             assert!(asked < most / 2 + most / 4 + (64 << 10), "{what}: {asked} of {most}");
         }
     }

@@ -1,11 +1,11 @@
-//! What the format of a log entry decides.
+//! Behaviour that depends on the format of a log entry.
 
 use super::*;
 use crate::exposition::wire::encode_metrics;
 use crate::group::{PushedFamily, Restore};
 use crate::pb::client::{BucketSpan, Histogram, MetricType};
 
-/// The push of a native histogram, as no limit has stopped it.
+/// A push of a native histogram that has bypassed the limits.
 fn native(path: &str, buckets: usize) -> Change {
     let histogram = Histogram {
         positive_span: vec![BucketSpan {
@@ -31,9 +31,9 @@ fn native(path: &str, buckets: usize) -> Change {
     Change::Push { key, mode, families: vec![family], schedule }
 }
 
-/// Its whole text would be 3 MB, on each replica and again at each start; of a larger one, gigabytes.
+/// The full text would take 3 MB, on each replica and at each restart; gigabytes for a larger histogram.
 #[test]
-fn a_refused_histogram_is_not_written_out() {
+fn a_rejection_omits_histogram_buckets() {
     let labels = r#"label:{name:"instance"  value:""}  label:{name:"job"  value:"k"}"#;
     let first = format!("collected metric \"h\" {{ {labels}");
     for (format, rest, bytes) in [
@@ -48,7 +48,7 @@ fn a_refused_histogram_is_not_written_out() {
     }
 }
 
-/// Versions may word a refusal as they like: the digest has only that there was one.
+/// From format 2 on, the digest covers that a push was rejected, but not the wording.
 #[test]
 fn the_digest_has_the_texts_of_the_first_format_only() {
     let store = Fixture::new().store;
@@ -63,10 +63,10 @@ fn the_digest_has_the_texts_of_the_first_format_only() {
     assert_ne!(digest(BatchFormat::V2, ""), applied);
 }
 
-/// A state made under the key that clients know, and one made under another, cannot be told apart once an
-/// entry has brought a new one; later ones do not count.
+/// Two states with different initial keys are identical once an entry has set a new key. Keys in later
+/// entries are ignored.
 #[test]
-fn the_first_key_that_an_entry_brings_keys_everything() {
+fn the_first_hash_key_in_the_log_rekeys_the_state() {
     let run = |made_with: HashKey, later: HashKey| {
         let mut fixture = Fixture::new();
         fixture.store = GroupStore::new(made_with);
@@ -87,7 +87,7 @@ fn the_first_key_that_an_entry_brings_keys_everything() {
     assert_ne!(all_bodies(&before, &[]), all_bodies(&other_before, &[]), "chunks begin elsewhere");
     assert_eq!(one.view().digest(), other.view().digest());
     assert_eq!(all_bodies(&one.view(), &[]), all_bodies(&other.view(), &[]));
-    // Whoever loads it knows the cluster's id only.
+    // A replica that restores the state knows only the cluster id.
     let mut restore = Restore::new([1; 16]);
     for item in other.view().items() {
         restore.push(&item.key, &item.value).unwrap();

@@ -1,4 +1,4 @@
-//! Random sequences of changes over few names, so that they get into each other's way.
+//! Generates random sequences of changes over few names, so that they conflict often.
 
 use std::time::Duration;
 
@@ -119,12 +119,12 @@ fn family() -> impl Strategy<Value = MetricFamily> {
     let help = pick(&[None, Some("help"), Some("other\nhelp")]);
     let size = prop_oneof![20 => 0..5_usize, 1 => 60..120_usize];
     (name, kind, help, size).prop_flat_map(|(name, mut kind, help, size)| {
-        // Text shows gauge histograms as histograms, and yet, as upstream has it, they do not
-        // collide with other names: readers that are strict about it cannot read that back.
+        // The text format shows gauge histograms as histograms, but as in the Pushgateway they are exempt
+        // from suffix collisions. Strict parsers cannot read such output back.
         if kind == MetricType::GaugeHistogram && !name.starts_with('q') {
             kind = MetricType::Histogram;
         }
-        // Many metrics need labels that tell them apart.
+        // Multiple metrics need distinguishing labels.
         vec(metric(kind), size).prop_map(move |mut metric| {
             if metric.len() > 5 {
                 for (number, metric) in metric.iter_mut().enumerate() {
@@ -147,7 +147,7 @@ fn family() -> impl Strategy<Value = MetricFamily> {
 
 const BEGIN: i64 = 1_700_000_000_000_000_000;
 
-/// While the batches last, or far beyond.
+/// A time within the span of the batches, or far beyond it.
 fn moment() -> impl Strategy<Value = UnixNanos> + Clone {
     prop_oneof![0..40_i64, Just(9999)].prop_map(|steps| UnixNanos(BEGIN + steps * 300_000_000))
 }
@@ -179,7 +179,7 @@ pub(crate) fn change() -> impl Strategy<Value = Change> {
     let mode = pick(&[PushMode::Replace, PushMode::Merge, PushMode::Merge]);
     let push = (grouping_key(), mode, vec(family(), 0..4)).prop_map(|(key, mode, families)| {
         match prepare_push(key, mode, families, &RULES) {
-            // Refused where it arrives.
+            // Rejected by the receiving replica.
             Change::FailedPush { key, .. } if !is_showable(&key) => Change::Delete { key },
             change => change,
         }
@@ -195,7 +195,7 @@ pub(crate) fn change() -> impl Strategy<Value = Change> {
             deletion.keep_jobs.extend(keep_job.map(str::to_owned));
             Change::DeleteGroups(deletion.into())
         });
-    // Most others are refused, and so expect no next one.
+    // Most other pushes are rejected, and so set no expected push.
     let sound = pick(&["a", "b/z=1", "c"]).prop_map(|path| post(path, ""));
     let push = prop_oneof![3 => push, 1 => sound];
     prop_oneof![
@@ -210,14 +210,14 @@ pub(crate) fn change() -> impl Strategy<Value = Change> {
     ]
 }
 
-/// Batches whose request ids now and then come twice, and whose clock now and then goes back.
+/// Batches with occasional duplicate request ids and backward clock steps.
 pub(crate) fn batches(len: std::ops::Range<usize>) -> impl Strategy<Value = Vec<Batch>> {
     let mutation =
         (0..200_u64, change()).prop_map(|(number, change)| Mutation { id: id(number), change });
     let limit = || pick(&[0, 0, 0, 0, 3, 20]);
     let limits = (limit(), limit(), pick(&[0, 0, 0, 0, 2000, 8000]))
         .prop_map(|(groups, series, bytes)| StateLimits { groups, series, bytes });
-    // Of 300 ms; now and then by two minutes.
+    // Steps of 300 ms, and occasionally of two minutes.
     let step = prop_oneof![20 => -1_i64..5, 1 => pick(&[-400, 400])];
     let form = pick(&[
         (BatchFormat::V1, None),

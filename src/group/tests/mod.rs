@@ -1,4 +1,4 @@
-//! Tests of the store as a whole.
+//! Tests of the complete store, and shared fixtures.
 
 mod costs;
 mod deadlines;
@@ -158,7 +158,7 @@ pub(crate) fn all_bodies(view: &View, own: &[MetricFamily]) -> Vec<Vec<u8>> {
     bodies
 }
 
-/// Compares everything that is kept beside the groups with what follows from the groups.
+/// Asserts that the store's indexes and totals match what its groups imply.
 pub(crate) fn assert_index(store: &GroupStore) {
     let view = store.view();
     let (mut series, mut families, mut bytes) = (0, 0, 0);

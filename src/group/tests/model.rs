@@ -1,4 +1,4 @@
-//! The same behaviour in the plainest way: maps, and a check of everything against everything.
+//! A naive reference model of the store: plain maps, and all-pairs consistency checks.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +32,7 @@ pub(crate) struct Group {
 const MINUTE: i64 = 60_000_000_000;
 
 impl Group {
-    /// Replaces times that are more than a minute ahead: a wrong clock has set them.
+    /// Clamps times that are more than a minute ahead, which a wrong clock has set.
     fn correct(&mut self, now: i64) {
         for time in [&mut self.created, &mut self.succeeded, &mut self.failed] {
             if *time - now > MINUTE {
@@ -53,7 +53,7 @@ pub(crate) struct Model {
 
 impl Model {
     pub(crate) fn apply(&mut self, batch: &Batch) -> Vec<Outcome> {
-        // A minute is what clocks may differ.
+        // Clocks may differ by up to a minute.
         if self.last_at.0 - batch.terms.at.0 > MINUTE {
             self.last_at = batch.terms.at;
         }
@@ -98,7 +98,7 @@ impl Model {
             Change::Delete { key } => drop(self.groups.remove(key)),
             Change::FailedPush { key, reason, .. } => return fail(self, key, reason.clone()),
             Change::Push { key, mode, families, .. } => {
-                // The group as it would be, and the rest without it.
+                // The group after the push, and the state without that group.
                 let mut next = self.groups.clone();
                 let old = next.remove(key);
                 let is_new = old.is_none();
@@ -263,14 +263,14 @@ impl Model {
         reasons.into_text()
     }
 
-    /// Everything that can be seen of the groups.
+    /// The observable contents of the model's groups.
     pub(crate) fn picture(&self) -> Vec<(GroupingKey, BTreeMap<String, Family>, bool)> {
         let groups = self.groups.iter();
         groups.map(|(k, g)| (k.clone(), all_families(k, g), g.failed <= g.succeeded)).collect()
     }
 }
 
-/// What [`Model::picture`] shows, of the real thing.
+/// Like [`Model::contents`], for a real view.
 pub(crate) fn picture(view: &View) -> Vec<(GroupingKey, BTreeMap<String, Family>, bool)> {
     let families = |group: &crate::group::Group| {
         let family = |f: &crate::group::StoredFamily| Family {

@@ -1,4 +1,4 @@
-//! Snapshots, the state database, and what becomes of damaged ones.
+//! Restores from snapshots and from the state database, intact and corrupt.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(32))]
 
     #[test]
-    fn a_restored_snapshot_goes_on_as_if_nothing_had_happened(
+    fn a_restored_snapshot_continues_identically(
         (batches, cut) in batches(2..30).prop_flat_map(|b| { let n = b.len(); (Just(b), 1..n) }),
         order in any::<prop::sample::Index>(),
         reverse: bool,
@@ -86,13 +86,13 @@ fn example() -> GroupStore {
         put("j", "# TYPE a gauge\na{k=\"1\"} 1\na{k=\"2\"} 2\nb 1\n"),
         put("k/x=1", "b 2\n"),
     ]);
-    // The text of a refusal is part of the digest in this format only.
+    // Rejection texts are part of the digest in this format only.
     fixture.format = BatchFormat::V1;
     fixture.apply(put("m", "a 1 1\n"));
     fixture.store
 }
 
-/// The same with a key of its own.
+/// An example store whose hash key was set by a log entry.
 fn keyed_example() -> GroupStore {
     let terms =
         Terms { hash_key: Some([3; 16]), ..Terms::new(UnixNanos(0), StateLimits::default()) };
@@ -109,18 +109,18 @@ fn an_empty_store_is_restored() {
 }
 
 #[test]
-fn nothing_is_not_a_state() {
+fn restoring_no_items_fails() {
     assert_eq!(restore([]).unwrap_err(), RestoreError::NoMeta);
 }
 
 #[test]
 fn any_missing_repeated_or_changed_item_is_noticed() {
     for store in [example(), keyed_example()] {
-        notices_any_change(&store);
+        assert_detects_any_change(&store);
     }
 }
 
-fn notices_any_change(store: &GroupStore) {
+fn assert_detects_any_change(store: &GroupStore) {
     let items: Vec<Item> = store.view().items().collect();
     assert!(restore(items.clone()).is_ok());
     for i in 0..items.len() {
@@ -135,10 +135,10 @@ fn notices_any_change(store: &GroupStore) {
             for at in 0..bytes.len() {
                 let mut changed = bytes.to_vec();
                 changed[at] ^= 1;
-                let mut damaged = items.clone();
-                let item = &mut damaged[i];
+                let mut corrupt = items.clone();
+                let item = &mut corrupt[i];
                 *(if part == 0 { &mut item.key } else { &mut item.value }) = changed.into();
-                assert!(restore(damaged).is_err(), "byte {at} of part {part} of {:?}", items[i]);
+                assert!(restore(corrupt).is_err(), "byte {at} of part {part} of {:?}", items[i]);
             }
         }
     }
@@ -154,7 +154,7 @@ fn another_hash_key_is_noticed() {
 }
 
 #[test]
-fn a_later_format_is_refused_by_name() {
+fn a_newer_format_is_rejected_with_its_number() {
     let store = example();
     let mut restore = Restore::new(HASH_KEY);
     for item in store.view().items() {
@@ -170,7 +170,7 @@ fn a_later_format_is_refused_by_name() {
 }
 
 #[test]
-fn the_digest_tells_states_apart() {
+fn different_states_have_different_digests() {
     let digest = |changes: Vec<Change>| Fixture::with(changes).store.view().digest();
     let digests = [
         digest(vec![put("j", "a 1\n")]),
@@ -185,10 +185,10 @@ fn the_digest_tells_states_apart() {
 }
 
 #[test]
-fn unchanged_items_are_not_taken_again() {
+fn unchanged_items_are_not_dirty() {
     let mut store = example();
     drop(store.take_dirty());
-    assert_eq!(store.take_dirty().into_items().len(), 1, "only the one about the whole state");
+    assert_eq!(store.take_dirty().into_items().len(), 1, "only the metadata item");
     let mutations = vec![Mutation { id: id(99), change: post("j", "b 7\n") }];
     store.apply(9, &Batch::new(UnixNanos(0), StateLimits::default(), mutations));
     let keys: Vec<u8> = store.take_dirty().into_items().iter().map(|(key, _)| key[0]).collect();

@@ -1,4 +1,4 @@
-//! What holds for every sequence of changes.
+//! Properties that hold for every sequence of changes.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ fn apply_all(store: &mut GroupStore, first: u64, batches: &[Batch]) -> Vec<Vec<O
     batches.iter().zip(first..).map(|(batch, index)| store.apply(index, batch)).collect()
 }
 
-/// The families of a text exposition as they were, without sorting their metrics.
+/// Parses a text exposition into families, without sorting their metrics.
 fn parse_back(text: &[u8]) -> Vec<MetricFamily> {
     parse_text(text, &ParseRules::new(&Limits::default(), true)).unwrap()
 }
@@ -31,8 +31,8 @@ fn assert_no_series_twice(families: &[MetricFamily]) {
     }
 }
 
-/// Names of labels that come out alike would make Prometheus refuse the scrape. Series of several
-/// groups may come out alike: of those it takes the first.
+/// Label names that collide after escaping would make Prometheus reject the scrape. Series of different
+/// groups may collide: Prometheus keeps the first.
 fn assert_readable(text: &[u8]) {
     for metric in parse_back(text).iter().flat_map(|family| &family.metric) {
         let names: BTreeSet<&str> = metric.label.iter().map(LabelPair::name).collect();

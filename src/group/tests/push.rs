@@ -1,4 +1,4 @@
-//! What each change does, one table per section of the upstream behaviour that it matches.
+//! The effect of each change, with one table per area of the Pushgateway's behaviour.
 
 use super::*;
 use crate::group::{Group, PUSH_FAILURE_TIME, PUSH_TIME};
@@ -42,7 +42,7 @@ fn an_empty_push_creates_and_keeps_the_group() {
 }
 
 #[test]
-fn delete_takes_exactly_the_key() {
+fn delete_removes_exactly_the_key() {
     let groups = || vec![put("j", "a 1\n"), put("j/i=1", "a 1\n"), put("j/instance=", "b 1\n")];
     // The last one collides with the first: its push times are the same series.
     let mut fixture = Fixture::with(groups().into_iter().take(2));
@@ -80,21 +80,21 @@ fn push_times() {
         let (success, failure) = times(group);
         assert_eq!((success, failure, group.last_push_successful()), expected);
         let seconds = |at: Option<UnixNanos>| at.map_or(0.0, UnixNanos::as_seconds);
-        let told = (seconds(group.push_time()), seconds(group.push_failure_time()));
-        assert_eq!(told, (success, failure));
+        let reported = (seconds(group.push_time()), seconds(group.push_failure_time()));
+        assert_eq!(reported, (success, failure));
     };
-    // Created by a refused push.
+    // Created by a rejected push.
     step(put("j", "a 1 1\n"), (0.0, 1.0, false));
     step(put("j", "a 1\n"), (2.0, 1.0, true));
     step(post("j", "a 2\n"), (3.0, 1.0, true));
     step(post("j", "a 2 5\n"), (3.0, 4.0, false));
     step(put("j", ""), (5.0, 4.0, true));
-    // What the body says about the push times does not count.
+    // Push times in the body are ignored.
     step(post("j", "push_time_seconds 77\npush_failure_time_seconds 78\n"), (6.0, 4.0, true));
 }
 
 #[test]
-fn only_what_a_push_carries_is_stamped_anew() {
+fn only_pushed_families_get_a_new_time() {
     let mut fixture = Fixture::with([put("j", "a 1\nb 1\n"), post("j", "b 2\n")]);
     fixture.apply(post("j", "a 1 1\n"));
     let view = fixture.store.view();
@@ -104,7 +104,7 @@ fn only_what_a_push_carries_is_stamped_anew() {
 }
 
 #[test]
-fn within_a_batch_the_later_push_tells_whether_the_last_one_succeeded() {
+fn within_a_batch_the_later_push_decides_last_push_successful() {
     let mut store = GroupStore::new(HASH_KEY);
     let changes =
         [post("j", "a 1\n"), post("j", "a 1 1\n"), post("k", "a 1 1\n"), post("k", "b 1\n")];
@@ -118,9 +118,8 @@ fn within_a_batch_the_later_push_tells_whether_the_last_one_succeeded() {
     assert!(times(j).1 > times(j).0, "an alert compares the doubles");
 }
 
-/// Applies the last change to a store with the others; expects a refusal that touches nothing but
-/// the failure time.
-fn refused(before: Vec<Change>, change: Change, expected: &str) {
+/// Applies `change` after `before`, and asserts a rejection that changes only the failure time.
+fn assert_rejected(before: Vec<Change>, change: Change, expected: &str) {
     let mut fixture = Fixture::with(before);
     let stored = samples(&fixture.store.view());
     let groups = fixture.store.view().group_count();
@@ -138,17 +137,17 @@ fn refused(before: Vec<Change>, change: Change, expected: &str) {
 }
 
 #[test]
-fn refusals_that_depend_on_the_state() {
+fn rejections_that_depend_on_the_state() {
     let a = |labels: &str, value: &str| format!(r#"collected metric "a" {{ {labels}  {value}}}"#);
     let instance = r#"label:{name:"instance"  value:"i"}"#;
     let labels = format!("{instance}  {}", r#"label:{name:"job"  value:"j"}"#);
     let before = " was collected before with the same name and label values";
-    refused(
+    assert_rejected(
         vec![put("j", "a{instance=\"i\"} 1\n")],
         put("j/instance=i", "a 2\n"),
         &(a(&labels, "untyped:{value:2}") + before),
     );
-    refused(
+    assert_rejected(
         vec![put("k", "# TYPE a counter\na 1\n")],
         put("j/instance=i", "# TYPE a gauge\na 2\n"),
         &(a(&labels, "gauge:{value:2}") + " is not a COUNTER"),
@@ -192,15 +191,15 @@ fn refusals_that_depend_on_the_state() {
             collides(both, "a", "metric", "a_bucket"),
         ),
     ] {
-        refused(vec![put("k", stored)], put("j", pushed), &expected);
+        assert_rejected(vec![put("k", stored)], put("j", pushed), &expected);
     }
-    // Within one push the earlier name is right.
-    refused(
+    // Within one push, the name that sorts first wins.
+    assert_rejected(
         vec![],
         put("j", "a_count 1\n# TYPE a summary\na{quantile=\"1\"} 1\n"),
         &collides("metric", "a_count", "summary", "a"),
     );
-    refused(vec![], put("j", "a 1 1\n"), "pushed metrics must not have timestamps");
+    assert_rejected(vec![], put("j", "a 1 1\n"), "pushed metrics must not have timestamps");
 }
 
 #[test]
@@ -216,8 +215,8 @@ fn several_reasons_are_listed_in_a_fixed_order() {
 }
 
 #[test]
-fn what_is_displaced_does_not_count() {
-    // The same group may change types, move names into each other's way, and back.
+fn replaced_families_do_not_conflict() {
+    // A group may change its own types, and replace families with ones that would collide with them.
     check(
         vec![
             put("j", "# TYPE a counter\na 1\n"),
@@ -241,7 +240,7 @@ fn what_is_displaced_does_not_count() {
 }
 
 #[test]
-fn what_upstream_accepts_is_accepted() {
+fn pushes_that_the_pushgateway_accepts_are_accepted() {
     check(
         vec![put("j", "# HELP a x\na{k=\"1\"} 1\n"), put("k", "# HELP a y\na{l=\"1\"} 1\n")],
         &[r#"a{instance="",job="j",k="1"} 1"#, r#"a{instance="",job="k",l="1"} 1"#],
@@ -252,7 +251,7 @@ fn what_upstream_accepts_is_accepted() {
 }
 
 #[test]
-fn a_twin_whose_push_times_collide_is_refused_without_a_trace() {
+fn a_key_with_colliding_push_times_creates_no_group() {
     for change in [put("j/instance=", "b 1\n"), put("j/instance=", "b 1 1\n")] {
         let mut fixture = Fixture::with([put("j", "a 1\n")]);
         let before = fixture.text();
@@ -266,7 +265,7 @@ fn a_twin_whose_push_times_collide_is_refused_without_a_trace() {
 }
 
 #[test]
-fn a_key_that_cannot_be_exposed_leaves_no_marker() {
+fn an_invalid_key_creates_no_group() {
     let mut fixture = Fixture::new();
     for change in [
         put("j/__name__=x", ""),
@@ -295,12 +294,12 @@ fn limits() {
     let series = over("5 series would be more than the limit of 4 (--limits.series)");
     assert_eq!(apply(post("j", "c 1\n"), 1, 4), series);
     assert_eq!(apply(put("j", "c 1\nd 1\n"), 1, 4), Outcome::Applied);
-    // Above a limit that was lowered: what does not add anything still passes.
+    // Above a lowered limit, a push that adds nothing still passes.
     assert_eq!(apply(post("j", "c 2\n"), 1, 2), Outcome::Applied);
     assert_eq!(apply(put("j", "c 2\n"), 1, 2), Outcome::Applied);
     let series = over("5 series would be more than the limit of 4 (--limits.series)");
     assert_eq!(apply(put("k", ""), 2, 4), series);
-    // A refused push gets its reason, but no marker beyond the limit.
+    // A rejected push gets its reason, but creates no group beyond the limit.
     assert!(matches!(apply(put("k", "a 1 1\n"), 1, 0), Outcome::Rejected(_)));
     assert_eq!(fixture.store.view().group_count(), 1);
 }
@@ -319,20 +318,20 @@ fn a_limit_on_bytes() {
             format!("{bytes} bytes would be more than the limit of {max} (--limits.state-bytes)");
         Outcome::OverLimit(text)
     };
-    // What replaces as much is taken at the limit, one byte more is not.
+    // At the limit, a replacement of equal size is accepted, but one more byte is not.
     assert_eq!(apply(put("j", "b 1\n"), full), (Outcome::Applied, full));
     assert_eq!(apply(put("j", "ab 1\n"), full), (over(full + 1, full), full));
     assert_eq!(apply(put("j", "ab 1\n"), full + 1), (Outcome::Applied, full + 1));
-    // Above a limit that was lowered: what adds nothing still passes, and deleting does.
+    // Above a lowered limit, deletions and pushes that add nothing still pass.
     assert_eq!(apply(put("j", "b 1\n"), 1), (Outcome::Applied, full));
     assert_eq!(apply(post("j", "b 2\n"), 1), (Outcome::Applied, full));
-    // A family without metrics counts, and so does each of them.
+    // Every family counts, even one without metrics.
     let (outcome, bytes) = apply(empty_family("e", "h"), 0);
     assert_eq!(outcome, Outcome::Applied);
     let added = bytes - full;
     assert!(added > 2, "{added}");
     assert_eq!(apply(empty_family("f", "h"), bytes), (over(bytes + added, bytes), bytes));
-    // A group of its own counts, with its key, and so does the marker of a refused push.
+    // A new group counts with its key, even if a rejected push creates it.
     let (outcome, _) = apply(put("k", ""), bytes + 100);
     assert!(matches!(outcome, Outcome::OverLimit(_)), "{outcome:?}");
     let (outcome, after) = apply(put("k", "a 1 1\n"), bytes + 100);
@@ -369,7 +368,7 @@ fn families_without_metrics_are_kept_but_not_exposed() {
 }
 
 #[test]
-fn malformed_pushes_are_refused_without_a_trace() {
+fn malformed_pushes_are_rejected_and_change_nothing() {
     let families = |families: Vec<(&str, &[u8])>| Change::Push {
         key: key("j"),
         mode: PushMode::Merge,
@@ -408,23 +407,23 @@ fn a_request_takes_effect_once() {
     };
     apply(1, vec![(1, put("j", "a 1\n"))]);
     apply(2, vec![(2, put("j", "a 2\n"))]);
-    // The retry of the first comes behind the second.
+    // The retry of the first request arrives after the second.
     let (outcomes, text) = apply(3, vec![(1, put("j", "a 1\n"))]);
     assert_eq!(outcomes, [Outcome::Applied]);
     assert!(text.contains("a{instance=\"\",job=\"j\"} 2\n"), "{text}");
-    // Also within one batch, and refusals are remembered, too.
+    // Deduplication also works within one batch, and for rejections.
     let (outcomes, _) = apply(4, vec![(3, put("j", "b 1 1\n")), (3, put("j", "b 3\n"))]);
     assert_eq!(
         outcomes,
         vec![Outcome::Rejected("pushed metrics must not have timestamps".into()); 2]
     );
-    // What was over a limit did nothing, so it may be tried again.
+    // A push over a limit had no effect, so its retry runs again.
     let (outcomes, _) = apply(5, vec![(4, put("k", "")), (5, delete("j")), (4, put("k", ""))]);
     assert!(matches!(outcomes[..], [Outcome::OverLimit(_), Outcome::Applied, Outcome::Applied]));
 }
 
 #[test]
-fn old_requests_are_forgotten_by_whole_entries() {
+fn old_requests_are_evicted_entry_by_entry() {
     let mut store = GroupStore::new(HASH_KEY);
     let per_entry = crate::limits::RECENT_REQUESTS_MAX as u64 / 4;
     let mut next = 0;
@@ -444,9 +443,9 @@ fn old_requests_are_forgotten_by_whole_entries() {
     );
 }
 
-/// A clock that was a year ahead must not hold up the times of all pushes for a year.
+/// A clock that was a year ahead must not freeze all push times for a year.
 #[test]
-fn a_clock_that_was_wrong_is_forgotten() {
+fn times_from_a_wrong_clock_are_clamped() {
     let mut store = GroupStore::new(HASH_KEY);
     let year = 31_536_000;
     let good = || post("j", "a 1\n");

@@ -1,10 +1,10 @@
-//! How long requests are remembered.
+//! The size of the deduplication window.
 
 use super::*;
 use crate::group::Restore;
 use crate::limits::{RECENT_REQUESTS_MIN, RECENT_SPAN};
 
-/// The time of the state forgets what the count would keep, a little at a time; nothing else does.
+/// Entries above the minimum count are evicted by age in log time, a few at a time.
 #[test]
 fn requests_are_remembered_by_count_and_by_time() {
     let (min, span) = (RECENT_REQUESTS_MIN as u64, RECENT_SPAN.as_secs());
@@ -18,7 +18,7 @@ fn requests_are_remembered_by_count_and_by_time() {
         let at = UnixNanos(i64::try_from(seconds).unwrap() * SECOND);
         store.apply(index, &Batch::new(at, StateLimits::default(), mutations));
         let first = store.recent.by_index().iter().next().unwrap().index;
-        // What is remembered follows from what was persisted, also what will be forgotten next.
+        // A restored window is identical, including what it evicts next.
         let view = store.view();
         let mut restore = Restore::new(HASH_KEY);
         for item in view.items() {
@@ -33,7 +33,7 @@ fn requests_are_remembered_by_count_and_by_time() {
     }
     assert_eq!(apply(100 + span, 1), (1, 5), "none is too old yet");
     assert_eq!(apply(101 + span, 1), (3, 4), "two at once, and the last of them stay");
-    assert_eq!(apply(102 + span, 1), (3, 5), "less would be left than is always remembered");
+    assert_eq!(apply(102 + span, 1), (3, 5), "eviction stops at the minimum count");
     assert_eq!(apply(102 + span, min / 2), (4, 5));
     assert_eq!(apply(110 + span, 1), (4, 6));
     assert_eq!(apply(200 + span, min), (6, 5));

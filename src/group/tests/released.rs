@@ -1,9 +1,9 @@
-//! Entries that released versions have written are applied as these versions apply them.
+//! Entries written by released versions must apply exactly as they did in those versions.
 //!
-//! Each line of `tests/data/released/entries-*.txt` is the digest of the state after an entry, and the
-//! entry: base64 of snappy. They stand for all that a format decides: refusals of every kind with texts
-//! up to their longest, limits, retries, and clocks that go back. A rule or a text that has to change
-//! needs a format of its own (see [`crate::group::format`]).
+//! Each line of `tests/data/released/entries-*.txt` has the digest after an entry, and the entry as
+//! base64 of snappy. They cover everything that a format fixes: all kinds of rejections with texts up
+//! to the maximum length, limits, retries and backward clock steps. Changing a rule or a text requires
+//! a new format (see [`crate::group::model::format`]).
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
@@ -17,7 +17,7 @@ const RELEASED: &[(BatchFormat, &str)] = &[
 ];
 
 #[test]
-fn entries_lead_to_the_state_that_they_led_to() {
+fn released_entries_produce_the_recorded_digests() {
     for (format, entries) in RELEASED {
         let mut store = GroupStore::new(HASH_KEY);
         for (line, index) in entries.lines().zip(1..) {

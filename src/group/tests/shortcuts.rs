@@ -1,4 +1,4 @@
-//! Each faster or older way to a state leads to the same state as the plain one.
+//! Each fast path and older encoding leads to the same state as the plain implementation.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(32))]
 
     #[test]
-    fn one_pass_removes_what_removing_one_by_one_does(batches in batches(5..30), chosen: u32) {
+    fn bulk_removal_equals_removal_one_by_one(batches in batches(5..30), chosen: u32) {
         let (mut plain, mut fast) = (after(&batches), after(&batches));
         let some = |store: &GroupStore| -> Vec<Arc<Group>> {
             let numbered = store.groups.iter().zip(0..);
@@ -39,7 +39,7 @@ proptest! {
     }
 
     #[test]
-    fn catching_up_is_rehashing_the_later_state(batches in batches(6..30)) {
+    fn catching_up_equals_rehashing_the_later_state(batches in batches(6..30)) {
         let mut store = after(&batches[..3]);
         let mut early = store.view().under([9; 16]);
         for (batch, index) in batches[3..].iter().zip(4..) {

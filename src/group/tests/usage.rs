@@ -1,4 +1,4 @@
-//! What is kept for people beside the state.
+//! Per-job usage and failure reasons, which are not part of the digest.
 
 use proptest::prelude::*;
 
@@ -15,7 +15,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(32))]
 
     #[test]
-    fn what_is_booked_is_what_a_restored_state_counts(batches in batches(1..30)) {
+    fn incremental_usage_equals_that_of_a_restored_state(batches in batches(1..30)) {
         let mut store = GroupStore::new(HASH_KEY);
         for (batch, index) in batches.iter().zip(1..) {
             store.apply(index, batch);
