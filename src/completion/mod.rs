@@ -6,8 +6,7 @@ use std::ffi::{OsStr, OsString};
 use clap::{Arg, ArgAction, Command, value_parser};
 use clap_complete::Shell;
 
-use crate::ctl::flags::{self, Split};
-use crate::ctl::help::first_sentence;
+use crate::ctl::flags::{self, Split, first_sentence};
 use crate::ctl::{Answer, tree};
 use crate::{cli, drill};
 

@@ -9,21 +9,10 @@ use http::HeaderValue;
 
 use super::container::Served;
 use super::credentials::{Credentials, Environment, PASSWORD, TOKEN};
-use super::endpoint::{Endpoint, Scheme};
+use super::endpoint::{Access, Endpoint, Scheme};
 use crate::limits::SECRET_BYTES_MAX;
 use crate::reload::text_of;
 use crate::tls::client::{ClientFlags, ClientTls};
-use crate::tls::peers::Proof;
-
-/// What an endpoint is asked with.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Access {
-    pub(super) tls: Option<ClientTls>,
-    /// Marked as sensitive, which keeps it out of `Debug`.
-    pub(super) authorization: Option<HeaderValue>,
-    /// For the port between replicas; read only by who goes there.
-    pub(super) proof: Option<Proof>,
-}
 
 /// Gives the endpoints their credentials. `served` is the container's server, if they stand for it.
 pub(crate) fn grant(

@@ -4,12 +4,11 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::certs::Order;
 use super::container::Served;
 use super::credentials::{Credentials, Environment};
 use super::endpoint::Endpoint;
 use super::flags::{self, Given, Split};
-use super::invocation::{Invocation, all_flags};
+use super::invocation::{Invocation, Order, all_flags};
 use super::verbs::{Action, Operand, VERBS, Verb};
 use super::{help, tree};
 

@@ -10,7 +10,7 @@ use futures_util::StreamExt as _;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-use super::client::Opened;
+use super::client::ResponseStream;
 use super::invocation::Invocation;
 use super::overwrite::Overwrite;
 use super::peers::{Cluster, Shut};
@@ -83,7 +83,7 @@ enum Source {
     /// The port between replicas.
     Peer(Answers<v1::SnapshotChunk>),
     /// The admin API.
-    Api(Box<Opened>),
+    Api(Box<ResponseStream>),
     /// The data directory of a stopped replica.
     Disk(mpsc::Receiver<Bytes>),
 }
@@ -114,11 +114,11 @@ async fn open(asked: &Invocation) -> Result<Source, Failure> {
         Err(Shut::Failed(failure)) => return Err(failure),
     };
     let query = if asked.stale { "?consistency=stale" } else { "" };
-    let opened = client::get(asked, &format!("/api/v1/admin/snapshot{query}")).await?;
+    let opened = client::get(asked, &format!("/api/v1/admin/snapshot{query}"), &[]).await?;
     if opened.response.status().is_success() {
         return Ok(Source::Api(Box::new(opened)));
     }
-    Err(client::complete(opened).await?.refused_beside(&why))
+    Err(opened.read().await.map_err(Failure::NoAnswer)?.to_admin_failure(&why))
 }
 
 impl Source {

@@ -5,70 +5,16 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
-use rustls::pki_types::{DnsName, ServerName};
 use serde_json::json;
 use tempfile::NamedTempFile;
 
-use super::flags::Flag;
-use super::invocation::Invocation;
+use super::invocation::{Invocation, Order};
 use super::target::{behind_links, folder_of, give_to_readers_of};
 use super::{DRY_RUN, Done, table};
 use crate::time::clock::{UnixNanos, rfc3339};
-use crate::tls::issue::{self, CA_DAYS, Holder, Issued};
+use crate::tls::issue::{self, Holder, Issued};
 
 const DAYS: u32 = 730;
-
-/// Which certificate is wanted.
-#[derive(Debug, Default)]
-pub(super) struct Order {
-    holder: Holder,
-    days: Option<u32>,
-}
-
-pub(super) static FLAGS: &[Flag<Invocation>] = &[
-    Flag {
-        name: "--server",
-        short: "",
-        value: "HOST,...",
-        help: "Make server.crt, for the port that clients reach by these names and addresses.",
-        set: |to, value| {
-            let mut hosts: Vec<_> = value.split(',').map(|host| host.trim().to_owned()).collect();
-            for host in &hosts {
-                let name = ServerName::try_from(host.strip_prefix("*.").unwrap_or(host));
-                name.map_err(|_| "must be DNS names or IP addresses, without a port")?;
-            }
-            match &mut to.order.holder {
-                Holder::Server(earlier) => earlier.append(&mut hosts),
-                holder => *holder = Holder::Server(hosts),
-            }
-            Ok(())
-        },
-    },
-    Flag {
-        name: "--client",
-        short: "",
-        value: "NAME",
-        help: "Make client-NAME.crt, for a client of that name.",
-        set: |to, value| {
-            DnsName::try_from(value).map_err(|_| "must be like a DNS name, such as ci-runner")?;
-            match std::mem::replace(&mut to.order.holder, Holder::Client(value.to_owned())) {
-                Holder::Cluster => Ok(()),
-                _ => Err("one certificate is made at a time".to_owned()),
-            }
-        },
-    },
-    Flag {
-        name: "--days",
-        short: "",
-        value: "COUNT",
-        help: "How long the certificate is valid. Default 730.",
-        set: |to, value| {
-            let days = value.parse().ok().filter(|days| (1..=CA_DAYS).contains(days));
-            to.order.days = Some(days.ok_or_else(|| format!("must be from 1 to {CA_DAYS}"))?);
-            Ok(())
-        },
-    },
-];
 
 pub(super) fn make(asked: &Invocation) -> Result<Done, String> {
     let (folder, Order { holder, days }) = (Path::new(&asked.operand), &asked.order);

@@ -1,63 +1,185 @@
-//! Asking replicas over HTTP, one after the other until one answers.
+//! The HTTP client of `ctl` and `drill`, and failover between endpoints.
 
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{Method, Response, StatusCode};
+use http::header::HeaderName;
+use http::{HeaderMap, Method, StatusCode};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Incoming;
-use hyper::client::conn::http1;
+use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
-use serde_json::Value;
-use tokio::time::timeout;
+use serde::de::DeserializeOwned;
+use tokio::time::{Instant, timeout_at};
 
 use super::Failure;
 use super::endpoint::{Driver, Endpoint, broken, lost};
 use super::invocation::Invocation;
-use super::kept::Headers;
+use crate::api::SuccessBody;
 
-/// How long a connection may take to be made, unless all may take less.
+/// Caps a per-step timeout while connecting, so that the next endpoint is tried soon.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
-/// Bytes of an answer that is not a file.
-const ANSWER_BYTES_MAX: usize = 16 << 20;
+/// The default size limit of a buffered response body.
+const BODY_BYTES_MAX: usize = 16 << 20;
 
-/// An answer with its body still to come.
-pub(super) struct Opened {
-    pub(super) endpoint: Endpoint,
-    pub(super) response: Response<Incoming>,
-    timeout: Duration,
-    _driver: Driver,
+type Headers<'a> = &'a [(HeaderName, &'a str)];
+
+/// Why a request got no complete response.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RequestError {
+    /// The request was not sent, so it is safe to retry.
+    #[error("{0}")]
+    NotSent(String),
+    /// The request may have been applied.
+    #[error("{0}")]
+    Unanswered(String),
 }
 
-/// A complete answer.
-pub(crate) struct Told {
-    pub(crate) endpoint: Endpoint,
-    pub(crate) status: StatusCode,
-    pub(crate) body: Vec<u8>,
+#[derive(Clone, Copy)]
+enum Timeout {
+    /// For each step: connecting, the TLS handshake, the response head, and each piece of the body.
+    PerStep(Duration),
+    /// For the entire request.
+    Deadline(Instant),
 }
 
-impl Opened {
-    /// The next bytes of the body; `None` after the last.
-    pub(super) async fn next(&mut self) -> Result<Option<Bytes>, String> {
+impl Timeout {
+    async fn run<T>(self, what: &str, step: impl Future<Output = T>) -> Result<T, String> {
+        let deadline = match self {
+            Timeout::PerStep(wait) => Instant::now() + wait,
+            Timeout::Deadline(deadline) => deadline,
+        };
+        timeout_at(deadline, step).await.map_err(|_| match self {
+            Timeout::PerStep(wait) => format!("no {what} within {wait:?}"),
+            Timeout::Deadline(_) => format!("no {what} in time"),
+        })
+    }
+}
+
+#[derive(Debug)]
+struct Connection {
+    sender: SendRequest<Full<Bytes>>,
+    driver: Driver,
+}
+
+impl Connection {
+    async fn open(endpoint: &Endpoint, timeout: Timeout) -> Result<Connection, String> {
+        let connect_timeout = match timeout {
+            Timeout::PerStep(wait) => Timeout::Deadline(Instant::now() + wait.min(CONNECT_TIMEOUT)),
+            Timeout::Deadline(_) => timeout,
+        };
+        let stream = connect_timeout.run("connection", endpoint.dial()).await??;
+        let stream = timeout.run("TLS handshake", endpoint.secure(stream)).await??;
+        let (sender, connection) =
+            http1::handshake(TokioIo::new(stream)).await.map_err(|err| broken(&err))?;
+        Ok(Connection { sender, driver: Driver::new(tokio::spawn(connection)) })
+    }
+}
+
+/// A client of one endpoint. Connects on demand and reuses its connection until a request fails.
+#[derive(Debug)]
+pub(crate) struct Client {
+    endpoint: Endpoint,
+    idle: Option<Connection>,
+}
+
+impl Client {
+    pub(crate) fn new(endpoint: Endpoint) -> Client {
+        Client { endpoint, idle: None }
+    }
+
+    /// Sends a request and reads the entire response, whatever its size.
+    pub(crate) async fn exchange(
+        &mut self,
+        method: Method,
+        path: &str,
+        headers: Headers<'_>,
+        body: impl Into<Bytes>,
+        deadline: Instant,
+    ) -> Result<Response, RequestError> {
+        let timeout = Timeout::Deadline(deadline);
+        let mut stream = self.send(&method, path, headers, body.into(), timeout).await?;
+        let response = stream.read_up_to(usize::MAX).await.map_err(RequestError::Unanswered)?;
+        self.idle = Some(stream.connection);
+        Ok(response)
+    }
+
+    async fn send(
+        &mut self,
+        method: &Method,
+        path: &str,
+        headers: Headers<'_>,
+        body: Bytes,
+        timeout: Timeout,
+    ) -> Result<ResponseStream, RequestError> {
+        use RequestError::{NotSent, Unanswered};
         loop {
-            let frame = timeout(self.timeout, self.response.body_mut().frame()).await;
-            let frame = frame.map_err(|_| format!("nothing for {:?}", self.timeout))?;
-            match frame.transpose().map_err(|err| broken(&err))? {
-                None => return Ok(None),
-                Some(frame) => {
-                    if let Ok(data) = frame.into_data() {
-                        return Ok(Some(data));
-                    }
+            let (mut connection, is_reused) = if let Some(mut idle) = self.idle.take()
+                && idle.sender.ready().await.is_ok()
+            {
+                (idle, true)
+            } else {
+                (Connection::open(&self.endpoint, timeout).await.map_err(NotSent)?, false)
+            };
+            let request = self.endpoint.request(method, path);
+            let request = headers
+                .iter()
+                .fold(request, |request, (name, value)| request.header(name, *value))
+                .body(Full::new(body.clone()))
+                .map_err(|err| NotSent(err.to_string()))?;
+            let sent = timeout.run("answer", connection.sender.try_send_request(request)).await;
+            let mut err = match sent.map_err(Unanswered)? {
+                Ok(response) => {
+                    let endpoint = self.endpoint.shown.clone();
+                    let auth_hint = self.endpoint.turned_away(response.status());
+                    return Ok(ResponseStream {
+                        endpoint,
+                        response,
+                        auth_hint,
+                        timeout,
+                        connection,
+                    });
                 }
+                Err(err) => err,
+            };
+            let is_unsent = err.take_message().is_some();
+            match lost(err.error(), connection.driver).await {
+                // The server closed the idle connection: retry on a new one.
+                _ if is_unsent && is_reused => {}
+                why if is_unsent => return Err(NotSent(why)),
+                why => return Err(Unanswered(why)),
             }
         }
     }
+}
 
-    async fn read(self) -> Result<Told, String> {
-        self.read_up_to(ANSWER_BYTES_MAX).await
+/// A response whose body has not been read yet.
+pub(super) struct ResponseStream {
+    /// The endpoint's URL, for messages.
+    pub(super) endpoint: String,
+    pub(super) response: http::Response<Incoming>,
+    auth_hint: Option<&'static str>,
+    timeout: Timeout,
+    connection: Connection,
+}
+
+impl ResponseStream {
+    /// The next bytes of the body; `None` at its end.
+    pub(super) async fn next(&mut self) -> Result<Option<Bytes>, String> {
+        while let Some(frame) = self.timeout.run("more data", self.response.frame()).await? {
+            if let Ok(data) = frame.map_err(|err| broken(&err))?.into_data() {
+                return Ok(Some(data));
+            }
+        }
+        Ok(None)
     }
 
-    pub(super) async fn read_up_to(mut self, bytes: usize) -> Result<Told, String> {
+    /// Reads the rest of the body. An error names the endpoint.
+    pub(super) async fn read(mut self) -> Result<Response, String> {
+        self.read_up_to(BODY_BYTES_MAX).await.map_err(|why| format!("{}: {why}", self.endpoint))
+    }
+
+    pub(super) async fn read_up_to(&mut self, bytes: usize) -> Result<Response, String> {
         let mut body = Vec::new();
         while let Some(data) = self.next().await? {
             body.extend_from_slice(&data);
@@ -65,231 +187,176 @@ impl Opened {
                 return Err(format!("its answer has more than {bytes} bytes"));
             }
         }
-        let status = self.response.status();
-        if let Some(remedy) = self.endpoint.turned_away(status) {
-            body = format!("{}: {remedy}", String::from_utf8_lossy(&body).trim_end()).into_bytes();
+        if let Some(hint) = self.auth_hint {
+            body = format!("{}: {hint}", String::from_utf8_lossy(&body).trim_end()).into_bytes();
         }
-        Ok(Told { endpoint: self.endpoint.clone(), status, body })
+        let (status, headers) =
+            (self.response.status(), std::mem::take(self.response.headers_mut()));
+        Ok(Response { endpoint: self.endpoint.clone(), status, headers, body })
     }
 
-    /// Whether a line of the body is the one that is looked for, however long the body is. What comes
-    /// after it is not read.
+    /// Reads the body line by line, without buffering all of it, until a line matches.
     pub(super) async fn has_line(
         &mut self,
-        mut is_it: impl FnMut(&[u8]) -> bool,
+        mut matches: impl FnMut(&[u8]) -> bool,
     ) -> Result<bool, String> {
         let mut rest = Vec::new();
         while let Some(data) = self.next().await? {
             rest.extend_from_slice(&data);
-            let whole = rest.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
-            let mut lines = rest.get(..whole).unwrap_or_default().split_inclusive(|b| *b == b'\n');
-            if lines.any(|line| is_it(line.strip_suffix(b"\n").unwrap_or(line))) {
+            let complete = rest.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
+            let mut lines =
+                rest.get(..complete).unwrap_or_default().split_inclusive(|b| *b == b'\n');
+            if lines.any(|line| matches(line.strip_suffix(b"\n").unwrap_or(line))) {
                 return Ok(true);
             }
-            rest.drain(..whole);
+            rest.drain(..complete);
         }
-        Ok(!rest.is_empty() && is_it(&rest))
+        Ok(!rest.is_empty() && matches(&rest))
     }
 
-    /// Which replica it is, if it says so.
+    /// The name of the replica that responded; empty if the header is missing.
     pub(super) fn replica(&self) -> String {
         let replica = self.response.headers().get("x-quorumgate-replica");
         replica.and_then(|name| name.to_str().ok()).unwrap_or_default().to_owned()
     }
 }
 
-impl Told {
-    /// The first line of the body.
-    pub(crate) fn text(&self) -> String {
-        let text = String::from_utf8_lossy(&self.body);
-        text.lines().next().unwrap_or_default().to_owned()
+/// A response with its entire body.
+pub(crate) struct Response {
+    /// The endpoint's URL, for messages.
+    pub(crate) endpoint: String,
+    pub(crate) status: StatusCode,
+    pub(crate) headers: HeaderMap,
+    pub(crate) body: Vec<u8>,
+}
+
+impl Response {
+    pub(crate) fn first_line(&self) -> String {
+        String::from_utf8_lossy(&self.body).lines().next().unwrap_or_default().to_owned()
     }
 
-    /// All of the body.
-    pub(super) fn whole_text(&self) -> String {
-        String::from_utf8_lossy(&self.body).into_owned()
+    /// The status code and the first line of the body, for an error message.
+    pub(crate) fn summary(&self) -> String {
+        format!("answered {}: {}", self.status.as_u16(), self.first_line())
     }
 
-    /// The refusal that this answer is.
-    pub(super) fn refused(&self) -> Failure {
-        let text =
-            if self.body.is_empty() { format!("answered {}", self.status) } else { self.text() };
-        Failure::Refused { endpoint: self.endpoint.shown.clone(), text }
+    /// The log index of the state that the response shows.
+    pub(crate) fn index(&self) -> Option<&str> {
+        self.headers.get("x-quorumgate-index")?.to_str().ok()
     }
 
-    /// The refusal that this answer of the admin API is, which was asked for this reason.
-    pub(super) fn refused_beside(&self, why: &str) -> Failure {
-        if self.status == StatusCode::FORBIDDEN {
-            let text = format!("{why}, and the admin API refuses: {}", self.text());
-            return Failure::Refused { endpoint: self.endpoint.shown.clone(), text };
-        }
-        if self.status != StatusCode::NOT_FOUND {
-            return self.refused();
-        }
-        let text = format!(
-            "{why}, and the admin API is off there: run this beside a replica, or start the replica with \
-             --web.enable-admin-api (or the URL lacks its route prefix)"
-        );
-        Failure::Refused { endpoint: self.endpoint.shown.clone(), text }
+    /// Parses the `data` of a successful API response. A `serde_json::Value` keeps unknown fields.
+    pub(crate) fn data<T: DeserializeOwned + Default>(&self) -> Result<T, Failure> {
+        let status = self.status;
+        Err(self.failure(match status {
+            StatusCode::OK => match serde_json::from_slice(&self.body) {
+                Ok(SuccessBody { data }) => return Ok(data),
+                Err(err) => format!("its answer is not quorumgate's: {err}"),
+            },
+            StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED => format!(
+                "answered {status}: the URL lacks its route prefix, or this is no quorumgate or only its \
+                 internal listener; what an original Pushgateway has stored is in its \
+                 --persistence.file, which `ctl snapshot restore` takes"
+            ),
+            _ => format!("answered {status}: {}", self.first_line()),
+        }))
+    }
+
+    /// A rejection by this response's endpoint, with the given text.
+    pub(super) fn failure(&self, text: String) -> Failure {
+        Failure::Refused { endpoint: self.endpoint.clone(), text }
+    }
+
+    /// Converts an error response.
+    pub(super) fn to_failure(&self) -> Failure {
+        let has_body = !self.body.is_empty();
+        self.failure(if has_body { self.first_line() } else { format!("answered {}", self.status) })
+    }
+
+    /// Converts an error response of the admin API. `why` explains why the peer port was not used.
+    pub(super) fn to_admin_failure(&self, why: &str) -> Failure {
+        self.failure(match self.status {
+            StatusCode::FORBIDDEN => format!("{why}, and the admin API refuses: {}", self.first_line()),
+            StatusCode::NOT_FOUND => format!(
+                "{why}, and the admin API is off there: run this beside a replica, or start the replica with \
+                 --web.enable-admin-api (or the URL lacks its route prefix)"
+            ),
+            _ => return self.to_failure(),
+        })
     }
 }
 
-/// Why an endpoint gave no answer.
-enum Silent {
-    /// It was not asked, even.
-    Unconnected(String),
-    /// It was asked.
-    Unanswered(String),
-}
-
-async fn open(
+/// Sends one request on a new connection. An error names the endpoint.
+pub(super) async fn open(
     endpoint: &Endpoint,
-    method: Method,
+    method: &Method,
     path: &str,
     headers: Headers<'_>,
-    body: String,
+    body: Bytes,
     wait: Duration,
-) -> Result<Opened, Silent> {
-    let unconnected = |why: String| Silent::Unconnected(format!("{}: {why}", endpoint.shown));
-    let unanswered = |why: String| Silent::Unanswered(format!("{}: {why}", endpoint.shown));
-    let connected = timeout(wait.min(CONNECT_TIMEOUT), endpoint.dial());
-    let stream = connected.await.map_err(|_| unconnected("no connection in time".to_owned()))?;
-    let secured = timeout(wait, endpoint.secure(stream.map_err(unconnected)?)).await;
-    let stream = secured.map_err(|_| unconnected("no TLS handshake in time".to_owned()))?;
-    let stream = stream.map_err(unconnected)?;
-    let (mut sender, connection) =
-        http1::handshake(TokioIo::new(stream)).await.map_err(|err| unconnected(broken(&err)))?;
-    let driver = Driver::new(tokio::spawn(connection));
-    let request = endpoint.request(&method, path);
-    let request = headers
-        .iter()
-        .fold(request, |request, (name, value)| request.header(name, *value))
-        .body(Full::new(Bytes::from(body)))
-        .map_err(|err| unconnected(err.to_string()))?;
-    let response = timeout(wait, sender.send_request(request)).await;
-    let response = response.map_err(|_| unanswered(format!("no answer within {wait:?}")))?;
-    let response = match response {
-        Ok(response) => response,
-        Err(err) => return Err(unanswered(lost(&err, driver).await)),
-    };
-    Ok(Opened { endpoint: endpoint.clone(), response, timeout: wait, _driver: driver })
-}
-
-/// Begins to read what one endpoint answers.
-pub(super) async fn begin(
-    endpoint: &Endpoint,
-    path: &str,
-    wait: Duration,
-) -> Result<Opened, String> {
-    let opened = open(endpoint, Method::GET, path, &[], String::new(), wait).await;
-    opened.map_err(|(Silent::Unconnected(why) | Silent::Unanswered(why))| why)
-}
-
-/// Asks one endpoint.
-pub(crate) async fn ask(endpoint: &Endpoint, path: &str, wait: Duration) -> Result<Told, String> {
-    send(endpoint, Method::GET, path, String::new(), wait).await
-}
-
-/// Sends one endpoint a request.
-pub(super) async fn send(
-    endpoint: &Endpoint,
-    method: Method,
-    path: &str,
-    body: String,
-    wait: Duration,
-) -> Result<Told, String> {
-    match open(endpoint, method, path, &[], body, wait).await {
-        Ok(opened) => opened.read().await.map_err(|err| format!("{}: {err}", endpoint.shown)),
-        Err(Silent::Unconnected(why) | Silent::Unanswered(why)) => Err(why),
+) -> Result<ResponseStream, RequestError> {
+    let mut client = Client::new(endpoint.clone());
+    let mut result = client.send(method, path, headers, body, Timeout::PerStep(wait)).await;
+    if let Err(RequestError::NotSent(why) | RequestError::Unanswered(why)) = &mut result {
+        *why = format!("{}: {why}", endpoint.shown);
     }
+    result
 }
 
-/// Asks one endpoint after the other until one answers, with whatever it has to say; one that cannot
-/// serve now is passed over as long as there are others.
-pub(super) async fn get(asked: &Invocation, path: &str) -> Result<Opened, Failure> {
-    get_with(asked, path, &[]).await
+/// Sends a GET request to one endpoint and reads the response.
+pub(crate) async fn fetch(
+    endpoint: &Endpoint,
+    path: &str,
+    wait: Duration,
+) -> Result<Response, String> {
+    let stream = open(endpoint, &Method::GET, path, &[], Bytes::new(), wait).await;
+    stream.map_err(|err| err.to_string())?.read().await
 }
 
-/// The same with more headers.
-pub(super) async fn get_with(
+/// Sends a GET request to each endpoint until one responds. Skips a 503, except from the last one.
+pub(super) async fn get(
     asked: &Invocation,
     path: &str,
     headers: Headers<'_>,
-) -> Result<Opened, Failure> {
-    let mut silent = Vec::new();
+) -> Result<ResponseStream, Failure> {
+    let mut errors = Vec::new();
     for (at, endpoint) in asked.endpoints.iter().enumerate() {
-        match open(endpoint, Method::GET, path, headers, String::new(), asked.timeout).await {
-            Ok(opened)
-                if opened.response.status() == StatusCode::SERVICE_UNAVAILABLE
-                    && at + 1 < asked.endpoints.len() =>
+        let is_last = at + 1 == asked.endpoints.len();
+        match open(endpoint, &Method::GET, path, headers, Bytes::new(), asked.timeout).await {
+            Ok(stream)
+                if is_last || stream.response.status() != StatusCode::SERVICE_UNAVAILABLE =>
             {
-                match opened.read().await {
-                    Ok(told) => silent.push(format!("{}: {}", endpoint.shown, told.text())),
-                    Err(why) => silent.push(format!("{}: {why}", endpoint.shown)),
-                }
+                return Ok(stream);
             }
-            Ok(opened) => return Ok(opened),
-            Err(Silent::Unconnected(why) | Silent::Unanswered(why)) => silent.push(why),
+            Ok(stream) => errors.push(match stream.read().await {
+                Ok(response) => format!("{}: {}", endpoint.shown, response.first_line()),
+                Err(why) => why,
+            }),
+            Err(err) => errors.push(err.to_string()),
         }
     }
-    Err(Failure::NoAnswer(silent.join("; ")))
+    Err(Failure::NoAnswer(errors.join("; ")))
 }
 
-/// The rest of an answer.
-pub(super) async fn complete(opened: Opened) -> Result<Told, Failure> {
-    let shown = opened.endpoint.shown.clone();
-    opened.read().await.map_err(|why| Failure::NoAnswer(format!("{shown}: {why}")))
+/// Like [`get`], but also reads the body.
+pub(super) async fn read(asked: &Invocation, path: &str) -> Result<Response, Failure> {
+    get(asked, path, &[]).await?.read().await.map_err(Failure::NoAnswer)
 }
 
-/// The same, complete.
-pub(super) async fn read(asked: &Invocation, path: &str) -> Result<Told, Failure> {
-    complete(get(asked, path).await?).await
-}
-
-/// Has the first endpoint that can be reached do something.
-pub(super) async fn put(
-    endpoints: &[Endpoint],
-    path: &str,
-    wait: Duration,
-) -> Result<Told, Failure> {
-    let opened = once(endpoints, Method::PUT, path, wait).await?;
-    let shown = opened.endpoint.shown.clone();
-    opened.read().await.map_err(|why| Failure::Unknown(format!("{shown}: {why}")))
-}
-
-/// The same with any method, and the answer still to come.
-pub(super) async fn once(
+/// Sends a change at most once: tries the next endpoint only if the request was not sent.
+pub(super) async fn send_once(
     endpoints: &[Endpoint],
     method: Method,
     path: &str,
     wait: Duration,
-) -> Result<Opened, Failure> {
-    let mut silent = Vec::new();
+) -> Result<ResponseStream, Failure> {
+    let mut errors = Vec::new();
     for endpoint in endpoints {
-        match open(endpoint, method.clone(), path, &[], String::new(), wait).await {
-            Ok(opened) => return Ok(opened),
-            Err(Silent::Unconnected(why)) => silent.push(why),
-            Err(Silent::Unanswered(why)) => return Err(Failure::Unknown(why)),
+        match open(endpoint, &method, path, &[], Bytes::new(), wait).await {
+            Ok(stream) => return Ok(stream),
+            Err(RequestError::NotSent(why)) => errors.push(why),
+            Err(RequestError::Unanswered(why)) => return Err(Failure::Unknown(why)),
         }
     }
-    Err(Failure::NoAnswer(silent.join("; ")))
-}
-
-/// The `data` of an answer of the API.
-pub(crate) fn data(told: &Told) -> Result<Value, Failure> {
-    let strange = |text: String| Failure::Refused { endpoint: told.endpoint.shown.clone(), text };
-    if [StatusCode::NOT_FOUND, StatusCode::METHOD_NOT_ALLOWED].contains(&told.status) {
-        return Err(strange(format!(
-            "answered {}: the URL lacks its route prefix, or this is no quorumgate or only its \
-             internal listener; what an original Pushgateway has stored is in its \
-             --persistence.file, which `ctl snapshot restore` takes",
-            told.status
-        )));
-    }
-    if told.status != StatusCode::OK {
-        return Err(strange(format!("answered {}: {}", told.status, told.text())));
-    }
-    let mut document: Value = serde_json::from_slice(&told.body)
-        .map_err(|err| strange(format!("its answer is not quorumgate's: {err}")))?;
-    Ok(document.get_mut("data").map(Value::take).unwrap_or_default())
+    Err(Failure::NoAnswer(errors.join("; ")))
 }

@@ -1,115 +1,110 @@
-//! The cluster and its members, as a replica tells.
+//! `ctl status` and `ctl member list`.
 
-use serde_json::{Value, json};
+use serde::Deserialize;
+use serde_json::Value;
 
 use super::invocation::Invocation;
-use super::table::{columns, field, pairs};
-use super::{Done, Failure, client, table, upgrade};
-
-pub(crate) const CLUSTER: &str = "/api/v1/cluster";
-
-/// The members of a cluster as told.
-pub(crate) fn members_of(cluster: &Value) -> &[Value] {
-    cluster.get("members").and_then(Value::as_array).map_or(&[], Vec::as_slice)
-}
-
-/// How many voters the cluster wants; 0: any number, or the replica is too old to report it.
-pub(super) fn voters_wanted(cluster: &Value) -> usize {
-    let wanted = cluster.get("voters_wanted").and_then(Value::as_u64);
-    wanted.and_then(|wanted| usize::try_from(wanted).ok()).unwrap_or(0)
-}
+use super::table::{cell, columns, or_dash, pairs};
+use super::{Done, Failure, client, table};
+use crate::api::cluster::{CLUSTER_PATH, ClusterInfo, Member, Upgrade, UpgradeState};
 
 /// A number of voters, with the wanted number if there is one.
 pub(super) fn voters_of(voters: usize, wanted: usize) -> String {
     if wanted == 0 { voters.to_string() } else { format!("{voters} of {wanted}") }
 }
 
-async fn cluster(asked: &Invocation) -> Result<Value, Failure> {
-    client::data(&client::read(asked, CLUSTER).await?)
-}
-
 pub(super) async fn status(asked: &Invocation) -> Result<Done, Failure> {
-    let cluster = cluster(asked).await?;
-    let out = if asked.json { table::json(&cluster) } else { shown(&cluster) };
-    let worst = troubles(&cluster).first().map(|trouble| field(trouble, "text"));
-    if cluster.get("healthy").and_then(Value::as_bool) == Some(true) {
+    let response = client::read(asked, CLUSTER_PATH).await?;
+    let cluster: ClusterInfo = response.data()?;
+    let out = if asked.json { table::json(&response.data()?) } else { status_text(&cluster) };
+    let worst = cluster.troubles.first().map(|issue| &issue.text);
+    if cluster.healthy {
         return Ok(match worst.filter(|_| asked.check) {
             Some(text) => Done::but(out, 5, &format!("the cluster needs attention: {text}")),
             None => Done::well(out),
         });
     }
-    let why = match cluster.get("waits_for").and_then(Value::as_str) {
-        Some(waits_for) => format!("the replica is not part of a cluster yet: {waits_for}"),
-        None => match worst {
-            Some(text) => format!("the cluster is not healthy: {text}"),
-            None => "the cluster is not healthy".to_owned(),
-        },
+    let why = match (&cluster.waits_for, worst) {
+        (Some(waits_for), _) => format!("the replica is not part of a cluster yet: {waits_for}"),
+        (None, Some(text)) => format!("the cluster is not healthy: {text}"),
+        (None, None) => "the cluster is not healthy".to_owned(),
     };
     Ok(Done::but(out, 3, &why))
 }
 
-/// What a replica says is wrong, the worst first. A released version does not say.
-pub(crate) fn troubles(cluster: &Value) -> &[Value] {
-    cluster.get("troubles").and_then(Value::as_array).map_or(&[], Vec::as_slice)
+fn yes_no(value: bool) -> String {
+    if value { "yes" } else { "no" }.to_owned()
 }
 
-fn shown(cluster: &Value) -> String {
-    let voters =
-        members_of(cluster).iter().filter(|member| field(member, "voter") == "yes").count();
+fn status_text(cluster: &ClusterInfo) -> String {
     let mut rows = vec![
-        ("cluster", field(cluster, "cluster_id")),
-        ("told by", field(cluster, "replica")),
-        ("leader", field(cluster, "leader")),
-        ("term", field(cluster, "term")),
-        ("applied index", field(cluster, "applied_index")),
-        ("digest", field(cluster, "digest")),
-        ("healthy", field(cluster, "healthy")),
-        ("voters", voters_of(voters, voters_wanted(cluster))),
-        ("failure tolerance", field(cluster, "failure_tolerance")),
+        ("cluster", or_dash(&cluster.cluster_id)),
+        ("told by", or_dash(&cluster.replica)),
+        ("leader", or_dash(&cluster.leader)),
+        ("term", cluster.term.to_string()),
+        ("applied index", cluster.applied_index.to_string()),
+        ("digest", or_dash(&cluster.digest)),
+        ("healthy", yes_no(cluster.healthy)),
+        ("voters", voters_of(cluster.voter_count(), cluster.voters_wanted)),
+        ("failure tolerance", cluster.failure_tolerance.to_string()),
     ];
-    rows.extend(upgrade::rows(cluster));
-    let mut told = pairs(&rows);
-    if !members_of(cluster).is_empty() {
-        told = format!("{told}\n{}", listed(cluster));
+    rows.extend(cluster.upgrade.iter().flat_map(upgrade_rows));
+    let mut text = pairs(&rows);
+    if !cluster.members.is_empty() {
+        text = format!("{text}\n{}", member_table(&cluster.members));
     }
-    for trouble in troubles(cluster) {
-        let (severity, text) = (field(trouble, "severity"), field(trouble, "text"));
-        told.extend(["\n", &severity, ": ", &text, "\n"]);
-        let remedy = field(trouble, "remedy");
-        if remedy != "-" {
-            told.extend(["what to do: ", &remedy, "\n"]);
+    for issue in &cluster.troubles {
+        text.extend(["\n", &issue.severity, ": ", &issue.text, "\n"]);
+        if !issue.remedy.is_empty() {
+            text.extend(["what to do: ", &issue.remedy, "\n"]);
         }
     }
-    told
+    text
 }
 
-fn listed(cluster: &Value) -> String {
-    let mut shown = vec![
-        ("NAME", "name"),
-        ("ID", "id"),
-        ("ROLE", "role"),
-        ("VOTER", "voter"),
-        ("REACHABLE", "reachable"),
-        ("INDEX", "match_index"),
-        ("LAG", "lag"),
-        ("VERSION", "version"),
-        ("ADDRESS", "address"),
-    ];
-    // Where all is well, there is nothing more to say of anybody.
-    if members_of(cluster).iter().any(|member| member.get("detail").is_some()) {
-        shown.push(("DETAIL", "detail"));
+fn upgrade_rows(upgrade: &Upgrade) -> Vec<(&'static str, String)> {
+    let (format, newest) = (upgrade.log_format, upgrade.newest_log_format);
+    if upgrade.state == UpgradeState::Finished {
+        return vec![("log format", format.to_string())];
     }
-    let rows: Vec<Vec<String>> = members_of(cluster)
-        .iter()
-        .map(|member| shown.iter().map(|(_, name)| field(member, name)).collect())
-        .collect();
-    columns(&shown.iter().map(|(header, _)| *header).collect::<Vec<_>>(), &rows)
+    let format = ("log format", format!("{format} (this version: {newest})"));
+    let end = upgrade.downgrade_window_ends_at.clone().map(|end| ("rollback until", end));
+    [format, ("upgrade", cell(upgrade.waiting_for.as_ref()))].into_iter().chain(end).collect()
+}
+
+fn member_table(members: &[Member]) -> String {
+    let has_details = members.iter().any(|member| member.detail.is_some());
+    let mut header =
+        vec!["NAME", "ID", "ROLE", "VOTER", "REACHABLE", "INDEX", "LAG", "VERSION", "ADDRESS"];
+    header.extend(has_details.then_some("DETAIL"));
+    let row = |member: &Member| {
+        let cells = [
+            or_dash(&member.name),
+            format!("{:016x}", member.id),
+            or_dash(&member.role),
+            yes_no(member.voter),
+            yes_no(member.reachable),
+            cell(member.match_index),
+            cell(member.lag),
+            or_dash(&member.version),
+            or_dash(&member.address),
+        ];
+        cells.into_iter().chain(has_details.then(|| cell(member.detail.as_ref()))).collect()
+    };
+    columns(&header, &members.iter().map(row).collect::<Vec<_>>())
+}
+
+/// The members as the server sent them, including fields that this version does not know.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct RawMembers {
+    members: Vec<Value>,
 }
 
 pub(super) async fn members(asked: &Invocation) -> Result<Done, Failure> {
-    let cluster = cluster(asked).await?;
+    let response = client::read(asked, CLUSTER_PATH).await?;
     if asked.json {
-        return Ok(Done::well(table::json(&json!(members_of(&cluster)))));
+        return Ok(Done::well(table::json(&response.data::<RawMembers>()?.members.into())));
     }
-    Ok(Done::well(listed(&cluster)))
+    Ok(Done::well(member_table(&response.data::<ClusterInfo>()?.members)))
 }

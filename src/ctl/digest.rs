@@ -9,10 +9,10 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::cluster::{CLUSTER, members_of};
 use super::invocation::Invocation;
-use super::table::{columns, field};
+use super::table::{columns, or_dash};
 use super::{Done, Failure, client, table};
+use crate::api::cluster::{CLUSTER_PATH, ClusterInfo, StateDigest};
 
 const PAUSE: Duration = Duration::from_millis(250);
 /// Rounds after which nobody waits any more for a member that does not answer anybody.
@@ -42,44 +42,39 @@ pub(crate) enum Verdict {
 
 impl Samples {
     /// Takes what one endpoint tells.
-    pub(crate) fn add(&mut self, cluster: &Value) -> Result<(), String> {
-        let id = field(cluster, "cluster_id");
+    pub(crate) fn add(&mut self, cluster: &ClusterInfo) -> Result<(), String> {
+        let id = or_dash(&cluster.cluster_id);
         let first = self.cluster.get_or_insert_with(|| id.clone());
         if *first != id {
             return Err(format!("the endpoints belong to different clusters: {first} and {id}"));
         }
-        let teller = field(cluster, "replica");
-        let of_teller: Vec<&Value> =
-            members_of(cluster).iter().filter(|m| field(m, "name") == teller).collect();
-        if let [me] = of_teller.as_slice() {
-            // Its own word is newer than what the list says of it, or the same.
-            let id = field(me, "id");
-            self.sample(&id, cluster);
-            if let Some(checkpoint) = cluster.get("checkpoint") {
-                self.sample(&id, checkpoint);
+        let mut reporters = cluster.members.iter().filter(|member| member.name == cluster.replica);
+        if let (Some(reporter), None) = (reporters.next(), reporters.next()) {
+            // The top-level digest is at least as new as the reporter's entry in the member list.
+            let id = format!("{:016x}", reporter.id);
+            self.sample(&id, cluster.applied_index, &cluster.digest);
+            if let Some(StateDigest { applied_index, digest }) = &cluster.checkpoint {
+                self.sample(&id, *applied_index, digest);
             }
         }
-        for member in members_of(cluster) {
-            let id = field(member, "id");
-            self.names.insert(id.clone(), field(member, "name"));
-            if member.get("reachable").and_then(Value::as_bool) == Some(true) {
-                self.there.insert(id.clone());
-                self.sample(&id, member);
+        for member in &cluster.members {
+            let id = format!("{:016x}", member.id);
+            self.names.insert(id.clone(), member.name.clone());
+            if member.reachable {
+                if let Some(StateDigest { applied_index, digest }) = &member.applied {
+                    self.sample(&id, *applied_index, digest);
+                }
+                self.there.insert(id);
             }
         }
         Ok(())
     }
 
-    fn sample(&mut self, id: &str, told: &Value) {
-        let index = told.get("applied_index").and_then(Value::as_u64);
-        let digest = told.get("digest").and_then(Value::as_str);
-        if let (Some(index), Some(digest)) = (index, digest) {
-            let of_index = self.digests.entry(index).or_default();
-            let known = of_index.entry(id.to_owned()).or_insert_with(|| digest.to_owned());
-            if known != digest {
-                // One replica, one index, two states: as bad as two replicas.
-                of_index.insert(format!("{id} again"), digest.to_owned());
-            }
+    fn sample(&mut self, id: &str, index: u64, digest: &str) {
+        let digests = self.digests.entry(index).or_default();
+        if digests.entry(id.to_owned()).or_insert_with(|| digest.to_owned()) != digest {
+            // Two digests from one replica at one index also count as a disagreement.
+            digests.insert(format!("{id} again"), digest.to_owned());
         }
     }
 
@@ -119,12 +114,12 @@ pub(super) async fn digest(asked: &Invocation) -> Result<Done, Failure> {
     let mut samples = Samples::default();
     let mut rounds = 0;
     loop {
-        let asking = asked.endpoints.iter().map(|e| client::ask(e, CLUSTER, asked.timeout));
+        let asking = asked.endpoints.iter().map(|e| client::fetch(e, CLUSTER_PATH, asked.timeout));
         let answers = join_all(asking).await;
         let mut silent = Vec::new();
         for answer in answers {
             match answer {
-                Ok(told) => samples.add(&client::data(&told)?).map_err(Failure::Here)?,
+                Ok(response) => samples.add(&response.data()?).map_err(Failure::Here)?,
                 Err(why) => silent.push(why),
             }
         }

@@ -4,14 +4,15 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use http::header::{AUTHORIZATION, HOST};
-use http::{Method, Request, StatusCode, request};
+use http::{HeaderValue, Method, Request, StatusCode, request};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::access::Access;
 use super::credentials::Environment;
 use super::one_line;
+use crate::tls::client::ClientTls;
+use crate::tls::peers::Proof;
 use crate::tls::{Wire, client};
 
 /// Stands for `--endpoint` when that flag is not given.
@@ -26,6 +27,16 @@ pub(super) enum Scheme {
     Https,
     /// Plain, unless the flags speak of TLS.
     Unsaid,
+}
+
+/// What an endpoint is asked with.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Access {
+    pub(super) tls: Option<ClientTls>,
+    /// Marked as sensitive, which keeps it out of `Debug`.
+    pub(super) authorization: Option<HeaderValue>,
+    /// For the port between replicas; read only by who goes there.
+    pub(super) proof: Option<Proof>,
 }
 
 /// Where a replica serves.

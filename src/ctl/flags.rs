@@ -5,8 +5,6 @@ use std::ffi::OsString;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, ArgAction, Command, ValueHint};
 
-use super::help::first_sentence;
-
 const HELP: &str = "help";
 const WORDS: &str = "words";
 
@@ -42,6 +40,11 @@ impl<T> Flag<T> {
         (self.set)(to, value)
             .map_err(|why| format!("invalid value {shown:?} for {}: {why}", self.name))
     }
+}
+
+/// The first sentence of a help text, for lists and shell completion.
+pub(crate) fn first_sentence(help: &str) -> &str {
+    help.split(". ").next().unwrap_or_default().trim_end_matches('.')
 }
 
 /// A flag as given, with its value.

@@ -2,11 +2,12 @@
 
 use http::{Method, StatusCode};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use serde_json::Value;
 
-use super::client::{self, Opened, Told};
+use super::client::{self, Response, ResponseStream};
 use super::invocation::Invocation;
 use super::{Done, Failure, table};
+use crate::api::ErrorBody;
+use crate::api::groups::{GroupEntry, GroupList};
 use crate::exposition::goquote::quote;
 use crate::exposition::name::is_legacy_label_name;
 
@@ -14,26 +15,26 @@ use crate::exposition::name::is_legacy_label_name;
 const LIST_BYTES_MAX: usize = 1 << 30;
 
 pub(super) async fn list(asked: &Invocation) -> Result<Done, Failure> {
-    let data = data(client::get(asked, &path(asked)).await?, Failure::NoAnswer).await?;
+    let response = read(client::get(asked, &path(asked), &[]).await?, Failure::NoAnswer).await?;
     if asked.json {
-        return Ok(Done::well(table::json(&data)));
+        return Ok(Done::well(table::json(&response.data()?)));
     }
-    let row = |group: &Value| {
-        let is = |name| group.get(name) == Some(&Value::Bool(true));
-        let time = |name| {
-            let exact = table::field(group, name);
-            let shown = exact.split_once('.').map(|(seconds, _)| format!("{seconds}Z"));
-            shown.unwrap_or(exact)
-        };
+    let time = |exact: &Option<String>| {
+        let exact = table::cell(exact.as_ref());
+        let shown = exact.split_once('.').map(|(seconds, _)| format!("{seconds}Z"));
+        shown.unwrap_or(exact)
+    };
+    let row = |group: &GroupEntry| {
         vec![
             selector(group),
-            table::field(group, "series"),
-            time("last_push") + if is("last_push_successful") { "" } else { " failed" },
-            time("expires_at"),
-            time("expected_by") + if is("overdue") { " overdue" } else { "" },
+            table::cell(group.series),
+            time(&group.last_push)
+                + if group.last_push_successful == Some(true) { "" } else { " failed" },
+            time(&group.expires_at),
+            time(&group.expected_by) + if group.overdue == Some(true) { " overdue" } else { "" },
         ]
     };
-    let rows: Vec<_> = groups(&data).map(row).collect();
+    let rows: Vec<_> = response.data::<GroupList>()?.groups.iter().flatten().map(row).collect();
     Ok(Done::well(table::columns(
         &["GROUP", "SERIES", "LAST PUSH", "EXPIRES", "NEXT PUSH BY"],
         &rows,
@@ -42,38 +43,39 @@ pub(super) async fn list(asked: &Invocation) -> Result<Done, Failure> {
 
 pub(super) async fn delete(asked: &Invocation) -> Result<Done, Failure> {
     let path = path(asked);
-    let opened = client::once(&asked.endpoints, Method::DELETE, &path, asked.timeout).await?;
-    let data = data(opened, Failure::Unknown).await?;
+    let stream = client::send_once(&asked.endpoints, Method::DELETE, &path, asked.timeout).await?;
+    let response = read(stream, Failure::Unknown).await?;
     if asked.json {
-        return Ok(Done::well(table::json(&data)));
+        return Ok(Done::well(table::json(&response.data()?)));
     }
-    let mut lines: Vec<_> = groups(&data).map(|group| selector(group) + &mark(group)).collect();
+    let list: GroupList = response.data()?;
+    let groups = list.groups.iter().flatten();
+    let mut lines: Vec<_> = groups.map(|group| selector(group) + &mark(group)).collect();
     let verb = if asked.dry_run { "would delete" } else { "deleted" };
-    lines.push(match (data.get("warning").and_then(Value::as_str), lines.len()) {
+    lines.push(match (list.warning.as_deref(), lines.len()) {
         (Some(warning), _) => warning.to_owned(),
         (None, 1) => format!("{verb} 1 group"),
         (None, count) => format!("{verb} {count} groups"),
     });
     let out = lines.join("\n") + "\n";
-    Ok(match note(&data) {
+    Ok(match note(&list) {
         Some(note) => Done::but(out, 0, &note),
         None => Done::well(out),
     })
 }
 
 /// Why `--keep-scheduled` would keep a group of a dry run.
-fn mark(group: &Value) -> String {
-    let setting = |(field, label)| Some(format!("{label} {}", group.get(field)?.as_str()?));
-    let settings = [("ttl", "TTL"), ("expect_every", "push expected every")];
-    let settings: Vec<_> = settings.into_iter().filter_map(setting).collect();
+fn mark(group: &GroupEntry) -> String {
+    let ttl = group.ttl.iter().map(|ttl| format!("TTL {ttl}"));
+    let every = group.expect_every.iter().map(|every| format!("push expected every {every}"));
+    let settings: Vec<_> = ttl.chain(every).collect();
     if settings.is_empty() { String::new() } else { format!("  # {}", settings.join(", ")) }
 }
 
 /// What there is to say about scheduled groups.
-fn note(data: &Value) -> Option<String> {
-    let number = |name| data.get(name).and_then(Value::as_u64).filter(|number| *number > 0);
-    let marked = groups(data).filter(|group| group.get("scheduled").is_some()).count();
-    match (number("kept"), number("kept_until_upgraded")) {
+fn note(list: &GroupList) -> Option<String> {
+    let marked = list.groups.iter().flatten().filter(|group| group.scheduled).count();
+    match (list.summary.kept.filter(|kept| *kept > 0), list.summary.kept_until_upgraded) {
         (Some(kept), Some(others)) => Some(format!(
             "groups kept: {kept}; {others} of them only because they share a job with a scheduled \
              group, until the upgrade has ended"
@@ -95,38 +97,31 @@ fn path(asked: &Invocation) -> String {
     format!("/api/v1/groups?{}", pairs.collect::<Vec<_>>().join("&"))
 }
 
-/// `broken` is what it means if the answer does not come to its end.
-async fn data(opened: Opened, broken: fn(String) -> Failure) -> Result<Value, Failure> {
-    let endpoint = opened.endpoint.shown.clone();
-    let told = opened.read_up_to(LIST_BYTES_MAX).await;
-    let told = told.map_err(|why| broken(format!("{endpoint}: {why}")))?;
-    refusal(&told)
-        .map_or_else(|| client::data(&told), |text| Err(Failure::Refused { endpoint, text }))
-}
-
-fn refusal(told: &Told) -> Option<String> {
-    match told.status {
+/// Reads the response and reports API errors. `incomplete` builds the failure for a truncated body.
+async fn read(
+    mut stream: ResponseStream,
+    incomplete: fn(String) -> Failure,
+) -> Result<Response, Failure> {
+    let response = stream.read_up_to(LIST_BYTES_MAX).await;
+    let response = response.map_err(|why| incomplete(format!("{}: {why}", stream.endpoint)))?;
+    let error = match response.status {
         StatusCode::OK => None,
         StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED => Some(
             "it knows no selectors: it is an older version, or the URL lacks its route prefix"
                 .into(),
         ),
-        _ => Some(serde_json::from_slice::<Value>(&told.body).ok()?.get("error")?.as_str()?.into()),
-    }
-}
-
-fn groups(data: &Value) -> impl Iterator<Item = &Value> {
-    data.get("groups").and_then(Value::as_array).into_iter().flatten()
+        _ => serde_json::from_slice(&response.body).ok().map(|ErrorBody { error }| error),
+    };
+    error.map(|text| response.failure(text)).map_or(Ok(response), Err)
 }
 
 /// A group's labels, the job first, as they can be typed again.
-fn selector(group: &Value) -> String {
-    let labels = group.get("labels").and_then(Value::as_object);
-    let mut labels: Vec<_> = labels.into_iter().flatten().collect();
+fn selector(group: &GroupEntry) -> String {
+    let mut labels: Vec<_> = group.labels.iter().collect();
     labels.sort_by_key(|(name, _)| *name != "job");
-    let label = |(name, value): (&String, &Value)| {
+    let label = |(name, value): (&String, &String)| {
         let name = if is_legacy_label_name(name) { name.clone() } else { quote(name.as_bytes()) };
-        format!("{name}={}", quote(value.as_str().unwrap_or_default().as_bytes()))
+        format!("{name}={}", quote(value.as_bytes()))
     };
     format!("{{{}}}", labels.into_iter().map(label).collect::<Vec<_>>().join(","))
 }

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::credentials::VARIABLES_HELP;
-use super::flags::Flag;
+use super::flags::{Flag, first_sentence};
 use super::invocation::all_flags;
 use super::verbs::{Operand, VERBS, Verb};
 
@@ -29,11 +29,6 @@ pub(super) fn of_group(words: &str) -> String {
     text.push_str("\nEach has a --help of its own, with examples.\n\n");
     text.push_str(EXIT_CODES);
     text
-}
-
-/// What of a help stands in a list.
-pub(crate) fn first_sentence(help: &str) -> &str {
-    help.split(". ").next().unwrap_or_default().trim_end_matches('.')
 }
 
 /// Help for one verb.

@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::certs::{self, Order};
+use rustls::pki_types::{DnsName, ServerName};
+
 use super::container::Served;
 use super::credentials::{self, Credentials};
 use super::endpoint::Endpoint;
@@ -11,11 +12,12 @@ use super::flags::Flag;
 use super::verbs::Action;
 use crate::cli;
 use crate::time::period;
+use crate::tls::issue::{CA_DAYS, Holder};
 
 /// All flags, in the order of the help.
 pub(super) fn all_flags() -> Vec<&'static Flag<Invocation>> {
     static SHARED: &[Flag<Invocation>] = &credentials::flags();
-    FLAGS.iter().chain(certs::FLAGS).chain(SHARED).collect()
+    FLAGS.iter().chain(SHARED).collect()
 }
 
 static FLAGS: &[Flag<Invocation>] = &[
@@ -231,7 +233,56 @@ static FLAGS: &[Flag<Invocation>] = &[
             Ok(())
         },
     },
+    Flag {
+        name: "--server",
+        short: "",
+        value: "HOST,...",
+        help: "Make server.crt, for the port that clients reach by these names and addresses.",
+        set: |to, value| {
+            let mut hosts: Vec<_> = value.split(',').map(|host| host.trim().to_owned()).collect();
+            for host in &hosts {
+                let name = ServerName::try_from(host.strip_prefix("*.").unwrap_or(host));
+                name.map_err(|_| "must be DNS names or IP addresses, without a port")?;
+            }
+            match &mut to.order.holder {
+                Holder::Server(earlier) => earlier.append(&mut hosts),
+                holder => *holder = Holder::Server(hosts),
+            }
+            Ok(())
+        },
+    },
+    Flag {
+        name: "--client",
+        short: "",
+        value: "NAME",
+        help: "Make client-NAME.crt, for a client of that name.",
+        set: |to, value| {
+            DnsName::try_from(value).map_err(|_| "must be like a DNS name, such as ci-runner")?;
+            match std::mem::replace(&mut to.order.holder, Holder::Client(value.to_owned())) {
+                Holder::Cluster => Ok(()),
+                _ => Err("one certificate is made at a time".to_owned()),
+            }
+        },
+    },
+    Flag {
+        name: "--days",
+        short: "",
+        value: "COUNT",
+        help: "How long the certificate is valid. Default 730.",
+        set: |to, value| {
+            let days = value.parse().ok().filter(|days| (1..=CA_DAYS).contains(days));
+            to.order.days = Some(days.ok_or_else(|| format!("must be from 1 to {CA_DAYS}"))?);
+            Ok(())
+        },
+    },
 ];
+
+/// Which certificate is wanted.
+#[derive(Debug, Default)]
+pub(super) struct Order {
+    pub(super) holder: Holder,
+    pub(super) days: Option<u32>,
+}
 
 /// What is to be done.
 #[derive(Debug)]

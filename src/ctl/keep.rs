@@ -10,10 +10,10 @@ use tokio::time::{Instant, sleep};
 
 use super::invocation::Invocation;
 use super::members::{RETRY_PAUSE, submit, submit_request};
-use super::peers::{Cluster, Member, Shut};
+use super::peers::{Cluster, Shut};
 use super::removal::Removal;
-use super::table::field;
 use super::{Done, Failure, one_line, table};
+use crate::api::cluster::Member;
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change as Asked;
 use crate::raft::Lane;
@@ -117,8 +117,7 @@ async fn patiently_found(asked: &Invocation) -> Result<Cluster, Failure> {
 /// Gives the lead to a member that stays, if one that goes has it: it would pass from one to the next.
 /// Where nobody takes it, each that leads gives it away when it is removed.
 async fn lead_among(cluster: &Cluster, stay: &[Member], go: &[Member]) {
-    let leader = field(&cluster.told, "leader");
-    if go.iter().all(|member| member.name != leader) {
+    if go.iter().all(|member| member.name != cluster.info.leader) {
         return;
     }
     for member in stay.iter().filter(|member| member.reachable && member.voter) {

@@ -3,6 +3,7 @@
 use std::io::Write;
 use std::time::Duration;
 
+use http::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -11,7 +12,6 @@ use super::endpoint::Endpoint;
 use super::invocation::Invocation;
 use super::peers::{Cluster, Shut};
 use super::removal::Removal;
-use super::table::field;
 use super::verbs::{Change, LEAD, REMOVE, What};
 use super::{Done, Failure, client, table};
 use crate::pb::v1;
@@ -25,7 +25,7 @@ pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(200);
 pub(super) async fn change(asked: &Invocation, change: &Change) -> Result<Done, Failure> {
     let operand = asked.operand.as_str();
     let cluster = Cluster::find(&asked.endpoints, asked.timeout).await?;
-    let before = field(&cluster.told, "leader");
+    let before = cluster.info.leader.clone();
     let endpoint = make(cluster, &asked.endpoints, asked.timeout, change, operand).await?;
     let successor = if operand.is_empty() { successor(asked, &before).await } else { None };
     let text = match successor.as_deref().unwrap_or(operand) {
@@ -62,10 +62,10 @@ pub(super) async fn remove(asked: &Invocation, out: &mut dyn Write) -> Result<Do
 async fn successor(asked: &Invocation, before: &str) -> Option<String> {
     let heard = async {
         loop {
-            let cluster = Cluster::find(&asked.endpoints, asked.timeout).await.ok()?;
-            let leader = field(&cluster.told, "leader");
-            if leader != before && cluster.members().iter().any(|member| member.name == leader) {
-                return Some(leader);
+            let info = Cluster::find(&asked.endpoints, asked.timeout).await.ok()?.info;
+            if info.leader != before && info.members.iter().any(|member| member.name == info.leader)
+            {
+                return Some(info.leader);
             }
             sleep(RETRY_PAUSE).await;
         }
@@ -100,11 +100,12 @@ pub(super) async fn make(
         // For who cannot reach the port between replicas.
         Err(Shut::Unreachable(why)) => {
             let path = path(change, operand);
-            let told = client::put(endpoints, &path, timeout).await?;
-            if told.status.is_success() {
-                return Ok(told.endpoint.shown);
+            let stream = client::send_once(endpoints, Method::PUT, &path, timeout).await?;
+            let response = stream.read().await.map_err(Failure::Unknown)?;
+            if response.status.is_success() {
+                return Ok(response.endpoint);
             }
-            Err(told.refused_beside(&why))
+            Err(response.to_admin_failure(&why))
         }
     }
 }
@@ -126,9 +127,7 @@ async fn wanted(cluster: &Cluster, what: What, operand: &str) -> Result<Asked, S
         What::Remove => Asked::Remove(member()?),
         What::Promote => Asked::Promote(member()?),
         What::FinishUpgrade => Asked::FinishUpgrade(true),
-        What::Unfence => {
-            Asked::Unfence(u64::from_str_radix(&field(&cluster.told, "id"), 16).unwrap_or(0))
-        }
+        What::Unfence => Asked::Unfence(cluster.info.fence.as_ref().map_or(0, |fence| fence.id)),
         What::Lead if operand.is_empty() => Asked::TransferLeader(0),
         What::Lead => Asked::TransferLeader(member()?),
     })

@@ -3,14 +3,12 @@
 
 use std::time::Duration;
 
-use serde_json::Value;
-
 use http::StatusCode;
 
-use super::cluster::{CLUSTER, members_of};
 use super::endpoint::Endpoint;
-use super::table::field;
+use super::table::cell;
 use super::{Failure, client};
+use crate::api::cluster::{CLUSTER_PATH, ClusterInfo, Member};
 use crate::grpc::Connection;
 use crate::pb::v1;
 use crate::raft::{Answer, Call, CallError, Lane, Peer as _, Route};
@@ -18,7 +16,7 @@ use crate::tls::peers::Proof;
 
 /// A cluster, as one of its replicas tells.
 pub(super) struct Cluster {
-    pub(super) told: Value,
+    pub(super) info: ClusterInfo,
     /// Who told it, for people.
     pub(super) endpoint: String,
     id: [u8; 16],
@@ -28,15 +26,6 @@ pub(super) struct Cluster {
     proof: Option<Proof>,
     /// How long each may take to answer.
     timeout: Duration,
-}
-
-/// A member, as far as it matters here.
-pub(super) struct Member {
-    pub(super) id: u64,
-    pub(super) name: String,
-    pub(super) address: String,
-    pub(super) voter: bool,
-    pub(super) reachable: bool,
 }
 
 /// Why nothing was done by this way.
@@ -55,9 +44,9 @@ impl Cluster {
     ) -> Result<Cluster, Failure> {
         let (mut silent, mut waiting) = (Vec::new(), Vec::new());
         for endpoint in endpoints {
-            let answer = match client::ask(endpoint, CLUSTER, timeout).await {
+            let answer = match client::fetch(endpoint, CLUSTER_PATH, timeout).await {
                 Ok(answer) if answer.status == StatusCode::SERVICE_UNAVAILABLE => {
-                    silent.push(format!("{}: {}", endpoint.shown, answer.text()));
+                    silent.push(format!("{}: {}", endpoint.shown, answer.first_line()));
                     continue;
                 }
                 Ok(answer) => answer,
@@ -66,11 +55,11 @@ impl Cluster {
                     continue;
                 }
             };
-            let told = client::data(&answer)?;
-            if !members_of(&told).is_empty() {
-                return Ok(Cluster::of(told, endpoint, timeout));
+            let info: ClusterInfo = answer.data()?;
+            if !info.members.is_empty() {
+                return Ok(Cluster::of(info, endpoint, timeout));
             }
-            waiting.push(format!("{}: {}", endpoint.shown, field(&told, "waits_for")));
+            waiting.push(format!("{}: {}", endpoint.shown, cell(info.waits_for)));
         }
         if waiting.is_empty() {
             return Err(Failure::NoAnswer(silent.join("; ")));
@@ -79,14 +68,14 @@ impl Cluster {
         Err(Failure::NoCluster(waiting.join("; ")))
     }
 
-    pub(super) fn of(told: Value, endpoint: &Endpoint, timeout: Duration) -> Cluster {
-        let id = u128::from_str_radix(&field(&told, "cluster_id"), 16).unwrap_or(0).to_be_bytes();
-        let doors = match told.get("socket").and_then(Value::as_str) {
+    pub(super) fn of(info: ClusterInfo, endpoint: &Endpoint, timeout: Duration) -> Cluster {
+        let id = u128::from_str_radix(&info.cluster_id, 16).unwrap_or(0).to_be_bytes();
+        let doors = match &info.socket {
             Some(socket) => vec![format!("unix:{socket}")],
-            None => doors(&told),
+            None => doors(&info),
         };
         let proof = endpoint.access.proof.clone();
-        Cluster { told, endpoint: endpoint.shown.clone(), id, doors, proof, timeout }
+        Cluster { info, endpoint: endpoint.shown.clone(), id, doors, proof, timeout }
     }
 
     /// A connection to the port between replicas at this address.
@@ -102,30 +91,23 @@ impl Cluster {
 
     /// Asks only the replica that described the cluster from now on.
     pub(super) fn ask_only_the_endpoint(&mut self) {
-        let mut others = self.members();
-        others.retain(|member| member.name != field(&self.told, "replica"));
-        self.doors.retain(|door| others.iter().all(|other| other.address != *door));
-    }
-
-    pub(super) fn members(&self) -> Vec<Member> {
-        members_of(&self.told).iter().filter_map(member).collect()
+        let others = self.info.members.iter().filter(|member| member.name != self.info.replica);
+        self.doors.retain(|door| others.clone().all(|other| other.address != *door));
     }
 
     /// The one member of that name or id.
-    pub(super) fn member(&self, wanted: &str) -> Result<Member, Failure> {
+    pub(super) fn member(&self, wanted: &str) -> Result<&Member, Failure> {
         let refused = |text| Failure::Refused { endpoint: self.endpoint.clone(), text };
-        let names = || {
-            let members = self.members();
-            members.into_iter().map(|member| member.name).collect::<Vec<_>>().join(", ")
-        };
+        let members = self.info.members.iter();
+        let names: Vec<_> = members.clone().map(|member| member.name.as_str()).collect();
         let is_wanted =
-            |member: &Member| member.name == wanted || format!("{:016x}", member.id) == wanted;
-        let mut matching = self.members().into_iter().filter(is_wanted);
+            |member: &&Member| member.name == wanted || format!("{:016x}", member.id) == wanted;
+        let mut matching = members.filter(is_wanted);
         match (matching.next(), matching.next()) {
             (Some(one), None) => Ok(one),
             (None, _) => Err(refused(format!(
                 "{wanted}: no member has this name or id; there are: {}",
-                names()
+                names.join(", ")
             ))),
             _ => Err(refused(format!("{wanted}: several members have this name; use an id"))),
         }
@@ -174,24 +156,11 @@ impl Cluster {
 }
 
 /// Where the replicas are that answer, the leader first.
-fn doors(told: &Value) -> Vec<String> {
-    let leader = field(told, "leader");
-    let mut members: Vec<Member> = members_of(told).iter().filter_map(member).collect();
+fn doors(info: &ClusterInfo) -> Vec<String> {
+    let mut members: Vec<&Member> = info.members.iter().collect();
     members.retain(|member| member.reachable && !member.address.is_empty());
-    members.sort_by_key(|member| member.name != leader);
+    members.sort_by_key(|member| member.name != info.leader);
     // A fenced replica lists no members.
-    let own = told.get("address").and_then(Value::as_str).map(str::to_owned);
-    members.into_iter().map(|member| member.address).chain(own).collect()
-}
-
-fn member(told: &Value) -> Option<Member> {
-    let text = |name| told.get(name).and_then(Value::as_str);
-    let is = |name| told.get(name).and_then(Value::as_bool) == Some(true);
-    Some(Member {
-        id: u64::from_str_radix(text("id")?, 16).ok()?,
-        name: text("name")?.to_owned(),
-        address: text("address").unwrap_or_default().to_owned(),
-        voter: is("voter"),
-        reachable: is("reachable"),
-    })
+    let own = info.fence.as_ref().map(|fence| &fence.address);
+    members.into_iter().map(|member| &member.address).chain(own).cloned().collect()
 }

@@ -6,8 +6,9 @@ use std::io::Write;
 use serde_json::{Value, json};
 
 use super::invocation::Invocation;
-use super::peers::{Cluster, Member};
+use super::peers::Cluster;
 use super::{Done, Failure, table};
+use crate::api::cluster::Member;
 
 /// Which members stay and which are removed, by one replica's view of the cluster.
 pub(super) struct Removal {
@@ -37,16 +38,17 @@ impl Removal {
     }
 
     fn new(cluster: &Cluster, stays: impl Fn(&Member) -> bool) -> Removal {
-        let (keep, mut remove): (Vec<_>, Vec<_>) = cluster.members().into_iter().partition(stays);
+        let (keep, mut remove): (Vec<_>, Vec<_>) =
+            cluster.info.members.iter().cloned().partition(stays);
         // Unreachable members and learners first: each removal makes the next one safer.
         remove.sort_by_key(|member| (member.reachable, member.voter));
         Removal {
-            cluster_id: table::field(&cluster.told, "cluster_id"),
+            cluster_id: cluster.info.cluster_id.clone(),
             endpoint: cluster.endpoint.clone(),
             keep,
             remove,
             unknown: Vec::new(),
-            wanted: super::cluster::voters_wanted(&cluster.told),
+            wanted: cluster.info.voters_wanted,
         }
     }
 
@@ -177,13 +179,8 @@ mod tests {
     /// `+` is a reachable voter, `-` an unreachable one, `l` a reachable learner.
     fn plan(keep: &str, remove: &str, unknown: usize) -> Removal {
         let members = |kinds: &str| {
-            let member = |kind| Member {
-                id: 0,
-                name: String::new(),
-                address: String::new(),
-                voter: kind != 'l',
-                reachable: kind != '-',
-            };
+            let member =
+                |kind| Member { voter: kind != 'l', reachable: kind != '-', ..Member::default() };
             kinds.chars().map(member).collect()
         };
         Removal {

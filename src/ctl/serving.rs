@@ -2,6 +2,7 @@
 
 use std::io::Write;
 
+use bytes::Bytes;
 use http::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
@@ -9,31 +10,32 @@ use serde_json::{Value, json};
 use super::client;
 use super::endpoint::Endpoint;
 use super::invocation::Invocation;
-use super::table::{columns, field};
+use super::table::{columns, or_dash};
 use super::{Done, Failure, table};
+use crate::api::ServerStatus;
 use crate::time::clock::Clock;
 
 /// Asks a health endpoint, which says why when it is not well.
 pub(super) async fn health(asked: &Invocation, path: &str) -> Result<Done, Failure> {
     let told = client::read(asked, path).await?;
-    let text = told.whole_text();
+    let text = String::from_utf8_lossy(&told.body);
     if told.status.is_success() {
         return Ok(Done::well(format!("{}\n", text.trim_end())));
     }
-    Err(Failure::Refused { endpoint: told.endpoint.shown, text })
+    Err(told.failure(text.into_owned()))
 }
 
 /// What Prometheus would see, as it comes: the server may have little memory to spare beside it.
 pub(super) async fn metrics(asked: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
     let path = match asked.metrics_at {
         Some(path) => path.to_owned(),
-        None => Flags::ask(asked).await?.telemetry_path().to_owned(),
+        None => server_status(asked).await?.telemetry_path().to_owned(),
     };
-    let mut opened = client::get(asked, &path).await?;
+    let mut opened = client::get(asked, &path, &[]).await?;
     if !opened.response.status().is_success() {
-        return Err(client::complete(opened).await?.refused());
+        return Err(opened.read().await.map_err(Failure::NoAnswer)?.to_failure());
     }
-    let shown = opened.endpoint.shown.clone();
+    let shown = opened.endpoint.clone();
     let silent = |why| Failure::NoAnswer(format!("{shown}: {why}"));
     while let Some(text) = opened.next().await.map_err(silent)? {
         out.write_all(&text).map_err(Failure::Output)?;
@@ -41,27 +43,8 @@ pub(super) async fn metrics(asked: &Invocation, out: &mut dyn Write) -> Result<D
     Ok(Done::well(String::new()))
 }
 
-/// The flags that a replica was started with.
-pub(super) struct Flags(Value);
-
-impl Flags {
-    pub(super) async fn ask(asked: &Invocation) -> Result<Flags, Failure> {
-        let mut status = client::data(&client::read(asked, "/api/v1/status").await?)?;
-        Ok(Flags(status.get_mut("flags").map(Value::take).unwrap_or_default()))
-    }
-
-    fn get(&self, name: &str) -> Option<&str> {
-        self.0.get(name).and_then(Value::as_str)
-    }
-
-    pub(super) fn is_on(&self, name: &str) -> bool {
-        self.get(name) == Some("true")
-    }
-
-    /// Where the pushed metrics are.
-    pub(super) fn telemetry_path(&self) -> &str {
-        self.get("web.telemetry-path").unwrap_or("/metrics")
-    }
+pub(super) async fn server_status(asked: &Invocation) -> Result<ServerStatus, Failure> {
+    client::read(asked, "/api/v1/status").await?.data()
 }
 
 /// The job whose group is pushed and deleted again.
@@ -76,12 +59,12 @@ pub(super) async fn check(asked: &Invocation) -> Result<Done, Failure> {
     let escaped = utf8_percent_encode(&instance, NON_ALPHANUMERIC);
     let group = format!("/metrics/job/{JOB}/instance/{escaped}");
     let sample = format!("{JOB}{{instance=\"{instance}\",job=\"{JOB}\"}} 1");
-    let flags = Flags::ask(asked).await?;
+    let server = server_status(asked).await?;
     let pushed = change(first, Method::PUT, &group, format!("{JOB} 1\n"), asked).await;
     let mut rows = Vec::new();
     if pushed.is_ok() {
         for endpoint in &asked.endpoints {
-            rows.push(read_back(endpoint, flags.telemetry_path(), &sample, asked).await);
+            rows.push(read_back(endpoint, server.telemetry_path(), &sample, asked).await);
         }
     }
     // Also after a push without an answer, which may have been made.
@@ -97,9 +80,10 @@ async fn change(
     body: String,
     asked: &Invocation,
 ) -> Result<(), Failure> {
-    let told = client::send(endpoint, method, group, body, asked.timeout).await;
-    let told = told.map_err(Failure::NoAnswer)?;
-    if told.status.is_success() { Ok(()) } else { Err(told.refused()) }
+    let stream = client::open(endpoint, &method, group, &[], body.into(), asked.timeout).await;
+    let stream = stream.map_err(|err| Failure::NoAnswer(err.to_string()))?;
+    let response = stream.read().await.map_err(Failure::NoAnswer)?;
+    if response.status.is_success() { Ok(()) } else { Err(response.to_failure()) }
 }
 
 /// What one endpoint had of the push.
@@ -112,9 +96,10 @@ struct Found {
 
 async fn read_back(endpoint: &Endpoint, path: &str, sample: &str, asked: &Invocation) -> Found {
     let found = |replica, fault| Found { endpoint: endpoint.shown.clone(), replica, fault };
-    let mut opened = match client::begin(endpoint, path, asked.timeout).await {
+    let opened = client::open(endpoint, &Method::GET, path, &[], Bytes::new(), asked.timeout);
+    let mut opened = match opened.await {
         Ok(opened) => opened,
-        Err(why) => return found(String::new(), Some(why)),
+        Err(err) => return found(String::new(), Some(err.to_string())),
     };
     let (replica, status) = (opened.replica(), opened.response.status());
     if !status.is_success() {
@@ -137,7 +122,7 @@ fn told(asked: &Invocation, rows: &[Found]) -> Done {
     } else {
         let row = |found: &Found| {
             let fault = found.fault.clone().unwrap_or_else(|| "ok".to_owned());
-            vec![found.endpoint.clone(), field(&json!({ "r": found.replica }), "r"), fault]
+            vec![found.endpoint.clone(), or_dash(&found.replica), fault]
         };
         columns(&["ENDPOINT", "REPLICA", "PUSH"], &rows.iter().map(row).collect::<Vec<_>>())
     };

@@ -45,14 +45,13 @@ pub(crate) fn with<const N: usize>(mut object: Value, more: [(&str, Value); N]) 
     object
 }
 
-/// A field as text, without quotes.
-pub(crate) fn field(object: &Value, name: &str) -> String {
-    match object.get(name) {
-        None | Some(Value::Null) => "-".to_owned(),
-        Some(Value::String(text)) if text.is_empty() => "-".to_owned(),
-        Some(Value::String(text)) => text.clone(),
-        Some(Value::Bool(true)) => "yes".to_owned(),
-        Some(Value::Bool(false)) => "no".to_owned(),
-        Some(other) => other.to_string(),
-    }
+/// Formats a value for a table or a message; a missing or empty one is shown as `-`.
+pub(crate) fn cell(value: Option<impl ToString>) -> String {
+    let text = value.map(|value| value.to_string()).filter(|text| !text.is_empty());
+    text.unwrap_or_else(|| "-".to_owned())
+}
+
+/// Replaces an empty text with `-`.
+pub(crate) fn or_dash(text: &str) -> String {
+    cell(Some(text))
 }

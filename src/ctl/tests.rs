@@ -1,6 +1,6 @@
 //! The command line, the texts, and the comparison of digests.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::args::{Asked, parse};
 use super::digest::{Samples, Verdict};
@@ -8,6 +8,7 @@ use super::endpoint::Endpoint;
 use super::invocation::Invocation;
 use super::verbs::{Action, VERBS};
 use super::*;
+use crate::api::cluster::{ClusterInfo, Member, StateDigest};
 
 fn invocation(line: &str) -> Invocation {
     match parse(line.split_whitespace().map(OsString::from), None, &Environment::default()) {
@@ -140,23 +141,18 @@ fn cluster(
     index: u64,
     digest: &str,
     members: &[(&str, Option<(u64, &str)>)],
-) -> Value {
-    let members: Vec<Value> = members
-        .iter()
-        .map(|(name, applied)| {
-            let mut member =
-                json!({ "name": name, "id": format!("id-{name}"), "reachable": applied.is_some() });
-            if let Some((index, digest)) = applied {
-                member["applied_index"] = json!(index);
-                member["digest"] = json!(digest);
-            }
-            member
-        })
-        .collect();
-    json!({
-        "cluster_id": "c", "replica": teller, "applied_index": index, "digest": digest,
-        "members": members,
-    })
+) -> ClusterInfo {
+    let members = members.iter().map(|(name, applied)| Member {
+        name: (*name).to_owned(),
+        id: u64::from_str_radix(name, 16).unwrap(),
+        reachable: applied.is_some(),
+        applied: applied
+            .map(|(applied_index, digest)| StateDigest { applied_index, digest: digest.into() }),
+        ..Member::default()
+    });
+    let info =
+        json!({ "cluster_id": "c", "replica": teller, "applied_index": index, "digest": digest });
+    ClusterInfo { members: members.collect(), ..serde_json::from_value(info).unwrap() }
 }
 
 #[test]
@@ -169,13 +165,15 @@ fn digests_are_compared_at_the_same_index_only() {
     assert_eq!(samples.verdict(), Verdict::Agree);
     samples.add(&cluster("b", 8, "other", &[("a", at(8, "z")), ("b", at(8, "other"))])).unwrap();
     assert_eq!(samples.verdict(), Verdict::Disagree(8));
-    assert!(samples.add(&json!({ "cluster_id": "another" })).is_err());
+    assert!(
+        samples.add(&ClusterInfo { cluster_id: "other".into(), ..Default::default() }).is_err()
+    );
 
     // Met where both have been before.
     let mut busy = Samples::default();
     for (teller, index) in [("a", 131), ("b", 140)] {
         let mut told = cluster(teller, index, teller, &[("a", at(0, "0")), ("b", None)]);
-        told["checkpoint"] = json!({ "applied_index": 128, "digest": "x" });
+        told.checkpoint = Some(StateDigest { applied_index: 128, digest: "x".into() });
         busy.add(&told).unwrap();
     }
     assert_eq!(busy.verdict(), Verdict::Agree);

@@ -3,8 +3,7 @@
 use clap::error::ContextKind;
 use clap::{Arg, Command};
 
-use super::flags::{self, command};
-use super::help::first_sentence;
+use super::flags::{self, command, first_sentence};
 use super::invocation::all_flags;
 use super::verbs::{Operand, VERBS, Verb};
 

@@ -2,32 +2,32 @@
 
 use std::slice;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::cluster::CLUSTER;
 use super::invocation::Invocation;
 use super::members::make;
 use super::peers::Cluster;
-use super::table::{self, field};
+use super::table::{self, cell};
 use super::verbs::UNFENCE;
 use super::{DRY_RUN, Done, Failure, client};
+use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
 
 /// Lifts the fence of the first endpoint that has one.
 pub(super) async fn unfence(asked: &Invocation) -> Result<Done, Failure> {
     let (mut silent, mut unfenced) = (Vec::new(), Vec::new());
     for endpoint in &asked.endpoints {
-        let status = match client::ask(endpoint, CLUSTER, asked.timeout).await {
-            Ok(answer) => client::data(&answer)?,
+        let status: ClusterInfo = match client::fetch(endpoint, CLUSTER_PATH, asked.timeout).await {
+            Ok(answer) => answer.data()?,
             Err(why) => {
                 silent.push(why);
                 continue;
             }
         };
-        if status.get("fenced").and_then(Value::as_bool) != Some(true) {
+        if !status.fence.as_ref().is_some_and(|fence| fence.fenced) {
             unfenced.push(endpoint.shown.as_str());
             continue;
         }
-        let (replica, reason) = (field(&status, "replica"), field(&status, "waits_for"));
+        let (replica, reason) = (status.replica.clone(), cell(status.waits_for.as_ref()));
         if !asked.dry_run {
             let cluster = Cluster::of(status, endpoint, asked.timeout);
             make(cluster, slice::from_ref(endpoint), asked.timeout, &UNFENCE, "").await?;

@@ -5,7 +5,7 @@ use tokio::time::Instant;
 
 use super::record::{Outcome, Shown};
 use crate::api::error::{Effect, ErrorHeader};
-use crate::ctl::kept::{Answer, Client, Lost};
+use crate::ctl::client::{Client, RequestError, Response};
 
 /// The job of all groups of all drills.
 pub(super) const JOB: &str = "quorumgate_drill";
@@ -23,17 +23,17 @@ impl Client {
         let path = group_path(run, group);
         match self.exchange(Method::PUT, &path, &[], body, deadline).await {
             Ok(answer) if answer.status.is_success() => (Outcome::Acknowledged, None),
-            Ok(answer) => (judged(answer.status, &answer.headers), Some(answer.said())),
-            Err(Lost::NotSent(why)) => (Outcome::Failed, Some(why)),
-            Err(Lost::Unanswered(why)) => (Outcome::Unknown, Some(why)),
+            Ok(answer) => (judged(answer.status, &answer.headers), Some(answer.summary())),
+            Err(RequestError::NotSent(why)) => (Outcome::Failed, Some(why)),
+            Err(RequestError::Unanswered(why)) => (Outcome::Unknown, Some(why)),
         }
     }
 
     /// Scrapes everything; only what is as new as any acknowledged push will do.
-    pub(super) async fn scrape(&mut self, deadline: Instant) -> Result<Answer, String> {
+    pub(super) async fn scrape(&mut self, deadline: Instant) -> Result<Response, String> {
         let answer = self.exchange(Method::GET, "/metrics", &[], "", deadline).await;
-        let answer = answer.map_err(Lost::why)?;
-        if answer.status == StatusCode::OK { Ok(answer) } else { Err(answer.said()) }
+        let answer = answer.map_err(|err| err.to_string())?;
+        if answer.status == StatusCode::OK { Ok(answer) } else { Err(answer.summary()) }
     }
 }
 

@@ -3,15 +3,13 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
-use crate::ctl::client::{ask, data};
-use crate::ctl::cluster::{CLUSTER, members_of};
+use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
+use crate::ctl::client::{Client, Response, fetch};
 use crate::ctl::digest::{Samples, Verdict};
 use crate::ctl::endpoint::Endpoint;
-use crate::ctl::kept::{Answer, Client};
-use crate::ctl::table::field;
+use crate::ctl::table::or_dash;
 
 const PAUSE: Duration = Duration::from_millis(100);
 /// How long a replica may take to say how it is.
@@ -26,7 +24,7 @@ pub(super) struct Whole {
     pub(super) leader: String,
     /// Where the other replicas reach the leader.
     pub(super) leader_address: String,
-    pub(super) term: String,
+    pub(super) term: u64,
     pub(super) voters: usize,
     /// Who answered at each endpoint.
     pub(super) names: Vec<String>,
@@ -34,41 +32,34 @@ pub(super) struct Whole {
 }
 
 /// What each endpoint says, or why it does not.
-pub(super) async fn look(endpoints: &[Endpoint]) -> Vec<Result<Value, String>> {
+pub(super) async fn look(endpoints: &[Endpoint]) -> Vec<Result<ClusterInfo, String>> {
     let asking = endpoints.iter().map(|endpoint| async {
-        let told = ask(endpoint, CLUSTER, LOOK).await?;
-        data(&told).map_err(|failure| failure.to_string())
+        fetch(endpoint, CLUSTER_PATH, LOOK).await?.data().map_err(|failure| failure.to_string())
     });
     join_all(asking).await
 }
 
 /// Whether the replicas at all endpoints say that nothing is amiss; else, what is.
-pub(super) fn whole(told: &[Result<Value, String>]) -> Result<Whole, String> {
+pub(super) fn whole(told: &[Result<ClusterInfo, String>]) -> Result<Whole, String> {
     let mut found: Option<Whole> = None;
     for told in told {
         let told = told.as_ref().map_err(Clone::clone)?;
-        let name = field(told, "replica");
-        let leader = field(told, "leader");
-        if told.get("healthy").and_then(Value::as_bool) != Some(true) || leader == "-" {
-            let why = told.get("waits_for").and_then(Value::as_str);
-            return Err(format!("{name} says that the cluster is not healthy{}", reason(why)));
+        let name = or_dash(&told.replica);
+        if !told.healthy || told.leader.is_empty() {
+            let why = told.waits_for.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+            return Err(format!("{name} says that the cluster is not healthy{why}"));
         }
-        let members = members_of(told);
-        if let Some(gone) =
-            members.iter().find(|m| m.get("reachable").and_then(Value::as_bool) != Some(true))
-        {
-            let gone = field(gone, "name");
-            return Err(format!("{gone} does not answer {name}"));
+        if let Some(down) = told.members.iter().find(|member| !member.reachable) {
+            return Err(format!("{} does not answer {name}", down.name));
         }
-        let of_leader = members.iter().find(|member| field(member, "name") == leader);
-        let is_voter = |m: &&Value| m.get("voter").and_then(Value::as_bool) == Some(true);
+        let leader = told.members.iter().find(|member| member.name == told.leader);
         let seen = Whole {
-            cluster_id: field(told, "cluster_id"),
-            leader_address: of_leader.map_or_else(String::new, |member| field(member, "address")),
-            version: of_leader.map_or_else(String::new, |member| field(member, "version")),
-            leader,
-            term: field(told, "term"),
-            voters: members.iter().filter(is_voter).count(),
+            cluster_id: told.cluster_id.clone(),
+            leader_address: leader.map_or_else(String::new, |member| or_dash(&member.address)),
+            version: leader.map_or_else(String::new, |member| or_dash(&member.version)),
+            leader: told.leader.clone(),
+            term: told.term,
+            voters: told.voter_count(),
             names: Vec::new(),
         };
         let first = found.get_or_insert_with(|| seen.clone());
@@ -83,15 +74,11 @@ pub(super) fn whole(told: &[Result<Value, String>]) -> Result<Whole, String> {
     found.ok_or_else(|| "there are no endpoints".to_owned())
 }
 
-fn reason(text: Option<&str>) -> String {
-    text.map(|text| format!(": {text}")).unwrap_or_default()
-}
-
 async fn ready(endpoints: &[Endpoint]) -> Result<(), String> {
-    for answer in join_all(endpoints.iter().map(|e| ask(e, "/-/ready", LOOK))).await {
+    for answer in join_all(endpoints.iter().map(|e| fetch(e, "/-/ready", LOOK))).await {
         let told = answer?;
         if !told.status.is_success() {
-            return Err(format!("{} is not ready: {}", told.endpoint.shown, told.text()));
+            return Err(format!("{} is not ready: {}", told.endpoint, told.first_line()));
         }
     }
     Ok(())
@@ -133,9 +120,8 @@ pub(super) async fn until_succeeded(
     let deadline = Instant::now() + limit;
     loop {
         let told = look(&left).await;
-        let healthy = |told: &&Value| told.get("healthy").is_some_and(|healthy| *healthy == true);
-        let mut leaders = told.iter().flatten().filter(healthy).map(|told| field(told, "leader"));
-        if leaders.any(|now| now != "-" && now != leader) {
+        let mut healthy = told.iter().flatten().filter(|info| info.healthy);
+        if healthy.any(|info| !info.leader.is_empty() && info.leader != leader) {
             return Ok(());
         }
         if Instant::now() > deadline {
@@ -203,7 +189,7 @@ pub(super) async fn same_digest(endpoints: &[Endpoint]) -> (Same, u64) {
 pub(super) async fn scrape_all(
     endpoints: &[Endpoint],
     timeout: Duration,
-) -> Vec<Result<Answer, String>> {
+) -> Vec<Result<Response, String>> {
     let scraping = endpoints.iter().map(|endpoint| async move {
         let deadline = Instant::now() + COMPARE;
         loop {
@@ -218,19 +204,19 @@ pub(super) async fn scrape_all(
 }
 
 /// Whether these scrapes have the same bytes at the same log index.
-pub(super) fn same_bytes(scrapes: &[Result<Answer, String>]) -> Same {
-    let mut first: Option<&Answer> = None;
+pub(super) fn same_bytes(scrapes: &[Result<Response, String>]) -> Same {
+    let mut first: Option<&Response> = None;
     for scrape in scrapes {
         let answer = match scrape {
             Ok(answer) => answer,
             Err(why) => return Same::Unknown(why.clone()),
         };
         let first = *first.get_or_insert(answer);
-        if answer.index.is_none() || first.index != answer.index {
+        if answer.index().is_none() || first.index() != answer.index() {
             return Same::Unknown("the scrapes stand at different log indexes".to_owned());
         }
         if first.body != answer.body {
-            let index = answer.index.as_deref().unwrap_or_default();
+            let index = answer.index().unwrap_or_default();
             return Same::No(format!("scrapes differ at index {index}"));
         }
     }

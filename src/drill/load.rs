@@ -12,8 +12,8 @@ use tokio_util::sync::CancellationToken;
 use super::client::shown;
 use super::record::{Ledger, Push, Scrape};
 use super::settings::LoadSettings;
+use crate::ctl::client::Client;
 use crate::ctl::endpoint::Endpoint;
-use crate::ctl::kept::Client;
 
 /// A load that goes on until it is ended.
 pub(super) struct Load {

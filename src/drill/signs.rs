@@ -3,10 +3,8 @@
 use std::time::Duration;
 
 use http::StatusCode;
-use serde_json::Value;
 
-use crate::ctl::cluster::troubles;
-use crate::ctl::table::field;
+use crate::api::cluster::{ClusterInfo, Issue};
 
 /// Something that is amiss, as one of the signs tells.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,7 +56,7 @@ pub(super) fn of_metrics(text: &str) -> Vec<Sign> {
 }
 
 /// What the status of the cluster tells.
-pub(super) fn of_status(cluster: &Value) -> Vec<Sign> {
-    let says = |trouble| format!("{}, {}", field(trouble, "reason"), field(trouble, "severity"));
-    troubles(cluster).iter().map(|trouble| Sign::new("ctl status", says(trouble))).collect()
+pub(super) fn of_status(cluster: &ClusterInfo) -> Vec<Sign> {
+    let text = |issue: &Issue| format!("{}, {}", issue.reason, issue.severity);
+    cluster.troubles.iter().map(|issue| Sign::new("ctl status", text(issue))).collect()
 }

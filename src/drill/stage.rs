@@ -15,8 +15,8 @@ use super::local::Local;
 use super::progress::Progress;
 use super::settings::Settings;
 use super::watch::Watch;
+use crate::ctl::client::Client;
 use crate::ctl::endpoint::Endpoint;
-use crate::ctl::kept::Client;
 use crate::ctl::members;
 
 /// A cluster that is drilled.
@@ -192,8 +192,8 @@ async fn remove(
             let answer = client.exchange(Method::DELETE, &path, &[], "", deadline).await;
             let why = match answer {
                 Ok(answer) if answer.status.is_success() => continue,
-                Ok(answer) => answer.said(),
-                Err(lost) => lost.why(),
+                Ok(answer) => answer.summary(),
+                Err(err) => err.to_string(),
             };
             return Err(format!("{}: DELETE {path}: {why}", endpoint.shown));
         }

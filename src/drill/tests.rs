@@ -204,7 +204,7 @@ fn what_earlier_rounds_have_left_must_still_be_there() {
     assert_eq!(left.missing_in(&old), [0, 1, 3]);
 }
 
-type Told = Result<Value, String>;
+type Told = Result<crate::api::cluster::ClusterInfo, String>;
 
 #[expect(clippy::unnecessary_wraps, reason = "an answer may be missing")]
 fn told(name: &str, leader: &str, gone: Option<&str>) -> Told {
@@ -212,8 +212,9 @@ fn told(name: &str, leader: &str, gone: Option<&str>) -> Told {
         json!({ "name": name, "address": format!("{name}:1"), "voter": true,
             "reachable": gone != Some(name) })
     };
-    Ok(json!({ "cluster_id": "c", "replica": name, "leader": leader, "term": 2, "healthy": true,
-        "members": [member("a"), member("b")] }))
+    let info = json!({ "cluster_id": "c", "replica": name, "leader": leader, "term": 2, "healthy": true,
+        "members": [member("a"), member("b")] });
+    Ok(serde_json::from_value(info).unwrap())
 }
 
 #[test]
@@ -336,9 +337,9 @@ fn signs_of_health_are_read() {
     let metrics = ["quorumgate_has_leader: 0", "quorumgate_trouble: no_leader, critical"];
     assert_eq!(says(&of_metrics(LEADERLESS)), metrics);
     let trouble = json!({ "reason": "member_down", "severity": "warning", "text": "b is gone" });
-    let status = of_status(&json!({ "troubles": [trouble] }));
+    let status = of_status(&serde_json::from_value(json!({ "troubles": [trouble] })).unwrap());
     assert_eq!(says(&status), ["ctl status: member_down, warning"]);
-    assert_eq!(of_status(&json!({ "healthy": true })), []);
+    assert_eq!(of_status(&serde_json::from_value(json!({ "healthy": true })).unwrap()), []);
 }
 
 #[test]

@@ -7,7 +7,6 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use http::Method;
 use parking_lot::Mutex;
-use serde_json::Value;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -15,10 +14,9 @@ use tokio::time::{Instant, sleep};
 use super::cluster::{Whole, whole};
 use super::record::Ledger;
 use super::signs::{Sign, Told, of_metrics, of_readiness, of_status};
-use crate::ctl::cluster::{CLUSTER, members_of};
+use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
+use crate::ctl::client::{Client, RequestError, Response};
 use crate::ctl::endpoint::Endpoint;
-use crate::ctl::kept::{Client, Lost};
-use crate::ctl::table::field;
 
 /// Between two looks at a replica, each of which takes three requests.
 const PAUSE: Duration = Duration::from_millis(400);
@@ -39,7 +37,7 @@ struct Seen {
 
 struct Inner {
     /// What each endpoint has said last of the cluster, or why not.
-    told: Vec<Result<Value, String>>,
+    told: Vec<Result<ClusterInfo, String>>,
     /// When each was asked for that.
     asked: Vec<Instant>,
     /// When somebody was asked last before anything had changed.
@@ -52,7 +50,7 @@ struct Inner {
 /// One look at a replica.
 struct Look {
     begun: Instant,
-    told: Result<Value, String>,
+    told: Result<ClusterInfo, String>,
     signs: Vec<(Instant, Sign)>,
 }
 
@@ -152,11 +150,14 @@ impl Seen {
 async fn look(client: &mut Client) -> Look {
     let begun = Instant::now();
     let mut signs = Vec::new();
-    let told = read(client, &mut signs).await.map_err(Lost::why);
+    let told = read(client, &mut signs).await.map_err(|err| err.to_string());
     Look { begun, told, signs }
 }
 
-async fn read(client: &mut Client, signs: &mut Vec<(Instant, Sign)>) -> Result<Value, Lost> {
+async fn read(
+    client: &mut Client,
+    signs: &mut Vec<(Instant, Sign)>,
+) -> Result<ClusterInfo, RequestError> {
     let mut note = |found: Vec<Sign>| {
         let now = Instant::now();
         signs.extend(found.into_iter().map(|sign| (now, sign)));
@@ -167,31 +168,22 @@ async fn read(client: &mut Client, signs: &mut Vec<(Instant, Sign)>) -> Result<V
     ready?;
     let metrics = get(client, "/-/metrics").await?;
     note(of_metrics(&String::from_utf8_lossy(&metrics.body)));
-    let mut cluster: Value =
-        serde_json::from_slice(&get(client, CLUSTER).await?.body).unwrap_or_default();
-    let cluster = cluster.get_mut("data").map(Value::take).unwrap_or_default();
+    let cluster = get(client, CLUSTER_PATH).await?.data().unwrap_or_default();
     note(of_status(&cluster));
     Ok(cluster)
 }
 
-async fn get(client: &mut Client, path: &str) -> Result<crate::ctl::kept::Answer, Lost> {
+async fn get(client: &mut Client, path: &str) -> Result<Response, RequestError> {
     client.exchange(Method::GET, path, &[], "", Instant::now() + PATIENCE).await
 }
 
 /// Who does not answer, or is not reached by a replica with a quorum.
-fn away(told: &[Result<Value, String>], names: &[String]) -> Vec<usize> {
-    let healthy = |told: &&Value| told.get("healthy").is_some_and(|h| *h == true);
-    let unreached: Vec<String> = told
-        .iter()
-        .flatten()
-        .filter(healthy)
-        .flat_map(members_of)
-        .filter(|member| member.get("reachable").is_some_and(|reached| *reached == false))
-        .map(|member| field(member, "name"))
-        .collect();
+fn away(told: &[Result<ClusterInfo, String>], names: &[String]) -> Vec<usize> {
+    let members = told.iter().flatten().filter(|info| info.healthy).flat_map(|info| &info.members);
+    let unreached: Vec<_> = members.filter(|m| !m.reachable).map(|m| &m.name).collect();
     let away = |at: &usize| {
         let silent = told.get(*at).is_some_and(Result::is_err);
-        silent || names.get(*at).is_some_and(|name| unreached.contains(name))
+        silent || names.get(*at).is_some_and(|name| unreached.contains(&name))
     };
     (0..told.len()).filter(away).collect()
 }

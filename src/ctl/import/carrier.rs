@@ -7,9 +7,9 @@ use http::header::{CONTENT_TYPE, HeaderName, RETRY_AFTER};
 use http::{Method, StatusCode};
 use tokio::time::{Instant, sleep};
 
+use super::super::client::{Client, Response};
 use super::super::endpoint::Endpoint;
 use super::super::invocation::Invocation;
-use super::super::kept::{Answer, Client};
 use super::Fate;
 use crate::exposition::FamilyHeader;
 use crate::exposition::name::Escaping;
@@ -91,16 +91,18 @@ impl Carrier {
                 Ok(answer) if answer.status == StatusCode::PRECONDITION_FAILED => {
                     return Ok(Fate::EXISTS);
                 }
-                Ok(answer) if is_about_group(&answer) => return Ok(Fate::Refused(answer.said())),
+                Ok(answer) if is_about_group(&answer) => {
+                    return Ok(Fate::Refused(answer.summary()));
+                }
                 // Groups that need no newer log format can be imported meanwhile.
                 Ok(answer)
                     if answer.status == StatusCode::CONFLICT && (is_late || self.is_upgrading) =>
                 {
                     self.is_upgrading = true;
-                    return Ok(Fate::Postponed(format!("{endpoint}: {}", answer.said())));
+                    return Ok(Fate::Postponed(format!("{endpoint}: {}", answer.summary())));
                 }
-                Ok(answer) => answer.said(),
-                Err(lost) => lost.why(),
+                Ok(answer) => answer.summary(),
+                Err(err) => err.to_string(),
             };
             if is_late {
                 return Err(format!("{endpoint}: {why}"));
@@ -112,7 +114,7 @@ impl Carrier {
 }
 
 /// Whether an error is about the group, and not about the moment or the endpoint.
-fn is_about_group(answer: &Answer) -> bool {
+fn is_about_group(answer: &Response) -> bool {
     let is_lasting = matches!(
         answer.status,
         StatusCode::BAD_REQUEST

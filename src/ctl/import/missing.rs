@@ -8,9 +8,9 @@ use http::header::ACCEPT;
 use tokio::time::{Instant, sleep};
 
 use super::super::invocation::Invocation;
-use super::super::serving::Flags;
 use super::super::{Failure, client};
 use super::carrier::PAUSE;
+use crate::api::ServerStatus;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::text::render::write_samples;
@@ -41,7 +41,11 @@ impl Missing {
     }
 
     /// Looks at the cluster, unless that was done just now.
-    pub(super) async fn look(&mut self, asked: &Invocation, flags: &Flags) -> Result<(), Failure> {
+    pub(super) async fn look(
+        &mut self,
+        asked: &Invocation,
+        server: &ServerStatus,
+    ) -> Result<(), Failure> {
         let is_fresh = |(at, took): (Instant, Duration)| {
             at.elapsed() < FRESH.max(took.saturating_mul(FRESH_PER_LOOK))
         };
@@ -51,7 +55,7 @@ impl Missing {
         let deadline = Instant::now() + asked.timeout;
         loop {
             let began = Instant::now();
-            match self.scrape(asked, flags).await {
+            match self.scrape(asked, server).await {
                 Ok(()) => {
                     self.looked = Some((Instant::now(), began.elapsed()));
                     return Ok(());
@@ -62,13 +66,13 @@ impl Missing {
         }
     }
 
-    async fn scrape(&mut self, asked: &Invocation, flags: &Flags) -> Result<(), Failure> {
-        let path = format!("{}?consistency=linearizable", flags.telemetry_path());
-        let mut opened = client::get_with(asked, &path, &[(ACCEPT, &TEXT.content_type())]).await?;
+    async fn scrape(&mut self, asked: &Invocation, server: &ServerStatus) -> Result<(), Failure> {
+        let path = format!("{}?consistency=linearizable", server.telemetry_path());
+        let mut opened = client::get(asked, &path, &[(ACCEPT, &TEXT.content_type())]).await?;
         if !opened.response.status().is_success() {
-            return Err(client::complete(opened).await?.refused());
+            return Err(opened.read().await.map_err(Failure::NoAnswer)?.to_failure());
         }
-        let shown = opened.endpoint.shown.clone();
+        let shown = opened.endpoint.clone();
         let mut begun = false;
         // Families come one after the other, so the first line after theirs is the end.
         let end = opened.has_line(|line| {

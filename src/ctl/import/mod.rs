@@ -18,9 +18,10 @@ use serde_json::{Map, Value, json};
 use self::carrier::Carrier;
 use self::missing::{Missing, series_of};
 use super::invocation::Invocation;
-use super::serving::Flags;
+use super::serving::server_status;
 use super::table::columns;
 use super::{Done, Failure, table};
+use crate::api::ServerStatus;
 use crate::exposition::name::is_legacy_label_name;
 use crate::group::{Group, GroupingKey};
 use crate::raft::offline::Stored;
@@ -57,11 +58,11 @@ struct Item<'a> {
 
 pub(super) async fn import(asked: &Invocation) -> Result<Done, Failure> {
     let source = Stored::read(Path::new(&asked.operand))?;
-    let flags = Flags::ask(asked).await?;
+    let server = server_status(asked).await?;
     let item = |group| Item { group, series: series_of(group), fate: None };
     let mut items: Vec<Item<'_>> = source.view.groups().map(item).collect();
     let mut carriers: Vec<Carrier> = (0..AT_ONCE).map(|_| Carrier::new(asked)).collect();
-    let stopped = bring(asked, &flags, &mut carriers, &mut items).await.err();
+    let stopped = bring(asked, &server, &mut carriers, &mut items).await.err();
     let met_older_version = carriers.iter().any(|carrier| carrier.met_older_version);
     Ok(report(asked, &items, stopped, met_older_version))
 }
@@ -69,19 +70,19 @@ pub(super) async fn import(asked: &Invocation) -> Result<Done, Failure> {
 /// Decides about one group after the other, until there is no cluster any more to push to.
 async fn bring(
     asked: &Invocation,
-    flags: &Flags,
+    server: &ServerStatus,
     carriers: &mut [Carrier],
     items: &mut [Item<'_>],
 ) -> Result<(), String> {
     let mut missing = Missing::new(items.iter().map(|item| Arc::clone(&item.series)));
-    let utf8_names = flags.is_on("push.enable-utf8-names");
+    let utf8_names = server.allows_utf8_names();
     let mut can_look = true;
     for block in items.chunks_mut(BLOCK) {
         if !asked.replace {
-            missing.look(asked, flags).await.map_err(|failure| failure.to_string())?;
+            missing.look(asked, server).await.map_err(|failure| failure.to_string())?;
         } else if asked.dry_run && can_look {
             // Replacing needs no permission to read, so its plan does not either.
-            can_look = missing.look(asked, flags).await.is_ok();
+            can_look = missing.look(asked, server).await.is_ok();
         }
         for item in &mut *block {
             let is_there = !missing.has(&item.series);

@@ -1,15 +1,17 @@
-//! Groups by selector: listing them, and deleting them in one log entry.
+//! `/api/v1/groups`: lists the groups that match selectors, or deletes them in one log entry.
 
 use axum::extract::State;
 use http::StatusCode;
 use http::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
+use serde::Serialize;
 
+use crate::api::groups::{GroupEntry, GroupList, Summary};
+use crate::api::json::{self, LazyList};
 use crate::group::{Change, Group, GroupingKey, Outcome, View};
-use crate::http::answer::document::{answer, begin_success};
+use crate::http::answer::document::answer;
 use crate::http::answer::error::ApiError;
-use crate::http::answer::gojson::JsonWriter;
 use crate::http::answer::reply::{self, Reply};
-use crate::http::budget::{Exhausted, Lease};
+use crate::http::budget::Lease;
 use crate::http::edge::{Call, Edge, EdgeState, Stamp, offload};
 use crate::http::request::parameters::Parameters;
 use crate::http::request::request_id;
@@ -22,18 +24,19 @@ use crate::telemetry::audit;
 use crate::time::clock::{UnixNanos, rfc3339};
 use crate::time::period;
 
-/// The selected groups with their times, without their metrics.
+/// Lists the selected groups with their timestamps, without their metrics.
 pub(crate) async fn list(State(edge): EdgeState, call: Call) -> Result<Reply, ApiError> {
     let parameters = selection::parameters(call.query())?;
     let limit = parameters.number("limit")?.unwrap_or(usize::MAX);
     let wanted =
-        wanted(&edge, &call, parameters, &["limit", "consistency", "max_staleness"]).await?;
-    let now = now(&edge, &call, &wanted).await?;
+        parse_selection(&edge, &call, parameters, &["limit", "consistency", "max_staleness"])
+            .await?;
+    let now = reference_time(&edge, &call, &wanted).await?;
     let reading = edge.read(&call).await?;
     let (stamp, lease) = (Stamp::of(&reading), edge.answer_lease());
-    let listed = with_found(&edge, &call, (wanted, now), reading.view, move |found, rules| {
-        let groups = found.groups.iter().take(limit);
-        document(Summary::of(None, &found), groups, |json, it| write_facts(json, it, rules), lease)
+    let listed = with_matches(&edge, &call, (wanted, now), reading.view, move |found, rules| {
+        let groups = found.groups.iter().take(limit).map(|group| full_entry(group, rules));
+        list_response(summarize(None, &found), groups, lease)
     });
     Ok(edge.stamp(listed.await?, stamp))
 }
@@ -42,23 +45,20 @@ pub(crate) async fn list(State(edge): EdgeState, call: Call) -> Result<Reply, Ap
 pub(crate) async fn delete(State(edge): EdgeState, call: Call) -> Result<Reply, ApiError> {
     let (parameters, deadline) = (selection::parameters(call.query())?, edge.deadline(&call));
     let dry_run = is_dry_run(&call, &parameters)?;
-    let wanted = wanted(&edge, &call, parameters, &[DRY_RUN]).await?;
+    let wanted = parse_selection(&edge, &call, parameters, &[DRY_RUN]).await?;
     wanted.check_for_deletion()?;
     call.caller.check_deletion(&wanted.selectors).map_err(ApiError::Denied)?;
-    let now = now(&edge, &call, &wanted).await?;
-    // Each is tried first, so that none enters the log that would hold up every replica.
+    let now = reference_time(&edge, &call, &wanted).await?;
+    // Evaluate the selectors here first: one that is too expensive would stall every replica.
     let reading = edge.replica.read(Consistency::Linearizable, deadline).await?;
     let (stamp, lease) = (Stamp::of(&reading), edge.answer_lease());
-    let tried = with_found(&edge, &call, (wanted, now), reading.view, move |found, rules| {
-        let summary = Summary::of(Some(dry_run), &found);
-        let write = |json: &mut JsonWriter, group: &&Group| {
-            write_labels(json, group.key());
-            write_schedule(json, group, rules);
-        };
-        let plan = dry_run.then(|| document(summary, found.groups.iter(), write, lease));
+    let evaluated = with_matches(&edge, &call, (wanted, now), reading.view, move |found, rules| {
+        let summary = summarize(Some(dry_run), &found);
+        let groups = found.groups.iter().map(|group| schedule_entry(group, rules));
+        let plan = dry_run.then(|| list_response(summary, groups, lease));
         Ok((plan.transpose()?, summary, found.deletion))
     });
-    let (plan, summary, deletion) = tried.await?;
+    let (plan, summary, deletion) = evaluated.await?;
     if let Some(reply) = plan {
         let reply = edge.stamp(reply, stamp);
         audit::note(|line| (line.verb, line.index) = ("dry-run", None));
@@ -69,17 +69,20 @@ pub(crate) async fn delete(State(edge): EdgeState, call: Call) -> Result<Reply, 
     if let Outcome::OverLimit(text) = applied.outcome {
         return Err(ApiError::Query(text));
     }
-    let gone = edge.replica.deleted(id, applied.index, deadline).await;
-    let (count, lease) = (gone.as_ref().map(|gone| gone.len()), edge.answer_lease());
+    let deleted = edge.replica.deleted(id, applied.index, deadline).await;
+    let (count, lease) = (deleted.as_ref().map(|deleted| deleted.len()), edge.answer_lease());
     if let Some(count) = count {
         audit::note(|line| line.detail("groups", &count.to_string()));
     }
     tracing::info!(index = applied.index, groups = count, "deleted groups by selector");
     let summary = Summary { count, ..summary };
     let listed = offload(true, move || {
-        document(summary, gone.as_ref()?.iter().map(|key| &**key), write_labels, lease).ok()
+        list_response(summary, deleted.as_ref()?.iter().map(|key| labels_entry(key)), lease).ok()
     });
-    Ok(edge.stamp(listed.await?.unwrap_or_else(|| unlisted(summary)), Stamp::after(&applied)))
+    Ok(edge.stamp(
+        listed.await?.unwrap_or_else(|| response_without_list(summary)),
+        Stamp::after(&applied),
+    ))
 }
 
 /// Responds to a CORS preflight without granting it: otherwise any web page could delete all groups.
@@ -87,7 +90,7 @@ pub(crate) async fn deny_preflight() -> StatusCode {
     StatusCode::OK
 }
 
-/// Whoever means to try must never delete, however that was said.
+/// Rejects a request with a body: ignoring a `dry_run` in it would delete groups by accident.
 fn is_dry_run(call: &Call, parameters: &Parameters) -> Result<bool, ApiError> {
     let headers = &call.head.headers;
     let has_length = headers.get(CONTENT_LENGTH).is_some_and(|length| length != "0");
@@ -98,7 +101,8 @@ fn is_dry_run(call: &Call, parameters: &Parameters) -> Result<bool, ApiError> {
     parameters.switch(DRY_RUN)
 }
 
-async fn wanted(
+/// Parses the selectors. Rejects parameters that are neither for selecting nor in `others`.
+async fn parse_selection(
     edge: &Edge,
     call: &Call,
     parameters: Parameters,
@@ -108,15 +112,16 @@ async fn wanted(
     in_turn(edge, call, move || Wanted::of(&parameters)).await
 }
 
-async fn now(edge: &Edge, call: &Call, wanted: &Wanted) -> Result<UnixNanos, ApiError> {
+/// The cluster's current time, if `older_than` needs it.
+async fn reference_time(edge: &Edge, call: &Call, wanted: &Wanted) -> Result<UnixNanos, ApiError> {
     Ok(match wanted.older_than {
         Some(_) => edge.replica.agreed_time(edge.read_deadline(call)).await?,
         None => UnixNanos::default(),
     })
 }
 
-/// Finds the groups that are wanted at this time, and hands them to `then`.
-async fn with_found<T: Send + 'static>(
+/// Finds the groups that match at `now`, and passes them to `then`.
+async fn with_matches<T: Send + 'static>(
     edge: &Edge,
     call: &Call,
     (wanted, now): (Wanted, UnixNanos),
@@ -129,7 +134,7 @@ async fn with_found<T: Send + 'static>(
     in_turn(edge, call, work).await
 }
 
-/// Regular expressions cost time and memory as large bodies do, so they take turns with these.
+/// Runs `work` in a parser slot: regular expressions cost as much CPU and memory as large bodies.
 pub(super) async fn in_turn<T: Send + 'static>(
     edge: &Edge,
     call: &Call,
@@ -143,115 +148,64 @@ pub(super) async fn in_turn<T: Send + 'static>(
     offload(true, work).await?
 }
 
-/// What a response says before its list.
-#[derive(Clone, Copy)]
-struct Summary {
-    dry_run: Option<bool>,
-    count: Option<usize>,
-    kept: Option<usize>,
-    postponed: usize,
+/// Builds a JSON response whose memory is counted against `lease` until it has been sent.
+pub(super) fn leased_response(data: &impl Serialize, mut lease: Lease) -> Result<Reply, ApiError> {
+    let chunks = json::success_within(data, |bytes| lease.grow_to(bytes).is_ok());
+    Ok(reply::hold(answer(chunks.ok_or(ApiError::OutOfAnswerMemory)?), lease))
 }
 
-impl Summary {
-    fn of(dry_run: Option<bool>, found: &Found<'_>) -> Summary {
-        let Found { groups, kept, postponed, .. } = found;
-        Summary { dry_run, count: Some(groups.len()), kept: *kept, postponed: *postponed }
-    }
+fn summarize(dry_run: Option<bool>, found: &Found<'_>) -> Summary {
+    let kept_until_upgraded = Some(found.postponed).filter(|count| *count > 0);
+    Summary { dry_run, count: Some(found.groups.len()), kept: found.kept, kept_until_upgraded }
 }
 
-/// Leaves the writer within `data`.
-fn begin(Summary { dry_run, count, kept, postponed }: Summary) -> JsonWriter {
-    let mut json = JsonWriter::default();
-    begin_success(&mut json);
-    json.begin_object();
-    if let Some(dry_run) = dry_run {
-        json.key(DRY_RUN);
-        json.boolean(dry_run);
-    }
-    let postponed = Some(postponed).filter(|postponed| *postponed > 0);
-    for (name, number) in [("count", count), ("kept", kept), ("kept_until_upgraded", postponed)] {
-        if let Some(number) = number {
-            json.key(name);
-            json.integer(number as u64);
-        }
-    }
-    json
-}
-
-fn end(mut json: JsonWriter) -> Reply {
-    json.end_object();
-    json.end_object();
-    answer(json.finish())
-}
-
-fn document<T>(
+fn list_response(
     summary: Summary,
-    groups: impl Iterator<Item = T>,
-    write: impl Fn(&mut JsonWriter, T),
-    mut lease: Lease,
+    groups: impl Iterator<Item = GroupEntry> + Clone,
+    lease: Lease,
 ) -> Result<Reply, ApiError> {
-    let mut json = begin(summary);
-    json.key("groups");
-    json.begin_array();
-    for group in groups {
-        json.begin_object();
-        write(&mut json, group);
-        json.end_object();
-        lease.grow_to(json.bytes()).map_err(|Exhausted| ApiError::OutOfAnswerMemory)?;
-    }
-    json.end_array();
-    Ok(reply::hold(end(json), lease))
+    leased_response(&GroupList { summary, groups: Some(LazyList(groups)), warning: None }, lease)
 }
 
-/// What is done must not be answered as a failure.
-fn unlisted(summary: Summary) -> Reply {
-    let mut json = begin(summary);
-    let why = match summary.count {
+/// A committed deletion must be reported as a success, even if its groups cannot be listed.
+fn response_without_list(summary: Summary) -> Reply {
+    let warning = match summary.count {
         Some(_) => "deleted, but there is no memory for the list (--limits.answer-bytes)",
         None => "deleted, but this replica does not know which groups went",
     };
-    json.member_string("warning", why);
-    end(json)
+    let list: GroupList = GroupList { summary, groups: None, warning: Some(warning.to_owned()) };
+    answer(json::success(&list))
 }
 
-fn write_labels(json: &mut JsonWriter, key: &GroupingKey) {
-    json.key("labels");
-    json.strings(key.labels());
+fn labels_entry(key: &GroupingKey) -> GroupEntry {
+    let labels = key.labels().map(|(name, value)| (name.to_owned(), value.to_owned()));
+    GroupEntry { labels: labels.collect(), ..GroupEntry::default() }
 }
 
-/// Marks a group that `keep_scheduled` keeps, and says why.
-fn write_schedule(json: &mut JsonWriter, group: &Group, rules: &TtlRules) {
+/// The labels and, if `keep_scheduled` would keep the group, the settings that cause this.
+fn schedule_entry(group: &Group, rules: &TtlRules) -> GroupEntry {
+    let (entry, deadlines) = (labels_entry(group.key()), group.deadlines());
     if !is_scheduled(group, rules) {
-        return;
+        return entry;
     }
-    json.key("scheduled");
-    json.boolean(true);
-    let deadlines = group.deadlines();
-    match deadlines.ttl {
-        Some(ttl) if !ttl.is_zero() => json.member_string("ttl", &period::show(ttl)),
-        None if !rules.says_never(group.key().job()) => {}
-        _ => json.member_string("ttl", "never"),
-    }
-    if let Some(expected) = deadlines.expected {
-        json.member_string("expect_every", &period::show(expected.every));
-    }
+    let ttl = match deadlines.ttl {
+        Some(ttl) if !ttl.is_zero() => Some(period::show(ttl)),
+        None if !rules.says_never(group.key().job()) => None,
+        _ => Some("never".to_owned()),
+    };
+    let expect_every = deadlines.expected.map(|expected| period::show(expected.every));
+    GroupEntry { scheduled: true, ttl, expect_every, ..entry }
 }
 
-fn write_facts(json: &mut JsonWriter, group: &Group, rules: &TtlRules) {
-    write_labels(json, group.key());
-    json.member_string("last_push", &rfc3339(group.last_push_at()));
-    json.key("last_push_successful");
-    json.boolean(group.last_push_successful());
-    json.key("series");
-    json.integer(group.series());
+fn full_entry(group: &Group, rules: &TtlRules) -> GroupEntry {
     let deadlines = group.deadlines();
-    if let Some(at) = deadlines.expires_at {
-        json.member_string("expires_at", &rfc3339(at));
-    }
-    write_schedule(json, group, rules);
-    if let Some(expected) = deadlines.expected {
-        json.member_string("expected_by", &rfc3339(expected.by));
-        json.key("overdue");
-        json.boolean(expected.overdue);
+    GroupEntry {
+        last_push: Some(rfc3339(group.last_push_at())),
+        last_push_successful: Some(group.last_push_successful()),
+        series: Some(group.series()),
+        expires_at: deadlines.expires_at.map(rfc3339),
+        expected_by: deadlines.expected.map(|expected| rfc3339(expected.by)),
+        overdue: deadlines.expected.map(|expected| expected.overdue),
+        ..schedule_entry(group, rules)
     }
 }

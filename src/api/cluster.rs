@@ -1,0 +1,162 @@
+//! `GET /api/v1/cluster`: the members and their health.
+
+use serde::{Deserialize, Serialize};
+
+pub(crate) const CLUSTER_PATH: &str = "/api/v1/cluster";
+
+/// One replica's view of the cluster. `cluster_id` and `leader` are empty while there is none.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ClusterInfo {
+    /// The name of the reporting replica.
+    pub(crate) replica: String,
+    pub(crate) cluster_id: String,
+    pub(crate) leader: String,
+    pub(crate) term: u64,
+    pub(crate) applied_index: u64,
+    pub(crate) digest: String,
+    /// The digest at an earlier index. All replicas choose the same indexes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) checkpoint: Option<StateDigest>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) log: Option<LogIndexes>,
+    /// Whether a quorum follows a leader.
+    pub(crate) healthy: bool,
+    /// The target number of voters; 0 if there is none, or if the server is too old to report it.
+    pub(crate) voters_wanted: usize,
+    pub(crate) failure_tolerance: u64,
+    /// Why the replica is not part of a cluster yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) waits_for: Option<String>,
+    #[serde(flatten)]
+    pub(crate) fence: Option<Fence>,
+    /// The most severe issue comes first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) troubles: Vec<Issue>,
+    pub(crate) members: Vec<Member>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) upgrade: Option<Upgrade>,
+    /// The Unix socket that stands in for the peer port, if the replica has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) socket: Option<String>,
+}
+
+impl ClusterInfo {
+    pub(crate) fn voter_count(&self) -> usize {
+        self.members.iter().filter(|member| member.voter).count()
+    }
+}
+
+/// The digest of the state machine at a log index.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct StateDigest {
+    pub(crate) applied_index: u64,
+    pub(crate) digest: String,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct LogIndexes {
+    pub(crate) purged_index: u64,
+    pub(crate) snapshot_index: u64,
+    pub(crate) committed_index: u64,
+    pub(crate) last_index: u64,
+    pub(crate) vote_term: u64,
+}
+
+/// The node id and peer address of a replica with a fence that an operator can lift.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Fence {
+    pub(crate) fenced: bool,
+    #[serde(with = "hex_id")]
+    pub(crate) id: u64,
+    pub(crate) address: String,
+}
+
+/// A health issue. `reason` and `severity` are the labels of `quorumgate_trouble`.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Issue {
+    pub(crate) reason: String,
+    pub(crate) severity: String,
+    pub(crate) text: String,
+    pub(crate) remedy: String,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Member {
+    pub(crate) name: String,
+    #[serde(with = "hex_id")]
+    pub(crate) id: u64,
+    pub(crate) address: String,
+    /// `leader`, `follower` or `learner`. Clients only display it.
+    pub(crate) role: String,
+    pub(crate) voter: bool,
+    pub(crate) reachable: bool,
+    /// Why the member is unreachable, does not replicate, or does not vote.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) detail: Option<String>,
+    /// When the member stopped responding or replicating.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) since: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) match_index: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) lag: Option<u64>,
+    #[serde(flatten)]
+    pub(crate) applied: Option<StateDigest>,
+    pub(crate) version: String,
+}
+
+/// The progress of a rolling upgrade to a newer log format.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Upgrade {
+    pub(crate) log_format: u64,
+    pub(crate) newest_log_format: u64,
+    pub(crate) state: UpgradeState,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) waiting_for: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) downgrade_window_ends_at: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum UpgradeState {
+    Finished,
+    WaitingForMember,
+    DowngradeWindow,
+    /// A state of a newer server.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+/// Node ids are hex strings, because many JSON parsers lose precision on 64-bit numbers.
+mod hex_id {
+    use serde::{Deserialize as _, Deserializer, Serializer, de};
+
+    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+    pub(super) fn serialize<S: Serializer>(id: &u64, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(&format_args!("{id:016x}"))
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(input: D) -> Result<u64, D::Error> {
+        u64::from_str_radix(&String::deserialize(input)?, 16).map_err(de::Error::custom)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_responses_of_older_and_newer_servers() {
+        let json = r#"{"new":1,"members":[{"id":"ff","role":"new"}],"upgrade":{"state":"new"}}"#;
+        let info: ClusterInfo = serde_json::from_str(json).unwrap();
+        assert!(info.fence.is_none() && info.members[0].applied.is_none());
+        assert_eq!((info.members[0].id, info.upgrade.unwrap().state), (255, UpgradeState::Unknown));
+    }
+}

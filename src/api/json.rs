@@ -1,0 +1,107 @@
+//! Serializes responses in chunks, with the escaping of Go's `encoding/json`.
+
+use std::io::{self, Write};
+
+use bytes::Bytes;
+use serde::{Serialize, Serializer};
+use serde_json::ser::Formatter;
+
+use super::SuccessBody;
+
+/// The minimum size of each chunk but the last.
+const CHUNK_BYTES: usize = 256 << 10;
+
+/// Serializes a small successful response.
+pub(crate) fn success(data: &impl Serialize) -> Vec<Bytes> {
+    success_within(data, |_| true).unwrap_or_default()
+}
+
+/// Serializes a successful response. Calls `reserve` with the total size whenever the buffers grow,
+/// and returns `None` as soon as `reserve` returns false.
+pub(crate) fn success_within(
+    data: &impl Serialize,
+    reserve: impl FnMut(usize) -> bool,
+) -> Option<Vec<Bytes>> {
+    let mut out = ChunkWriter { chunks: Vec::new(), chunk_bytes: 0, current: Vec::new(), reserve };
+    let mut serializer = serde_json::Serializer::with_formatter(&mut out, GoFormatter);
+    SuccessBody { data }.serialize(&mut serializer).ok()?;
+    out.chunks.push(out.current.into());
+    Some(out.chunks)
+}
+
+/// Serializes an iterator as an array, without collecting its items first.
+pub(crate) struct LazyList<I>(pub(crate) I);
+
+impl<I: Iterator<Item: Serialize> + Clone> Serialize for LazyList<I> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.0.clone())
+    }
+}
+
+/// Also escapes `<`, `>`, `&`, U+2028 and U+2029.
+struct GoFormatter;
+
+impl Formatter for GoFormatter {
+    fn write_string_fragment<W: ?Sized + Write>(
+        &mut self,
+        out: &mut W,
+        text: &str,
+    ) -> io::Result<()> {
+        const ESCAPED: [char; 5] = ['<', '>', '&', '\u{2028}', '\u{2029}'];
+        for part in text.split_inclusive(ESCAPED) {
+            out.write_all(part.trim_end_matches(ESCAPED).as_bytes())?;
+            if let Some(last) = part.chars().next_back().filter(|last| ESCAPED.contains(last)) {
+                write!(out, "\\u{:04x}", u32::from(last))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+struct ChunkWriter<F> {
+    chunks: Vec<Bytes>,
+    chunk_bytes: usize,
+    current: Vec<u8>,
+    reserve: F,
+}
+
+impl<F: FnMut(usize) -> bool> Write for ChunkWriter<F> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let before = self.chunk_bytes + self.current.capacity();
+        self.current.extend_from_slice(bytes);
+        if self.current.len() >= CHUNK_BYTES {
+            self.chunk_bytes += self.current.len();
+            // Boxing frees the spare capacity.
+            self.chunks.push(std::mem::take(&mut self.current).into_boxed_slice().into());
+        }
+        let after = self.chunk_bytes + self.current.capacity();
+        if after > before && !(self.reserve)(after) {
+            return Err(io::ErrorKind::OutOfMemory.into());
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn escapes_as_go_does() {
+        let body = success(&"<<é>&\u{2028}\u{2029}\"\n\u{8}\u{1f}/").concat();
+        let data = r#""\u003c\u003cé\u003e\u0026\u2028\u2029\"\n\b\u001f/""#;
+        assert_eq!(body, format!(r#"{{"status":"success","data":{data}}}"#).as_bytes());
+    }
+
+    #[test]
+    fn writes_long_lists_in_chunks_until_memory_runs_out() {
+        let item = "x".repeat(CHUNK_BYTES);
+        assert_eq!(success(&[&item; 3]).len(), 4);
+        let endless = LazyList(std::iter::repeat(&item));
+        assert_eq!(success_within(&endless, |bytes| bytes < 4 * CHUNK_BYTES), None);
+    }
+}
