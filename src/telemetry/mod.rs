@@ -6,6 +6,7 @@
 
 pub(crate) mod audit;
 mod build_info;
+mod line_queue;
 mod log;
 mod metrics;
 mod panic;

@@ -1,7 +1,6 @@
-//! Lines that wait, and the thread that tries to write them until it can.
+//! The audit log's queue, and the writer thread that retries each write until it succeeds.
 
-use std::collections::VecDeque;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::Notify;
@@ -9,162 +8,132 @@ use tokio::sync::Notify;
 use super::file::Destination;
 use super::line::{Gap, Line, render};
 use crate::limits::AUDIT_QUEUE_BYTES_MAX;
+use crate::telemetry::line_queue::{LineQueue, wait_for_flush};
 
-/// Between two tries at a disk that fails.
+/// Delay before retrying a failed write.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
-/// Between two looks at whether all is written.
-const LOOK_PAUSE: Duration = Duration::from_millis(2);
 
-/// How the audit log is.
+/// The health of the audit log.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct State {
-    /// Whether the last write has worked, and there is room for more lines.
+    /// Whether the last write succeeded and the queue is not full.
     pub(crate) up: bool,
+    /// Lines dropped since startup.
     pub(crate) lost: u64,
 }
 
+/// Passes audit lines to the writer thread, and lets requests wait until their line is written.
 pub(super) struct Queue {
     replica: String,
     pub(super) required: bool,
-    waiting: Mutex<Waiting>,
-    work: Condvar,
+    inner: Mutex<Inner>,
+    has_work: Condvar,
+    /// Notified after every write attempt.
     progress: Notify,
 }
 
-#[derive(Default)]
-struct Waiting {
-    lines: VecDeque<Vec<u8>>,
-    bytes: usize,
-    added: u64,
-    written: u64,
-    lost: u64,
-    /// Of those that are lost, the ones that no line tells of yet.
-    untold: u64,
+struct Inner {
+    lines: LineQueue,
     failing: bool,
     reopen: bool,
 }
 
-impl Waiting {
-    fn add(&mut self, line: Vec<u8>) {
-        self.bytes += line.len();
-        self.added += 1;
-        self.lines.push_back(line);
-    }
-
-    fn is_full(&self) -> bool {
-        self.bytes >= AUDIT_QUEUE_BYTES_MAX
-    }
-
-    fn tell_of_gap(&mut self, replica: &str) {
-        let lost = std::mem::take(&mut self.untold);
-        if lost > 0 {
-            self.add(render(replica, Gap { lost }));
-        }
-    }
-}
-
 impl Queue {
     pub(super) fn new(replica: String, required: bool) -> Queue {
-        let (waiting, work, progress) = Default::default();
-        Queue { replica, required, waiting, work, progress }
+        let lines = LineQueue::new(AUDIT_QUEUE_BYTES_MAX);
+        let inner = Mutex::new(Inner { lines, failing: false, reopen: false });
+        Queue { replica, required, inner, has_work: Condvar::new(), progress: Notify::new() }
     }
 
-    /// Queues a line, and gives its number unless it is lost.
+    /// Queues a line and returns its sequence number, or `None` if it was dropped.
     pub(super) fn add(&self, line: &Line) -> Option<u64> {
         let text = render(&self.replica, line);
-        // No further change is let in then, so those under way bound what is queued beyond the limit.
-        let must_stay = self.required && line.id.is_some();
-        let mut waiting = self.waiting.lock();
-        if waiting.is_full() && !must_stay {
-            waiting.lost += 1;
-            waiting.untold += 1;
-            // Ever more seldom, or this would flood the other log.
-            if waiting.lost.is_power_of_two() {
-                tracing::error!(lines = waiting.lost, "the audit log is behind: lines are lost");
+        // Required lines may exceed the capacity, but only by the requests in flight: new writes
+        // are rejected while the queue is full.
+        let must_keep = self.required && line.id.is_some();
+        let lines = &mut self.inner.lock().lines;
+        if lines.is_full() && !must_keep {
+            lines.count_dropped();
+            // Back off exponentially, so as not to flood the main log.
+            if lines.dropped().is_power_of_two() {
+                tracing::error!(lines = lines.dropped(), "the audit log is behind: lines are lost");
             }
             return None;
         }
-        waiting.tell_of_gap(&self.replica);
-        waiting.add(text);
-        self.work.notify_one();
-        Some(waiting.added)
+        lines.push_gap(|lost| render(&self.replica, Gap { lost }));
+        self.has_work.notify_one();
+        Some(lines.push(text))
     }
 
     pub(super) fn state(&self) -> State {
-        let waiting = self.waiting.lock();
-        State { up: !waiting.failing && !waiting.is_full(), lost: waiting.lost }
+        let inner = self.inner.lock();
+        State { up: !inner.failing && !inner.lines.is_full(), lost: inner.lines.dropped() }
     }
 
+    /// Makes the writer thread close and reopen the file.
     pub(super) fn reopen(&self) {
-        self.waiting.lock().reopen = true;
-        self.work.notify_one();
+        self.inner.lock().reopen = true;
+        self.has_work.notify_one();
     }
 
-    /// Waits until a line is written or a write fails; whether it is written.
-    pub(super) async fn written(&self, number: u64) -> bool {
+    /// Returns true once the line `sequence` is written, or false as soon as writes are failing.
+    pub(super) async fn written(&self, sequence: u64) -> bool {
         loop {
             let progress = self.progress.notified();
-            let Waiting { written, failing, .. } = *self.waiting.lock();
-            if written >= number || failing {
-                return written >= number;
+            match &*self.inner.lock() {
+                inner if inner.lines.is_written(sequence) => return true,
+                inner if inner.failing => return false,
+                _ => {}
             }
             progress.await;
         }
     }
 
-    /// Waits until all is written, but no longer than that; how many lines are not.
-    pub(super) fn settle(&self, patience: Duration) -> u64 {
-        let begun = Instant::now();
-        loop {
-            let Waiting { added, written, untold, .. } = *self.waiting.lock();
-            let left = added - written + untold;
-            if left == 0 || begun.elapsed() > patience {
-                return left;
-            }
-            std::thread::sleep(LOOK_PAUSE);
-        }
+    /// Blocks until all lines are written or `timeout` has passed. Returns how many are unwritten.
+    pub(super) fn settle(&self, timeout: Duration) -> u64 {
+        let pending = || self.inner.lock().lines.pending();
+        wait_for_flush(timeout, || pending() == 0);
+        pending()
     }
 
-    /// Writes what is queued, for ever.
+    /// The writer thread's loop; never returns.
     pub(super) fn serve(&self, mut destination: Destination) {
         loop {
-            let (batch, lines) = self.next(destination.batch_bytes());
+            let batch = self.next_batch(destination.batch_bytes());
             let mut rest = batch.as_slice();
             loop {
-                if std::mem::take(&mut self.waiting.lock().reopen) {
+                if std::mem::take(&mut self.inner.lock().reopen) {
                     destination.close();
                 }
                 let Err(err) = destination.write(&mut rest) else { break };
-                if !std::mem::replace(&mut self.waiting.lock().failing, true) {
+                if !std::mem::replace(&mut self.inner.lock().failing, true) {
                     tracing::error!(err = %err, "cannot write the audit log: its lines wait in memory");
                 }
                 self.progress.notify_waiters();
                 std::thread::sleep(RETRY_PAUSE);
             }
-            let mut waiting = self.waiting.lock();
-            waiting.written += lines;
-            if std::mem::take(&mut waiting.failing) {
+            let mut inner = self.inner.lock();
+            inner.lines.mark_written();
+            if std::mem::take(&mut inner.failing) {
                 tracing::info!("the audit log is written again");
             }
-            drop(waiting);
+            drop(inner);
             self.progress.notify_waiters();
         }
     }
 
-    /// The next line and those that fit `bytes_max` with it, and their number; none only to reopen.
-    fn next(&self, bytes_max: usize) -> (Vec<u8>, u64) {
-        let idle = |w: &mut Waiting| w.lines.is_empty() && w.untold == 0 && !w.reopen;
-        let mut waiting = self.waiting.lock();
-        self.work.wait_while(&mut waiting, idle);
-        waiting.tell_of_gap(&self.replica);
-        let (mut batch, mut lines) = (Vec::new(), 0);
+    /// Blocks until there is work, and returns the next line and all that fit in `bytes_max` with
+    /// it. The batch is empty if the only work is to reopen the file.
+    fn next_batch(&self, bytes_max: usize) -> Vec<u8> {
+        let mut inner = self.inner.lock();
+        self.has_work.wait_while(&mut inner, |inner| inner.lines.pending() == 0 && !inner.reopen);
+        inner.lines.push_gap(|lost| render(&self.replica, Gap { lost }));
+        let mut batch = Vec::new();
         while let Some(line) =
-            waiting.lines.pop_front_if(|line| lines == 0 || batch.len() + line.len() <= bytes_max)
+            inner.lines.pop_if(|line| batch.is_empty() || batch.len() + line.len() <= bytes_max)
         {
             batch.extend(line);
-            lines += 1;
         }
-        waiting.bytes -= batch.len();
-        (batch, lines)
+        batch
     }
 }

@@ -1,117 +1,74 @@
-//! The way of log lines to standard error, where perhaps nobody reads: a bounded queue, and a thread
-//! that waits in the place of those who log.
+//! Writes log lines to standard error from a dedicated thread, so that logging does not block when
+//! the stream is not being read.
 
-use std::collections::VecDeque;
 use std::io::{ErrorKind, Write};
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 
 use crate::limits::LOG_QUEUE_BYTES_MAX;
+use crate::telemetry::line_queue::{LineQueue, wait_for_flush};
 
-/// Pause where a stream that others have made non-blocking takes nothing.
-const FULL_PAUSE: Duration = Duration::from_millis(10);
-/// Pause between two looks at whether all is written.
-const LOOK_PAUSE: Duration = Duration::from_millis(1);
+/// Delay before retrying a write to a full stream that another process has made non-blocking.
+const WOULD_BLOCK_PAUSE: Duration = Duration::from_millis(10);
 
-/// A queue of lines for one stream.
+/// Passes log lines to a writer thread through a bounded queue.
 pub(super) struct Outlet {
-    queue: Mutex<Queue>,
-    filled: Condvar,
-    dropped: AtomicU64,
-    /// Makes the line that stands for so many that were dropped.
-    gap: fn(u64) -> Vec<u8>,
-}
-
-struct Queue {
-    lines: VecDeque<Vec<u8>>,
-    bytes: usize,
-    /// Whether a line was taken that is not written yet.
-    writing: bool,
-    /// Lines dropped after the last one that is waiting.
-    missing: u64,
-}
-
-impl Queue {
-    fn add(&mut self, line: Vec<u8>) {
-        self.bytes += line.len();
-        self.lines.push_back(line);
-    }
-
-    fn tell_of_gap(&mut self, gap: fn(u64) -> Vec<u8>) {
-        if self.missing > 0 {
-            let line = gap(std::mem::take(&mut self.missing));
-            self.add(line);
-        }
-    }
-
-    fn is_done(&self) -> bool {
-        self.lines.is_empty() && self.missing == 0 && !self.writing
-    }
+    queue: Mutex<LineQueue>,
+    has_lines: Condvar,
+    /// Renders the line that reports a number of dropped lines.
+    render_gap: fn(u64) -> Vec<u8>,
 }
 
 impl Outlet {
-    pub(super) const fn new(gap: fn(u64) -> Vec<u8>) -> Outlet {
-        let queue = Queue { lines: VecDeque::new(), bytes: 0, writing: false, missing: 0 };
-        Outlet { queue: Mutex::new(queue), filled: Condvar::new(), dropped: AtomicU64::new(0), gap }
+    pub(super) const fn new(render_gap: fn(u64) -> Vec<u8>) -> Outlet {
+        let queue = Mutex::new(LineQueue::new(LOG_QUEUE_BYTES_MAX));
+        Outlet { queue, has_lines: Condvar::new(), render_gap }
     }
 
-    /// Queues a whole line, or drops and counts it where too many wait already.
+    /// Queues a complete line, or drops and counts it if it does not fit.
     pub(super) fn push(&self, line: Vec<u8>) {
         let mut queue = self.queue.lock();
-        if queue.bytes + line.len() > LOG_QUEUE_BYTES_MAX && queue.bytes > 0 {
-            queue.missing += 1;
-            self.dropped.fetch_add(1, Ordering::Relaxed);
-            return;
+        if !queue.has_space_for(&line) {
+            return queue.count_dropped();
         }
-        queue.tell_of_gap(self.gap);
-        queue.add(line);
-        drop(queue);
-        self.filled.notify_one();
+        queue.push_gap(self.render_gap);
+        queue.push(line);
+        self.has_lines.notify_one();
     }
 
-    /// How many lines were dropped so far.
+    /// The number of lines dropped since startup.
     pub(super) fn dropped(&self) -> u64 {
-        self.dropped.load(Ordering::Relaxed)
+        self.queue.lock().dropped()
     }
 
-    /// Writes what is queued, for ever. Each line is one write, so that those of several processes do
-    /// not mix.
+    /// The writer thread's loop; never returns. Each line is a single write, so that lines of
+    /// several processes do not interleave.
     pub(super) fn serve(&self, mut stream: impl Write) {
         loop {
-            write(&mut stream, &self.next());
+            write(&mut stream, &self.next_line());
         }
     }
 
-    /// The next line; the one before it is written.
-    fn next(&self) -> Vec<u8> {
+    /// Marks the previous line as written, and blocks until there is another.
+    fn next_line(&self) -> Vec<u8> {
         let mut queue = self.queue.lock();
-        queue.writing = false;
+        queue.mark_written();
         loop {
-            if queue.lines.is_empty() {
-                queue.tell_of_gap(self.gap);
+            if queue.is_empty() {
+                queue.push_gap(self.render_gap);
             }
-            if let Some(line) = queue.lines.pop_front() {
-                queue.bytes -= line.len();
-                queue.writing = true;
+            if let Some(line) = queue.pop_if(|_| true) {
                 return line;
             }
-            self.filled.wait(&mut queue);
+            self.has_lines.wait(&mut queue);
         }
     }
 
-    /// Waits until everything is written, but no longer than that.
-    pub(super) fn settle(&self, patience: Duration) {
-        let begun = Instant::now();
-        loop {
-            // Never waits for the lock: a panic may have come from where it is held.
-            let done = self.queue.try_lock().is_some_and(|queue| queue.is_done());
-            if done || begun.elapsed() > patience {
-                return;
-            }
-            std::thread::sleep(LOOK_PAUSE);
-        }
+    /// Blocks until all lines are written or `timeout` has passed.
+    pub(super) fn settle(&self, timeout: Duration) {
+        // The panic hook calls this, possibly on the thread that holds the lock.
+        wait_for_flush(timeout, || self.queue.try_lock().is_some_and(|queue| queue.pending() == 0));
     }
 }
 
@@ -119,7 +76,9 @@ fn write(stream: &mut impl Write, mut line: &[u8]) {
     while !line.is_empty() {
         match stream.write(line) {
             Ok(written) if written > 0 => line = line.get(written..).unwrap_or_default(),
-            Err(err) if err.kind() == ErrorKind::WouldBlock => std::thread::sleep(FULL_PAUSE),
+            Err(err) if err.kind() == ErrorKind::WouldBlock => {
+                std::thread::sleep(WOULD_BLOCK_PAUSE);
+            }
             Err(err) if err.kind() == ErrorKind::Interrupted => {}
             // There is nobody left to tell when standard error is gone.
             _ => return,
@@ -130,6 +89,7 @@ fn write(stream: &mut impl Write, mut line: &[u8]) {
 #[cfg(test)]
 mod tests {
     use std::io::{self, BufRead as _, BufReader, Read as _};
+    use std::time::Instant;
 
     use super::*;
 
