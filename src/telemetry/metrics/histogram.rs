@@ -3,42 +3,24 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use super::to_f64;
 use crate::pb::client;
 
-const MICRO: u64 = 1_000;
-const MILLI: u64 = 1_000_000;
-const SECOND: u64 = 1_000_000_000;
+const NANOS_PER_SECOND: u64 = 1_000_000_000;
 
-/// From a memory access to the longest a request may take.
-const DURATION_BOUNDS: &[u64] = &[
-    10 * MICRO,
-    25 * MICRO,
-    50 * MICRO,
-    100 * MICRO,
-    250 * MICRO,
-    500 * MICRO,
-    MILLI,
-    2_500 * MICRO,
-    5 * MILLI,
-    10 * MILLI,
-    25 * MILLI,
-    50 * MILLI,
-    100 * MILLI,
-    250 * MILLI,
-    500 * MILLI,
-    SECOND,
-    2_500 * MILLI,
-    5 * SECOND,
-    10 * SECOND,
+/// Bucket bounds for durations, in microseconds: from 10 µs to the longest request.
+const DURATION_BOUNDS: [u64; 19] = [
+    10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000,
+    500_000, 1_000_000, 2_500_000, 5_000_000, 10_000_000,
 ];
 
-const COUNT_BOUNDS: &[u64] = &[1, 2, 4, 8, 16, 32, 64, 128, 256, 512];
+const COUNT_BOUNDS: [u64; 10] = [1, 2, 4, 8, 16, 32, 64, 128, 256, 512];
 
 /// Counts observations in buckets.
 #[derive(Debug)]
 pub(super) struct Histogram {
     /// Upper bounds, inclusive, ascending.
-    bounds: &'static [u64],
+    bounds: Box<[u64]>,
     /// How many of the numbers observed make one of the unit that is shown.
     per_unit: u64,
     /// One count per bound, and one for what exceeds them all.
@@ -50,17 +32,17 @@ pub(super) struct Histogram {
 impl Histogram {
     /// Of durations, shown in seconds.
     pub(super) fn of_durations() -> Self {
-        Self::new(DURATION_BOUNDS, SECOND)
+        Self::new(&DURATION_BOUNDS.map(|micros| micros * 1_000), NANOS_PER_SECOND)
     }
 
     /// Of small counts.
     pub(super) fn of_counts() -> Self {
-        Self::new(COUNT_BOUNDS, 1)
+        Self::new(&COUNT_BOUNDS, 1)
     }
 
-    fn new(bounds: &'static [u64], per_unit: u64) -> Self {
+    fn new(bounds: &[u64], per_unit: u64) -> Self {
         let counts = (0..=bounds.len()).map(|_| AtomicU64::new(0)).collect();
-        Histogram { bounds, per_unit, counts, sum: AtomicU64::new(0) }
+        Histogram { bounds: bounds.into(), per_unit, counts, sum: AtomicU64::new(0) }
     }
 
     pub(super) fn observe_duration(&self, took: Duration) {
@@ -96,9 +78,8 @@ impl Histogram {
         }
     }
 
-    #[expect(clippy::cast_precision_loss, reason = "a double is what is shown")]
     fn shown(&self, value: u64) -> f64 {
-        value as f64 / self.per_unit as f64
+        to_f64(value) / to_f64(self.per_unit)
     }
 }
 

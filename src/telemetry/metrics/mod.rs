@@ -193,9 +193,7 @@ impl Metrics {
             return;
         };
         let now = Instant::now();
-        #[expect(clippy::cast_precision_loss, reason = "no push has 2^53 bytes")]
-        let size = size_bytes as f64;
-        summaries.size_bytes.lock().observe(size, now);
+        summaries.size_bytes.lock().observe(to_f64(size_bytes), now);
         summaries.duration_seconds.lock().observe(took.as_secs_f64(), now);
     }
 
@@ -304,4 +302,9 @@ impl Drop for InFlight {
     fn drop(&mut self) {
         self.0.in_flight.fetch_sub(1, Ordering::Relaxed);
     }
+}
+
+#[expect(clippy::cast_precision_loss, reason = "Prometheus sample values are f64")]
+fn to_f64(value: u64) -> f64 {
+    value as f64
 }

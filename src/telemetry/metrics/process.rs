@@ -1,5 +1,7 @@
 //! What the system knows about this process.
 
+use super::to_f64;
+
 /// One look at the process. What the system does not tell is left out.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub(super) struct Sample {
@@ -21,10 +23,10 @@ impl Sample {
         Sample {
             cpu_seconds_total: process.cpu_seconds_total,
             max_fds: process.max_fds.map(limit),
-            open_fds: process.open_fds.map(double),
-            resident_memory_bytes: process.resident_memory_bytes.map(double),
-            start_time_seconds: process.start_time_seconds.map(double),
-            virtual_memory_bytes: process.virtual_memory_bytes.map(double),
+            open_fds: process.open_fds.map(to_f64),
+            resident_memory_bytes: process.resident_memory_bytes.map(to_f64),
+            start_time_seconds: process.start_time_seconds.map(to_f64),
+            virtual_memory_bytes: process.virtual_memory_bytes.map(to_f64),
             virtual_memory_max_bytes: process.virtual_memory_max_bytes.map(limit),
             network_receive_bytes_total: ip_counter(&network, "InOctets"),
             network_transmit_bytes_total: ip_counter(&network, "OutOctets"),
@@ -32,14 +34,9 @@ impl Sample {
     }
 }
 
-#[expect(clippy::cast_precision_loss, reason = "a double is what is shown")]
-fn double(value: u64) -> f64 {
-    value as f64
-}
-
 /// "Unlimited" arrives as zero and is shown as the largest number, as upstream does.
 fn limit(value: u64) -> f64 {
-    double(if value == 0 { u64::MAX } else { value })
+    to_f64(if value == 0 { u64::MAX } else { value })
 }
 
 /// A column of the `IpExt:` table: one line of names, one of numbers.
@@ -47,7 +44,7 @@ fn ip_counter(netstat: &str, column: &str) -> Option<f64> {
     let mut lines = netstat.lines().filter_map(|line| line.strip_prefix("IpExt:"));
     let (names, numbers) = (lines.next()?, lines.next()?);
     let mut columns = names.split_whitespace().zip(numbers.split_whitespace());
-    columns.find(|(name, _)| *name == column)?.1.parse().ok().map(double)
+    columns.find(|(name, _)| *name == column)?.1.parse().ok().map(to_f64)
 }
 
 #[cfg(test)]
