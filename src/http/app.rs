@@ -33,7 +33,7 @@ pub(crate) struct App {
 }
 
 struct Inner {
-    edge: Arc<Edge>,
+    state: Arc<Edge>,
     router: axum::Router,
     bodies: Arc<Bodies>,
     addresses: Addresses,
@@ -49,30 +49,30 @@ impl App {
         quit: CancellationToken,
     ) -> App {
         let connections = options.limits.connections.min(Semaphore::MAX_PERMITS);
-        let edge = Arc::new(Edge::new(options, replica, metrics, quit));
+        let state = Arc::new(Edge::new(options, replica, metrics, quit));
         let inner = Inner {
-            router: router(&edge),
-            bodies: Arc::new(Bodies::new(&edge.options.limits)),
+            router: router(&state),
+            bodies: Arc::new(Bodies::new(&state.options.limits)),
             addresses: Addresses::default(),
             connections: Arc::new(Semaphore::new(connections)),
-            edge,
+            state,
         };
         App { inner: Arc::new(inner) }
     }
 
     /// Reserves a slot for a new connection, if one is free. All listeners share the slots.
     pub(super) fn connection_slot(&self, peer: Peer) -> Option<(OwnedSemaphorePermit, Visit)> {
-        let Inner { edge, addresses, connections, .. } = &*self.inner;
-        let visit = addresses.admit(peer, edge.options.limits.connections_per_address)?;
-        Some((Arc::clone(connections).try_acquire_owned().ok()?, visit))
+        let Inner { state, addresses, connections, .. } = &*self.inner;
+        let counted = addresses.admit(peer, state.options.limits.connections_per_address)?;
+        Some((Arc::clone(connections).try_acquire_owned().ok()?, counted))
     }
 
-    pub(super) fn edge(&self) -> &Arc<Edge> {
-        &self.inner.edge
+    pub(super) fn state(&self) -> &Arc<Edge> {
+        &self.inner.state
     }
 
     pub(super) fn metrics(&self) -> &Metrics {
-        &self.inner.edge.metrics
+        &self.inner.state.metrics
     }
 
     /// Routes one request, and then drains what the handler did not read of its body.
@@ -82,8 +82,8 @@ impl App {
         peer: Peer,
         in_progress: InProgress,
     ) -> Reply {
-        let Inner { edge, router, bodies, .. } = &*self.inner;
-        let in_flight = edge.metrics.request_in_flight();
+        let Inner { state, router, bodies, .. } = &*self.inner;
+        let in_flight = state.metrics.request_in_flight();
         let body = std::mem::take(request.body_mut());
         let normalized = routing::normalized(request.uri().path());
         let exchange = Arc::new(Exchange {
@@ -99,7 +99,7 @@ impl App {
 
         let mut body = exchange.body.lock().await;
         // While the replica shuts down, this makes keep-alive clients reconnect before it drops them.
-        if !body.has_ended() || edge.replica.is_retiring() {
+        if !body.has_ended() || state.replica.is_retiring() {
             reply.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         body.dismiss(Arc::clone(&exchange));
@@ -108,11 +108,11 @@ impl App {
     }
 }
 
-fn router(edge: &Arc<Edge>) -> axum::Router {
-    let Options { route_prefix, telemetry_path, enable_admin_api, .. } = &edge.options;
+fn router(state: &Arc<Edge>) -> axum::Router {
+    let Options { route_prefix, telemetry_path, enable_admin_api, .. } = &state.options;
     let table = routes::table(route_prefix, telemetry_path, *enable_admin_api);
     let paths = Arc::new(routing::paths_of(route_prefix, &table));
-    let layers = Layers::new(edge, &paths);
+    let layers = Layers::new(state, &paths);
     let wrap = |Route { method, pattern, spec, handler }| Route {
         method,
         pattern,

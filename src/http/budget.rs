@@ -1,7 +1,7 @@
-//! Bounds on the memory that all request bodies hold at once, and all answers.
+//! Memory budgets for all request bodies together, and for all responses together.
 //!
-//! Limits on single bodies do not bound their sum; this does. A request that would exceed it is
-//! refused rather than made to wait, since waiting while holding a part of it could block everyone.
+//! Per-body limits do not bound the sum. A request that would exceed a budget is rejected instead
+//! of queued, because waiting while holding part of the budget could deadlock.
 
 use std::sync::Arc;
 
@@ -9,56 +9,54 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::limits::{ANSWER_BYTES_FREE, BODY_BYTES_FREE, INFLIGHT_BYTES_PER_SPARE, Limits};
 
-const GRAIN_BYTES: usize = 1024;
+const UNIT_BYTES: usize = 1024;
 
-/// The memory that is left for request bodies, or for answers.
+/// A shared memory budget, counted in units of [`UNIT_BYTES`].
 #[derive(Debug, Clone)]
 pub(super) struct Budget {
-    grains: Arc<Semaphore>,
-    /// Bytes of each lease that do not count.
-    free_bytes: usize,
-    /// For the one lease that may go beyond the budget, if one may.
-    beyond: Option<Arc<Semaphore>>,
+    units: Arc<Semaphore>,
+    /// Bytes of each lease that are not counted against the budget.
+    exempt_bytes: usize,
+    /// One permit that lets a single lease exceed the budget; `None` if no lease may.
+    overdraft: Option<Arc<Semaphore>>,
 }
 
-/// The part of a budget that one request holds; it is returned when this is dropped.
+/// The part of a budget that one request holds. Dropping the lease releases it.
 #[derive(Debug)]
 pub(super) struct Lease {
     budget: Budget,
     held: Option<OwnedSemaphorePermit>,
-    /// Taken where the budget did not suffice; from then on nothing is counted.
-    beyond: Option<OwnedSemaphorePermit>,
+    /// Held once this lease exceeds the budget; further growth is not counted.
+    overdraft: Option<OwnedSemaphorePermit>,
 }
 
-/// Nothing is left of the budget.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Exhausted;
 
 impl Budget {
-    /// For what is read of all bodies, and made of them.
+    /// The budget for request bodies, including their decompressed and parsed forms.
     pub(super) fn of_bodies(limits: &Limits) -> Budget {
-        let grains = grains(limits.inflight_bytes);
-        Budget { grains, free_bytes: BODY_BYTES_FREE, beyond: None }
+        let units = units(limits.inflight_bytes);
+        Budget { units, exempt_bytes: BODY_BYTES_FREE, overdraft: None }
     }
 
-    /// For all answers, as far as they are not shared. How long an answer becomes is up to what is
-    /// stored, so one at a time may be longer than the whole budget.
+    /// The budget for responses, except for bytes that they share. The stored state determines
+    /// the size of a response, so one response at a time may exceed the entire budget.
     pub(super) fn of_answers(limits: &Limits) -> Budget {
         Budget {
-            grains: grains(limits.answer_bytes),
-            free_bytes: ANSWER_BYTES_FREE,
-            beyond: Some(Arc::new(Semaphore::new(1))),
+            units: units(limits.answer_bytes),
+            exempt_bytes: ANSWER_BYTES_FREE,
+            overdraft: Some(Arc::new(Semaphore::new(1))),
         }
     }
 
-    /// An empty lease.
     pub(super) fn lease(&self) -> Lease {
-        Lease { budget: self.clone(), held: None, beyond: None }
+        Lease { budget: self.clone(), held: None, overdraft: None }
     }
 }
 
-fn grains(bytes: usize) -> Arc<Semaphore> {
-    Arc::new(Semaphore::new(bytes.div_ceil(GRAIN_BYTES).min(Semaphore::MAX_PERMITS)))
+fn units(bytes: usize) -> Arc<Semaphore> {
+    Arc::new(Semaphore::new(bytes.div_ceil(UNIT_BYTES).min(Semaphore::MAX_PERMITS)))
 }
 
 impl Lease {
@@ -67,17 +65,17 @@ impl Lease {
         self.budget.lease()
     }
 
-    /// Takes what is missing for this request to hold `bytes` in all.
+    /// Grows the lease to cover `bytes` in total.
     pub(super) fn grow_to(&mut self, bytes: usize) -> Result<(), Exhausted> {
         let held = self.held.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);
-        let counted = bytes.saturating_sub(self.budget.free_bytes);
-        let missing = counted.div_ceil(GRAIN_BYTES).saturating_sub(held);
-        if missing == 0 || self.beyond.is_some() {
+        let counted = bytes.saturating_sub(self.budget.exempt_bytes);
+        let missing = counted.div_ceil(UNIT_BYTES).saturating_sub(held);
+        if missing == 0 || self.overdraft.is_some() {
             return Ok(());
         }
-        let take = |missing| Arc::clone(&self.budget.grains).try_acquire_many_owned(missing).ok();
+        let take = |missing| Arc::clone(&self.budget.units).try_acquire_many_owned(missing).ok();
         let Some(more) = u32::try_from(missing).ok().and_then(take) else {
-            return self.go_beyond();
+            return self.take_overdraft();
         };
         match &mut self.held {
             Some(held) => held.merge(more),
@@ -86,25 +84,26 @@ impl Lease {
         Ok(())
     }
 
-    /// As [`Lease::grow_to`] for a body that unfolds, within a budget of `all` bytes. Large ones together
-    /// leave some to the others. One that fails gives back all at once, or its rivals would fail, too.
-    pub(super) fn unfold_to(&mut self, bytes: usize, all: usize) -> Result<(), Exhausted> {
-        let held = self.held.as_ref().map_or(0, |held| held.num_permits() * GRAIN_BYTES);
-        let counted = bytes.saturating_sub(self.budget.free_bytes);
+    /// Like [`Lease::grow_to`] for a body being parsed, but large leases must together leave a reserve
+    /// of the `total` budget. On failure the lease is released at once, so that the others can finish.
+    pub(super) fn unfold_to(&mut self, bytes: usize, total: usize) -> Result<(), Exhausted> {
+        let held = self.held.as_ref().map_or(0, |held| held.num_permits() * UNIT_BYTES);
+        let counted = bytes.saturating_sub(self.budget.exempt_bytes);
         if counted <= held {
             return Ok(());
         }
-        let spare = all / INFLIGHT_BYTES_PER_SPARE;
+        let reserve = total / INFLIGHT_BYTES_PER_SPARE;
         let others =
-            all.saturating_sub(self.budget.grains.available_permits() * GRAIN_BYTES + held);
-        let crowds = counted.min(others) > spare && counted.saturating_add(others) > all - spare;
-        let grown = if crowds { Err(Exhausted) } else { self.grow_to(bytes) };
+            total.saturating_sub(self.budget.units.available_permits() * UNIT_BYTES + held);
+        let uses_reserve =
+            counted.min(others) > reserve && counted.saturating_add(others) > total - reserve;
+        let grown = if uses_reserve { Err(Exhausted) } else { self.grow_to(bytes) };
         grown.inspect_err(|_| self.held = None)
     }
 
-    fn go_beyond(&mut self) -> Result<(), Exhausted> {
-        let beyond = self.budget.beyond.as_ref().ok_or(Exhausted)?;
-        self.beyond = Some(Arc::clone(beyond).try_acquire_owned().map_err(|_| Exhausted)?);
+    fn take_overdraft(&mut self) -> Result<(), Exhausted> {
+        let overdraft = self.budget.overdraft.as_ref().ok_or(Exhausted)?;
+        self.overdraft = Some(Arc::clone(overdraft).try_acquire_owned().map_err(|_| Exhausted)?);
         Ok(())
     }
 }
@@ -114,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn gives_out_no_more_than_there_is() {
+    fn leases_cannot_exceed_the_budget() {
         let limits = Limits { inflight_bytes: 32 * 1024, ..Limits::default() };
         let budget = Budget::of_bodies(&limits);
         let (mut first, mut second) = (budget.lease(), budget.lease());
@@ -131,26 +130,26 @@ mod tests {
     }
 
     #[test]
-    fn large_bodies_leave_room_for_others() {
-        let all = 64 << 20;
-        let budget = Budget::of_bodies(&Limits { inflight_bytes: all, ..Limits::default() });
-        let unfold =
-            |lease: &mut Lease, mib: usize| lease.unfold_to(BODY_BYTES_FREE + (mib << 20), all);
+    fn large_bodies_leave_a_reserve() {
+        let total = 64 << 20;
+        let budget = Budget::of_bodies(&Limits { inflight_bytes: total, ..Limits::default() });
+        let grow =
+            |lease: &mut Lease, mib: usize| lease.unfold_to(BODY_BYTES_FREE + (mib << 20), total);
         let [mut first, mut second] = [(); 2].map(|()| budget.lease());
-        assert_eq!((unfold(&mut first, 30), unfold(&mut second, 30)), (Ok(()), Ok(())));
-        assert_eq!(unfold(&mut budget.lease(), 4), Ok(()));
-        assert_eq!(unfold(&mut second, 31), Err(Exhausted));
-        assert_eq!(unfold(&mut first, 64), Ok(()), "one alone may have all");
+        assert_eq!((grow(&mut first, 30), grow(&mut second, 30)), (Ok(()), Ok(())));
+        assert_eq!(grow(&mut budget.lease(), 4), Ok(()));
+        assert_eq!(grow(&mut second, 31), Err(Exhausted));
+        assert_eq!(grow(&mut first, 64), Ok(()), "a single lease may use the entire budget");
     }
 
     #[test]
-    fn one_answer_at_a_time_may_go_beyond() {
+    fn one_response_at_a_time_may_exceed_the_budget() {
         let limits = Limits { answer_bytes: 32 * 1024, ..Limits::default() };
         let budget = Budget::of_answers(&limits);
         let [mut first, mut second, mut third] = [(); 3].map(|()| budget.lease());
         let free = ANSWER_BYTES_FREE;
         assert_eq!(first.grow_to(free + 32 * 1024), Ok(()));
-        assert_eq!(second.grow_to(free), Ok(()), "small answers are always possible");
+        assert_eq!(second.grow_to(free), Ok(()), "small responses are always possible");
         assert_eq!(second.grow_to(usize::MAX), Ok(()));
         assert_eq!(third.grow_to(free), Ok(()));
         assert_eq!(third.grow_to(free + 1), Err(Exhausted));
@@ -160,6 +159,6 @@ mod tests {
         drop((first, third));
         let mut fourth = budget.lease();
         assert_eq!(fourth.grow_to(free + 32 * 1024), Ok(()));
-        assert!(fourth.beyond.is_none(), "all of it was given back");
+        assert!(fourth.overdraft.is_none(), "the entire budget was released");
     }
 }

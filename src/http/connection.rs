@@ -1,8 +1,7 @@
-//! A client's connection with every wait bounded: for the next request, for its header block, and
-//! for the client to take what is written. hyper can bound only one of these, and would close idle
-//! connections with it that clients still want.
+//! Timeouts on a client connection: while idle, while reading a request head, and while writing.
+//! hyper has only a header timeout, which would also close idle keep-alive connections.
 //!
-//! Connections may rest for long while there is room for more, and briefly when there is little.
+//! Idle connections stay open long while many connection slots are free, and briefly otherwise.
 
 use std::io;
 use std::pin::Pin;
@@ -20,37 +19,36 @@ use crate::limits::{
     ANSWER_BYTES_PER_SECOND_MIN, CONNECTION_IDLE_CROWDED, CONNECTIONS_PER_SPARE, Limits,
 };
 
-/// What is going on in a connection, shared between its socket and its requests.
+/// The request activity of a connection, shared between its socket and its requests.
 #[derive(Debug, Default)]
 pub(super) struct Activity {
-    /// Requests that are not answered completely.
     in_progress: AtomicUsize,
-    /// Requests so far; tells the socket that a wait is a new one.
-    begun: AtomicU64,
-    /// Whether the socket gave up on a header block.
+    /// Number of requests started so far. A change signals the socket to restart its timers.
+    requests_started: AtomicU64,
+    /// Whether reading a request head timed out.
     header_too_slow: AtomicBool,
-    /// A read that waits for requests to end: what ends last may be another task's.
-    waits_for_end: AtomicWaker,
+    /// Wakes a pending read when a request ends, which may happen in another task.
+    request_end_waker: AtomicWaker,
 }
 
-/// A request that is being served; dropping it tells the socket that it is done.
+/// Marks a request as in progress on its connection until dropped.
 #[derive(Debug)]
 pub(super) struct InProgress(Arc<Activity>);
 
 impl Activity {
-    /// Notes that a request's header block has arrived.
+    /// Records that a request head has arrived.
     pub(super) fn begin(self: &Arc<Self>) -> InProgress {
         self.in_progress.fetch_add(1, Ordering::Relaxed);
-        self.begun.fetch_add(1, Ordering::Relaxed);
+        self.requests_started.fetch_add(1, Ordering::Relaxed);
         InProgress(Arc::clone(self))
     }
 
-    /// Whether what comes next is a header block.
+    /// Whether no request is in progress, so the next bytes belong to a request head.
     pub(super) fn is_idle(&self) -> bool {
         self.in_progress.load(Ordering::Relaxed) == 0
     }
 
-    /// Whether the connection ended because a header block came too slowly.
+    /// Whether the connection was closed by the header timeout.
     pub(super) fn header_was_too_slow(&self) -> bool {
         self.header_too_slow.load(Ordering::Relaxed)
     }
@@ -59,7 +57,7 @@ impl Activity {
 impl Drop for InProgress {
     fn drop(&mut self) {
         self.0.in_progress.fetch_sub(1, Ordering::Relaxed);
-        self.0.waits_for_end.wake();
+        self.0.request_end_waker.wake();
     }
 }
 
@@ -68,41 +66,41 @@ impl Drop for InProgress {
 enum Awaited {
     /// The first byte of a request.
     Request,
-    /// The rest of a header block.
+    /// The rest of a request head.
     Header,
 }
 
-/// A socket that gives up on clients that do.
+/// Wraps a socket to enforce the idle, header and write timeouts, and a minimum download rate.
 #[derive(Debug)]
 pub(super) struct BoundedIo<S> {
     socket: S,
-    /// The connection's place among all that are allowed.
+    /// This connection's share of `--limits.connections`.
     slot: OwnedSemaphorePermit,
-    /// Free places that those that rest leave to others.
-    slots_spared: usize,
+    /// If no more slots than this are free, idle connections are closed early.
+    reserved_slots: usize,
     activity: Arc<Activity>,
     header_timeout: Duration,
     idle_timeout: Duration,
     write_timeout: Duration,
-    /// What the running read wait is for, and how many requests had begun when it started.
+    /// What the pending read waits for, and the value of `requests_started` when the wait began.
     awaited: Option<(Awaited, u64)>,
-    /// How long the connection has rested, as far as it was looked at.
-    rested: Duration,
+    /// How long the connection had been idle at the last idle check.
+    idle_time: Duration,
     read_timer: Timer,
     write_timer: Timer,
-    pace: Pace,
+    write_rate: WriteRate,
 }
 
-/// How fast a client takes its answers, since its newest request began.
+/// How fast the client has read responses since its latest request started.
 #[derive(Debug, Default)]
-struct Pace {
-    begun: u64,
+struct WriteRate {
+    requests_started: u64,
     since: Option<Instant>,
     bytes: u64,
 }
 
-impl Pace {
-    /// Whether `bytes` more, taken now, come too late; `allowance` is granted to everyone.
+impl WriteRate {
+    /// Records `bytes` as written. True if the client lags the minimum rate by more than `allowance`.
     fn is_too_slow(&mut self, bytes: u64, allowance: Duration) -> bool {
         let now = Instant::now();
         let since = *self.since.get_or_insert(now);
@@ -132,8 +130,8 @@ impl Timer {
         self.armed = false;
     }
 
-    /// Whether the time is over; if not, the task is woken when it is.
-    fn is_over(&mut self, context: &mut Context<'_>) -> bool {
+    /// Whether the timer has expired. If not, the task is woken when it does.
+    fn poll_expired(&mut self, context: &mut Context<'_>) -> bool {
         let sleep = self.sleep.as_mut().filter(|_| self.armed);
         sleep.is_some_and(|sleep| sleep.as_mut().poll(context).is_ready())
     }
@@ -149,97 +147,97 @@ impl<S> BoundedIo<S> {
         BoundedIo {
             socket,
             slot,
-            slots_spared: limits.connections / CONNECTIONS_PER_SPARE,
+            reserved_slots: limits.connections / CONNECTIONS_PER_SPARE,
             activity,
             header_timeout: limits.header_timeout,
             idle_timeout: limits.idle_timeout,
             write_timeout: limits.body_timeout,
             awaited: None,
-            rested: Duration::ZERO,
+            idle_time: Duration::ZERO,
             read_timer: Timer::default(),
             write_timer: Timer::default(),
-            pace: Pace::default(),
+            write_rate: WriteRate::default(),
         }
     }
 
-    /// Requests so far, if the next bytes to be read belong to a request that has not begun.
-    fn awaits_request(&self) -> Option<u64> {
+    /// The number of requests started so far; `None` while one is in progress.
+    fn request_count_if_idle(&self) -> Option<u64> {
         let busy = self.activity.in_progress.load(Ordering::Relaxed) > 0;
-        (!busy).then(|| self.activity.begun.load(Ordering::Relaxed))
+        (!busy).then(|| self.activity.requests_started.load(Ordering::Relaxed))
     }
 
-    fn bytes_arrived(&mut self) {
-        if let Some(begun) = self.awaits_request()
-            && self.awaited != Some((Awaited::Header, begun))
+    fn on_read(&mut self) {
+        if let Some(requests_started) = self.request_count_if_idle()
+            && self.awaited != Some((Awaited::Header, requests_started))
         {
-            self.awaited = Some((Awaited::Header, begun));
+            self.awaited = Some((Awaited::Header, requests_started));
             self.read_timer.arm(self.header_timeout);
         }
     }
 
-    fn nothing_arrived(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let awaits_request = self.awaits_request().or_else(|| {
-            // Looked at again, since the last request may have ended before there was whom to wake.
-            self.activity.waits_for_end.register(context.waker());
-            self.awaits_request()
+    fn on_read_pending(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let request_count_if_idle = self.request_count_if_idle().or_else(|| {
+            // Check again: the last request may have ended before the waker was registered.
+            self.activity.request_end_waker.register(context.waker());
+            self.request_count_if_idle()
         });
-        let Some(begun) = awaits_request else {
+        let Some(requests_started) = request_count_if_idle else {
             self.awaited = None;
             self.read_timer.disarm();
             return Poll::Pending;
         };
-        if self.awaited.is_none_or(|(_, since)| since != begun) {
-            // Also before its first request: balancers open connections ahead.
-            self.awaited = Some((Awaited::Request, begun));
-            self.rested = Duration::ZERO;
-            self.read_timer.arm(self.piece_of_rest());
+        if self.awaited.is_none_or(|(_, since)| since != requests_started) {
+            // A new connection is idle too, because load balancers connect in advance.
+            self.awaited = Some((Awaited::Request, requests_started));
+            self.idle_time = Duration::ZERO;
+            self.read_timer.arm(self.next_idle_check());
         }
-        let rests = self.awaited == Some((Awaited::Request, begun));
-        while self.read_timer.is_over(context) {
-            if !rests {
+        let is_idle = self.awaited == Some((Awaited::Request, requests_started));
+        while self.read_timer.poll_expired(context) {
+            if !is_idle {
                 self.activity.header_too_slow.store(true, Ordering::Relaxed);
                 return timed_out("read");
             }
-            if self.has_rested() {
-                // Reads as the end of the connection, since there is nothing wrong with it.
+            if self.should_close_idle() {
+                // Report EOF, since an idle timeout is not an error.
                 return Poll::Ready(Ok(()));
             }
-            self.read_timer.arm(self.piece_of_rest());
+            self.read_timer.arm(self.next_idle_check());
         }
         Poll::Pending
     }
 
-    /// How long a rest goes on until it is looked at again.
-    fn piece_of_rest(&self) -> Duration {
-        self.idle_timeout.saturating_sub(self.rested).min(CONNECTION_IDLE_CROWDED)
+    fn next_idle_check(&self) -> Duration {
+        self.idle_timeout.saturating_sub(self.idle_time).min(CONNECTION_IDLE_CROWDED)
     }
 
-    /// Counts one more piece of a rest, and tells whether it was the last.
-    fn has_rested(&mut self) -> bool {
-        self.rested += self.piece_of_rest();
-        let crowded = self.slot.semaphore().available_permits() <= self.slots_spared;
-        crowded || self.rested >= self.idle_timeout
+    /// Adds the last interval to the idle time, and returns whether to close the connection.
+    fn should_close_idle(&mut self) -> bool {
+        self.idle_time += self.next_idle_check();
+        let few_slots_left = self.slot.semaphore().available_permits() <= self.reserved_slots;
+        few_slots_left || self.idle_time >= self.idle_timeout
     }
 
-    fn written(
+    /// Applies the write timeout and the minimum rate to the result of a write.
+    fn on_write(
         &mut self,
         context: &mut Context<'_>,
         result: Poll<io::Result<usize>>,
     ) -> Poll<io::Result<usize>> {
         if let Poll::Ready(result) = result {
             self.write_timer.disarm();
-            let begun = self.activity.begun.load(Ordering::Relaxed);
-            if begun != self.pace.begun {
-                self.pace = Pace { begun, ..Pace::default() };
+            let requests_started = self.activity.requests_started.load(Ordering::Relaxed);
+            if requests_started != self.write_rate.requests_started {
+                self.write_rate = WriteRate { requests_started, ..WriteRate::default() };
             }
             let bytes = result.as_ref().map_or(0, |bytes| *bytes as u64);
-            let too_slow = self.pace.is_too_slow(bytes, self.write_timeout);
+            let too_slow = self.write_rate.is_too_slow(bytes, self.write_timeout);
             return if too_slow { timed_out("write") } else { Poll::Ready(result) };
         }
         if !self.write_timer.armed {
             self.write_timer.arm(self.write_timeout);
         }
-        if self.write_timer.is_over(context) { timed_out("write") } else { Poll::Pending }
+        if self.write_timer.poll_expired(context) { timed_out("write") } else { Poll::Pending }
     }
 }
 
@@ -256,8 +254,8 @@ impl<S: AsyncRead + Unpin> AsyncRead for BoundedIo<S> {
         let this = &mut *self;
         let result = Pin::new(&mut this.socket).poll_read(context, buffer);
         match result {
-            Poll::Ready(_) => this.bytes_arrived(),
-            Poll::Pending => return this.nothing_arrived(context),
+            Poll::Ready(_) => this.on_read(),
+            Poll::Pending => return this.on_read_pending(context),
         }
         result
     }
@@ -270,7 +268,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for BoundedIo<S> {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let result = Pin::new(&mut self.socket).poll_write(context, bytes);
-        self.written(context, result)
+        self.on_write(context, result)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -291,7 +289,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for BoundedIo<S> {
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let result = Pin::new(&mut self.socket).poll_write_vectored(context, slices);
-        self.written(context, result)
+        self.on_write(context, result)
     }
 }
 
@@ -303,8 +301,8 @@ mod tests {
 
     type Parts = (DuplexStream, BoundedIo<DuplexStream>, Arc<Activity>);
 
-    /// A connection beside which there is room for `free` more.
-    fn beside(free: usize, timeout: Duration) -> Parts {
+    /// A connection, with `free` more connection slots available.
+    fn with_free_slots(free: usize, timeout: Duration) -> Parts {
         let limits = Limits { header_timeout: timeout, body_timeout: timeout, ..Limits::default() };
         let (client, socket) = duplex(16);
         let activity = Arc::new(Activity::default());
@@ -313,7 +311,7 @@ mod tests {
     }
 
     fn bounded(timeout: Duration) -> Parts {
-        beside(Limits::default().connections, timeout)
+        with_free_slots(Limits::default().connections, timeout)
     }
 
     fn short() -> Parts {
@@ -332,16 +330,24 @@ mod tests {
     }
 
     #[test]
-    fn a_reader_must_keep_pace() {
+    fn a_client_must_read_at_the_minimum_rate() {
         let second = Duration::from_secs(1);
-        let mut fast = Pace { begun: 0, since: Instant::now().checked_sub(3 * second), bytes: 0 };
+        let mut fast = WriteRate {
+            requests_started: 0,
+            since: Instant::now().checked_sub(3 * second),
+            bytes: 0,
+        };
         assert!(!fast.is_too_slow(3 * u64::from(ANSWER_BYTES_PER_SECOND_MIN), second));
-        let mut slow = Pace { begun: 0, since: Instant::now().checked_sub(3 * second), bytes: 0 };
+        let mut slow = WriteRate {
+            requests_started: 0,
+            since: Instant::now().checked_sub(3 * second),
+            bytes: 0,
+        };
         assert!(slow.is_too_slow(1, second));
     }
 
     #[tokio::test]
-    async fn gives_up_on_half_a_header_block() {
+    async fn times_out_on_a_partial_request_head() {
         let (mut client, mut io, _) = short();
         client.write_all(b"GE").await.unwrap();
         assert_eq!(io.read_u8().await.unwrap(), b'G');
@@ -350,7 +356,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn lets_requests_take_their_time_and_connections_rest_between_them() {
+    async fn header_timeout_does_not_apply_during_or_between_requests() {
         let (mut client, mut io, activity) = short();
         client.write_all(b"G").await.unwrap();
         assert_eq!(io.read_u8().await.unwrap(), b'G');
@@ -362,51 +368,54 @@ mod tests {
         assert_eq!(io.awaited, Some((Awaited::Request, 1)));
         let deadline = io.read_timer.sleep.as_ref().unwrap().deadline();
         assert!(deadline > Instant::now() + CONNECTION_IDLE_CROWDED / 2);
-        // The next request starts over.
+        // The next request restarts the header timeout.
         client.write_all(b"G").await.unwrap();
         assert_eq!(io.read_u8().await.unwrap(), b'G');
         assert!(is_timed_out(&mut io).await);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn rests_as_long_as_there_is_room() {
+    async fn idle_timeout_is_shorter_when_few_slots_are_free() {
         let few = Limits::default().connections / CONNECTIONS_PER_SPARE;
         let (long, brief) = (Duration::from_mins(15), CONNECTION_IDLE_CROWDED);
-        for (free, rest, requests) in
+        for (free, idle, requests) in
             [(few + 1, long, 0), (few + 1, long, 1), (few, brief, 0), (few, brief, 1)]
         {
-            let (_client, mut io, activity) = beside(free, Duration::from_millis(10));
+            let (_client, mut io, activity) = with_free_slots(free, Duration::from_millis(10));
             (0..requests).for_each(|_| drop(activity.begin()));
             let started = Instant::now();
-            assert_eq!(io.read(&mut [0]).await.unwrap(), 0, "an end without an error");
-            let rested = started.elapsed();
-            assert!(rested >= rest && rested < rest + Duration::from_secs(1), "{rested:?}");
+            assert_eq!(io.read(&mut [0]).await.unwrap(), 0, "EOF instead of an error");
+            let idle_time = started.elapsed();
+            assert!(
+                idle_time >= idle && idle_time < idle + Duration::from_secs(1),
+                "{idle_time:?}"
+            );
         }
     }
 
-    /// As one does whose answer is sent before its body has come.
+    /// This happens when the response is sent before the request body has arrived.
     #[tokio::test(start_paused = true)]
-    async fn rests_after_a_request_that_another_task_ends() {
+    async fn idle_timeout_starts_when_another_task_ends_the_request() {
         let (_client, mut io, activity) = short();
         let (request, mut buffer) = (activity.begin(), [0]);
-        let rest = async { tokio::join!(io.read(&mut buffer), async { drop(request) }).0 };
-        let read = tokio::time::timeout(2 * Limits::default().idle_timeout, rest).await;
-        assert_eq!(read.expect("the rest ends").unwrap(), 0);
+        let idle = async { tokio::join!(io.read(&mut buffer), async { drop(request) }).0 };
+        let read = tokio::time::timeout(2 * Limits::default().idle_timeout, idle).await;
+        assert_eq!(read.expect("the idle timeout fires").unwrap(), 0);
     }
 
     #[tokio::test]
-    async fn does_not_count_a_wait_twice() {
+    async fn a_finished_request_clears_the_header_deadline() {
         let (mut client, mut io, activity) = short();
         client.write_all(b"G").await.unwrap();
         assert_eq!(io.read_u8().await.unwrap(), b'G');
-        // Served without another look at the socket: the old deadline no longer counts.
+        // The request finished without another read, so its header deadline no longer applies.
         drop(activity.begin());
         assert!(poll_once(&mut io).is_pending());
         assert_eq!(io.awaited, Some((Awaited::Request, 1)));
     }
 
     #[tokio::test]
-    async fn gives_up_on_a_client_that_takes_no_answer() {
+    async fn times_out_on_a_client_that_does_not_read() {
         let (mut client, mut io, _) = short();
         let error = io.write_all(&[0; 17]).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);

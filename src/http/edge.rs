@@ -1,4 +1,4 @@
-//! What every handler needs: what all requests share, one call, and work for other threads.
+//! The state that all handlers share, the per-request context, and offloading of blocking work.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use super::demand::Demand;
 use super::exchange::{Exchange, Shared};
 use super::options::Options;
 use super::parsers::Parsers;
-use super::request::consistency::{consistency, read_timeout};
+use super::request::consistency::read_timeout;
 use super::routing::GroupPath;
 use crate::raft::{Applied, Reading, Replica};
 use crate::telemetry::trace::Span;
@@ -26,23 +26,23 @@ use crate::telemetry::{Metrics, audit};
 
 const INDEX: HeaderName = HeaderName::from_static("x-quorumgate-index");
 const TERM: HeaderName = HeaderName::from_static("x-quorumgate-term");
-/// Seconds.
+/// Upper bound on the age of a stale read, in seconds.
 const STALENESS: HeaderName = HeaderName::from_static("x-quorumgate-staleness");
 const REPLICA: HeaderName = HeaderName::from_static("x-quorumgate-replica");
 
-/// More series than this are rendered outside the runtime's threads.
+/// A response with more series than this is rendered on a blocking thread.
 pub(super) const HEAVY_SERIES: u64 = 500;
 
-/// What all requests share.
+/// The state that all requests share.
 pub(super) struct Edge {
     pub(super) options: Options,
     pub(super) replica: Replica,
     pub(super) metrics: Metrics,
     /// Cancelled when a client asks the process to stop.
     pub(super) quit: CancellationToken,
-    /// What kinds of scrapes are worth a cache.
+    /// Tracks which scrape formats are requested often enough to cache.
     pub(super) demand: Demand,
-    answers: Budget,
+    response_budget: Budget,
     pub(super) parsers: Parsers,
 }
 
@@ -77,20 +77,20 @@ impl<S: Sync> FromRequest<S> for Call {
 impl FromRequestParts<Arc<Edge>> for GroupPath {
     type Rejection = ApiError;
 
-    async fn from_request_parts(head: &mut Parts, edge: &Arc<Edge>) -> Result<Self, ApiError> {
-        let group = GroupPath::split(&edge.options.route_prefix, head.uri.path());
+    async fn from_request_parts(head: &mut Parts, state: &Arc<Edge>) -> Result<Self, ApiError> {
+        let group = GroupPath::split(&state.options.route_prefix, head.uri.path());
         group.ok_or_else(|| ApiError::Internal("the path of this route has no group".to_owned()))
     }
 }
 
 impl Call {
-    /// Answers that a change was made. What may have been meant otherwise is told, and logged.
-    pub(super) fn accept(&self, status: StatusCode, doubts: &[String]) -> Reply {
+    /// Builds the success response to a change. Logs the warnings and puts them in the body.
+    pub(super) fn accept(&self, status: StatusCode, warnings: &[String]) -> Reply {
         let (method, logged_source) = (&self.head.method, self.exchange.peer);
-        for doubt in doubts {
-            tracing::warn!(%method, %logged_source, err = doubt, "done, perhaps not as it was meant");
+        for warning in warnings {
+            tracing::warn!(%method, %logged_source, err = warning, "request accepted with a warning");
         }
-        reply::accepted(status, doubts)
+        reply::accepted(status, warnings)
     }
 
     pub(super) fn query(&self) -> Option<&str> {
@@ -98,13 +98,12 @@ impl Call {
     }
 }
 
-/// What an answer says of the state that it is from.
+/// The position in the Raft log that a response reflects.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Stamp {
-    /// Of the log.
     pub(super) index: u64,
     pub(super) term: u64,
-    /// How old it can be at most, if it may be old at all.
+    /// Upper bound on the staleness; `None` for a linearizable read or a write.
     pub(super) age: Option<Duration>,
 }
 
@@ -128,7 +127,7 @@ impl Edge {
         let parsers = std::thread::available_parallelism().map_or(1, usize::from);
         Edge {
             demand: Demand::default(),
-            answers: Budget::of_answers(&options.limits),
+            response_budget: Budget::of_answers(&options.limits),
             parsers: Parsers::new(parsers),
             options,
             replica,
@@ -137,44 +136,44 @@ impl Edge {
         }
     }
 
-    /// Marks an answer with where it stands and who gave it.
-    pub(super) fn stamp(&self, mut reply: Reply, stamp: Stamp) -> Reply {
-        Span::current().at(stamp.index, stamp.term);
-        audit::note(|line| line.index = Some(stamp.index));
+    /// Adds the log position and this replica's name to the response headers, span and audit line.
+    pub(super) fn stamp(&self, mut reply: Reply, position: Stamp) -> Reply {
+        Span::current().at(position.index, position.term);
+        audit::note(|line| line.index = Some(position.index));
         let headers = reply.headers_mut();
-        headers.insert(INDEX, HeaderValue::from(stamp.index));
-        headers.insert(TERM, HeaderValue::from(stamp.term));
+        headers.insert(INDEX, HeaderValue::from(position.index));
+        headers.insert(TERM, HeaderValue::from(position.term));
         reply::set_text(headers, REPLICA, &self.replica.name());
-        if let Some(age) = stamp.age {
+        if let Some(age) = position.age {
             reply::set_text(headers, STALENESS, &format!("{:.3}", age.as_secs_f64()));
         }
         reply
     }
 
-    /// What an answer takes of the memory for answers: nothing yet.
+    /// An empty lease on the memory budget for responses.
     pub(super) fn answer_lease(&self) -> Lease {
-        self.answers.lease()
+        self.response_budget.lease()
     }
 
-    /// The state, as fresh as the request or else the flags want it.
-    pub(super) async fn read(&self, call: &Call) -> Result<Reading, ApiError> {
-        let consistency = consistency(call.query(), &self.options)?;
-        Ok(self.replica.read(consistency, self.read_deadline(call)).await?)
+    /// Reads the state with the consistency that the request specifies, or else the default.
+    pub(super) async fn read(&self, ctx: &Call) -> Result<Reading, ApiError> {
+        let consistency = self.options.consistency(ctx.query())?;
+        Ok(self.replica.read(consistency, self.read_deadline(ctx)).await?)
     }
 
-    /// When a read that begins now must have its answer from the replica.
-    pub(super) fn read_deadline(&self, call: &Call) -> Instant {
-        let timeout = read_timeout(&call.head.headers, self.options.read_timeout);
-        Instant::now() + timeout.saturating_sub(call.waited)
+    /// The deadline for a read that starts now, less the time that the request was queued.
+    pub(super) fn read_deadline(&self, ctx: &Call) -> Instant {
+        let timeout = read_timeout(&ctx.head.headers, self.options.read_timeout);
+        Instant::now() + timeout.saturating_sub(ctx.waited)
     }
 
-    /// The same for a change.
-    pub(super) fn deadline(&self, call: &Call) -> Instant {
-        Instant::now() + self.options.limits.request_timeout.saturating_sub(call.waited)
+    /// The deadline for a write that starts now, less the time that the request was queued.
+    pub(super) fn deadline(&self, ctx: &Call) -> Instant {
+        Instant::now() + self.options.limits.request_timeout.saturating_sub(ctx.waited)
     }
 }
 
-/// Runs what may take long outside the runtime's threads.
+/// Runs `work` on a blocking thread if `heavy` is set, and inline otherwise.
 pub(super) async fn offload<T: Send + 'static>(
     heavy: bool,
     work: impl FnOnce() -> T + Send + 'static,

@@ -18,9 +18,8 @@ pub(super) struct Exchange {
     pub(super) peer: Peer,
     /// The URI as the client sent it, if routing needed a normalized one.
     pub(super) original_uri: Option<Uri>,
-    /// The value of `Content-Length`.
     pub(super) content_length: Option<u64>,
-    /// The request body. It is kept here, so that an unread rest can be drained after the response.
+    /// The request body. Kept here so that its unread part can be drained after the response.
     pub(super) body: Mutex<BodyReader>,
     /// When admission began. Unset if the request was rejected before it could wait for a slot.
     pub(super) admission_start: OnceLock<Instant>,

@@ -1,5 +1,4 @@
-//! What fuzz targets call: the parts of this edge that take apart what strangers send, and those
-//! that show what was pushed.
+//! Entry points for fuzz targets: parsing of untrusted requests, and rendering of pushed data.
 
 use std::io::Read as _;
 use std::sync::LazyLock;
@@ -22,18 +21,18 @@ use crate::instrument::peak_memory::measured;
 use crate::limits::Limits;
 use crate::time::clock::UnixNanos;
 
-/// Small, so that the fuzzer finds the bound.
+/// Small, so that the fuzzer reaches the limit.
 const DECODED_BYTES_MAX: usize = 1 << 20;
 
-/// What one byte can be decoded to: deflate has no longer repetition.
+/// The maximum expansion ratio of deflate.
 const INFLATED_PER_BYTE: usize = 1032;
-/// What a decoder takes for itself, whatever it is given.
+/// The fixed memory overhead of a decoder.
 const DECODER_BYTES: usize = 256 << 10;
-/// Memory for each byte of a path: a label of four bytes is an entry of two texts in a map.
+/// Memory allowed per path byte: a four-byte label becomes a map entry with two strings.
 const KEY_PER_BYTE: usize = 64;
-const KEY_LEAST: usize = 4 << 10;
-/// A refusal is 64 KiB of text, which is there several times while it is put together.
-const REFUSAL_BYTES: usize = 384 << 10;
+const KEY_BASE_BYTES: usize = 4 << 10;
+/// Memory for a rejection message of 64 KiB, which is copied several times while it is built.
+const REJECTION_BYTES: usize = 384 << 10;
 
 const PREFIX: &str = "/prefix";
 static PLAIN: LazyLock<Paths> =
@@ -41,7 +40,7 @@ static PLAIN: LazyLock<Paths> =
 static PREFIXED: LazyLock<Paths> =
     LazyLock::new(|| routing::paths_of(PREFIX, &routes::table(PREFIX, "/scrape", false)));
 
-/// Routes a request and reads the grouping key. The first byte chooses options, the rest is the path.
+/// Routes a request and parses its grouping key. The first byte selects options; the rest is the path.
 pub(crate) fn path(data: &[u8]) {
     let Some((options, path)) = data.split_first() else { return };
     let Ok(path) = std::str::from_utf8(path) else { return };
@@ -51,24 +50,27 @@ pub(crate) fn path(data: &[u8]) {
         let utf8_names = options & 8 == 0;
         let read = || PathLabels::parse(&group, utf8_names).map(PathLabels::into_key);
         let (key, memory) = measured(read);
-        let (most, max) = (memory.most, KEY_LEAST + KEY_PER_BYTE * path.len());
+        let (most, max) = (memory.most, KEY_BASE_BYTES + KEY_PER_BYTE * path.len());
         assert!(most <= max, "the key takes {most} bytes, not {max}");
         if let Ok(Ok(key)) = key {
             assert!(!key.job().is_empty(), "a grouping key has a job");
-            delete_from_page(&key, utf8_names);
+            check_delete_buttons(&key, utf8_names);
         }
     }
     let miss = |target: &str| paths.miss(&method, &Uri::try_from(target).ok()?);
     if let Some(Miss::Redirect(_, location)) = miss(&format!("{path}?x=1")) {
-        assert!(location.bytes().all(|byte| byte.is_ascii_graphic()), "fit for a header");
-        assert!(path.contains('#') || location.ends_with("?x=1"), "the query stays");
+        assert!(
+            location.bytes().all(|byte| byte.is_ascii_graphic()),
+            "the location is a valid header value"
+        );
+        assert!(path.contains('#') || location.ends_with("?x=1"), "the query is preserved");
         if let Some(Miss::Redirect(_, next)) = miss(&location) {
-            assert_ne!(next, location, "a redirect leads on");
+            assert_ne!(next, location, "a redirect does not loop");
         }
     }
 }
 
-/// A store with a group of each type of metric, under names that inputs are likely to use.
+/// A store that has each metric type, under names that fuzz inputs are likely to use.
 pub(crate) fn populated(hash_key: [u8; 16]) -> GroupStore {
     const BODIES: [(u8, &str, &str); 3] = [
         (101, "a", "# TYPE a counter\na{b=\"c\"} 1\nm 1\n"),
@@ -88,8 +90,8 @@ pub(crate) fn populated(hash_key: [u8; 16]) -> GroupStore {
     store
 }
 
-/// Checks that the status page's button deletes the group it stands beside.
-fn delete_from_page(key: &GroupingKey, utf8_names: bool) {
+/// Checks that each delete button of the web UI addresses its own group.
+fn check_delete_buttons(key: &GroupingKey, utf8_names: bool) {
     let mut store = populated([0; 16]);
     let rules = PushRules { labels_max: usize::MAX, own: &[] };
     let change = prepare_push(key.clone(), PushMode::Merge, Vec::new(), &rules);
@@ -107,15 +109,15 @@ fn delete_from_page(key: &GroupingKey, utf8_names: bool) {
     }
 }
 
-/// Shows a state in the API and on the status page.
+/// Renders a state for the JSON API and the web UI.
 pub(crate) fn show(view: &View) {
     let mut lease = Budget::of_answers(&Limits::default()).lease();
     let Ok(json) = api_v1::write_groups(view, &mut lease) else { return };
     let json = json.concat();
-    assert!(std::str::from_utf8(&json).is_ok(), "the API speaks UTF-8");
-    // A crate of the tests alone.
+    assert!(std::str::from_utf8(&json).is_ok(), "the response is UTF-8");
+    // Only tests parse the output; fuzz builds check the encoding alone.
     #[cfg(test)]
-    assert!(serde_json::from_slice::<serde_json::Value>(&json).is_ok(), "the API speaks JSON");
+    assert!(serde_json::from_slice::<serde_json::Value>(&json).is_ok(), "the response is JSON");
     let paths = status_page::delete_paths(view, true);
     assert_eq!(paths.len() as u64, view.group_count());
 }
@@ -134,7 +136,7 @@ pub(crate) fn weigh(format: BodyFormat, body: &[u8]) {
         let rules = PushRules { labels_max: limits.labels_per_series, own: &[] };
         let (_, prepared) = measured(|| prepare_push(key, PushMode::Merge, families, &rules));
         let most = parsed.kept + prepared.most;
-        let max = counted + counted / 4 + REFUSAL_BYTES;
+        let max = counted + counted / 4 + REJECTION_BYTES;
         assert!(most <= max, "a push takes {most} bytes, of which {counted} are counted");
     }
 }
@@ -146,7 +148,7 @@ pub(crate) fn body(data: &[u8]) {
     let is_zipped = encoding & 1 == 0;
     let decode = if is_zipped { gzip::decode } else { snappy::decode };
     let (decoded, memory) = measured(|| decode(body, DECODED_BYTES_MAX, &mut lease));
-    // Its place doubles, and is there twice while it is moved.
+    // The buffer doubles, and both copies exist during a reallocation.
     let longest = DECODED_BYTES_MAX.min(INFLATED_PER_BYTE * body.len());
     let (most, max) = (memory.most, DECODER_BYTES + 3 * longest);
     assert!(most <= max, "decoding {} bytes takes {most}, not {max}", body.len());
@@ -154,14 +156,14 @@ pub(crate) fn body(data: &[u8]) {
         let is_gzip = matches!(Header::read(body), Header::Complete(_));
         assert!(is_gzip || decoded.is_err(), "the check before routing agrees with the decoder");
         if let Ok(decoded) = decoded {
-            assert!(decoded.len() <= DECODED_BYTES_MAX, "the bound holds");
+            assert!(decoded.len() <= DECODED_BYTES_MAX, "the size limit holds");
             let mut other = Vec::new();
             let read = flate2::bufread::MultiGzDecoder::new(body).read_to_end(&mut other);
-            // It refuses reserved flags, which Go passes over.
-            assert!(read.is_err() || other == decoded, "another decoder says the same");
+            // flate2 rejects reserved flags, which Go ignores.
+            assert!(read.is_err() || other == decoded, "flate2 decodes the same bytes");
         }
     } else if let Ok(decoded) = decoded {
-        assert!(decoded.len() <= DECODED_BYTES_MAX, "the bound holds");
+        assert!(decoded.len() <= DECODED_BYTES_MAX, "the size limit holds");
     }
 }
 
@@ -172,13 +174,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn targets_are_total(data in proptest::collection::vec(any::<u8>(), 0..64)) {
+        fn targets_never_panic(data in proptest::collection::vec(any::<u8>(), 0..64)) {
             path(&data);
             body(&data);
         }
 
         #[test]
-        fn paths_are_total(options: u8, text in "/(metrics/job(@base64)?/)?[a-zA-Z0-9/@%=._-]{0,40}") {
+        fn paths_never_panic(options: u8, text in "/(metrics/job(@base64)?/)?[a-zA-Z0-9/@%=._-]{0,40}") {
             path(&[&[options], text.as_bytes()].concat());
         }
     }

@@ -1,7 +1,7 @@
-//! The internal listener: probes and the replica's own metrics, without TLS and without a password.
+//! The internal listener: probes and self-metrics, without TLS or authentication.
 //!
-//! It has routes and places of its own, so that nothing stored is reached through it, and so that it
-//! answers when clients have taken every connection.
+//! It has its own routes and connection limit, so it exposes no pushed data and keeps responding
+//! when clients use every connection of the client port.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -28,28 +28,32 @@ use super::routing::url;
 use crate::api::error::ErrorHeader;
 use crate::limits::{INTERNAL_CONNECTIONS_MAX, INTERNAL_HEADER_BYTES_MAX};
 
-/// Serves until `shutdown`.
+/// Serves the internal listener until `shutdown` is cancelled.
 pub(crate) async fn serve_internal(listener: Listener, app: App, shutdown: CancellationToken) {
-    let limits = &app.edge().options.limits;
-    let patience = limits.header_timeout.saturating_add(limits.request_timeout);
-    let (router, mut connections) = (router(app.edge()), JoinSet::new());
+    let limits = &app.state().options.limits;
+    let timeout = limits.header_timeout.saturating_add(limits.request_timeout);
+    let (router, mut connections) = (router(app.state()), JoinSet::new());
     let mut oldest_first = VecDeque::<AbortHandle>::new();
     while let Some((socket, _)) = shutdown.run_until_cancelled(listener.next()).await {
         while connections.try_join_next().is_some() {}
         oldest_first.retain(|connection| !connection.is_finished());
-        // The oldest gives way: were the newest refused, silent connections would fail the probes.
+        // Evict the oldest: if new connections were rejected, idle ones could make probes fail.
         if oldest_first.len() >= INTERNAL_CONNECTIONS_MAX
             && let Some(oldest) = oldest_first.pop_front()
         {
             oldest.abort();
             connections.join_next().await;
         }
-        oldest_first.push_back(connections.spawn(converse(socket, router.clone(), patience)));
+        oldest_first.push_back(connections.spawn(serve_connection(
+            socket,
+            router.clone(),
+            timeout,
+        )));
     }
 }
 
-/// One request and its answer.
-async fn converse(socket: Socket, router: Router, patience: Duration) {
+/// Serves a single request, then closes the connection.
+async fn serve_connection(socket: Socket, router: Router, timeout: Duration) {
     let service = TowerToHyperService::new(router);
     let connection = Builder::new()
         .keep_alive(false)
@@ -57,16 +61,16 @@ async fn converse(socket: Socket, router: Router, patience: Duration) {
         .header_read_timeout(None)
         .max_buf_size(INTERNAL_HEADER_BYTES_MAX)
         .serve_connection(TokioIo::new(socket), service);
-    if let Ok(Err(error)) = tokio::time::timeout(patience, connection).await {
+    if let Ok(Err(error)) = tokio::time::timeout(timeout, connection).await {
         tracing::debug!(err = %error, "internal connection ended");
     }
 }
 
 /// The internal routes. They also exist with the route prefix, so that a probe needs only a new port.
-fn router(edge: &Arc<Edge>) -> Router {
-    let healthy = async |State(edge): EdgeState| lifecycle::healthy(&edge.replica.health());
-    let ready = async |State(edge): EdgeState, uri: Uri| lifecycle::readiness(&edge, uri.query());
-    let prefix = &edge.options.route_prefix;
+fn router(state: &Arc<Edge>) -> Router {
+    let healthy = async |State(state): EdgeState| lifecycle::healthy(&state.replica.health());
+    let ready = async |State(state): EdgeState, uri: Uri| lifecycle::readiness(&state, uri.query());
+    let prefix = &state.options.route_prefix;
     let mut router = Router::new();
     for prefix in BTreeSet::from(["", prefix, &url::encode_path(prefix.as_bytes())]) {
         router = router
@@ -74,7 +78,7 @@ fn router(edge: &Arc<Edge>) -> Router {
             .route(&format!("{prefix}/-/ready"), any(ready))
             .route(&format!("{prefix}/-/metrics"), any(scrape::own_metrics));
     }
-    router.fallback(not_found).layer(from_fn(read_only)).with_state(Arc::clone(edge))
+    router.fallback(not_found).layer(from_fn(read_only)).with_state(Arc::clone(state))
 }
 
 async fn not_found() -> Reply {

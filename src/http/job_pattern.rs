@@ -1,6 +1,6 @@
-//! Which jobs a rule in a file of settings is about.
+//! Job name patterns in the auth and TTL configuration files.
 
-/// A job's exact name, or a pattern for whole names in which `*` stands for any text, also none.
+/// A pattern that must match the entire job name. `*` matches any text, including none.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize)]
 #[serde(transparent)]
 pub(crate) struct JobPattern(String);
@@ -10,7 +10,7 @@ impl JobPattern {
         JobPattern(pattern.to_owned())
     }
 
-    /// Takes time in proportion to the name, whatever the pattern.
+    /// Whether `job` matches. Runs in linear time for any pattern.
     pub(crate) fn matches(&self, job: &str) -> bool {
         let mut pieces = self.0.split('*');
         let (Some(first), Some(last)) = (pieces.next(), pieces.next_back()) else {
@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn matches_whole_names() {
+    fn matches_the_entire_name() {
         let cases: &[(&str, &[&str], &[&str])] = &[
             ("a.b", &["a.b"], &["axb", "a.bc", "A.b", "a.b\n", ""]),
             ("*", &["", "a/b\n"], &[]),

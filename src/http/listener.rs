@@ -1,4 +1,4 @@
-//! Where clients come from: a TCP port, or a Unix socket that systemd has handed over.
+//! Client listeners: a TCP port, or a Unix socket passed by systemd.
 
 use std::fmt;
 use std::io;
@@ -8,34 +8,33 @@ use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio_util::either::Either;
 
-/// Pause after a failed accept, for instance for want of file descriptors.
+/// Pause after a failed accept, for example when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// A socket that clients connect to. Shown as its address or path.
+/// A listening socket. Displays as its address or path.
 #[derive(Debug)]
 pub(crate) enum Listener {
     Tcp(TcpListener, SocketAddr),
     Unix(UnixListener),
 }
 
-/// A client's connection.
 pub(super) type Socket = Either<TcpStream, UnixStream>;
 
-/// Who is at the other end of a connection.
+/// The remote end of a client connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Peer {
     Tcp(SocketAddr),
-    /// A process of this machine, which has no address.
+    /// A local process on a Unix socket, which has no address.
     Unix,
 }
 
 impl Listener {
-    /// The next connection, however often accepting fails before it.
+    /// Accepts the next connection, retrying on errors.
     pub(super) async fn next(&self) -> (Socket, Peer) {
         loop {
             match self.accept().await {
                 Ok(accepted) => return accepted,
-                Err(error) if is_peers_fault(&error) => {}
+                Err(error) if is_connection_error(&error) => {}
                 Err(error) => {
                     tracing::warn!(err = %error, "cannot accept connections");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -71,7 +70,7 @@ impl fmt::Display for Listener {
 }
 
 impl Peer {
-    /// With an IPv4 address as such, also where an IPv6 socket has taken it.
+    /// The client's address, with an IPv4-mapped IPv6 address converted to IPv4.
     pub(super) fn address(self) -> Option<SocketAddr> {
         match self {
             Peer::Tcp(peer) => Some(SocketAddr::new(peer.ip().to_canonical(), peer.port())),
@@ -90,7 +89,7 @@ impl fmt::Display for Peer {
 }
 
 /// Whether only the connection that was about to be accepted has failed.
-fn is_peers_fault(error: &io::Error) -> bool {
+fn is_connection_error(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset};
     matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset)
 }

@@ -1,16 +1,13 @@
-//! The HTTP edge: what clients, scrapers and browsers see.
+//! The HTTP server for clients, scrapers and browsers: HTTP/1.0 and HTTP/1.1, with or without TLS.
 //!
-//! What it is: routes, reading and decoding of requests, the calls to the replica, and the answers,
-//! byte for byte those of the upstream Pushgateway 1.11.2 wherever `docs/compatibility.md` does not
-//! say otherwise. It speaks HTTP/1.0 and HTTP/1.1 plainly or over TLS.
+//! Responses match the Pushgateway 1.11.2 byte for byte, except as `docs/compatibility.md` lists.
 //!
-//! What it promises: a push, delete or wipe is answered only after it is committed; a scrape is not
-//! older than any change acknowledged before it began; every wait, buffer and count is bounded, and
-//! who exceeds a bound is told which one; parsing and rendering of large bodies leaves the runtime's
-//! threads alone.
+//! Guarantees: a push, delete or wipe is acknowledged only after it is committed. A scrape reflects
+//! every change acknowledged before it began. Every wait, buffer and count has a limit, and errors
+//! name the limit that was exceeded. Large bodies are parsed and rendered on blocking threads.
 //!
-//! What it must never do: decide anything about the state, name openraft or the disk, or keep
-//! anything between requests but counters and which passwords were right.
+//! This module must never make decisions about the state, use openraft or the disk, or keep
+//! anything between requests except counters and cached password checks.
 
 mod access;
 mod answer;

@@ -1,4 +1,4 @@
-//! What the operator's flags say about the edge.
+//! The configuration of the HTTP server.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -6,56 +6,60 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::access::Guard;
+use super::answer::error::ApiError;
+use super::request::consistency;
 use super::request::schedule::TtlRules;
 use crate::limits::Limits;
+use crate::raft::Consistency;
 use crate::telemetry::BuildInfo;
 use crate::time::clock::UnixNanos;
 
-/// How the edge behaves.
+/// The HTTP server's settings, mostly from command-line flags.
 #[derive(Debug, Clone)]
 #[expect(clippy::struct_excessive_bools, reason = "each is an independent flag of the operator")]
 pub(crate) struct Options {
-    /// `--web.telemetry-path`: where the scrape is, below the route prefix.
+    /// `--web.telemetry-path`: the scrape path, below the route prefix.
     pub(crate) telemetry_path: String,
-    /// The computed prefix of all routes: empty, or with a slash in front and none at the end.
+    /// The prefix of all routes: empty, or with a leading slash and no trailing one.
     pub(crate) route_prefix: String,
-    /// `--web.external-url`: shown on the status page; its links are relative and need it not.
+    /// `--web.external-url`: for the web UI's commands and the cross-site check. Links are relative.
     pub(crate) external_url: Option<String>,
-    /// `--web.config.file` and `--auth.config.file`, if either is given.
+    /// Access control, if `--web.config.file` or `--auth.config.file` is set.
     pub(crate) guard: Option<Arc<Guard>>,
     /// `--web.enable-lifecycle`: whether `/-/quit` stops the process.
     pub(crate) enable_lifecycle: bool,
-    /// `--web.enable-admin-api`: whether everything can be wiped.
+    /// `--web.enable-admin-api`: whether the routes below `/api/v1/admin/` exist.
     pub(crate) enable_admin_api: bool,
     /// `--push.enable-utf8-names`.
     pub(crate) utf8_names: bool,
     /// `--ttl.default` and `--ttl.config.file`.
     pub(crate) ttl: TtlRules,
-    /// Not `--push.disable-consistency-check`: unchecked pushes are answered 202 whatever becomes
-    /// of them.
+    /// False with `--push.disable-consistency-check`: pushes then get 202 even if inconsistent.
     pub(crate) checked: bool,
-    /// `--web.self-metrics=inline`: the process's own metrics are part of the scrape.
+    /// `--web.self-metrics=inline`: scrapes include the self-metrics.
     pub(crate) inline_self_metrics: bool,
-    /// Whether a read that does not say may be older than what was acknowledged before it began.
+    /// Whether reads are stale by default, rather than linearizable.
     pub(crate) stale_reads: bool,
-    /// How old the answer to a stale read may be that does not say.
+    /// The default for `?max_staleness`.
     pub(crate) max_staleness: Duration,
-    /// When a read must have begun.
+    /// How long a read may wait for the replica.
     pub(crate) read_timeout: Duration,
-    /// Where operators' tools on this machine reach a replica that has no port for others.
+    /// The Unix socket on which `ctl` reaches a replica that has no peer port.
     pub(crate) socket: Option<PathBuf>,
-    /// All flags and their values, for the API and the status page.
+    /// All flags and their values, for the API and the web UI.
     pub(crate) flags: BTreeMap<String, String>,
-    /// Which build this is.
     pub(crate) build: BuildInfo,
-    /// When the process started.
     pub(crate) started: UnixNanos,
-    /// The bounds on requests.
     pub(crate) limits: Limits,
 }
 
 impl Options {
-    /// The guard, if connections begin with its handshake.
+    /// The consistency that a read with this query gets.
+    pub(super) fn consistency(&self, query: Option<&str>) -> Result<Consistency, ApiError> {
+        consistency::from_query(query, self.stale_reads, self.max_staleness)
+    }
+
+    /// The access guard that performs the TLS handshake, if TLS is enabled.
     pub(super) fn tls(&self) -> Option<&Guard> {
         self.guard.as_deref().filter(|guard| guard.has_tls())
     }

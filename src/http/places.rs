@@ -1,4 +1,4 @@
-//! Places for requests that are served at once, and for the connections of one address.
+//! Limits on concurrent requests, and on connections per client address.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -13,13 +13,13 @@ use super::answer::error::ApiError;
 use super::listener::Peer;
 use crate::limits::Limits;
 
-/// `--limits.concurrent-requests` places, for one kind of request.
+/// A pool of `--limits.concurrent-requests` slots for one kind of request.
 #[derive(Debug)]
 pub(super) struct Places {
     free: Arc<Semaphore>,
     count: usize,
-    patience: Duration,
-    /// Each who waits holds a copy, so that one who is cancelled stops counting.
+    timeout: Duration,
+    /// Counts waiters by its reference count, so that a cancelled waiter is not counted.
     waiting: Arc<()>,
 }
 
@@ -27,42 +27,41 @@ impl Places {
     pub(super) fn new(limits: &Limits) -> Places {
         let count = limits.concurrent_requests.min(Semaphore::MAX_PERMITS);
         let free = Arc::new(Semaphore::new(count));
-        Places { free, count, patience: limits.request_timeout, waiting: Arc::default() }
+        Places { free, count, timeout: limits.request_timeout, waiting: Arc::default() }
     }
 
-    /// A place, if one becomes free in time, and how long that took.
+    /// Waits for a slot up to the request timeout. Returns it with the time spent waiting.
     pub(super) async fn take(&self) -> Result<(OwnedSemaphorePermit, Duration), ApiError> {
-        if let Ok(place) = Arc::clone(&self.free).try_acquire_owned() {
-            return Ok((place, Duration::ZERO));
+        if let Ok(permit) = Arc::clone(&self.free).try_acquire_owned() {
+            return Ok((permit, Duration::ZERO));
         }
-        let (_counted, begun) = (Arc::clone(&self.waiting), tokio::time::Instant::now());
-        match tokio::time::timeout(self.patience, Arc::clone(&self.free).acquire_owned()).await {
-            Ok(Ok(place)) => Ok((place, begun.elapsed())),
+        let (_counted, start) = (Arc::clone(&self.waiting), tokio::time::Instant::now());
+        match tokio::time::timeout(self.timeout, Arc::clone(&self.free).acquire_owned()).await {
+            Ok(Ok(permit)) => Ok((permit, start.elapsed())),
             _ => Err(ApiError::Overload(self.count)),
         }
     }
 
-    /// Whether somebody waits for one.
     pub(super) fn are_wanted(&self) -> bool {
         Arc::strong_count(&self.waiting) > 1
     }
 }
 
-/// How many connections each address has open.
+/// The number of open connections per client IP address.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Addresses(Arc<Mutex<BTreeMap<IpAddr, usize>>>);
 
-/// A connection that counts for its address until this is dropped.
+/// Counts one connection against its address until dropped.
 #[derive(Debug)]
 pub(super) struct Visit(Option<(Addresses, IpAddr)>);
 
 impl Addresses {
-    /// Counts a connection unless its address has `max` already; with 0 nothing is counted.
+    /// Counts a new connection; `None` if its address already has `max`. A `max` of 0 means no limit.
     pub(super) fn admit(&self, peer: Peer, max: usize) -> Option<Visit> {
         let Some(address) = peer.address().filter(|_| max > 0) else { return Some(Visit(None)) };
         let address = address.ip();
-        let mut all = self.0.lock();
-        let open = Some(all.entry(address).or_default()).filter(|open| **open < max)?;
+        let mut counts = self.0.lock();
+        let open = Some(counts.entry(address).or_default()).filter(|open| **open < max)?;
         *open += 1;
         Some(Visit(Some((self.clone(), address))))
     }
@@ -70,9 +69,9 @@ impl Addresses {
 
 impl Drop for Visit {
     fn drop(&mut self) {
-        let Some((Addresses(all), address)) = &self.0 else { return };
-        let mut all = all.lock();
-        if let Entry::Occupied(mut open) = all.entry(*address) {
+        let Some((Addresses(counts), address)) = &self.0 else { return };
+        let mut counts = counts.lock();
+        if let Entry::Occupied(mut open) = counts.entry(*address) {
             *open.get_mut() -= 1;
             if *open.get() == 0 {
                 open.remove();

@@ -1,7 +1,7 @@
-//! Selectors in a URL as people type them.
+//! Accepts unescaped double quotes in the selectors of `/api/v1/groups`.
 //!
-//! `curl -g` sends quotes as they are. Prometheus takes that, while hyper refuses the request before we
-//! see it, without a word. So they are encoded on their way to it, for the one route that has selectors.
+//! `curl -g` sends quotes unescaped. Prometheus accepts that, but hyper rejects the request without
+//! an explanation, so the quotes are percent-encoded before hyper reads them.
 
 use std::io;
 use std::pin::Pin;
@@ -14,10 +14,11 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::connection::Activity;
 
+/// Wraps a socket to percent-encode the quotes in the request line of `/api/v1/groups`.
 pub(super) struct Quotes<T> {
     io: T,
     activity: Arc<Activity>,
-    /// What was read and encoded, and not handed on yet.
+    /// Encoded bytes that hyper has not read yet.
     encoded: Bytes,
 }
 
@@ -27,7 +28,7 @@ impl<T> Quotes<T> {
     }
 }
 
-/// The beginning of a request with the quotes of its first line encoded, if it needs that.
+/// `read` with the quotes in its request line encoded; `None` if it needs no change.
 fn encode(read: &[u8]) -> Option<Vec<u8>> {
     if !read.starts_with(b"DELETE /") && !read.starts_with(b"GET /") {
         return None;
@@ -48,7 +49,7 @@ impl<T: AsyncRead + Unpin> AsyncRead for Quotes<T> {
         if self.encoded.is_empty() {
             let before = buf.filled().len();
             ready!(Pin::new(&mut self.io).poll_read(cx, buf))?;
-            // While a request is in progress, this may be its body.
+            // While a request is in progress, these bytes may be its body.
             let head = buf.filled().get(before..).filter(|_| self.activity.is_idle());
             let Some(encoded) = head.and_then(encode) else { return Poll::Ready(Ok(())) };
             self.encoded = encoded.into();

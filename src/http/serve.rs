@@ -1,4 +1,4 @@
-//! Connections: accepting them, speaking HTTP/1 over them, and ending them in time.
+//! Accepts client connections, serves HTTP/1 on them, and shuts them down gracefully.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use super::quotes::Quotes;
 use crate::limits::Limits;
 use crate::telemetry::Refusal;
 
-/// hyper accepts no smaller buffer for a header block.
+/// The smallest read buffer that hyper accepts.
 const HEADER_BYTES_MIN: usize = 8 << 10;
 
 /// Serves all connections of one listener until `shutdown`, then finishes the accepted requests
@@ -41,9 +41,9 @@ pub(crate) async fn serve(
             () = shutdown.cancelled() => break,
             accepted = listener.next() => accepted,
         };
-        let Some((slot, visit)) = app.connection_slot(peer) else {
+        let Some((slot, counted)) = app.connection_slot(peer) else {
             app.metrics().observe_refusal(Refusal::Connections);
-            tracing::debug!(source = %peer, "too many connections, closed a new one");
+            tracing::debug!(source = %peer, "connection limit reached; closed a new connection");
             continue;
         };
         let connection = Connection {
@@ -57,14 +57,14 @@ pub(crate) async fn serve(
         let limits = limits.clone();
         let (abandoned, shutdown) = (abandon.clone(), shutdown.clone());
         drop(tokio::spawn(async move {
-            let _until_it_ends = visit;
+            let _counted = counted;
             tokio::select! {
                 () = connection.run(&limits, &shutdown) => {}
                 () = abandoned.cancelled() => {}
             }
         }));
     }
-    // The port is free from here on, so that a successor can take it.
+    // Release the port now, so that a new process can bind it.
     drop(listener);
     let connections = graceful.count();
     if tokio::time::timeout(limits.shutdown_timeout, graceful.shutdown()).await.is_err() {
@@ -84,29 +84,29 @@ struct Connection {
 impl Connection {
     async fn run(self, limits: &Limits, shutdown: &CancellationToken) {
         let Connection { socket, peer, app, builder, watcher, slot } = self;
-        if let Err(error) = tune(&socket) {
-            tracing::debug!(source = %peer, err = %error, "cannot set the options of a socket");
+        if let Err(error) = set_socket_options(&socket) {
+            tracing::debug!(source = %peer, err = %error, "cannot set socket options");
         }
         let activity = Arc::new(Activity::default());
         let io = BoundedIo::new(socket, slot, Arc::clone(&activity), limits);
-        let (io, secured) = match app.edge().options.tls() {
+        let (io, tls_info) = match app.state().options.tls() {
             None => (Either::Left(io), None),
             Some(guard) => {
                 let handshake = Box::pin(guard.handshake(app.metrics(), limits, io, peer));
                 let ended = shutdown.run_until_cancelled(handshake).await;
-                let Some((io, secured)) = ended.flatten() else { return };
-                // Unless a request has begun, it rests as after one: balancers connect ahead.
+                let Some((io, tls_info)) = ended.flatten() else { return };
+                // Unless a request has begun, switch to the idle timeout: load balancers connect early.
                 if io.get_ref().1.wants_read() {
                     drop(activity.begin());
                 }
-                (Either::Right(io), Some(secured))
+                (Either::Right(io), Some(tls_info))
             }
         };
         let (metrics, shared) = (app.metrics().clone(), Arc::clone(&activity));
         let service = service_fn(move |request: http::Request<Incoming>| {
             let mut request = request.map(axum::body::Body::new);
-            if let Some(secured) = &secured {
-                request.extensions_mut().insert(secured.clone());
+            if let Some(tls_info) = &tls_info {
+                request.extensions_mut().insert(tls_info.clone());
             }
             app.clone().handle(request, peer, activity.begin()).map(Ok::<_, Infallible>)
         });
@@ -120,8 +120,8 @@ impl Connection {
     }
 }
 
-/// Answers leave at once, and no more of them waits in the kernel than the reader's pace allows for.
-fn tune(socket: &Socket) -> std::io::Result<()> {
+/// Disables Nagle's algorithm, and limits unsent kernel data so that a slow reader is detected.
+fn set_socket_options(socket: &Socket) -> std::io::Result<()> {
     let Socket::Left(socket) = socket else { return Ok(()) };
     socket.set_nodelay(true)?;
     #[cfg(target_os = "linux")]
@@ -132,12 +132,12 @@ fn tune(socket: &Socket) -> std::io::Result<()> {
 fn connection_builder(limits: &Limits) -> Builder {
     let mut builder = Builder::new();
     builder
-        // HTTP header names in the spelling that Go sends: some scripts compare them byte by byte.
+        // Title case as Go sends it: some scripts compare header names byte by byte.
         .title_case_headers(true)
-        // BoundedIo does this, and can tell an idle connection from a slow header block.
+        // `TimeoutIo` does this, and can distinguish an idle connection from a slow request head.
         .header_read_timeout(None)
         .max_buf_size(limits.header_bytes.max(HEADER_BYTES_MIN))
-        // A client that has closed its sending side still wants its answer.
+        // A client that has closed its sending side still expects the response.
         .half_close(true);
     builder
 }

@@ -1,4 +1,4 @@
-//! What a trace says of a request, by the names of OpenTelemetry's conventions for HTTP.
+//! Trace spans of HTTP requests, following OpenTelemetry's semantic conventions.
 
 use std::fmt;
 
@@ -15,11 +15,11 @@ use super::routing::RouteSpec;
 use crate::group::GroupingKey;
 use crate::telemetry::trace::{Context, Span, key};
 
-/// Others would let clients invent names of spans.
+/// The methods that appear in span names. Any other would let clients choose span names.
 const METHODS: [&str; 9] =
     ["GET", "PUT", "POST", "DELETE", "HEAD", "OPTIONS", "PATCH", "CONNECT", "TRACE"];
 
-/// Begins the span of a request, if it is to have one.
+/// Starts the span of a request. The span is not recorded if the request is not traced.
 pub(super) fn request(
     options: &Options,
     spec: &RouteSpec,
@@ -68,7 +68,6 @@ pub(super) fn request(
     span
 }
 
-/// Says which group the current request is about.
 pub(super) fn group(group: &GroupingKey) {
     let labels = fmt::from_fn(|f| {
         let mut before = "{";
@@ -80,7 +79,7 @@ pub(super) fn group(group: &GroupingKey) {
     Span::current().text(key::GROUP, labels);
 }
 
-/// Says why the current request is refused. By the conventions a client's mistake is no error of it.
+/// Adds the error to the current span. By the conventions, only a 5xx marks the span as failed.
 pub(super) fn refused(error: &ApiError, text: &str) {
     let span = Span::current();
     span.text("quorumgate.refusal", text);
@@ -89,7 +88,7 @@ pub(super) fn refused(error: &ApiError, text: &str) {
     }
 }
 
-/// Ends a step, as failed if the request ends with it.
+/// Ends the span of a step, marking it as failed if `result` is an error.
 pub(super) fn end<T>(step: Span, result: Result<T, ApiError>) -> Result<T, ApiError> {
     if let Err(error) = &result {
         step.fail(fmt::from_fn(|f| f.write_str(&error.logged())));
@@ -98,7 +97,7 @@ pub(super) fn end<T>(step: Span, result: Result<T, ApiError>) -> Result<T, ApiEr
     result
 }
 
-/// Has the span of a request end when its answer is sent.
+/// Adds the response's attributes to the request span, and ends the span once the response is sent.
 pub(super) fn answer(request: Span, reply: Reply) -> Reply {
     if !request.is_recorded() {
         return reply;
@@ -106,7 +105,7 @@ pub(super) fn answer(request: Span, reply: Reply) -> Reply {
     let status = reply.status();
     request.number("http.response.status_code", status.as_u16());
     if status.is_server_error() {
-        // A reason that it has already stays.
+        // An earlier failure message is kept.
         request.text("error.type", status.as_str()).fail("");
     }
     if let Some(bytes) = reply.body().size_hint().exact() {

@@ -1,9 +1,9 @@
-// What the page does beyond showing: it stays up to date, deletes, copies, and follows keys.
-// All markup comes from the server; nothing here makes any of a text.
+// Live updates, deleting, copying and keyboard shortcuts of the web UI.
+// All markup comes from the server; this script never turns text into HTML.
 
 const REFRESH_MS = 2000;
 const TYPING_MS = 150;
-const PATIENCE_MS = 15_000;
+const TIMEOUT_MS = 15_000;
 const TOAST_MS = 4000;
 
 /** @type {(selector: string, root?: ParentNode) => HTMLElement[]} */
@@ -12,31 +12,31 @@ const all = (selector, root = document) => Array.from(root.querySelectorAll(sele
 /** @param {string} selector @param {ParentNode} root */
 function one(selector, root = document) {
   const [found] = all(selector, root);
-  if (!found) throw new Error(`the answer is not the page that was expected (no ${selector})`);
+  if (!found) throw new Error(`the response is not the expected page (no ${selector})`);
   return found;
 }
 
 /** @param {string} selector */
 const boxes = (selector) => /** @type {HTMLInputElement[]} */ (all(selector));
 const selected = () => all("tr[data-path]").filter((row) => row.querySelector(":checked"));
-const question = /** @type {HTMLDialogElement} */ (one("#question"));
+const dialog = /** @type {HTMLDialogElement} */ (one("#confirm"));
 /** @param {unknown} error */
-const why = (error) => (error instanceof Error ? error.message : String(error));
-/** Without a password that the address may hold, which requests refuse and commands must not show. */
+const errorText = (error) => (error instanceof Error ? error.message : String(error));
+/** The base URL without credentials, which `fetch` rejects and commands must not show. */
 const base = new URL(".", location.origin + location.pathname).href;
 
 let toastTimer = 0;
-/** @param {string} text @param {boolean} stays until the next click */
-function say(text, stays = false) {
+/** @param {string} text @param {boolean} sticky keep it until the next click */
+function toast(text, sticky = false) {
   one("#toast").textContent = text;
   clearTimeout(toastTimer);
-  if (text && !stays) toastTimer = window.setTimeout(() => say(""), TOAST_MS);
+  if (text && !sticky) toastTimer = window.setTimeout(() => toast(""), TOAST_MS);
 }
 
-// Staying up to date
+// Live updates
 
 /**
- * Changes only what differs, so that focus, typed text and marked text stay.
+ * Updates only the nodes that differ, which preserves focus, input and text selection.
  * @param {Node} old @param {Node} fresh
  */
 function patch(old, fresh) {
@@ -61,7 +61,7 @@ function patch(old, fresh) {
   }
 }
 
-/** Which metrics were opened or folded. A browser may forbid storage: then until the next load. */
+/** Which metrics are expanded. If the browser blocks storage, this lasts until the next load. */
 const folds = (() => {
   try {
     return sessionStorage;
@@ -72,9 +72,9 @@ const folds = (() => {
 /** @param {Element} details */
 const foldKey = (details) => `open ${one("code", details).textContent}`;
 
-/** Puts in what only the browser knows. @param {Document} page */
-function adapt(page) {
-  for (const place of all("[data-base]", page)) place.textContent = base.replaceAll("'", "%27");
+/** Applies the base URL and the expanded metrics. @param {Document} page */
+function applyLocalState(page) {
+  for (const element of all("[data-base]", page)) element.textContent = base.replaceAll("'", "%27");
   for (const details of all("details", page)) {
     const open = folds[foldKey(details)];
     if (open) details.toggleAttribute("open", open === "true");
@@ -83,11 +83,11 @@ function adapt(page) {
 
 /** @param {Document} page */
 function show(page) {
-  adapt(page);
+  applyLocalState(page);
   patch(one("#cluster"), one("#cluster", page));
   document.title = page.title;
-  // Rows must not move under somebody who chooses what to delete.
-  if (question.open || selected().length > 0) return;
+  // Rows must not move while the user is choosing what to delete.
+  if (dialog.open || selected().length > 0) return;
   /** @param {Element | null | undefined} row */
   const linkOf = (row) => row?.querySelector("a.name")?.getAttribute("href");
   const focused = document.activeElement;
@@ -97,7 +97,7 @@ function show(page) {
   if (row && focused) one(focused.localName, row).focus({ preventScroll: true });
 }
 
-// Unlike fetch, it parses the answer itself, so the policy can forbid every way from text to markup.
+// Unlike fetch, XHR parses HTML itself, so the CSP can forbid every conversion of text to markup.
 const request = new XMLHttpRequest();
 let timer = 0;
 let updated = new Date();
@@ -112,37 +112,37 @@ function tick() {
   if (boxes("#live")[0]?.checked && !document.hidden) refresh();
 }
 
-/** Asks for what the address names, in the place of any request that is under way. */
+/** Reloads the content for the current URL, aborting any request in progress. */
 function refresh() {
   clearTimeout(timer);
-  const begun = performance.now();
+  const start = performance.now();
   request.open("GET", `${location.search || "?"}&bare=1`);
   request.responseType = "document";
-  request.timeout = PATIENCE_MS;
+  request.timeout = TIMEOUT_MS;
   request.onloadend = () => {
     const { status, responseXML } = request;
     const offline = one("#offline");
     try {
       if (status === 400) throw new Error("the search is too long");
       if (!responseXML)
-        throw new Error(status ? `the gateway answers ${status}` : "the gateway does not answer");
+        throw new Error(status ? `the gateway returned ${status}` : "the gateway is unreachable");
       show(responseXML);
       updated = new Date();
       offline.hidden = true;
     } catch (error) {
-      const text = `Not updated since ${updated.toLocaleTimeString()}: ${why(error)}.`;
+      const text = `Not updated since ${updated.toLocaleTimeString()}: ${errorText(error)}.`;
       if (offline.textContent !== text) offline.textContent = text;
       offline.hidden = false;
       document.title = "Not updated · quorumgate";
     }
-    // A view that costs the gateway much is asked for less often.
-    next(tick, REFRESH_MS + Math.min(2 * (performance.now() - begun), PATIENCE_MS));
+    // Poll expensive pages less often.
+    next(tick, REFRESH_MS + Math.min(2 * (performance.now() - start), TIMEOUT_MS));
   };
   request.send();
 }
 
 /** @param {string} address */
-function go(address) {
+function navigate(address) {
   history.replaceState(null, "", address);
   selectAll(false);
   refresh();
@@ -155,7 +155,7 @@ function search(form, ms) {
   typingTimer = window.setTimeout(() => {
     const query = new URLSearchParams();
     for (const [name, value] of new FormData(form)) if (value) query.set(name, String(value));
-    go(`?${query}`);
+    navigate(`?${query}`);
   }, ms);
 }
 
@@ -178,37 +178,40 @@ function selectAll(checked) {
 }
 
 /** @param {string} title @param {HTMLElement[]} subjects @returns {Promise<boolean>} */
-function ask(title, subjects) {
-  one("#question-title").textContent = title;
+function confirmDelete(title, subjects) {
+  one("#confirm-title").textContent = title;
   const items = subjects.map((subject) => {
     const item = document.createElement("li");
     item.append(...subject.cloneNode(true).childNodes);
     return item;
   });
-  one("#question-list").replaceChildren(...items);
-  question.returnValue = "";
-  question.showModal();
+  one("#confirm-list").replaceChildren(...items);
+  dialog.returnValue = "";
+  dialog.showModal();
   return new Promise((resolve) => {
-    question.onclose = () => resolve(question.returnValue === "yes");
+    dialog.onclose = () => resolve(dialog.returnValue === "yes");
   });
 }
 
 /** @param {string} method @param {string[]} paths @param {string} what */
-async function change(method, paths, what) {
-  say(`Deleting ${what}…`, true);
+async function sendDeletes(method, paths, what) {
+  toast(`Deleting ${what}…`, true);
   let done = 0;
   try {
     for (const path of paths) {
-      const answer = await fetch(base + path, { method, signal: AbortSignal.timeout(PATIENCE_MS) });
-      // Not any success: a proxy's page for logging in is one, too.
-      if (answer.status !== 202)
-        throw new Error(`${answer.status} ${(await answer.text()).slice(0, 500)}`);
+      const response = await fetch(base + path, {
+        method,
+        signal: AbortSignal.timeout(TIMEOUT_MS),
+      });
+      // Require exactly 202: a proxy's login page has a success status too.
+      if (response.status !== 202)
+        throw new Error(`${response.status} ${(await response.text()).slice(0, 500)}`);
       done += 1;
     }
-    say(`Deleted ${what}.`);
+    toast(`Deleted ${what}.`);
   } catch (error) {
-    say(
-      `Deleting was not confirmed${done ? ` after ${done} of ${what}` : ""}: ${why(error)}`,
+    toast(
+      `The gateway did not confirm the deletion${done ? ` after ${done} of ${what}` : ""}: ${errorText(error)}`,
       true,
     );
   }
@@ -224,27 +227,30 @@ async function remove(groups) {
   const paths = groups.flatMap((group) => group.dataset.path ?? []);
   const what = groupCount(paths.length);
   const names = groups.map((group) => one(".name", group));
-  if (await ask(`Delete ${what}?`, names)) await change("DELETE", paths, what);
+  if (await confirmDelete(`Delete ${what}?`, names)) await sendDeletes("DELETE", paths, what);
 }
 
 /** @param {HTMLElement} button */
 async function removeMatching(button) {
-  // A field's default is what the list was made for.
+  // A field's default value is the one that the list was rendered for.
   if (boxes(".fields input").some((field) => field.value.trim() !== field.defaultValue.trim())) {
-    say("The list is not yet of what you have typed. Look at it, and try again.");
+    toast("The list did not reflect your input yet. Review it and try again.");
     return search(/** @type {HTMLFormElement} */ (one("form.fields")), 0);
   }
   const { query, found } = button.dataset;
-  if (!(await ask(`Delete all that match, ${found} at the moment?`, [one("#meant")]))) return;
-  say(`Deleting ${found}…`, true);
+  if (
+    !(await confirmDelete(`Delete all matching groups (currently ${found})?`, [one("#criteria")]))
+  )
+    return;
+  toast(`Deleting ${found}…`, true);
   try {
-    const signal = AbortSignal.timeout(PATIENCE_MS);
-    const answer = await fetch(`${base}api/v1/groups${query}`, { method: "DELETE", signal });
-    const { data, error } = await answer.json().catch(() => ({ error: answer.statusText }));
-    if (!data) throw new Error(`${answer.status} ${error}`);
-    say(data.warning ?? `Deleted ${groupCount(data.count)}.`);
+    const signal = AbortSignal.timeout(TIMEOUT_MS);
+    const response = await fetch(`${base}api/v1/groups${query}`, { method: "DELETE", signal });
+    const { data, error } = await response.json().catch(() => ({ error: response.statusText }));
+    if (!data) throw new Error(`${response.status} ${error}`);
+    toast(data.warning ?? `Deleted ${groupCount(data.count)}.`);
   } catch (error) {
-    say(`Deleting was not confirmed: ${why(error)}`, true);
+    toast(`The gateway did not confirm the deletion: ${errorText(error)}`, true);
   }
   refresh();
 }
@@ -253,11 +259,11 @@ async function removeMatching(button) {
 async function copy(code) {
   try {
     await navigator.clipboard.writeText(code.textContent ?? "");
-    say("Copied.");
+    toast("Copied.");
   } catch {
-    // Over plain HTTP there is only the old way.
+    // The Clipboard API is unavailable over plain HTTP.
     getSelection()?.selectAllChildren(code);
-    say(document.execCommand("copy") ? "Copied." : "Marked: copy it with your keyboard.");
+    toast(document.execCommand("copy") ? "Copied." : "Selected: copy it with your keyboard.");
   }
 }
 
@@ -269,8 +275,10 @@ const ACTIONS = {
   "delete-matching": removeMatching,
   "delete-selected": () => remove(selected()),
   wipe: async () => {
-    const sure = await ask("Delete all groups, also those that are not shown?", [one("#totals")]);
-    if (sure) await change("PUT", ["api/v1/admin/wipe"], "all groups");
+    const sure = await confirmDelete("Delete all groups, including those not shown?", [
+      one("#totals"),
+    ]);
+    if (sure) await sendDeletes("PUT", ["api/v1/admin/wipe"], "all groups");
   },
 };
 
@@ -279,8 +287,8 @@ const ACTIONS = {
 /** @param {KeyboardEvent | MouseEvent} event */
 const isForBrowser = (event) => event.ctrlKey || event.metaKey || event.altKey;
 
-/** What a key does where the focus is, if anything. @param {string} key @param {HTMLElement} at */
-function meaning(key, at) {
+/** The action of a key on the focused element. @param {string} key @param {HTMLElement} at */
+function keyAction(key, at) {
   const stops = all("#filter, .list tbody tr");
   const here = stops.findIndex((stop) => stop.contains(at));
   const group = all("tr[data-path]").find((row) => row.contains(at));
@@ -297,8 +305,8 @@ function meaning(key, at) {
 }
 
 document.addEventListener("keydown", (event) => {
-  if (question.open || isForBrowser(event) || !(event.target instanceof HTMLElement)) return;
-  const act = meaning(event.key, event.target);
+  if (dialog.open || isForBrowser(event) || !(event.target instanceof HTMLElement)) return;
+  const act = keyAction(event.key, event.target);
   if (!act) return;
   event.preventDefault();
   act();
@@ -307,13 +315,13 @@ document.addEventListener("keydown", (event) => {
 document.addEventListener("click", (event) => {
   const { target } = event;
   if (!(target instanceof HTMLElement)) return;
-  if (target.id !== "toast") say("");
+  if (target.id !== "toast") toast("");
   ACTIONS[target.dataset.action ?? ""]?.(target);
   const details = target.closest("summary")?.closest("details");
   if (details) folds[foldKey(details)] = String(!details.open);
   if (target.matches("a[data-stay]") && !isForBrowser(event) && !event.shiftKey) {
     event.preventDefault();
-    go(target.getAttribute("href") ?? "?");
+    navigate(target.getAttribute("href") ?? "?");
   }
 });
 
@@ -326,12 +334,12 @@ document.addEventListener("input", ({ target }) => {
 });
 
 document.addEventListener("submit", (event) => {
-  if (!(event.target instanceof HTMLFormElement) || question.open) return;
+  if (!(event.target instanceof HTMLFormElement) || dialog.open) return;
   event.preventDefault();
   search(event.target, 0);
 });
 
 document.addEventListener("visibilitychange", tick);
 document.documentElement.classList.add("script");
-adapt(document);
+applyLocalState(document);
 next(tick, REFRESH_MS);

@@ -1,4 +1,4 @@
-// Made-up batch jobs, and the views that show them.
+// Example batch jobs, and the pages that show them.
 
 const { push, read } = require("./stage.js");
 

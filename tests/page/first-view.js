@@ -1,14 +1,14 @@
-// How long a new tab takes to show a view, with few groups and with many.
+// Measures how long a new tab takes to show each page, with few groups and with many.
 
 const assert = require("node:assert/strict");
 const { launch, push, replicas } = require("./stage.js");
 
 const SIZES = [100, 100_000];
 const ROUNDS = 9;
-/** What the browser takes for any document. */
-const FLOOR = "-/healthy";
+/** A minimal document, to measure the browser's own overhead. */
+const BASELINE = "-/healthy";
 const VIEWS = {
-  "one word of text, for comparison": FLOOR,
+  "one word of text, for comparison": BASELINE,
   "first view": "",
   "a search": "?filter=host-7",
   "by size, from the middle": "?sort=size&from=50000",
@@ -29,7 +29,7 @@ async function filled(groups) {
   return gate;
 }
 
-/** In the browser: until it is both loaded and painted, and how much of that was the request. */
+/** Runs in the browser: time until the page is loaded and painted, and the server's share. */
 async function times() {
   const paint = () => performance.getEntriesByName("first-contentful-paint")[0];
   while (!paint()) await new Promise(requestAnimationFrame);
@@ -46,7 +46,7 @@ async function main() {
   const gates = await Promise.all(SIZES.map(filled));
   const browser = await launch();
   const context = await browser.newContext();
-  // Keeps the window, whose start is not the page's.
+  // Keeps the window open, so that its startup time is not measured.
   await context.newPage();
   console.log(
     `| view | ${SIZES.map((n) => `${n.toLocaleString("en")} groups | the gateway's part`).join(" | ")} |`,
@@ -61,7 +61,7 @@ async function main() {
         const page = await context.newPage();
         await page.goto(gate.url + query);
         round.push(...(await page.evaluate(times)));
-        assert.ok(query === FLOOR || (await page.locator("tbody tr").count()));
+        assert.ok(query === BASELINE || (await page.locator("tbody tr").count()));
         await page.close();
       }
       rounds.push(round);

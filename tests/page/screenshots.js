@@ -1,20 +1,20 @@
-// Pictures of every view in every look, of the question before a delete, and of a cluster in trouble.
+// Takes screenshots of every page in every theme, of the delete dialog, and of a degraded cluster.
 
 const { setTimeout: sleep } = require("node:timers/promises");
 const { VIEWS, fill } = require("./example.js");
-const { LOOKS, launch, replicas } = require("./stage.js");
+const { THEMES, launch, replicas } = require("./stage.js");
 
-async function main(folder = "target/screenshots") {
+async function main(dir = "target/screenshots") {
   const [gates, browser] = await Promise.all([replicas(3), launch()]);
-  // So that the ages differ.
+  // Pause between pushes, so that the ages differ.
   await fill(gates[0], () => sleep(1000));
   const page = await browser.newPage();
   /** @param {string} name */
   const shoot = async (name) => {
-    for (const [look, { viewport, colorScheme }] of Object.entries(LOOKS)) {
+    for (const [theme, { viewport, colorScheme }] of Object.entries(THEMES)) {
       await page.setViewportSize(viewport);
       await page.emulateMedia({ colorScheme });
-      await page.screenshot({ path: `${folder}/${name}-${look}.png`, fullPage: name === "group" });
+      await page.screenshot({ path: `${dir}/${name}-${theme}.png`, fullPage: name === "group" });
     }
   };
   for (const [name, query] of Object.entries(VIEWS)) {
@@ -30,7 +30,7 @@ async function main(folder = "target/screenshots") {
   await shoot("question");
   gates[1].kill();
   await page.reload();
-  await page.getByText("Not taking pushes").waitFor();
+  await page.getByText("Not accepting pushes").waitFor();
   await shoot("quorum-lost");
   await browser.close();
 }

@@ -1,4 +1,4 @@
-// Replicas on loopback and a browser, none of which outlives the script.
+// Starts replicas on loopback and a browser. All of them stop when the script exits.
 
 const assert = require("node:assert/strict");
 const { spawn } = require("node:child_process");
@@ -12,27 +12,27 @@ const { chromium } = require("playwright-core");
 
 /** @typedef {{ name: string, url: string, kill: () => void }} Gate */
 
-const PATIENCE_MS = 90_000;
-const DESK = { width: 1280, height: 800 };
-/** @type {Record<string, { viewport: typeof DESK, colorScheme: "light" | "dark" }>} */
-const LOOKS = {
-  light: { viewport: DESK, colorScheme: "light" },
-  dark: { viewport: DESK, colorScheme: "dark" },
+const TIMEOUT_MS = 90_000;
+const DESKTOP = { width: 1280, height: 800 };
+/** @type {Record<string, { viewport: typeof DESKTOP, colorScheme: "light" | "dark" }>} */
+const THEMES = {
+  light: { viewport: DESKTOP, colorScheme: "light" },
+  dark: { viewport: DESKTOP, colorScheme: "dark" },
   phone: { viewport: { width: 375, height: 800 }, colorScheme: "light" },
 };
 
-const folder = fs.mkdtempSync(`${os.tmpdir()}/page-`);
+const dir = fs.mkdtempSync(`${os.tmpdir()}/page-`);
 /** @type {Gate[]} */
 const started = [];
 process.on("exit", () => {
   for (const gate of started) gate.kill();
-  fs.rmSync(folder, { recursive: true, force: true, maxRetries: 10 });
+  fs.rmSync(dir, { recursive: true, force: true, maxRetries: 10 });
 });
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
 
 /** Repeats a check until it does not throw. @template T @param {() => Promise<T>} check */
 async function eventually(check) {
-  for (const end = Date.now() + PATIENCE_MS; ; await sleep(100)) {
+  for (const end = Date.now() + TIMEOUT_MS; ; await sleep(100)) {
     try {
       return await check();
     } catch (error) {
@@ -41,8 +41,8 @@ async function eventually(check) {
   }
 }
 
-// Below the ports of outgoing connections, one of which could else take it before the replica does.
-// Above 10080, which browsers and `fetch` refuse to connect to.
+// Below the ephemeral range, so that no outgoing connection takes a port before the replica does.
+// Above 10080, the highest port that browsers and `fetch` block.
 let port = 10_100 + Math.floor(Math.random() * 5000);
 const freeAddress = () =>
   eventually(async () => {
@@ -53,7 +53,7 @@ const freeAddress = () =>
     return `127.0.0.1:${tried}`;
   });
 
-/** A cluster that is ready. @param {number} count @param {string} prefix of all routes */
+/** Starts a ready cluster. @param {number} count @param {string} prefix of all routes */
 async function replicas(count, prefix = "", /** @type {string[]} */ more = []) {
   const peers = await Promise.all(Array.from({ length: count }, freeAddress));
   /** @type {Gate[]} */
@@ -61,7 +61,7 @@ async function replicas(count, prefix = "", /** @type {string[]} */ more = []) {
   for (const peer of peers) {
     const [name, web] = [`gate-${gates.length + 1}`, await freeAddress()];
     const flags = [
-      `--storage.path=${fs.mkdtempSync(`${folder}/`)}`,
+      `--storage.path=${fs.mkdtempSync(`${dir}/`)}`,
       `--web.listen-address=${web}`,
       `--web.route-prefix=${prefix}/`,
       "--web.enable-admin-api",
@@ -86,9 +86,9 @@ async function replicas(count, prefix = "", /** @type {string[]} */ more = []) {
 /** @param {Gate} gate @param {string} path @param {RequestInit} request */
 const read = (gate, path, request = {}, status = 200) =>
   eventually(async () => {
-    const answer = await fetch(gate.url + path, request);
-    const text = await answer.text();
-    assert.equal(answer.status, status, text);
+    const response = await fetch(gate.url + path, request);
+    const text = await response.text();
+    assert.equal(response.status, status, text);
     return text;
   });
 
@@ -102,16 +102,16 @@ function push(gate, labels, body = "m 1\n", status = 200) {
   return read(gate, `metrics/${parts.join("/")}`, { method: "PUT", body, headers }, status);
 }
 
-/** @param {Gate[]} gates that run */
+/** @param {Gate[]} gates running replicas */
 const leaderOf = (gates) =>
   eventually(async () => {
     const { leader } = JSON.parse(await read(gates[0], "api/v1/cluster")).data;
-    return gates.find((gate) => gate.name === leader) ?? assert.fail("none of them leads");
+    return gates.find((gate) => gate.name === leader) ?? assert.fail("none of them is the leader");
   });
 
-/** A replica with two jobs, and then a password. @param {string} file its web configuration */
+/** Starts a replica, pushes two jobs, then adds a password. @param {string} file web config */
 async function guarded(file) {
-  const path = `${folder}/${randomUUID()}.yml`;
+  const path = `${dir}/${randomUUID()}.yml`;
   fs.writeFileSync(path, "{}");
   const [gate] = await replicas(1, "", [`--web.config.file=${path}`]);
   for (const job of "ab") await push(gate, { job });
@@ -127,8 +127,8 @@ const launch = () =>
   });
 
 module.exports = {
-  LOOKS,
-  PATIENCE_MS,
+  THEMES,
+  TIMEOUT_MS,
   eventually,
   guarded,
   launch,

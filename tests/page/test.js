@@ -1,5 +1,5 @@
-// What people do with the page. Every story also fails on an error of the script, a breach of the
-// policy, and a request to anywhere but the replica.
+// User workflows in the web UI. Every test also fails on a script error, a CSP violation, or a
+// request to any host other than the replicas.
 
 const assert = require("node:assert/strict");
 const { execFileSync } = require("node:child_process");
@@ -9,8 +9,8 @@ const { after, describe, it } = require("node:test");
 const axe = require("axe-core");
 const { VIEWS, fill } = require("./example.js");
 const {
-  LOOKS,
-  PATIENCE_MS,
+  THEMES,
+  TIMEOUT_MS,
   eventually,
   guarded,
   launch,
@@ -22,32 +22,32 @@ const {
 
 /** @typedef {import("playwright-core").Page} Page */
 /** @typedef {import("./stage.js").Gate} Gate */
-/** @typedef {{ page: Page, gate: Gate, gates: Gate[], faults: string[] }} Stage */
+/** @typedef {{ page: Page, gate: Gate, gates: Gate[], errors: string[] }} Stage */
 
 const browser = launch();
 
-/** @param {string} name @param {(stage: Stage) => Promise<void>} tell */
-function story(name, tell, { count = 1, javaScriptEnabled = true } = {}) {
+/** @param {string} name @param {(stage: Stage) => Promise<void>} body */
+function story(name, body, { count = 1, javaScriptEnabled = true } = {}) {
   it(name, async () => {
     const gates = await replicas(count, "/behind/a-proxy");
     const permissions = ["clipboard-read", "clipboard-write"];
-    const page = await (await browser).newPage({ ...LOOKS.light, javaScriptEnabled, permissions });
-    page.setDefaultTimeout(PATIENCE_MS);
+    const page = await (await browser).newPage({ ...THEMES.light, javaScriptEnabled, permissions });
+    page.setDefaultTimeout(TIMEOUT_MS);
     /** @type {string[]} */
-    const faults = [];
-    page.on("pageerror", (error) => faults.push(error.message));
+    const errors = [];
+    page.on("pageerror", (error) => errors.push(error.message));
     page.on(
       "console",
-      (line) => /Security Policy|Trusted/.test(line.text()) && faults.push(line.text()),
+      (line) => /Security Policy|Trusted/.test(line.text()) && errors.push(line.text()),
     );
     page.on(
       "request",
       (request) =>
-        gates.some((gate) => request.url().startsWith(gate.url)) || faults.push(request.url()),
+        gates.some((gate) => request.url().startsWith(gate.url)) || errors.push(request.url()),
     );
     try {
-      await tell({ page, gate: gates[0], gates, faults });
-      assert.deepEqual(faults, []);
+      await body({ page, gate: gates[0], gates, errors });
+      assert.deepEqual(errors, []);
     } finally {
       await page.close();
       for (const gate of gates) gate.kill();
@@ -73,7 +73,7 @@ const stored = async (gate) =>
     .map(([, job]) => job)
     .join(" ");
 
-/** Three groups that each order tells apart. @param {Gate} gate */
+/** Pushes three groups that every sort key orders differently. @param {Gate} gate */
 async function three(gate) {
   await push(gate, { job: "b", zone: "north" });
   await push(gate, { job: "c", zone: "south" }, 'm{disk="sda"} 1\nn 1\n');
@@ -81,7 +81,7 @@ async function three(gate) {
   await push(gate, { job: "b", zone: "north" }, "m 1 5\n", 400);
 }
 
-/** What axe-core finds, by its default rules and those of WCAG 2.2. @param {Page} page */
+/** Violations of axe-core's default rules and of WCAG 2.2. @param {Page} page */
 async function findings(page) {
   if (!(await page.evaluate("'axe' in window"))) await page.evaluate(axe.source);
   /** @type {import("axe-core").Result[]} */
@@ -93,19 +93,19 @@ async function findings(page) {
 
 /** @param {Page} page */
 async function isAccessible(page) {
-  for (const [look, { viewport, colorScheme }] of Object.entries(LOOKS)) {
+  for (const [theme, { viewport, colorScheme }] of Object.entries(THEMES)) {
     await page.setViewportSize(viewport);
     await page.emulateMedia({ colorScheme });
-    assert.deepEqual({ [look]: await findings(page) }, { [look]: [] });
+    assert.deepEqual({ [theme]: await findings(page) }, { [theme]: [] });
     const width = await page.evaluate(() => document.documentElement.scrollWidth);
-    assert.ok(width <= viewport.width, `${page.url()} is ${width} wide in ${look}`);
+    assert.ok(width <= viewport.width, `${page.url()} is ${width} wide in ${theme}`);
   }
 }
 
-describe("the page", () => {
+describe("the web UI", () => {
   after(async () => (await browser).close());
 
-  story("searches, sorts, and shows what comes", async ({ page, gate }) => {
+  story("searches, sorts, and shows new groups", async ({ page, gate }) => {
     await page.goto(gate.url);
     await sees(page, "No groups are stored");
     await three(gate);
@@ -129,7 +129,7 @@ describe("the page", () => {
     await page.getByLabel("Only failing").uncheck();
     await page.getByRole("searchbox").fill("sda");
     await sees(page, "No group matches");
-    await page.getByLabel("Inside metrics").check();
+    await page.getByLabel("inside metrics").check();
     await lists(page, "c");
     await follow(page, "Jobs");
     await lists(page, "c b a");
@@ -139,7 +139,7 @@ describe("the page", () => {
     await lists(page, "b");
   });
 
-  story("deletes one, a selection and all, each after a question", async ({ page, gate }) => {
+  story("deletes one, a selection and all, each after confirming", async ({ page, gate }) => {
     for (const job of "bcdef") await push(gate, { job });
     await page.goto(`${gate.url}status`);
     await press(page, "Delete all…");
@@ -149,7 +149,7 @@ describe("the page", () => {
     await press(page, "Delete");
     await lists(page, "c d e f");
     for (const job of "ce") await page.getByRole("checkbox", { name: `job="${job}"` }).check();
-    // A row that came in above them would shift the marks to other groups.
+    // A row inserted above them would shift the checkboxes to other groups.
     await push(gate, { job: "a" });
     await sees(page, `index ${JSON.parse(await read(gate, "api/v1/cluster")).data.applied_index}`);
     await press(page, "Delete selected…");
@@ -168,7 +168,7 @@ describe("the page", () => {
       basic_auth_users: {u: $2b$04$SwaVxCnV122tDXAWDbCOtu.vfZruhT5Tg4DR2lT.cA9Hbr75vNVGW}
       http_server_config: {headers: {Content-Security-Policy: "default-src 'self'"}}`);
     const page = await (await browser).newPage();
-    page.setDefaultTimeout(PATIENCE_MS);
+    page.setDefaultTimeout(TIMEOUT_MS);
     await page.goto(gate.url.replace("//", "//u:p@"));
     await press(page, "Delete…");
     await press(page, "Delete");
@@ -177,20 +177,20 @@ describe("the page", () => {
     await lists(page, "");
 
     const form = `<html><form method="post" action="${gate.url}metrics/job/forged"><button>Go`;
-    const other = http.createServer((_, answer) => answer.end(form)).listen(0, "127.0.0.1");
+    const other = http.createServer((_, response) => response.end(form)).listen(0, "127.0.0.1");
     test.after(() => other.close().closeAllConnections());
     await once(other, "listening");
     const { port } = /** @type {import("node:net").AddressInfo} */ (other.address());
     await page.goto(`http://127.0.0.1:${port}/`);
     await press(page, "Go");
-    await sees(page, "a page of another site may change nothing");
+    await sees(page, "cross-site request rejected");
     await page.goto(gate.url);
     await lists(page, "b");
     await page.close();
     gate.kill();
   });
 
-  story("follows the keyboard", async ({ page, gate }) => {
+  story("supports the keyboard", async ({ page, gate }) => {
     await three(gate);
     await page.goto(gate.url);
     const keys = async (/** @type {string} */ names) => {
@@ -209,7 +209,7 @@ describe("the page", () => {
     await page.getByRole("heading", { name: "east" }).waitFor();
   });
 
-  story("shows HTML as text, and gives commands that work", async ({ page, gate, faults }) => {
+  story("shows HTML as text, and gives commands that work", async ({ page, gate, errors }) => {
     const html = `</title></code><img src=x onerror='throw 1'><script>throw 2</script>&amp;`;
     const labels = { job: html, "<i>": '"><i> $(false) \\\n', empty: "" };
     await push(gate, labels, `# HELP m ${html}\n# TYPE m gauge\nm{l="${html}"} 1.5\n{"<i>"} 1\n`);
@@ -254,17 +254,17 @@ describe("the page", () => {
     await sees(page, "An earlier push failed");
     await isText();
     await run("Delete this group");
-    await sees(page, "This group is not stored");
+    await sees(page, "Group not found");
 
-    assert.equal(faults.join(), "");
+    assert.equal(errors.join(), "");
     await assert.rejects(page.addScriptTag({ content: "1" }), /TrustedScript|Security Policy/);
     await assert.rejects(page.addStyleTag({ content: "p { color: red }" }));
-    await eventually(async () => assert.match(faults.join(), /style-src 'nonce-/));
-    faults.length = 0;
+    await eventually(async () => assert.match(errors.join(), /style-src 'nonce-/));
+    errors.length = 0;
   });
 
   story(
-    "is read without a script",
+    "works without JavaScript",
     async ({ page, gate }) => {
       await three(gate);
       await Promise.all(Array.from({ length: 49 }, (_, n) => push(gate, { job: `a${n}` })));
@@ -288,7 +288,7 @@ describe("the page", () => {
   );
 
   story(
-    "watches the leader change and the quorum go",
+    "shows a leader change and the loss of quorum",
     async ({ page, gates }) => {
       const old = await leaderOf(gates);
       const [watched, other] = gates.filter((gate) => gate !== old);
@@ -305,23 +305,23 @@ describe("the page", () => {
       await showsLeader(gates);
       old.kill();
       await showsLeader([watched, other]);
-      await sees(page, "One more failure ends the quorum");
-      await sees(page, new RegExp(`${old.name}\\s+voter\\s+no answer`));
+      await sees(page, "One more failure would lose the quorum");
+      await sees(page, new RegExp(`${old.name}\\s+voter\\s+unreachable`));
       other.kill();
-      for (const text of ["Not taking pushes", "What to do", "may be out of date"])
+      for (const text of ["Not accepting pushes", "What to do", "may be out of date"])
         await sees(page, text);
       await lists(page, "a");
       watched.kill();
-      await sees(page, "the gateway does not answer");
+      await sees(page, "the gateway is unreachable");
       await press(page, "Delete…");
       await press(page, "Delete");
-      await sees(page, "Deleting was not confirmed");
+      await sees(page, "did not confirm the deletion");
       await isAccessible(page);
     },
     { count: 3 },
   );
 
-  story("shows deadlines, and deletes by selector and age", async ({ page, gate }) => {
+  story("shows expiry, and deletes by selector and age", async ({ page, gate }) => {
     await three(gate);
     const headers = { "X-Pushgateway-TTL": "330m", "X-Pushgateway-Expect-Every": "1ms" };
     await read(gate, "metrics/job/a", { method: "POST", headers });
@@ -332,12 +332,12 @@ describe("the page", () => {
     await sees(page, "{zone=<b>}`: a value needs quotes");
     await page.getByLabel("Selector").fill('{zone=~".+"}');
     await lists(page, "b c");
-    // Faster than the list follows.
+    // Change the field without letting the list update.
     await page.getByLabel("Not pushed for").evaluate((/** @type {HTMLInputElement} */ field) => {
       field.value = "7d";
     });
     await press(page, "Delete 2 groups…");
-    await sees(page, "not yet of what you have typed");
+    await sees(page, "did not reflect your input yet");
     await sees(page, "No group matches");
     await page.getByLabel("Not pushed for").fill("1ms");
     await press(page, "Delete 2 groups…");
@@ -349,7 +349,7 @@ describe("the page", () => {
     assert.equal(await stored(gate), "a");
   });
 
-  story("gives axe-core nothing to find: light, dark, on a phone", async ({ page, gate }) => {
+  story("has no axe-core violations: light, dark, on a phone", async ({ page, gate }) => {
     const visit = async (query = "") => {
       await page.goto(gate.url + query);
       await page.getByLabel("Live").uncheck();

@@ -1,6 +1,6 @@
-//! `--auth.config.file`: principals, what proves them, and rules.
+//! `--auth.config.file`: principals, their credentials, and authorization rules.
 //!
-//! Rules only allow, and no key that is left out means "all", so a file that has lost lines allows no more.
+//! Rules only allow, and an omitted key never means "all", so a truncated file grants no extra access.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -16,15 +16,15 @@ use crate::reload::{Sources, Verdict};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Written {
+struct RawAuthFile {
     #[serde(default)]
-    principals: Vec<Entry>,
+    principals: Vec<PrincipalEntry>,
     rules: Vec<Rule>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Entry {
+struct PrincipalEntry {
     name: String,
     #[serde(default)]
     users: Vec<String>,
@@ -43,11 +43,11 @@ struct Rule {
     jobs: Vec<JobPattern>,
 }
 
-/// What shows who somebody is.
+/// A credential that identifies a principal.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Proof {
     User(String),
-    /// Its hash, so the time of a comparison tells nothing of the token.
+    /// The SHA-256 of a bearer token, so that comparison time reveals nothing about the token.
     Token(Vec<u8>),
     Certificate(String),
 }
@@ -58,39 +58,39 @@ impl Proof {
     }
 }
 
-/// What the file says, checked.
+/// The validated contents of `--auth.config.file`.
 pub(super) struct AuthFile {
     pub(super) callers: BTreeMap<Proof, Caller>,
-    /// What `anonymous` may do, and so everybody.
+    /// The grants of `anonymous`, which every caller has too.
     pub(super) public: Arc<[Arc<Grant>]>,
-    /// How many principals, verbs and jobs the rules list.
-    listed: usize,
+    /// Total number of principals, verbs and jobs in the rules; used to detect truncation.
+    rule_item_count: usize,
 }
 
 impl AuthFile {
     pub(super) fn load(sources: &mut Sources, path: &Path) -> Result<AuthFile, String> {
-        AuthFile::of(sources.yaml(path)?).map_err(|why| format!("{}: {why}", path.display()))
+        AuthFile::from_raw(sources.yaml(path)?).map_err(|why| format!("{}: {why}", path.display()))
     }
 
-    fn of(Written { principals, rules }: Written) -> Result<AuthFile, String> {
+    fn from_raw(RawAuthFile { principals, rules }: RawAuthFile) -> Result<AuthFile, String> {
         if rules.is_empty() {
-            return Err("there are no rules, so nobody could do anything".to_owned());
+            return Err("there are no rules, so every request would be denied".to_owned());
         }
         let mut granted = BTreeMap::from([(ANONYMOUS, Vec::new())]);
-        for Entry { name, .. } in &principals {
+        for PrincipalEntry { name, .. } in &principals {
             if name.is_empty() || name.contains(|c: char| c == ':' || c.is_control()) {
                 return Err(format!(
-                    "principal {name:?}: a name is one line of text without a colon"
+                    "principal {name:?}: the name must be non-empty, without colons or control characters"
                 ));
             }
             if granted.insert(name, Vec::new()).is_some() {
-                return Err(format!("principal {name:?}: the name is taken"));
+                return Err(format!("principal {name:?}: the name is duplicate or reserved"));
             }
         }
-        let mut listed = 0;
+        let mut rule_item_count = 0;
         for (number, rule) in (1..).zip(rules) {
             rule.check().map_err(|why| format!("rule {number}: {why}"))?;
-            listed += rule.principals.len() + rule.verbs.len() + rule.jobs.len();
+            rule_item_count += rule.principals.len() + rule.verbs.len() + rule.jobs.len();
             let grant = Arc::new(Grant { verbs: rule.verbs, jobs: rule.jobs });
             for name in &rule.principals {
                 let unknown = || format!("rule {number}: there is no principal {name:?}");
@@ -103,19 +103,22 @@ impl AuthFile {
             let name = entry.name.as_str();
             let grants = granted.get(name).into_iter().flatten().chain(&public).cloned().collect();
             let caller = Caller { principal: Principal::Named(name.into()), grants: Some(grants) };
-            for proof in entry.proofs().map_err(|why| format!("principal {name:?}: {why}"))? {
-                if let Some(Caller { principal, .. }) = callers.insert(proof, caller.clone()) {
+            for credential in
+                entry.credentials().map_err(|why| format!("principal {name:?}: {why}"))?
+            {
+                if let Some(Caller { principal, .. }) = callers.insert(credential, caller.clone()) {
                     return Err(format!(
                         "{principal} and {name} share a user, token or certificate"
                     ));
                 }
             }
         }
-        Ok(AuthFile { callers, public: public.into(), listed })
+        Ok(AuthFile { callers, public: public.into(), rule_item_count })
     }
 
+    /// Decides whether to reload: a file with fewer entries may be only partly written.
     pub(super) fn judge(&self, new: &AuthFile) -> Verdict {
-        if new.callers.len() < self.callers.len() || new.listed < self.listed {
+        if new.callers.len() < self.callers.len() || new.rule_item_count < self.rule_item_count {
             return Verdict::Doubt("it has fewer credentials or rights");
         }
         Verdict::Take
@@ -128,36 +131,36 @@ impl Rule {
         if self.principals.is_empty() || self.verbs.is_empty() {
             Err("principals and verbs must not be empty")
         } else if is_about_jobs && self.jobs.is_empty() {
-            Err("push and delete need jobs; ['*'] is all of them")
+            Err("push and delete need jobs; use ['*'] for all jobs")
         } else if !is_about_jobs && !self.jobs.is_empty() {
-            Err("jobs limit only push and delete; read and admin are for all jobs")
+            Err("jobs limit only push and delete; read and admin always cover all jobs")
         } else {
             Ok(())
         }
     }
 }
 
-impl Entry {
-    fn proofs(&self) -> Result<BTreeSet<Proof>, &'static str> {
+impl PrincipalEntry {
+    fn credentials(&self) -> Result<BTreeSet<Proof>, &'static str> {
         let users = self.users.iter().cloned().map(Proof::User);
         let certificates = self.certificates.iter().cloned().map(Proof::Certificate);
         users
             .chain(certificates)
             .map(Ok)
-            .chain(self.tokens_sha256.iter().map(|hex| token(hex)))
+            .chain(self.tokens_sha256.iter().map(|hex| parse_token_hash(hex)))
             .collect()
     }
 }
 
-fn token(hex: &str) -> Result<Proof, &'static str> {
+fn parse_token_hash(hex: &str) -> Result<Proof, &'static str> {
     let byte = |at| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok();
     let hash: Option<Vec<u8>> = (0..hex.len()).step_by(2).map(byte).collect();
     match hash.filter(|hash| hash.len() == SHA256_OUTPUT_LEN).map(Proof::Token) {
         None => Err("tokens_sha256 takes 64 hexadecimal digits: printf %s TOKEN | sha256sum"),
-        // What a variable that was not set makes.
-        Some(proof) if proof == Proof::of_token(b"") => {
-            Err("tokens_sha256 has that of an empty token")
+        // The hash of the empty string, which usually comes from an unset shell variable.
+        Some(credential) if credential == Proof::of_token(b"") => {
+            Err("tokens_sha256 contains the hash of an empty token")
         }
-        Some(proof) => Ok(proof),
+        Some(credential) => Ok(credential),
     }
 }

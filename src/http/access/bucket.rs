@@ -5,7 +5,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// `burst` at once, and one more in each `interval`.
+/// Allows `burst` requests at once, and refills one token per `interval`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Rate {
     pub(super) interval: Duration,
@@ -14,21 +14,21 @@ pub(super) struct Rate {
 
 pub(super) struct Bucket {
     rate: Rate,
-    made: Instant,
-    /// At what age it is full again.
+    created: Instant,
+    /// When the bucket will be full again, as time since `created`.
     full_at: Mutex<Duration>,
 }
 
 impl Bucket {
     pub(super) fn full(rate: Rate) -> Bucket {
-        Bucket { rate, made: Instant::now(), full_at: Mutex::default() }
+        Bucket { rate, created: Instant::now(), full_at: Mutex::default() }
     }
 
-    /// Whether there was a token.
+    /// Takes a token; returns false if none is left.
     pub(super) fn take(&self) -> bool {
         let Rate { interval, burst } = self.rate;
         let mut full_at = self.full_at.lock();
-        let age = self.made.elapsed();
+        let age = self.created.elapsed();
         let owed = full_at.saturating_sub(age).saturating_add(interval);
         let has_token = owed <= interval.saturating_mul(burst);
         if has_token {
@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn fills_by_the_interval_up_to_the_burst() {
+    async fn refills_one_token_per_interval_up_to_the_burst() {
         let bucket = Bucket::full(Rate { interval: Duration::from_secs(1), burst: 3 });
         for (millis, tokens) in [(0, 3), (999, 0), (1, 1), (2500, 2), (500, 1), (60_000, 3)] {
             tokio::time::advance(Duration::from_millis(millis)).await;

@@ -1,4 +1,4 @@
-//! One request before the guard: rate limit, who it is from, where it is from, what it wants.
+//! Access checks for one request: rate limit, authentication, cross-site check and authorization.
 
 use std::time::Duration;
 
@@ -18,72 +18,72 @@ use crate::http::answer::reply::Reply;
 use crate::http::listener::Peer;
 use crate::reload::Reloaded;
 
-/// Both files as they were when a request came.
+/// The web and auth configuration that was active when a request arrived.
 #[derive(Clone, Copy)]
-struct Files<'a> {
+struct AccessConfig<'a> {
     web: &'a WebFile,
     auth: Option<&'a AuthFile>,
 }
 
 impl Guard {
-    /// Who asks, and whether they are let in.
+    /// Identifies the caller, and decides whether the request is allowed.
     pub(in crate::http) async fn check(
         &self,
         head: &Parts,
         peer: Peer,
-        need: impl FnOnce() -> Option<Need>,
+        required: impl FnOnce() -> Option<Need>,
         timeout: Duration,
         external_url: Option<&str>,
     ) -> (Caller, Result<(), Denial>) {
         let (web, auth) = (self.web(), self.auth.as_ref().map(Reloaded::current));
-        let files = Files { web: &web, auth: auth.as_deref() };
+        let config = AccessConfig { web: &web, auth: auth.as_deref() };
         let identified = match &self.requests {
             Some(bucket) if !bucket.take() => Err(Denial::RateLimit),
-            _ => self.identify(files, head, peer, timeout).await,
+            _ => self.identify(config, head, peer, timeout).await,
         };
         let caller = match identified {
             Ok(caller) => caller,
-            Err(denial) => return (files.stranger(Principal::Anonymous), Err(denial)),
+            Err(denial) => return (config.unlisted_caller(Principal::Anonymous), Err(denial)),
         };
         let has_credentials =
             caller.principal != Principal::Anonymous || has_certificate(&head.extensions);
         if has_credentials && cross_site::is_foreign_change(head, external_url) {
             return (caller, Err(Denial::CrossSite));
         }
-        let need = files.auth.and_then(|_| need());
-        let verdict = files.permit(&caller, need);
+        let required = config.auth.and_then(|_| required());
+        let verdict = config.authorize(&caller, required);
         (caller, verdict)
     }
 
-    /// The header goes before the certificate, which may be a proxy's.
+    /// Authenticates. `Authorization` takes precedence over the certificate, which may be a proxy's.
     async fn identify(
         &self,
-        files: Files<'_>,
+        config: AccessConfig<'_>,
         head: &Parts,
         peer: Peer,
         timeout: Duration,
     ) -> Result<Caller, Denial> {
-        let is_asked_for = files.auth.is_some() || !files.web.users.is_empty();
-        let Some(header) = head.headers.get(AUTHORIZATION).filter(|_| is_asked_for) else {
-            return Ok(files.by_certificate(head));
+        let uses_credentials = config.auth.is_some() || !config.web.users.is_empty();
+        let Some(header) = head.headers.get(AUTHORIZATION).filter(|_| uses_credentials) else {
+            return Ok(config.caller_by_certificate(head));
         };
-        let wrong = || files.unauthorized();
-        let (scheme, rest) = split(header.as_bytes(), b' ').ok_or_else(wrong)?;
+        let unauthorized = || config.unauthorized();
+        let (scheme, rest) = split(header.as_bytes(), b' ').ok_or_else(unauthorized)?;
         if scheme.eq_ignore_ascii_case("bearer") {
-            return files.proven(&Proof::of_token(rest)).ok_or_else(wrong);
+            return config.find_caller(&Proof::of_token(rest)).ok_or_else(unauthorized);
         }
         let decoded = STANDARD.decode(rest).ok().filter(|_| scheme.eq_ignore_ascii_case("basic"));
         let (name, password) =
-            decoded.as_ref().and_then(|both| split(both, b':')).ok_or_else(wrong)?;
+            decoded.as_ref().and_then(|both| split(both, b':')).ok_or_else(unauthorized)?;
         let login = Login { name, password, from: peer.address().map(|from| from.ip()) };
-        if !self.passwords.check(&files.web.users, login, timeout).await? {
-            return Err(wrong());
+        if !self.passwords.check(&config.web.users, login, timeout).await? {
+            return Err(unauthorized());
         }
-        let named = files.proven(&Proof::User(name.to_owned()));
-        Ok(named.unwrap_or_else(|| files.stranger(Principal::User(name.to_owned()))))
+        let named = config.find_caller(&Proof::User(name.to_owned()));
+        Ok(named.unwrap_or_else(|| config.unlisted_caller(Principal::User(name.to_owned()))))
     }
 
-    /// Gives an answer the configured headers that it does not have itself.
+    /// Adds the headers from `--web.config.file` that the response does not have yet.
     pub(in crate::http) fn finish(&self, has_certificate: bool, reply: &mut Reply) {
         if reply.status() == StatusCode::TOO_MANY_REQUESTS {
             return;
@@ -91,40 +91,42 @@ impl Guard {
         for (name, value) in &self.web().headers {
             reply.headers_mut().entry(name).or_insert_with(|| value.clone());
         }
-        // Some browsers show their certificate even where a page asks without credentials.
+        // No CORS: some browsers send their certificate even with a request without credentials.
         if has_certificate {
             reply.headers_mut().remove(ACCESS_CONTROL_ALLOW_ORIGIN);
         }
     }
 }
 
-impl Files<'_> {
-    fn proven(self, proof: &Proof) -> Option<Caller> {
-        self.auth?.callers.get(proof).cloned()
+impl AccessConfig<'_> {
+    fn find_caller(self, credential: &Proof) -> Option<Caller> {
+        self.auth?.callers.get(credential).cloned()
     }
 
-    /// Somebody whom no rule names.
-    fn stranger(self, principal: Principal) -> Caller {
+    /// A caller that is not a principal of the auth file, and has only the public grants.
+    fn unlisted_caller(self, principal: Principal) -> Caller {
         Caller { principal, grants: self.auth.map(|auth| auth.public.clone()) }
     }
 
-    fn by_certificate(self, head: &Parts) -> Caller {
+    fn caller_by_certificate(self, head: &Parts) -> Caller {
         let names = head.extensions.get::<Secured>().map_or(&[][..], |secured| &secured.names);
-        let known = names.iter().find_map(|name| self.proven(&Proof::Certificate(name.clone())));
+        let known =
+            names.iter().find_map(|name| self.find_caller(&Proof::Certificate(name.clone())));
         let first = || names.first().cloned().map(Principal::Certificate).unwrap_or_default();
-        known.unwrap_or_else(|| self.stranger(first()))
+        known.unwrap_or_else(|| self.unlisted_caller(first()))
     }
 
-    fn permit(self, caller: &Caller, need: Option<Need>) -> Result<(), Denial> {
+    /// Checks the caller's grants. `required` is `None` for a public route, or without an auth file.
+    fn authorize(self, caller: &Caller, required: Option<Need>) -> Result<(), Denial> {
         let principal = &caller.principal;
-        let owes_password = !self.web.users.is_empty()
+        let needs_password = !self.web.users.is_empty()
             && matches!(principal, Principal::Anonymous | Principal::Certificate(_));
-        match need {
-            Some(need) if caller.may(need.verb, need.job.as_deref()) => Ok(()),
-            Some(need) if !owes_password && *principal != Principal::Anonymous => {
-                Err(Denial::Forbidden(format!("{principal} may not {need}")))
+        match required {
+            Some(required) if caller.may(required.verb, required.job.as_deref()) => Ok(()),
+            Some(required) if !needs_password && *principal != Principal::Anonymous => {
+                Err(Denial::Forbidden(format!("{principal} may not {required}")))
             }
-            None if !owes_password || (self.auth.is_some() && caller.may(Verb::Read, None)) => {
+            None if !needs_password || (self.auth.is_some() && caller.may(Verb::Read, None)) => {
                 Ok(())
             }
             _ => Err(self.unauthorized()),
@@ -136,7 +138,6 @@ impl Files<'_> {
     }
 }
 
-/// Whether the client presented a certificate.
 pub(crate) fn has_certificate(extensions: &Extensions) -> bool {
     extensions.get::<Secured>().is_some_and(|secured| secured.has_certificate)
 }

@@ -1,9 +1,9 @@
-//! A browser adds the password or certificate that it remembers to what any site makes it send.
+//! CSRF protection: a browser attaches saved credentials to requests that any site triggers.
 
 use http::header::{HOST, ORIGIN};
 use http::request::Parts;
 
-/// Whether a browser says that a page from elsewhere asks for a change. Other clients say nothing.
+/// Whether browser headers show a mutating request from another origin. False for other clients.
 pub(super) fn is_foreign_change(head: &Parts, external_url: Option<&str>) -> bool {
     if head.method.is_safe() {
         return false;
@@ -11,7 +11,7 @@ pub(super) fn is_foreign_change(head: &Parts, external_url: Option<&str>) -> boo
     if let Some(site) = head.headers.get("sec-fetch-site") {
         return site != "same-origin" && site != "none";
     }
-    // Over plain HTTP, browsers tell only this.
+    // Over plain HTTP, browsers send only `Origin`.
     let Some(origin) = head.headers.get(ORIGIN) else { return false };
     let Some(origin) = origin.to_str().ok().and_then(host_of) else { return true };
     let host = head.headers.get(HOST).and_then(|host| host.to_str().ok());

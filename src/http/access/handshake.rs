@@ -1,5 +1,4 @@
-//! The beginning of a connection with TLS. Its time is bounded by the socket beneath, as that of a
-//! header block.
+//! The TLS handshake on the client port. The underlying socket enforces the header timeout on it.
 
 use std::io;
 use std::sync::Arc;
@@ -19,16 +18,16 @@ use crate::tls;
 const NOT_TLS: &[u8] =
     b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
 
-/// In the extensions of each request that came over TLS.
+/// Request extension that describes the TLS session of the request.
 #[derive(Debug, Clone)]
 pub(crate) struct Secured {
     pub(super) has_certificate: bool,
-    /// Those of the client's certificate, if a CA vouches for them.
+    /// The names in the client certificate; empty unless a trusted CA has verified it.
     pub(super) names: Arc<[String]>,
 }
 
 impl Guard {
-    /// Nothing if the client has gone or is refused, which it has been told then.
+    /// Performs the handshake. Returns `None` if the client disconnected or was rejected.
     pub(in crate::http) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
         metrics: &Metrics,
@@ -36,43 +35,43 @@ impl Guard {
         mut socket: S,
         peer: Peer,
     ) -> Option<(Box<TlsStream<S>>, Secured)> {
-        // A check of the port says nothing, and is no failure.
+        // A TCP health check sends nothing, and does not count as a failure.
         let first = socket.read_u8().await.ok()?;
         let (why, mut socket) = if first.is_ascii_uppercase() {
             socket.write_all(NOT_TLS).await.ok()?;
-            ("it speaks plain HTTP".to_owned(), socket)
+            ("the client sent plain HTTP".to_owned(), socket)
         } else {
             let settings = self.web().tls.clone()?;
             let accepted = TlsAcceptor::from(Arc::clone(&settings.config))
-                // An empty buffer has room for a byte.
+                // Cannot fail: the session's buffer is empty.
                 .accept_with(socket, |session| drop(session.read_tls(&mut &[first][..])));
             match accepted.into_fallible().await {
                 Ok(stream) => {
                     let leaf = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
                     let names = leaf.filter(|_| settings.verifies_clients).map(tls::names);
                     let names = names.unwrap_or_default().into();
-                    let secured = Secured { has_certificate: leaf.is_some(), names };
-                    return Some((Box::new(stream), secured));
+                    let tls_info = Secured { has_certificate: leaf.is_some(), names };
+                    return Some((Box::new(stream), tls_info));
                 }
                 Err((error, socket)) => (reason(&error), socket),
             }
         };
         metrics.count_denials(HANDSHAKE, 1);
         if self.warnings.take() {
-            tracing::warn!(source = %peer, err = why, "no TLS handshake with a client");
+            tracing::warn!(source = %peer, err = why, "TLS handshake with a client failed");
         }
-        // To close with bytes unread resets the connection, and the client would never learn why.
+        // Drain first: closing with unread bytes resets the connection, and the error would be lost.
         socket.shutdown().await.ok()?;
         let mut rest = socket.take(limits.body_bytes as u64);
-        let mut nowhere = tokio::io::sink();
-        drop(tokio::time::timeout(BODY_LINGER, tokio::io::copy(&mut rest, &mut nowhere)).await);
+        let mut sink = tokio::io::sink();
+        drop(tokio::time::timeout(BODY_LINGER, tokio::io::copy(&mut rest, &mut sink)).await);
         None
     }
 }
 
 fn reason(error: &io::Error) -> String {
     if error.kind() == io::ErrorKind::TimedOut {
-        return "it took too long (--limits.header-timeout)".to_owned();
+        return "timed out (--limits.header-timeout)".to_owned();
     }
     tls::explain(error).unwrap_or_else(|| error.to_string())
 }

@@ -1,4 +1,4 @@
-//! A bcrypt hash, in the spellings that Go reads.
+//! A bcrypt hash, in any of the formats that Go's bcrypt accepts.
 
 use base64::Engine as _;
 use base64::alphabet::BCRYPT;
@@ -6,23 +6,23 @@ use base64::engine::general_purpose::{GeneralPurpose, NO_PAD};
 
 use crate::limits::PASSWORD_COST_MAX;
 
-/// Some generators leave random bits in the last letter of the salt.
-const LETTERS: GeneralPurpose =
+/// bcrypt's base64. Lenient, because some generators leave random trailing bits in the salt.
+const BCRYPT_BASE64: GeneralPurpose =
     GeneralPurpose::new(&BCRYPT, NO_PAD.with_decode_allow_trailing_bits(true));
 const SALT_LEN: usize = 22;
 const DIGEST_LEN: usize = 31;
 
-/// In the one spelling that the library takes.
+/// A bcrypt hash, normalized to the `$2b$` format that the bcrypt crate accepts.
 #[derive(Clone)]
 pub(super) struct Hash(String);
 
 impl Hash {
-    /// The error goes on from "the password", and shows nothing of it.
+    /// Parses a hash. The error continues the phrase "the password", and never quotes the input.
     pub(super) fn parse(text: &str) -> Result<Hash, String> {
         let (cost, salt, digest) =
             parts(text).ok_or("is not a bcrypt hash; `htpasswd -nBC 10 NAME` makes one")?;
         if !(4..=PASSWORD_COST_MAX).contains(&cost) {
-            return Err(format!("has the cost {cost}; 4 to {PASSWORD_COST_MAX} are allowed"));
+            return Err(format!("has bcrypt cost {cost}; allowed are 4 to {PASSWORD_COST_MAX}"));
         }
         Ok(Hash(format!("$2b${cost:02}${salt}{digest}")))
     }
@@ -31,18 +31,19 @@ impl Hash {
         self.0.as_bytes()
     }
 
-    /// Keeps a processor busy for as long as the cost says.
+    /// Whether `password` matches. CPU-bound; the time depends on the hash's cost.
     pub(super) fn is_of(&self, password: &[u8]) -> bool {
         bcrypt::verify(password, &self.0).unwrap_or(false)
     }
 }
 
+/// Splits a hash into cost, salt and digest.
 fn parts(text: &str) -> Option<(u32, String, String)> {
     let ("" | "a" | "b" | "x" | "y", rest) = text.strip_prefix("$2")?.split_once('$')? else {
         return None;
     };
     let (cost, rest) = rest.split_once('$')?;
     let (salt, rest) = rest.split_at_checked(SALT_LEN)?;
-    let respelled = |letters: &str| Some(LETTERS.encode(LETTERS.decode(letters).ok()?));
-    Some((cost.parse().ok()?, respelled(salt)?, respelled(rest.get(..DIGEST_LEN)?)?))
+    let normalize = |encoded: &str| Some(BCRYPT_BASE64.encode(BCRYPT_BASE64.decode(encoded).ok()?));
+    Some((cost.parse().ok()?, normalize(salt)?, normalize(rest.get(..DIGEST_LEN)?)?))
 }

@@ -1,9 +1,9 @@
-//! Who gets in at the client port, and who may do what.
+//! TLS, authentication, authorization and rate limiting on the client port.
 //!
-//! What it promises: a request is judged by its head alone, before it takes a place or a byte of its
-//! body is asked for; without the two files there is no guard, and nothing here runs.
+//! Access is decided from the request head alone, before the request takes a concurrency slot or
+//! its body is read. Without either configuration file, none of this code runs.
 //!
-//! What it must never do: keep or show a password or a token, or believe a name that no CA vouches for.
+//! This module must never store or log a password or token, or trust an unverified certificate name.
 
 mod auth_file;
 mod bucket;
@@ -32,13 +32,13 @@ use crate::limits::{HANDSHAKE_WARNING_INTERVAL, HANDSHAKE_WARNINGS_MAX};
 use crate::reload::{Reloaded, Sources, Verdict};
 use crate::telemetry::Metrics;
 
-/// `--web.config.file` and `--auth.config.file` at work.
+/// Enforces `--web.config.file` and `--auth.config.file`.
 pub(crate) struct Guard {
     web: Option<Reloaded<WebFile>>,
     auth: Option<Reloaded<AuthFile>>,
     passwords: Passwords,
     requests: Option<Bucket>,
-    /// Lines in the log about handshakes, which anybody can make fail.
+    /// Rate limit for log lines about failed handshakes, which any client can cause.
     warnings: Bucket,
 }
 
@@ -49,7 +49,7 @@ impl std::fmt::Debug for Guard {
 }
 
 impl Guard {
-    /// Reads the files and follows them; nothing if neither is given.
+    /// Loads the files and watches them for changes. Returns `None` if neither is configured.
     pub(crate) fn open(
         web: Option<PathBuf>,
         auth: Option<PathBuf>,
@@ -63,13 +63,15 @@ impl Guard {
             auth.map(|path| open("auth", path, AuthFile::load, AuthFile::judge)).transpose()?;
         let rate = current(web.as_ref()).rate;
         if let Some(web) = &web {
-            web.watch_and(metrics, move |file, metrics| tell_of_web(file, rate, metrics));
+            web.watch_and(metrics, move |file, metrics| report_web_config(file, rate, metrics));
         }
         if let Some(auth) = &auth {
             let web = web.clone();
-            auth.watch_and(metrics, move |file, _| tell_of_auth(file, &current(web.as_ref())));
+            auth.watch_and(metrics, move |file, _| {
+                warn_of_unusable_credentials(file, &current(web.as_ref()));
+            });
         }
-        // A counter that began with its first case would hide that one from `increase`.
+        // Export each counter at 0, or `increase()` would miss its first increment.
         for reason in denial::REASONS {
             metrics.count_denials(reason, 0);
         }
@@ -78,7 +80,7 @@ impl Guard {
         Ok(Some(Arc::new(Guard { web, auth, passwords: Passwords::new(), requests, warnings })))
     }
 
-    /// The same for as long as the process runs.
+    /// Whether TLS is enabled. A reload cannot change this.
     pub(super) fn has_tls(&self) -> bool {
         self.web().tls.is_some()
     }
@@ -102,15 +104,16 @@ fn open<T: Send + Sync + 'static>(
         .map_err(|why| format!("{why} (--{name}.config.file)"))
 }
 
-fn tell_of_web(file: &WebFile, rate: Option<Rate>, metrics: &Metrics) {
+/// Logs a newly loaded web configuration, and exports when its certificates expire.
+fn report_web_config(file: &WebFile, rate: Option<Rate>, metrics: &Metrics) {
     tracing::info!(
         tls = file.tls.is_some(),
         users = file.users.len(),
         rate_limit = rate.is_some(),
-        "the web configuration is in force"
+        "loaded the web configuration"
     );
     if file.rate != rate {
-        tracing::warn!("a change of rate_limit counts from the next start");
+        tracing::warn!("rate_limit has changed; restart to apply it");
     }
     let Some(tls) = &file.tls else { return };
     metrics.set_certificate_end("web", tls.certificate_end);
@@ -120,16 +123,16 @@ fn tell_of_web(file: &WebFile, rate: Option<Rate>, metrics: &Metrics) {
     }
 }
 
-/// No errors, since the two files change one after the other.
-fn tell_of_auth(file: &AuthFile, web: &WebFile) {
+/// Warns about credentials that cannot work. Not errors: the two files are not updated atomically.
+fn warn_of_unusable_credentials(file: &AuthFile, web: &WebFile) {
     let verifies = web.tls.as_ref().is_some_and(|tls| tls.verifies_clients);
-    for (proof, Caller { principal, .. }) in &file.callers {
-        match proof {
+    for (credential, Caller { principal, .. }) in &file.callers {
+        match credential {
             Proof::User(user) if !web.users.contains_key(user) => {
-                tracing::warn!(%principal, user, "--web.config.file has no such user");
+                tracing::warn!(%principal, user, "a principal's user is not in --web.config.file");
             }
             Proof::Certificate(name) if !verifies => {
-                tracing::warn!(%principal, name, "--web.config.file verifies no client certificate");
+                tracing::warn!(%principal, name, "a principal has a certificate, but --web.config.file verifies no client certificate");
             }
             _ => {}
         }

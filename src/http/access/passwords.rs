@@ -1,7 +1,7 @@
-//! Checking passwords, which is slow on purpose, without keeping anybody else waiting.
+//! Verifies bcrypt passwords, which is deliberately slow, without blocking other clients.
 //!
-//! What was checked before is answered at once. The rest takes turns: the names of one address among
-//! each other, then the addresses, so that who guesses mostly waits behind their own guesses.
+//! Results are cached. Uncached logins queue first per address and user name, then per address, so
+//! a client that guesses passwords mostly waits behind its own attempts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, RandomState};
@@ -17,48 +17,49 @@ use super::hash::Hash;
 use crate::http::answer::denial::Denial;
 use crate::limits::{PASSWORD_CHECKS_MAX, PASSWORD_LANES, PASSWORDS_REMEMBERED_MAX};
 
-/// bcrypt looks at no more.
+/// bcrypt ignores any further bytes.
 const PASSWORD_BYTES: usize = 72;
 
-/// Somebody's claim to be a user.
+/// A basic-auth login attempt.
 pub(super) struct Login<'a> {
     pub(super) name: &'a str,
     pub(super) password: &'a [u8],
     pub(super) from: Option<IpAddr>,
 }
 
+/// Verifies passwords, with a result cache and a limit on concurrent bcrypt runs.
 pub(super) struct Passwords {
     key: hmac::Key,
-    memory: Arc<Memory>,
-    names: Lanes,
-    addresses: Lanes,
-    turns: Arc<Semaphore>,
+    cache: Arc<ResultCache>,
+    names: ShardedLocks,
+    addresses: ShardedLocks,
+    permits: Arc<Semaphore>,
 }
 
 impl Passwords {
     pub(super) fn new() -> Passwords {
-        let processors = std::thread::available_parallelism().map_or(1, usize::from);
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Passwords {
             key: hmac::Key::new(hmac::HMAC_SHA256, &rand::random::<[u8; 32]>()),
-            memory: Arc::default(),
-            names: Lanes::new(),
-            addresses: Lanes::new(),
-            turns: Arc::new(Semaphore::new((processors / 2).clamp(1, PASSWORD_CHECKS_MAX))),
+            cache: Arc::default(),
+            names: ShardedLocks::new(),
+            addresses: ShardedLocks::new(),
+            permits: Arc::new(Semaphore::new((cores / 2).clamp(1, PASSWORD_CHECKS_MAX))),
         }
     }
 
-    /// Whether the password is that of the user.
+    /// Whether the password is correct for the user. Fails if it cannot be verified within `timeout`.
     pub(super) async fn check(
         &self,
         users: &BTreeMap<String, Hash>,
         mut login: Login<'_>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<bool, Denial> {
-        let own = users.get(login.name);
-        // An unknown name takes as long as a user's, or time would tell who exists.
-        let Some(hash) = own.or_else(|| users.values().next()) else { return Ok(false) };
+        let user_hash = users.get(login.name);
+        // Verify unknown users against some hash too, so that timing does not reveal which users exist.
+        let Some(hash) = user_hash.or_else(|| users.values().next()) else { return Ok(false) };
         login.password = login.password.get(..PASSWORD_BYTES).unwrap_or(login.password);
-        let exists = own.is_some();
+        let exists = user_hash.is_some();
         let mut tag = hmac::Context::with_key(&self.key);
         for part in
             [&[u8::from(exists)], hash.as_bytes(), login.name.as_bytes(), b":", login.password]
@@ -66,56 +67,57 @@ impl Passwords {
             tag.update(part);
         }
         let tag = tag.sign();
-        if let Some(is_right) = self.memory.recall(&tag) {
+        if let Some(is_right) = self.cache.get(&tag) {
             return Ok(is_right);
         }
         let (hash, password) = (hash.clone(), login.password.to_vec());
-        let checked = self.in_turn(&login, tag, move || hash.is_of(&password) && exists);
-        let checked = Box::pin(tokio::time::timeout(patience, checked)).await;
+        let checked = self.verify_queued(&login, tag, move || hash.is_of(&password) && exists);
+        let checked = Box::pin(tokio::time::timeout(timeout, checked)).await;
         checked.ok().flatten().ok_or(Denial::PasswordsBusy)
     }
 
-    async fn in_turn(
+    /// Waits in the queues, then runs `compare` on a blocking thread unless the result is cached.
+    async fn verify_queued(
         &self,
         login: &Login<'_>,
         tag: hmac::Tag,
         compare: impl FnOnce() -> bool + Send + 'static,
     ) -> Option<bool> {
-        let _of_name = self.names.enter((login.from, login.name)).await;
-        // Jobs that start in the same minute bring the same password.
-        if let known @ Some(_) = self.memory.recall(&tag) {
+        let _name_lock = self.names.lock((login.from, login.name)).await;
+        // Jobs that start together send the same password, which may be cached by now.
+        if let known @ Some(_) = self.cache.get(&tag) {
             return known;
         }
-        let _of_address = self.addresses.enter(login.from).await;
-        let turn = Arc::clone(&self.turns).acquire_owned().await.ok()?;
-        let memory = Arc::clone(&self.memory);
+        let _address_lock = self.addresses.lock(login.from).await;
+        let permit = Arc::clone(&self.permits).acquire_owned().await.ok()?;
+        let cache = Arc::clone(&self.cache);
         let work = move || {
-            // The turn lasts as long as the work, also when nobody waits for it any more.
-            let _turn = turn;
-            memory.recall(&tag).unwrap_or_else(|| memory.note(&tag, compare()))
+            // Hold the permit until the work ends, even if the request is cancelled.
+            let _permit = permit;
+            cache.get(&tag).unwrap_or_else(|| cache.insert(&tag, compare()))
         };
         tokio::task::spawn_blocking(work).await.ok()
     }
 }
 
-/// Results under a keyed hash; the wrong ones apart, so that they cannot push out the right ones.
+/// Results by HMAC of the login. Failures are kept separately, so they cannot evict successes.
 #[derive(Default)]
-struct Memory {
+struct ResultCache {
     right: RwLock<BTreeSet<Vec<u8>>>,
     wrong: RwLock<BTreeSet<Vec<u8>>>,
 }
 
-impl Memory {
-    fn of(&self, is_right: bool) -> &RwLock<BTreeSet<Vec<u8>>> {
+impl ResultCache {
+    fn set(&self, is_right: bool) -> &RwLock<BTreeSet<Vec<u8>>> {
         if is_right { &self.right } else { &self.wrong }
     }
 
-    fn recall(&self, tag: &hmac::Tag) -> Option<bool> {
-        [true, false].into_iter().find(|is_right| self.of(*is_right).read().contains(tag.as_ref()))
+    fn get(&self, tag: &hmac::Tag) -> Option<bool> {
+        [true, false].into_iter().find(|is_right| self.set(*is_right).read().contains(tag.as_ref()))
     }
 
-    fn note(&self, tag: &hmac::Tag, is_right: bool) -> bool {
-        let mut tags = self.of(is_right).write();
+    fn insert(&self, tag: &hmac::Tag, is_right: bool) -> bool {
+        let mut tags = self.set(is_right).write();
         if tags.len() >= PASSWORDS_REMEMBERED_MAX {
             tags.clear();
         }
@@ -124,20 +126,20 @@ impl Memory {
     }
 }
 
-/// Queues of which each lets one through at a time. Nobody can tell who shares one.
-struct Lanes(RandomState, Vec<Mutex<()>>);
+/// A fixed set of FIFO locks, chosen by a randomly keyed hash so that collisions are unpredictable.
+struct ShardedLocks(RandomState, Vec<Mutex<()>>);
 
-impl Lanes {
-    fn new() -> Lanes {
-        Lanes(RandomState::new(), (0..PASSWORD_LANES).map(|_| Mutex::new(())).collect())
+impl ShardedLocks {
+    fn new() -> ShardedLocks {
+        ShardedLocks(RandomState::new(), (0..PASSWORD_LANES).map(|_| Mutex::new(())).collect())
     }
 
-    fn of(&self, who: impl std::hash::Hash) -> Option<&Mutex<()>> {
-        self.1.get(usize::try_from(self.0.hash_one(who) % PASSWORD_LANES).ok()?)
+    fn shard(&self, key: impl std::hash::Hash) -> Option<&Mutex<()>> {
+        self.1.get(usize::try_from(self.0.hash_one(key) % PASSWORD_LANES).ok()?)
     }
 
-    async fn enter(&self, who: impl std::hash::Hash) -> Option<MutexGuard<'_, ()>> {
-        Some(self.of(who)?.lock().await)
+    async fn lock(&self, key: impl std::hash::Hash) -> Option<MutexGuard<'_, ()>> {
+        Some(self.shard(key)?.lock().await)
     }
 }
 
@@ -149,24 +151,24 @@ mod tests {
 
     const LONG: Duration = Duration::from_mins(1);
 
-    fn with_one_turn() -> Passwords {
-        Passwords { turns: Arc::new(Semaphore::new(1)), ..Passwords::new() }
+    fn with_one_permit() -> Passwords {
+        Passwords { permits: Arc::new(Semaphore::new(1)), ..Passwords::new() }
     }
 
     #[tokio::test]
-    async fn a_known_password_needs_no_turn_however_many_were_wrong() {
-        let passwords = with_one_turn();
+    async fn cached_password_needs_no_permit_after_many_failures() {
+        let passwords = with_one_permit();
         let users = [("a".to_owned(), Hash::parse(&bcrypt::hash("p", 4).unwrap()).unwrap())].into();
-        let check = |name, password, patience| {
-            passwords.check(&users, Login { name, password, from: None }, patience)
+        let check = |name, password, timeout| {
+            passwords.check(&users, Login { name, password, from: None }, timeout)
         };
         assert_eq!(check("a", b"p", LONG).await, Ok(true));
         assert_eq!(check("b", b"p", LONG).await, Ok(false));
         for guess in 0..=PASSWORDS_REMEMBERED_MAX {
-            passwords.memory.note(&hmac::sign(&passwords.key, &guess.to_le_bytes()), false);
+            passwords.cache.insert(&hmac::sign(&passwords.key, &guess.to_le_bytes()), false);
         }
-        assert!(passwords.memory.wrong.read().len() < PASSWORDS_REMEMBERED_MAX);
-        let _taken = passwords.turns.acquire().await;
+        assert!(passwords.cache.wrong.read().len() < PASSWORDS_REMEMBERED_MAX);
+        let _taken = passwords.permits.acquire().await;
         assert_eq!(check("a", b"p", Duration::ZERO).await, Ok(true));
         for name in ["a", "unknown"] {
             assert_eq!(check(name, b"q", Duration::ZERO).await, Err(Denial::PasswordsBusy));
@@ -174,28 +176,25 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn others_overtake_who_guesses_and_equal_logins_are_compared_once() {
+    async fn other_logins_overtake_a_guesser_and_duplicates_are_verified_once() {
         let [here, there] = [1, 2].map(|last| Some(IpAddr::from([127, 0, 0, last])));
-        let apart = |p: &Passwords| {
-            let names = [(here, "a"), (here, "b"), (there, "a")].map(|who| p.names.of(who));
-            let lanes = names.into_iter().chain([here, there].map(|who| p.addresses.of(who)));
+        let has_no_collisions = |p: &Passwords| {
+            let names = [(here, "a"), (here, "b"), (there, "a")].map(|key| p.names.shard(key));
+            let lanes = names.into_iter().chain([here, there].map(|key| p.addresses.shard(key)));
             lanes.flatten().map(std::ptr::from_ref).collect::<BTreeSet<_>>().len() == 5
         };
-        let passwords = &std::iter::repeat_with(with_one_turn).find(apart).unwrap();
+        let passwords = &std::iter::repeat_with(with_one_permit).find(has_no_collisions).unwrap();
         let (compared, order) = std::sync::mpsc::sync_channel(64);
         let others = [(here, "b", 100), (there, "a", 101), (there, "a", 101)];
         let logins = (0..20).map(|guess| (here, "a", guess)).chain(others);
-        let all =
-            join_all(
-                logins.map(|(from, name, guess)| {
-                    let (compared, tag) = (compared.clone(), hmac::sign(&passwords.key, &[guess]));
-                    let login = Login { name, password: b"", from };
-                    async move {
-                        passwords.in_turn(&login, tag, move || compared.send(guess).is_ok()).await
-                    }
-                }),
-            );
-        let until_all_wait = passwords.turns.acquire().await;
+        let all = join_all(logins.map(|(from, name, guess)| {
+            let (compared, tag) = (compared.clone(), hmac::sign(&passwords.key, &[guess]));
+            let login = Login { name, password: b"", from };
+            async move {
+                passwords.verify_queued(&login, tag, move || compared.send(guess).is_ok()).await
+            }
+        }));
+        let until_all_wait = passwords.permits.acquire().await;
         tokio::join!(all, async { drop(until_all_wait) });
         let order: Vec<u8> = order.try_iter().collect();
         assert_eq!((&order[..3], order.len()), (&[0, 101, 100][..], 22));

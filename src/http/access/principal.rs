@@ -1,4 +1,4 @@
-//! Who asks.
+//! The identity and the grants of a request's sender.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,17 +10,17 @@ use crate::http::job_pattern::JobPattern;
 
 pub(super) const ANONYMOUS: &str = "anonymous";
 
-/// Who has been proven to ask if there is a guard. No two are shown alike.
+/// The authenticated identity of a client. Different principals never display the same.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) enum Principal {
-    /// Also whoever has shown wrong credentials.
+    /// No credentials, or wrong ones.
     #[default]
     Anonymous,
-    /// One of `--auth.config.file`.
+    /// A principal defined in `--auth.config.file`.
     Named(Arc<str>),
-    /// A user of `--web.config.file` who belongs to none of those.
+    /// A user from `--web.config.file` that no named principal lists.
     User(String),
-    /// The first name of a verified certificate that belongs to none of those.
+    /// The first name of a verified certificate that no named principal lists.
     Certificate(String),
 }
 
@@ -35,30 +35,32 @@ impl fmt::Display for Principal {
     }
 }
 
-/// A principal with its rights.
+/// A principal with its grants.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Caller {
     pub(crate) principal: Principal,
-    /// None without `--auth.config.file`: who gets in may do everything.
+    /// `None` without `--auth.config.file`: every authenticated client may then do everything.
     pub(super) grants: Option<Arc<[Arc<Grant>]>>,
 }
 
 impl Caller {
     pub(super) fn may(&self, verb: Verb, job: Option<&str>) -> bool {
-        self.has(|grant| grant.covers(verb, job))
+        self.has_grant(|grant| grant.covers(verb, job))
     }
 
-    fn has(&self, fits: impl Fn(&Grant) -> bool) -> bool {
-        self.grants.as_ref().is_none_or(|grants| grants.iter().any(|grant| fits(grant)))
+    fn has_grant(&self, predicate: impl Fn(&Grant) -> bool) -> bool {
+        self.grants.as_ref().is_none_or(|grants| grants.iter().any(|grant| predicate(grant)))
     }
 
-    /// Judged by the selectors alone: what they match is known only when the entry is applied.
+    /// Authorizes a delete by its selectors, since their matches are known only when it is applied.
     pub(crate) fn check_deletion(&self, selectors: &[Selector]) -> Result<(), Denial> {
-        let every = JobPattern::new("*");
-        let is_own =
-            |one: &Selector| one.job().is_some_and(|job| self.may(Verb::Delete, Some(job)));
-        if self.has(|grant| grant.verbs.contains(&Verb::Delete) && grant.jobs.contains(&every))
-            || (!selectors.is_empty() && selectors.iter().all(is_own))
+        let all_jobs = JobPattern::new("*");
+        let names_allowed_job = |selector: &Selector| {
+            selector.job().is_some_and(|job| self.may(Verb::Delete, Some(job)))
+        };
+        if self.has_grant(|grant| {
+            grant.verbs.contains(&Verb::Delete) && grant.jobs.contains(&all_jobs)
+        }) || (!selectors.is_empty() && selectors.iter().all(names_allowed_job))
         {
             return Ok(());
         }

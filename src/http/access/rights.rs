@@ -1,9 +1,10 @@
-//! What a principal may do, and what a route asks for.
+//! What a principal is granted, and what a request requires.
 
 use std::fmt;
 
 use crate::http::job_pattern::JobPattern;
 
+/// An action that a rule of `--auth.config.file` can allow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Verb {
@@ -13,14 +14,14 @@ pub(crate) enum Verb {
     Admin,
 }
 
-/// Each of the verbs, for each of the jobs.
+/// Allows each of `verbs` on each job that matches one of `jobs`.
 #[derive(Debug)]
 pub(super) struct Grant {
     pub(super) verbs: Vec<Verb>,
     pub(super) jobs: Vec<JobPattern>,
 }
 
-/// What a request must be allowed.
+/// The permission that a request requires: a verb, and the job if it concerns only one.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Need {
     pub(crate) verb: Verb,

@@ -14,7 +14,7 @@ use crate::reload::{Sources, Verdict};
 use crate::time::go_duration::parse_duration;
 use crate::tls::web::{Section, WebTls};
 
-/// The headers that can be set, with their values unless any will do.
+/// The configurable response headers, each with its allowed values (empty: any value).
 const HEADERS: [(&str, &[&str]); 5] = [
     ("Content-Security-Policy", &[]),
     ("Strict-Transport-Security", &[]),
@@ -25,28 +25,28 @@ const HEADERS: [(&str, &[&str]); 5] = [
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Written {
+struct RawWebFile {
     tls_server_config: Option<Section>,
-    http_server_config: Option<Http>,
+    http_server_config: Option<HttpSection>,
     basic_auth_users: Option<BTreeMap<String, Option<String>>>,
-    rate_limit: Option<RateLimit>,
+    rate_limit: Option<RateLimitSection>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Http {
+struct HttpSection {
     http2: Option<bool>,
     headers: Option<BTreeMap<String, Option<String>>>,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct RateLimit {
+struct RateLimitSection {
     interval: Option<String>,
     burst: Option<i64>,
 }
 
-/// What the file says, checked.
+/// The validated contents of `--web.config.file`.
 #[derive(Default)]
 pub(super) struct WebFile {
     pub(super) tls: Option<Arc<WebTls>>,
@@ -57,27 +57,28 @@ pub(super) struct WebFile {
 
 impl WebFile {
     pub(super) fn load(sources: &mut Sources, path: &Path) -> Result<WebFile, String> {
-        let written: Written = sources.first_yaml(path)?;
-        let within = |section| move |why| format!("{}: {section}: {why}", path.display());
-        let Http { http2, headers } = written.http_server_config.unwrap_or_default();
-        let headers: Result<_, _> = headers.into_iter().flatten().map(header).collect();
+        let raw: RawWebFile = sources.first_yaml(path)?;
+        let in_section = |section| move |why| format!("{}: {section}: {why}", path.display());
+        let HttpSection { http2, headers } = raw.http_server_config.unwrap_or_default();
+        let headers: Result<_, _> = headers.into_iter().flatten().map(parse_header).collect();
         let users: Result<_, _> =
-            written.basic_auth_users.into_iter().flatten().map(user).collect();
-        let tls = written.tls_server_config.unwrap_or_default();
+            raw.basic_auth_users.into_iter().flatten().map(parse_user).collect();
+        let tls = raw.tls_server_config.unwrap_or_default();
         let tls = tls.load(sources, path.parent().unwrap_or(path), http2.unwrap_or(true));
         Ok(WebFile {
-            headers: headers.map_err(within("http_server_config"))?,
-            users: users.map_err(within("basic_auth_users"))?,
-            rate: rate(written.rate_limit.unwrap_or_default()).map_err(within("rate_limit"))?,
-            tls: tls.map_err(within("tls_server_config"))?.map(Arc::new),
+            headers: headers.map_err(in_section("http_server_config"))?,
+            users: users.map_err(in_section("basic_auth_users"))?,
+            rate: parse_rate(raw.rate_limit.unwrap_or_default())
+                .map_err(in_section("rate_limit"))?,
+            tls: tls.map_err(in_section("tls_server_config"))?.map(Arc::new),
         })
     }
 
-    /// A file that is cut after a line is valid, and tells itself only by having less.
+    /// Decides whether to reload. A truncated file is often valid YAML, but has fewer settings.
     pub(super) fn judge(&self, new: &WebFile) -> Verdict {
         let settings = |file: &WebFile| file.tls.as_ref().map(|tls| tls.settings);
         if new.tls.is_some() != self.tls.is_some() {
-            Verdict::Refuse("tls_server_config: to switch TLS on or off takes a restart")
+            Verdict::Refuse("tls_server_config: switching TLS on or off requires a restart")
         } else if new.users.is_empty() && !self.users.is_empty() {
             Verdict::Opens("it has no users")
         } else if settings(new) < settings(self) {
@@ -92,12 +93,14 @@ impl WebFile {
     }
 }
 
-fn header((name, value): (String, Option<String>)) -> Result<(HeaderName, HeaderValue), String> {
+fn parse_header(
+    (name, value): (String, Option<String>),
+) -> Result<(HeaderName, HeaderValue), String> {
     let Some((_, values)) = HEADERS.iter().find(|(known, _)| *known == name) else {
         let known = HEADERS.map(|(name, _)| name).join(", ");
-        return Err(format!("the header {name:?} cannot be set; known are {known}"));
+        return Err(format!("the header {name:?} cannot be set; supported headers: {known}"));
     };
-    // A long policy is often written as a block of lines.
+    // Long policies are often written as YAML block scalars.
     let value = value.unwrap_or_default().replace(['\r', '\n'], " ");
     if !values.is_empty() && !values.contains(&value.as_str()) {
         return Err(format!("{name} must be {}", values.join(" or ")));
@@ -106,18 +109,20 @@ fn header((name, value): (String, Option<String>)) -> Result<(HeaderName, Header
     header.ok_or_else(|| format!("{name} has a control character"))
 }
 
-fn user((name, hash): (String, Option<String>)) -> Result<(String, Hash), String> {
+fn parse_user((name, hash): (String, Option<String>)) -> Result<(String, Hash), String> {
     match Hash::parse(&hash.unwrap_or_default()) {
         Ok(hash) => Ok((name, hash)),
         Err(why) => {
-            // Without a blank after the colon, as htpasswd prints it, the hash is part of the name.
+            // In `name:hash` as htpasswd prints it, YAML reads the hash as part of the name. Omit it.
             let name = name.split([':', '$']).next().unwrap_or_default();
             Err(format!("the password of {name:?} {why}"))
         }
     }
 }
 
-fn rate(RateLimit { interval, burst }: RateLimit) -> Result<Option<Rate>, String> {
+fn parse_rate(
+    RateLimitSection { interval, burst }: RateLimitSection,
+) -> Result<Option<Rate>, String> {
     let Some(interval) = interval else { return Ok(None) };
     let nanos = interval.parse().or_else(|_| parse_duration(&interval).map(|parsed| parsed.0));
     let nanos = nanos.map_err(|_| "interval must be a duration such as 10ms, 1s or 1h")?;

@@ -1,27 +1,27 @@
-//! Why a request is not let in.
+//! Why access control rejects a request.
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Denial {
     #[error("Too Many Requests")]
     RateLimit,
-    /// With the scheme to ask for. What was wrong is not told.
+    /// Holds the scheme for `WWW-Authenticate`. The response does not reveal what was wrong.
     #[error("Unauthorized")]
     Unauthorized(&'static str),
-    /// With who may not do what.
+    /// Holds a text that names the principal and the denied action.
     #[error("Forbidden: {0} (--auth.config.file)")]
     Forbidden(String),
     #[error(
-        "Forbidden: a page of another site may change nothing here; if it is this gateway's own \
-         behind a proxy, set --web.external-url"
+        "Forbidden: cross-site request rejected; if it came from this gateway's web UI behind a \
+             proxy, set --web.external-url"
     )]
     CrossSite,
-    #[error("the password could not be checked in time (--limits.request-timeout); try again")]
+    #[error("timed out waiting to verify the password (--limits.request-timeout); try again")]
     PasswordsBusy,
 }
 
-/// What a failed handshake is counted as.
+/// The `reason` label of a failed TLS handshake.
 pub(crate) const HANDSHAKE: &str = "handshake";
-/// All that is counted.
+/// All values of the `reason` label of the denial counter.
 pub(crate) const REASONS: [&str; 6] =
     ["cross_site", "forbidden", HANDSHAKE, "passwords_busy", "rate_limit", "unauthorized"];
 

@@ -1,4 +1,4 @@
-//! What every document of the JSON API has in common.
+//! The success and error envelopes of the JSON API.
 
 use bytes::Bytes;
 use http::StatusCode;
@@ -7,16 +7,16 @@ use http::header::CONTENT_TYPE;
 use super::gojson::JsonWriter;
 use super::reply::{self, JSON, Reply};
 
-/// A document as an answer, for pages of other origins, too.
+/// A 200 response with this JSON document and CORS headers.
 pub(in crate::http) fn answer(document: Vec<Bytes>) -> Reply {
     let mut reply = reply::with_frames(StatusCode::OK, Some(JSON), document);
     reply::allow_other_origins(&mut reply);
     reply
 }
 
-/// Makes a document of a refusal, which keeps its status and its headers.
-pub(in crate::http) fn failure(mut refusal: Reply, text: &str) -> Reply {
-    let kind = match refusal.status() {
+/// Replaces the body of an error response with a JSON error. Keeps its status and headers.
+pub(in crate::http) fn failure(mut response: Reply, text: &str) -> Reply {
+    let kind = match response.status() {
         StatusCode::BAD_REQUEST => "bad_data",
         StatusCode::SERVICE_UNAVAILABLE | StatusCode::CONFLICT => "unavailable",
         StatusCode::FORBIDDEN => "forbidden",
@@ -24,13 +24,13 @@ pub(in crate::http) fn failure(mut refusal: Reply, text: &str) -> Reply {
     };
     let mut json = JsonWriter::default();
     json.strings([("status", "error"), ("errorType", kind), ("error", text)]);
-    *refusal.body_mut() = reply::body_of(json.finish());
-    refusal.headers_mut().insert(CONTENT_TYPE, JSON);
-    reply::allow_other_origins(&mut refusal);
-    refusal
+    *response.body_mut() = reply::body_of(json.finish());
+    response.headers_mut().insert(CONTENT_TYPE, JSON);
+    reply::allow_other_origins(&mut response);
+    response
 }
 
-/// Leaves the writer before the value of `data`.
+/// Writes the success envelope up to the value of `data`.
 pub(in crate::http) fn begin_success(json: &mut JsonWriter) {
     json.begin_object();
     json.member_string("status", "success");

@@ -1,4 +1,4 @@
-//! The one mapping from what can go wrong to what the client reads.
+//! Maps every error of a request to its status, error code and message.
 
 use axum::response::IntoResponse;
 use http::StatusCode;
@@ -10,54 +10,48 @@ use crate::api::error::{Effect, ErrorCode, ErrorHeader};
 use crate::raft::{Refused, Unavailable};
 use crate::telemetry::{Refusal, redact};
 
-/// A request that is answered with an error.
+/// Why a request failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ApiError {
-    /// Who asks is not let in, or may not do this.
     Denied(Denial),
     /// The path does not name a group.
     GroupingKey(String),
-    /// A parameter of the query, or a header of ours, makes no sense.
+    /// A query parameter or a quorumgate-specific header is invalid.
     Query(String),
-    /// The body is not encoded the way it claims.
+    /// The body does not match its `Content-Encoding`.
     Encoding(String),
-    /// The body ended early or broke the rules of its transfer.
+    /// The body ended early, or its transfer encoding is malformed.
     BodyBroken,
-    /// The body was sent too slowly.
     BodyTooSlow,
-    /// The body was sent too slowly to keep a place that others wait for.
+    /// A slow upload was aborted, because other requests were waiting for its concurrency slot.
     BodyInTheWay,
-    /// The body came in too many pieces for its length.
+    /// The body came in too many chunks for its length.
     BodyCrumbled,
-    /// The body is too long, encoded or decoded.
+    /// The body is too large, before or after decompression.
     BodyTooLarge(String),
-    /// All request bodies together hold as much memory as they may.
     OutOfBodyMemory,
-    /// Other large bodies were parsed all the time that there was for this one.
+    /// No parser became free before the request timeout.
     ParsersBusy,
-    /// All answers together hold as much memory as they may.
     OutOfAnswerMemory,
-    /// The body is not in its format.
+    /// The body is not valid in its exposition format.
     Parse(String),
-    /// The push carries too many series.
     TooManySeries(String),
     /// A name, a value or the number of labels exceeds its limit.
     Labels(String),
-    /// The push contradicts itself or what is stored.
+    /// The push is inconsistent with itself or with stored metrics.
     Rejected(String),
-    /// An import is for an absent group, and the group exists.
+    /// An `if-absent` import found that the group exists.
     GroupExists,
-    /// The push would exceed a limit on everything stored.
+    /// The push would exceed a limit on the stored state.
     OverLimit(String),
-    /// Too many requests are being served; the number is the limit.
+    /// No concurrency slot became free in time. Holds the limit.
     Overload(usize),
     /// The replica cannot serve the request now.
     Unavailable(Unavailable),
-    /// A membership change was not made.
     Membership(Refused),
     /// The audit log is required and cannot be written.
     Unaudited(Effect),
-    /// A failure of this program.
+    /// A bug or an unexpected internal failure.
     Internal(String),
 }
 
@@ -145,7 +139,7 @@ impl ApiError {
         }
     }
 
-    /// The text of the answer, without its line break.
+    /// The message for the client, without a trailing newline.
     pub(crate) fn text(&self) -> String {
         match self {
             ApiError::GroupingKey(text)
@@ -163,26 +157,23 @@ impl ApiError {
                 "the body was sent too slowly (--limits.body-timeout)".to_owned()
             }
             ApiError::BodyInTheWay => {
-                "the body was sent too slowly while others waited for its place \
-                 (--limits.concurrent-requests); try again"
+                "the body was sent too slowly while other requests were waiting \
+                                 (--limits.concurrent-requests); try again"
                     .to_owned()
             }
             ApiError::BodyCrumbled => {
                 "the body comes in too many tiny chunks; buffer it, or send whole lines".to_owned()
             }
             ApiError::OutOfBodyMemory => {
-                "the bodies of all current requests together are too large \
-                 (--limits.inflight-bytes); try again"
+                "too much memory is in use for request bodies (--limits.inflight-bytes); try again"
                     .to_owned()
             }
             ApiError::ParsersBusy => {
-                "large or compressed bodies, or selectors, were parsed until it was too late for this one \
-                 (--limits.request-timeout); try again"
+                "timed out waiting for a free parser (--limits.request-timeout); try again"
                     .to_owned()
             }
             ApiError::OutOfAnswerMemory => {
-                "the answers that are being sent together are too large \
-                 (--limits.answer-bytes); try again"
+                "too much memory is in use for responses (--limits.answer-bytes); try again"
                     .to_owned()
             }
             ApiError::Rejected(reason) => format!(
@@ -194,17 +185,17 @@ impl ApiError {
             ApiError::Unavailable(unavailable) => unavailable.to_string(),
             ApiError::Membership(refused) => refused.to_string(),
             ApiError::Unaudited(effect) => {
-                let fate = match effect {
+                let outcome = match effect {
                     Effect::NotApplied => "nothing was changed",
-                    _ => "the change has taken effect all the same",
+                    _ => "the change was applied anyway",
                 };
-                format!("the audit log cannot be written (--audit.required); {fate}")
+                format!("the audit log cannot be written (--audit.required); {outcome}")
             }
             ApiError::Internal(text) => format!("internal error: {text}"),
         }
     }
 
-    /// The same for logs and traces, without the values that it quotes.
+    /// The message for logs and traces, with quoted values redacted.
     pub(crate) fn logged(&self) -> String {
         match self {
             ApiError::Parse(text) => redact::without_quotes(text),
@@ -229,7 +220,7 @@ impl IntoResponse for ApiError {
             ApiError::Denied(Denial::Unauthorized(scheme)) => {
                 headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
             }
-            // The rest of the body may still be on its way.
+            // The rest of the body may still arrive, so the connection cannot be reused.
             ApiError::BodyTooSlow | ApiError::BodyBroken | ApiError::BodyTooLarge(_) => {
                 headers.insert(CONNECTION, HeaderValue::from_static("close"));
             }
@@ -275,20 +266,17 @@ mod tests {
         check(
             &ApiError::OutOfBodyMemory,
             503,
-            "the bodies of all current requests together are too large \
-             (--limits.inflight-bytes); try again",
+            "too much memory is in use for request bodies (--limits.inflight-bytes); try again",
         );
         check(
             &ApiError::ParsersBusy,
             503,
-            "large or compressed bodies, or selectors, were parsed until it was too late for this one \
-             (--limits.request-timeout); try again",
+            "timed out waiting for a free parser (--limits.request-timeout); try again",
         );
         check(
             &ApiError::OutOfAnswerMemory,
             503,
-            "the answers that are being sent together are too large \
-             (--limits.answer-bytes); try again",
+            "too much memory is in use for responses (--limits.answer-bytes); try again",
         );
         check(
             &ApiError::Overload(7),
@@ -326,13 +314,13 @@ mod tests {
     }
 
     #[test]
-    fn counts_refused_labels_although_they_are_the_clients_mistake() {
+    fn label_limit_errors_are_counted_despite_status_400() {
         let error = ApiError::Labels("text".to_owned());
         assert_eq!((error.status().as_u16(), error.refusal()), (400, Some(Refusal::Labels)));
     }
 
     #[test]
-    fn closes_connections_that_are_out_of_step() {
+    fn closes_the_connection_if_the_body_is_unread() {
         let too_large = ApiError::BodyTooLarge("text".to_owned());
         for error in [ApiError::BodyTooSlow, ApiError::BodyBroken, too_large] {
             assert_eq!(error.into_response().headers()["connection"], "close");

@@ -1,5 +1,5 @@
-//! JSON as Go's `encoding/json` writes it: `serde_json` escapes fewer characters, and bodies are
-//! written straight from stored bytes, in chunks, without a tree in between.
+//! Writes JSON exactly as Go's `encoding/json` does (`serde_json` escapes fewer characters), in
+//! chunks and without building a tree first.
 
 use bytes::Bytes;
 
@@ -8,11 +8,10 @@ use crate::exposition::float;
 /// A finished chunk has at least this many bytes.
 const CHUNK_BYTES: usize = 256 << 10;
 
-/// Writes one JSON document. Commas are placed by the writer, nesting is the caller's duty.
+/// Writes one JSON document. The writer inserts commas; the caller must balance the brackets.
 #[derive(Debug, Default)]
 pub(crate) struct JsonWriter {
     chunks: Vec<Bytes>,
-    /// Bytes of `chunks`.
     finished_bytes: usize,
     current: Vec<u8>,
     needs_comma: bool,
@@ -35,7 +34,7 @@ impl JsonWriter {
         self.end(b']');
     }
 
-    /// The key of the member whose value comes next.
+    /// Writes an object key. Its value must follow.
     pub(crate) fn key(&mut self, key: &str) {
         self.separate();
         self.push_quoted(key);
@@ -53,13 +52,12 @@ impl JsonWriter {
         self.current.extend_from_slice(if value { b"true" } else { b"false" });
     }
 
-    /// A small number as a number.
     pub(crate) fn integer(&mut self, value: u64) {
         self.separate();
         float::write_integer(&mut self.current, value);
     }
 
-    /// A number as a string, the way the API shows all sample values.
+    /// Writes a float as a string, which is how the API shows sample values.
     pub(crate) fn quoted_float(&mut self, value: f64) {
         self.separate();
         self.current.push(b'"');
@@ -67,7 +65,6 @@ impl JsonWriter {
         self.current.push(b'"');
     }
 
-    /// A whole number as a string.
     pub(crate) fn quoted_integer(&mut self, value: u64) {
         self.separate();
         self.current.push(b'"');
@@ -80,7 +77,7 @@ impl JsonWriter {
         self.string(text);
     }
 
-    /// An object of strings; the caller brings the members in the order of their keys.
+    /// Writes an object with string values. `members` must be sorted by key.
     pub(crate) fn strings<'a>(&mut self, members: impl IntoIterator<Item = (&'a str, &'a str)>) {
         self.begin_object();
         for (key, text) in members {
@@ -89,12 +86,11 @@ impl JsonWriter {
         self.end_object();
     }
 
-    /// Bytes that the document takes so far.
+    /// Memory that the document uses so far, in bytes.
     pub(crate) fn bytes(&self) -> usize {
         self.finished_bytes + self.current.capacity()
     }
 
-    /// The document in chunks.
     pub(crate) fn finish(mut self) -> Vec<Bytes> {
         self.chunks.push(Bytes::from(self.current));
         self.chunks
@@ -110,7 +106,7 @@ impl JsonWriter {
         self.current.push(bracket);
         self.needs_comma = true;
         if self.current.len() >= CHUNK_BYTES {
-            // Without the room that growing has left.
+            // Releases the spare capacity.
             let chunk = std::mem::take(&mut self.current).into_boxed_slice();
             self.finished_bytes += chunk.len();
             self.chunks.push(Bytes::from(chunk));
@@ -177,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn places_commas() {
+    fn inserts_commas() {
         let text = written(|json| {
             json.begin_object();
             json.member_string("status", "success");
@@ -226,7 +222,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn others_read_what_is_written(text in any::<String>()) {
+        fn serde_json_reads_the_output(text in any::<String>()) {
             let json = written(|json| json.string(&text));
             prop_assert_eq!(serde_json::from_str::<String>(&json).unwrap(), text);
         }

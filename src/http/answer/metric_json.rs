@@ -1,4 +1,4 @@
-//! One stored metric as the API shows it.
+//! Writes one stored metric in the JSON format of `/api/v1/metrics`.
 
 use std::collections::BTreeMap;
 
@@ -9,11 +9,11 @@ use crate::exposition::wire::{Count, HistogramRef, MetricRef, SummaryRef, ValueR
 use crate::limits::API_BUCKETS_MAX;
 use crate::pb::client::MetricType;
 
-/// Writes the metric as an object; its keys are sorted, as Go sorts those of maps.
+/// Writes the metric as an object, with keys sorted as Go sorts map keys.
 pub(crate) fn write_metric(json: &mut JsonWriter, metric: MetricRef<'_>, kind: MetricType) {
     json.begin_object();
     match (metric.value(kind), kind) {
-        // Upstream does not show what is in a gauge histogram.
+        // The Pushgateway does not show the contents of a gauge histogram.
         (_, MetricType::GaugeHistogram) | (None, _) => write_number(json, metric, 0.0),
         (Some(ValueRef::Number(value)), _) => write_number(json, metric, value),
         (Some(ValueRef::Summary(summary)), _) => write_summary(json, metric, summary),
@@ -40,7 +40,7 @@ fn write_summary(json: &mut JsonWriter, metric: MetricRef<'_>, summary: SummaryR
     json.key("quantiles");
     let quantiles = summary.quantiles().take(API_BUCKETS_MAX);
     let quantiles: BTreeMap<String, f64> =
-        quantiles.map(|(quantile, value)| (shown(quantile), value)).collect();
+        quantiles.map(|(quantile, value)| (format_float(quantile), value)).collect();
     json.begin_object();
     for (quantile, value) in quantiles {
         json.key(&quantile);
@@ -62,7 +62,7 @@ fn write_histogram(json: &mut JsonWriter, metric: MetricRef<'_>, histogram: Hist
     } else {
         let buckets = histogram.buckets().take(API_BUCKETS_MAX);
         let buckets: BTreeMap<String, Count> =
-            buckets.map(|(bound, count)| (shown(bound), count)).collect();
+            buckets.map(|(bound, count)| (format_float(bound), count)).collect();
         json.begin_object();
         for (bound, count) in buckets {
             json.key(&bound);
@@ -93,7 +93,7 @@ fn write_count(json: &mut JsonWriter, count: Count) {
     }
 }
 
-fn shown(value: f64) -> String {
+fn format_float(value: f64) -> String {
     let mut text = Vec::new();
     float::write_float_signed_zero(&mut text, value);
     String::from_utf8(text).unwrap_or_default()
@@ -121,7 +121,7 @@ mod tests {
     fn shows_numbers() {
         let labels = r#""labels":{"job":"\u003cj\u003e"}"#;
         let gauge = |value| Metric { gauge: Some(Gauge { value }), ..Metric::default() };
-        for (value, shown) in [
+        for (value, text) in [
             (Some(5.0), "5"),
             (Some(1e6), "1e+06"),
             (Some(-0.0), "-0"),
@@ -129,7 +129,7 @@ mod tests {
             (Some(f64::NEG_INFINITY), "-Inf"),
             (None, "0"),
         ] {
-            let expected = format!(r#"{{{labels},"value":"{shown}"}}"#);
+            let expected = format!(r#"{{{labels},"value":"{text}"}}"#);
             check(&gauge(value), MetricType::Gauge, &expected);
         }
         let counter = Counter { value: Some(1.5), ..Counter::default() };

@@ -1,4 +1,4 @@
-//! What an answer is made of: its body and shapes, the errors, and the JSON of the API.
+//! Building responses: bodies, errors, and the JSON of the API.
 
 pub(super) mod denial;
 pub(super) mod document;

@@ -1,28 +1,24 @@
-//! The buckets of native histograms, written out for people: they are stored as runs of
-//! differences over an exponential scale.
+//! Expands the span and delta encoding of native histograms into explicit buckets, for display.
 
 use crate::exposition::wire::{Count, MetricRef};
 use crate::pb::client::{BucketSpan, Histogram};
 
-/// The scales that the format defines: 2^(2^-schema) is the ratio of neighbouring bounds.
+/// The valid schemas. Adjacent bucket bounds differ by the factor 2^(2^-schema).
 const SCHEMAS: std::ops::RangeInclusive<i32> = -4..=8;
 
-/// Lists of this length are decoded as a whole at any rate.
+/// An encoded metric up to this size is always decoded completely.
 const DECODED_BYTES_MIN: usize = 64 << 10;
 
 /// Which of its bounds a bucket includes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Boundaries {
-    /// The upper one.
     Upper,
-    /// The lower one.
     Lower,
-    /// Both.
     Both,
 }
 
 impl Boundaries {
-    /// The number that the API gives for it.
+    /// The numeric boundary rule in the JSON API.
     pub(crate) fn rule(self) -> u64 {
         match self {
             Boundaries::Upper => 0,
@@ -32,7 +28,7 @@ impl Boundaries {
     }
 }
 
-/// A bucket that has counted something.
+/// A native histogram bucket with a non-zero count.
 #[derive(Debug, PartialEq)]
 pub(crate) struct NativeBucket {
     pub(crate) boundaries: Boundaries,
@@ -41,14 +37,13 @@ pub(crate) struct NativeBucket {
     pub(crate) count: Count,
 }
 
-/// The populated buckets from the lowest to the highest, about as many as are wanted at most. None if
-/// the schema is unknown.
-pub(crate) fn buckets_of(metric: MetricRef<'_>, wanted: usize) -> Vec<NativeBucket> {
-    // Each bucket takes a byte at least.
-    let decoded = metric.decode_beginning(wanted.max(DECODED_BYTES_MIN));
+/// Up to `max` populated buckets in ascending order. Empty if the schema is unknown.
+pub(crate) fn buckets_of(metric: MetricRef<'_>, max: usize) -> Vec<NativeBucket> {
+    // Each encoded bucket takes at least one byte.
+    let decoded = metric.decode_beginning(max.max(DECODED_BYTES_MIN));
     let histogram = decoded.and_then(|metric| metric.histogram).unwrap_or_default();
     let mut buckets = buckets(&histogram);
-    buckets.truncate(wanted);
+    buckets.truncate(max);
     buckets
 }
 
@@ -90,8 +85,8 @@ fn zero_bucket(histogram: &Histogram) -> Option<NativeBucket> {
     })
 }
 
-/// Indexes and counts of the buckets that have counted something. Work is bounded by the counts
-/// that are there, whatever lengths the spans claim.
+/// Indexes and counts of the populated buckets. The work is bounded by the number of counts, not by
+/// the lengths that the spans claim.
 fn populated(spans: &[BucketSpan], deltas: &[i64], floats: &[f64]) -> Vec<(i32, Count)> {
     let running = deltas.iter().scan(0_i64, |sum, delta| {
         *sum = sum.saturating_add(*delta);
@@ -123,7 +118,7 @@ fn bound(index: i32, schema: i32) -> f64 {
         let step = f64::from(index.rem_euclid(per_octave)) / f64::from(per_octave);
         step.exp2() * power_of_two(octave)
     };
-    // One bucket ends with the largest number there is; the next is for infinity itself.
+    // The last finite bucket ends at `f64::MAX`; the next one holds infinity.
     let last = if schema <= 0 { f64::MAX_EXP >> -schema } else { f64::MAX_EXP << schema };
     if index == last { f64::MAX } else { bound }
 }
@@ -143,7 +138,7 @@ mod tests {
         spans.iter().map(span).collect()
     }
 
-    fn shown(histogram: &Histogram) -> Vec<(u64, f64, f64, f64)> {
+    fn bucket_tuples(histogram: &Histogram) -> Vec<(u64, f64, f64, f64)> {
         let show = |bucket: NativeBucket| {
             (bucket.boundaries.rule(), bucket.lower, bucket.upper, bucket.count.as_f64())
         };
@@ -163,7 +158,7 @@ mod tests {
             ..Histogram::default()
         };
         assert_eq!(
-            shown(&histogram),
+            bucket_tuples(&histogram),
             [
                 (1, -2.0, -1.0, 2.0),
                 (1, -1.0, -0.5, 1.0),
@@ -185,13 +180,13 @@ mod tests {
             ..Histogram::default()
         };
         assert_eq!(
-            shown(&histogram),
+            bucket_tuples(&histogram),
             [(3, -0.0, 0.0, 0.5), (0, 0.0625, 0.25, 1.5), (0, 1.0, 4.0, 2.5)]
         );
     }
 
     #[test]
-    fn knows_the_bounds() {
+    fn computes_bucket_bounds() {
         for (index, schema, expected) in [
             (0, 0, 1.0),
             (1, 3, 1.090_507_732_665_257_7),
@@ -216,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn is_total() {
+    fn handles_extreme_values() {
         let absurd = Histogram {
             schema: Some(8),
             negative_span: spans(&[(i32::MIN, u32::MAX), (-5, u32::MAX)]),

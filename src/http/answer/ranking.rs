@@ -1,6 +1,6 @@
-//! One page of a long list in some order, without sorting all of it.
+//! Selects one page of a sorted list without sorting the entire list.
 
-/// The items from place `from` on, the highest rank first and equals as they came.
+/// Returns `count` items from position `from`, highest rank first. Ties keep their input order.
 pub(in crate::http) fn ranked<T, R: Ord>(
     items: impl Iterator<Item = T>,
     rank: impl Fn(&T) -> R,
@@ -19,9 +19,9 @@ pub(in crate::http) fn ranked<T, R: Ord>(
         }
     };
     let mut best = Vec::new();
-    for (place, item) in items.enumerate() {
-        best.push((rank(&item), place, item));
-        // The first pages take little memory, however long the list is.
+    for (position, item) in items.enumerate() {
+        best.push((rank(&item), position, item));
+        // Keeps memory low for the first pages, however long the list is.
         if best.len() / 4 > end {
             cut(&mut best);
         }
@@ -37,7 +37,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn is_a_part_of_the_sorted_list(
+        fn equals_a_slice_of_the_sorted_list(
             items in prop::collection::vec(any::<u8>(), 0..200),
             reverse: bool,
             (from, count) in (0..30_usize, 0..10_usize),

@@ -1,4 +1,4 @@
-//! Answers: the body type, and the few shapes that almost all answers have.
+//! The response body type, and constructors for common responses.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -14,35 +14,33 @@ use http::{HeaderMap, Method, Response, StatusCode};
 use http_body::{Body, Frame, SizeHint};
 use tokio::sync::mpsc;
 
-/// An answer of this edge.
 pub(crate) type Reply = Response<axum::body::Body>;
 
 pub(crate) const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
 pub(crate) const HTML: HeaderValue = HeaderValue::from_static("text/html; charset=utf-8");
 pub(crate) const JSON: HeaderValue = HeaderValue::from_static("application/json");
 
-/// Bytes up to which small pieces are copied together into one frame. hyper queues sixteen for a
-/// client that does not read, which must stay within what an answer may hold uncounted.
+/// Small pieces are coalesced into frames of at most this size. hyper queues 16 frames for a client
+/// that does not read, and those must fit into the part of a response that is not budgeted.
 const FRAME_BYTES: usize = 12 << 10;
-/// Bytes from which a piece is sent as it is.
-const WHOLE_FRAME_MIN: usize = FRAME_BYTES / 2;
+/// A piece of at least this size is sent without copying.
+const UNCOPIED_BYTES_MIN: usize = FRAME_BYTES / 2;
 const _: () = assert!(16 * FRAME_BYTES < crate::limits::ANSWER_BYTES_FREE);
 
-/// A body that is sent frame by frame, of known length unless some frames are still to be made. Small
-/// pieces are put together only when their turn comes, so that the room is used again and a scrape
-/// does not take its whole length.
+/// A response body that is sent frame by frame. Its length is known unless it is streamed. Small
+/// pieces are coalesced only just before they are sent, so a scrape is never copied all at once.
 #[derive(Default)]
 struct ReplyBody {
     frames: VecDeque<Bytes>,
     unsent_bytes: u64,
-    /// Frames that are made while others are sent; `None` once there are no more.
-    later: Option<mpsc::Receiver<Bytes>>,
-    /// No length is announced; for the answer to HEAD of what has a body for GET.
-    length_unsaid: bool,
+    /// Frames that are produced while the response is sent; `None` after the last one.
+    stream: Option<mpsc::Receiver<Bytes>>,
+    /// Omits `Content-Length`; for a HEAD response whose GET response has a body.
+    omit_length: bool,
 }
 
 /// A body that keeps a value alive, such as a memory lease, until its last byte has been sent.
-struct Holding<T> {
+struct BodyWithGuard<T> {
     body: axum::body::Body,
     held: Option<T>,
 }
@@ -59,7 +57,7 @@ impl<T> AsRef<[u8]> for LastFrame<T> {
     }
 }
 
-impl<T: Send + Unpin + 'static> Body for Holding<T> {
+impl<T: Send + Unpin + 'static> Body for BodyWithGuard<T> {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -86,22 +84,20 @@ impl<T: Send + Unpin + 'static> Body for Holding<T> {
 
 /// Keeps `held` alive until the response has been sent or abandoned.
 pub(crate) fn hold(reply: Reply, held: impl Send + Unpin + 'static) -> Reply {
-    reply.map(|body| axum::body::Body::new(Holding { body, held: Some(held) }))
+    reply.map(|body| axum::body::Body::new(BodyWithGuard { body, held: Some(held) }))
 }
 
-/// A body that consists of these frames.
 pub(crate) fn body_of(frames: Vec<Bytes>) -> axum::body::Body {
     axum::body::Body::new(ReplyBody::new(frames))
 }
 
 impl ReplyBody {
-    /// A body of these frames.
     fn new(frames: Vec<Bytes>) -> ReplyBody {
         let unsent_bytes = frames.iter().map(|frame| frame.len() as u64).sum();
         ReplyBody { frames: frames.into(), unsent_bytes, ..ReplyBody::default() }
     }
 
-    /// The next piece, or as many small ones as make a frame. Empty at the end.
+    /// The next large piece, or several small ones coalesced. Empty at the end of the body.
     fn next_frame(&mut self) -> Bytes {
         let first = loop {
             match self.frames.pop_front() {
@@ -111,13 +107,13 @@ impl ReplyBody {
             }
         };
         let fits = |len: usize, piece: &mut Bytes| {
-            piece.len() < WHOLE_FRAME_MIN && len + piece.len() <= FRAME_BYTES
+            piece.len() < UNCOPIED_BYTES_MIN && len + piece.len() <= FRAME_BYTES
         };
-        if first.len() >= WHOLE_FRAME_MIN || self.frames.is_empty() {
+        if first.len() >= UNCOPIED_BYTES_MIN || self.frames.is_empty() {
             return first;
         }
-        let room = usize::try_from(self.unsent_bytes).unwrap_or(usize::MAX).min(FRAME_BYTES);
-        let mut frame = Vec::with_capacity(room);
+        let capacity = usize::try_from(self.unsent_bytes).unwrap_or(usize::MAX).min(FRAME_BYTES);
+        let mut frame = Vec::with_capacity(capacity);
         frame.extend_from_slice(&first);
         while let Some(piece) = self.frames.pop_front_if(|piece| fits(frame.len(), piece)) {
             frame.extend_from_slice(&piece);
@@ -139,20 +135,20 @@ impl Body for ReplyBody {
             self.unsent_bytes -= data.len() as u64;
             return Poll::Ready(Some(Ok(Frame::data(data))));
         }
-        let Some(later) = &mut self.later else { return Poll::Ready(None) };
-        let frame = std::task::ready!(later.poll_recv(context));
+        let Some(stream) = &mut self.stream else { return Poll::Ready(None) };
+        let frame = std::task::ready!(stream.poll_recv(context));
         if frame.is_none() {
-            self.later = None;
+            self.stream = None;
         }
         Poll::Ready(frame.map(|data| Ok(Frame::data(data))))
     }
 
     fn is_end_stream(&self) -> bool {
-        self.unsent_bytes == 0 && self.later.is_none()
+        self.unsent_bytes == 0 && self.stream.is_none()
     }
 
     fn size_hint(&self) -> SizeHint {
-        if self.length_unsaid || self.later.is_some() {
+        if self.omit_length || self.stream.is_some() {
             SizeHint::default()
         } else {
             SizeHint::with_exact(self.unsent_bytes)
@@ -160,12 +156,10 @@ impl Body for ReplyBody {
     }
 }
 
-/// No body and no content type.
 pub(crate) fn empty(status: StatusCode) -> Reply {
     status.into_response()
 }
 
-/// A body of some media type.
 pub(crate) fn with_frames(
     status: StatusCode,
     content_type: Option<HeaderValue>,
@@ -179,37 +173,37 @@ pub(crate) fn with_frames(
     reply
 }
 
-/// A body that is made while it is sent.
-pub(crate) fn streamed(status: StatusCode, later: mpsc::Receiver<Bytes>) -> Reply {
-    let body = ReplyBody { later: Some(later), ..ReplyBody::default() };
+/// A response whose body is received from a channel while it is sent.
+pub(crate) fn streamed(status: StatusCode, stream: mpsc::Receiver<Bytes>) -> Reply {
+    let body = ReplyBody { stream: Some(stream), ..ReplyBody::default() };
     (status, axum::body::Body::new(body)).into_response()
 }
 
-/// A line of text to be shown as it is, as upstream sends its errors.
+/// A plain-text response with a trailing newline, in the format of the Pushgateway's errors.
 pub(crate) fn line(status: StatusCode, text: &str) -> Reply {
     let mut reply = with_frames(status, Some(TEXT), vec![Bytes::from(format!("{text}\n"))]);
     reply.headers_mut().insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     reply
 }
 
-/// A few words without a line break, as upstream sends them for its own management.
+/// A plain-text response without a trailing newline, as the Pushgateway's lifecycle routes send.
 pub(crate) fn words(status: StatusCode, text: impl Into<Bytes>) -> Reply {
     with_frames(status, Some(TEXT), vec![text.into()])
 }
 
-/// For a path behind which there is nothing.
+/// The Pushgateway's 404 response.
 pub(crate) fn not_found() -> Reply {
     line(StatusCode::NOT_FOUND, "404 page not found")
 }
 
-/// A few words after which the connection ends.
+/// A plain-text response with `Connection: close`.
 pub(crate) fn closing(status: StatusCode, text: &'static str) -> Reply {
     let mut reply = words(status, text);
     reply.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     reply
 }
 
-/// Sends the client to another place; browsers are shown a link, too.
+/// A redirect. For GET, the body is an HTML link to the target.
 pub(crate) fn redirect(status: StatusCode, location: &str, method: &Method) -> Reply {
     let mut reply = if *method == Method::GET {
         let reason = status.canonical_reason().unwrap_or_default();
@@ -218,7 +212,7 @@ pub(crate) fn redirect(status: StatusCode, location: &str, method: &Method) -> R
     } else if *method == Method::HEAD {
         let mut reply = with_frames(status, Some(HTML), Vec::new());
         *reply.body_mut() =
-            axum::body::Body::new(ReplyBody { length_unsaid: true, ..ReplyBody::default() });
+            axum::body::Body::new(ReplyBody { omit_length: true, ..ReplyBody::default() });
         reply
     } else {
         empty(status)
@@ -227,29 +221,30 @@ pub(crate) fn redirect(status: StatusCode, location: &str, method: &Method) -> R
     reply
 }
 
-/// The same for a change, which most clients give up then: they are told why.
+/// A redirect of a push or delete. Most clients do not follow it, so the body explains it.
 pub(crate) fn redirect_change(status: StatusCode, location: &str, text: &str) -> Reply {
     let mut reply = line(status, text);
     set_text(reply.headers_mut(), http::header::LOCATION, location);
     reply
 }
 
-/// Success, without a body unless the client may have meant something else.
-pub(crate) fn accepted(status: StatusCode, doubts: &[String]) -> Reply {
-    if doubts.is_empty() {
+/// A success response with one line per warning; empty if there are none.
+pub(crate) fn accepted(status: StatusCode, warnings: &[String]) -> Reply {
+    if warnings.is_empty() {
         return empty(status);
     }
-    let lines: Vec<String> = doubts.iter().map(|doubt| format!("warning: {doubt}\n")).collect();
+    let lines: Vec<String> =
+        warnings.iter().map(|warning| format!("warning: {warning}\n")).collect();
     words(status, lines.concat())
 }
 
-/// Sets a header whose value is computed; the few bytes that no header may hold become `?`.
+/// Sets a header to a computed value, or to `?` if that is not a valid header value.
 pub(crate) fn set_text(headers: &mut HeaderMap, name: HeaderName, value: &str) {
     let value = HeaderValue::from_str(value).unwrap_or_else(|_| HeaderValue::from_static("?"));
     headers.insert(name, value);
 }
 
-/// The headers that let pages of other origins use the API.
+/// Adds the CORS and no-cache headers of the JSON API.
 pub(crate) fn allow_other_origins(reply: &mut Reply) {
     use http::header::{
         ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
@@ -287,7 +282,6 @@ pub(crate) mod testing {
 
     use super::*;
 
-    /// The body's bytes.
     pub(in crate::http) fn body(reply: Reply) -> String {
         let bytes = axum::body::to_bytes(reply.into_body(), usize::MAX).now_or_never();
         String::from_utf8(bytes.unwrap().unwrap().into()).unwrap()
@@ -316,9 +310,9 @@ mod tests {
     }
 
     #[test]
-    fn sends_what_is_made_meanwhile() {
-        let (sender, later) = mpsc::channel(2);
-        let mut body = streamed(StatusCode::OK, later).into_body();
+    fn streams_frames_from_a_channel() {
+        let (sender, stream) = mpsc::channel(2);
+        let mut body = streamed(StatusCode::OK, stream).into_body();
         let mut context = Context::from_waker(std::task::Waker::noop());
         assert!(!body.is_end_stream() && body.size_hint().exact().is_none());
         assert!(Pin::new(&mut body).poll_frame(&mut context).is_pending());
@@ -346,8 +340,8 @@ mod tests {
     }
 
     #[test]
-    fn knows_its_length() {
-        let large = Bytes::from(vec![b'x'; WHOLE_FRAME_MIN]);
+    fn reports_its_length_and_coalesces_small_pieces() {
+        let large = Bytes::from(vec![b'x'; UNCOPIED_BYTES_MIN]);
         let pieces = ["", "ab", "", "c"].map(Bytes::from);
         let mut body = ReplyBody::new(
             [&pieces[..], std::slice::from_ref(&large), &vec!["d".into(); FRAME_BYTES + 1]]
@@ -355,7 +349,10 @@ mod tests {
         );
         let mut context = Context::from_waker(std::task::Waker::noop());
         let mut frames = Vec::new();
-        assert_eq!(body.size_hint().exact(), Some((3 + WHOLE_FRAME_MIN + FRAME_BYTES + 1) as u64));
+        assert_eq!(
+            body.size_hint().exact(),
+            Some((3 + UNCOPIED_BYTES_MIN + FRAME_BYTES + 1) as u64)
+        );
         while let Poll::Ready(Some(Ok(frame))) = Pin::new(&mut body).poll_frame(&mut context) {
             frames.push(frame.into_data().unwrap());
         }

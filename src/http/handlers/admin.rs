@@ -1,4 +1,4 @@
-//! The admin API: wiping everything, and taking it home as a file.
+//! The admin API's wipe and snapshot download.
 
 use axum::extract::State;
 use http::StatusCode;
@@ -12,35 +12,35 @@ use crate::http::request::parameters::Parameters;
 use crate::http::request::{request_id, selection};
 use crate::raft::Exported;
 
-/// Deletes all groups, and answers after that is committed; upstream only queues it.
-pub(crate) async fn wipe(State(edge): EdgeState, call: Call) -> Result<Reply, ApiError> {
-    selection::refuse_dry_run(call.query())?;
-    let id = request_id::of_wipe(&call.head, &call.caller.principal);
-    let applied = edge.replica.propose(id, Change::Wipe, edge.deadline(&call)).await?;
+/// Deletes all groups, and responds once that is committed. The Pushgateway only queues the wipe.
+pub(crate) async fn wipe(State(state): EdgeState, ctx: Call) -> Result<Reply, ApiError> {
+    selection::refuse_dry_run(ctx.query())?;
+    let id = request_id::of_wipe(&ctx.head, &ctx.caller.principal);
+    let applied = state.replica.propose(id, Change::Wipe, state.deadline(&ctx)).await?;
     match applied.outcome {
         Outcome::Applied => {
             tracing::info!(index = applied.index, "wiped all groups");
-            let stamp = Stamp::after(&applied);
-            Ok(edge.stamp(reply::empty(StatusCode::ACCEPTED), stamp))
+            let position = Stamp::after(&applied);
+            Ok(state.stamp(reply::empty(StatusCode::ACCEPTED), position))
         }
         Outcome::Rejected(text) | Outcome::OverLimit(text) => Err(ApiError::Internal(text)),
     }
 }
 
-/// The state as a snapshot file. With `?consistency=stale`, this replica's state, without a quorum.
+/// Streams a snapshot file. With `?consistency=stale`, exports the local state without a quorum.
 pub(crate) async fn snapshot(
-    State(edge): EdgeState,
+    State(state): EdgeState,
     parameters: Parameters,
-    call: Call,
+    ctx: Call,
 ) -> Result<Reply, ApiError> {
-    // Only the request can ask for it: `--read.consistency=stale` must not make backups stale.
+    // Only the request can opt in: `--read.consistency=stale` must not make backups stale.
     let exported = match parameters.text("consistency") {
-        Some("stale") => edge.replica.export_stale()?,
-        _ => edge.replica.export(edge.read_deadline(&call)).await?,
+        Some("stale") => state.replica.export_stale()?,
+        _ => state.replica.export(state.read_deadline(&ctx)).await?,
     };
     let Exported { index, term, age, blocks } = exported;
     let mut reply = reply::streamed(StatusCode::OK, blocks);
     let octets = HeaderValue::from_static("application/octet-stream");
     reply.headers_mut().insert(CONTENT_TYPE, octets);
-    Ok(edge.stamp(reply, Stamp { index, term, age }))
+    Ok(state.stamp(reply, Stamp { index, term, age }))
 }

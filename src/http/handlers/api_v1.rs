@@ -1,4 +1,4 @@
-//! The JSON API: everything stored, and what this program is.
+//! The Pushgateway's JSON API: `/api/v1/status` and `/api/v1/metrics`.
 
 use std::collections::BTreeMap;
 
@@ -17,9 +17,9 @@ use crate::http::budget::{Exhausted, Lease};
 use crate::http::edge::{Call, EdgeState, HEAVY_SERIES, Stamp, offload};
 use crate::time::clock::{UnixNanos, rfc3339};
 
-/// Build information, flags and start time.
-pub(crate) async fn status(State(edge): EdgeState) -> Reply {
-    let options = &edge.options;
+/// Returns build information, flags and start time.
+pub(crate) async fn status(State(state): EdgeState) -> Reply {
+    let options = &state.options;
     let mut json = JsonWriter::default();
     begin_success(&mut json);
     json.begin_object();
@@ -33,27 +33,27 @@ pub(crate) async fn status(State(edge): EdgeState) -> Reply {
     answer(json.finish())
 }
 
-/// All groups with all their metrics.
-pub(crate) async fn metrics(State(edge): EdgeState, call: Call) -> Result<Reply, ApiError> {
-    let reading = edge.read(&call).await?;
-    let stamp = Stamp::of(&reading);
+/// Returns all groups with all their metrics.
+pub(crate) async fn metrics(State(state): EdgeState, ctx: Call) -> Result<Reply, ApiError> {
+    let reading = state.read(&ctx).await?;
+    let position = Stamp::of(&reading);
     let heavy = reading.view.series_count() > HEAVY_SERIES;
-    let mut lease = edge.answer_lease();
+    let mut lease = state.answer_lease();
     let write = move || write_groups(&reading.view, &mut lease).map(|document| (document, lease));
     let written = offload(heavy, write).await?;
     let (document, lease) = written.map_err(|Exhausted| ApiError::OutOfAnswerMemory)?;
     let reply = reply::hold(answer(document), lease);
-    Ok(edge.stamp(reply, stamp))
+    Ok(state.stamp(reply, position))
 }
 
-/// The answer to a browser that asks whether it may.
+/// Responds to a CORS preflight request.
 pub(crate) async fn preflight() -> Reply {
     let mut reply = reply::empty(StatusCode::OK);
     reply::allow_other_origins(&mut reply);
     reply
 }
 
-/// The document of [`metrics`]; `lease` takes what it holds.
+/// Renders the body of [`metrics`], and charges its memory to `lease`.
 pub(crate) fn write_groups(view: &View, lease: &mut Lease) -> Result<Vec<Bytes>, Exhausted> {
     let mut json = JsonWriter::default();
     begin_success(&mut json);
@@ -66,7 +66,7 @@ pub(crate) fn write_groups(view: &View, lease: &mut Lease) -> Result<Vec<Bytes>,
     Ok(json.finish())
 }
 
-/// One member of a group's object.
+/// One member of a group's JSON object.
 enum Member<'a> {
     Labels,
     LastPushSuccessful,
@@ -74,7 +74,7 @@ enum Member<'a> {
     Family(&'a StoredFamily),
 }
 
-/// Writes a group. Families stand beside the group's own members, and replace one of the same name.
+/// Writes a group. Families share the object with the fixed members, and win if names collide.
 fn write_group(json: &mut JsonWriter, group: &Group, lease: &mut Lease) -> Result<(), Exhausted> {
     let mut members = BTreeMap::from([
         ("labels", Member::Labels),

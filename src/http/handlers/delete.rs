@@ -13,30 +13,30 @@ use crate::http::request::{doubts, request_id, selection};
 use crate::http::routing::GroupPath;
 use crate::http::spans;
 
-/// Answers a delete after it is committed; upstream only queues it. The body is ignored.
+/// Deletes a group, and responds once that is committed. The Pushgateway only queues the delete.
 pub(crate) async fn delete(
-    State(edge): EdgeState,
+    State(state): EdgeState,
     route: GroupPath,
-    call: Call,
+    ctx: Call,
 ) -> Result<Reply, ApiError> {
-    selection::refuse_dry_run(call.query())?;
-    let labels = PathLabels::parse(&route, edge.options.utf8_names)?;
+    selection::refuse_dry_run(ctx.query())?;
+    let labels = PathLabels::parse(&route, state.options.utf8_names)?;
     let Ok(key) = labels.into_key() else {
         // No group can have such a key, so there is nothing to delete.
         return Ok(reply::empty(StatusCode::ACCEPTED));
     };
     spans::group(&key);
-    let id = request_id::of_group_change(&call.head, &call.caller.principal, &route);
-    let applied = edge.replica.propose(id, Change::Delete { key }, edge.deadline(&call)).await?;
-    let stamp = Stamp::after(&applied);
+    let id = request_id::of_group_change(&ctx.head, &ctx.caller.principal, &route);
+    let applied = state.replica.propose(id, Change::Delete { key }, state.deadline(&ctx)).await?;
+    let position = Stamp::after(&applied);
     let reply = match applied.outcome {
         Outcome::Applied => {
-            let doubts: Vec<_> = doubts::of_slashes(call.head.uri.path()).into_iter().collect();
-            call.accept(StatusCode::ACCEPTED, &doubts)
+            let messages: Vec<_> = doubts::of_slashes(ctx.head.uri.path()).into_iter().collect();
+            ctx.accept(StatusCode::ACCEPTED, &messages)
         }
         Outcome::Rejected(text) | Outcome::OverLimit(text) => {
             ApiError::Internal(text).into_response()
         }
     };
-    Ok(edge.stamp(reply, stamp))
+    Ok(state.stamp(reply, position))
 }

@@ -1,4 +1,4 @@
-//! Health, readiness, and the request to stop.
+//! The health, readiness and quit endpoints.
 
 use std::fmt::Write as _;
 
@@ -9,21 +9,20 @@ use http::{Method, StatusCode, Uri};
 
 use crate::http::answer::reply::{self, Reply};
 use crate::http::edge::{Call, Edge, EdgeState};
-use crate::http::request::consistency::consistency;
 use crate::http::routing::url;
 use crate::raft::{Check, Consistency, Health};
 
 /// `/-/healthy`.
-pub(crate) async fn health_probe(State(edge): EdgeState, method: Method) -> Reply {
-    probed(&method, healthy(&edge.replica.health()))
+pub(crate) async fn health_probe(State(state): EdgeState, method: Method) -> Reply {
+    adapt_to_options(&method, healthy(&state.replica.health()))
 }
 
 /// `/-/ready`.
-pub(crate) async fn ready_probe(State(edge): EdgeState, method: Method, uri: Uri) -> Reply {
-    probed(&method, readiness(&edge, uri.query()))
+pub(crate) async fn ready_probe(State(state): EdgeState, method: Method, uri: Uri) -> Reply {
+    adapt_to_options(&method, readiness(&state, uri.query()))
 }
 
-/// Whether the process is alive and its storage works.
+/// The response to a health probe: 200 unless the replica or its storage has failed.
 pub(crate) fn healthy(health: &Health) -> Reply {
     match &health.healthy {
         Ok(()) => ok(),
@@ -31,17 +30,17 @@ pub(crate) fn healthy(health: &Health) -> Reply {
     }
 }
 
-/// Whether this replica can take requests, or with `?consistency=stale` at least stale reads.
+/// Whether this replica can serve requests, or with `?consistency=stale` at least stale reads.
 ///
 /// `--read.consistency` has no effect here: a probe must opt in.
-pub(crate) fn readiness(edge: &Edge, query: Option<&str>) -> Reply {
+pub(crate) fn readiness(state: &Edge, query: Option<&str>) -> Reply {
     let opts_in = url::query_pairs(query.unwrap_or_default())
         .into_iter()
         .any(|(name, value)| name == "consistency" && value == "stale");
-    let health = match opts_in.then(|| consistency(query, &edge.options)) {
-        Some(Ok(Consistency::Stale(max))) => edge.replica.health_for_stale_reads(max),
+    let health = match opts_in.then(|| state.options.consistency(query)) {
+        Some(Ok(Consistency::Stale(max))) => state.replica.health_for_stale_reads(max),
         Some(Err(error)) => return error.into_response(),
-        Some(Ok(Consistency::Linearizable)) | None => edge.replica.health(),
+        Some(Ok(Consistency::Linearizable)) | None => state.replica.health(),
     };
     ready(&health, query)
 }
@@ -57,13 +56,13 @@ fn ready(health: &Health, query: Option<&str>) -> Reply {
     }
     let status = if ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     let shown = health.ready.iter().filter(|check| verbose || !check.ok);
-    let mut lines = shown.map(line_of).collect::<String>();
+    let mut lines = shown.map(format_check).collect::<String>();
     lines.push_str(if ready { "ready" } else { "not ready" });
     reply::line(status, &lines)
 }
 
-/// The same for a balancer that asks with OPTIONS: as upstream answers that, while all is well.
-fn probed(method: &Method, reply: Reply) -> Reply {
+/// Turns a successful response to an OPTIONS probe into the Pushgateway's empty one with `Allow`.
+fn adapt_to_options(method: &Method, reply: Reply) -> Reply {
     if method != Method::OPTIONS || reply.status() != StatusCode::OK {
         return reply;
     }
@@ -72,7 +71,7 @@ fn probed(method: &Method, reply: Reply) -> Reply {
     reply
 }
 
-fn line_of(Check { name, ok, detail }: &Check) -> String {
+fn format_check(Check { name, ok, detail }: &Check) -> String {
     let mut line = format!("{name}: {}", if *ok { "ok" } else { "failed" });
     if !detail.is_empty() {
         // Writing to a String cannot fail.
@@ -86,18 +85,17 @@ fn ok() -> Reply {
     reply::words(StatusCode::OK, "OK")
 }
 
-/// Stops the process, if that is allowed.
-pub(crate) async fn quit(State(edge): EdgeState, call: Call) -> Reply {
-    let enabled = edge.options.enable_lifecycle;
+/// Shuts down the process if `--web.enable-lifecycle` is set.
+pub(crate) async fn quit(State(state): EdgeState, ctx: Call) -> Reply {
+    let enabled = state.options.enable_lifecycle;
     if enabled {
-        tracing::warn!(logged_source = %call.exchange.peer, "received termination request via web service, exiting gracefully");
-        edge.quit.cancel();
+        tracing::warn!(logged_source = %ctx.exchange.peer, "received termination request via web service, exiting gracefully");
+        state.quit.cancel();
     }
-    stops(enabled)
+    quit_response(enabled)
 }
 
-/// The answer to a request to stop.
-fn stops(enabled: bool) -> Reply {
+fn quit_response(enabled: bool) -> Reply {
     if enabled {
         reply::words(StatusCode::OK, "Requesting termination... Goodbye!")
     } else {
@@ -105,12 +103,12 @@ fn stops(enabled: bool) -> Reply {
     }
 }
 
-/// The answer to a request to stop that uses the wrong method.
+/// Responds to a GET of `/-/quit` with 405.
 pub(crate) async fn quit_help() -> Reply {
     reply::words(StatusCode::METHOD_NOT_ALLOWED, "Only POST or PUT requests allowed.")
 }
 
-/// The answer where upstream has Go's profiler.
+/// Responds with 404 where the Pushgateway serves Go's profiler.
 pub(crate) async fn pprof() -> Reply {
     reply::line(StatusCode::NOT_FOUND, "404: profiles of Go's runtime are not provided")
 }
@@ -136,14 +134,14 @@ mod tests {
     }
 
     #[test]
-    fn tells_health() {
+    fn reports_health() {
         check(healthy(&health(&[])), 200, "OK");
         let failed = Health { healthy: Err("disk gone".to_owned()), ready: Vec::new() };
         check(healthy(&failed), 500, "disk gone\n");
     }
 
     #[test]
-    fn tells_readiness() {
+    fn reports_readiness() {
         let all_well = health(&[("raft", true, "running"), ("disk", true, "")]);
         check(ready(&all_well, None), 200, "OK");
         check(ready(&all_well, Some("x=verbose")), 200, "OK");
@@ -157,9 +155,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn speaks_upstreams_words_when_asked_to_stop() {
-        check(stops(true), 200, "Requesting termination... Goodbye!");
-        check(stops(false), 403, "Lifecycle API is not enabled.");
+    async fn quit_uses_the_pushgateways_texts() {
+        check(quit_response(true), 200, "Requesting termination... Goodbye!");
+        check(quit_response(false), 403, "Lifecycle API is not enabled.");
         check(quit_help().await, 405, "Only POST or PUT requests allowed.");
         assert!(!quit_help().await.headers().contains_key("allow"));
     }

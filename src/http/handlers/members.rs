@@ -13,50 +13,52 @@ use crate::raft::MemberChange;
 type Response = Result<Reply, ApiError>;
 
 /// Adds the replica at `?address=` as a learner.
-pub(crate) async fn add(State(edge): EdgeState, query: Parameters, call: Call) -> Response {
+pub(crate) async fn add(State(state): EdgeState, query: Parameters, ctx: Call) -> Response {
     let missing = || ApiError::Query("address is missing".to_owned());
     let address = query.text("address").map(str::to_owned).ok_or_else(missing);
-    submit(&edge, &call, address.map(|address| MemberChange::Add { address })).await
+    submit(&state, &ctx, address.map(|address| MemberChange::Add { address })).await
 }
 
-pub(crate) async fn remove(State(edge): EdgeState, query: Parameters, call: Call) -> Response {
-    submit(&edge, &call, member(&edge, &query).map(MemberChange::Remove)).await
+pub(crate) async fn remove(State(state): EdgeState, query: Parameters, ctx: Call) -> Response {
+    submit(&state, &ctx, member(&state, &query).map(MemberChange::Remove)).await
 }
 
 /// Makes a learner a voter.
-pub(crate) async fn promote(State(edge): EdgeState, query: Parameters, call: Call) -> Response {
-    submit(&edge, &call, member(&edge, &query).map(MemberChange::Promote)).await
+pub(crate) async fn promote(State(state): EdgeState, query: Parameters, ctx: Call) -> Response {
+    submit(&state, &ctx, member(&state, &query).map(MemberChange::Promote)).await
 }
 
 /// Transfers leadership to `?member=`, or else to a voter that the leader chooses.
-pub(crate) async fn transfer(State(edge): EdgeState, query: Parameters, call: Call) -> Response {
-    let target = query.text("member").map(|_| member(&edge, &query)).transpose();
-    submit(&edge, &call, target.map(MemberChange::Lead)).await
+pub(crate) async fn transfer(State(state): EdgeState, query: Parameters, ctx: Call) -> Response {
+    let target = query.text("member").map(|_| member(&state, &query)).transpose();
+    submit(&state, &ctx, target.map(MemberChange::Lead)).await
 }
 
 /// Ends the downgrade window.
-pub(crate) async fn finish_upgrade(State(edge): EdgeState, call: Call) -> Response {
-    submit(&edge, &call, Ok(MemberChange::FinishUpgrade)).await
+pub(crate) async fn finish_upgrade(State(state): EdgeState, ctx: Call) -> Response {
+    submit(&state, &ctx, Ok(MemberChange::FinishUpgrade)).await
 }
 
-pub(crate) async fn unfence(State(edge): EdgeState, call: Call) -> Response {
-    submit(&edge, &call, Ok(MemberChange::Unfence)).await
+/// Lifts the split-brain fence of this replica.
+pub(crate) async fn unfence(State(state): EdgeState, ctx: Call) -> Response {
+    submit(&state, &ctx, Ok(MemberChange::Unfence)).await
 }
 
-/// Makes the change, unless the request asks for a dry run, which these routes do not have.
-async fn submit(edge: &Edge, call: &Call, change: Result<MemberChange, ApiError>) -> Response {
-    selection::refuse_dry_run(call.query())?;
-    edge.replica
-        .change_members(change?, edge.deadline(call))
+/// Submits the change. Rejects `dry_run`, which these routes do not support.
+async fn submit(state: &Edge, ctx: &Call, change: Result<MemberChange, ApiError>) -> Response {
+    selection::refuse_dry_run(ctx.query())?;
+    state
+        .replica
+        .change_members(change?, state.deadline(ctx))
         .await
         .map_err(ApiError::Membership)?;
     Ok(reply::line(StatusCode::OK, "done"))
 }
 
 /// The node id of the member that `?member=` names.
-fn member(edge: &Edge, query: &Parameters) -> Result<u64, ApiError> {
+fn member(state: &Edge, query: &Parameters) -> Result<u64, ApiError> {
     let wanted = query.text("member").unwrap_or_default();
-    let members = edge.replica.status().members;
+    let members = state.replica.status().members;
     let matching: Vec<_> = members
         .iter()
         .filter(|member| member.name == wanted || format!("{:016x}", member.id) == wanted)

@@ -1,4 +1,4 @@
-//! What answers a request that was admitted, a file for each kind.
+//! The request handlers, one module per group of routes.
 
 pub(super) mod admin;
 pub(super) mod api_v1;

@@ -1,4 +1,4 @@
-//! PUT and POST: parse, check what needs no state, commit, answer.
+//! PUT and POST of a group: parse, run the stateless checks, commit, respond.
 
 use std::ops::ControlFlow;
 
@@ -28,38 +28,38 @@ use crate::pb::client::{MetricFamily, MetricType};
 use crate::telemetry::audit::Notes;
 use crate::telemetry::trace::{self, Span};
 
-/// The one own family that is in every scrape; the others are elsewhere, or give way.
-const ALWAYS_SHOWN: &[(&str, MetricType)] = &[("pushgateway_build_info", MetricType::Gauge)];
+/// The only self-metric that pushes may not collide with. A pushed family hides any of the others.
+const RESERVED_FAMILIES: &[(&str, MetricType)] = &[("pushgateway_build_info", MetricType::Gauge)];
 
-/// Answers a push.
+/// Handles a push, and responds once it is committed.
 pub(crate) async fn push(
-    State(edge): EdgeState,
+    State(state): EdgeState,
     route: GroupPath,
-    mut call: Call,
+    mut ctx: Call,
 ) -> Result<Reply, ApiError> {
-    let options = &edge.options;
+    let options = &state.options;
     let labels = PathLabels::parse(&route, options.utf8_names)?;
     labels.check_limits(&options.limits)?;
-    let mut schedule = schedule::asked(&call.head.headers)?;
-    let mode = if call.head.method == Method::PUT { PushMode::Replace } else { PushMode::Merge };
-    let import = ImportMode::of(&call.head.headers, mode)?;
-    let mut body = call.exchange.body.lock().await;
+    let mut schedule = schedule::asked(&ctx.head.headers)?;
+    let mode = if ctx.head.method == Method::PUT { PushMode::Replace } else { PushMode::Merge };
+    let import = ImportMode::of(&ctx.head.headers, mode)?;
+    let mut body = ctx.exchange.body.lock().await;
     let encoded = spans::end(Span::step("read body"), body.read_all().await)?;
-    call.waited = body.waited;
-    let content_type = call.head.headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
-    let pushed = Pushed {
+    ctx.waited = body.waited;
+    let content_type = ctx.head.headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    let pushed = PendingPush {
         labels,
         mode,
         format: body_format(content_type),
         rules: ParseRules::new(&options.limits, options.utf8_names),
         limits: options.limits.clone(),
-        beside_own: options.inline_self_metrics,
+        inline_self_metrics: options.inline_self_metrics,
         audit: Notes::current(),
     };
-    let deadline = edge.deadline(&call);
-    // The lease is held until the change is committed: until then it is in memory.
+    let deadline = state.deadline(&ctx);
+    // The change stays in memory until it is committed, so the lease is held until then.
     let (mut change, _lease, mut warnings) =
-        Box::pin(pushed.prepare(&edge, encoded, deadline)).await?;
+        Box::pin(pushed.prepare(&state, encoded, deadline)).await?;
     if let Some(key) = change.key() {
         schedule.ttl_by_rule = options.ttl.of(key.job());
     }
@@ -68,14 +68,14 @@ pub(crate) async fn push(
         change = import.import(change)?;
     }
 
-    let id = request_id::of_group_change(&call.head, &call.caller.principal, &route);
-    let applied = edge.replica.propose(id, change, deadline).await?;
-    let stamp = Stamp::after(&applied);
+    let id = request_id::of_group_change(&ctx.head, &ctx.caller.principal, &route);
+    let applied = state.replica.propose(id, change, deadline).await?;
+    let position = Stamp::after(&applied);
     let success = if options.checked { StatusCode::OK } else { StatusCode::ACCEPTED };
     let mut reply = match applied.outcome {
         Outcome::Applied => {
-            warnings.extend(doubts::of_slashes(call.head.uri.path()));
-            call.accept(success, &warnings)
+            warnings.extend(doubts::of_slashes(ctx.head.uri.path()));
+            ctx.accept(success, &warnings)
         }
         outcome if outcome.is_group_exists() => ApiError::GroupExists.into_response(),
         Outcome::Rejected(reason) if options.checked || import.is_some() => {
@@ -87,42 +87,41 @@ pub(crate) async fn push(
         }
         Outcome::OverLimit(text) => ApiError::OverLimit(text).into_response(),
     };
-    reply.headers_mut().extend(call.head.headers.get(IMPORT).map(|mode| (IMPORT, mode.clone())));
-    Ok(edge.stamp(reply, stamp))
+    reply.headers_mut().extend(ctx.head.headers.get(IMPORT).map(|mode| (IMPORT, mode.clone())));
+    Ok(state.stamp(reply, position))
 }
 
-/// A push before its body is looked at.
-struct Pushed {
+/// Everything needed to turn the body of a push into a change.
+struct PendingPush {
     labels: PathLabels,
     mode: PushMode,
     format: BodyFormat,
     rules: ParseRules,
     limits: Limits,
-    /// Whether scrapes have the metrics of the process, too.
-    beside_own: bool,
+    /// Whether scrapes include self-metrics, which pushed families can collide with.
+    inline_self_metrics: bool,
     audit: Notes,
 }
 
-/// What is to be committed, what that takes of the budget for bodies, and what the client may have meant
-/// otherwise.
+/// The change to commit, its lease on the memory budget, and warnings for the client.
 type Prepared = (Change, Lease, Vec<String>);
 
-impl Pushed {
-    /// Decodes and parses the body when it is its turn.
+impl PendingPush {
+    /// Decompresses and parses the body. Queues again if it is larger than its parser permit allows.
     async fn prepare(
         mut self,
-        edge: &Edge,
+        state: &Edge,
         mut encoded: Encoded,
         deadline: Instant,
     ) -> Result<Prepared, ApiError> {
         let mut bytes = encoded.expected_bytes();
         loop {
-            let turn = edge.parsers.turn(bytes, deadline).await?;
-            let (heavy, within) = (turn.is_heavy(), turn.bytes_max);
+            let permit = state.parsers.turn(bytes, deadline).await?;
+            let (heavy, bytes_max) = (permit.is_heavy(), permit.bytes_max);
             let work = move || {
-                // The turn lasts as long as the work, also when nobody waits for it any more.
-                let _turn = turn;
-                Ok::<_, ApiError>(match encoded.decode(&self.limits, within)? {
+                // Hold the permit until the work ends, even if the request is cancelled.
+                let _permit = permit;
+                Ok::<_, ApiError>(match encoded.decode(&self.limits, bytes_max)? {
                     ControlFlow::Break(body) => ControlFlow::Break(self.into_change(body)?),
                     ControlFlow::Continue(encoded) => ControlFlow::Continue((self, encoded)),
                 })
@@ -131,14 +130,14 @@ impl Pushed {
                 ControlFlow::Break(prepared) => return Ok(prepared),
                 ControlFlow::Continue(longer) => (self, encoded) = longer,
             }
-            bytes = within.saturating_add(1);
+            bytes = bytes_max.saturating_add(1);
         }
     }
 
     fn into_change(self, Decoded { bytes, mut lease }: Decoded) -> Result<Prepared, ApiError> {
-        let (len, all) = (bytes.len(), self.limits.inflight_bytes);
-        let mut room = |more| lease.unfold_to(len.saturating_add(more), all).is_ok();
-        let understood = understand(self.format, &bytes, &self.rules, &mut room);
+        let (len, budget) = (bytes.len(), self.limits.inflight_bytes);
+        let mut reserve = |more| lease.unfold_to(len.saturating_add(more), budget).is_ok();
+        let understood = understand(self.format, &bytes, &self.rules, &mut reserve);
         let Understood { families, clean, warning } = understood.map_err(|error| match error {
             ParseError::NoRoom => ApiError::OutOfBodyMemory,
             ParseError::TooLarge(text) => ApiError::TooManySeries(text),
@@ -147,7 +146,7 @@ impl Pushed {
         let key = self
             .labels
             .into_key()
-            .map_err(|fault| ApiError::Rejected(fault.reason(first_name(&families))))?;
+            .map_err(|fault| ApiError::Rejected(fault.reason(first_family_name(&families))))?;
         spans::group(&key);
         let series: usize = families.iter().map(|family| family.metric.len()).sum();
         Span::current().number(trace::key::SERIES, series).number(trace::key::BYTES, len);
@@ -159,45 +158,44 @@ impl Pushed {
                  (--limits.decoded-body-bytes)"
             )));
         }
-        if !room(parsed_bytes(&key, &families)) {
+        if !reserve(parsed_bytes(&key, &families)) {
             return Err(ApiError::OutOfBodyMemory);
         }
         let mut warnings = Vec::from_iter(warning.map(str::to_owned));
         if self.format == BodyFormat::Text {
             warnings.extend(doubts::of_format(&clean, &families));
         }
-        if self.beside_own {
+        if self.inline_self_metrics {
             warnings.extend(doubts::of_own_names(&families));
         }
         drop(clean);
         drop(bytes);
-        let rules = PushRules { labels_max: self.rules.labels_max, own: ALWAYS_SHOWN };
+        let rules = PushRules { labels_max: self.rules.labels_max, own: RESERVED_FAMILIES };
         match prepare_push(key, self.mode, families, &rules) {
             Change::FailedPush { key, reason, .. } if !is_showable(&key) => {
                 Err(ApiError::Rejected(reason))
             }
             change => {
-                check_entry(&change)?;
+                check_entry_size(&change)?;
                 Ok((change, lease, warnings))
             }
         }
     }
 }
 
-/// Refuses what the leader could not send to the others: with it in its log, it would wait for them for
-/// ever.
-fn check_entry(change: &Change) -> Result<(), ApiError> {
+/// Rejects a change that is too large to replicate: in the leader's log, it would never commit.
+fn check_entry_size(change: &Change) -> Result<(), ApiError> {
     let bytes = change.encoded_len();
     if bytes <= ENTRY_BYTES_MAX {
         return Ok(());
     }
     Err(ApiError::BodyTooLarge(format!(
-        "this push would be {bytes} bytes in the log, {ENTRY_BYTES_MAX} are possible"
+        "this push would be a Raft log entry of {bytes} bytes; the maximum is {ENTRY_BYTES_MAX}"
     )))
 }
 
-/// The family that a refusal blames: there is at least the one of push times.
-fn first_name(families: &[MetricFamily]) -> &str {
+/// The family that an error about the grouping key names. Every push has `push_time_seconds`.
+fn first_family_name(families: &[MetricFamily]) -> &str {
     families.first().map_or("push_time_seconds", |family| family.name())
 }
 
@@ -208,9 +206,9 @@ mod tests {
     use super::*;
     use crate::group::{GroupingKey, PushedFamily};
 
-    /// The bytes are not looked at, so the system never has to find them.
+    /// The zeroed bytes are never read, so the kernel does not have to allocate them.
     #[test]
-    fn what_no_replica_could_be_sent_is_too_large() {
+    fn rejects_a_change_too_large_to_replicate() {
         let push = |bytes: usize| Change::Push {
             key: GroupingKey::new([("job".to_owned(), "j".to_owned())]),
             mode: PushMode::Merge,
@@ -222,8 +220,8 @@ mod tests {
                 metrics: Bytes::from(vec![0; bytes]),
             }],
         };
-        assert_eq!(check_entry(&push(ENTRY_BYTES_MAX - 1000)), Ok(()));
-        let refused = check_entry(&push(ENTRY_BYTES_MAX)).unwrap_err();
-        assert_eq!(refused.status(), StatusCode::PAYLOAD_TOO_LARGE);
+        assert_eq!(check_entry_size(&push(ENTRY_BYTES_MAX - 1000)), Ok(()));
+        let rejected = check_entry_size(&push(ENTRY_BYTES_MAX)).unwrap_err();
+        assert_eq!(rejected.status(), StatusCode::PAYLOAD_TOO_LARGE);
     }
 }

@@ -1,4 +1,4 @@
-//! GET of the pushed metrics, and of this process's own.
+//! Scrapes of the pushed metrics and of the self-metrics.
 
 use axum::extract::State;
 use http::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderValue};
@@ -15,43 +15,46 @@ use crate::http::spans;
 use crate::pb::client::{LabelPair, MetricFamily};
 use crate::telemetry::trace::{Span, key};
 
-/// An answer in the form that was wanted.
-fn reply(wanted: Wanted, exposition: Exposition) -> Reply {
+/// Wraps a rendered exposition in a response with its content type and encoding.
+fn reply(accepted: Wanted, exposition: Exposition) -> Reply {
     let mut reply = reply::with_frames(StatusCode::OK, None, exposition.frames);
     let headers = reply.headers_mut();
-    reply::set_text(headers, CONTENT_TYPE, &wanted.format.content_type());
-    if wanted.gzip {
+    reply::set_text(headers, CONTENT_TYPE, &accepted.format.content_type());
+    if accepted.gzip {
         headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
     }
     reply
 }
 
-/// All groups as one document.
-pub(crate) async fn scrape(State(edge): EdgeState, call: Call) -> Result<Reply, ApiError> {
+/// Handles a scrape of all groups.
+pub(crate) async fn scrape(State(state): EdgeState, ctx: Call) -> Result<Reply, ApiError> {
     let started = Instant::now();
-    let wanted = Wanted::by(&call.head.headers);
-    let reading = edge.read(&call).await?;
-    edge.metrics.observe_read_index(started.elapsed());
-    let own = if edge.options.inline_self_metrics {
-        let mut own = edge.metrics.gather(&gauges(&edge).await?);
-        // Through a load balancer, they would else be another replica's at each scrape.
-        if edge.replica.has_peers() {
-            add_label(&mut own, "replica", &edge.replica.name());
+    let accepted = Wanted::by(&ctx.head.headers);
+    let reading = state.read(&ctx).await?;
+    state.metrics.observe_read_index(started.elapsed());
+    let self_metrics = if state.options.inline_self_metrics {
+        let mut self_metrics = state.metrics.gather(&gauges(&state).await?);
+        // Behind a load balancer, each scrape may reach a different replica.
+        if state.replica.has_peers() {
+            add_label(&mut self_metrics, "replica", &state.replica.name());
         }
-        own
+        self_metrics
     } else {
-        vec![edge.options.build.family()]
+        vec![state.options.build.family()]
     };
-    let stamp = Stamp::of(&reading);
-    let keep = edge.demand.comes_again(wanted.is_protobuf(), wanted.gzip, started);
+    let position = Stamp::of(&reading);
+    let cache = state.demand.comes_again(accepted.is_protobuf(), accepted.gzip, started);
     let render = Span::step("render");
     render.number(key::SERIES, reading.view.series_count());
-    let reply = spans::end(render, exposed(&edge, wanted, reading.view, own, keep).await)?;
-    edge.metrics.observe_scrape(started.elapsed());
-    Ok(edge.stamp(reply, stamp))
+    let reply = spans::end(
+        render,
+        render_response(&state, accepted, reading.view, self_metrics, cache).await,
+    )?;
+    state.metrics.observe_scrape(started.elapsed());
+    Ok(state.stamp(reply, position))
 }
 
-/// Adds a label to every metric, in its place among the others.
+/// Adds a label to every metric, keeping the labels sorted.
 fn add_label(families: &mut [MetricFamily], name: &str, value: &str) {
     for metric in families.iter_mut().flat_map(|family| &mut family.metric) {
         let at = metric.label.partition_point(|label| label.name() < name);
@@ -60,32 +63,34 @@ fn add_label(families: &mut [MetricFamily], name: &str, value: &str) {
     }
 }
 
-/// The metrics of this process. Needs no quorum, since it is asked for in trouble.
+/// Handles a scrape of the self-metrics. Needs no quorum, so it works during an outage.
 pub(crate) async fn own_metrics(
-    State(edge): EdgeState,
+    State(state): EdgeState,
     headers: HeaderMap,
 ) -> Result<Reply, ApiError> {
-    let own = edge.metrics.gather(&gauges(&edge).await?);
+    let self_metrics = state.metrics.gather(&gauges(&state).await?);
     let no_groups = GroupStore::new([0; 16]).view();
-    exposed(&edge, Wanted::by(&headers), no_groups, own, false).await
+    render_response(&state, Wanted::by(&headers), no_groups, self_metrics, false).await
 }
 
-async fn exposed(
-    edge: &Edge,
-    wanted: Wanted,
+/// Renders `view` and `self_metrics`. With `cache`, the rendered bytes are kept for later scrapes.
+async fn render_response(
+    state: &Edge,
+    accepted: Wanted,
     view: View,
-    own: Vec<MetricFamily>,
-    keep: bool,
+    self_metrics: Vec<MetricFamily>,
+    cache: bool,
 ) -> Result<Reply, ApiError> {
     let heavy = view.series_count() > HEAVY_SERIES;
-    let Wanted { format, gzip } = wanted;
-    let mut lease = edge.answer_lease();
+    let Wanted { format, gzip } = accepted;
+    let mut lease = state.answer_lease();
     let render = move || {
-        let room = &mut |bytes| lease.grow_to(bytes).is_ok();
-        let exposition = view.exposition_within(&own, format, Wish { gzip, keep }, room)?;
+        let reserve = &mut |bytes| lease.grow_to(bytes).is_ok();
+        let exposition =
+            view.exposition_within(&self_metrics, format, Wish { gzip, keep: cache }, reserve)?;
         Some((exposition, lease))
     };
     let rendered = offload(heavy, render).await?;
     let (exposition, lease) = rendered.ok_or(ApiError::OutOfAnswerMemory)?;
-    Ok(reply::hold(reply(wanted, exposition), lease))
+    Ok(reply::hold(reply(accepted, exposition), lease))
 }

@@ -13,11 +13,11 @@ use crate::http::request::doubts;
 use crate::http::routing::{Miss, Paths};
 
 pub(in crate::http) async fn unmatched(
-    State(edge): EdgeState,
+    State(state): EdgeState,
     Extension(paths): Extension<Arc<Paths>>,
-    call: Call,
+    ctx: Call,
 ) -> Reply {
-    let (method, uri) = (&call.head.method, &call.head.uri);
+    let (method, uri) = (&ctx.head.method, &ctx.head.uri);
     let with_allow = |mut reply: Reply, allow: &str| {
         if !allow.is_empty() {
             reply::set_text(reply.headers_mut(), ALLOW, allow);
@@ -25,12 +25,12 @@ pub(in crate::http) async fn unmatched(
         reply
     };
     match paths.miss(method, uri) {
-        // Most clients take this redirect for success, so the response and the log explain it.
+        // Most clients treat this redirect as success, so the response and the log explain it.
         Some(Miss::Redirect(status @ StatusCode::MOVED_PERMANENTLY, location))
             if changes_group(method, &location) =>
         {
-            edge.metrics.observe_redirected_change();
-            let (err, logged_source) = (doubts::of_redirect(uri.path()), call.exchange.peer);
+            state.metrics.observe_redirected_change();
+            let (err, logged_source) = (doubts::of_redirect(uri.path()), ctx.exchange.peer);
             tracing::warn!(%method, %logged_source, err, "redirected a push or delete");
             reply::redirect_change(status, &location, &err)
         }

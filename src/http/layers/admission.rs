@@ -32,13 +32,13 @@ pub(super) async fn admit(
         span.fail(reply.status());
         reply
     };
-    if let Some(reply) = head::rejection(&route.edge, &request) {
+    if let Some(reply) = head::rejection(&route.state, &request) {
         return fail(reply);
     }
     if request.headers().contains_key(CONTENT_ENCODING)
         && route.paths.checks_encoding(request.uri().path())
     {
-        // An empty push would empty its group, and more likely comes from a compressor that failed.
+        // An empty push would clear its group, and more likely comes from a failed compressor.
         let may_be_empty = !matches!(*request.method(), Method::PUT | Method::POST);
         if let Err(error) = exchange.body.lock().await.check_gzip_header(may_be_empty).await {
             return fail(error.into_response());

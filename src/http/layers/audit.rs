@@ -21,7 +21,7 @@ use crate::http::request::{schedule, selection};
 use crate::telemetry::audit::{self, Ending, Line, Record};
 use crate::telemetry::trace::Span;
 
-/// Of a query, only selectors and these are written: a proxy's token may stand beside them.
+/// The query parameters that are logged besides selectors. Others may hold a proxy's token.
 const PARAMETERS: &[&str] =
     &[selection::KEEP_SCHEDULED, "member", "address", "older_than", "dry_run"];
 
@@ -31,14 +31,14 @@ pub(super) async fn audit(
     request: Request,
     next: Next,
 ) -> Reply {
-    let Some(mut line) = line_of(&route, &request, exchange.peer) else {
+    let Some(mut line) = start_line(&route, &request, exchange.peer) else {
         return next.run(request).await;
     };
     line.bytes = exchange.content_length;
-    let (options, has_certificate) = (&route.edge.options, has_certificate(request.extensions()));
+    let (options, has_certificate) = (&route.state.options, has_certificate(request.extensions()));
     let record = Record::begin(line);
     let reply = record.around(next.run(request)).await;
-    record.note(|line| conclude(line, &reply));
+    record.note(|line| finish_line(line, &reply));
     if reply.status().is_success()
         && route.spec.changes_groups
         && audit::is_required()
@@ -56,8 +56,8 @@ pub(super) async fn audit(
 }
 
 /// The part of the line that the request head determines; None if the request is not audited.
-fn line_of(route: &RouteContext, request: &Request, peer: Peer) -> Option<Line> {
-    // Such as a wipe without the admin API, or a push to a path that is redirected.
+fn start_line(route: &RouteContext, request: &Request, peer: Peer) -> Option<Line> {
+    // For example a wipe without the admin API, or a push to a path that is redirected.
     let unmatched = (!request.method().is_safe()).then_some("other");
     let verb = route.spec.audit_verb.or(unmatched)?;
     let address = peer.address().map_or_else(|| peer.to_string(), |at| at.to_string());
@@ -66,15 +66,15 @@ fn line_of(route: &RouteContext, request: &Request, peer: Peer) -> Option<Line> 
     line.method(request.method().as_str());
     if let Some(group) = route.group(request.uri())
         && let Ok(Ok(key)) =
-            PathLabels::parse(&group, route.edge.options.utf8_names).map(PathLabels::into_key)
+            PathLabels::parse(&group, route.state.options.utf8_names).map(PathLabels::into_key)
     {
-        // An expiry has no line, so this one tells who has asked for it.
+        // Expiry is not audited, so this line records which client set the TTL.
         for (name, header) in [("ttl", schedule::TTL), ("expect_every", schedule::EXPECT_EVERY)] {
             if let Some(Ok(value)) = request.headers().get(header).map(HeaderValue::to_str) {
                 line.detail(name, value);
             }
         }
-        // The job first, so that no number of other labels pushes it out.
+        // The job comes first, so that truncation of a long label list cannot drop it.
         let (job, others): (Vec<_>, Vec<_>) = key.labels().partition(|(name, _)| *name == "job");
         job.into_iter().chain(others).for_each(|(name, value)| line.label(name, value));
         return Some(line);
@@ -94,7 +94,7 @@ fn line_of(route: &RouteContext, request: &Request, peer: Peer) -> Option<Line> 
 }
 
 /// Adds the result of the request to its line.
-fn conclude(line: &mut Line, reply: &Reply) {
+fn finish_line(line: &mut Line, reply: &Reply) {
     if let Some(error) = reply.extensions().get::<ApiError>() {
         let is_unknown = error.effect() == Effect::Unknown;
         line.fail(if is_unknown { Ending::Unknown } else { Ending::Refused }, &error.logged());
@@ -103,7 +103,7 @@ fn conclude(line: &mut Line, reply: &Reply) {
     line.status = Some(status.as_u16());
     line.result = match status {
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => Ending::Denied,
-        // Also with a status of success, which unchecked pushes always get.
+        // Keep a failure even with a success status, which unchecked pushes always get.
         _ if line.has_failed() => line.result,
         _ if status.is_success() => Ending::Done,
         _ => Ending::Refused,

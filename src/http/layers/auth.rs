@@ -22,11 +22,12 @@ pub(super) async fn authorize(
     request: Request,
     next: Next,
 ) -> Reply {
-    let ((mut head, body), options) = (request.into_parts(), &route.edge.options);
+    let ((mut head, body), options) = (request.into_parts(), &route.state.options);
     let (timeout, external_url) = (options.limits.request_timeout, options.external_url.as_deref());
-    let need = || need(&route, &head.uri);
-    let (caller, verdict) = guard.check(&head, exchange.peer, need, timeout, external_url).await;
-    // Now, because the client may disconnect before the response.
+    let required_access = || required_access(&route, &head.uri);
+    let (caller, verdict) =
+        guard.check(&head, exchange.peer, required_access, timeout, external_url).await;
+    // Record it now, because the client may disconnect before the response.
     audit::note(|line| line.principal(&caller.principal.to_string()));
     let has_certificate = has_certificate(&head.extensions);
     let mut reply = match verdict {
@@ -40,8 +41,8 @@ pub(super) async fn authorize(
     reply
 }
 
-/// The right that this request needs; None for a public route.
-fn need(route: &RouteContext, uri: &Uri) -> Option<Need> {
+/// The permission that this request requires; `None` for a public route.
+fn required_access(route: &RouteContext, uri: &Uri) -> Option<Need> {
     let verb = match route.spec.permission {
         Permission::Public => return None,
         Permission::Read => Verb::Read,

@@ -10,7 +10,7 @@ use crate::http::routing::{GroupPath, Paths, RouteSpec};
 
 /// What the layers know about the route that they wrap.
 pub(super) struct RouteContext {
-    pub(super) edge: Arc<Edge>,
+    pub(super) state: Arc<Edge>,
     pub(super) spec: RouteSpec,
     pub(super) paths: Arc<Paths>,
     /// The concurrency slots that all routes share. Pushes have their own.
@@ -20,7 +20,7 @@ pub(super) struct RouteContext {
 impl RouteContext {
     /// The group in the path, if this route has one.
     pub(super) fn group(&self, uri: &Uri) -> Option<GroupPath> {
-        let split = || GroupPath::split(&self.edge.options.route_prefix, uri.path());
+        let split = || GroupPath::split(&self.state.options.route_prefix, uri.path());
         self.spec.has_group().then(split).flatten()
     }
 }

@@ -8,25 +8,25 @@ use crate::http::answer::reply::{self, Reply};
 use crate::http::edge::Edge;
 use crate::telemetry::Refusal;
 
-/// The answer to a header block that HTTP or our limit forbids.
-pub(super) fn rejection(edge: &Edge, head: &Request) -> Option<Reply> {
-    if head_bytes(head) > edge.options.limits.header_bytes as u64 {
-        edge.metrics.observe_refusal(Refusal::Header);
+/// The error response for a request head that is malformed or too large; `None` if it is valid.
+pub(super) fn rejection(state: &Edge, head: &Request) -> Option<Reply> {
+    if head_bytes(head) > state.options.limits.header_bytes as u64 {
+        state.metrics.observe_refusal(Refusal::Header);
         let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
         return Some(reply::closing(status, "431 Request Header Fields Too Large"));
     }
-    // hyper looks at the last coding only, and would hand on what the others have encoded.
+    // hyper checks only the last coding, and would pass on a body still encoded by the others.
     let mut codings = head.headers().get_all(TRANSFER_ENCODING).iter();
     if let Some(first) = codings.next()
         && (!first.as_bytes().eq_ignore_ascii_case(b"chunked") || codings.next().is_some())
     {
         return Some(reply::closing(StatusCode::NOT_IMPLEMENTED, "Unsupported transfer encoding"));
     }
-    // A target without its slash is read as the name of a host.
+    // hyper parses a target without a leading slash as a host name.
     if head.uri().path().is_empty() {
         return Some(bad_request("400 Bad Request"));
     }
-    // HTTP/1.1 wants exactly one.
+    // HTTP/1.1 requires exactly one `Host` header.
     let mut hosts = head.headers().get_all(HOST).iter();
     match (hosts.next(), hosts.next()) {
         (None, _) if head.version() == Version::HTTP_11 => {
@@ -40,7 +40,7 @@ pub(super) fn rejection(edge: &Edge, head: &Request) -> Option<Reply> {
     }
 }
 
-/// Whether it has only the characters of a host and its port, and brackets only around an address.
+/// Whether `host` has only characters valid in `host:port`, and brackets only around the address.
 fn is_host(host: &[u8]) -> bool {
     let is_plain = |part: &[u8]| {
         part.iter().all(|byte| byte.is_ascii_alphanumeric() || b".:-_~%!$&'()*+,;=".contains(byte))
@@ -55,11 +55,11 @@ fn bad_request(text: &'static str) -> Reply {
     reply::closing(StatusCode::BAD_REQUEST, text)
 }
 
-/// About how many bytes the head of a request takes on the wire: its first line and its headers.
+/// The approximate size of the request line and headers on the wire.
 pub(super) fn head_bytes(request: &Request) -> u64 {
     let target = request.uri().path_and_query().map_or(0, |target| target.as_str().len());
     let protocol = "HTTP/1.1".len();
-    // As upstream counts: the host without the name of its header, wherever it stands.
+    // Like the Pushgateway, count the host without its header name, also if it is in the URI.
     let name_len = |name: &HeaderName| if name == HOST { 0 } else { name.as_str().len() };
     let headers: usize =
         request.headers().iter().map(|(name, value)| name_len(name) + value.len()).sum();

@@ -19,32 +19,31 @@ use super::edge::Edge;
 use super::places::Places;
 use super::routing::{Paths, RouteSpec};
 
-/// Wraps handlers in the layers.
 pub(super) struct Layers {
-    edge: Arc<Edge>,
+    state: Arc<Edge>,
     paths: Arc<Paths>,
     slots: Arc<Places>,
 }
 
 impl Layers {
-    pub(super) fn new(edge: &Arc<Edge>, paths: &Arc<Paths>) -> Layers {
-        let slots = Arc::new(Places::new(&edge.options.limits));
-        Layers { edge: Arc::clone(edge), paths: Arc::clone(paths), slots }
+    pub(super) fn new(state: &Arc<Edge>, paths: &Arc<Paths>) -> Layers {
+        let slots = Arc::new(Places::new(&state.options.limits));
+        Layers { state: Arc::clone(state), paths: Arc::clone(paths), slots }
     }
 
     /// Leaves out audit and authentication if they are not configured, so that they cost nothing.
     pub(super) fn wrap(&self, handler: MethodRouter<Arc<Edge>>, spec: RouteSpec) -> MethodRouter {
-        let Layers { edge, paths, slots } = self;
+        let Layers { state, paths, slots } = self;
         let (paths, slots) = (Arc::clone(paths), Arc::clone(slots));
-        let route = Arc::new(RouteContext { edge: Arc::clone(edge), spec, paths, slots });
+        let route = Arc::new(RouteContext { state: Arc::clone(state), spec, paths, slots });
         let route = || Arc::clone(&route);
         let audited = crate::telemetry::audit::is_on();
-        let guard = edge.options.guard.clone();
+        let guard = state.options.guard.clone();
         let layers = ServiceBuilder::new()
             .layer(from_fn_with_state(route(), observe::observe))
             .option_layer(audited.then(|| from_fn_with_state(route(), audit::audit)))
             .option_layer(guard.map(|guard| from_fn_with_state((route(), guard), auth::authorize)))
             .layer(from_fn_with_state(route(), admission::admit));
-        handler.layer(layers).with_state(Arc::clone(edge))
+        handler.layer(layers).with_state(Arc::clone(state))
     }
 }

@@ -30,11 +30,11 @@ pub(super) async fn observe(
     }
     let (method, uri) = (request.method().clone(), request.uri().clone());
     let bytes = head_bytes(&request).saturating_add(exchange.content_length.unwrap_or_default());
-    let span = spans::request(&route.edge.options, &route.spec, &request, &exchange);
+    let span = spans::request(&route.state.options, &route.spec, &request, &exchange);
     let span = span.or_fail("the client went away");
     let mut reply = span.around(next.run(request)).await;
     if let Some(error) = reply.extensions().get() {
-        span.during(|| report(&route.edge.metrics, error, &method, uri.path(), exchange.peer));
+        span.during(|| report(&route.state.metrics, error, &method, uri.path(), exchange.peer));
     } else if let Some(header) = ErrorHeader::for_status(reply.status()) {
         header.write(reply.headers_mut());
     }
@@ -51,7 +51,7 @@ fn count(
     status: StatusCode,
 ) {
     let Some(start) = exchange.admission_start.get() else { return };
-    let (metrics, spec, method) = (&route.edge.metrics, &route.spec, method.as_str());
+    let (metrics, spec, method) = (&route.state.metrics, &route.spec, method.as_str());
     if let Some(label) = spec.handler_label {
         metrics.observe_request(label, method, status.as_u16());
     }
@@ -65,8 +65,8 @@ fn count(
 
 /// Counts an error, logs it, and adds it to the span.
 fn report(metrics: &Metrics, error: &ApiError, method: &Method, path: &str, logged_source: Peer) {
-    if let Some(refusal) = error.refusal() {
-        metrics.observe_refusal(refusal);
+    if let Some(reason) = error.refusal() {
+        metrics.observe_refusal(reason);
     }
     if let ApiError::Denied(denial) = error {
         metrics.count_denials(denial.reason(), 1);
@@ -78,7 +78,7 @@ fn report(metrics: &Metrics, error: &ApiError, method: &Method, path: &str, logg
     match error {
         ApiError::Internal(_) => tracing::error!(%method, %logged_source, err, "request failed"),
         ApiError::Rejected(_) => {
-            tracing::warn!(%method, %logged_source, err, path, "push rejected")
+            tracing::warn!(%method, %logged_source, err, path, "push rejected");
         }
         // These set no failure time on a group, so only the log shows which job failed.
         ApiError::GroupingKey(_)
@@ -88,8 +88,8 @@ fn report(metrics: &Metrics, error: &ApiError, method: &Method, path: &str, logg
         | ApiError::TooManySeries(_)
         | ApiError::Labels(_)
         | ApiError::OverLimit(_) => {
-            tracing::warn!(%method, %logged_source, err, path, "request refused");
+            tracing::warn!(%method, %logged_source, err, path, "request rejected");
         }
-        _ => tracing::debug!(%method, %logged_source, err, path, "request refused"),
+        _ => tracing::debug!(%method, %logged_source, err, path, "request rejected"),
     }
 }

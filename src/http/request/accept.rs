@@ -1,11 +1,11 @@
-//! How a scraper wants its answer.
+//! Content negotiation for scrapes.
 
 use http::HeaderMap;
 use http::header::{ACCEPT, ACCEPT_ENCODING, HeaderName};
 
 use crate::exposition::negotiate::{Encoding, Format, accepts_gzip, negotiate};
 
-/// The format, and whether it is compressed.
+/// The format and compression negotiated from `Accept` and `Accept-Encoding`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Wanted {
     pub(crate) format: Format,
@@ -23,7 +23,7 @@ impl Wanted {
     }
 }
 
-/// The values of a header that may be sent in several lines, as one list.
+/// Joins the values of a repeated header into one comma-separated list.
 fn joined(headers: &HeaderMap, name: HeaderName) -> String {
     let values: Vec<&str> =
         headers.get_all(name).iter().filter_map(|value| value.to_str().ok()).collect();

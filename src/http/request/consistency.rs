@@ -1,34 +1,35 @@
-//! How fresh a read has to be, and how long it may take: what the request says, else what the flags say.
+//! The consistency and timeout of a read, from the request or else from the flags.
 
 use std::time::Duration;
 
 use http::{HeaderMap, HeaderName};
 
 use crate::http::answer::error::ApiError;
-use crate::http::options::Options;
 use crate::http::routing::url;
 use crate::raft::Consistency;
 
-/// The longest age that can be asked for.
 const STALENESS_MAX: Duration = Duration::from_hours(24);
 const SCRAPE_TIMEOUT: HeaderName = HeaderName::from_static("x-prometheus-scrape-timeout-seconds");
-/// For a refusal to be worded and to reach the scraper.
+/// Time left for an error response to reach the scraper before its timeout.
 const SCRAPER_MARGIN: Duration = Duration::from_millis(500);
 
-/// How long a read may wait: `most`, or less if its scraper would be gone before it learns the reason.
-pub(crate) fn read_timeout(headers: &HeaderMap, most: Duration) -> Duration {
+/// How long a read may wait: `max`, or less so that the scraper gets the error before it times out.
+pub(crate) fn read_timeout(headers: &HeaderMap, max: Duration) -> Duration {
     let seconds = headers.get(SCRAPE_TIMEOUT).and_then(|value| value.to_str().ok()?.parse().ok());
     match seconds.map(Duration::try_from_secs_f64) {
-        Some(Ok(named)) if !named.is_zero() => {
-            named.saturating_sub(SCRAPER_MARGIN).max(named / 2).min(most)
+        Some(Ok(scrape_timeout)) if !scrape_timeout.is_zero() => {
+            scrape_timeout.saturating_sub(SCRAPER_MARGIN).max(scrape_timeout / 2).min(max)
         }
-        _ => most,
+        _ => max,
     }
 }
 
-/// What `?consistency=linearizable|stale` and `?max_staleness=5s` ask for.
-pub(crate) fn consistency(query: Option<&str>, options: &Options) -> Result<Consistency, ApiError> {
-    let (mut stale, mut max) = (options.stale_reads, options.max_staleness);
+/// Parses `?consistency=linearizable|stale` and `?max_staleness=5s`. `stale` and `max` are defaults.
+pub(crate) fn from_query(
+    query: Option<&str>,
+    mut stale: bool,
+    mut max: Duration,
+) -> Result<Consistency, ApiError> {
     for (name, value) in url::query_pairs(query.unwrap_or_default()) {
         match (name.as_str(), value.as_str()) {
             ("consistency", "linearizable") => stale = false,
@@ -51,7 +52,7 @@ pub(crate) fn consistency(query: Option<&str>, options: &Options) -> Result<Cons
     Ok(if stale { Consistency::Stale(max) } else { Consistency::Linearizable })
 }
 
-/// A whole number and its unit.
+/// Parses an integer with the unit `ms`, `s` (the default), `m` or `h`.
 fn parse_age(text: &str) -> Option<Duration> {
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     let (number, unit) = text.split_at_checked(digits)?;

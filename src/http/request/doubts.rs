@@ -1,5 +1,4 @@
-//! Requests that are understood as upstream understands them, and perhaps were not meant so: what their
-//! clients are told, and the log.
+//! Warnings about requests that are handled as the Pushgateway would, but probably not as intended.
 
 use std::collections::BTreeSet;
 
@@ -8,38 +7,38 @@ use crate::http::routing::url;
 use crate::pb::client::{MetricFamily, MetricType};
 use crate::telemetry;
 
-/// What a change is told whose path is redirected, since parts of it are empty or dots.
+/// The warning for a push or delete that is redirected because of an empty or dot path segment.
 pub(crate) fn of_redirect(raw_path: &str) -> String {
-    let is_odd = |value: &[u8]| matches!(value, b"" | b"." | b"..") || value.contains(&b'/');
+    let needs_base64 = |value: &[u8]| matches!(value, b"" | b"." | b"..") || value.contains(&b'/');
     format!(
         "nothing was changed: a path with //, /./ or /../ is redirected, and most clients do not \
-         follow; a value that is empty or has slashes is sent in base64: {}",
-        in_base64(raw_path, is_odd)
+                 follow; send a value that is empty or has slashes in base64: {}",
+        base64_hint(raw_path, needs_base64)
     )
 }
 
-/// What a change is told whose path has slashes that are escaped.
+/// The warning for a push or delete whose path contains `%2F`, if it does.
 pub(crate) fn of_slashes(raw_path: &str) -> Option<String> {
-    // Most paths have none.
+    // Fast path: most paths have no escapes.
     if !raw_path.contains('%') || !raw_path.to_ascii_lowercase().contains("%2f") {
         return None;
     }
-    let label = in_base64(raw_path, |value| value.contains(&b'/'));
+    let label = base64_hint(raw_path, |value| value.contains(&b'/'));
     Some(format!(
-        "an escaped slash (%2F) in the path separates labels like any other; a value that has slashes \
-         is sent in base64: {label}"
+        "an escaped slash (%2F) in the path separates labels like a plain slash; send a value that \
+                 has slashes in base64: {label}"
     ))
 }
 
-/// A longer name is not repeated: each such request is a line of the log.
+/// Longer names are left out of warnings, because every warning is logged.
 const NAME_BYTES_MAX: usize = 64;
 
-/// How the first label is to be sent whose value is odd.
-fn in_base64(raw_path: &str, is_odd: impl Fn(&[u8]) -> bool) -> String {
+/// Suggests `LABEL@base64/...` for the first label whose value needs base64.
+fn base64_hint(raw_path: &str, needs_base64: impl Fn(&[u8]) -> bool) -> String {
     let mut parts = raw_path.split('/').skip_while(|part| *part != "metrics").skip(1);
     let mut name = "LABEL";
     while let (Some(label), Some(value)) = (parts.next(), parts.next()) {
-        if is_odd(&url::decode_path(value).unwrap_or_default()) {
+        if needs_base64(&url::decode_path(value).unwrap_or_default()) {
             name = Some(label)
                 .filter(|label| (1..=NAME_BYTES_MAX).contains(&label.len()))
                 .unwrap_or(name);
@@ -49,8 +48,8 @@ fn in_base64(raw_path: &str, is_odd: impl Fn(&[u8]) -> bool) -> String {
     format!("{}@base64/...", name.trim_end_matches("@base64"))
 }
 
-/// What a push is told whose body is `OpenMetrics`, if a counter has lost its type by that: there it is
-/// declared without the ending that its samples have.
+/// The warning for an `OpenMetrics` body, if a counter became untyped because its `TYPE` line
+/// lacks the `_total` suffix of its samples.
 pub(crate) fn of_format(body: &[u8], families: &[MetricFamily]) -> Option<String> {
     let untyped = families.iter().filter(|family| family.r#type() == MetricType::Untyped);
     let names: BTreeSet<&[u8]> = untyped
@@ -72,15 +71,15 @@ pub(crate) fn of_format(body: &[u8], families: &[MetricFamily]) -> Option<String
     ))
 }
 
-/// What a push is told that displaces one of the process's own families from the scrape.
+/// The warning for a push that hides a self-metric from scrapes, if it does.
 pub(crate) fn of_own_names(families: &[MetricFamily]) -> Option<String> {
     let rules = PushRules { labels_max: usize::MAX, own: telemetry::own_families() };
     let collides =
         |family: &&MetricFamily| rules.collision(family.name(), family.r#type()).is_some();
     let name = families.iter().find(collides)?.name();
     Some(format!(
-        "{name} collides with a metric of the gateway itself, which is left out of scrapes while \
-         this one is stored (--web.self-metrics=inline); /-/metrics still has it"
+        "{name} collides with a self-metric, which is left out of scrapes while the pushed metric \
+                 is stored (--web.self-metrics=inline); /-/metrics still has it"
     ))
 }
 
@@ -92,7 +91,7 @@ mod tests {
     use crate::limits::Limits;
 
     #[test]
-    fn the_label_is_named_that_needs_another_form() {
+    fn names_the_label_that_needs_base64() {
         for (path, label) in [
             ("/metrics/job/a/path//var/tmp", "path@base64/..."),
             ("/x/metrics/job/a/b/c/path//var/tmp", "path@base64/..."),
@@ -105,8 +104,8 @@ mod tests {
             ("//", "LABEL@base64/..."),
             (format!("/metrics/job/a/{}//x", "x".repeat(65)).as_str(), "LABEL@base64/..."),
         ] {
-            let told = of_redirect(path);
-            assert!(told.ends_with(&format!(": {label}")), "{path}: {told}");
+            let warning = of_redirect(path);
+            assert!(warning.ends_with(&format!(": {label}")), "{path}: {warning}");
         }
         for (path, label) in [
             ("/metrics/job/a/path/a%2Fb%2fc", Some("path@base64/...")),
@@ -115,21 +114,21 @@ mod tests {
             ("/metrics/job/a/path/a%252Fb", None),
             ("/metrics/job/a/path/b", None),
         ] {
-            let told = of_slashes(path);
-            assert_eq!(told.is_some(), label.is_some(), "{path}");
-            assert!(told.is_none_or(|told| told.ends_with(label.unwrap())), "{path}");
+            let warning = of_slashes(path);
+            assert_eq!(warning.is_some(), label.is_some(), "{path}");
+            assert!(warning.is_none_or(|warning| warning.ends_with(label.unwrap())), "{path}");
         }
     }
 
     #[test]
-    fn a_counter_that_lost_its_type_gives_openmetrics_away() {
-        let told = |body: &str| {
+    fn detects_openmetrics_by_an_untyped_counter() {
+        let warning_for = |body: &str| {
             let rules = ParseRules::new(&Limits::default(), false);
             let families = parse_body(BodyFormat::Text, body.as_bytes(), &rules).unwrap();
             of_format(body.as_bytes(), &families)
         };
         let warning =
-            told("# TYPE g gauge\ng 1\n# TYPE nom counter\nnom_total 2\n# EOF\n").unwrap();
+            warning_for("# TYPE g gauge\ng 1\n# TYPE nom counter\nnom_total 2\n# EOF\n").unwrap();
         assert!(warning.contains("OpenMetrics") && warning.contains("# TYPE nom_total counter"));
         for fine in [
             "# TYPE nom_total counter\nnom_total 2\n",
@@ -138,7 +137,7 @@ mod tests {
             "# TYPE other counter\nother 1\nnom_total 2\n",
             "# TYPE g gauge\ng 1\n# EOF\n",
         ] {
-            assert_eq!(told(fine), None, "{fine}");
+            assert_eq!(warning_for(fine), None, "{fine}");
         }
     }
 }

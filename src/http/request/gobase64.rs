@@ -1,13 +1,13 @@
-//! Base64 as paths carry it: URL-safe, padding optional, and as lenient as Go's decoder.
+//! Base64 in push paths: URL-safe, with optional padding, and as lenient as Go's decoder.
 //!
-//! The `base64` crate cannot tell where and after which output it stopped, which error texts show.
+//! Error messages need the offset and the partial output, which the `base64` crate does not report.
 
-/// Why and where decoding stopped.
+/// Invalid base64 input.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Corrupt {
-    /// The offending byte's place in the input without its padding.
+    /// The offset of the offending byte in the input.
     pub(crate) at: usize,
-    /// What was decoded before.
+    /// The output decoded before the error.
     pub(crate) decoded: Vec<u8>,
 }
 
@@ -61,7 +61,7 @@ mod tests {
     use proptest::prelude::*;
 
     #[test]
-    fn decodes_leniently_and_says_where_it_stops() {
+    fn decodes_leniently_and_reports_the_error_offset() {
         let corrupt = |at, decoded: &str| Err(Corrupt { at, decoded: decoded.as_bytes().to_vec() });
         for (encoded, expected) in [
             ("", Ok(b"".to_vec())),
@@ -88,7 +88,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn decodes_what_others_encode(bytes in proptest::collection::vec(any::<u8>(), 0..40)) {
+        fn decodes_the_output_of_the_base64_crate(bytes in proptest::collection::vec(any::<u8>(), 0..40)) {
             prop_assert_eq!(decode(URL_SAFE.encode(&bytes).as_bytes()), Ok(bytes.clone()));
             prop_assert_eq!(decode(URL_SAFE_NO_PAD.encode(&bytes).as_bytes()), Ok(bytes));
         }

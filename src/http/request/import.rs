@@ -6,7 +6,7 @@ use http::header::HeaderName;
 use crate::group::{Change, Import, PushMode};
 use crate::http::answer::error::ApiError;
 
-/// The response to an import repeats it, so a client can tell a version that ignores it.
+/// The response echoes this header, so a client can detect an older version that ignores it.
 pub(crate) const IMPORT: HeaderName = HeaderName::from_static("x-quorumgate-import");
 
 /// What an import does to a group that exists.
@@ -17,7 +17,7 @@ pub(crate) enum ImportMode {
 }
 
 impl ImportMode {
-    /// `None`: the request is an ordinary push.
+    /// Parses the import header. Returns `None` for an ordinary push.
     pub(crate) fn of(headers: &HeaderMap, mode: PushMode) -> Result<Option<ImportMode>, ApiError> {
         let mut values = headers.get_all(IMPORT).into_iter().map(http::HeaderValue::as_bytes);
         match (values.next(), values.next(), mode) {
@@ -31,7 +31,7 @@ impl ImportMode {
         }
     }
 
-    /// The import that stores what this push would. An invalid one does not mark its group as failed.
+    /// Converts a push into an import. An invalid one is rejected without marking its group as failed.
     pub(crate) fn import(self, push: Change) -> Result<Change, ApiError> {
         let (schedule, replace) =
             (push.schedule().copied().unwrap_or_default(), self == ImportMode::Replace);

@@ -1,4 +1,4 @@
-//! What a request says: its group, its body, its name, and how fresh an answer it wants.
+//! Parsing of requests: path, query, headers and body.
 
 pub(super) mod accept;
 pub(super) mod body;

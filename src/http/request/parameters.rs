@@ -1,4 +1,4 @@
-//! The parameters of a query that asks for a list.
+//! Query parameters.
 
 use std::convert::Infallible;
 
@@ -8,7 +8,7 @@ use http::request::Parts;
 use crate::http::answer::error::ApiError;
 use crate::http::routing::url::query_pairs;
 
-/// Names and values, decoded. Of a name that is there twice the first counts.
+/// Extractor for the decoded query parameters, in their order.
 #[derive(Debug)]
 pub(crate) struct Parameters(pub(crate) Vec<(String, String)>);
 
@@ -25,25 +25,26 @@ impl Parameters {
         Parameters(query_pairs(query.unwrap_or_default()))
     }
 
-    /// An empty value is none: a form sends all its fields.
+    /// The first value of `name`. An empty one counts as absent, because forms send all their fields.
     pub(crate) fn text(&self, name: &str) -> Option<&str> {
         let (_, value) = self.0.iter().find(|(key, _)| key == name)?;
         Some(value.as_str()).filter(|value| !value.is_empty())
     }
 
-    /// Every value of a name, empty ones too.
+    /// All values of `name`, including empty ones.
     pub(crate) fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
         self.0.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str())
     }
 
-    /// The value of a name that must not be there twice.
+    /// The value of `name`; an error if it is repeated.
     pub(crate) fn only<'a>(&'a self, name: &'a str) -> Result<Option<&'a str>, ApiError> {
         let mut all = self.all(name);
         let first = all.next();
-        all.next().map_or(Ok(first), |_| Err(ApiError::Query(format!("{name} is there twice"))))
+        all.next()
+            .map_or(Ok(first), |_| Err(ApiError::Query(format!("{name} is given more than once"))))
     }
 
-    /// A parameter that is true or false. Without a value it is true.
+    /// A boolean parameter: false if absent, true if given without a value.
     pub(crate) fn switch(&self, name: &str) -> Result<bool, ApiError> {
         match self.only(name)?.map(str::to_ascii_lowercase).as_deref() {
             None | Some("false" | "0") => Ok(false),
@@ -52,19 +53,19 @@ impl Parameters {
         }
     }
 
-    /// For where a misspelt name would do harm.
+    /// Rejects any parameter that is not in `known`; for routes where a typo would do harm.
     pub(crate) fn none_but(&self, known: &[&str]) -> Result<(), ApiError> {
         let unknown = self.0.iter().find(|(name, _)| !known.contains(&name.as_str()));
         let Some((name, _)) = unknown else { return Ok(()) };
-        Err(ApiError::Query(format!("unknown parameter {name:?}: there are {}", known.join(", "))))
+        Err(ApiError::Query(format!("unknown parameter {name:?}; supported: {}", known.join(", "))))
     }
 
     pub(crate) fn number(&self, name: &str) -> Result<Option<usize>, ApiError> {
-        let wrong = |_| ApiError::Query(format!("{name} must be a whole number, 0 or more"));
+        let wrong = |_| ApiError::Query(format!("{name} must be a non-negative integer"));
         self.text(name).map(|text| text.parse().map_err(wrong)).transpose()
     }
 
-    /// The choice that is named, or else the first.
+    /// The entry of `choices` that the parameter names; the first entry if it is absent.
     pub(crate) fn choice<T: Copy>(
         &self,
         name: &str,

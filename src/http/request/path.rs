@@ -1,4 +1,4 @@
-//! The grouping key that a push path names.
+//! Parses the grouping key from the path of a push or delete.
 
 use std::collections::BTreeMap;
 
@@ -11,16 +11,16 @@ use crate::http::routing::GroupPath;
 use crate::limits::Limits;
 
 const BASE64_SUFFIX: &[u8] = b"@base64";
-/// Label names that begin like this are Prometheus' own.
+/// Prometheus reserves label names with this prefix.
 const RESERVED_PREFIX: &str = "__";
 const JOB: &str = "job";
 
-/// The grouping labels of a path. Values are bytes: whether they are text is found out only after
-/// the body, as upstream does.
+/// The grouping labels of a path. Values are raw bytes: like the Pushgateway, a push checks them for
+/// UTF-8 only after its body is parsed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PathLabels(BTreeMap<String, Vec<u8>>);
 
-/// A label value that is not text.
+/// A grouping label whose value is not valid UTF-8.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct NotUtf8 {
     name: String,
@@ -28,7 +28,7 @@ pub(crate) struct NotUtf8 {
 }
 
 impl NotUtf8 {
-    /// What a push is told, as if the first of its metrics had been looked at.
+    /// The Pushgateway's error message, which blames the first metric of the push.
     pub(crate) fn reason(&self, metric_name: &str) -> String {
         let NotUtf8 { name, value } = self;
         let (quoted_name, quoted_value) = (quote(name.as_bytes()), quote(value));
@@ -41,7 +41,7 @@ impl NotUtf8 {
 }
 
 impl PathLabels {
-    /// Reads job and labels; the first fault from the left is told, but an empty job comes last.
+    /// Parses job and labels. Reports the leftmost error, except that an empty job is checked last.
     pub(crate) fn parse(route: &GroupPath, utf8_names: bool) -> Result<PathLabels, ApiError> {
         let job = decoded_job(route)?;
         let mut labels = BTreeMap::new();
@@ -56,7 +56,7 @@ impl PathLabels {
         Ok(PathLabels(labels))
     }
 
-    /// Refuses what could never be part of a push.
+    /// Checks the number of labels, and the length of their names and values.
     pub(crate) fn check_limits(&self, limits: &Limits) -> Result<(), ApiError> {
         let labels_max = limits.labels_per_series;
         if self.0.len() > labels_max {
@@ -76,7 +76,7 @@ impl PathLabels {
         Ok(())
     }
 
-    /// The key, if all values are text.
+    /// Converts to a grouping key. Fails if a value is not UTF-8.
     pub(crate) fn into_key(self) -> Result<GroupingKey, NotUtf8> {
         let mut labels = Vec::with_capacity(self.0.len());
         for (name, value) in self.0 {
@@ -95,7 +95,7 @@ fn too_long(what: &str, bytes: usize, bytes_max: usize, flag: &str) -> ApiError 
     ))
 }
 
-/// The job of the group, whatever the rest of the path and the body say.
+/// Decodes only the job, without validating the rest of the path.
 pub(crate) fn decoded_job(route: &GroupPath) -> Result<Vec<u8>, ApiError> {
     if !route.job_base64 {
         return Ok(route.job.clone());
@@ -108,10 +108,10 @@ pub(crate) fn decoded_job(route: &GroupPath) -> Result<Vec<u8>, ApiError> {
     })
 }
 
-/// A label's name and value as they stand in the path.
+/// A label's name and value as they appear in the path.
 type Pair<'a> = (&'a [u8], &'a [u8]);
 
-/// Names and values in the order of the path.
+/// Splits the labels into names and values, in path order.
 fn pairs(labels: &[u8]) -> Result<Vec<Pair<'_>>, ApiError> {
     let Some(text) = labels.strip_prefix(b"/").filter(|text| !text.is_empty()) else {
         return Ok(Vec::new());
@@ -123,7 +123,7 @@ fn pairs(labels: &[u8]) -> Result<Vec<Pair<'_>>, ApiError> {
             let quoted = quote(labels);
             let text = format!(
                 "odd number of components in label string {quoted}\ncause: {}",
-                odd_cause(&pairs, name)
+                odd_components_hint(&pairs, name)
             );
             return Err(ApiError::GroupingKey(text));
         };
@@ -132,16 +132,16 @@ fn pairs(labels: &[u8]) -> Result<Vec<Pair<'_>>, ApiError> {
     Ok(pairs)
 }
 
-/// Why `rest` may be left over after these pairs.
-fn odd_cause(pairs: &[Pair<'_>], rest: &[u8]) -> String {
+/// A hint for a path with an odd number of components; `rest` is the unpaired one.
+fn odd_components_hint(pairs: &[Pair<'_>], rest: &[u8]) -> String {
     if rest.is_empty() {
         return "the path ends with a slash; leave it out".to_owned();
     }
     let label =
         pairs.last().map_or_else(|| Some(JOB.to_owned()), |(name, _)| label_name(name, false));
     format!(
-        "a label has no value, or a value has a slash, be it as %2F, and then goes as \
-         {}@base64/...; curl -T adds the name of its file to a URL that ends with a slash",
+        "a label has no value, or a value contains a slash (even as %2F) and must be sent as \
+                 {}@base64/...; curl -T adds the name of its file to a URL that ends with a slash",
         label.as_deref().unwrap_or("LABEL")
     )
 }
@@ -152,9 +152,9 @@ fn decoded_label(
     utf8_names: bool,
 ) -> Result<(String, Vec<u8>), ApiError> {
     let stripped = raw_name.strip_suffix(BASE64_SUFFIX);
-    let shown_name = stripped.unwrap_or(raw_name);
-    let Some(name) = label_name(shown_name, utf8_names) else {
-        let quoted = quote(shown_name);
+    let escaped_name = stripped.unwrap_or(raw_name);
+    let Some(name) = label_name(escaped_name, utf8_names) else {
+        let quoted = quote(escaped_name);
         return Err(ApiError::GroupingKey(format!("improper label name {quoted}")));
     };
     if stripped.is_none() {
@@ -163,21 +163,21 @@ fn decoded_label(
     match gobase64::decode(value) {
         Ok(decoded) => Ok((name, decoded)),
         Err(Corrupt { at, .. }) => {
-            let (shown_name, quoted) = (String::from_utf8_lossy(shown_name), quote(value));
+            let (escaped_name, quoted) = (String::from_utf8_lossy(escaped_name), quote(value));
             Err(ApiError::GroupingKey(format!(
-                "invalid base64 encoding for label {shown_name}={quoted}: \
+                "invalid base64 encoding for label {escaped_name}={quoted}: \
                  illegal base64 data at input byte {at}"
             )))
         }
     }
 }
 
-/// The label name that stands for `shown` in a path, if that is one.
-fn label_name(shown: &[u8], utf8_names: bool) -> Option<String> {
-    // The prefix is looked for in the escaped form, so that escaped names can have it, as upstream.
-    let shown =
-        std::str::from_utf8(shown).ok().filter(|name| !name.starts_with(RESERVED_PREFIX))?;
-    let unescaped = if utf8_names { name::unescape_label_name(shown) } else { shown.into() };
+/// Unescapes a label name from a path. Returns `None` if it is invalid or reserved.
+fn label_name(escaped: &[u8], utf8_names: bool) -> Option<String> {
+    // Like the Pushgateway, check the prefix before unescaping, so an escaped name may have it.
+    let escaped =
+        std::str::from_utf8(escaped).ok().filter(|name| !name.starts_with(RESERVED_PREFIX))?;
+    let unescaped = if utf8_names { name::unescape_label_name(escaped) } else { escaped.into() };
     name::is_label_name(&unescaped, utf8_names).then(|| unescaped.into_owned())
 }
 
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn tells_what_is_wrong_in_upstreams_words() {
+    fn errors_use_the_pushgateways_texts() {
         check(
             false,
             &[
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn reads_any_text_as_a_name_when_allowed() {
+    fn accepts_utf8_names_when_enabled() {
         check(
             true,
             &[
@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn keeps_values_that_are_not_text_apart() {
+    fn reports_values_that_are_not_utf8() {
         let labels = parsed("/metrics/job/a/x/%FF", false).unwrap();
         let not_utf8 = labels.into_key().unwrap_err();
         assert_eq!(
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn holds_labels_against_the_limits() {
+    fn checks_label_limits() {
         let limits = Limits {
             labels_per_series: 3,
             name_bytes: 4,
@@ -345,7 +345,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn is_total(job: Vec<u8>, labels: Vec<u8>, job_base64: bool, utf8_names: bool) {
+        fn never_panics(job: Vec<u8>, labels: Vec<u8>, job_base64: bool, utf8_names: bool) {
             let route = GroupPath {
                 job_base64,
                 job,

@@ -1,4 +1,4 @@
-//! What a change is called, so that a repetition of it takes effect only once.
+//! Derives request ids from `Idempotency-Key`, so that a retried change is applied only once.
 
 use std::hash::Hasher as _;
 
@@ -10,50 +10,54 @@ use crate::http::access::Principal;
 use crate::http::routing::GroupPath;
 use crate::telemetry::audit;
 
-/// The header with which a client names a request.
 const IDEMPOTENCY_KEY: &str = "idempotency-key";
 
-/// The name of a push or delete. The same principal, key, method and group get the same one, and
-/// nothing else does.
-pub(crate) fn of_group_change(request: &Parts, who: &Principal, route: &GroupPath) -> RequestId {
+/// The id of a push or delete. Equal only for the same principal, idempotency key, method and group.
+pub(crate) fn of_group_change(
+    request: &Parts,
+    principal: &Principal,
+    route: &GroupPath,
+) -> RequestId {
     let base64: &[u8] = if route.job_base64 { b"base64" } else { b"" };
-    of(request, who, &[base64, &route.job, &route.labels])
+    assign_id(request, principal, &[base64, &route.job, &route.labels])
 }
 
-/// The name of a wipe.
-pub(crate) fn of_wipe(request: &Parts, who: &Principal) -> RequestId {
-    // No change of a group has this in its first place.
-    of(request, who, &[b"wipe"])
+pub(crate) fn of_wipe(request: &Parts, principal: &Principal) -> RequestId {
+    // Cannot collide with a group change, whose first part is "base64" or empty.
+    assign_id(request, principal, &[b"wipe"])
 }
 
-/// The name of a deletion by selector.
-pub(crate) fn of_selection(request: &Parts, who: &Principal) -> RequestId {
-    of(request, who, &[b"selection", request.uri.query().unwrap_or_default().as_bytes()])
+pub(crate) fn of_selection(request: &Parts, principal: &Principal) -> RequestId {
+    assign_id(
+        request,
+        principal,
+        &[b"selection", request.uri.query().unwrap_or_default().as_bytes()],
+    )
 }
 
-/// The name of a change that is about to be proposed, which its line of the audit log gets too.
-fn of(request: &Parts, who: &Principal, what: &[&[u8]]) -> RequestId {
-    let id = made_of(request, who, what);
+/// Computes the id of a change that is about to be proposed, and adds it to the audit line.
+fn assign_id(request: &Parts, principal: &Principal, target: &[&[u8]]) -> RequestId {
+    let id = compute_id(request, principal, target);
     audit::note(|line| line.id = Some(format!("{:032x}", u128::from_be_bytes(id.0))));
     id
 }
 
-/// A name made of the client's key, the method and what is to be changed; one by chance without a key.
-fn made_of(request: &Parts, who: &Principal, what: &[&[u8]]) -> RequestId {
+/// Hashes principal, method, `target` and idempotency key. Without a key, the id is random.
+fn compute_id(request: &Parts, principal: &Principal, target: &[&[u8]]) -> RequestId {
     let key = request.headers.get(IDEMPOTENCY_KEY).map(http::HeaderValue::as_bytes);
     let Some(key) = key.filter(|key| !key.is_empty()) else {
         return RequestId(rand::random());
     };
-    // Every replica must come to the same result, so the hash has no secret.
+    // Every replica must compute the same id, so the hash is not keyed.
     let mut hasher = SipHasher13::new();
     let method = request.method.as_str().as_bytes();
-    // Nothing is added for the anonymous, whose retry may reach a replica of an older version.
-    if *who != Principal::Anonymous {
+    // An anonymous principal is not hashed, because the retry may reach an older version.
+    if *principal != Principal::Anonymous {
         hasher.write_usize(usize::MAX);
-        hasher.write(who.to_string().as_bytes());
+        hasher.write(principal.to_string().as_bytes());
         hasher.write_u8(0xff);
     }
-    for part in std::iter::once(&method).chain(what).chain([&key]) {
+    for part in std::iter::once(&method).chain(target).chain([&key]) {
         hasher.write_usize(part.len());
         hasher.write(part);
     }
@@ -79,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn names_a_repeated_request_the_same() {
+    fn only_a_retry_gets_the_same_id() {
         let wipe = |key: &[&str]| of_wipe(&request("PUT", key), &Principal::Anonymous);
         assert_eq!(id("PUT", "a", &["k"]), id("PUT", "a", &["k"]));
         assert_eq!(wipe(&["k"]), wipe(&["k"]));

@@ -1,4 +1,4 @@
-//! Which deadlines a push gets: by its headers, and by the operator's rules.
+//! The TTL and expected push interval of a group, from request headers and the operator's rules.
 
 use std::path::Path;
 use std::time::Duration;
@@ -17,32 +17,32 @@ use crate::time::period;
 pub(crate) const TTL: &str = "X-Pushgateway-TTL";
 pub(crate) const EXPECT_EVERY: &str = "X-Pushgateway-Expect-Every";
 
-/// What the client asks for.
+/// Parses the TTL and expect-every headers of a push.
 pub(crate) fn asked(headers: &HeaderMap) -> Result<Schedule, ApiError> {
-    let (ttl, expect_every) = (header(headers, TTL)?, header(headers, EXPECT_EVERY)?);
+    let (ttl, expect_every) = (period_header(headers, TTL)?, period_header(headers, EXPECT_EVERY)?);
     Ok(Schedule { ttl, expect_every, ttl_by_rule: Duration::ZERO })
 }
 
-fn header(headers: &HeaderMap, name: &str) -> Result<Option<Duration>, ApiError> {
+fn period_header(headers: &HeaderMap, name: &str) -> Result<Option<Duration>, ApiError> {
     let wrong = |why: String| ApiError::Query(format!("the header {name} {why}"));
     let mut values = headers.get_all(name).into_iter();
     let Some(first) = values.next() else { return Ok(None) };
     if values.any(|other| other != first) {
-        return Err(wrong("is there twice, with different values".to_owned()));
+        return Err(wrong("is given more than once, with different values".to_owned()));
     }
     period::parse_or_never(first.to_str().unwrap_or_default()).map(Some).map_err(wrong)
 }
 
-/// How long groups live whose pushes do not say.
+/// The TTL for pushes without a TTL header: `--ttl.config.file`, or else `--ttl.default`.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct TtlRules {
     default: Duration,
-    file: Option<Reloaded<File>>,
+    file: Option<Reloaded<RulesFile>>,
 }
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct File {
+struct RulesFile {
     rules: Option<Vec<Rule>>,
 }
 
@@ -60,7 +60,7 @@ fn ttl<'de, D: Deserializer<'de>>(from: D) -> Result<Duration, D::Error> {
 }
 
 impl TtlRules {
-    /// Reads the file, and follows it from then on.
+    /// Loads the rules file, if there is one, and watches it for changes.
     pub(crate) fn open(
         default: Duration,
         file: Option<&Path>,
@@ -74,7 +74,7 @@ impl TtlRules {
         Ok(TtlRules { default, file: Some(file) })
     }
 
-    /// By the first rule that fits, or else the default. No time: for ever.
+    /// The TTL of the first matching rule, or else the default. Zero means no expiry.
     pub(crate) fn of(&self, job: &str) -> Duration {
         self.by_rule(job).unwrap_or(self.default)
     }

@@ -1,4 +1,4 @@
-//! Which groups a query asks for: `match[]`, `older_than` and `keep_scheduled`.
+//! Selects groups by the query parameters `match[]`, `older_than` and `keep_scheduled`.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -11,16 +11,16 @@ use crate::limits::{SELECTION_STEPS_MAX, SELECTION_TIME_MAX};
 use crate::time::clock::UnixNanos;
 use crate::time::period;
 
-/// As Prometheus calls it, and as it is typed where brackets are in the way.
+/// Prometheus' name for the selector parameter, and an alias that needs no escaping.
 pub(crate) const MATCH: [&str; 2] = ["match[]", "match"];
 pub(crate) const OLDER_THAN: &str = "older_than";
 pub(crate) const KEEP_SCHEDULED: &str = "keep_scheduled";
 pub(crate) const DRY_RUN: &str = "dry_run";
 
-/// Every encoder of forms escapes these, so a value with one of them was typed.
-const TYPED: [char; 8] = ['=', '{', '}', '"', '`', '|', '^', '\\'];
+/// Every form encoder escapes these characters, so a value that has one was typed by hand.
+const ALWAYS_ESCAPED: [char; 8] = ['=', '{', '}', '"', '`', '|', '^', '\\'];
 
-/// A selection before it is known what time it is.
+/// The parsed selection parameters, before `older_than` is resolved to a point in time.
 pub(crate) struct Wanted {
     pub(crate) selectors: Vec<Selector>,
     pub(crate) older_than: Option<Duration>,
@@ -31,55 +31,58 @@ pub(crate) struct Wanted {
 #[derive(Clone, Copy)]
 pub(crate) struct Scope<'a> {
     pub(crate) view: &'a View,
-    /// The agreed time, if the selection has an age.
+    /// The cluster's agreed time; used only with `older_than`.
     pub(crate) now: UnixNanos,
     pub(crate) rules: &'a TtlRules,
-    /// The log format in use.
     pub(crate) format: BatchFormat,
 }
 
 /// The selected groups of a view.
 pub(crate) struct Found<'a> {
-    /// In order, without those that are kept.
+    /// The matching groups in key order, without those that `keep_scheduled` excludes.
     pub(crate) groups: Vec<&'a Group>,
-    /// How many `keep_scheduled` leaves out; `None`: it was not asked for.
+    /// How many groups `keep_scheduled` excludes; `None` if it is not set.
     pub(crate) kept: Option<usize>,
-    /// How many of those are left out only because the log format cannot keep single groups of a job.
+    /// How many of `kept` have no schedule, but log format 3 can only exclude their entire job.
     pub(crate) postponed: usize,
     /// The change that deletes them.
     pub(crate) deletion: Deletion,
 }
 
-/// A plus is a blank in what a form has encoded, and a plus in a selector that stands there as typed.
+/// Parses a query with selectors. `+` is a space in a form-encoded value, and literal in a typed one.
 pub(crate) fn parameters(query: Option<&str>) -> Result<Parameters, ApiError> {
-    let spelt = |pair: &str| match pair.split_once('=') {
-        Some((_, value)) if value.contains(TYPED) => Ok(pair.replace('+', "%2B")),
-        // Some encoders leave `!~` as it is, and some clients escape the quotes of a typed URL.
+    let escape_plus = |pair: &str| match pair.split_once('=') {
+        Some((_, value)) if value.contains(ALWAYS_ESCAPED) => Ok(pair.replace('+', "%2B")),
+        // Ambiguous: some encoders leave `!~` as it is, and some clients escape only the quotes.
         Some((_, value))
             if value.contains('+') && value.contains("!~") && !value.contains("%3D") =>
         {
             Err(ApiError::Query(
-                "a + in this selector may stand for a blank or a plus: write %20 or %2B".to_owned(),
+                "a + in this selector is ambiguous: write %20 for a space or %2B for a plus"
+                    .to_owned(),
             ))
         }
         _ => Ok(pair.to_owned()),
     };
     let pairs: Vec<_> =
-        query.unwrap_or_default().split('&').map(spelt).collect::<Result<_, _>>()?;
+        query.unwrap_or_default().split('&').map(escape_plus).collect::<Result<_, _>>()?;
     Ok(Parameters::of(Some(&pairs.join("&"))))
 }
 
-/// For the deletions that cannot be tried: whoever means to try must never delete.
+/// Rejects `dry_run` on routes that do not support it, so that a dry run never changes anything.
 pub(crate) fn refuse_dry_run(query: Option<&str>) -> Result<(), ApiError> {
-    let says_no = |value: &str| matches!(&*value.to_ascii_lowercase(), "false" | "0");
-    if Parameters::of(query).all(DRY_RUN).all(says_no) {
+    let is_false = |value: &str| matches!(&*value.to_ascii_lowercase(), "false" | "0");
+    if Parameters::of(query).all(DRY_RUN).all(is_false) {
         return Ok(());
     }
-    Err(ApiError::Query(format!("only DELETE /api/v1/groups knows {DRY_RUN}; nothing was changed")))
+    Err(ApiError::Query(format!(
+        "only DELETE /api/v1/groups supports {DRY_RUN}; nothing was changed"
+    )))
 }
 
 impl Wanted {
-    /// An empty value is an error: taken for none, it would select more. Compiles, which takes its time.
+    /// Parses the parameters; compiling regexes can be slow. An empty value is an error, since ignoring
+    /// it would select more groups.
     pub(crate) fn of(parameters: &Parameters) -> Result<Wanted, ApiError> {
         let texts: Vec<_> = MATCH.iter().flat_map(|name| parameters.all(name)).collect();
         let older_than = parameters.only(OLDER_THAN)?.map(period::parse).transpose();
@@ -90,19 +93,19 @@ impl Wanted {
         })
     }
 
-    /// Refuses what would take everything away by a slip.
+    /// Rejects a selection that could delete all groups by accident.
     pub(crate) fn check_for_deletion(&self) -> Result<(), ApiError> {
         let why = if self.selectors.iter().any(Selector::is_open) {
-            "each selector needs a condition that an empty label does not meet"
+            "each selector needs a matcher that does not match the empty string"
         } else if self.selectors.is_empty() && self.older_than.is_none_or(|age| age.is_zero()) {
-            "say what is to be deleted, by a selector (match[]) or an age (older_than)"
+            "specify what to delete, with a selector (match[]) or an age (older_than)"
         } else {
             return Ok(());
         };
-        Err(ApiError::Query(format!(r#"{why}; all groups are {{job=~".+"}}"#)))
+        Err(ApiError::Query(format!(r#"{why}; to select all groups, use {{job=~".+"}}"#)))
     }
 
-    /// Finds the groups, unless that takes too long.
+    /// Finds the matching groups. Fails if that exceeds the limit on steps or time.
     pub(crate) fn find(self, scope: Scope<'_>) -> Result<Found<'_>, ApiError> {
         let Scope { view, now, rules, format } = scope;
         let before = self.older_than.map(|age| now.minus(age));
@@ -116,7 +119,8 @@ impl Wanted {
             matched.iter().partition(|group| is_scheduled(group, rules));
         let jobs: BTreeSet<_> = kept.iter().map(|group| group.key().job()).collect();
         let unscheduled = groups.len();
-        // Format 3 can leave out whole jobs only. A group that gets a schedule meanwhile is not old then.
+        // Format 3 can exclude only entire jobs. A group that gets a schedule in the meantime has
+        // just been pushed, so `older_than` protects it.
         let by_job = format == BatchFormat::V3 && self.older_than.is_some_and(|age| !age.is_zero());
         if let Some(selection) = by_job.then(|| deletion.selection.except_jobs(&jobs)).flatten() {
             deletion = Deletion::new(selection, view);
@@ -137,14 +141,14 @@ pub(crate) fn is_scheduled(group: &Group, rules: &TtlRules) -> bool {
 }
 
 fn find<'a>(view: &'a View, selection: &Selection) -> Result<Vec<&'a Group>, ApiError> {
-    let begun = Instant::now();
-    let has_time = || begun.elapsed() <= SELECTION_TIME_MAX;
+    let start = Instant::now();
+    let has_time = || start.elapsed() <= SELECTION_TIME_MAX;
     let is_affordable = view
         .groups()
         .all(|group| selection.steps(group.key()) <= SELECTION_STEPS_MAX && has_time());
     is_affordable.then(|| selection.find(view.groups(), has_time)).flatten().ok_or_else(|| {
-        let text = "it takes too long to find these groups: name the job first, or make the \
-                    regular expressions simpler";
+        let text = "finding these groups takes too long: match the job first, or simplify the \
+                            regular expressions";
         ApiError::Query(text.to_owned())
     })
 }

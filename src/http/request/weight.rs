@@ -1,60 +1,61 @@
-//! What a parsed push takes: of the memory until it is committed, and of a scrape.
+//! Estimates what a parsed push costs: memory until it is committed, and bytes in a scrape.
 //!
-//! A path names its labels once, and each series of the push gets them.
+//! The grouping labels appear once in the path, but are copied to every series.
 
 use crate::group::GroupingKey;
 use crate::pb::client::{Exemplar, Histogram, LabelPair, Metric, MetricFamily, Summary};
 
-/// What an allocator adds to a short text, and to the place of a label in its list.
+/// Allocator overhead per short string.
 const ALLOCATION_BYTES: usize = 16;
-/// Keys and lengths of an encoded label.
+/// Protobuf tags and lengths of an encoded label.
 const ENCODED_BYTES: usize = 8;
 
-/// Bytes of the labels that a scrape repeats on each line, those of the group included: a body has them
-/// once for all buckets of a histogram, or not at all.
+/// Total bytes of labels that a scrape of this push contains. A scrape repeats them, including the
+/// grouping labels, on every line, so this can far exceed the size of the body.
 pub(crate) fn label_bytes(key: &GroupingKey, families: &[MetricFamily]) -> usize {
-    let of_group: usize = key.labels().map(|(name, value)| name.len() + value.len()).sum();
-    let of_metric = |metric: &Metric| {
+    let group_bytes: usize = key.labels().map(|(name, value)| name.len() + value.len()).sum();
+    let metric_label_bytes = |metric: &Metric| {
         let quantiles = metric.summary.as_ref().map_or(0, |summary| summary.quantile.len() + 2);
         let buckets = metric.histogram.as_ref().map_or(0, |histogram| histogram.bucket.len() + 3);
-        let own: usize = metric.label.iter().map(|l| l.name().len() + l.value().len()).sum();
-        (quantiles + buckets).max(1).saturating_mul(own + of_group)
+        let series_bytes: usize =
+            metric.label.iter().map(|l| l.name().len() + l.value().len()).sum();
+        (quantiles + buckets).max(1).saturating_mul(series_bytes + group_bytes)
     };
-    let all = families.iter().flat_map(|family| &family.metric).map(of_metric);
+    let all = families.iter().flat_map(|family| &family.metric).map(metric_label_bytes);
     all.fold(0, usize::saturating_add)
 }
 
-/// About how much memory a push takes at most from now until it is committed, its body aside.
+/// Estimates the peak memory of a push from now until it is committed, excluding its body.
 pub(crate) fn parsed_bytes(key: &GroupingKey, families: &[MetricFamily]) -> usize {
     let label = |(name, value): (&str, &str)| {
         let texts = name.len() + value.len();
         (size_of::<LabelPair>() + 2 * ALLOCATION_BYTES + texts, ENCODED_BYTES + texts)
     };
     let labels = key.labels().map(label);
-    // Like all lists, that of the labels begins with room for four.
+    // A `Vec` starts with a capacity of four.
     let none = (4 * size_of::<LabelPair>(), 0);
     let (imposed, encoded) = labels.fold(none, |sum, one| (sum.0 + one.0, sum.1 + one.1));
     let metrics = |family: &MetricFamily| family.metric.len();
-    // Family by family, its series get the labels of the group, and are encoded.
+    // Families get the grouping labels and are encoded one at a time.
     let largest = families.iter().map(metrics).max().unwrap_or_default();
     let all: usize = families.iter().map(metrics).sum();
     let parsed: usize = families.iter().map(family_bytes).sum();
-    let of_group = largest.saturating_mul(imposed).saturating_add(all.saturating_mul(encoded));
-    parsed.saturating_add(of_group)
+    let group_bytes = largest.saturating_mul(imposed).saturating_add(all.saturating_mul(encoded));
+    parsed.saturating_add(group_bytes)
 }
 
-/// What a list takes, which has room for more than is in it.
+/// The heap size of a `Vec`, including its spare capacity.
 fn list_bytes<T>(list: &Vec<T>) -> usize {
     list.capacity() * size_of::<T>()
 }
 
 fn family_bytes(family: &MetricFamily) -> usize {
     let metrics: usize = family.metric.iter().map(metric_bytes).sum();
-    // Once as it is parsed, and once as it goes into the log.
+    // Once in parsed form, and once in the form for the Raft log.
     2 * size_of::<MetricFamily>() + list_bytes(&family.metric) + metrics
 }
 
-/// What belongs to a metric, beside its place in the list.
+/// The heap memory that a metric owns, excluding its own size.
 fn metric_bytes(metric: &Metric) -> usize {
     let summary = metric.summary.as_ref().map_or(0, |summary| summary_bytes(summary));
     let histogram = metric.histogram.as_ref().map_or(0, |histogram| histogram_bytes(histogram));
@@ -108,19 +109,19 @@ mod tests {
 
     /// 24 KB of gzip with 120 labels in the path take 93 MB.
     #[test]
-    fn labels_of_the_path_weigh_as_often_as_there_are_series() {
+    fn grouping_labels_count_once_per_series() {
         let gauge = Metric { gauge: Some(Gauge { value: Some(1.0) }), ..Metric::default() };
         let one = [family(gauge.clone(), 10_000)];
         let weight = parsed_bytes(&key(120), &one);
         assert!((93_000_000..200_000_000).contains(&weight), "{weight}");
         assert!(parsed_bytes(&key(1), &one) < 5_000_000);
-        // They are there for one family after the other, and encoded for all.
+        // Only one family at a time has the labels in parsed form.
         let many = vec![family(gauge, 100); 100];
         assert!(parsed_bytes(&key(120), &many) < weight / 4);
     }
 
     #[test]
-    fn buckets_weigh_what_they_take() {
+    fn buckets_are_counted() {
         for (histogram, least) in [
             (Histogram { positive_delta: vec![0; 10_000], ..Histogram::default() }, 80_000),
             (Histogram { negative_count: vec![0.0; 10_000], ..Histogram::default() }, 80_000),

@@ -15,10 +15,9 @@ const TEMPORARY: u16 = 307;
 const NOT_FOUND: Routed = Routed::Missed(Miss::NotFound);
 const BAD_REQUEST: Routed = Routed::Missed(Miss::BadRequest);
 
-/// Where a request ends up.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Routed {
-    /// At the route with this path, without the prefix.
+    /// Matched the route with this path, without the prefix.
     At(String),
     ToGroup(GroupPath),
     Missed(Miss),
@@ -247,7 +246,7 @@ fn redirects_near_misses() {
             ("GET", "/Static/App.js", to(MOVED, "/static/App.js")),
             ("GET", "/debug/pprof", to(MOVED, "/debug/pprof/")),
             ("POST", "/-/QUIT", to(TEMPORARY, "/-/quit")),
-            // Upstream loses the prefix `/api/v1` here and redirects to another page.
+            // The Pushgateway drops the prefix `/api/v1` here and redirects to another page.
             ("GET", "/api/v1/status/", to(MOVED, "/api/v1/status")),
             ("GET", "/api/v1/STATUS?a", to(MOVED, "/api/v1/status?a")),
             ("PUT", "/api/v1/admin/wipe/", to(TEMPORARY, "/api/v1/admin/wipe")),
@@ -296,7 +295,7 @@ fn moves_only_the_scrape_with_the_telemetry_path() {
 }
 
 #[test]
-fn knows_whose_body_is_decoded() {
+fn checks_the_encoding_only_for_clean_paths_outside_the_api() {
     let router = Table::new("", "/metrics", false);
     for (method, path, expected) in [
         ("PUT", "/metrics/job/a", true),

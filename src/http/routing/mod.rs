@@ -58,7 +58,7 @@ pub(super) fn router(routes: &[Route<()>], unmatched: &MethodRouter) -> Router {
             by_path.entry(path).or_default().extend(routes.iter().filter(covers));
         }
     }
-    let mut router = Router::new().fallback_service(unmatched.clone());
+    let mut app = Router::new().fallback_service(unmatched.clone());
     for (path, routes) in by_path {
         // Without a HEAD route, axum would use the GET route. The Pushgateway responds with 405.
         let handlers = routes.iter().map(|route| (route.method.clone(), &route.handler));
@@ -71,7 +71,7 @@ pub(super) fn router(routes: &[Route<()>], unmatched: &MethodRouter) -> Router {
                 taken.push(filter);
             }
         }
-        router = router.route(&path, methods);
+        app = app.route(&path, methods);
     }
-    router
+    app
 }

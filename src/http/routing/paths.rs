@@ -125,7 +125,6 @@ fn redirect(status: StatusCode, path: &[u8], query: Option<&str>) -> Miss {
 /// The percent-decoded parts of a path that names a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::http) struct GroupPath {
-    /// Whether the job is base64-encoded.
     pub(in crate::http) job_base64: bool,
     pub(in crate::http) job: Vec<u8>,
     /// The rest of the path with its leading slash; empty if there is none.

@@ -5,7 +5,6 @@ use super::url::encode_path;
 /// A set of percent-decoded paths.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::http) enum Pattern {
-    /// This path alone.
     Exact(String),
     /// This path, which ends with a slash, and everything below it.
     Below(String),
@@ -76,7 +75,7 @@ fn strip_prefix_folded<'a>(path: &'a [u8], prefix: &str) -> Option<&'a [u8]> {
     head.eq_ignore_ascii_case(prefix.as_bytes()).then_some(rest)
 }
 
-/// The path with its trailing slash added or removed; the root has only itself.
+/// The path with its trailing slash added or removed; `None` for the root.
 pub(super) fn toggled_slash(path: &[u8]) -> Option<Vec<u8>> {
     match path.strip_suffix(b"/") {
         Some(b"") => None,

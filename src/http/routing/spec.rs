@@ -40,7 +40,7 @@ pub(in crate::http) struct RouteSpec {
     pub(in crate::http) is_scrape: bool,
     /// The `verb` of its audit log lines.
     pub(in crate::http) audit_verb: Option<&'static str>,
-    /// Whether `--audit.required` applies. It does not to routes that operators repair a cluster with.
+    /// Whether `--audit.required` applies. False for the routes that repair a cluster.
     pub(in crate::http) changes_groups: bool,
     /// Whether its requests get a named span. Other reads are traced only if the client asks.
     pub(in crate::http) traced: bool,

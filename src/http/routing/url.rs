@@ -1,5 +1,5 @@
-//! Paths in URLs: percent encoding, cleaning and re-encoding by the rules of Go's `net/url` and
-//! `path`, since clients and scripts depend on where those redirect to.
+//! Percent encoding and path cleaning by the rules of Go's `net/url` and `path`, because clients and
+//! scripts depend on the Pushgateway's redirect targets.
 
 use std::borrow::Cow;
 
@@ -51,7 +51,7 @@ pub(crate) fn is_canonical(raw: &str) -> bool {
     })
 }
 
-/// Makes a raw query fit for a `Location` header: only bytes outside ASCII need escaping.
+/// Escapes a raw query for a `Location` header: only bytes that are not printable ASCII change.
 pub(crate) fn encode_query(query: &str) -> String {
     let mut encoded = String::with_capacity(query.len());
     for byte in query.bytes() {

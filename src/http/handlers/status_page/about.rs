@@ -1,4 +1,4 @@
-//! The views that show nothing pushed: how the replica runs, and how to use the page.
+//! The Status page (flags and build information) and the Help page.
 
 use super::scene::{Content, Scene};
 use super::shown::Moment;
@@ -19,12 +19,12 @@ struct Help<'a> {
     scrape_path: &'a str,
 }
 
-pub(super) fn status(scene: &Scene<'_>) -> Result<Content, ApiError> {
-    let options = scene.options;
-    Content::of("Status", &Status { options, started: Moment::of(options.started, scene.now) })
+pub(super) fn status(page: &Scene<'_>) -> Result<Content, ApiError> {
+    let options = page.options;
+    Content::of("Status", &Status { options, started: Moment::of(options.started, page.now) })
 }
 
-pub(super) fn help(scene: &Scene<'_>) -> Result<Content, ApiError> {
-    let scrape_path = scene.options.telemetry_path.trim_matches('/');
-    Content::of("Help", &Help { base: &scene.base, scrape_path })
+pub(super) fn help(page: &Scene<'_>) -> Result<Content, ApiError> {
+    let scrape_path = page.options.telemetry_path.trim_matches('/');
+    Content::of("Help", &Help { base: &page.base, scrape_path })
 }

@@ -1,13 +1,13 @@
-//! What people copy from the page into a shell or into Prometheus.
+//! The curl commands and `PromQL` queries that users copy from the web UI.
 
 use super::shown::{job_first, label};
 use crate::exposition::name::is_legacy_label_name;
 use crate::group::{GroupingKey, PUSH_FAILURE_TIME, PUSH_TIME};
 use crate::http::options::Options;
 
-/// The gateway's address with a slash at the end, fit to stand between single quotes.
+/// The gateway's base URL with a trailing slash, safe to use inside single quotes in a shell.
 pub(super) fn base(options: &Options, host: Option<&str>) -> String {
-    let asked = || {
+    let from_request = || {
         format!(
             "{}://{}{}",
             options.scheme(),
@@ -15,11 +15,11 @@ pub(super) fn base(options: &Options, host: Option<&str>) -> String {
             options.route_prefix
         )
     };
-    let url = options.external_url.clone().unwrap_or_else(asked);
+    let url = options.external_url.clone().unwrap_or_else(from_request);
     format!("{}/", url.trim_end_matches('/').replace('\'', "%27"))
 }
 
-/// The path of a group as people write it, or encoded where a shell or a URL would change it.
+/// The push path of a group: readable if possible, base64 if a shell or URL would alter it.
 pub(super) fn path(key: &GroupingKey, utf8_names: bool) -> String {
     let is_plain = |(name, value): (&str, &str)| {
         is_legacy_label_name(name)
@@ -34,7 +34,7 @@ pub(super) fn path(key: &GroupingKey, utf8_names: bool) -> String {
     format!("metrics/{}", parts.join("/"))
 }
 
-/// Queries about a group, each with what it is for.
+/// `PromQL` queries about a group, each with its title.
 pub(super) fn queries(key: &GroupingKey) -> Vec<(&'static str, String)> {
     let labels: Vec<_> = job_first(key).map(|(name, value)| label(name, value)).collect();
     let group = format!("{{{}}}", labels.join(", "));

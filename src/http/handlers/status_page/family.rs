@@ -1,4 +1,4 @@
-//! The metrics of a group as the page shows them.
+//! The tables of metric families on a group's page.
 
 use super::room::{Room, shortened};
 use super::shown::{Labels, Moment, count};
@@ -9,7 +9,7 @@ use crate::limits::PAGE_BUCKETS_MAX;
 use crate::pb::client::MetricType;
 use crate::time::clock::UnixNanos;
 
-/// A family with more series is folded at first.
+/// A family with more series than this starts out collapsed.
 const OPEN_SERIES_MAX: u32 = 20;
 
 pub(super) struct FamilyTable {
@@ -24,9 +24,9 @@ pub(super) struct FamilyTable {
 }
 
 pub(super) struct Row {
-    /// Without those that every series of the group has.
+    /// The labels of the series, without the grouping labels.
     pub(super) labels: Labels,
-    /// One line for a number, several for what has parts.
+    /// One line for a plain value; several for a summary or histogram.
     pub(super) value: Vec<String>,
 }
 
@@ -35,33 +35,33 @@ fn was_pushed(family: &StoredFamily) -> bool {
 }
 
 impl FamilyTable {
-    /// Shows what there is room for, and takes that from it. The push times come last.
-    pub(super) fn all(group: &Group, room: &mut Room, now: UnixNanos) -> Vec<FamilyTable> {
+    /// As many of the group's families as fit into `budget`. The push time families come last.
+    pub(super) fn all(group: &Group, budget: &mut Room, now: UnixNanos) -> Vec<FamilyTable> {
         let part = |pushed| group.families().filter(move |family| was_pushed(family) == pushed);
         let table =
-            |family| room.is_left().then(|| FamilyTable::of(family, group.key(), room, now));
+            |family| budget.is_left().then(|| FamilyTable::of(family, group.key(), budget, now));
         part(true).chain(part(false)).map_while(table).collect()
     }
 
     fn of(
         family: &StoredFamily,
         key: &GroupingKey,
-        room: &mut Room,
+        budget: &mut Room,
         now: UnixNanos,
     ) -> FamilyTable {
         let (kind, help) = (family.kind(), shortened(family.help()).into_owned());
-        room.take_block();
+        budget.take_block();
         for text in [family.name(), &help] {
-            room.take(text);
+            budget.take(text);
         }
         let mut rows = Vec::new();
         for metric in MetricsIter::new(&family.metrics()) {
-            if !room.take_series() {
+            if !budget.take_series() {
                 break;
             }
-            let row = Row::of(metric, kind, key, room);
+            let row = Row::of(metric, kind, key, budget);
             for line in &row.value {
-                room.take(line);
+                budget.take(line);
             }
             rows.push(row);
         }
@@ -79,20 +79,20 @@ impl FamilyTable {
 }
 
 impl Row {
-    fn of(metric: MetricRef<'_>, kind: MetricType, key: &GroupingKey, room: &mut Room) -> Row {
-        let is_own =
+    fn of(metric: MetricRef<'_>, kind: MetricType, key: &GroupingKey, budget: &mut Room) -> Row {
+        let is_series_label =
             |label: &(&str, &str)| key.get(label.0).is_none() && *label != ("instance", "");
-        let labels = Labels::of(metric.labels().filter(is_own), room);
+        let labels = Labels::of(metric.labels().filter(is_series_label), budget);
         let value = match metric.value(kind) {
-            Some(ValueRef::Number(number)) => vec![shown_number(number)],
+            Some(ValueRef::Number(number)) => vec![format_number(number)],
             Some(ValueRef::Summary(summary)) => {
                 let quantiles = summary.quantiles().map(|(quantile, value)| {
-                    format!("quantile {}: {}", shown_number(quantile), shown_number(value))
+                    format!("quantile {}: {}", format_number(quantile), format_number(value))
                 });
-                let quantiles = few(quantiles);
+                let quantiles = truncate_lines(quantiles);
                 let totals = [
                     format!("count: {}", summary.count()),
-                    format!("sum: {}", shown_number(summary.sum())),
+                    format!("sum: {}", format_number(summary.sum())),
                 ];
                 quantiles.into_iter().chain(totals).collect()
             }
@@ -105,19 +105,19 @@ impl Row {
 
 fn histogram_lines(metric: MetricRef<'_>, histogram: HistogramRef<'_>) -> Vec<String> {
     let mut lines: Vec<String> = if histogram.has_spans() {
-        few(native::buckets_of(metric, PAGE_BUCKETS_MAX + 1).iter().map(native_line))
+        truncate_lines(native::buckets_of(metric, PAGE_BUCKETS_MAX + 1).iter().map(native_line))
     } else {
         let line =
-            |(bound, count)| format!("\u{2264} {}: {}", shown_number(bound), shown_count(count));
-        few(histogram.buckets().map(line))
+            |(bound, count)| format!("\u{2264} {}: {}", format_number(bound), format_count(count));
+        truncate_lines(histogram.buckets().map(line))
     };
-    lines.push(format!("count: {}", shown_count(histogram.count())));
-    lines.push(format!("sum: {}", shown_number(histogram.sum())));
+    lines.push(format!("count: {}", format_count(histogram.count())));
+    lines.push(format!("sum: {}", format_number(histogram.sum())));
     lines
 }
 
-/// As many lines as are shown of one series.
-fn few(mut lines: impl Iterator<Item = String>) -> Vec<String> {
+/// Keeps the first [`PAGE_BUCKETS_MAX`] lines, and adds an ellipsis if there are more.
+fn truncate_lines(mut lines: impl Iterator<Item = String>) -> Vec<String> {
     let mut shown: Vec<String> = lines.by_ref().take(PAGE_BUCKETS_MAX).collect();
     if lines.next().is_some() {
         shown.push("\u{2026}".to_owned());
@@ -131,19 +131,18 @@ fn native_line(bucket: &native::NativeBucket) -> String {
         Boundaries::Lower => ('[', ')'),
         Boundaries::Both => ('[', ']'),
     };
-    let (lower, upper) = (shown_number(bucket.lower), shown_number(bucket.upper));
-    format!("{open}{lower}, {upper}{close}: {}", shown_count(bucket.count))
+    let (lower, upper) = (format_number(bucket.lower), format_number(bucket.upper));
+    format!("{open}{lower}, {upper}{close}: {}", format_count(bucket.count))
 }
 
-fn shown_count(count: Count) -> String {
+fn format_count(count: Count) -> String {
     match count {
         Count::Integer(count) => count.to_string(),
-        Count::Float(count) => shown_number(count),
+        Count::Float(count) => format_number(count),
     }
 }
 
-/// Without an exponent, for people.
-fn shown_number(number: f64) -> String {
+fn format_number(number: f64) -> String {
     if number.is_infinite() {
         return if number > 0.0 { "+Inf" } else { "-Inf" }.to_owned();
     }
@@ -164,7 +163,7 @@ mod tests {
             (f64::INFINITY, "+Inf"),
             (f64::NEG_INFINITY, "-Inf"),
         ] {
-            assert_eq!(shown_number(number), expected);
+            assert_eq!(format_number(number), expected);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! One group: as a row of the list, and as a view of its own.
+//! One group, as a row in a list and as its detail page.
 
 use super::commands;
 use super::family::FamilyTable;
@@ -9,9 +9,10 @@ use crate::group::{Deadlines, Group, GroupingKey};
 use crate::http::answer::error::ApiError;
 use crate::time::clock::UnixNanos;
 
-/// Sets the labels in a query apart from its other parameters.
-const LABEL: &str = "l.";
+/// The prefix of the query parameters that hold grouping labels.
+const LABEL_PREFIX: &str = "l.";
 
+/// A group's labels, times and size, formatted for display.
 pub(super) struct Facts {
     pub(super) labels: Labels,
     pub(super) link: String,
@@ -29,17 +30,17 @@ pub(super) struct Facts {
 }
 
 impl Facts {
-    pub(super) fn of(group: &Group, room: &mut Room, utf8_names: bool, now: UnixNanos) -> Facts {
+    pub(super) fn of(group: &Group, budget: &mut Room, utf8_names: bool, now: UnixNanos) -> Facts {
         let key = group.key();
-        let labels = job_first(key).map(|(name, value)| (format!("{LABEL}{name}"), value));
+        let labels = job_first(key).map(|(name, value)| (format!("{LABEL_PREFIX}{name}"), value));
         let link = link(std::iter::once(("view".to_owned(), "group")).chain(labels));
         let delete_path = key.push_path(utf8_names);
-        room.take_block();
-        room.take(&link);
-        room.take(&delete_path);
+        budget.take_block();
+        budget.take(&link);
+        budget.take(&delete_path);
         let Deadlines { expires_at, expected, .. } = group.deadlines();
         Facts {
-            labels: Labels::of(job_first(key), room),
+            labels: Labels::of(job_first(key), budget),
             link,
             delete_path,
             created: Moment::of(group.created_at(), now),
@@ -68,25 +69,25 @@ struct Detail<'a> {
 }
 
 #[derive(askama::Template)]
-#[template(path = "page/gone.html")]
-struct Gone;
+#[template(path = "page/not_found.html")]
+struct GroupNotFound;
 
-pub(super) fn show(scene: &Scene<'_>) -> Result<Content, ApiError> {
+pub(super) fn show(page: &Scene<'_>) -> Result<Content, ApiError> {
     let label = |(name, value): &(String, String)| {
-        Some((name.strip_prefix(LABEL)?.to_owned(), value.clone()))
+        Some((name.strip_prefix(LABEL_PREFIX)?.to_owned(), value.clone()))
     };
-    let key = GroupingKey::new(scene.parameters.0.iter().filter_map(label));
-    let Some(stored) = scene.view.group(&key) else {
-        return Ok(Content { found: false, ..Content::of("Groups", &Gone)? });
+    let key = GroupingKey::new(page.parameters.0.iter().filter_map(label));
+    let Some(stored) = page.view.group(&key) else {
+        return Ok(Content { found: false, ..Content::of("Groups", &GroupNotFound)? });
     };
-    let (mut room, utf8_names) = (Room::of_a_page(), scene.options.utf8_names);
-    let group = Facts::of(stored, &mut room, utf8_names, scene.now);
+    let (mut budget, utf8_names) = (Room::of_a_page(), page.options.utf8_names);
+    let group = Facts::of(stored, &mut budget, utf8_names, page.now);
     let (path, queries) = (commands::path(&key, utf8_names), commands::queries(&key));
     for (_, query) in &queries {
-        room.take(query);
+        budget.take(query);
     }
-    let families = FamilyTable::all(stored, &mut room, scene.now);
+    let families = FamilyTable::all(stored, &mut budget, page.now);
     let hidden_families = stored.families().len() - families.len();
-    let detail = Detail { group, families, hidden_families, base: &scene.base, path, queries };
+    let detail = Detail { group, families, hidden_families, base: &page.base, path, queries };
     Ok(Content { title: shortened(key.job()).into_owned(), ..Content::of("Groups", &detail)? })
 }

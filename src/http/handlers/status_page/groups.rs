@@ -11,14 +11,14 @@ use crate::http::answer::error::ApiError;
 
 type Rank = fn(&Group) -> i128;
 
-/// What groups are sorted by, the highest first; equals stay in the order of their labels.
+/// The sort keys, highest first. Ties stay in the order of their labels.
 const ORDERS: &[(&str, Rank)] = &[
     ("job", |_| 0),
     ("pushed", |group| group.push_time().unwrap_or_default().0.into()),
     ("age", |group| -i128::from(group.created_at().0)),
     ("series", |group| group.series().into()),
     ("size", |group| group.bytes().into()),
-    // Those that still fail come before those that have recovered.
+    // Groups whose last push failed come before those that have recovered.
     ("failure", |group| {
         let at = group.push_failure_time().unwrap_or_default().0;
         (i128::from(!group.last_push_successful()) << 64) + i128::from(at)
@@ -28,28 +28,28 @@ const ORDERS: &[(&str, Rank)] = &[
 #[derive(askama::Template)]
 #[template(path = "page/groups.html")]
 struct Groups<'a> {
-    scene: &'a Scene<'a>,
+    page: &'a Scene<'a>,
     totals: String,
     failing: String,
     listing: Listing<'a>,
     rows: Vec<Facts>,
 }
 
-pub(super) fn show(scene: &Scene<'_>) -> Result<Content, ApiError> {
-    let (sort, rank) = scene.parameters.choice("sort", ORDERS)?;
-    let mut listing = Listing::of(&scene.parameters, sort)?;
+pub(super) fn show(page: &Scene<'_>) -> Result<Content, ApiError> {
+    let (sort, rank) = page.parameters.choice("sort", ORDERS)?;
+    let mut listing = Listing::of(&page.parameters, sort)?;
     let mut search = Search::of(listing.filter)?;
     let (deep, only_failed) = (listing.has("deep"), listing.has("failed"));
-    let mut found: Vec<_> = scene.view.groups().filter(|group| search.finds(group, deep)).collect();
+    let mut found: Vec<_> = page.view.groups().filter(|group| search.finds(group, deep)).collect();
     let fails = |group: &&Group| !group.last_push_successful();
     let failing = count(found.iter().copied().filter(fails).count() as u64);
     if only_failed {
         found.retain(fails);
     }
-    let mut room = Room::of_a_page();
+    let mut budget = Room::of_a_page();
     let row = |group| {
-        room.is_left().then(|| Facts::of(group, &mut room, scene.options.utf8_names, scene.now))
+        budget.is_left().then(|| Facts::of(group, &mut budget, page.options.utf8_names, page.now))
     };
     let rows = listing.rows(found, |group| rank(group), row);
-    Content::of("Groups", &Groups { scene, totals: totals(scene.view), failing, listing, rows })
+    Content::of("Groups", &Groups { page, totals: totals(page.view), failing, listing, rows })
 }

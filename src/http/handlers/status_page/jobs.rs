@@ -1,4 +1,4 @@
-//! The list of jobs, with what each costs.
+//! The list of jobs with their usage.
 
 use super::listing::Listing;
 use super::room::{Room, shortened};
@@ -21,38 +21,38 @@ struct Row {
     name: Labels,
     link: String,
     figures: [(&'static str, String); 5],
-    /// Of all bytes stored.
+    /// The job's share of all stored bytes.
     percent: u64,
 }
 
-pub(super) fn show(scene: &Scene<'_>) -> Result<Content, ApiError> {
-    let (sort, figure) = scene.parameters.choice("sort", JOB_ORDERS)?;
-    let mut listing = Listing::of(&scene.parameters, sort)?;
+pub(super) fn show(page: &Scene<'_>) -> Result<Content, ApiError> {
+    let (sort, figure) = page.parameters.choice("sort", JOB_ORDERS)?;
+    let mut listing = Listing::of(&page.parameters, sort)?;
     let mut search = Search::of(listing.filter)?;
-    let found = scene.view.jobs().filter(|job| search.finds_job(job.job())).collect();
-    let mut room = Room::of_a_page();
+    let found = page.view.jobs().filter(|job| search.finds_job(job.job())).collect();
+    let mut budget = Room::of_a_page();
     let row = |job: &JobUsage| {
         Some(Row {
-            name: Labels::of(std::iter::once(("job", job.job())), &mut room),
-            link: groups_of(job.job()),
+            name: Labels::of(std::iter::once(("job", job.job())), &mut budget),
+            link: groups_link(job.job()),
             figures: [
                 ("Groups", count(job.groups)),
                 ("Series", count(job.series)),
                 ("Pushes", count(job.pushes)),
-                ("Refused", count(job.refused)),
+                ("Rejected", count(job.refused)),
                 ("Size", size(job.bytes)),
             ],
-            percent: job.bytes * 100 / scene.view.state_bytes().max(1),
+            percent: job.bytes * 100 / page.view.state_bytes().max(1),
         })
     };
     let rows = listing.rows(found, |job: &&JobUsage| figure(job), row);
-    Content::of("Jobs", &Jobs { totals: totals(scene.view), listing, rows })
+    Content::of("Jobs", &Jobs { totals: totals(page.view), listing, rows })
 }
 
-/// A name that is too long to be shown is searched by its beginning.
-fn groups_of(job: &str) -> String {
+/// A link to the job's groups. A name that is too long to display is searched by its prefix.
+fn groups_link(job: &str) -> String {
     let short = shortened(job);
     let shown = label("job", &short);
-    let beginning = shown.strip_suffix("\u{2026}\"").filter(|_| short != job);
-    link([("filter", beginning.unwrap_or(&shown))])
+    let prefix = shown.strip_suffix("\u{2026}\"").filter(|_| short != job);
+    link([("filter", prefix.unwrap_or(&shown))])
 }

@@ -1,4 +1,4 @@
-//! What the lists of groups and of jobs share: their order, their pages, and the links that change both.
+//! Sorting and pagination of the lists of groups and jobs.
 
 use super::shown::{count, link};
 use crate::http::answer::error::ApiError;
@@ -6,13 +6,14 @@ use crate::http::answer::ranking::ranked;
 use crate::http::request::parameters::Parameters;
 use crate::limits::{PAGE_ROWS_MAX, PAGE_SEARCH_BYTES_MAX};
 
+/// The filter, sort order and page of a list, as the query specifies them.
 pub(super) struct Listing<'a> {
     parameters: &'a Parameters,
     pub(super) filter: &'a str,
     pub(super) sort: &'static str,
     pub(super) reverse: bool,
     from: usize,
-    /// Rows on all pages, and on this one.
+    /// The number of rows on all pages; `shown` is the number on this page.
     found: usize,
     shown: usize,
 }
@@ -22,7 +23,7 @@ impl<'a> Listing<'a> {
         let filter = parameters.text("filter").unwrap_or_default();
         if filter.len() > PAGE_SEARCH_BYTES_MAX {
             return Err(ApiError::Query(format!(
-                "a search may have {PAGE_SEARCH_BYTES_MAX} bytes"
+                "a search may have at most {PAGE_SEARCH_BYTES_MAX} bytes"
             )));
         }
         let from = parameters.number("from")?.unwrap_or(0);
@@ -34,7 +35,7 @@ impl<'a> Listing<'a> {
         self.parameters.text(switch).is_some()
     }
 
-    /// The rows of this page, which ends early where `row` has no room for more.
+    /// Builds the rows of this page. Stops early when `row` returns `None` (the page is full).
     pub(super) fn rows<T, R: Ord, Row>(
         &mut self,
         found: Vec<T>,
@@ -42,7 +43,7 @@ impl<'a> Listing<'a> {
         row: impl FnMut(T) -> Option<Row>,
     ) -> Vec<Row> {
         self.found = found.len();
-        // Who deletes all of the last page is shown the one before.
+        // If the offset is past the end, for example after a delete, show the last page.
         if self.from >= self.found {
             self.from = self.found.saturating_sub(1) / PAGE_ROWS_MAX * PAGE_ROWS_MAX;
         }
@@ -68,7 +69,7 @@ impl<'a> Listing<'a> {
         (from < self.found).then(|| self.link(self.sort, self.reverse, from))
     }
 
-    /// Where the head of a column leads: to its order, or if that is the present one, to its reverse.
+    /// The link of a column header: sorts by that column, or reverses the order if it already does.
     pub(super) fn sorted_by(&self, sort: &str) -> String {
         self.link(sort, sort == self.sort && !self.reverse, 0)
     }
@@ -83,7 +84,7 @@ impl<'a> Listing<'a> {
     }
 
     fn link(&self, sort: &str, reverse: bool, from: usize) -> String {
-        let place = from.to_string();
+        let offset = from.to_string();
         let pairs = [
             ("view", self.parameters.text("view")),
             ("filter", self.parameters.text("filter")),
@@ -91,7 +92,7 @@ impl<'a> Listing<'a> {
             ("failed", self.has("failed").then_some("1")),
             ("sort", Some(sort)),
             ("reverse", reverse.then_some("1")),
-            ("from", (from > 0).then_some(place.as_str())),
+            ("from", (from > 0).then_some(offset.as_str())),
         ];
         link(pairs.into_iter().filter_map(|(name, value)| Some((name, value?))))
     }

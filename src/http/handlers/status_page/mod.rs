@@ -1,8 +1,8 @@
-//! The page at `/` and `/status`: the cluster, what is stored, what it costs, and buttons to delete it.
+//! The web UI at `/` and `/status`: cluster health, stored groups, usage, and delete buttons.
 //!
-//! Each view is one document without other files, whole without its script. All that it shows follows from
-//! the query, and its links are relative, so it works below any prefix, behind any proxy, and when a
-//! balancer asks another replica each time. What it shows is bounded; the API shows much more.
+//! Each page is one self-contained document that is readable without JavaScript. It depends only on
+//! the query and has relative links, so it works below any prefix, behind a proxy, and when a load
+//! balancer picks a different replica for each request. Its size is bounded; the API shows more.
 
 use askama::Template as _;
 use axum::extract::State;
@@ -46,10 +46,10 @@ const STYLE: &str = concat!(
 );
 const SCRIPT: &str = include_str!("../../../../templates/page/page.js");
 
-type Show = fn(&Scene<'_>) -> Result<Content, ApiError>;
+type RenderFn = fn(&Scene<'_>) -> Result<Content, ApiError>;
 
-/// What `?view=` can name.
-const VIEWS: &[(&str, Show)] = &[
+/// The pages, by the value of `?view=`.
+const VIEWS: &[(&str, RenderFn)] = &[
     ("groups", groups::show),
     ("group", group::show),
     ("cleanup", cleanup::show),
@@ -61,48 +61,48 @@ const VIEWS: &[(&str, Show)] = &[
 #[derive(askama::Template)]
 #[template(path = "page/frame.html")]
 struct Frame<'a> {
-    /// What lets style and script pass the policy; `None`: the script asks, and needs neither.
+    /// The CSP nonce of the inline style and script. `None` omits both, for the script's refreshes.
     nonce: Option<&'a str>,
     confirmed: bool,
     cluster: ClusterPanel,
     content: Content,
 }
 
-/// Shows what is stored. Without a quorum that is what this replica knows, and the page says so.
+/// Renders a page. Without a quorum, it shows this replica's local state with a warning.
 pub(crate) async fn status_page(
-    State(edge): EdgeState,
+    State(state): EdgeState,
     parameters: Parameters,
-    call: Call,
+    ctx: Call,
 ) -> Result<Reply, ApiError> {
     let nonce = format!("{:032x}", rand::random::<u128>());
     let policy = policy(&nonce);
-    let deadline = edge.read_deadline(&call).min(Instant::now() + PAGE_QUORUM_WAIT);
-    let (view, confirmed) = newest(&edge, deadline).await;
-    let (now, clock_error) = match edge.replica.agreed_time(deadline).await {
+    let deadline = state.read_deadline(&ctx).min(Instant::now() + PAGE_QUORUM_WAIT);
+    let (view, confirmed) = read_state(&state, deadline).await;
+    let (now, clock_error) = match state.replica.agreed_time(deadline).await {
         Ok(now) => (now, None),
         Err(error) => (Clock::System.now(), Some(error.into())),
     };
-    let log_format = edge.replica.log_format();
-    let cluster = ClusterPanel::of(edge.replica.status());
-    let options = edge.options.clone();
-    let host = call.head.headers.get(HOST).and_then(|host| host.to_str().ok());
+    let log_format = state.replica.log_format();
+    let cluster = ClusterPanel::of(state.replica.status());
+    let options = state.options.clone();
+    let host = ctx.head.headers.get(HOST).and_then(|host| host.to_str().ok());
     let base = commands::base(&options, host);
     let has_selector = parameters.text("match").is_some();
     let render = move || {
         let (view, options) = (&view, &options);
-        let scene = Scene { view, options, parameters, base, now, clock_error, log_format };
-        let content = content(&scene)?;
-        let nonce = scene.parameters.text("bare").is_none().then_some(nonce.as_str());
+        let page = Scene { view, options, parameters, base, now, clock_error, log_format };
+        let content = content(&page)?;
+        let nonce = page.parameters.text("bare").is_none().then_some(nonce.as_str());
         let status = if content.found { StatusCode::OK } else { StatusCode::NOT_FOUND };
         let html = Frame { nonce, confirmed, cluster, content }.render();
         html.map(|html| (status, html)).map_err(|error| ApiError::Internal(error.to_string()))
     };
     let (status, html) = if has_selector {
-        in_turn(&edge, &call, render).await?
+        in_turn(&state, &ctx, render).await?
     } else {
         offload(true, render).await??
     };
-    let mut lease = edge.answer_lease();
+    let mut lease = state.answer_lease();
     lease.grow_to(html.len()).map_err(|Exhausted| ApiError::OutOfAnswerMemory)?;
     let mut reply = reply::with_frames(status, Some(HTML), vec![Bytes::from(html)]);
     let headers = reply.headers_mut();
@@ -111,17 +111,17 @@ pub(crate) async fn status_page(
     Ok(reply::hold(reply, lease))
 }
 
-/// The Pushgateway's `/static/` files. There are none here, because each page embeds all it needs.
+/// Responds with 404 for the Pushgateway's `/static/` files, because each page embeds its assets.
 pub(crate) async fn static_file() -> Reply {
     reply::not_found()
 }
 
-fn content(scene: &Scene<'_>) -> Result<Content, ApiError> {
-    let (_, show) = scene.parameters.choice("view", VIEWS)?;
-    show(scene)
+fn content(page: &Scene<'_>) -> Result<Content, ApiError> {
+    let (_, show) = page.parameters.choice("view", VIEWS)?;
+    show(page)
 }
 
-/// Should pushed text ever become markup, it could neither run, nor load, nor send anything.
+/// The Content-Security-Policy: even injected markup could not run, load or send anything.
 fn policy(nonce: &str) -> String {
     format!(
         "default-src 'none'; script-src 'nonce-{nonce}'; style-src 'nonce-{nonce}'; img-src data:; \
@@ -130,21 +130,21 @@ fn policy(nonce: &str) -> String {
     )
 }
 
-/// The state, and whether a quorum has confirmed it.
-async fn newest(edge: &Edge, deadline: Instant) -> (View, bool) {
-    match edge.replica.read(Consistency::Linearizable, deadline).await {
+/// The state, and whether the read was linearizable. Falls back to the local state.
+async fn read_state(state: &Edge, deadline: Instant) -> (View, bool) {
+    match state.replica.read(Consistency::Linearizable, deadline).await {
         Ok(reading) => (reading.view, true),
-        Err(_) => (edge.replica.view(), false),
+        Err(_) => (state.replica.view(), false),
     }
 }
 
-/// The paths behind the buttons of the groups' pages.
+/// The paths that the delete buttons of all groups use.
 #[cfg(any(test, fuzzing))]
 pub(crate) fn delete_paths(view: &View, utf8_names: bool) -> Vec<String> {
-    let (mut room, now) = (room::Room::of_a_page(), view.last_at());
-    let path = |shown| {
-        drop(family::FamilyTable::all(shown, &mut room, now));
-        group::Facts::of(shown, &mut room, utf8_names, now).delete_path
+    let (mut budget, now) = (room::Room::of_a_page(), view.last_at());
+    let path = |stored| {
+        drop(family::FamilyTable::all(stored, &mut budget, now));
+        group::Facts::of(stored, &mut budget, utf8_names, now).delete_path
     };
     view.groups().map(path).collect()
 }

@@ -1,14 +1,14 @@
-//! How much one page shows. A small push can mean gigabytes of page.
+//! Limits the size of a page. A small push could otherwise expand to gigabytes of HTML.
 
 use std::borrow::Cow;
 
 use crate::limits::{PAGE_BYTES_MAX, PAGE_SERIES_MAX, PAGE_TEXT_BYTES_MAX};
 
-/// What the markup around a text takes, about, and around a group or a family.
+/// Approximate markup overhead per text, and (`BLOCK_BYTES`) per group or family.
 const MARKUP_BYTES: usize = 32;
 const BLOCK_BYTES: usize = 400;
 
-/// What is left of the page.
+/// How many more series and bytes a page may show.
 #[derive(Debug)]
 pub(super) struct Room {
     series: usize,
@@ -20,30 +20,29 @@ impl Room {
         Room { series: PAGE_SERIES_MAX, bytes: PAGE_BYTES_MAX }
     }
 
-    /// Whether anything more is shown.
     pub(super) fn is_left(&self) -> bool {
         self.bytes > 0
     }
 
-    /// Takes the place of one more series; false: there is none.
+    /// Charges one series. Returns false if the budget is exhausted.
     pub(super) fn take_series(&mut self) -> bool {
-        let is_there = self.series > 0 && self.is_left();
-        self.series -= usize::from(is_there);
-        is_there
+        let fits = self.series > 0 && self.is_left();
+        self.series -= usize::from(fits);
+        fits
     }
 
-    /// Takes room for what surrounds a group or a family.
+    /// Charges the markup around a group or a family.
     pub(super) fn take_block(&mut self) {
         self.bytes = self.bytes.saturating_sub(BLOCK_BYTES);
     }
 
-    /// Takes room for a text. The last one may be longer than what is left.
+    /// Charges a text and its markup. The last text may exceed the budget.
     pub(super) fn take(&mut self, text: &str) {
         self.bytes = self.bytes.saturating_sub(text.len() + MARKUP_BYTES);
     }
 }
 
-/// The beginning of a text that is too long to be read by people.
+/// Truncates a text to [`PAGE_TEXT_BYTES_MAX`], adding an ellipsis.
 pub(super) fn shortened(text: &str) -> Cow<'_, str> {
     if text.len() <= PAGE_TEXT_BYTES_MAX {
         return Cow::Borrowed(text);

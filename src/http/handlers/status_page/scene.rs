@@ -1,4 +1,4 @@
-//! What every view is made from, and what it comes to.
+//! The input and the output of rendering a page.
 
 use crate::group::{BatchFormat, View};
 use crate::http::answer::error::ApiError;
@@ -6,22 +6,22 @@ use crate::http::options::Options;
 use crate::http::request::parameters::Parameters;
 use crate::time::clock::UnixNanos;
 
+/// Everything that a page is rendered from.
 pub(super) struct Scene<'a> {
     pub(super) view: &'a View,
     pub(super) options: &'a Options,
     pub(super) parameters: Parameters,
-    /// Where clients reach the gateway, for commands.
+    /// The gateway's base URL, for the example commands.
     pub(super) base: String,
-    /// The agreed time, or this replica's if `clock_error` is set.
+    /// The cluster's agreed time, or the local time if `clock_error` is set.
     pub(super) now: UnixNanos,
-    /// Why there is no agreed time.
     pub(super) clock_error: Option<ApiError>,
     pub(super) log_format: BatchFormat,
 }
 
-/// A view without the frame that all have.
+/// A rendered page without the shared frame.
 pub(super) struct Content {
-    /// Under which link of the frame it stands.
+    /// The navigation tab to highlight.
     pub(super) tab: &'static str,
     pub(super) title: String,
     pub(super) html: String,

@@ -1,4 +1,4 @@
-//! Which groups and jobs a search finds.
+//! The text search in the lists of groups and jobs.
 
 use super::shown::label;
 use crate::exposition::wire::MetricsIter;
@@ -6,37 +6,37 @@ use crate::group::{Group, StoredFamily};
 use crate::http::answer::error::ApiError;
 use crate::limits::PAGE_SEARCH_WORDS_MAX;
 
-/// Words that must all be found, each in any label.
+/// A search query. Every word must match, each in any label.
 pub(super) struct Search(Vec<Word>);
 
 struct Word {
     typed: String,
-    /// In lower case, and without quotes around it.
+    /// The word in lower case, without surrounding quotes.
     folded: String,
-    /// Used again for every label, of which there may be millions.
+    /// A buffer that is reused for every label, since there may be millions.
     scratch: String,
 }
 
 impl Search {
     pub(super) fn of(text: &str) -> Result<Search, ApiError> {
         let (mut quoted, mut escaped) = (false, false);
-        // Braces and commas part words too, so that a selector can be pasted.
-        let parts = |c: char| {
+        // Braces and commas also separate words, so that a selector can be pasted.
+        let is_separator = |c: char| {
             quoted ^= c == '"' && !escaped;
             escaped = c == '\\' && !escaped;
             !quoted && (c.is_whitespace() || "{},".contains(c))
         };
-        let words = text.split(parts).filter(|word| !word.is_empty());
+        let words = text.split(is_separator).filter(|word| !word.is_empty());
         let words: Vec<_> = words.take(PAGE_SEARCH_WORDS_MAX + 1).map(Word::of).collect();
         if words.len() > PAGE_SEARCH_WORDS_MAX {
             return Err(ApiError::Query(format!(
-                "a search may have {PAGE_SEARCH_WORDS_MAX} words"
+                "a search may have at most {PAGE_SEARCH_WORDS_MAX} words"
             )));
         }
         Ok(Search(words))
     }
 
-    /// By its own labels; if `deep`, also by the names of its metrics and the labels of their series.
+    /// Matches the grouping labels; with `deep`, also metric names and series labels.
     pub(super) fn finds(&mut self, group: &Group, deep: bool) -> bool {
         self.0.iter_mut().all(|word| {
             group.key().labels().any(|label| word.is_in_label(label))
@@ -45,7 +45,7 @@ impl Search {
     }
 
     pub(super) fn finds_job(&mut self, job: &str) -> bool {
-        self.0.iter_mut().all(|word| word.is_in(job) || word.selects(("job", job)))
+        self.0.iter_mut().all(|word| word.is_in(job) || word.matches_pair(("job", job)))
     }
 }
 
@@ -62,11 +62,11 @@ impl Word {
     }
 
     fn is_in_label(&mut self, (name, value): (&str, &str)) -> bool {
-        self.is_in(value) || self.is_in(name) || self.selects((name, value))
+        self.is_in(value) || self.is_in(name) || self.matches_pair((name, value))
     }
 
-    /// `name=beginning`, or the label as it is shown: its closing quote makes the value whole.
-    fn selects(&self, (name, value): (&str, &str)) -> bool {
+    /// Matches `name=prefix` or `name="prefix`. A closing quote requires the exact value.
+    fn matches_pair(&self, (name, value): (&str, &str)) -> bool {
         let is_shown = || label(name, value).starts_with(&self.typed);
         match self.typed.strip_prefix(name).and_then(|rest| rest.strip_prefix('=')) {
             Some(rest) if rest.starts_with('"') => is_shown(),

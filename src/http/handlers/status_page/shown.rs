@@ -1,4 +1,4 @@
-//! Labels, counts, sizes and times as people read them.
+//! Formats labels, counts, sizes and times for display.
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
@@ -11,7 +11,7 @@ use crate::time::clock::{UnixNanos, rfc3339};
 const JOB: &str = "job";
 const IN_QUERY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_').remove(b'-').remove(b'.');
 
-/// A link to a view of this page.
+/// A relative link with these query parameters.
 pub(super) fn link<N: AsRef<str>, V: AsRef<str>>(
     pairs: impl IntoIterator<Item = (N, V)>,
 ) -> String {
@@ -24,7 +24,7 @@ pub(super) fn job_first(key: &GroupingKey) -> impl Iterator<Item = (&str, &str)>
     std::iter::once((JOB, key.job())).chain(key.labels().filter(|(name, _)| *name != JOB))
 }
 
-/// As in a selector. Quoting also shows what is invisible, or would turn the text around.
+/// Formats a label as in a selector. Quoting also escapes invisible and bidirectional characters.
 pub(super) fn label(name: &str, value: &str) -> String {
     label_name(name) + "=" + &quote(value.as_bytes())
 }
@@ -45,18 +45,19 @@ pub(super) struct Labels {
 impl Labels {
     pub(super) fn of<'a>(
         labels: impl Iterator<Item = (&'a str, &'a str)>,
-        room: &mut Room,
+        budget: &mut Room,
     ) -> Labels {
         let pair = |(name, value)| {
             let pair = (label_name(&shortened(name)), quote(shortened(value).as_bytes()));
-            room.take(&pair.0);
-            room.take(&pair.1);
+            budget.take(&pair.0);
+            budget.take(&pair.1);
             pair
         };
         Labels { pairs: labels.map(pair).collect() }
     }
 }
 
+/// A timestamp, shown relative to now with the exact time as a tooltip.
 #[derive(askama::Template)]
 #[template(
     ext = "html",
@@ -83,13 +84,14 @@ impl Moment {
         }
     }
 
-    /// One that may be still to come.
+    /// A timestamp that may be in the future.
     pub(super) fn of_deadline(at: UnixNanos, now: UnixNanos) -> Moment {
         let age = Moment::of(at.min(now), at.max(now)).age;
         Moment { age, ahead: at > now, ..Moment::of(at, now) }
     }
 }
 
+/// Formats a number with thousands separators.
 pub(super) fn count(count: u64) -> String {
     match count {
         ..1000 => count.to_string(),
@@ -97,6 +99,7 @@ pub(super) fn count(count: u64) -> String {
     }
 }
 
+/// Formats a number with the singular or plural noun.
 pub(super) fn counted(number: u64, one: &str, many: &str) -> String {
     format!("{} {}", count(number), if number == 1 { one } else { many })
 }
@@ -110,7 +113,7 @@ pub(super) fn size(bytes: u64) -> String {
     format!("{}.{} {unit}", tenths / 10, tenths % 10)
 }
 
-/// All that is stored, in a line.
+/// A one-line summary of the stored groups, jobs, series and bytes.
 pub(super) fn totals(view: &View) -> String {
     let parts = [
         counted(view.group_count(), "group", "groups"),

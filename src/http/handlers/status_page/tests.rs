@@ -51,17 +51,17 @@ fn view(pushes: &[(&[(&str, &str)], &str)]) -> View {
 
 const GROUP_A: &str = "view=group&l.job=a";
 
-fn shown(view: &View, query: &str, options: &Options) -> Result<Content, ApiError> {
+fn render_page(view: &View, query: &str, options: &Options) -> Result<Content, ApiError> {
     let (parameters, base) = (Parameters::of(Some(query)), commands::base(options, None));
     let (now, log_format) = (view.last_at(), crate::group::BatchFormat::NEWEST);
     content(&Scene { view, options, parameters, base, now, clock_error: None, log_format })
 }
 
 fn html(view: &View, query: &str) -> String {
-    shown(view, query, &options()).unwrap().html
+    render_page(view, query, &options()).unwrap().html
 }
 
-/// The jobs of the rows.
+/// The job of each listed row.
 fn listed(view: &View, query: &str) -> String {
     let page = html(view, query);
     let jobs = page.split("l.job=").skip(1).map(|rest| rest.split(['&', '"']).next().unwrap());
@@ -69,7 +69,7 @@ fn listed(view: &View, query: &str) -> String {
 }
 
 #[test]
-fn escapes_whatever_was_pushed() {
+fn escapes_pushed_text() {
     let nasty = "<script>alert(\"'\")</script>";
     let pushed = view(&[(
         &[("job", nasty), ("x\"y", nasty)],
@@ -105,14 +105,14 @@ fn shows_a_group_with_its_families() {
     ] {
         assert!(page.contains(expected), "{expected} not in {page}");
     }
-    assert!(!shown(&pushed, "view=group&l.job=b", &options()).unwrap().found);
+    assert!(!render_page(&pushed, "view=group&l.job=b", &options()).unwrap().found);
 }
 
 #[test]
 fn offers_to_wipe_with_the_admin_api_only() {
     let pushed = view(&[(&[("job", "a")], "")]);
     for enable_admin_api in [false, true] {
-        let page = shown(&pushed, "", &Options { enable_admin_api, ..options() }).unwrap();
+        let page = render_page(&pushed, "", &Options { enable_admin_api, ..options() }).unwrap();
         assert_eq!(page.html.contains("data-action=\"wipe\""), enable_admin_api);
     }
 }
@@ -148,12 +148,15 @@ fn searches_and_sorts() {
     }
     let [many, long] = ["a+".repeat(33), "a".repeat(9000)].map(|text| format!("filter={text}"));
     for wrong in ["view=x", "sort=x", "from=x", &many, &long] {
-        assert!(matches!(shown(&pushed, wrong, &options()), Err(ApiError::Query(_))), "{wrong}");
+        assert!(
+            matches!(render_page(&pushed, wrong, &options()), Err(ApiError::Query(_))),
+            "{wrong}"
+        );
     }
 }
 
 #[test]
-fn bounds_what_it_shows() {
+fn limits_the_number_of_series() {
     let many: Vec<String> =
         (0..PAGE_SERIES_MAX + 10).map(|at| format!("m{{x=\"{at}\"}} 1\n")).collect();
     let pushed = view(&[(&[("job", "a")], &many.concat())]);
@@ -161,9 +164,9 @@ fn bounds_what_it_shows() {
     assert!(page.contains("10 more series are not shown"), "{}", page.len());
 }
 
-/// Each of these takes a few kilobytes of gzip, and without bounds up to gigabytes of page.
+/// Each body is a few kilobytes of gzip, and without limits would render up to gigabytes.
 #[test]
-fn bounds_what_a_small_push_makes_it_show() {
+fn limits_the_page_size() {
     let long = "v".repeat(200_000);
     let series = |n| format!("a{{n=\"{n}\",l=\"{long}\"}} 1\n");
     let buckets = |n| format!("h_bucket{{le=\"{n}\"}} {n}\n");

@@ -1,4 +1,4 @@
-//! Reading request bodies: bounded in size, in memory held by all of them, and in time.
+//! Reads request bodies, with limits on their size, their total memory and their upload time.
 
 mod pace;
 
@@ -24,19 +24,19 @@ use crate::limits::{
     BODY_BYTES_FREE, BODY_BYTES_PER_SECOND_CROWDED, BODY_BYTES_PER_SECOND_MIN, BODY_LINGER, Limits,
 };
 
-/// How often a body that lags looks whether somebody waits for its place.
-const LOOK_AGAIN: Duration = Duration::from_millis(250);
-/// By how much metrics are compressed at least, as a rule.
-const COMPRESSION_USUAL: usize = 4;
+/// How often a lagging upload checks whether another request is waiting for its slot.
+const WAITER_CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// A conservative compression ratio for metrics, used to estimate the decompressed size.
+const TYPICAL_COMPRESSION_RATIO: usize = 4;
 
-/// What all bodies share.
+/// The limits, memory budget and concurrency slots that all request bodies share.
 pub(crate) struct Bodies {
     limits: Limits,
     budget: Budget,
-    /// For those that have come whole within [`BODY_BYTES_FREE`]: no sender can keep one of these.
-    short: Places,
-    /// For the others, from that byte on.
-    long: Places,
+    /// Slots for fully received bodies up to [`BODY_BYTES_FREE`]. A slow client cannot hold one.
+    small_slots: Places,
+    /// Slots for larger bodies, acquired as soon as a body exceeds that size.
+    large_slots: Places,
 }
 
 impl Bodies {
@@ -44,19 +44,17 @@ impl Bodies {
         Bodies {
             limits: limits.clone(),
             budget: Budget::of_bodies(limits),
-            short: Places::new(limits),
-            long: Places::new(limits),
+            small_slots: Places::new(limits),
+            large_slots: Places::new(limits),
         }
     }
 }
 
-/// A request body of any origin.
 pub(crate) type RequestBody = axum::body::Body;
 
-/// How a body is encoded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ContentEncoding {
-    /// As it is; also for every encoding that upstream does not know and therefore ignores.
+    /// Not compressed. Also used for unknown encodings, which the Pushgateway ignores.
     Identity,
     Gzip,
     Snappy,
@@ -72,8 +70,8 @@ impl ContentEncoding {
         }
     }
 
-    /// What the first bytes say where the header says nothing: no text or protobuf begins like these.
-    fn or_evident(self, body: &[u8]) -> ContentEncoding {
+    /// Detects undeclared compression by its magic bytes, which no text or protobuf body starts with.
+    fn or_sniffed(self, body: &[u8]) -> ContentEncoding {
         match self {
             ContentEncoding::Identity if body.starts_with(b"\x1f\x8b\x08") => ContentEncoding::Gzip,
             ContentEncoding::Identity if body.starts_with(b"\xff\x06\0\0sNaPpY") => {
@@ -84,7 +82,7 @@ impl ContentEncoding {
     }
 }
 
-/// A whole body as sent, and the share of memory that it holds.
+/// A complete body as it was sent, with its lease on the memory budget.
 #[derive(Debug)]
 pub(crate) struct Encoded {
     pub(crate) bytes: Bytes,
@@ -92,18 +90,17 @@ pub(crate) struct Encoded {
     lease: Lease,
 }
 
-/// A whole body ready to be parsed, and the share of memory that it holds.
+/// A decompressed body, with its lease on the memory budget.
 #[derive(Debug)]
 pub(crate) struct Decoded {
     pub(crate) bytes: Bytes,
-    /// What the body takes of the budget.
     pub(crate) lease: Lease,
 }
 
 impl Encoded {
-    /// About how long it is when decoded, if its sender is honest.
+    /// Estimates the decompressed size. Trusts the size in a gzip trailer.
     pub(crate) fn expected_bytes(&self) -> usize {
-        let usual = self.bytes.len().saturating_mul(COMPRESSION_USUAL);
+        let usual = self.bytes.len().saturating_mul(TYPICAL_COMPRESSION_RATIO);
         match (self.encoding, self.bytes.last_chunk()) {
             (ContentEncoding::Identity, _) => self.bytes.len(),
             (ContentEncoding::Gzip, Some(stated)) => {
@@ -113,7 +110,7 @@ impl Encoded {
         }
     }
 
-    /// Undoes the encoding, or stays as it is if that takes more than `within` bytes and may.
+    /// Decompresses the body. If it exceeds `within` but not yet the limit, returns `Continue(self)`.
     pub(crate) fn decode(
         mut self,
         limits: &Limits,
@@ -140,30 +137,29 @@ impl Encoded {
     }
 }
 
-/// Reads one body.
 pub(crate) struct BodyReader {
     body: RequestBody,
     encoding: ContentEncoding,
-    /// Whether the client waits for a sign before it sends.
+    /// Whether the client waits for `100 Continue` before it sends the body.
     expects_continue: bool,
     bodies: Arc<Bodies>,
-    /// What is asked of every sender, once a piece has been waited for.
-    pace: Option<Pace>,
-    /// What is asked of a long body while others wait for its place.
-    crowded_pace: Option<Pace>,
-    place: Option<OwnedSemaphorePermit>,
-    /// How long it has waited for that.
+    /// The minimum upload rate for every body. Starts with the first read.
+    min_rate: Option<Pace>,
+    /// The higher rate that a large body must keep while other requests wait for its slot.
+    contended_min_rate: Option<Pace>,
+    slot: Option<OwnedSemaphorePermit>,
+    /// How long the request waited for its concurrency slot.
     pub(crate) waited: Duration,
     frames: usize,
-    /// Whether the end was read; a body in chunks does not remember that.
+    /// Whether the end was read. A chunked body does not track this itself.
     ended: bool,
     received: Received,
     lease: Lease,
-    /// Whether the sender has broken off or is too slow, so that nothing more is worth waiting for.
-    given_up: bool,
+    /// Whether the upload broke off or was too slow, so that draining the rest is pointless.
+    aborted: bool,
 }
 
-/// What has been received. One frame, the usual case, is kept as it came.
+/// The bytes received so far. A single frame, the usual case, is not copied.
 #[derive(Debug)]
 enum Received {
     One(Bytes),
@@ -194,26 +190,26 @@ impl BodyReader {
             encoding: ContentEncoding::of(headers),
             expects_continue: headers.contains_key(EXPECT),
             bodies: Arc::clone(bodies),
-            pace: None,
-            crowded_pace: None,
-            place: None,
+            min_rate: None,
+            contended_min_rate: None,
+            slot: None,
             waited: Duration::ZERO,
             frames: 0,
             ended: false,
             received: Received::One(Bytes::new()),
             lease: bodies.budget.lease(),
-            given_up: false,
+            aborted: false,
         }
     }
 
-    /// Whether nothing of it is still to come, so that the connection is fit for another request.
+    /// Whether the body has been read completely, so that the connection can be reused.
     pub(crate) fn has_ended(&self) -> bool {
         self.ended || self.body.is_end_stream()
     }
 
-    /// Reads as far as it takes to tell whether a gzip body begins like one, and refuses it if not.
+    /// Reads just the header of a gzip body, and rejects the body if that is invalid.
     ///
-    /// Upstream does so before it looks at method and path.
+    /// The Pushgateway does this before it routes a request.
     pub(crate) async fn check_gzip_header(&mut self, may_be_empty: bool) -> Result<(), ApiError> {
         if self.encoding != ContentEncoding::Gzip {
             return Ok(());
@@ -233,7 +229,7 @@ impl BodyReader {
         }
     }
 
-    /// Reads the rest. From then on the request has a place, until the reader is dismissed.
+    /// Reads the rest of the body. The request then holds a concurrency slot until `finish`.
     pub(crate) async fn read_all(&mut self) -> Result<Encoded, ApiError> {
         let max = self.bodies.limits.body_bytes;
         let announced = self.body.size_hint().lower();
@@ -241,9 +237,9 @@ impl BodyReader {
             return Err(body_too_large(max));
         }
         while self.read_frame().await? {}
-        if self.place.is_none() {
-            let taken = self.bodies.short.take().await?;
-            self.keep_place(taken);
+        if self.slot.is_none() {
+            let taken = self.bodies.small_slots.take().await?;
+            self.hold_slot(taken);
         }
         let received = std::mem::replace(&mut self.received, Received::One(Bytes::new()));
         let bytes = match received {
@@ -252,15 +248,15 @@ impl BodyReader {
         };
         let empty = self.lease.sibling();
         let lease = std::mem::replace(&mut self.lease, empty);
-        Ok(Encoded { encoding: self.encoding.or_evident(&bytes), bytes, lease })
+        Ok(Encoded { encoding: self.encoding.or_sniffed(&bytes), bytes, lease })
     }
 
-    /// Adds one frame to what was received; false at the end.
+    /// Reads one frame. Returns false at the end of the body.
     async fn read_frame(&mut self) -> Result<bool, ApiError> {
         if self.has_ended() {
             return Ok(false);
         }
-        let frame = self.next_frame().await.inspect_err(|_| self.given_up = true)?;
+        let frame = self.next_frame().await.inspect_err(|_| self.aborted = true)?;
         let Some(frame) = frame else {
             self.ended = true;
             return Ok(false);
@@ -274,62 +270,67 @@ impl BodyReader {
         if is_crumbled(self.frames, len) {
             return Err(ApiError::BodyCrumbled);
         }
-        if len > BODY_BYTES_FREE && self.place.is_none() {
-            let taken = self.bodies.long.take().await?;
-            self.keep_place(taken);
-            // The wait was not the sender's fault.
-            self.pace = None;
-            let patience = self.bodies.limits.request_timeout / 4;
-            self.crowded_pace = Some(Pace::from_now(BODY_BYTES_PER_SECOND_CROWDED, patience));
+        if len > BODY_BYTES_FREE && self.slot.is_none() {
+            let taken = self.bodies.large_slots.take().await?;
+            self.hold_slot(taken);
+            // The wait for the slot does not count against the client.
+            self.min_rate = None;
+            let allowance = self.bodies.limits.request_timeout / 4;
+            self.contended_min_rate =
+                Some(Pace::from_now(BODY_BYTES_PER_SECOND_CROWDED, allowance));
         }
-        // Half as much again for the room that growing leaves.
+        // 1.5 times the length, for the spare capacity of the buffer.
         let held = len.saturating_add(len / 2);
         self.lease.grow_to(held).map_err(|_| ApiError::OutOfBodyMemory)?;
         self.received.add(data);
         Ok(true)
     }
 
-    fn keep_place(&mut self, (place, waited): (OwnedSemaphorePermit, Duration)) {
-        (self.place, self.waited) = (Some(place), waited);
+    fn hold_slot(&mut self, (slot, waited): (OwnedSemaphorePermit, Duration)) {
+        (self.slot, self.waited) = (Some(slot), waited);
     }
 
     async fn next_frame(&mut self) -> Result<Option<Frame<Bytes>>, ApiError> {
         self.expects_continue = false;
-        let patience = self.bodies.limits.body_timeout;
-        let pace =
-            self.pace.get_or_insert_with(|| Pace::from_now(BODY_BYTES_PER_SECOND_MIN, patience));
-        let mut look = self.crowded_pace.as_ref().map_or(pace.due, |crowded| crowded.due);
+        let allowance = self.bodies.limits.body_timeout;
+        let min_rate = self
+            .min_rate
+            .get_or_insert_with(|| Pace::from_now(BODY_BYTES_PER_SECOND_MIN, allowance));
+        let mut next_check =
+            self.contended_min_rate.as_ref().map_or(min_rate.due, |contended| contended.due);
         let frame = loop {
-            match tokio::time::timeout_at(look.min(pace.due), self.body.frame()).await {
+            match tokio::time::timeout_at(next_check.min(min_rate.due), self.body.frame()).await {
                 Ok(frame) => break frame,
-                Err(_) if look >= pace.due => return Err(ApiError::BodyTooSlow),
-                Err(_) if self.bodies.long.are_wanted() => return Err(ApiError::BodyInTheWay),
-                Err(_) => look = Instant::now() + LOOK_AGAIN,
+                Err(_) if next_check >= min_rate.due => return Err(ApiError::BodyTooSlow),
+                Err(_) if self.bodies.large_slots.are_wanted() => {
+                    return Err(ApiError::BodyInTheWay);
+                }
+                Err(_) => next_check = Instant::now() + WAITER_CHECK_INTERVAL,
             }
         };
         let frame = frame.transpose().map_err(|_| ApiError::BodyBroken)?;
         let len = frame.as_ref().and_then(Frame::data_ref).map_or(0, Bytes::len);
-        pace.advance(len);
-        if let Some(crowded) = &mut self.crowded_pace {
-            crowded.advance(len);
+        min_rate.advance(len);
+        if let Some(contended) = &mut self.contended_min_rate {
+            contended.advance(len);
         }
         Ok(frame)
     }
 
-    /// Gives up what was not read, without cutting the client off before it can see the answer. The
-    /// request is in progress until then, or what still comes would be taken for the next one.
+    /// Releases slot and memory, and drains the unread body so that the client can read the response.
+    /// Holds `in_progress` until then, or the arriving bytes would count as the next request.
     pub(crate) fn dismiss(&mut self, in_progress: impl Send + 'static) {
-        self.place = None;
+        self.slot = None;
         self.received = Received::One(Bytes::new());
         self.lease = self.lease.sibling();
         let (has_ended, mut body) = (self.has_ended(), std::mem::take(&mut self.body));
-        // A client that still waits for a sign to send will not send.
-        if has_ended || self.expects_continue || self.given_up {
+        // A client that still waits for `100 Continue` will not send the body.
+        if has_ended || self.expects_continue || self.aborted {
             return;
         }
         let bytes_max = self.bodies.limits.body_bytes;
         let discard = async move {
-            let _until_then = in_progress;
+            let _in_progress = in_progress;
             let (mut frames, mut discarded) = (0_usize, 0_usize);
             while !body.is_end_stream()
                 && let Some(Ok(frame)) = body.frame().await

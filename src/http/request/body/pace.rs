@@ -1,4 +1,4 @@
-//! How fast a body has to come, and in how many pieces it may.
+//! Limits on how slowly, and in how many frames, a body may arrive.
 
 use std::time::Duration;
 
@@ -6,31 +6,31 @@ use tokio::time::Instant;
 
 use crate::limits::{BODY_FRAME_BYTES_MIN, BODY_FRAMES_FREE};
 
-/// A rate that a sender may fall behind by so much, and get ahead of by no more.
+/// Enforces a minimum upload rate. The client may lag by `allowance`, and cannot save up more.
 #[derive(Debug)]
 pub(super) struct Pace {
     per_byte: Duration,
-    patience: Duration,
-    /// When the next piece must have come.
+    allowance: Duration,
+    /// The deadline for the next frame.
     pub(super) due: Instant,
 }
 
 impl Pace {
-    pub(super) fn from_now(bytes_per_second: u32, patience: Duration) -> Pace {
+    pub(super) fn from_now(bytes_per_second: u32, allowance: Duration) -> Pace {
         let per_byte = Duration::from_secs(1) / bytes_per_second;
-        Pace { per_byte, patience, due: Instant::now() + patience }
+        Pace { per_byte, allowance, due: Instant::now() + allowance }
     }
 
-    /// Notes that so many bytes have come.
+    /// Extends the deadline for `bytes` received.
     pub(super) fn advance(&mut self, bytes: usize) {
         let earned = self.per_byte * u32::try_from(bytes).unwrap_or(u32::MAX);
-        // No time is lost in which this process stood still.
+        // A pause of this process does not count against the client.
         let now = Instant::now();
-        self.due = (self.due.max(now) + earned).min(now + self.patience);
+        self.due = (self.due.max(now) + earned).min(now + self.allowance);
     }
 }
 
-/// Whether these are too many frames for so few bytes: a frame costs as much as hundreds of bytes do.
+/// Whether a body has too many frames for its size. A frame costs as much as hundreds of bytes.
 pub(super) fn is_crumbled(frames: usize, bytes: usize) -> bool {
     frames > BODY_FRAMES_FREE + bytes / BODY_FRAME_BYTES_MIN
 }

@@ -6,7 +6,7 @@ use std::io::Write as _;
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-fn whole(bytes: &[u8]) -> RequestBody {
+fn single_frame(bytes: &[u8]) -> RequestBody {
     RequestBody::from(Bytes::copy_from_slice(bytes))
 }
 
@@ -18,7 +18,7 @@ fn in_frames(frames: Vec<Result<&'static [u8], &'static str>>) -> RequestBody {
     RequestBody::new(StreamBody::new(futures_util::stream::iter(frames)))
 }
 
-/// So much at first, and then a byte after each pause.
+/// A body that yields `first`, and then one byte after each pause.
 fn never_ending(first: Vec<u8>, pause: Duration) -> RequestBody {
     let frames = futures_util::stream::unfold(first, move |next| async move {
         tokio::time::sleep(pause).await;
@@ -53,7 +53,7 @@ fn gzipped(bytes: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn knows_encodings_by_their_exact_names() {
+fn recognizes_encodings_by_exact_name() {
     use ContentEncoding::{Gzip, Identity, Snappy};
     for (name, expected) in [
         ("gzip", Gzip),
@@ -74,48 +74,57 @@ fn knows_encodings_by_their_exact_names() {
 #[tokio::test]
 async fn reads_bodies() {
     let plain = HeaderMap::new();
-    assert_eq!(read(whole(b"a 1\n"), &plain).await, Ok(b"a 1\n".to_vec()));
-    assert_eq!(read(whole(b""), &plain).await, Ok(Vec::new()));
+    assert_eq!(read(single_frame(b"a 1\n"), &plain).await, Ok(b"a 1\n".to_vec()));
+    assert_eq!(read(single_frame(b""), &plain).await, Ok(Vec::new()));
     let body = in_frames(vec![Ok(b"a "), Ok(b""), Ok(b"1"), Ok(b"\n")]);
     assert_eq!(read(body, &plain).await, Ok(b"a 1\n".to_vec()));
     assert_eq!(read(in_frames(vec![]), &plain).await, Ok(Vec::new()));
-    assert_eq!(read(whole(&gzipped(b"a 1\n")), &encoded_as("gzip")).await, Ok(b"a 1\n".to_vec()));
-    assert_eq!(read(whole(b"a 1\n"), &encoded_as("deflate")).await, Ok(b"a 1\n".to_vec()));
-    assert_eq!(read(whole(b""), &encoded_as("snappy")).await, Ok(Vec::new()));
+    assert_eq!(
+        read(single_frame(&gzipped(b"a 1\n")), &encoded_as("gzip")).await,
+        Ok(b"a 1\n".to_vec())
+    );
+    assert_eq!(read(single_frame(b"a 1\n"), &encoded_as("deflate")).await, Ok(b"a 1\n".to_vec()));
+    assert_eq!(read(single_frame(b""), &encoded_as("snappy")).await, Ok(Vec::new()));
 }
 
 #[tokio::test]
-async fn refuses_damaged_bodies() {
+async fn rejects_corrupt_bodies() {
     let text = |text: &str| Err(ApiError::Encoding(text.to_owned()));
     let gzip = encoded_as("gzip");
-    assert_eq!(read(whole(b""), &gzip).await, text("EOF"));
+    assert_eq!(read(single_frame(b""), &gzip).await, text("EOF"));
     assert_eq!(read(in_frames(vec![Ok(b"short")]), &gzip).await, text("unexpected EOF"));
-    assert_eq!(read(whole(b"not gzip at all"), &gzip).await, text("gzip: invalid header"));
-    assert_eq!(read(whole(b"a 1\n"), &encoded_as("snappy")).await, text("snappy: corrupt input"));
+    assert_eq!(read(single_frame(b"not gzip at all"), &gzip).await, text("gzip: invalid header"));
+    assert_eq!(
+        read(single_frame(b"a 1\n"), &encoded_as("snappy")).await,
+        text("snappy: corrupt input")
+    );
     let broken = in_frames(vec![Ok(b"a 1\n"), Err("reset")]);
     assert_eq!(read(broken, &HeaderMap::new()).await, Err(ApiError::BodyBroken));
 }
 
 #[tokio::test]
-async fn refuses_what_is_too_long() {
+async fn rejects_oversized_bodies() {
     let status =
         |result: Result<Vec<u8>, ApiError>| result.map_err(|error| error.status().as_u16());
     let plain = HeaderMap::new();
-    assert_eq!(status(read(whole(&[b'#'; 100]), &plain).await).map(|body| body.len()), Ok(100));
-    assert_eq!(status(read(whole(&[b'#'; 101]), &plain).await), Err(413));
+    assert_eq!(
+        status(read(single_frame(&[b'#'; 100]), &plain).await).map(|body| body.len()),
+        Ok(100)
+    );
+    assert_eq!(status(read(single_frame(&[b'#'; 101]), &plain).await), Err(413));
     let body = in_frames(vec![Ok(&[b'#'; 60]), Ok(&[b'#'; 60])]);
     assert_eq!(status(read(body, &plain).await), Err(413));
     let bomb = gzipped(&[b'#'; 1001]);
     assert!(bomb.len() <= 100);
-    assert_eq!(status(read(whole(&bomb), &encoded_as("gzip")).await), Err(413));
+    assert_eq!(status(read(single_frame(&bomb), &encoded_as("gzip")).await), Err(413));
 }
 
 #[tokio::test]
-async fn gives_up_on_slow_senders() {
+async fn times_out_on_slow_clients() {
     let body_timeout = Duration::from_millis(50);
     let limits = Limits { body_timeout, ..Limits::default() };
     let bodies = Arc::new(Bodies::new(&limits));
-    // Nothing at all; and always something, but too little.
+    // A client that sends nothing, and one that sends steadily but too slowly.
     for pause in [Duration::from_hours(1), Duration::from_millis(1)] {
         let started = Instant::now();
         let body = never_ending(vec![b'x'], pause);
@@ -142,21 +151,21 @@ async fn bounds_the_memory_of_all_bodies() {
     let bodies = Arc::new(Bodies::new(&limits));
     let largest = vec![b'#'; 1 << 20];
     let mut held = Vec::new();
-    let refused = loop {
-        let mut reader = BodyReader::new(whole(&largest), &HeaderMap::new(), &bodies);
+    let rejected = loop {
+        let mut reader = BodyReader::new(single_frame(&largest), &HeaderMap::new(), &bodies);
         match reader.read_all().await {
             Ok(encoded) => held.push(encoded),
             Err(error) => break error,
         }
     };
-    assert_eq!((held.len(), refused), (5, ApiError::OutOfBodyMemory));
+    assert_eq!((held.len(), rejected), (5, ApiError::OutOfBodyMemory));
     held.pop();
-    let mut reader = BodyReader::new(whole(&largest), &HeaderMap::new(), &bodies);
+    let mut reader = BodyReader::new(single_frame(&largest), &HeaderMap::new(), &bodies);
     assert!(reader.read_all().await.is_ok());
 }
 
 #[tokio::test(start_paused = true)]
-async fn only_who_lags_loses_a_place_and_only_to_somebody() {
+async fn a_lagging_upload_loses_its_slot_only_to_a_waiter() {
     let limits = Limits { concurrent_requests: 1, ..Limits::default() };
     let bodies = Arc::new(Bodies::new(&limits));
     let read =
@@ -175,7 +184,7 @@ async fn only_who_lags_loses_a_place_and_only_to_somebody() {
         });
         let later = async {
             tokio::time::sleep(Duration::from_secs(50)).await;
-            read(whole(&vec![b'#'; other])).await
+            read(single_frame(&vec![b'#'; other])).await
         };
         let steady = read(RequestBody::new(StreamBody::new(frames)));
         assert_eq!(tokio::join!(steady, later), expected, "{per_second} {other}");

@@ -9,7 +9,7 @@ const INVALID_HEADER: &str = "gzip: invalid header";
 const INVALID_CHECKSUM: &str = "gzip: invalid checksum";
 const FIXED_HEADER_BYTES: usize = 10;
 const TRAILER_BYTES: usize = 8;
-/// File names and comments in headers, with the byte that ends them.
+/// Maximum length of a file name or comment in a header, including its NUL.
 const HEADER_STRING_BYTES_MAX: usize = 512;
 
 const FLAG_HEADER_CRC: u8 = 1 << 1;
@@ -17,19 +17,16 @@ const FLAG_EXTRA: u8 = 1 << 2;
 const FLAG_NAME: u8 = 1 << 3;
 const FLAG_COMMENT: u8 = 1 << 4;
 
-/// What the first bytes of a member tell.
+/// The result of parsing the header of a gzip member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::http) enum Header {
-    /// The header takes this many bytes.
+    /// A valid header of this many bytes.
     Complete(usize),
-    /// More bytes are needed to tell.
     Incomplete,
-    /// This is not gzip.
     Invalid,
 }
 
 impl Header {
-    /// Reads the header at the start of `bytes`.
     pub(in crate::http) fn read(bytes: &[u8]) -> Header {
         match read_header(bytes) {
             Ok(len) => Header::Complete(len),
@@ -37,7 +34,7 @@ impl Header {
         }
     }
 
-    /// The error text for a header after which nothing more comes, if it is one.
+    /// The error message if the body ends after `bytes`; `None` for a valid header.
     pub(in crate::http) fn error(self, bytes: &[u8]) -> Option<&'static str> {
         match self {
             Header::Complete(_) => None,
@@ -84,7 +81,7 @@ fn skip_string(bytes: &[u8]) -> Result<&[u8], Header> {
     }
 }
 
-/// Decodes a whole body.
+/// Decompresses a complete body to at most `bytes_max` bytes.
 pub(in crate::http) fn decode(
     encoded: &[u8],
     bytes_max: usize,
@@ -126,13 +123,13 @@ fn inflate(body: &[u8], output: &mut Output<'_>) -> Result<usize, DecodeError> {
         output.make_room()?;
         let consumed = consumed_bytes(&inflater);
         let input = body.get(consumed..).unwrap_or_default();
-        let room = output.bytes.capacity() - output.bytes.len();
+        let spare = output.bytes.capacity() - output.bytes.len();
         let before = output.bytes.len();
         let status = inflater.decompress_vec(input, &mut output.bytes, FlushDecompress::None);
         match status {
             Ok(Status::StreamEnd) => return Ok(consumed_bytes(&inflater)),
             Ok(Status::Ok | Status::BufError) => {
-                let filled = output.bytes.len() - before == room;
+                let filled = output.bytes.len() - before == spare;
                 if !filled && consumed_bytes(&inflater) == body.len() {
                     return Err(corrupt(UNEXPECTED_EOF));
                 }
@@ -194,29 +191,29 @@ mod tests {
     }
 
     #[test]
-    fn reports_damage_as_go_does() {
-        let whole = gzip(b"metric 12345\nanother 1\n");
+    fn reports_corruption_as_go_does() {
+        let valid = gzip(b"metric 12345\nanother 1\n");
         check(b"", Err("EOF"));
-        check(&whole[..9], Err("unexpected EOF"));
+        check(&valid[..9], Err("unexpected EOF"));
         check(b"not gzip at all", Err("gzip: invalid header"));
         check(b"not gzip", Err("unexpected EOF"));
-        for len in 1..whole.len() {
-            check(&whole[..len], Err("unexpected EOF"));
+        for len in 1..valid.len() {
+            check(&valid[..len], Err("unexpected EOF"));
         }
-        let mut bad_crc = whole.clone();
+        let mut bad_crc = valid.clone();
         let at = bad_crc.len() - 8;
         bad_crc[at] ^= 1;
         check(&bad_crc, Err("gzip: invalid checksum"));
-        let mut bad_len = whole.clone();
+        let mut bad_len = valid.clone();
         let at = bad_len.len() - 1;
         bad_len[at] ^= 1;
         check(&bad_len, Err("gzip: invalid checksum"));
-        check(&[&whole[..], b"junk"].concat(), Err("unexpected EOF"));
-        check(&[&whole[..], b"longer junk"].concat(), Err("gzip: invalid header"));
-        let mut bad_method = whole.clone();
+        check(&[&valid[..], b"junk"].concat(), Err("unexpected EOF"));
+        check(&[&valid[..], b"longer junk"].concat(), Err("gzip: invalid header"));
+        let mut bad_method = valid.clone();
         bad_method[2] = 7;
         check(&bad_method, Err("gzip: invalid header"));
-        let mut bad_block = whole;
+        let mut bad_block = valid;
         bad_block[FIXED_HEADER_BYTES] = 0xff;
         assert!(matches!(
             decoded(&bad_block, 100),
@@ -239,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn stops_at_the_bound() {
+    fn stops_at_the_size_limit() {
         let bomb = gzip(&vec![b'a'; 10_000_000]);
         assert_eq!(decoded(&bomb, 1_000_000), Err(DecodeError::TooLarge));
         assert_eq!(decoded(&bomb, 9_999_999), Err(DecodeError::TooLarge));
@@ -252,16 +249,16 @@ mod tests {
 
     proptest! {
         #[test]
-        fn restores_what_was_encoded(bytes in proptest::collection::vec(any::<u8>(), 0..20_000)) {
+        fn round_trips(bytes in proptest::collection::vec(any::<u8>(), 0..20_000)) {
             prop_assert_eq!(decoded(&gzip(&bytes), bytes.len()), Ok(bytes));
         }
 
         #[test]
-        fn survives_anything(bytes in proptest::collection::vec(any::<u8>(), 0..200), at in 0..200_usize) {
-            let mut damaged = gzip(&bytes);
-            let at = at % damaged.len();
-            damaged[at] ^= 0x55;
-            drop(decoded(&damaged, 1000));
+        fn never_panics(bytes in proptest::collection::vec(any::<u8>(), 0..200), at in 0..200_usize) {
+            let mut corrupted = gzip(&bytes);
+            let at = at % corrupted.len();
+            corrupted[at] ^= 0x55;
+            drop(decoded(&corrupted, 1000));
             drop(decoded(&bytes, 1000));
         }
     }

@@ -1,20 +1,18 @@
-//! Decoding of compressed request bodies, bounded while decoding.
+//! Decompresses request bodies, and enforces the size limits while doing so.
 //!
-//! Error texts are those of the Go libraries that upstream uses, since they reach clients.
+//! Clients see the error messages, so they match those of the Pushgateway's Go libraries.
 
 use crate::http::budget::{Exhausted, Lease};
 
 pub(crate) mod gzip;
 pub(crate) mod snappy;
 
-/// Why a body was not decoded.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum DecodeError {
-    /// The body is not what its encoding claims; the text is for the client.
+    /// The body is not valid in its encoding. Holds the message for the client.
     Corrupt(String),
-    /// It would become longer than allowed.
+    /// The decompressed body would exceed the size limit.
     TooLarge,
-    /// All requests together hold as much memory as they may.
     Exhausted,
 }
 
@@ -30,11 +28,11 @@ fn corrupt(text: &str) -> DecodeError {
 
 const UNEXPECTED_EOF: &str = "unexpected EOF";
 
-/// A decoded body under construction: it grows step by step, never past its bounds.
+/// The output buffer. It grows in steps, within the size limit and the memory budget.
 struct Output<'a> {
     bytes: Vec<u8>,
     bytes_max: usize,
-    /// What the request holds beside the decoded body.
+    /// The size of the compressed body, which the lease must cover too.
     base_bytes: usize,
     lease: &'a mut Lease,
 }
@@ -46,8 +44,7 @@ impl<'a> Output<'a> {
         Output { bytes: Vec::new(), bytes_max, base_bytes: encoded_len, lease }
     }
 
-    /// Makes room for more; the room may exceed the bound by one byte, which tells that it is
-    /// exceeded.
+    /// Ensures spare capacity. Allows one byte over the limit, to detect that it is exceeded.
     fn make_room(&mut self) -> Result<(), DecodeError> {
         if self.bytes.len() > self.bytes_max {
             return Err(DecodeError::TooLarge);

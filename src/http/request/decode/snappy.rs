@@ -11,7 +11,7 @@ const CORRUPT: &str = "snappy: corrupt input";
 const UNSUPPORTED: &str = "snappy: unsupported input";
 const STEP_BYTES: usize = 64 << 10;
 
-/// Decodes a whole body.
+/// Decompresses a complete body to at most `bytes_max` bytes.
 pub(in crate::http) fn decode(
     encoded: &[u8],
     bytes_max: usize,
@@ -21,21 +21,21 @@ pub(in crate::http) fn decode(
     let mut decoder = FrameDecoder::new(encoded);
     loop {
         output.make_room()?;
-        let room = output.bytes.capacity() - output.bytes.len();
-        let mut step = decoder.by_ref().take(room.min(STEP_BYTES) as u64);
+        let spare = output.bytes.capacity() - output.bytes.len();
+        let mut step = decoder.by_ref().take(spare.min(STEP_BYTES) as u64);
         match step.read_to_end(&mut output.bytes) {
             Ok(0) => return output.finish(),
             Ok(_) => {}
-            Err(error) => return Err(corrupt(text_of(&error))),
+            Err(error) => return Err(corrupt(go_error_text(&error))),
         }
     }
 }
 
-fn text_of(error: &std::io::Error) -> &'static str {
+fn go_error_text(error: &std::io::Error) -> &'static str {
     let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<snap::Error>());
     match cause {
         Some(snap::Error::UnsupportedChunkType { .. }) => UNSUPPORTED,
-        // Longer than the format lets a chunk be; shorter ones that are wrong count as corrupt.
+        // As in Go, an oversized chunk is unsupported, and any other wrong length is corrupt.
         Some(snap::Error::UnsupportedChunkLength { len, header: false }) if *len > 1 << 16 => {
             UNSUPPORTED
         }
@@ -71,30 +71,30 @@ mod tests {
     }
 
     #[test]
-    fn reports_damage_as_go_does() {
-        let whole = snappy(b"metric 12345\n");
+    fn reports_corruption_as_go_does() {
+        let valid = snappy(b"metric 12345\n");
         let block = snap::raw::Encoder::new().compress_vec(b"metric 12345\n").unwrap();
-        let mut bad_crc = whole.clone();
+        let mut bad_crc = valid.clone();
         bad_crc[14] ^= 1;
         for (encoded, text) in [
             (&block[..], CORRUPT),
             (b"a 1\n", CORRUPT),
             (b"a", CORRUPT),
-            (&whole[..5], CORRUPT),
-            (&whole[..whole.len() - 1], CORRUPT),
+            (&valid[..5], CORRUPT),
+            (&valid[..valid.len() - 1], CORRUPT),
             (&bad_crc, CORRUPT),
-            (&[&whole[..10], b"\x02\0\0\0"].concat(), UNSUPPORTED),
-            (&[&whole[..10], b"\x00\xff\xff\xff"].concat(), UNSUPPORTED),
-            (&[&whole[..10], b"\x01\x03\0\0abc"].concat(), CORRUPT),
+            (&[&valid[..10], b"\x02\0\0\0"].concat(), UNSUPPORTED),
+            (&[&valid[..10], b"\x00\xff\xff\xff"].concat(), UNSUPPORTED),
+            (&[&valid[..10], b"\x01\x03\0\0abc"].concat(), CORRUPT),
         ] {
             assert_eq!(decoded(encoded, 1 << 20), Err(corrupt(text)), "{encoded:?}");
         }
-        let skippable = [&whole[..10], b"\x80\x02\0\0ab", &whole[10..]].concat();
+        let skippable = [&valid[..10], b"\x80\x02\0\0ab", &valid[10..]].concat();
         assert_eq!(decoded(&skippable, 100), Ok(b"metric 12345\n".to_vec()));
     }
 
     #[test]
-    fn stops_at_the_bound() {
+    fn stops_at_the_size_limit() {
         let bomb = snappy(&vec![b'a'; 3_000_000]);
         assert_eq!(decoded(&bomb, 1_000_000), Err(DecodeError::TooLarge));
         assert_eq!(decoded(&bomb, 2_999_999), Err(DecodeError::TooLarge));
@@ -105,7 +105,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(32))]
 
         #[test]
-        fn restores_what_was_encoded(seed in any::<[u8; 7]>(), len in 0..200_000_usize) {
+        fn round_trips(seed in any::<[u8; 7]>(), len in 0..200_000_usize) {
             let bytes: Vec<u8> = seed.iter().copied().cycle().take(len).collect();
             prop_assert_eq!(decoded(&snappy(&bytes), bytes.len()), Ok(bytes));
         }
@@ -113,13 +113,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn survives_anything(bytes in proptest::collection::vec(any::<u8>(), 0..200), at in 0..200_usize) {
-            let mut damaged = snappy(&bytes);
-            if !damaged.is_empty() {
-                let at = at % damaged.len();
-                damaged[at] ^= 0x55;
+        fn never_panics(bytes in proptest::collection::vec(any::<u8>(), 0..200), at in 0..200_usize) {
+            let mut corrupted = snappy(&bytes);
+            if !corrupted.is_empty() {
+                let at = at % corrupted.len();
+                corrupted[at] ^= 0x55;
             }
-            drop(decoded(&damaged, 1000));
+            drop(decoded(&corrupted, 1000));
             drop(decoded(&bytes, 1000));
         }
     }
