@@ -88,11 +88,11 @@ pub(super) fn has_flag(name: &str) -> bool {
 type Set<T> = fn(&mut T, &str) -> Result<(), String>;
 
 const fn file<T>(name: &'static str, help: &'static str, set: Set<T>) -> Flag<T> {
-    Flag { name, short: "", value: "FILE", help, set }
+    Flag { name, value: "FILE", help, set }
 }
 
 const fn name<T>(name: &'static str, help: &'static str, set: Set<T>) -> Flag<T> {
-    Flag { name, short: "", value: "NAME", help, set }
+    Flag { name, value: "NAME", help, set }
 }
 
 fn put(to: &mut String, value: &str) -> Result<(), String> {

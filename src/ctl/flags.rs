@@ -11,18 +11,33 @@ const WORDS: &str = "words";
 /// A flag: its name, its value if it takes one, what it does, and the setting that it moves.
 pub(crate) struct Flag<T> {
     pub(crate) name: &'static str,
-    pub(crate) short: &'static str,
     pub(crate) value: &'static str,
     pub(crate) help: &'static str,
     pub(crate) set: fn(&mut T, &str) -> Result<(), String>,
 }
 
+/// Sets a flag that takes no value.
+#[expect(clippy::unnecessary_wraps, reason = "the result type of `Flag::set`")]
+pub(crate) fn enable(setting: &mut bool) -> Result<(), String> {
+    *setting = true;
+    Ok(())
+}
+
 impl<T> Flag<T> {
+    /// The one-letter alias, which is the same in all tools.
+    pub(super) fn short(&self) -> Option<char> {
+        match self.name {
+            "--output" => Some('o'),
+            "--quiet" => Some('q'),
+            _ => None,
+        }
+    }
+
     /// The flag as clap knows it. Each may be repeated, and its value may look like a flag.
     pub(crate) fn arg(&self) -> Arg {
         let arg = Arg::new(self.name)
             .long(self.name.trim_start_matches('-'))
-            .short(self.short.chars().nth(1))
+            .short(self.short())
             .help(first_sentence(self.help));
         if self.value.is_empty() {
             return arg.action(ArgAction::Count);

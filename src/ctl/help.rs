@@ -55,7 +55,7 @@ pub(super) fn of_verb(verb: &Verb) -> String {
 /// An entry for each flag, and one for `--help`.
 pub(crate) fn flags<T: 'static>(text: &mut String, flags: impl Iterator<Item = &'static Flag<T>>) {
     for flag in flags {
-        let short = if flag.short.is_empty() { String::new() } else { format!("{}, ", flag.short) };
+        let short = flag.short().map(|letter| format!("-{letter}, ")).unwrap_or_default();
         let value = if flag.value.is_empty() { String::new() } else { format!(" {}", flag.value) };
         entry(text, &format!("{short}{}{value}", flag.name), flag.help);
     }

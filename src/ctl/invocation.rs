@@ -8,7 +8,7 @@ use rustls::pki_types::{DnsName, ServerName};
 use super::container::Served;
 use super::credentials::{self, Credentials};
 use super::endpoint::Endpoint;
-use super::flags::Flag;
+use super::flags::{Flag, enable};
 use super::verbs::Action;
 use crate::cli;
 use crate::time::period;
@@ -23,7 +23,6 @@ pub(super) fn all_flags() -> Vec<&'static Flag<Invocation>> {
 static FLAGS: &[Flag<Invocation>] = &[
     Flag {
         name: "--endpoint",
-        short: "",
         value: "URL",
         help: "Where a replica serves: `http://host:9091` or https, with its route prefix if it has one. \
                Several, separated by commas or repeated: the next is tried when one does not \
@@ -36,28 +35,19 @@ static FLAGS: &[Flag<Invocation>] = &[
     },
     Flag {
         name: "--timeout",
-        short: "",
         value: "DURATION",
         help: "How long an endpoint may take to answer, and between two pieces of an answer. \
                Default 15s.",
-        set: |to, value| {
-            to.timeout = cli::timeout(value)?;
-            Ok(())
-        },
+        set: |to, value| cli::timeout(value).map(|parsed| to.timeout = parsed),
     },
     Flag {
         name: "--check",
-        short: "",
         value: "",
         help: "For cron jobs: exit code 5 when the cluster works and something needs attention.",
-        set: |to, _| {
-            to.check = true;
-            Ok(())
-        },
+        set: |to, _| enable(&mut to.check),
     },
     Flag {
         name: "--own",
-        short: "",
         value: "",
         help: "The replica's own metrics instead of the pushed ones.",
         set: |to, _| {
@@ -67,38 +57,25 @@ static FLAGS: &[Flag<Invocation>] = &[
     },
     Flag {
         name: "--drain",
-        short: "",
         value: "DURATION",
         help: "How long members that are about to go still serve: longer than a load balancer takes to \
                notice that they are not ready. Default 10s.",
-        set: |to, value| {
-            to.drain = cli::timeout(value)?;
-            Ok(())
-        },
+        set: |to, value| cli::timeout(value).map(|parsed| to.drain = parsed),
     },
     Flag {
         name: "--allow-absent",
-        short: "",
         value: "",
         help: "Succeed when there is no cluster, as before a first installation.",
-        set: |to, _| {
-            to.allow_absent = true;
-            Ok(())
-        },
+        set: |to, _| enable(&mut to.allow_absent),
     },
     Flag {
         name: "--replace",
-        short: "",
         value: "",
         help: "Push also the groups that the cluster has, in place of what it has of them.",
-        set: |to, _| {
-            to.replace = true;
-            Ok(())
-        },
+        set: |to, _| enable(&mut to.replace),
     },
     Flag {
         name: "--match",
-        short: "",
         value: "SELECTOR",
         help: "One more selector; may be repeated. A group has to match any one of them.",
         set: |to, value| {
@@ -108,34 +85,24 @@ static FLAGS: &[Flag<Invocation>] = &[
     },
     Flag {
         name: "--older-than",
-        short: "",
         value: "DURATION",
         help: "Only groups without a push for this long, such as 7d.",
         set: |to, value| period::parse(value).map(|_| to.older_than = Some(value.to_owned())),
     },
     Flag {
         name: "--keep-scheduled",
-        short: "",
         value: "",
         help: "Leave out groups that have their own TTL (also never) or an expected push.",
-        set: |to, _| {
-            to.keep_scheduled = true;
-            Ok(())
-        },
+        set: |to, _| enable(&mut to.keep_scheduled),
     },
     Flag {
         name: "--dry-run",
-        short: "",
         value: "",
         help: "Print what the command would do, and change nothing.",
-        set: |to, _| {
-            to.dry_run = true;
-            Ok(())
-        },
+        set: |to, _| enable(&mut to.dry_run),
     },
     Flag {
         name: "--keep",
-        short: "",
         value: "COUNT",
         help: "How many of the files that `ctl snapshot save` has named by the time stay in the folder, \
                which is to be this cluster's alone; older ones are deleted. Default: all.",
@@ -147,18 +114,13 @@ static FLAGS: &[Flag<Invocation>] = &[
     },
     Flag {
         name: "--stale",
-        short: "",
         value: "",
         help: "Save the state that the endpoint's replica has, without a quorum. It may lack \
                acknowledged pushes.",
-        set: |to, _| {
-            to.stale = true;
-            Ok(())
-        },
+        set: |to, _| enable(&mut to.stale),
     },
     Flag {
         name: "--storage.path",
-        short: "",
         value: "DIR",
         help: "The storage folder, as the server's flag of that name.",
         set: |to, value| {
@@ -168,7 +130,6 @@ static FLAGS: &[Flag<Invocation>] = &[
     },
     Flag {
         name: "--cluster.name",
-        short: "",
         value: "NAME",
         help: "What the replica is called. Default: as the machine.",
         set: |to, value| {
@@ -178,50 +139,33 @@ static FLAGS: &[Flag<Invocation>] = &[
     },
     Flag {
         name: "--force",
-        short: "",
         value: "",
         help: "Override the safety check described above.",
-        set: |to, _| {
-            to.force = true;
-            Ok(())
-        },
+        set: |to, _| enable(&mut to.force),
     },
     Flag {
         name: "--if-new",
-        short: "",
         value: "",
         help: "Succeed and do nothing when the folder is that of a replica already, as in a step before \
                each start.",
-        set: |to, _| {
-            to.if_new = true;
-            Ok(())
-        },
+        set: |to, _| enable(&mut to.if_new),
     },
     Flag {
         name: "--replace-cluster",
-        short: "",
         value: "",
         help: "Replace the cluster that the backup comes from: after its first push, the new cluster \
                fences the old members in its --cluster.join. Without this flag it is a copy, which \
                never stops a running cluster.",
-        set: |to, _| {
-            to.replace_cluster = true;
-            Ok(())
-        },
+        set: |to, _| enable(&mut to.replace_cluster),
     },
     Flag {
         name: "--force-new-cluster",
-        short: "",
         value: "",
         help: "Yes, the quorum is gone for good.",
-        set: |to, _| {
-            to.force_new_cluster = true;
-            Ok(())
-        },
+        set: |to, _| enable(&mut to.force_new_cluster),
     },
     Flag {
         name: "--output",
-        short: "-o",
         value: "FORMAT",
         help: "`table` (the default) or `json`.",
         set: |to, value| {
@@ -235,7 +179,6 @@ static FLAGS: &[Flag<Invocation>] = &[
     },
     Flag {
         name: "--server",
-        short: "",
         value: "HOST,...",
         help: "Make server.crt, for the port that clients reach by these names and addresses.",
         set: |to, value| {
@@ -253,7 +196,6 @@ static FLAGS: &[Flag<Invocation>] = &[
     },
     Flag {
         name: "--client",
-        short: "",
         value: "NAME",
         help: "Make client-NAME.crt, for a client of that name.",
         set: |to, value| {
@@ -266,7 +208,6 @@ static FLAGS: &[Flag<Invocation>] = &[
     },
     Flag {
         name: "--days",
-        short: "",
         value: "COUNT",
         help: "How long the certificate is valid. Default 730.",
         set: |to, value| {

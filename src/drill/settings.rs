@@ -7,7 +7,7 @@ use super::fault::{Fault, Target};
 use crate::cli;
 use crate::ctl::credentials::{self, Credentials};
 use crate::ctl::endpoint::Endpoint;
-use crate::ctl::flags::Flag;
+use crate::ctl::flags::{Flag, enable};
 
 /// What is to be drilled.
 #[derive(Debug, Clone)]
@@ -74,7 +74,6 @@ pub(super) fn all_flags() -> Vec<&'static Flag<Settings>> {
 static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--endpoint",
-        short: "",
         value: "URL",
         help: "Where clients reach the cluster: `http://host:9091`, the address of a load balancer \
                or those of all replicas, separated by commas or repeated. With those of all \
@@ -87,7 +86,6 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--local",
-        short: "",
         value: "N",
         help: "Start 3, 5 or 7 replicas of this program on this machine, and drill those.",
         set: |to, value| {
@@ -102,7 +100,6 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--fault",
-        short: "",
         value: "FAULT",
         help: "What happens in each round: `transfer` hands the lead over (default for a live \
                cluster), `manual` asks you to kill, pause or \
@@ -122,7 +119,6 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--fault-command",
-        short: "",
         value: "CMD",
         help: "Have `sh -c CMD` do it. It finds QUORUMGATE_DRILL_LEADER (a name), \
                QUORUMGATE_DRILL_LEADER_ADDRESS, QUORUMGATE_DRILL_LEADER_ENDPOINT (if known), \
@@ -134,7 +130,6 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--heal-command",
-        short: "",
         value: "CMD",
         help: "Have this command, with the same environment, undo it. Without one the cluster is \
                expected to heal by itself.",
@@ -145,18 +140,13 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--may-go-unnoticed",
-        short: "",
         value: "",
         help: "The fault command neither takes a replica away nor moves the lead, as one that only \
                slows a network or a disk down. Without this flag such a round fails.",
-        set: |to, _| {
-            to.may_go_unnoticed = true;
-            Ok(())
-        },
+        set: |to, _| enable(&mut to.may_go_unnoticed),
     },
     Flag {
         name: "--target",
-        short: "",
         value: "WHOM",
         help: "`leader` (default) or `follower`: who the faults of --local befall.",
         set: |to, value| {
@@ -170,7 +160,6 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--rounds",
-        short: "",
         value: "N",
         help: "How often. Default 1.",
         set: |to, value| {
@@ -180,7 +169,6 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--duration",
-        short: "",
         value: "DURATION",
         help: "Of the load of one round: a fifth before the fault, half until it is healed, and \
                the rest once the cluster is whole again; that may take its own time. Default 10s.",
@@ -192,7 +180,6 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--rate",
-        short: "",
         value: "N",
         help: "Pushes a second, at all endpoints together. A gap is measured to within the time \
                between two of them. Default 200.",
@@ -203,7 +190,6 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--clients",
-        short: "",
         value: "N",
         help: "Connections to each endpoint that push at once, at most. Default 256.",
         set: |to, value| {
@@ -213,7 +199,6 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--scrapes",
-        short: "",
         value: "N",
         help: "Scrapes a second of each endpoint, 0 for none but those that verify. Default 2.",
         set: |to, value| {
@@ -223,7 +208,6 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--timeout",
-        short: "",
         value: "DURATION",
         help: "How long a client waits for the answer to a push or scrape. Default 5s.",
         set: |to, value| {
@@ -233,18 +217,13 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--wait",
-        short: "",
         value: "DURATION",
         help: "How long to wait for the cluster to be whole, for you (--fault manual), and after \
                Ctrl-C for a command to end. Default 60s.",
-        set: |to, value| {
-            to.wait = cli::timeout(value)?;
-            Ok(())
-        },
+        set: |to, value| cli::timeout(value).map(|parsed| to.wait = parsed),
     },
     Flag {
         name: "--replica-flag",
-        short: "",
         value: "FLAG",
         help: "A flag for the replicas of --local, as --replica-flag=--cluster.election-timeout=1s. \
                May be repeated.",
@@ -255,7 +234,6 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--storage.path",
-        short: "",
         value: "DIR",
         help: "Where the replicas of --local have their folders, which are removed unless the \
                drill fails. Default: the folder for temporary files. It should be on a disk.",
@@ -266,7 +244,6 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--max-gap",
-        short: "",
         value: "DURATION",
         help: "Fail when no push at the surviving replicas succeeded for longer. Default 2s.",
         set: |to, value| {
@@ -276,7 +253,6 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--max-failed",
-        short: "",
         value: "N",
         help: "Fail when more pushes at surviving replicas were not acknowledged, or more scrapes \
                there failed. Default 0.",
@@ -287,7 +263,6 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--max-missing",
-        short: "",
         value: "N",
         help: "Fail when more acknowledged pushes are missing afterwards. Default 0.",
         set: |to, value| {
@@ -297,7 +272,6 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--max-p99",
-        short: "",
         value: "DURATION",
         help: "Fail when the 99th percentile of the latency of pushes that were begun at surviving \
                replicas during the fault is longer. Default: any.",
@@ -308,7 +282,6 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--max-away",
-        short: "",
         value: "N",
         help: "Fail when more replicas than these were away in a round, of which nothing else is \
                expected. Default 1.",
@@ -319,7 +292,6 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--json",
-        short: "",
         value: "FILE",
         help: "Write all figures there; `-` for standard output, in place of the table.",
         set: |to, value| {
@@ -329,7 +301,6 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--html",
-        short: "",
         value: "FILE",
         help: "Write a page with a timeline there; it needs no other file.",
         set: |to, value| {
@@ -339,13 +310,9 @@ static FLAGS: &[Flag<Settings>] = &[
     },
     Flag {
         name: "--quiet",
-        short: "-q",
         value: "",
         help: "Show no progress.",
-        set: |to, _| {
-            to.quiet = true;
-            Ok(())
-        },
+        set: |to, _| enable(&mut to.quiet),
     },
 ];
 
