@@ -144,9 +144,7 @@ impl Connection {
             route::write(call.route, request.metadata_mut());
             spans::write(request.metadata_mut());
             match tokio::time::timeout(call.timeout, send(client, request)).await {
-                Ok(response) => {
-                    response.map_err(|status| call_error(&status)).and_then(require_grpc)
-                }
+                Ok(reply) => reply.map_err(|status| call_error(&status)).and_then(grpc_only),
                 Err(_) => Err(CallError::Timeout),
             }
         }
@@ -156,12 +154,12 @@ impl Connection {
 
 /// Rejects a response that is not gRPC. A proxy's error page would otherwise look like a stream
 /// whose messages have not arrived yet.
-fn require_grpc<A>(response: Response<A>) -> Result<A, CallError> {
-    let content_type = response.metadata().get("content-type");
+fn grpc_only<A>(reply: Response<A>) -> Result<A, CallError> {
+    let content_type = reply.metadata().get("content-type");
     if content_type.is_some_and(|content_type| {
         content_type.as_encoded_bytes().starts_with(b"application/grpc")
     }) {
-        return Ok(response.into_inner());
+        return Ok(reply.into_inner());
     }
     Err(CallError::Lost("this address is not a replica's peer port (is it a proxy?)".to_owned()))
 }
@@ -213,11 +211,10 @@ impl Peer for Connection {
         call: Call,
         requests: Requests<v1::AppendRequest>,
     ) -> Answer<Answers<v1::AppendResponse>> {
-        let responses =
-            self.send(call, RequestStream(requests), |mut client, request| async move {
-                client.append(request).await
-            });
-        async move { Ok(response_stream(responses.await?)) }.boxed()
+        let replies = self.send(call, RequestStream(requests), |mut client, request| async move {
+            client.append(request).await
+        });
+        async move { Ok(response_stream(replies.await?)) }.boxed()
     }
 
     fn install_snapshot(
@@ -291,13 +288,13 @@ mod tests {
         let address = listener.local_addr().unwrap();
         drop(tokio::spawn(async move {
             while let Ok((connection, _)) = listener.accept().await {
-                let response = service_fn(move |_: http::Request<Incoming>| async move {
-                    let response = http::Response::builder().status(status);
+                let reply = service_fn(move |_: http::Request<Incoming>| async move {
+                    let reply = http::Response::builder().status(status);
                     let body = Full::<Bytes>::new("no backend".into());
-                    Ok::<_, Infallible>(response.body(body).unwrap())
+                    Ok::<_, Infallible>(reply.body(body).unwrap())
                 });
                 let builder = http2::Builder::new(TokioExecutor::new());
-                drop(tokio::spawn(builder.serve_connection(TokioIo::new(connection), response)));
+                drop(tokio::spawn(builder.serve_connection(TokioIo::new(connection), reply)));
             }
         }));
         address
@@ -310,11 +307,8 @@ mod tests {
             let peer = Connection::of_tool(Lane::Control, &proxy(status).await.to_string(), None);
             let opened = peer.append(call, stream::pending().boxed()).await;
             assert!(matches!(opened, Err(CallError::Lost(_))), "{status}");
-            let identified = peer.identify(call, v1::IdentifyRequest::default()).await;
-            assert!(
-                matches!(identified, Err(CallError::Lost(_) | CallError::Failed(_))),
-                "{identified:?}"
-            );
+            let reply = peer.identify(call, v1::IdentifyRequest::default()).await;
+            assert!(matches!(reply, Err(CallError::Lost(_) | CallError::Failed(_))), "{reply:?}");
         }
     }
 }

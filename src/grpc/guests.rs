@@ -159,7 +159,7 @@ mod tests {
                     assert!(start.elapsed() < 2 * PEER_GREETING_TIMEOUT);
                 }
                 Some(_) => {
-                    assert!(received.is_err(), "after the preface, only pings detect silence")
+                    assert!(received.is_err(), "after the preface, only pings detect silence");
                 }
             }
         }

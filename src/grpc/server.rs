@@ -142,8 +142,8 @@ impl Cluster for ClusterService {
     async fn vote(&self, request: Request<v1::VoteRequest>) -> RpcResult<v1::VoteResponse> {
         let route = route::read(request.metadata())?;
         let span = spans::answering(request.metadata(), "vote", "Vote");
-        let response = span.around(self.service.vote(route, request.into_inner())).await;
-        span.end(response).map(Response::new).map_err(status)
+        let reply = span.around(self.service.vote(route, request.into_inner())).await;
+        span.end(reply).map(Response::new).map_err(status)
     }
 
     type AppendStream = stream::BoxStream<'static, Result<v1::AppendResponse, Status>>;
@@ -156,8 +156,8 @@ impl Cluster for ClusterService {
         // A leader never ends its stream, and requests after Raft has stopped would fail.
         let requests =
             messages(request.into_inner()).take_until(self.stop.clone().cancelled_owned());
-        let responses: Answers<_> = self.service.append(route, requests).map_err(status)?;
-        Ok(Response::new(responses.map(|response| response.map_err(status)).boxed()))
+        let replies: Answers<_> = self.service.append(route, requests).map_err(status)?;
+        Ok(Response::new(replies.map(|reply| reply.map_err(status)).boxed()))
     }
 
     async fn install_snapshot(
@@ -166,9 +166,9 @@ impl Cluster for ClusterService {
     ) -> RpcResult<v1::InstallSnapshotResponse> {
         let route = route::read(request.metadata())?;
         let span = spans::answering(request.metadata(), "install snapshot", "InstallSnapshot");
-        let response =
+        let reply =
             span.around(self.service.install_snapshot(route, messages(request.into_inner()))).await;
-        span.end(response).map(Response::new).map_err(status)
+        span.end(reply).map(Response::new).map_err(status)
     }
 
     async fn transfer_leader(
@@ -176,8 +176,8 @@ impl Cluster for ClusterService {
         request: Request<v1::TransferLeaderRequest>,
     ) -> RpcResult<v1::TransferLeaderResponse> {
         let route = route::read(request.metadata())?;
-        let response = self.service.transfer_leader(route, request.into_inner()).await;
-        response.map(Response::new).map_err(status)
+        let reply = self.service.transfer_leader(route, request.into_inner()).await;
+        reply.map(Response::new).map_err(status)
     }
 
     async fn propose(
@@ -185,8 +185,8 @@ impl Cluster for ClusterService {
         request: Request<v1::ProposeRequest>,
     ) -> RpcResult<v1::ProposeResponse> {
         let route = route::read(request.metadata())?;
-        let response = self.service.propose(route, request.into_inner()).await;
-        response.map(Response::new).map_err(status)
+        let reply = self.service.propose(route, request.into_inner()).await;
+        reply.map(Response::new).map_err(status)
     }
 
     async fn read_index(
@@ -195,8 +195,8 @@ impl Cluster for ClusterService {
     ) -> RpcResult<v1::ReadIndexResponse> {
         let route = route::read(request.metadata())?;
         let span = spans::answering(request.metadata(), "confirm lead", "ReadIndex");
-        let response = span.around(self.service.read_index(route, request.into_inner())).await;
-        span.end(response).map(Response::new).map_err(status)
+        let reply = span.around(self.service.read_index(route, request.into_inner())).await;
+        span.end(reply).map(Response::new).map_err(status)
     }
 
     async fn change_members(
@@ -206,17 +206,17 @@ impl Cluster for ClusterService {
         let route = route::read(request.metadata())?;
         let span = spans::answering(request.metadata(), "decide on members", "ChangeMembers");
         let record = audit::begin_change(route, &request);
-        let response = span.around(self.service.change_members(route, request.into_inner())).await;
-        audit::end_change(record, &response);
-        span.end(response).map(Response::new).map_err(status)
+        let reply = span.around(self.service.change_members(route, request.into_inner())).await;
+        audit::end_change(record, &reply);
+        span.end(reply).map(Response::new).map_err(status)
     }
 
     async fn leave(&self, request: Request<v1::LeaveRequest>) -> RpcResult<v1::LeaveResponse> {
         let route = route::read(request.metadata())?;
         let record = audit::begin("member-leave", route, &request);
-        let response = self.service.leave(route, request.into_inner()).await;
-        audit::end(record, &response);
-        response.map(Response::new).map_err(status)
+        let reply = self.service.leave(route, request.into_inner()).await;
+        audit::end(record, &reply);
+        reply.map(Response::new).map_err(status)
     }
 
     type ExportSnapshotStream = stream::BoxStream<'static, Result<v1::SnapshotChunk, Status>>;

@@ -151,8 +151,8 @@ fn parse(content: &[u8], identity: &Identity) -> Option<Notes> {
         return None;
     }
     let (incarnation, expect) = (fields.u64()?, fields.u64()?);
-    let (distrusted, replaced) = (read_text(&mut fields)?, read_text(&mut fields)?);
-    let (groups, name, settled) = (fields.u64()?, read_text(&mut fields)?, fields.array()? == [1]);
+    let (distrusted, replaced) = (string(&mut fields)?, string(&mut fields)?);
+    let (groups, name, settled) = (fields.u64()?, string(&mut fields)?, fields.array()? == [1]);
     let sources = read_list(&mut fields, Fields::array)?;
     let upgraded = read_upgrade(&mut fields);
     // Derive the newer fields, in case an older version wrote the file.
@@ -171,12 +171,8 @@ fn read_newer_fields(mut metadata: Notes, fields: &mut Fields<'_>) -> Option<Not
     metadata.lineage.replaces_sources = replaces_sources == 1;
     metadata.lineage.unserved = unserved == 1;
     let cluster = fields.array()?;
-    let by = Party {
-        cluster,
-        name: read_text(fields)?,
-        address: read_text(fields)?,
-        label: read_text(fields)?,
-    };
+    let by =
+        Party { cluster, name: string(fields)?, address: string(fields)?, label: string(fields)? };
     let kinds = [FenceKind::Replaced, FenceKind::Yielded, FenceKind::Duplicate];
     let kind = kinds.into_iter().find(|known| *known as u8 == kind);
     metadata.fence = kind.map(|kind| Fence { kind, by });
@@ -204,7 +200,7 @@ fn read_upgrade(fields: &mut Fields<'_>) -> Option<Upgraded> {
     (format > 0).then_some(upgraded)
 }
 
-fn read_text(fields: &mut Fields<'_>) -> Option<String> {
+fn string(fields: &mut Fields<'_>) -> Option<String> {
     String::from_utf8(fields.short_bytes()?.to_vec()).ok()
 }
 
@@ -360,10 +356,7 @@ mod tests {
             let content = fs::read(&path).unwrap();
             // As f562ca8 reads it: the magic, the identity, two numbers, and two texts.
             let mut fields = Fields(&content[8 + 16 + 3 * 8..]);
-            assert_eq!(
-                [read_text(&mut fields).unwrap(), read_text(&mut fields).unwrap()],
-                ["", FENCED]
-            );
+            assert_eq!([string(&mut fields).unwrap(), string(&mut fields).unwrap()], ["", FENCED]);
         }
     }
 

@@ -18,7 +18,7 @@ pub(crate) fn explain(error: &(dyn std::error::Error + 'static)) -> Option<Strin
 fn describe(error: &Error) -> String {
     match error {
         Error::InvalidCertificate(error) => {
-            format!("its certificate {}", describe_certificate_error(error))
+            format!("its certificate {}", problem(error))
         }
         Error::NoCertificatesPresented => "the other side presented no certificate".to_owned(),
         Error::InvalidMessage(_) => "the other side does not speak TLS".to_owned(),
@@ -49,7 +49,7 @@ fn describe(error: &Error) -> String {
     }
 }
 
-fn describe_certificate_error(error: &CertificateError) -> String {
+fn problem(error: &CertificateError) -> String {
     match error {
         CertificateError::UnknownIssuer => "is signed by an unknown CA".to_owned(),
         CertificateError::BadSignature => {

@@ -93,7 +93,7 @@ impl Writer {
     }
 
     /// Briefly waits for the expected number of operations. Clients of the last batch are about to submit
-    /// again; without this delay, they and the clients already queued would alternate in half-size batches.
+    /// again; otherwise they and those already queued would alternate in half-size batches.
     fn gather<'a>(&self, mut live: MutexGuard<'a, Live>) -> MutexGuard<'a, Live> {
         let expected = self.expected.operations;
         if expected < GATHER_MIN {

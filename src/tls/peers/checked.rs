@@ -41,7 +41,7 @@ impl<S> Checked<S> {
         }
         let (trust, now) = (self.trust.current(), UnixTime::now());
         let chain = self.stream.get_ref().1.peer_certificates().unwrap_or_default();
-        // Signature checks are slow, and their result holds until the files change or a certificate expires.
+        // Signature checks are slow; their result holds until a reload or an expiry.
         let is_unchanged = Arc::ptr_eq(&self.verified_with, &trust)
             && earliest_end(chain).is_some_and(|end| now.as_secs().cast_signed() < end);
         if !is_unchanged && let Err(err) = trust.rule.check(chain, now) {

@@ -17,7 +17,7 @@ use crate::tls::{pem, provider};
 #[derive(Debug)]
 pub(super) struct Rule {
     roots: Arc<RootCertStore>,
-    client_verifier: Arc<dyn ClientCertVerifier>,
+    webpki: Arc<dyn ClientCertVerifier>,
     pub(super) names: Vec<String>,
 }
 
@@ -36,36 +36,25 @@ impl Rule {
         names: Vec<String>,
     ) -> Result<Rule, String> {
         let roots = Arc::new(pem::roots(authorities)?);
-        let client_verifier =
-            WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider());
-        Ok(Rule {
-            roots,
-            client_verifier: client_verifier.build().map_err(|err| err.to_string())?,
-            names,
-        })
+        let webpki = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider());
+        Ok(Rule { roots, webpki: webpki.build().map_err(|err| err.to_string())?, names })
     }
 
     pub(super) fn check(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> Result<(), Error> {
-        let (leaf, intermediates) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
-        self.verify(leaf, intermediates, now)
+        let (leaf, chain) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
+        self.verify(leaf, chain, now)
     }
 
     fn verify(
         &self,
         leaf: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
+        chain: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<(), Error> {
-        self.client_verifier.verify_client_cert(leaf, intermediates, now)?;
+        self.webpki.verify_client_cert(leaf, chain, now)?;
         let parsed = ParsedCertificate::try_from(leaf)?;
         let algorithms = provider().signature_verification_algorithms.all;
-        verify_server_cert_signed_by_trust_anchor(
-            &parsed,
-            &self.roots,
-            intermediates,
-            now,
-            algorithms,
-        )?;
+        verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, chain, now, algorithms)?;
         // Compare literally, or a company's wildcard certificate would be a member of all its clusters.
         let found = dns_names(leaf);
         if found.iter().any(|name| self.names.iter().any(|ours| ours.eq_ignore_ascii_case(name))) {
@@ -91,12 +80,12 @@ impl ServerCertVerifier for Rule {
     fn verify_server_cert(
         &self,
         leaf: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
+        chain: &[CertificateDer<'_>],
         _dialled: &ServerName<'_>,
         _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        self.verify(leaf, intermediates, now).map(|()| ServerCertVerified::assertion())
+        self.verify(leaf, chain, now).map(|()| ServerCertVerified::assertion())
     }
 
     verify_signatures!();
@@ -110,10 +99,10 @@ impl ClientCertVerifier for Rule {
     fn verify_client_cert(
         &self,
         leaf: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
+        chain: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        self.verify(leaf, intermediates, now).map(|()| ClientCertVerified::assertion())
+        self.verify(leaf, chain, now).map(|()| ClientCertVerified::assertion())
     }
 
     verify_signatures!();

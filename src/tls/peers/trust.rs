@@ -113,9 +113,12 @@ impl Trust {
                     | Error::AlertReceived(AlertDescription::UnknownCA),
                 ),
                 Origin::Secret,
-            ) => "the other side uses a different secret (--cluster.secret-file), or certificate files".to_owned(),
+            ) => "the other side has a different secret (--cluster.secret-file), or certificates"
+                .to_owned(),
             (Some(Error::AlertReceived(AlertDescription::CertificateUnknown)), _) => {
-                format!("{why}; perhaps this end is not a cluster member (--cluster.tls.allowed-name)")
+                format!(
+                    "{why}; perhaps this end is not a cluster member (--cluster.tls.allowed-name)"
+                )
             }
             (Some(Error::AlertReceived(AlertDescription::CertificateExpired)), _) => {
                 let own = self.own_fault().unwrap_or_else(|| "do the clocks differ?".to_owned());

@@ -76,8 +76,7 @@ impl Section {
         let builder = algorithms::chosen(&self, &mut warnings)?;
         let policy = Policy::named(self.client_auth_type.as_deref())?;
         if self.client_allowed_sans.is_some() && !policy.verifies {
-            warnings
-                .push("client_allowed_sans protects nothing: this client_auth_type does not verify certificates");
+            warnings.push("client_allowed_sans protects nothing: client_auth_type verifies no CA");
         }
         let clients = Clients::new(policy, &authorities, self.client_allowed_sans)?;
         let certificate_end = earliest_end(&key.cert);

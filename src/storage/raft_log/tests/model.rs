@@ -171,7 +171,7 @@ fn corruption_is_never_silent() {
                     detected += 1;
                 }
                 Ok((log, _)) => {
-                    assert_eq!(Model::from_log(&log).unwrap().durable(), expected, "{what}")
+                    assert_eq!(Model::from_log(&log).unwrap().durable(), expected, "{what}");
                 }
             }
         }
