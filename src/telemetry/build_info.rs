@@ -1,18 +1,18 @@
-//! Which build this is.
+//! Build information.
 //!
-//! All of it is fixed when the program is compiled, so that replicas that run the same binary agree.
-//! Who packages the program may set `QUORUMGATE_REVISION`, `QUORUMGATE_BRANCH`,
-//! `QUORUMGATE_BUILD_USER` and `QUORUMGATE_BUILD_DATE` while compiling; nothing else is needed.
+//! All values are fixed at compile time, so replicas that run the same binary agree. Packagers may
+//! set `QUORUMGATE_REVISION`, `QUORUMGATE_BRANCH`, `QUORUMGATE_BUILD_USER` and
+//! `QUORUMGATE_BUILD_DATE` when compiling; all are optional.
 
 use crate::pb::client::{Gauge, LabelPair, Metric, MetricFamily, MetricType};
 
-/// Name and help of the family that shows the build; dashboards know it under upstream's name.
+/// The build info metric keeps the Pushgateway's name and help, which dashboards rely on.
 pub(super) const FAMILY: &str = "pushgateway_build_info";
 pub(super) const HELP: &str = "A metric with a constant '1' value labeled by version, revision, branch, goversion from which pushgateway was built, and the goos and goarch for the build.";
 
 const UNKNOWN: &str = "unknown";
 
-/// Which build this is.
+/// The version and origin of this binary.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BuildInfo {
     /// The package's version.
@@ -21,19 +21,19 @@ pub struct BuildInfo {
     pub revision: &'static str,
     /// The branch, or `unknown`.
     pub branch: &'static str,
-    /// Who built it, or `unknown`.
+    /// The user that built the binary, or `unknown`.
     pub build_user: &'static str,
-    /// When it was built, or `unknown`.
+    /// The build date, or `unknown`.
     pub build_date: &'static str,
-    /// The compiler; it stands where upstream names its version of Go.
+    /// The compiler version, reported in place of the Pushgateway's Go version.
     pub compiler: &'static str,
-    /// The operating system, by the name that Go gives it.
+    /// The operating system, as a `GOOS` value.
     pub os: &'static str,
-    /// The processor architecture, by the name that Go gives it.
+    /// The CPU architecture, as a `GOARCH` value.
     pub arch: &'static str,
 }
 
-/// `$option`, or the fallback when it was not set or empty at compile time.
+/// Returns `option`, or `fallback` if it is unset or empty.
 const fn or(option: Option<&'static str>, fallback: &'static str) -> &'static str {
     match option {
         Some(value) if !value.is_empty() => value,
@@ -42,7 +42,7 @@ const fn or(option: Option<&'static str>, fallback: &'static str) -> &'static st
 }
 
 impl BuildInfo {
-    /// This program's build.
+    /// The build information of the running binary.
     pub fn current() -> Self {
         BuildInfo {
             version: env!("CARGO_PKG_VERSION"),
@@ -69,7 +69,7 @@ impl BuildInfo {
         }
     }
 
-    /// `build_information` of `/api/v1/status`: upstream's keys, sorted.
+    /// The `build_information` object of `/api/v1/status`, with the Pushgateway's keys, sorted.
     pub fn api_fields(&self) -> [(&'static str, &'static str); 6] {
         [
             ("branch", self.branch),
@@ -97,7 +97,7 @@ impl BuildInfo {
         )
     }
 
-    /// The build as one family: the same on all replicas that run the same binary.
+    /// The `pushgateway_build_info` family, identical on all replicas that run the same binary.
     pub fn family(&self) -> MetricFamily {
         MetricFamily {
             name: Some(FAMILY.to_owned()),
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_setting_counts_as_none() {
+    fn empty_variable_is_treated_as_unset() {
         assert_eq!(or(Some("a"), "b"), "a");
         assert_eq!(or(Some(""), "b"), "b");
         assert_eq!(or(None, "b"), "b");

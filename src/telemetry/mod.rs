@@ -1,8 +1,8 @@
-//! What the process tells about itself: logs, the audit log, traces, build information, its own metrics.
+//! Observability: logs, the audit log, traces, build information and self-metrics.
 //!
-//! Promises: recording costs no more than an atomic addition or a short lock, never waits for a
-//! reader, and takes only labels from closed sets, so that no client can grow it. Must never do:
-//! decide anything, or touch the replicated state.
+//! Recording costs at most an atomic addition or a short lock, and never blocks on a consumer.
+//! Label values are bounded, so clients cannot inflate cardinality. This module must not make
+//! decisions for other modules or touch the replicated state.
 
 pub(crate) mod audit;
 mod build_info;

@@ -1,28 +1,33 @@
-//! Panics end the process: a thread that is gone half-way leaves state that nobody can trust.
+//! Aborts the process on a panic, because a thread that dies midway leaves inconsistent state.
 
 use std::panic::PanicHookInfo;
 
 use super::log::{LogLevel, Value, settle, write_line};
 
-/// From now on a panic is logged as one error line and aborts the process.
+/// Installs a hook that logs a panic as one error line and aborts the process.
 ///
-/// While `tolerated` says so, a panic is only noted at debug level and unwinds: some libraries panic
-/// on damaged files, and who opens such a file catches that.
+/// While `tolerated` returns true, a panic is logged at debug level and unwinds instead: some
+/// libraries panic on corrupt files, and the code that opens such files catches the panic.
 pub fn install_panic_hook(tolerated: fn() -> bool) {
     std::panic::set_hook(Box::new(move |info| {
         let message = message(info);
-        let (place, line) = info.location().map_or(("unknown", 0), |at| (at.file(), at.line()));
+        let (location, line) = info.location().map_or(("unknown", 0), |at| (at.file(), at.line()));
         if tolerated() {
-            tracing::debug!(panic = message, file = place, line, "panic tolerated");
+            tracing::debug!(panic = message, file = location, line, "panic tolerated");
             return;
         }
-        // Past `tracing`, whose code may be what has failed, and after what was logged before.
+        // Flush earlier lines first, and bypass `tracing`, which may be what panicked.
         settle();
-        let place = format!("{}:{line}", place.strip_prefix("src/").unwrap_or(place));
+        let location = format!("{}:{line}", location.strip_prefix("src/").unwrap_or(location));
         let thread = std::thread::current();
         let thread = Value::Text(thread.name().unwrap_or("unnamed"));
         let fields = [("panic", Value::Text(message)), ("thread", thread)];
-        write_line(LogLevel::Error, &place, "broken invariant, the process aborts", &fields);
+        write_line(
+            LogLevel::Error,
+            &location,
+            "broken invariant, aborting; report this bug",
+            &fields,
+        );
         settle();
         std::process::abort();
     }));
@@ -38,7 +43,7 @@ mod tests {
 
     const ROLE: &str = "QUORUMGATE_TEST_PANIC";
 
-    /// Does nothing by itself: the test below runs it in a process of its own.
+    /// A no-op unless the next test runs it as a subprocess.
     #[test]
     fn child() {
         match std::env::var(ROLE).as_deref() {

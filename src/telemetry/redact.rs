@@ -1,12 +1,12 @@
 //! Removes pushed values from error texts before they reach logs, traces or the audit log.
 //!
-//! The client gets the Pushgateway's full text, which quotes the values; readers of logs often must not
-//! see them. Redaction follows the syntax alone (quotes, protobuf text, numbers), never the wording.
+//! The client gets the Pushgateway's full text, which quotes the values, but log readers often must
+//! not see them. Redaction relies on syntax (quotes, protobuf text, numbers), never on wording.
 
-/// The fields of a metric in protobuf text that hold its values.
-const VALUES: [&str; 5] = ["gauge:{", "counter:{", "untyped:{", "summary:{", "histogram:{"];
+/// The protobuf text fields that hold a metric's values.
+const VALUE_FIELDS: [&str; 5] = ["gauge:{", "counter:{", "untyped:{", "summary:{", "histogram:{"];
 
-/// Why a push was rejected, with the names and labels of its metrics only.
+/// Redacts metric values from the reasons for a rejected push. Names and labels are kept.
 pub(crate) fn without_values(reasons: &str) -> String {
     reasons.split('\n').map(reason_without_values).collect::<Vec<_>>().join("\n")
 }
@@ -16,7 +16,7 @@ fn reason_without_values(reason: &str) -> String {
     let (mut quoted, mut escaped, mut hidden_depth) = (false, false, 0_usize);
     let mut has_values = false;
     for c in reason.chars() {
-        // The sentence after a metric can repeat its values.
+        // The text after a metric can repeat its values, so replace numbers with `#`.
         if has_values
             && !quoted
             && hidden_depth == 0
@@ -33,7 +33,7 @@ fn reason_without_values(reason: &str) -> String {
             '"' => quoted = !quoted,
             _ if quoted => {}
             '{' if hidden_depth > 0 => hidden_depth += 1,
-            '{' if VALUES.iter().any(|field| kept.ends_with(field)) => {
+            '{' if VALUE_FIELDS.iter().any(|field| kept.ends_with(field)) => {
                 kept.push_str("...}");
                 (hidden_depth, has_values) = (1, true);
             }
@@ -44,9 +44,9 @@ fn reason_without_values(reason: &str) -> String {
     kept
 }
 
-/// Why a body cannot be parsed, without what is quoted of it: that may be any part of a line.
+/// Redacts the quoted input from a parse error, since it may be any part of the pushed body.
 pub(crate) fn without_quotes(error: &str) -> String {
-    // The cause that may follow is in our own words.
+    // Further lines hold our own explanation of the cause, and are kept.
     let (first, cause) = error.split_at(error.find('\n').unwrap_or(error.len()));
     let Some((before, rest)) = first.split_once(" \"") else { return error.to_owned() };
     let after = rest.rsplit_once('"').map_or("", |(_, after)| after);
@@ -58,8 +58,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_go_and_labels_stay() {
-        for (told, logged) in [
+    fn redacts_values_and_keeps_labels() {
+        for (error, redacted) in [
             (
                 r#"{ label:{value:"7"}  gauge:{value:42}} x"#,
                 r#"{ label:{value:"7"}  gauge:{...}} x"#,
@@ -76,18 +76,18 @@ mod tests {
                 r#"gauge:{...} is not utf8: " 7", any wording #"#,
             ),
         ] {
-            assert_eq!(without_values(told), logged);
+            assert_eq!(without_values(error), redacted);
         }
     }
 
     #[test]
-    fn nothing_of_a_body_is_quoted() {
-        for (told, logged) in [
+    fn redacts_quoted_input() {
+        for (error, redacted) in [
             ("line 1: got \"4,2\"\ncause: a \"comma\"", "line 1: got \"...\"\ncause: a \"comma\""),
             (r#"value "\"} 42" contains"#, r#"value "..." contains"#),
             ("expected '\"' at start", "expected '\"' at start"),
         ] {
-            assert_eq!(without_quotes(told), logged);
+            assert_eq!(without_quotes(error), redacted);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Where the lines end up: a file that is rotated and holds whole lines only, or a stream.
+//! The audit log's destination: a stream, or a rotated file that holds only complete lines.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
@@ -8,22 +8,22 @@ use std::path::PathBuf;
 
 use super::AuditConfig;
 
-/// Bytes of one write to a file.
+/// Maximum size of one batch written to a file.
 const BATCH_BYTES: usize = 256 << 10;
-/// What a pipe takes in one piece, so that the other log's lines do not land within ours.
+/// The largest atomic write to a pipe (`PIPE_BUF`), so that main log lines cannot split audit lines.
 const PIPE_BYTES: usize = 4096;
 
 pub(super) struct Destination {
     config: AuditConfig,
-    /// None after a signal, and while it cannot be opened.
+    /// `None` after a reopen request, and while the file cannot be opened.
     file: Option<File>,
-    /// Whether it may be renamed and cut, unlike a stream or a link such as `/dev/stdout`.
-    is_ours: bool,
+    /// False for a stream or a symlink such as `/dev/stdout`, which must not be rotated or truncated.
+    is_regular: bool,
 }
 
 impl Destination {
     pub(super) fn open(config: &AuditConfig) -> io::Result<Destination> {
-        let mut destination = Destination { config: config.clone(), file: None, is_ours: false };
+        let mut destination = Destination { config: config.clone(), file: None, is_regular: false };
         destination.file()?;
         Ok(destination)
     }
@@ -32,39 +32,39 @@ impl Destination {
         self.file = None;
     }
 
-    /// How much one write should carry.
+    /// The preferred maximum size of one write.
     pub(super) fn batch_bytes(&self) -> usize {
         match usize::try_from(self.config.max_bytes) {
-            _ if !self.is_ours => PIPE_BYTES,
+            _ if !self.is_regular => PIPE_BYTES,
             Ok(max) if max > 0 => max.min(BATCH_BYTES),
             _ => BATCH_BYTES,
         }
     }
 
-    /// Writes lines. After a failure `rest` is what has to be tried again.
+    /// Writes the lines in `rest`. After an error, `rest` holds the bytes to retry.
     pub(super) fn write(&mut self, rest: &mut &[u8]) -> io::Result<()> {
-        self.make_room(rest.len() as u64)?;
-        let (all, is_ours, required) = (*rest, self.is_ours, self.config.required);
+        self.rotate_if_needed(rest.len() as u64)?;
+        let (all, is_regular, required) = (*rest, self.is_regular, self.config.required);
         let file = self.file()?;
         let before = file.metadata()?;
         let sync = |()| if required && before.is_file() { file.sync_data() } else { Ok(()) };
-        let written = pour(file, rest).and_then(sync);
-        // Half a line would spoil the next one, and the pages of a failed fsync may be gone.
-        if written.is_err() && is_ours && file.set_len(before.len()).is_ok() {
+        let written = write_advancing(file, rest).and_then(sync);
+        // Roll back: a partial line would corrupt the next one, and a failed fsync may lose pages.
+        if written.is_err() && is_regular && file.set_len(before.len()).is_ok() {
             *rest = all;
         }
         written
     }
 
-    /// Goes on to a new file if this one would grow too large, or was deleted.
-    fn make_room(&mut self, bytes: u64) -> io::Result<()> {
-        let (now, max) = (self.file()?.metadata()?, self.config.max_bytes);
-        if now.is_file() && now.nlink() == 0 {
+    /// Switches to a new file if the current one was deleted, or `bytes` more would exceed its limit.
+    fn rotate_if_needed(&mut self, bytes: u64) -> io::Result<()> {
+        let (stat, max) = (self.file()?.metadata()?, self.config.max_bytes);
+        if stat.is_file() && stat.nlink() == 0 {
             self.close();
-        } else if self.is_ours && max > 0 && now.len() > 0 && now.len() + bytes > max {
+        } else if self.is_regular && max > 0 && stat.len() > 0 && stat.len() + bytes > max {
             self.close();
             self.rotate().map_err(|err| {
-                io::Error::other(format!("cannot rotate it: {err} (--audit.max-bytes)"))
+                io::Error::other(format!("cannot rotate the file: {err} (--audit.max-bytes)"))
             })?;
         }
         Ok(())
@@ -73,7 +73,7 @@ impl Destination {
     fn rotate(&self) -> io::Result<()> {
         let AuditConfig { log, max_files, .. } = &self.config;
         let numbered = |number: usize| PathBuf::from(format!("{log}.{number}"));
-        // Only up to a gap, so that a rotation that fails again and again pushes out no more files.
+        // Shift only up to the first unused number, so that repeated failures evict no more files.
         let last = (1..*max_files).find(|number| !numbered(*number).exists()).unwrap_or(*max_files);
         for number in (1..last).rev() {
             fs::rename(numbered(number), numbered(number + 1))?;
@@ -88,9 +88,9 @@ impl Destination {
             None if path == "-" => io::stdout().as_fd().try_clone_to_owned()?.into(),
             None => {
                 let mut file = File::options().append(true).create(true).mode(0o640).open(path)?;
-                self.is_ours = fs::symlink_metadata(path)?.is_file();
-                if self.is_ours && ends_within_a_line(path).unwrap_or(false) {
-                    // A full disk is no reason not to start; the first line reports it.
+                self.is_regular = fs::symlink_metadata(path)?.is_file();
+                if self.is_regular && has_partial_last_line(path).unwrap_or(false) {
+                    // A full disk must not prevent startup; writing the first line reports the error.
                     let _full = file.write_all(b"\n");
                 }
                 file
@@ -100,15 +100,15 @@ impl Destination {
     }
 }
 
-/// As a power cut may leave a file.
-fn ends_within_a_line(path: &str) -> io::Result<bool> {
+/// Whether the file lacks a final newline, as after a power failure.
+fn has_partial_last_line(path: &str) -> io::Result<bool> {
     let (file, mut last) = (File::open(path)?, *b"\n");
     file.read_at(&mut last, file.metadata()?.len().saturating_sub(1))?;
     Ok(last != *b"\n")
 }
 
-/// As `write_all`, which would not tell how far it came.
-fn pour(mut file: &File, rest: &mut &[u8]) -> io::Result<()> {
+/// Like `write_all`, but advances `rest`, so that the caller knows what is unwritten after an error.
+fn write_advancing(mut file: &File, rest: &mut &[u8]) -> io::Result<()> {
     while !rest.is_empty() {
         match file.write(rest) {
             Ok(0) => return Err(ErrorKind::WriteZero.into()),

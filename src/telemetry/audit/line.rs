@@ -1,4 +1,4 @@
-//! What a line says; `docs/security/audit.md` explains each field.
+//! The contents of an audit line; `docs/security/audit.md` describes each field.
 
 use std::collections::BTreeMap;
 
@@ -8,21 +8,21 @@ use crate::limits::{AUDIT_PAIRS_BYTES_MAX, AUDIT_TEXT_BYTES_MAX};
 use crate::telemetry::trace::Context;
 use crate::time::clock::Clock;
 
-/// What became of a request.
+/// The outcome of an audited request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Ending {
     Done,
-    /// For who asked.
+    /// Rejected by authentication or authorization.
     Denied,
-    /// For any other reason.
+    /// Rejected for any other reason.
     Refused,
-    /// It may have taken effect, or still do so.
+    /// The request may have taken effect, or may still do so.
     #[default]
     Unknown,
 }
 
-/// What is known of a request so far. Texts that a client chooses are set by methods, which bound them.
+/// An audit line, filled in as the request proceeds. Setters truncate client-controlled strings.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Line {
     pub(crate) id: Option<String>,
@@ -42,9 +42,10 @@ pub(crate) struct Line {
     reason: Option<String>,
     pub(crate) index: Option<u64>,
     trace_id: Option<String>,
+    /// Whether any value was truncated or omitted.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     cut: bool,
-    /// What group and details take so far.
+    /// Bytes used so far by `group` and `details`.
     #[serde(skip)]
     pairs_bytes: usize,
 }
@@ -56,58 +57,60 @@ impl Line {
     }
 
     pub(crate) fn principal(&mut self, name: &str) {
-        self.principal = Some(self.bounded(name));
+        self.principal = Some(self.truncate(name));
     }
 
     pub(crate) fn method(&mut self, method: &str) {
-        self.method = Some(self.bounded(method));
+        self.method = Some(self.truncate(method));
     }
 
-    /// A label of the grouping key.
+    /// Adds a label of the grouping key.
     pub(crate) fn label(&mut self, name: &str, value: &str) {
-        if let Some((name, value)) = self.pair(name, value) {
+        if let Some((name, value)) = self.bounded_pair(name, value) {
             self.group.get_or_insert_default().insert(name, value);
         }
     }
 
-    /// What else it is about; a name may come several times.
+    /// Adds an entry to `details`. A name may have several values.
     pub(crate) fn detail(&mut self, name: &str, value: &str) {
-        if let Some((name, value)) = self.pair(name, value) {
+        if let Some((name, value)) = self.bounded_pair(name, value) {
             self.details.entry(name).or_default().push(value);
         }
     }
 
+    /// Records an unsuccessful outcome and its reason.
     pub(crate) fn fail(&mut self, result: Ending, reason: &str) {
-        (self.result, self.reason) = (result, Some(self.bounded(reason)));
+        (self.result, self.reason) = (result, Some(self.truncate(reason)));
     }
 
     pub(crate) fn has_failed(&self) -> bool {
         self.reason.is_some()
     }
 
-    fn pair(&mut self, name: &str, value: &str) -> Option<(String, String)> {
+    /// Truncates a name and value, or returns `None` if the line's budget for pairs is used up.
+    fn bounded_pair(&mut self, name: &str, value: &str) -> Option<(String, String)> {
         if self.pairs_bytes >= AUDIT_PAIRS_BYTES_MAX {
             self.cut = true;
             return None;
         }
-        let (name, value) = (self.bounded(name), self.bounded(value));
+        let (name, value) = (self.truncate(name), self.truncate(value));
         self.pairs_bytes += name.len() + value.len();
         Some((name, value))
     }
 
-    fn bounded(&mut self, text: &str) -> String {
+    fn truncate(&mut self, text: &str) -> String {
         self.cut |= text.len() > AUDIT_TEXT_BYTES_MAX;
         text.get(..text.floor_char_boundary(AUDIT_TEXT_BYTES_MAX)).unwrap_or_default().to_owned()
     }
 }
 
-/// Stands where lines are missing.
+/// The line that replaces dropped lines and reports their number.
 #[derive(Serialize)]
 pub(super) struct Gap {
     pub(super) lost: u64,
 }
 
-/// A whole line, with the time of this moment.
+/// Serializes `fields` as one JSON line, preceded by the current time and the replica's name.
 pub(super) fn render(replica: &str, fields: impl Serialize) -> Vec<u8> {
     #[derive(Serialize)]
     struct Stamped<'a, T> {
@@ -117,9 +120,9 @@ pub(super) fn render(replica: &str, fields: impl Serialize) -> Vec<u8> {
         fields: T,
     }
     let now = jiff::Timestamp::from_nanosecond(Clock::System.now().0.into()).unwrap_or_default();
-    // Always as many digits, so that `sort` merges the logs of all replicas.
+    // Fixed width, so that `sort` can merge the logs of all replicas.
     let stamped = Stamped { time: format!("{now:.6}"), replica, fields };
-    // Texts and integers always have a form in JSON.
+    // Serializing strings and integers cannot fail.
     let mut line = serde_json::to_vec(&stamped).unwrap_or_default();
     line.push(b'\n');
     line

@@ -1,8 +1,8 @@
-//! The audit log: one line of JSON for each request that changes something, or would have.
+//! The audit log: one JSON line for each request that changes state, or attempts to.
 //!
-//! Promises: a request that has begun a [`Record`] gets exactly one line, however it ends; only a thread
-//! of its own waits for the disk; lines that are lost are counted, and a line stands in their place.
-//! Must never do: write a header, a body or a metric's value.
+//! Every [`Record`] produces exactly one line, however the request ends. Only a dedicated thread
+//! blocks on the disk. Dropped lines are counted, and replaced by a line with their number.
+//! Headers, bodies and metric values are never written.
 
 mod file;
 mod line;
@@ -19,16 +19,16 @@ use self::queue::Queue;
 pub(crate) use self::queue::State;
 use crate::limits::AUDIT_FLUSH_TIMEOUT;
 
-/// Where the audit log goes.
+/// Audit log settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AuditConfig {
-    /// A file, `-` for standard output, or empty for no audit log.
+    /// A file path, `-` for standard output, or empty to disable the audit log.
     pub log: String,
-    /// The size at which the file is rotated; 0: never.
+    /// The size at which the file is rotated; 0 disables rotation.
     pub max_bytes: u64,
     /// How many rotated files are kept.
     pub max_files: usize,
-    /// Whether a change of groups is acknowledged only once its line is written.
+    /// Whether a change to groups is acknowledged only after its audit line is written.
     pub required: bool,
 }
 
@@ -38,14 +38,14 @@ impl Default for AuditConfig {
     }
 }
 
-/// One for the process, as its log and its traces are.
+/// The process-wide queue; unset while the audit log is disabled.
 static QUEUE: OnceLock<Queue> = OnceLock::new();
 
 tokio::task_local! {
     static CURRENT: Notes;
 }
 
-/// Opens the log, and writes to it from now on.
+/// Opens the audit log and starts its writer thread.
 pub(crate) fn open(config: &AuditConfig, replica: String) -> io::Result<()> {
     let destination = Destination::open(config)?;
     let queue = QUEUE.get_or_init(|| Queue::new(replica, config.required));
@@ -55,47 +55,47 @@ pub(crate) fn open(config: &AuditConfig, replica: String) -> io::Result<()> {
         .map(drop)
 }
 
-/// Has the file opened anew, after somebody has moved it away.
+/// Requests that the file be reopened, after external log rotation.
 pub(crate) fn reopen() {
     if let Some(queue) = QUEUE.get() {
         queue.reopen();
     }
 }
 
-/// Waits a moment for the last lines, before the process ends.
+/// Waits briefly for queued audit lines to be written. Call it before the process exits.
 pub fn flush_audit_log() {
     let lines = QUEUE.get().map_or(0, |queue| queue.settle(AUDIT_FLUSH_TIMEOUT));
     if lines > 0 {
-        tracing::error!(lines, "the last lines of the audit log are lost");
+        tracing::error!(lines, "exiting before all audit log lines were written; they are lost");
     }
 }
 
-/// How the log is, if there is one.
+/// The health of the audit log, or `None` if it is disabled.
 pub(crate) fn state() -> Option<State> {
     QUEUE.get().map(Queue::state)
 }
 
-/// Whether there is a log.
+/// Whether the audit log is enabled.
 pub(crate) fn is_on() -> bool {
     QUEUE.get().is_some()
 }
 
-/// Whether changes of groups depend on it.
+/// Whether changes to groups must be audited before they are acknowledged.
 pub(crate) fn is_required() -> bool {
     QUEUE.get().is_some_and(|queue| queue.required)
 }
 
-/// Whether it is required and cannot be written.
+/// Whether changes must be rejected because the audit log is required but unwritable.
 pub(crate) fn forbids_changes() -> bool {
     is_required() && state().is_some_and(|state| !state.up)
 }
 
-/// Adds to the line of the current request, if it has one.
+/// Updates the audit line of the current task's request, if it has one.
 pub(crate) fn note(add: impl FnOnce(&mut Line)) {
     Notes::current().note(add);
 }
 
-/// The way to a line that is not written yet, also from another thread; by default to none.
+/// A handle for updating a request's pending audit line from any thread. The default does nothing.
 #[derive(Clone, Default)]
 pub(crate) struct Notes(Option<Arc<Mutex<Line>>>);
 
@@ -111,8 +111,8 @@ impl Notes {
     }
 }
 
-/// A request under way. Its line is written when this is dropped, so also when nobody waits for the
-/// answer any more.
+/// Owns the audit line of a request in flight. The line is queued on drop, so a cancelled request
+/// is audited too.
 pub(crate) struct Record(Notes);
 
 impl Record {
@@ -120,7 +120,7 @@ impl Record {
         Record(Notes(Some(Arc::new(Mutex::new(line)))))
     }
 
-    /// Makes it the current request's while `work` runs.
+    /// Makes this the current task's record while `work` runs.
     pub(crate) fn around<F: Future>(&self, work: F) -> impl Future<Output = F::Output> {
         CURRENT.scope(self.0.clone(), work)
     }
@@ -129,23 +129,23 @@ impl Record {
         self.0.note(add);
     }
 
-    /// Ends it, and waits until the line is written or cannot be; whether it is.
+    /// Queues the line and waits for the write. Returns false if it was dropped or writes are failing.
     pub(crate) async fn written(mut self) -> bool {
-        match (self.hand_in(), QUEUE.get()) {
-            (Some(number), Some(queue)) => queue.written(number).await,
+        match (self.enqueue(), QUEUE.get()) {
+            (Some(sequence), Some(queue)) => queue.written(sequence).await,
             _ => false,
         }
     }
 
-    fn hand_in(&mut self) -> Option<u64> {
-        let (queue, mut number) = (QUEUE.get()?, None);
-        std::mem::take(&mut self.0).note(|line| number = queue.add(line));
-        number
+    fn enqueue(&mut self) -> Option<u64> {
+        let (queue, mut sequence) = (QUEUE.get()?, None);
+        std::mem::take(&mut self.0).note(|line| sequence = queue.add(line));
+        sequence
     }
 }
 
 impl Drop for Record {
     fn drop(&mut self) {
-        self.hand_in();
+        self.enqueue();
     }
 }

@@ -56,7 +56,10 @@ impl Queue {
             lines.count_dropped();
             // Back off exponentially, so as not to flood the main log.
             if lines.dropped().is_power_of_two() {
-                tracing::error!(lines = lines.dropped(), "the audit log is behind: lines are lost");
+                tracing::error!(
+                    lines = lines.dropped(),
+                    "audit log queue is full, dropping lines; check the destination of --audit.log"
+                );
             }
             return None;
         }
@@ -107,7 +110,7 @@ impl Queue {
                 }
                 let Err(err) = destination.write(&mut rest) else { break };
                 if !std::mem::replace(&mut self.inner.lock().failing, true) {
-                    tracing::error!(err = %err, "cannot write the audit log: its lines wait in memory");
+                    tracing::error!(err = %err, "cannot write the audit log; buffering and retrying");
                 }
                 self.progress.notify_waiters();
                 std::thread::sleep(RETRY_PAUSE);
@@ -115,7 +118,7 @@ impl Queue {
             let mut inner = self.inner.lock();
             inner.lines.mark_written();
             if std::mem::take(&mut inner.failing) {
-                tracing::info!("the audit log is written again");
+                tracing::info!("audit log writes have recovered");
             }
             drop(inner);
             self.progress.notify_waiters();

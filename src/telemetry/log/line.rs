@@ -1,11 +1,11 @@
-//! One log line: logfmt or JSON, with Prometheus' keys `ts`, `level`, `caller`, `msg` in front.
+//! Formats a log line as logfmt or JSON, starting with the keys `ts`, `level`, `caller` and `msg`.
 
 use std::fmt::{self, Write as _};
 
 use super::{LogFormat, LogLevel};
 use crate::time::clock::UnixNanos;
 
-/// A log line under construction. Whatever is put in, it stays one line.
+/// A log line under construction. Values are escaped, so the output is always a single line.
 pub(crate) struct Line {
     format: LogFormat,
     text: String,
@@ -14,14 +14,14 @@ pub(crate) struct Line {
 /// A field's value.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Value<'a> {
-    /// Quoted where the format asks for it.
+    /// A string, quoted if the format requires it.
     Text(&'a str),
-    /// A number or a boolean, written as it stands.
+    /// A number or a boolean, never quoted.
     Bare(&'a str),
 }
 
 impl Line {
-    /// Begins a line with the keys that every line has.
+    /// Starts a line with the four standard keys.
     pub(crate) fn new(
         format: LogFormat,
         at: UnixNanos,
@@ -48,24 +48,24 @@ impl Line {
                 self.text.push('=');
                 match value {
                     Value::Text(text) if text.is_empty() || text.contains(needs_quotes) => {
-                        self.quoted(text);
+                        self.push_quoted(text);
                     }
                     Value::Text(text) | Value::Bare(text) => self.text.push_str(text),
                 }
             }
             LogFormat::Json => {
                 self.text.push(if self.text.is_empty() { '{' } else { ',' });
-                self.quoted(key);
+                self.push_quoted(key);
                 self.text.push(':');
                 match value {
-                    Value::Text(text) => self.quoted(text),
+                    Value::Text(text) => self.push_quoted(text),
                     Value::Bare(text) => self.text.push_str(text),
                 }
             }
         }
     }
 
-    /// The whole line with its end.
+    /// Returns the complete line, including the newline.
     pub(crate) fn finish(mut self) -> String {
         if self.format == LogFormat::Json {
             self.text.push('}');
@@ -74,8 +74,8 @@ impl Line {
         self.text
     }
 
-    /// In double quotes, with the escapes of JSON: readers of logfmt understand the same ones.
-    fn quoted(&mut self, text: &str) {
+    /// Appends `text` in double quotes with JSON escapes, which logfmt parsers also accept.
+    fn push_quoted(&mut self, text: &str) {
         self.text.push('"');
         for c in text.chars() {
             match c {
@@ -84,7 +84,7 @@ impl Line {
                 '\n' => self.text.push_str("\\n"),
                 '\r' => self.text.push_str("\\r"),
                 '\t' => self.text.push_str("\\t"),
-                // Control characters, and the two separators that some readers take for line ends.
+                // Control characters, and the two separators that some parsers treat as line breaks.
                 c if c.is_control() || matches!(c, '\u{2028}' | '\u{2029}') => {
                     write!(self.text, "\\u{:04x}", u32::from(c)).unwrap_or_default();
                 }
@@ -99,7 +99,7 @@ fn needs_quotes(c: char) -> bool {
     matches!(c, '=' | '"') || c.is_whitespace() || c.is_control()
 }
 
-/// `2026-11-21T01:56:56.400Z`.
+/// Formats a time like `2026-11-21T01:56:56.400Z`.
 fn timestamp(at: UnixNanos) -> String {
     match jiff::Timestamp::from_nanosecond(i128::from(at.0)) {
         Ok(timestamp) => format!("{timestamp:.3}"),
@@ -107,7 +107,7 @@ fn timestamp(at: UnixNanos) -> String {
     }
 }
 
-/// Gathers an event's fields: the message apart from the rest, which keeps its order.
+/// Collects an event's message, and its other fields in order as (key, value, is unquoted).
 #[derive(Default)]
 pub(super) struct Fields {
     pub(super) message: String,
@@ -153,11 +153,11 @@ impl tracing::field::Visit for Fields {
     }
 
     fn record_f64(&mut self, field: &tracing::field::Field, value: f64) {
-        // JSON has no words for infinities and NaN.
+        // JSON has no literals for infinity and NaN.
         self.add(field, value.to_string(), value.is_finite());
     }
 
-    /// An error with all its causes, since what went wrong is often told only by the last one.
+    /// Records an error with its chain of sources, since often only the last names the real cause.
     fn record_error(
         &mut self,
         field: &tracing::field::Field,

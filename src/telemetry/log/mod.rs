@@ -1,7 +1,7 @@
-//! Logging to standard error, in the two formats and with the keys of the Prometheus programs.
+//! Logging to standard error, in logfmt or JSON, with the same keys as Prometheus.
 //!
-//! Our own lines are logged from the level that the operator chose; those of libraries, whether they
-//! use `tracing` or `log`, only from warnings on.
+//! This crate logs at the configured level. Libraries, whether they use `tracing` or `log`, are
+//! limited to warnings and errors.
 
 mod line;
 mod outlet;
@@ -28,25 +28,25 @@ use tracing_subscriber::registry::LookupSpan;
 use super::trace::{self, Span};
 use crate::time::clock::Clock;
 
-/// What is logged, and how.
+/// Logging settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogConfig {
-    /// The least severity that is logged.
+    /// The minimum severity that is logged.
     pub level: LogLevel,
-    /// The form of a line.
+    /// The output format.
     pub format: LogFormat,
 }
 
-/// Severity, least first.
+/// Log severity, in ascending order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LogLevel {
-    /// For who looks for the cause of something.
+    /// Details for troubleshooting.
     Debug,
-    /// What the operator may want to know.
+    /// Normal events that may interest the operator.
     Info,
-    /// Unexpected, but went on.
+    /// An unexpected event that did not stop the process.
     Warn,
-    /// A human must look.
+    /// A failure that needs the operator's attention.
     Error,
 }
 
@@ -63,12 +63,12 @@ impl LogLevel {
         }
     }
 
-    /// The level of that name.
+    /// Parses a level name.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|level| level.name() == name)
     }
 
-    fn of(level: tracing::Level) -> Self {
+    fn from_tracing(level: tracing::Level) -> Self {
         match level {
             tracing::Level::ERROR => LogLevel::Error,
             tracing::Level::WARN => LogLevel::Warn,
@@ -87,7 +87,7 @@ impl LogLevel {
     }
 }
 
-/// The form of a log line.
+/// The format of log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LogFormat {
     /// `key=value` pairs.
@@ -105,56 +105,56 @@ impl LogFormat {
         }
     }
 
-    /// The format of that name.
+    /// Parses a format name.
     pub fn from_name(name: &str) -> Option<Self> {
         [LogFormat::Logfmt, LogFormat::Json].into_iter().find(|format| format.name() == name)
     }
 }
 
-/// The format for lines that do not pass through `tracing`: those of a panic, and of `log`'s users.
+/// The configured format, for lines that bypass `tracing`: panics and the `log` crate.
 static FORMAT: OnceLock<LogFormat> = OnceLock::new();
 
-/// What waits for standard error.
-static OUTLET: Outlet = Outlet::new(|count| {
-    let message = "nobody read standard error, so log lines were dropped";
+/// The process-wide writer to standard error.
+static STDERR: Outlet = Outlet::new(|count| {
+    let message = "log lines were dropped because standard error was not being read";
     let count = count.to_string();
     line(LogLevel::Warn, "telemetry/log", message, &[("lines", Value::Bare(&count))])
 });
-/// Whether a thread takes lines from there; without it they are written at once.
-static SERVED: OnceLock<()> = OnceLock::new();
+/// Set once the writer thread runs. Until then, lines are written synchronously.
+static WRITER_STARTED: OnceLock<()> = OnceLock::new();
 
-/// How long the end of the process waits for who reads its last lines.
-const LAST_LINES: Duration = Duration::from_secs(1);
+/// How long an exiting process waits for queued lines to be written.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 static MUTE_LIBRARIES: OnceLock<fn() -> bool> = OnceLock::new();
 
-/// Drops the log lines of libraries while `condition` holds. It is for a failure that the process reports
-/// itself, and whose consequences they would log many times.
+/// Suppresses log lines from libraries while `condition` returns true. Use it for a failure that
+/// the process reports itself, and whose consequences libraries would log repeatedly.
 pub fn mute_libraries_while(condition: fn() -> bool) {
     MUTE_LIBRARIES.get_or_init(|| condition);
 }
 
 fn is_muted(target: &str) -> bool {
-    !is_ours(target) && MUTE_LIBRARIES.get().is_some_and(|condition| condition())
+    !is_own_target(target) && MUTE_LIBRARIES.get().is_some_and(|condition| condition())
 }
 
-/// Starts logging. The first call counts: a process has one log.
+/// Initializes logging for the process. Later calls have no effect.
 pub fn init(config: &LogConfig) {
-    install(config, subscriber(config, || Lines));
+    install(config, subscriber(config, || LineSink));
 }
 
-/// The same with traces, if the `OTEL_*` variables ask for them. Wrong ones do not keep a replica from
-/// starting: platforms set them for all that they run.
+/// Initializes logging, and trace export if `OTEL_*` variables enable it. Invalid variables do not
+/// prevent startup, because platforms set them for every workload.
 pub(crate) fn init_with_traces(config: &LogConfig, read_tls: trace::ReadTls) {
     match trace::start(read_tls) {
         Ok(None) => init(config),
         Ok(Some((spans, to))) => {
-            install(config, subscriber(config, || Lines).with(spans));
-            tracing::info!(to, "traces are exported, uncompressed");
+            install(config, subscriber(config, || LineSink).with(spans));
+            tracing::info!(to, "exporting traces (uncompressed)");
         }
         Err(err) => {
             init(config);
-            tracing::error!(err, "traces are off");
+            tracing::error!(err, "tracing disabled: cannot start the exporter");
         }
     }
 }
@@ -164,10 +164,10 @@ fn install(config: &LogConfig, subscriber: impl tracing::Subscriber + Send + Syn
     if FORMAT.set(format).is_err() {
         return;
     }
-    if serve().is_ok() {
-        SERVED.set(()).unwrap_or(());
+    if spawn_writer().is_ok() {
+        WRITER_STARTED.set(()).unwrap_or(());
     }
-    // Errors here mean that the embedding program has set up its own log, which then stands.
+    // These fail only if the embedding program has installed its own logger, which is then kept.
     tracing::subscriber::set_global_default(subscriber).unwrap_or(());
     if ::log::set_logger(&LOG_BRIDGE).is_ok() {
         ::log::set_max_level(match level {
@@ -177,33 +177,33 @@ fn install(config: &LogConfig, subscriber: impl tracing::Subscriber + Send + Syn
     }
 }
 
-/// Has a thread write to standard error. It has a descriptor of its own: while it waits there, the
-/// standard library's lock is free for who ends the process.
-fn serve() -> io::Result<()> {
+/// Starts the writer thread on a duplicate descriptor, so that a blocked write does not hold the
+/// standard library's stderr lock, which the exit path needs.
+fn spawn_writer() -> io::Result<()> {
     let stream = File::from(io::stderr().as_fd().try_clone_to_owned()?);
     let thread = std::thread::Builder::new().name("log".to_owned());
-    thread.spawn(move || OUTLET.serve(stream)).map(drop)
+    thread.spawn(move || STDERR.serve(stream)).map(drop)
 }
 
-/// Waits until what was logged is written, if somebody reads it: for who is about to end the process.
+/// Waits up to one second for queued log lines to be written. Call it before the process exits.
 pub fn settle() {
-    if SERVED.get().is_some() {
-        OUTLET.settle(LAST_LINES);
+    if WRITER_STARTED.get().is_some() {
+        STDERR.settle(FLUSH_TIMEOUT);
     }
 }
 
-/// How many lines were dropped, since nobody read them.
+/// The number of lines dropped because standard error was not being read.
 pub(super) fn lines_dropped() -> u64 {
-    OUTLET.dropped()
+    STDERR.dropped()
 }
 
-/// Takes whole lines.
-struct Lines;
+/// The sink for formatted log output. Each `write` must be one complete line.
+struct LineSink;
 
-impl io::Write for Lines {
+impl io::Write for LineSink {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        if SERVED.get().is_some() {
-            OUTLET.push(line.to_vec());
+        if WRITER_STARTED.get().is_some() {
+            STDERR.push(line.to_vec());
             return Ok(line.len());
         }
         io::stderr().write(line)
@@ -214,15 +214,15 @@ impl io::Write for Lines {
     }
 }
 
-/// Logs a line that did not pass through `tracing`.
+/// Logs a line without going through `tracing`.
 pub(super) fn write_line(
     level: LogLevel,
     caller: &str,
     message: &str,
     fields: &[(&str, Value<'_>)],
 ) {
-    // There is nobody left to tell when standard error is gone.
-    Lines.write_all(&line(level, caller, message, fields)).unwrap_or(());
+    // A failure to write to standard error cannot be reported anywhere.
+    LineSink.write_all(&line(level, caller, message, fields)).unwrap_or(());
 }
 
 fn line(level: LogLevel, caller: &str, message: &str, fields: &[(&str, Value<'_>)]) -> Vec<u8> {
@@ -234,7 +234,7 @@ fn line(level: LogLevel, caller: &str, message: &str, fields: &[(&str, Value<'_>
     line.finish().into_bytes()
 }
 
-/// The name under which this program's own events are known.
+/// The `tracing` target prefix of this crate's events.
 const OUR_TARGET: &str = env!("CARGO_CRATE_NAME");
 
 fn subscriber<W>(
@@ -244,23 +244,24 @@ fn subscriber<W>(
 where
     W: for<'w> MakeWriter<'w> + Send + Sync + 'static,
 {
-    let theirs = config.level.max(LogLevel::Warn);
-    // openraft warns at every attempt to reach a replica that is gone; we say it once.
+    let library_level = config.level.max(LogLevel::Warn);
+    // openraft warns on every failed attempt to reach a peer; this crate reports the outage once.
     let debugging = config.level == LogLevel::Debug;
     let openraft = if debugging { LogLevel::Warn } else { LogLevel::Error };
     let filter = Targets::new()
-        .with_default(theirs.filter())
+        .with_default(library_level.filter())
         .with_target("openraft", openraft.filter())
         .with_target(OUR_TARGET, config.level.filter());
     let lines = tracing_subscriber::fmt::layer()
-        .event_format(PrometheusLines(config.format))
+        .event_format(PrometheusFormatter(config.format))
         .with_writer(writer);
     tracing_subscriber::registry().with(filter).with(lines)
 }
 
-struct PrometheusLines(LogFormat);
+/// Formats `tracing` events as Prometheus-style log lines.
+struct PrometheusFormatter(LogFormat);
 
-impl<S, N> FormatEvent<S, N> for PrometheusLines
+impl<S, N> FormatEvent<S, N> for PrometheusFormatter
 where
     S: tracing::Subscriber + for<'a> LookupSpan<'a>,
     N: for<'a> FormatFields<'a> + 'static,
@@ -278,7 +279,7 @@ where
         let mut fields = Fields::default();
         event.record(&mut fields);
         let caller = caller(metadata.target(), metadata.file(), metadata.line());
-        let level = LogLevel::of(*metadata.level());
+        let level = LogLevel::from_tracing(*metadata.level());
         let mut line = Line::new(self.0, Clock::System.now(), level, &caller, &fields.message);
         for (key, text, bare) in &fields.rest {
             line.field(key, if *bare { Value::Bare(text) } else { Value::Text(text) });
@@ -291,25 +292,25 @@ where
     }
 }
 
-fn is_ours(target: &str) -> bool {
+fn is_own_target(target: &str) -> bool {
     target == OUR_TARGET || target.starts_with(concat!(env!("CARGO_CRATE_NAME"), "::"))
 }
 
-/// Where a line comes from: our file, or the module of a library, whose files have endless paths.
+/// The `caller` field: the source file for this crate, or the module for a library (shorter).
 fn caller(target: &str, file: Option<&str>, line: Option<u32>) -> String {
-    let place = match file {
-        Some(file) if is_ours(target) => file.strip_prefix("src/").unwrap_or(file),
+    let location = match file {
+        Some(file) if is_own_target(target) => file.strip_prefix("src/").unwrap_or(file),
         _ => target,
     };
     match line {
-        Some(line) => format!("{place}:{line}"),
-        None => place.to_owned(),
+        Some(line) => format!("{location}:{line}"),
+        None => location.to_owned(),
     }
 }
 
-/// What sled warns about at every start after a crash: blobs that were not part of its last stable
-/// write are removed. That is how it recovers, and what is missing then is noticed by our own sums.
-fn is_noise(record: &::log::Record<'_>) -> bool {
+/// Matches a warning that sled logs on every start after a crash, when it removes blobs newer than
+/// its last stable write. That is normal recovery, and our checksums detect any missing data.
+fn is_sled_noise(record: &::log::Record<'_>) -> bool {
     record.level() == ::log::Level::Warn && record.target() == "sled::pagecache::blob_io" && {
         let message = record.args().to_string();
         let count = message.strip_prefix("removing ").and_then(|rest| rest.split_once(' '));
@@ -320,16 +321,16 @@ fn is_noise(record: &::log::Record<'_>) -> bool {
     }
 }
 
-/// What raft-engine calls corruption at every start after a crash. Whether more is missing than a crash
-/// explains is told by the high-water mark.
-fn is_torn_end(record: &::log::Record<'_>) -> bool {
+/// Matches raft-engine's report of a torn last write, which it calls corruption after any crash.
+/// The high-water mark detects whether more is missing than a crash explains.
+fn is_torn_tail_report(record: &::log::Record<'_>) -> bool {
     record.target().starts_with("raft_engine")
         && record.args().to_string().starts_with("Truncating log file due to broken ")
 }
 
 static LOG_BRIDGE: LogBridge = LogBridge;
 
-/// Takes in what libraries log through the `log` crate.
+/// Forwards records from the `log` crate to our output.
 struct LogBridge;
 
 impl ::log::Log for LogBridge {
@@ -338,14 +339,12 @@ impl ::log::Log for LogBridge {
     }
 
     fn log(&self, record: &::log::Record<'_>) {
-        if !self.enabled(record.metadata()) || is_noise(record) || is_muted(record.target()) {
+        if !self.enabled(record.metadata()) || is_sled_noise(record) || is_muted(record.target()) {
             return;
         }
-        if is_torn_end(record) {
-            tracing::info!(
-                "the raft log has an open end, as after a crash: it is read up to there"
-            );
-            return tracing::debug!(detail = %record.args(), "where the raft log ends");
+        if is_torn_tail_report(record) {
+            tracing::info!("discarding the incomplete tail of the Raft log; normal after a crash");
+            return tracing::debug!(detail = %record.args(), "Raft log tail truncated");
         }
         let level = match record.level() {
             ::log::Level::Error => LogLevel::Error,

@@ -80,7 +80,7 @@ fn write(stream: &mut impl Write, mut line: &[u8]) {
                 std::thread::sleep(WOULD_BLOCK_PAUSE);
             }
             Err(err) if err.kind() == ErrorKind::Interrupted => {}
-            // There is nobody left to tell when standard error is gone.
+            // A failure to write to standard error cannot be reported anywhere.
             _ => return,
         }
     }
@@ -93,29 +93,29 @@ mod tests {
 
     use super::*;
 
-    fn outlet() -> &'static Outlet {
+    fn log_writer() -> &'static Outlet {
         Box::leak(Box::new(Outlet::new(|count| format!("{count} missing\n").into_bytes())))
     }
 
-    fn serve(outlet: &'static Outlet, stream: impl Write + Send + 'static) {
-        std::thread::spawn(move || outlet.serve(stream));
+    fn serve(log_writer: &'static Outlet, stream: impl Write + Send + 'static) {
+        std::thread::spawn(move || log_writer.serve(stream));
     }
 
     #[test]
-    fn who_logs_never_waits_and_who_reads_again_is_told_what_is_missing() {
-        let outlet = outlet();
+    fn push_never_blocks_and_gap_lines_report_drops() {
+        let log_writer = log_writer();
         let (reader, writer) = io::pipe().unwrap();
-        serve(outlet, writer);
+        serve(log_writer, writer);
         let count = 2 * LOG_QUEUE_BYTES_MAX / 1000;
         for n in 0..count {
-            outlet.push(format!("{n:0>999}\n").into_bytes());
+            log_writer.push(format!("{n:0>999}\n").into_bytes());
         }
-        let dropped = usize::try_from(outlet.dropped()).unwrap();
-        // The pipe holds some as well.
+        let dropped = usize::try_from(log_writer.dropped()).unwrap();
+        // The pipe buffers some lines too.
         assert!(dropped > count / 4 && dropped < count * 3 / 4, "{dropped} of {count}");
-        let begun = Instant::now();
-        outlet.settle(Duration::from_millis(50));
-        assert!(begun.elapsed() >= Duration::from_millis(50), "nobody reads");
+        let start = Instant::now();
+        log_writer.settle(Duration::from_millis(50));
+        assert!(start.elapsed() >= Duration::from_millis(50), "the pipe is not being read");
 
         let (mut next, mut missing) = (0, 0);
         let mut lines = BufReader::new(reader).lines().map(Result::unwrap);
@@ -131,26 +131,26 @@ mod tests {
             }
         }
         assert_eq!(missing, dropped);
-        outlet.push(b"again\n".to_vec());
+        log_writer.push(b"again\n".to_vec());
         assert_eq!(lines.next().unwrap(), "again");
     }
 
     #[test]
-    fn a_line_that_is_longer_than_the_queue_comes_out() {
-        let outlet = outlet();
+    fn line_larger_than_the_queue_is_written() {
+        let log_writer = log_writer();
         let (mut reader, writer) = io::pipe().unwrap();
         let long = vec![b'x'; LOG_QUEUE_BYTES_MAX + 1];
-        outlet.push(long.clone());
-        serve(outlet, writer);
+        log_writer.push(long.clone());
+        serve(log_writer, writer);
         let mut read = vec![0; long.len()];
         reader.read_exact(&mut read).unwrap();
-        assert!(read == long && outlet.dropped() == 0);
+        assert!(read == long && log_writer.dropped() == 0);
     }
 
-    /// Takes three bytes at a time, and now and then none.
-    struct Narrow(io::PipeWriter, u32);
+    /// A writer that accepts at most three bytes, and fails two calls in three with retryable errors.
+    struct FlakyWriter(io::PipeWriter, u32);
 
-    impl Write for Narrow {
+    impl Write for FlakyWriter {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
             self.1 += 1;
             match self.1 % 3 {
@@ -166,14 +166,14 @@ mod tests {
     }
 
     #[test]
-    fn everything_is_written_before_the_end() {
-        let outlet = outlet();
+    fn flush_waits_for_partial_writes() {
+        let log_writer = log_writer();
         let (mut reader, writer) = io::pipe().unwrap();
-        serve(outlet, Narrow(writer, 0));
-        outlet.push(b"the last words\n".to_vec());
-        outlet.settle(Duration::from_mins(1));
+        serve(log_writer, FlakyWriter(writer, 0));
+        log_writer.push(b"the final line\n".to_vec());
+        log_writer.settle(Duration::from_mins(1));
         let mut read = [0; 15];
         reader.read_exact(&mut read).unwrap();
-        assert_eq!(&read, b"the last words\n");
+        assert_eq!(&read, b"the final line\n");
     }
 }

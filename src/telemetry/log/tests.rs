@@ -32,7 +32,7 @@ fn lines_have_prometheus_keys() {
 }
 
 #[test]
-fn logfmt_quotes_what_would_be_misread() {
+fn logfmt_quotes_ambiguous_values() {
     let table = [
         ("plain", "plain"),
         ("", "\"\""),
@@ -55,7 +55,7 @@ fn logfmt_quotes_what_would_be_misread() {
 }
 
 #[test]
-fn json_reads_back() {
+fn json_round_trips() {
     for text in ["", "plain", "a \"b\" \\ c", "\u{0}\u{1f}\n\r\t\u{7f}", "\u{2028}日本🦀"] {
         let line = line(LogFormat::Json, text, &[("key\n", Value::Text(text))]);
         assert_eq!(line.lines().count(), 1, "{line}");
@@ -79,19 +79,19 @@ impl io::Write for Buffer {
     }
 }
 
-/// What is logged by `events`, without time stamps and line numbers.
+/// Returns the lines that `events` logs, without timestamps and line numbers.
 fn logged(level: LogLevel, format: LogFormat, events: impl FnOnce()) -> Vec<String> {
     let buffer = Buffer::default();
     let writer = buffer.clone();
     let subscriber = subscriber(&LogConfig { level, format }, move || writer.clone());
     tracing::subscriber::with_default(subscriber, events);
     let text = String::from_utf8(buffer.0.lock().clone()).unwrap();
-    let without_place = |line: &str| {
+    let without_location = |line: &str| {
         let (_, rest) = line.split_once("level").unwrap();
         let (before, after) = rest.split_once(".rs:").unwrap_or((rest, ""));
         format!("{before}{}", after.trim_start_matches(|c: char| c.is_ascii_digit()))
     };
-    text.lines().map(without_place).collect()
+    text.lines().map(without_location).collect()
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -124,7 +124,7 @@ fn events_keep_message_and_field_order() {
 }
 
 #[test]
-fn libraries_are_quieter_than_we_are() {
+fn libraries_log_only_warnings_and_errors() {
     let events = || {
         tracing::debug!("our debug");
         tracing::error!("our error");
@@ -160,7 +160,7 @@ fn callers_are_short() {
 
 const ROLE: &str = "QUORUMGATE_TEST_LOG";
 
-/// Does nothing by itself: the test below runs it in a process of its own.
+/// A no-op unless the next test runs it as a subprocess.
 #[test]
 fn child() {
     if std::env::var_os(ROLE).is_none() {
@@ -174,7 +174,7 @@ fn child() {
     ::log::info!(target: "sled::tree", "theirs, too quiet");
     let blobs = "sled::pagecache::blob_io";
     ::log::warn!(target: blobs, "removing 3 blobs that have a higher lsn than our stable log: 7");
-    // Only that, and only from there.
+    // Only this exact warning from this target is suppressed.
     ::log::warn!(target: blobs, "blob 3 failed crc check!");
     ::log::error!(target: blobs, "removing 3 blobs that have a higher lsn than our stable log: 7");
     ::log::warn!(target: "sled", "removing 3 blobs that have a higher lsn than our stable log: 7");

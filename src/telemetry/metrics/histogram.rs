@@ -1,4 +1,4 @@
-//! A histogram of whole numbers: one atomic addition for the bucket, one for the sum.
+//! A lock-free histogram of integers: one atomic addition for the bucket, one for the sum.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -21,21 +21,21 @@ const COUNT_BOUNDS: [u64; 10] = [1, 2, 4, 8, 16, 32, 64, 128, 256, 512];
 pub(super) struct Histogram {
     /// Upper bounds, inclusive, ascending.
     bounds: Box<[u64]>,
-    /// How many of the numbers observed make one of the unit that is shown.
+    /// Observed units per exposed unit, such as nanoseconds per second.
     per_unit: u64,
-    /// One count per bound, and one for what exceeds them all.
+    /// One non-cumulative count per bound, and one for `+Inf`.
     counts: Box<[AtomicU64]>,
     /// Wraps after 2^64: 584 years of nanoseconds.
     sum: AtomicU64,
 }
 
 impl Histogram {
-    /// Of durations, shown in seconds.
+    /// A histogram of durations, exposed in seconds.
     pub(super) fn of_durations() -> Self {
         Self::new(&DURATION_BOUNDS.map(|micros| micros * 1_000), NANOS_PER_SECOND)
     }
 
-    /// Of small counts.
+    /// A histogram of small counts, with buckets from 1 to 512.
     pub(super) fn of_counts() -> Self {
         Self::new(&COUNT_BOUNDS, 1)
     }
@@ -45,8 +45,8 @@ impl Histogram {
         Histogram { bounds: bounds.into(), per_unit, counts, sum: AtomicU64::new(0) }
     }
 
-    pub(super) fn observe_duration(&self, took: Duration) {
-        self.observe(u64::try_from(took.as_nanos()).unwrap_or(u64::MAX));
+    pub(super) fn observe_duration(&self, elapsed: Duration) {
+        self.observe(u64::try_from(elapsed.as_nanos()).unwrap_or(u64::MAX));
     }
 
     pub(super) fn observe(&self, value: u64) {
@@ -57,11 +57,11 @@ impl Histogram {
         }
     }
 
-    /// The histogram as it is shown. The count is that of the buckets, so that the two always agree.
+    /// A snapshot for exposition. The count is summed from the buckets, so the two always agree.
     pub(super) fn sample(&self) -> client::Histogram {
         let mut cumulative = 0;
         let mut bucket = Vec::with_capacity(self.counts.len());
-        let bounds = self.bounds.iter().map(|bound| self.shown(*bound)).chain([f64::INFINITY]);
+        let bounds = self.bounds.iter().map(|bound| self.scaled(*bound)).chain([f64::INFINITY]);
         for (count, upper_bound) in self.counts.iter().zip(bounds) {
             cumulative += count.load(Ordering::Relaxed);
             bucket.push(client::Bucket {
@@ -72,13 +72,13 @@ impl Histogram {
         }
         client::Histogram {
             sample_count: Some(cumulative),
-            sample_sum: Some(self.shown(self.sum.load(Ordering::Relaxed))),
+            sample_sum: Some(self.scaled(self.sum.load(Ordering::Relaxed))),
             bucket,
             ..client::Histogram::default()
         }
     }
 
-    fn shown(&self, value: u64) -> f64 {
+    fn scaled(&self, value: u64) -> f64 {
         to_f64(value) / to_f64(self.per_unit)
     }
 }
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn durations_are_shown_in_seconds() {
+    fn durations_are_exposed_in_seconds() {
         let histogram = Histogram::of_durations();
         histogram.observe_duration(Duration::from_micros(2500));
         histogram.observe_duration(Duration::from_hours(1));

@@ -1,7 +1,7 @@
-//! The closed sets of label values. Variants stand in the order of their names, which is the order of
-//! series in an exposition.
+//! Enums of label values. Variants are sorted by label value, which is the order of series in an
+//! exposition.
 
-/// Which handler answered, by upstream's names.
+/// The `handler` label of HTTP metrics, with the Pushgateway's values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Handler {
     /// `GET /api/v1/metrics`.
@@ -57,7 +57,7 @@ impl Handler {
     }
 }
 
-/// The methods that have a route; any other word is one label value, since clients make them up.
+/// The `method` label. Methods without a route share `Unknown`, to bound cardinality.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Method {
     Delete,
@@ -92,36 +92,36 @@ impl Method {
     }
 }
 
-/// Why a request or connection was refused although there was nothing wrong with its form.
+/// Why a well-formed request or connection was rejected: a limit, or unavailability.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Refusal {
-    /// A body or what it decodes to exceeds its limit: 413.
+    /// The body, raw or decoded, exceeds its size limit: 413.
     BodyTooLarge,
-    /// The body came too slowly: 408.
+    /// The body arrived too slowly: 408.
     BodyTooSlow,
-    /// Too many open connections: closed at once.
+    /// Too many open connections: the new one is closed.
     Connections,
     /// The disk is nearly full: 507.
     DiskFull,
-    /// Groups or series stored have reached their limit: 507.
+    /// The limit on stored groups or series is reached: 507.
     Full,
-    /// A header block exceeds its limit or came too slowly.
+    /// The request headers are too large or arrived too slowly.
     Header,
-    /// Too many or too long labels or names: 400.
+    /// Too many labels, or a label or name is too long: 400.
     Labels,
     /// No quorum: 503.
     NoQuorum,
-    /// Too many requests at once: 503.
+    /// Too many concurrent requests: 503.
     Overload,
-    /// No turn to parse a large body in time: 503.
+    /// Timed out waiting for a free parser for a large body: 503.
     Parsing,
     /// More series in one push than allowed: 413.
     Series,
-    /// The process is stopping: 503.
+    /// The process is shutting down: 503.
     ShuttingDown,
-    /// The state database or the log has failed: 503.
+    /// The state database or the Raft log has failed: 503.
     StorageFailed,
-    /// Not done before the deadline: 503.
+    /// The request timed out: 503.
     Timeout,
 }
 
@@ -163,40 +163,40 @@ impl Refusal {
     }
 }
 
-/// What can be wrong with a replica's place in its cluster.
+/// A health condition of this replica or its cluster, exposed as `quorumgate_trouble`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Trouble {
-    /// Its state is old.
+    /// This replica's state lags behind the leader's.
     Behind,
-    /// Another member has another state at the same log index.
+    /// Another member has a different state digest at the same log index.
     Disagrees,
-    /// Its own disk has too little room for pushes.
+    /// This replica has too little free disk space for pushes.
     DiskFull,
-    /// Its process cannot go on.
+    /// This replica has had a fatal error and is exiting.
     Failed,
-    /// A replica of another cluster answers at a peer address, or calls this one.
+    /// A replica of another cluster responds at a peer address, or calls this replica.
     ForeignReplica,
-    /// It does not reach the leader, which others follow.
+    /// This replica cannot reach the leader that other members follow.
     LeaderUnreachable,
-    /// A voter does not follow; the others are enough.
+    /// A voter is not following the leader, but a quorum remains.
     MemberDown,
-    /// Another member follows, but takes no pushes from clients.
+    /// Another member follows the leader, but rejects pushes from clients.
     MemberRefuses,
-    /// It waits for a place in a cluster.
+    /// This replica has not joined or formed a cluster yet.
     NoCluster,
-    /// Enough voters are there, and none leads.
+    /// A quorum of voters is reachable, but there is no leader.
     NoLeader,
-    /// Too few voters follow.
+    /// Fewer than a quorum of voters are available.
     NoQuorum,
-    /// No voter has room on its disk for pushes.
+    /// No voter has enough free disk space for pushes.
     NoRoom,
-    /// Its cluster has removed it.
+    /// This replica was removed from its cluster.
     Removed,
-    /// One commit after the other takes long.
+    /// Several consecutive commits were slow.
     Slow,
-    /// The cluster has fewer voters than it wants.
+    /// The cluster is below its target voter count.
     TooFewVoters,
-    /// Its audit log is required, and cannot be written.
+    /// The audit log is required, but cannot be written.
     Unaudited,
 }
 
@@ -220,7 +220,7 @@ impl Trouble {
         Trouble::Unaudited,
     ];
 
-    /// The value of the label `reason`, wherever it is shown.
+    /// The `reason` value in metrics, logs and the API.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Trouble::Behind => "behind",
@@ -242,7 +242,7 @@ impl Trouble {
         }
     }
 
-    /// Whether no push is accepted at the replica that says so.
+    /// Whether a replica with this issue accepts no pushes.
     pub(crate) fn is_critical(self) -> bool {
         !matches!(
             self,

@@ -1,7 +1,8 @@
-//! The process's own metrics: what is recorded, and how it becomes metric families.
+//! Self-metrics: recording them, and collecting them as metric families.
 //!
-//! Counters and histograms are atomics; the two summaries hold a short lock. Everything that can be
-//! read elsewhere (the state's size, the process's memory) is read when it is asked for.
+//! Counters and histograms are mostly atomics; summaries take a short lock. Values that are kept
+//! elsewhere (state size, process memory) are read at scrape time, which is why a table of
+//! collectors (`table.rs`) is used instead of a registry.
 
 mod histogram;
 mod labels;
@@ -26,69 +27,69 @@ pub use table::own_families;
 use crate::limits::{EXPIRED_JOBS_MAX, USAGE_NAME_BYTES_MAX};
 use crate::pb::client::MetricFamily;
 
-/// Figures about the replicated state and the disk, taken by the replica at one moment.
+/// Raft, state machine and disk statistics, sampled by the replica for one scrape.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub(crate) struct StateGauges {
     /// Index of the last log entry applied.
     pub(crate) applied_index: u64,
     /// The current Raft term.
     pub(crate) term: u64,
-    /// Times that another leader was seen since the start.
+    /// Leader changes observed since startup.
     pub(crate) leader_changes: u64,
-    /// Whether this replica leads.
+    /// Whether this replica is the leader.
     pub(crate) is_leader: bool,
-    /// Whether a leader is known that a quorum follows and that this replica reaches.
+    /// Whether this replica can reach a leader that has a quorum.
     pub(crate) has_leader: bool,
-    /// What is wrong.
+    /// Active health issues.
     pub(crate) troubles: Vec<Trouble>,
-    /// For how long the leader has committed nothing although something waits.
+    /// How long the leader has had pending entries without committing any.
     pub(crate) uncommitted: Duration,
-    /// Members of the cluster.
+    /// Cluster members, including learners.
     pub(crate) members: u64,
-    /// Those of them that vote.
+    /// Voting members.
     pub(crate) voters: u64,
-    /// Voters that follow as far as this replica knows, itself included.
+    /// Voters known to be reachable and able to follow a leader, including this replica.
     pub(crate) voters_reachable: u64,
-    /// How many voters the cluster wants; 0: any number.
+    /// The target voter count; 0 means unlimited.
     pub(crate) voters_wanted: u64,
-    /// How old the applied state can be at most; none when that cannot be told.
+    /// Upper bound on the age of the applied state, if known.
     pub(crate) staleness: Option<Duration>,
-    /// The format of log entries in use; none without a cluster.
+    /// The log entry format in use; `None` without a cluster.
     pub(crate) log_format: Option<u32>,
-    /// What is left of the downgrade window; none before it has begun.
+    /// Time left in the downgrade window; `None` before it starts.
     pub(crate) downgrade_window_left: Option<Duration>,
     /// Groups stored.
     pub(crate) groups: u64,
-    /// Series stored, those of the push times included.
+    /// Series stored, including the push time series.
     pub(crate) series: u64,
     /// The largest jobs, by name.
     pub(crate) jobs: BTreeMap<String, JobFigures>,
     /// Distinct metric family names stored.
     pub(crate) families: u64,
-    /// Bytes that the groups take in memory.
+    /// Memory used by the groups, in bytes.
     pub(crate) state_bytes: u64,
-    /// Bytes of rendered expositions kept for the next scrape.
+    /// Bytes of rendered expositions cached for the next scrape.
     pub(crate) cache_bytes: u64,
     /// Bytes of the Raft log on disk.
     pub(crate) log_bytes: u64,
-    /// Entries of the Raft log that are not purged.
+    /// Raft log entries that are not compacted yet.
     pub(crate) log_entries: u64,
-    /// Time since the newest snapshot was finished; none when there is none.
+    /// Time since the latest snapshot was completed, if there is one.
     pub(crate) snapshot_age: Option<Duration>,
-    /// Bytes of the newest snapshot; none when there is none.
+    /// Size of the latest snapshot, if there is one.
     pub(crate) snapshot_last_bytes: Option<u64>,
-    /// Free bytes on the data's file system; none when that is not known.
+    /// Free bytes on the data directory's file system, if known.
     pub(crate) disk_free_bytes: Option<u64>,
-    /// Free bytes below which no push is taken.
+    /// The free space below which pushes are rejected.
     pub(crate) disk_reserve_bytes: u64,
-    /// Whether the state database takes writes.
+    /// Whether the state database accepts writes.
     pub(crate) state_db_up: bool,
-    /// The `set-aside-*` directories, and what they occupy.
+    /// The number and total size of `set-aside-*` directories.
     pub(crate) set_aside_directories: u64,
     pub(crate) set_aside_bytes: u64,
 }
 
-/// What one job costs.
+/// The resource usage of one job.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub(crate) struct JobFigures {
     pub(crate) series: u64,
@@ -96,7 +97,7 @@ pub(crate) struct JobFigures {
     pub(crate) pushes: u64,
 }
 
-/// The process's own metrics. Clones share them.
+/// A handle for recording self-metrics. Clones share the same values.
 #[derive(Debug, Clone)]
 pub(crate) struct Metrics {
     inner: Arc<Inner>,
@@ -104,16 +105,16 @@ pub(crate) struct Metrics {
 
 #[derive(Debug)]
 struct Inner {
-    /// A new key takes the write lock once; from then on readers add to its counter.
+    /// Only the first request with a key takes the write lock; later ones need the read lock.
     requests: RwLock<BTreeMap<RequestKey, AtomicU64>>,
     pushes: [PushSummaries; PUSH_METHODS.len()],
     in_flight: AtomicU64,
     refused: [AtomicU64; Refusal::ALL.len()],
     redirected_changes: AtomicU64,
-    /// Groups by their jobs.
+    /// Expired groups per job.
     expired: Mutex<BTreeMap<String, u64>>,
     failed_scrapes: AtomicU64,
-    denied: Named,
+    denied: ValuesByLabel,
     log_append_entries: Histogram,
     proposal_mutations: Histogram,
     log_fsync: Histogram,
@@ -121,17 +122,17 @@ struct Inner {
     apply: Histogram,
     read_index: Histogram,
     scrape: Histogram,
-    reloaded: Named,
-    certificate_ends: Named,
+    reloaded: ValuesByLabel,
+    certificate_ends: ValuesByLabel,
 }
 
-/// Figures by the value of their one label.
-type Named = Mutex<BTreeMap<&'static str, u64>>;
+/// The values of a family with one label, by label value.
+type ValuesByLabel = Mutex<BTreeMap<&'static str, u64>>;
 
-/// Status, handler and method of an answered request, in the order of their label names.
+/// The `code`, `handler` and `method` labels of a completed request.
 type RequestKey = (u16, Handler, Method);
 
-/// The methods that push, in the order of their label values.
+/// The HTTP methods of a push, sorted by label value.
 const PUSH_METHODS: [Method; 2] = [Method::Post, Method::Put];
 
 #[derive(Debug)]
@@ -141,7 +142,7 @@ struct PushSummaries {
 }
 
 impl Metrics {
-    /// A set of metrics in which nothing has happened yet.
+    /// Creates metrics with no observations.
     pub(crate) fn new() -> Self {
         let now = Instant::now();
         let summaries = || PushSummaries {
@@ -157,7 +158,7 @@ impl Metrics {
                 redirected_changes: AtomicU64::new(0),
                 expired: Mutex::default(),
                 failed_scrapes: AtomicU64::new(0),
-                denied: Named::default(),
+                denied: ValuesByLabel::default(),
                 log_append_entries: Histogram::of_counts(),
                 proposal_mutations: Histogram::of_counts(),
                 log_fsync: Histogram::of_durations(),
@@ -165,78 +166,78 @@ impl Metrics {
                 apply: Histogram::of_durations(),
                 read_index: Histogram::of_durations(),
                 scrape: Histogram::of_durations(),
-                reloaded: Named::default(),
-                certificate_ends: Named::default(),
+                reloaded: ValuesByLabel::default(),
+                certificate_ends: ValuesByLabel::default(),
             }),
         }
     }
 
-    /// Counts an answered request. Scrapes, redirects and requests without a route do not count.
+    /// Counts a completed request. Not for scrapes, redirects or requests without a route.
     pub(crate) fn observe_request(&self, handler: Handler, method: &str, status: u16) {
         let key = (status, handler, Method::of(method));
         let requests = &self.inner.requests;
-        let known = requests.read();
-        if let Some(count) = known.get(&key) {
+        let existing = requests.read();
+        if let Some(count) = existing.get(&key) {
             count.fetch_add(1, Ordering::Relaxed);
             return;
         }
-        drop(known);
+        drop(existing);
         let mut all = requests.write();
         all.entry(key).or_default().fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Records an answered push: its approximate size on the wire and the time it took.
-    pub(crate) fn observe_push(&self, method: &str, size_bytes: u64, took: Duration) {
+    /// Records a completed push's approximate wire size and duration.
+    pub(crate) fn observe_push(&self, method: &str, size_bytes: u64, elapsed: Duration) {
         let method = Method::of(method);
         let summaries = PUSH_METHODS.iter().zip(&self.inner.pushes);
-        let Some((_, summaries)) = summaries.into_iter().find(|(of, _)| **of == method) else {
+        let Some((_, summaries)) = summaries.into_iter().find(|(key, _)| **key == method) else {
             return;
         };
         let now = Instant::now();
         summaries.size_bytes.lock().observe(to_f64(size_bytes), now);
-        summaries.duration_seconds.lock().observe(took.as_secs_f64(), now);
+        summaries.duration_seconds.lock().observe(elapsed.as_secs_f64(), now);
     }
 
-    /// Counts a request as being served for as long as the guard lives.
+    /// Counts a request as in flight until the returned guard is dropped.
     pub(crate) fn request_in_flight(&self) -> InFlight {
         self.inner.in_flight.fetch_add(1, Ordering::Relaxed);
         InFlight(Arc::clone(&self.inner))
     }
 
-    /// Counts a refused request or connection.
+    /// Counts a rejected request or connection.
     pub(crate) fn observe_refusal(&self, reason: Refusal) {
         let counters = Refusal::ALL.iter().zip(&self.inner.refused);
-        for (_, count) in counters.filter(|(of, _)| **of == reason) {
+        for (_, count) in counters.filter(|(key, _)| **key == reason) {
             count.fetch_add(1, Ordering::Relaxed);
         }
     }
 
-    /// Counts requests or connections that were not let in.
+    /// Counts requests or connections that were denied access.
     pub(crate) fn count_denials(&self, reason: &'static str, count: u64) {
         *self.inner.denied.lock().entry(reason).or_default() += count;
     }
 
-    /// Counts a push or delete that was sent elsewhere because of its path.
+    /// Counts a push or delete that was redirected because of its path.
     pub(crate) fn observe_redirected_change(&self) {
         self.inner.redirected_changes.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Counts a group that went because its time was up.
+    /// Counts an expired group. Jobs beyond `EXPIRED_JOBS_MAX` share an empty label value.
     pub(crate) fn observe_expired(&self, job: &str) {
         let (name, _) = job.split_at(job.floor_char_boundary(USAGE_NAME_BYTES_MAX));
         let mut jobs = self.inner.expired.lock();
-        let has_room = jobs.len() < EXPIRED_JOBS_MAX || jobs.contains_key(name);
-        *jobs.entry(if has_room { name } else { "" }.to_owned()).or_default() += 1;
+        let has_own_label = jobs.len() < EXPIRED_JOBS_MAX || jobs.contains_key(name);
+        *jobs.entry(if has_own_label { name } else { "" }.to_owned()).or_default() += 1;
     }
 
-    /// Records how many entries one append brought to the Raft log.
+    /// Records the number of entries in one Raft log append.
     pub(crate) fn observe_log_append(&self, entries: usize) {
         self.inner.log_append_entries.observe(entries as u64);
     }
 
     /// Records how long the Raft log's fsync took.
-    pub(crate) fn observe_log_fsync(&self, took: Duration) {
-        self.inner.log_fsync.observe_duration(took);
+    pub(crate) fn observe_log_fsync(&self, elapsed: Duration) {
+        self.inner.log_fsync.observe_duration(elapsed);
     }
 
     /// Records how many mutations share one log entry.
@@ -244,46 +245,46 @@ impl Metrics {
         self.inner.proposal_mutations.observe(mutations as u64);
     }
 
-    /// Records the time from handing in a mutation until its outcome is known.
-    pub(crate) fn observe_proposal(&self, took: Duration) {
-        self.inner.proposal.observe_duration(took);
+    /// Records the time from proposing a mutation until its outcome is known.
+    pub(crate) fn observe_proposal(&self, elapsed: Duration) {
+        self.inner.proposal.observe_duration(elapsed);
     }
 
     /// Records how long one log entry took to apply.
-    pub(crate) fn observe_apply(&self, took: Duration) {
-        self.inner.apply.observe_duration(took);
+    pub(crate) fn observe_apply(&self, elapsed: Duration) {
+        self.inner.apply.observe_duration(elapsed);
     }
 
     /// Records how long a linearizable read waited until it could be served.
-    pub(crate) fn observe_read_index(&self, took: Duration) {
-        self.inner.read_index.observe_duration(took);
+    pub(crate) fn observe_read_index(&self, elapsed: Duration) {
+        self.inner.read_index.observe_duration(elapsed);
     }
 
-    /// Counts a scrape that was answered with an error.
+    /// Counts a scrape that returned an error.
     pub(crate) fn observe_failed_scrape(&self) {
         self.inner.failed_scrapes.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Records how long it took to answer a scrape.
-    pub(crate) fn observe_scrape(&self, took: Duration) {
-        self.inner.scrape.observe_duration(took);
+    /// Records the duration of a scrape.
+    pub(crate) fn observe_scrape(&self, elapsed: Duration) {
+        self.inner.scrape.observe_duration(elapsed);
     }
 
-    /// Notes whether a configuration is in force as its files have it.
-    pub(crate) fn set_reloaded(&self, config: &'static str, is_in_force: bool) {
-        self.inner.reloaded.lock().insert(config, u64::from(is_in_force));
+    /// Records whether the active configuration `config` matches its files.
+    pub(crate) fn set_reloaded(&self, config: &'static str, is_current: bool) {
+        self.inner.reloaded.lock().insert(config, u64::from(is_current));
     }
 
-    /// Notes when the certificate of a use ends, in seconds since the Unix epoch, or that there is none.
-    pub(crate) fn set_certificate_end(&self, used_for: &'static str, end: Option<i64>) {
-        let mut ends = self.inner.certificate_ends.lock();
-        match end {
-            Some(end) => ends.insert(used_for, u64::try_from(end).unwrap_or(0)),
-            None => ends.remove(used_for),
+    /// Records the expiry (Unix seconds) of the certificate for `used_for`; `None` removes the series.
+    pub(crate) fn set_certificate_end(&self, used_for: &'static str, expiry: Option<i64>) {
+        let mut expiries = self.inner.certificate_ends.lock();
+        match expiry {
+            Some(expiry) => expiries.insert(used_for, u64::try_from(expiry).unwrap_or(0)),
+            None => expiries.remove(used_for),
         };
     }
 
-    /// All families that have series now, sorted by name; series in the order of an exposition.
+    /// Collects all non-empty families, sorted by name, with their series in exposition order.
     pub(crate) fn gather(&self, state: &StateGauges) -> Vec<MetricFamily> {
         table::gather(&table::Source {
             inner: &self.inner,
@@ -294,7 +295,7 @@ impl Metrics {
     }
 }
 
-/// A request that is being served.
+/// Decrements the in-flight request gauge on drop.
 #[derive(Debug)]
 pub(crate) struct InFlight(Arc<Inner>);
 

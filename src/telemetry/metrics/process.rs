@@ -1,8 +1,8 @@
-//! What the system knows about this process.
+//! Reads the standard `process_*` metrics from the operating system.
 
 use super::to_f64;
 
-/// One look at the process. What the system does not tell is left out.
+/// One reading of the process metrics. Values that the system does not report are `None`.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub(super) struct Sample {
     pub(super) cpu_seconds_total: Option<f64>,
@@ -34,12 +34,12 @@ impl Sample {
     }
 }
 
-/// "Unlimited" arrives as zero and is shown as the largest number, as upstream does.
+/// Converts a resource limit. 0 means unlimited, exposed as `u64::MAX` as in the Pushgateway.
 fn limit(value: u64) -> f64 {
     to_f64(if value == 0 { u64::MAX } else { value })
 }
 
-/// A column of the `IpExt:` table: one line of names, one of numbers.
+/// Reads a column of netstat's `IpExt:` table, which is a line of names and a line of values.
 fn ip_counter(netstat: &str, column: &str) -> Option<f64> {
     let mut lines = netstat.lines().filter_map(|line| line.strip_prefix("IpExt:"));
     let (names, numbers) = (lines.next()?, lines.next()?);
@@ -65,7 +65,7 @@ mod tests {
 
     #[cfg(target_os = "linux")]
     #[test]
-    fn linux_tells_everything() {
+    fn linux_reports_all_process_metrics() {
         let sample = Sample::take();
         assert!(sample.cpu_seconds_total.is_some());
         assert!(sample.open_fds.is_some_and(|fds| fds > 0.0));

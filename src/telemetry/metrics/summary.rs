@@ -1,8 +1,8 @@
 //! A summary with quantiles over a sliding window of about ten minutes.
 //!
-//! The window is cut into slices that are forgotten one after the other. A slice counts observations
-//! in buckets that are 1/32 of a power of two wide and keeps the latest value of each, so that a
-//! quantile is always a value that occurred, at most about 3 % away from the exact one.
+//! The window consists of time slices that expire in turn. A slice counts observations in buckets
+//! that are 1/32 of a power of two wide, and keeps the latest value of each. A quantile is
+//! therefore always an observed value, within about 3% of the exact one.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -13,18 +13,18 @@ const QUANTILES: [f64; 3] = [0.1, 0.5, 0.9];
 const SLICES: usize = 5;
 const SLICE: Duration = Duration::from_mins(2);
 
-/// Count, sum and recent quantiles of what was observed.
+/// The total count and sum of all observations, and quantiles of the recent ones.
 #[derive(Debug)]
 pub(super) struct Summary {
     count: u64,
     sum: f64,
-    /// A ring; `current` takes new observations, the others grow older towards its right.
+    /// A ring buffer. New observations go to `current`; the slice after it is the oldest.
     slices: [Buckets; SLICES],
     current: usize,
     current_since: Instant,
 }
 
-/// Observations by bucket: how many, and the latest.
+/// The count and latest value of the observations in each bucket.
 type Buckets = BTreeMap<u16, (u64, f64)>;
 
 impl Summary {
@@ -34,7 +34,7 @@ impl Summary {
 
     /// Adds a value, which must not be negative.
     pub(super) fn observe(&mut self, value: f64, now: Instant) {
-        self.forget(now);
+        self.expire_slices(now);
         self.count += 1;
         self.sum += value;
         if let Some(slice) = self.slices.get_mut(self.current) {
@@ -44,9 +44,9 @@ impl Summary {
         }
     }
 
-    /// The summary as it is shown; nothing, if nothing was ever observed.
+    /// A snapshot for exposition, or `None` before the first observation.
     pub(super) fn sample(&mut self, now: Instant) -> Option<client::Summary> {
-        self.forget(now);
+        self.expire_slices(now);
         (self.count > 0).then(|| client::Summary {
             sample_count: Some(self.count),
             sample_sum: Some(self.sum),
@@ -55,12 +55,12 @@ impl Summary {
         })
     }
 
-    /// Empties the slices whose time is over.
-    fn forget(&mut self, now: Instant) {
+    /// Clears the slices that have left the window.
+    fn expire_slices(&mut self, now: Instant) {
         let mut steps = 0;
         while now.saturating_duration_since(self.current_since) >= SLICE {
             if steps == SLICES {
-                // Everything is forgotten; what is left is to catch up with the time.
+                // All slices are cleared, so skip ahead.
                 self.current_since = now;
                 return;
             }
@@ -91,12 +91,12 @@ impl Summary {
     }
 }
 
-/// The first so many bits of a double that is not negative grow with it: exponent and five digits.
+/// A non-negative value's bucket: its exponent and top five mantissa bits, which preserve order.
 fn bucket_of(value: f64) -> u16 {
     u16::try_from(value.to_bits() >> 47).unwrap_or(u16::MAX)
 }
 
-/// The place of a quantile among `total` values, counted from one.
+/// The 1-based rank of a quantile among `total` values.
 #[expect(
     clippy::cast_precision_loss,
     clippy::cast_possible_truncation,
@@ -108,10 +108,10 @@ fn rank(quantile: f64, total: u64) -> u64 {
 }
 
 fn value_at(window: &Buckets, rank: u64) -> Option<f64> {
-    let mut seen = 0;
+    let mut cumulative = 0;
     window.values().find_map(|(count, value)| {
-        seen += count;
-        (seen >= rank).then_some(*value)
+        cumulative += count;
+        (cumulative >= rank).then_some(*value)
     })
 }
 
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_shown_before_the_first_value() {
+    fn no_sample_before_the_first_observation() {
         let now = Instant::now();
         let mut summary = Summary::new(now);
         assert_eq!(summary.sample(now), None);
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn quantiles_are_close_and_have_occurred() {
+    fn quantiles_are_within_the_error_bound() {
         let now = Instant::now();
         for scale in [1e-6, 0.001, 1.0, 1e6] {
             let mut summary = Summary::new(now);

@@ -48,10 +48,14 @@ static TABLE: &[Family] = &[
         .help("Total user and system CPU time spent in seconds."),
     gauge("process_max_fds", |s| float(s.process.max_fds))
         .help("Maximum number of open file descriptors."),
-    counter("process_network_receive_bytes_total", |s| float(s.process.network_receive_bytes_total))
-        .help("Number of bytes received by the process over the network."),
-    counter("process_network_transmit_bytes_total", |s| float(s.process.network_transmit_bytes_total))
-        .help("Number of bytes sent by the process over the network."),
+    counter("process_network_receive_bytes_total", |s| {
+        float(s.process.network_receive_bytes_total)
+    })
+    .help("Number of bytes received by the process over the network."),
+    counter("process_network_transmit_bytes_total", |s| {
+        float(s.process.network_transmit_bytes_total)
+    })
+    .help("Number of bytes sent by the process over the network."),
     gauge("process_open_fds", |s| float(s.process.open_fds))
         .help("Number of open file descriptors."),
     gauge("process_resident_memory_bytes", |s| float(s.process.resident_memory_bytes))
@@ -62,7 +66,8 @@ static TABLE: &[Family] = &[
         .help("Virtual memory size in bytes."),
     gauge("process_virtual_memory_max_bytes", |s| float(s.process.virtual_memory_max_bytes))
         .help("Maximum amount of virtual memory available in bytes."),
-    gauge(build_info::FAMILY, |_| vec![(BuildInfo::current().metric().label, 1.0)]).help(build_info::HELP),
+    gauge(build_info::FAMILY, |_| vec![(BuildInfo::current().metric().label, 1.0)])
+        .help(build_info::HELP),
     summary("pushgateway_http_push_duration_seconds", |p| &p.duration_seconds)
         .help("HTTP request duration for pushes to the Pushgateway."),
     summary("pushgateway_http_push_size_bytes", |p| &p.size_bytes)
@@ -70,109 +75,115 @@ static TABLE: &[Family] = &[
     counter("pushgateway_http_requests_total", requests)
         .help("Total HTTP requests processed by the Pushgateway, excluding scrapes."),
     gauge("quorumgate_applied_index", |s| int(s.state.applied_index))
-        .help("Index of the last Raft log entry applied."),
+        .help("Index of the last applied Raft log entry."),
     histogram("quorumgate_apply_duration_seconds", |m| &m.apply)
         .help("Time in seconds to apply one Raft log entry to the state."),
     gauge("quorumgate_audit_failing", |_| flag(audit::state().is_some_and(|state| !state.up)))
-        .help("Whether the audit log cannot be written."),
+        .help("Whether the audit log cannot be written or its queue is full (1) or not (0)."),
     counter("quorumgate_audit_lines_lost_total", |_| int(audit::state().map_or(0, |a| a.lost)))
-        .help("Lines that the audit log lacks."),
+        .help("Audit log lines dropped because the queue was full."),
     gauge("quorumgate_cache_bytes", |s| int(s.state.cache_bytes))
-        .help("Bytes of rendered expositions kept for the next scrape."),
-    gauge("quorumgate_certificate_expiry_timestamp_seconds", |s| by_label("use", &s.inner.certificate_ends))
-        .help("When the first certificate of each use ends, in seconds since the Unix epoch."),
+        .help("Bytes of rendered expositions cached for the next scrape."),
+    gauge("quorumgate_certificate_expiry_timestamp_seconds", |s| {
+        by_label("use", &s.inner.certificate_ends)
+    })
+    .help("Earliest certificate expiry for each use, in seconds since the Unix epoch."),
     gauge("quorumgate_cluster_members", |s| int(s.state.members))
-        .help("Members of the cluster, learners included."),
+        .help("Number of cluster members, including learners."),
     gauge("quorumgate_cluster_voters", |s| int(s.state.voters))
-        .help("Voters of the cluster."),
+        .help("Number of voting cluster members."),
     gauge("quorumgate_cluster_voters_reachable", |s| int(s.state.voters_reachable))
-        .help("Voters that this replica reaches and that can follow a leader, itself included."),
+        .help("Voters that are reachable and able to follow a leader, including this replica."),
     gauge("quorumgate_cluster_voters_wanted", |s| int(s.state.voters_wanted))
-        .help("Voters that the cluster wants; 0 for any number."),
+        .help("Target number of voters; 0 means unlimited."),
     gauge("quorumgate_config_last_reload_successful", |s| by_label("config", &s.inner.reloaded))
-        .help("Whether a configuration is in force as its files have it (1) or an earlier one (0)."),
+        .help("Whether the active configuration matches its files (1) or is outdated (0)."),
     counter("quorumgate_denied_requests_total", |s| by_label("reason", &s.inner.denied))
-        .help("Requests and connections of clients that were not let in."),
+        .help("Client requests and connections that were denied access, by reason."),
     gauge("quorumgate_disk_free_bytes", |s| int(s.state.disk_free_bytes))
-        .help("Free bytes on the file system of the data."),
-    gauge("quorumgate_disk_reserve_bytes", |s| int(s.state.disk_free_bytes.and(Some(s.state.disk_reserve_bytes))))
-        .help("Free bytes below which pushes are refused."),
-    gauge("quorumgate_downgrade_window_remaining_seconds", |s| seconds(s.state.downgrade_window_left))
-        .help("Seconds until a rollback is no longer possible; 0 after that, no value before the window begins."),
+        .help("Free bytes on the file system of the data directory."),
+    gauge("quorumgate_disk_reserve_bytes", |s| {
+        int(s.state.disk_free_bytes.and(Some(s.state.disk_reserve_bytes)))
+    })
+    .help("Free disk space in bytes below which pushes are rejected."),
+    gauge("quorumgate_downgrade_window_remaining_seconds", |s| {
+        seconds(s.state.downgrade_window_left)
+    })
+    .help("Seconds left to roll back; 0 once the window closes, absent before it opens."),
     gauge("quorumgate_families", |s| int(s.state.families))
-        .help("Distinct metric family names stored."),
-    gauge("quorumgate_groups", |s| int(s.state.groups))
-        .help("Groups stored."),
+        .help("Number of distinct metric family names stored."),
+    gauge("quorumgate_groups", |s| int(s.state.groups)).help("Number of groups stored."),
     counter("quorumgate_groups_expired_total", |s| by_label("pushed_job", &s.inner.expired))
-        .help("Groups of each job that have expired."),
+        .help("Groups deleted because they expired, by job."),
     gauge("quorumgate_has_leader", |s| flag(s.state.has_leader))
-        .help("Whether this replica reaches a leader that a quorum follows (1) or not (0)."),
+        .help("Whether this replica can reach a leader that has a quorum (1) or not (0)."),
     gauge("quorumgate_http_requests_in_flight", |s| int(s.inner.in_flight.load(Relaxed)))
-        .help("HTTP requests being served."),
+        .help("Number of HTTP requests currently being served."),
     gauge("quorumgate_is_leader", |s| flag(s.state.is_leader))
-        .help("Whether this replica leads (1) or not (0)."),
+        .help("Whether this replica is the leader (1) or not (0)."),
     gauge("quorumgate_job_bytes", |s| by_job(s, |job| job.bytes))
-        .help("Bytes stored of each of the largest jobs."),
+        .help("Bytes stored per job, for the largest jobs."),
     counter("quorumgate_job_pushes_total", |s| by_job(s, |job| job.pushes))
-        .help("Pushes of each of the largest jobs that this replica has applied, whoever took them."),
+        .help("Pushes applied per job, for the largest jobs; includes those sent to peers."),
     gauge("quorumgate_job_series", |s| by_job(s, |job| job.series))
-        .help("Series stored of each of the largest jobs."),
+        .help("Series stored per job, for the largest jobs."),
     counter("quorumgate_leader_changes_total", |s| int(s.state.leader_changes))
-        .help("Times that this replica has seen another leader since its start."),
+        .help("Leader changes that this replica has observed since it started."),
     histogram("quorumgate_log_append_entries", |m| &m.log_append_entries)
-        .help("Entries that one append brought to the Raft log, sharing one fsync."),
+        .help("Number of entries per Raft log append; they share one fsync."),
     gauge("quorumgate_log_bytes", |s| int(s.state.log_bytes))
         .help("Bytes of the Raft log on disk."),
     gauge("quorumgate_log_entries", |s| int(s.state.log_entries))
-        .help("Entries of the Raft log that are not purged."),
+        .help("Number of Raft log entries that are not compacted yet."),
     gauge("quorumgate_log_format", |s| int(s.state.log_format.map(u64::from)))
         .help("Format of the Raft log entries that the cluster writes."),
     histogram("quorumgate_log_fsync_duration_seconds", |m| &m.log_fsync)
-        .help("Time in seconds to bring appended Raft log entries to the disk."),
+        .help("Time in seconds to fsync appended Raft log entries."),
     counter("quorumgate_log_lines_dropped_total", |_| int(log::lines_dropped()))
-        .help("Lines that were not logged, since nobody read standard error."),
+        .help("Log lines dropped because standard error was not being read."),
     histogram("quorumgate_proposal_duration_seconds", |m| &m.proposal)
-        .help("Time in seconds from handing in a mutation until its outcome is known."),
+        .help("Time in seconds from proposing a mutation until its outcome is known."),
     histogram("quorumgate_proposal_mutations", |m| &m.proposal_mutations)
-        .help("Mutations that share one Raft log entry."),
+        .help("Number of mutations batched into one Raft log entry."),
     histogram("quorumgate_read_index_duration_seconds", |m| &m.read_index)
-        .help("Time in seconds until a linearizable read could be served."),
-    counter("quorumgate_redirected_pushes_total", |s| int(s.inner.redirected_changes.load(Relaxed)))
-        .help("Pushes and deletes redirected because of their path, which most clients do not follow."),
+        .help("Time in seconds that a linearizable read waited before it could be served."),
+    counter("quorumgate_redirected_pushes_total", |s| {
+        int(s.inner.redirected_changes.load(Relaxed))
+    })
+    .help("Pushes and deletes redirected for their path; most clients do not follow."),
     counter("quorumgate_refused_requests_total", rejections)
-        .help("Requests and connections refused by a limit or for lack of service, by reason."),
+        .help("Requests and connections rejected by a limit or unavailability, by reason."),
     gauge("quorumgate_replicas_disagree", |s| flag(s.state.troubles.contains(&Trouble::Disagrees)))
-        .help("Whether another member has another state than this replica at the same log index."),
+        .help("Whether another member's state differs from this replica's at the same log index."),
     histogram("quorumgate_scrape_duration_seconds", |m| &m.scrape)
-        .help("Time in seconds to answer a scrape of the pushed metrics."),
+        .help("Time in seconds to serve a scrape of the pushed metrics."),
     counter("quorumgate_scrape_failures_total", |s| int(s.inner.failed_scrapes.load(Relaxed)))
-        .help("Scrapes of the pushed metrics that were answered with an error."),
+        .help("Scrapes of the pushed metrics that returned an error."),
     gauge("quorumgate_series", |s| int(s.state.series))
-        .help("Series stored, those of the push times included."),
+        .help("Number of series stored, including the push time series."),
     gauge("quorumgate_set_aside_bytes", |s| int(s.state.set_aside_bytes))
-        .help("Bytes of old data in set-aside directories."),
+        .help("Bytes of quarantined data in set-aside-* directories."),
     gauge("quorumgate_set_aside_directories", |s| int(s.state.set_aside_directories))
-        .help("Directories with old data that was set aside."),
+        .help("Number of set-aside-* directories, which hold quarantined data."),
     gauge("quorumgate_snapshot_age_seconds", |s| seconds(s.state.snapshot_age))
-        .help("Time in seconds since the newest snapshot was finished."),
+        .help("Time in seconds since the latest snapshot was completed."),
     gauge("quorumgate_snapshot_last_bytes", |s| int(s.state.snapshot_last_bytes))
-        .help("Size of the newest snapshot in bytes."),
+        .help("Size of the latest snapshot in bytes."),
     gauge("quorumgate_staleness_seconds", |s| seconds(s.state.staleness))
-        .help("How many seconds old the applied state can be at most; no value when nobody can tell."),
+        .help("Upper bound on the age of the applied state in seconds; absent if unknown."),
     gauge("quorumgate_state_bytes", |s| int(s.state.state_bytes))
-        .help("Bytes of what is stored, as --limits.state-bytes counts them."),
+        .help("Size of the stored groups in bytes, as counted by --limits.state-bytes."),
     gauge("quorumgate_state_db_up", |s| flag(s.state.state_db_up))
-        .help("Whether the state database takes writes (1) or is out of use until a restart (0)."),
-    gauge("quorumgate_term", |s| int(s.state.term))
-        .help("Current Raft term."),
+        .help("Whether the state database accepts writes (1) or is disabled until restart (0)."),
+    gauge("quorumgate_term", |s| int(s.state.term)).help("Current Raft term."),
     counter("quorumgate_trace_spans_dropped_total", spans_dropped)
         .help("Spans that did not reach the collector, by reason."),
     counter("quorumgate_trace_spans_exported_total", |_| int(trace::counts().exported))
-        .help("Spans that the collector took."),
+        .help("Spans that the collector accepted."),
     gauge("quorumgate_trouble", health_issues)
-        .help("What is wrong (1) and what is not (0), by reason; critical: this replica accepts no push."),
+        .help("Whether a health issue is active (1) or not (0); critical ones block all pushes."),
     gauge("quorumgate_uncommitted_seconds", |s| seconds(Some(s.state.uncommitted)))
-        .help("For how many seconds this leader has committed nothing although something waits."),
+        .help("Time in seconds that this leader has had pending entries without a commit."),
 ];
 
 /// The name and type of every self-metric family, sorted by name.

@@ -19,8 +19,8 @@ fn state() -> StateGauges {
     }
 }
 
-/// Metrics in which everything has happened at least once.
-fn busy() -> Metrics {
+/// Metrics with observations in every family.
+fn populated() -> Metrics {
     let metrics = Metrics::new();
     for status in [400, 200, 202] {
         for method in ["PUT", "POST", "BREW", "GET"] {
@@ -60,7 +60,7 @@ fn labels(metric: &Metric) -> Vec<(&str, &str)> {
 }
 
 #[test]
-fn the_table_is_sorted_and_describes_itself() {
+fn table_is_sorted_and_follows_naming_conventions() {
     let table = own_families();
     assert!(table.is_sorted_by(|a, b| a.0 < b.0), "sorted, each name once");
     for (name, kind) in table {
@@ -68,19 +68,19 @@ fn the_table_is_sorted_and_describes_itself() {
         assert!(prefixes.iter().any(|prefix| name.starts_with(prefix)), "{name}");
         assert_eq!(name.ends_with("_total"), *kind == MetricType::Counter, "{name}");
     }
-    for family in busy().gather(&state()) {
+    for family in populated().gather(&state()) {
         let (name, help) = (family.name(), family.help().to_lowercase());
         assert!(help.ends_with('.'), "{name}: {help}");
         for unit in ["seconds", "bytes"] {
-            let told = help.contains(unit) || name.starts_with("pushgateway_http_push_");
-            assert!(!name.contains(unit) || told, "{name}: {help}");
+            let names_unit = help.contains(unit) || name.starts_with("pushgateway_http_push_");
+            assert!(!name.contains(unit) || names_unit, "{name}: {help}");
         }
     }
 }
 
 #[test]
 fn gathers_sorted_and_well_formed_families() {
-    let families = busy().gather(&state());
+    let families = populated().gather(&state());
     let gathered: Vec<_> = families.iter().map(|f| (f.name(), f.r#type())).collect();
     if cfg!(target_os = "linux") {
         assert_eq!(gathered, own_families());
@@ -109,7 +109,7 @@ fn gathers_sorted_and_well_formed_families() {
 }
 
 #[test]
-fn what_has_not_happened_or_is_not_known_is_left_out() {
+fn families_without_data_are_omitted() {
     let families = Metrics::new().gather(&StateGauges::default());
     let names: BTreeSet<_> = families.iter().map(MetricFamily::name).collect();
     for absent in [
@@ -134,15 +134,15 @@ fn counts_requests_under_a_bounded_set_of_labels() {
     }
     let families = metrics.gather(&state());
     let requests = &family(&families, "pushgateway_http_requests_total").metric;
-    let shown: Vec<_> =
+    let actual: Vec<_> =
         requests.iter().map(|m| (labels(m), m.counter.as_ref().unwrap().value())).collect();
     let series = |method| vec![("code", "200"), ("handler", "push"), ("method", method)];
-    assert_eq!(shown, [(series("put"), 2.0), (series("unknown"), 3.0)]);
+    assert_eq!(actual, [(series("put"), 2.0), (series("unknown"), 3.0)]);
 }
 
 #[test]
-fn shows_pushes_by_method() {
-    let families = busy().gather(&state());
+fn push_summaries_are_labelled_by_method() {
+    let families = populated().gather(&state());
     let sizes = &family(&families, "pushgateway_http_push_size_bytes").metric;
     assert_eq!(labels(&sizes[0]), [("method", "post")]);
     assert_eq!(labels(&sizes[1]), [("method", "put")]);
@@ -167,7 +167,7 @@ fn requests_in_flight_end_with_their_guard() {
 }
 
 #[test]
-fn label_values_stand_in_the_order_of_their_names() {
+fn variants_are_sorted_by_label_value() {
     assert!(Handler::ALL.is_sorted() && Handler::ALL.map(Handler::name).is_sorted());
     assert!(Refusal::ALL.is_sorted() && Refusal::ALL.map(Refusal::name).is_sorted());
     let methods = ["DELETE", "GET", "OPTIONS", "POST", "PUT", "TRACE"].map(Method::of);

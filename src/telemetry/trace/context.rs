@@ -1,4 +1,4 @@
-//! Where in which trace something happens, and the W3C form in which processes tell each other.
+//! Trace context, and its propagation between processes in the W3C format.
 
 use std::sync::Arc;
 
@@ -10,17 +10,17 @@ use super::TRACES;
 use crate::limits::TRACESTATE_BYTES_MAX;
 use crate::pb::v1;
 
-/// The header with the ids.
+/// The header with the trace id, span id and flags.
 const TRACEPARENT: &str = "traceparent";
-/// The header with what vendors add.
+/// The header with vendor-specific data.
 const TRACESTATE: &str = "tracestate";
 
-/// Names a span, here or elsewhere, without keeping it open; by default none. Cheap to clone.
+/// Identifies a local or remote span without keeping it open. Empty by default, and cheap to clone.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Context(pub(super) Option<Arc<SpanContext>>);
 
 impl Context {
-    /// What the headers of a call say; none while traces are off, or if they make no sense.
+    /// Extracts the context from request headers. Empty if tracing is off or the headers are invalid.
     pub(crate) fn of_headers<'a>(header: impl Fn(&'static str) -> Option<&'a str>) -> Context {
         let parent = super::is_on().then(|| header(TRACEPARENT)).flatten();
         let parse = |parent| Context::parse(parent, header(TRACESTATE).unwrap_or_default());
@@ -28,13 +28,13 @@ impl Context {
     }
 
     pub(super) fn parse(parent: &str, state: &str) -> Context {
-        // The library would fill up ids that are too short.
+        // The library would accept ids that are too short and pad them.
         if !parent.split('-').take(4).map(str::len).eq([2, 32, 16, 2]) {
             return Context::default();
         }
         let state = if state.len() <= TRACESTATE_BYTES_MAX { state } else { "" };
-        let (nothing, headers) = (opentelemetry::Context::new(), Headers { parent, state });
-        Context::of(&TraceContextPropagator::new().extract_with_context(&nothing, &headers))
+        let (empty, headers) = (opentelemetry::Context::new(), Headers { parent, state });
+        Context::of(&TraceContextPropagator::new().extract_with_context(&empty, &headers))
     }
 
     pub(super) fn of(context: &opentelemetry::Context) -> Context {
@@ -42,27 +42,27 @@ impl Context {
         Context(ids.is_valid().then(|| Arc::new(ids)))
     }
 
-    /// That of the item at `position` of a message.
+    /// Extracts the context of the item at `position` in a batched peer message.
     pub(crate) fn from_pb(traces: &[v1::TraceContext], position: usize) -> Context {
         let found = traces.binary_search_by_key(&(position as u64), |trace| trace.position);
         let trace = found.ok().and_then(|at| traces.get(at)).filter(|_| super::is_on());
         trace.map(|trace| Context::parse(&trace.traceparent, &trace.tracestate)).unwrap_or_default()
     }
 
-    /// For the item at `position` of a message; nothing unless it is recorded.
+    /// Encodes the context for the item at `position` in a batched peer message; `None` if unsampled.
     pub(crate) fn to_pb(&self, position: usize) -> Option<v1::TraceContext> {
         let [(_, traceparent), (_, tracestate)] = self.headers()?;
         Some(v1::TraceContext { position: position as u64, traceparent, tracestate })
     }
 
-    /// For a call; nothing unless it is recorded.
+    /// The headers for an outgoing request; `None` if unsampled.
     pub(crate) fn headers(&self) -> Option<[(&'static str, String); 2]> {
         let ids = self.sampled()?;
         let parent = format!("00-{}-{}-01", ids.trace_id(), ids.span_id());
         Some([(TRACEPARENT, parent), (TRACESTATE, ids.trace_state().header())])
     }
 
-    /// The ids of trace and span in hexadecimal.
+    /// The trace id and span id in hexadecimal.
     pub(in crate::telemetry) fn ids(&self) -> Option<(String, String)> {
         self.0.as_ref().map(|ids| (ids.trace_id().to_string(), ids.span_id().to_string()))
     }
@@ -71,17 +71,17 @@ impl Context {
         self.0.as_deref().filter(|ids| ids.is_sampled())
     }
 
-    /// Whether what happens below it is recorded.
+    /// Whether child spans are recorded.
     pub(crate) fn is_sampled(&self) -> bool {
         self.sampled().is_some()
     }
 
-    /// Asks the sampler about a request that comes with this context.
+    /// Asks the sampler whether to trace an incoming request that carries this context.
     pub(crate) fn is_chosen(&self) -> bool {
         TRACES.get().is_some_and(|traces| traces.sampling.chooses(self.0.as_deref()))
     }
 
-    /// The same ids, below which nothing is recorded.
+    /// Clears the sampled flag and keeps the ids, so that no child span is recorded.
     pub(crate) fn unsampled(self) -> Context {
         let Some(ids) = self.sampled() else { return self };
         let (flags, state) = (ids.trace_flags().with_sampled(false), ids.trace_state().clone());

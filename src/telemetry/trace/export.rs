@@ -1,5 +1,5 @@
-//! The thread that takes spans to the collector. It has a runtime of its own, so that neither encoding
-//! nor a name service takes a thread from requests.
+//! The thread that exports spans to the collector. It has its own runtime, so that encoding and DNS
+//! lookups do not occupy the threads that serve requests.
 
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -23,8 +23,8 @@ use crate::telemetry::BuildInfo;
 /// The name of this replica, once it is known.
 pub(super) static REPLICA: OnceLock<String> = OnceLock::new();
 
-/// A collector that fails is not complained of more often.
-const COMPLAINT_INTERVAL: Duration = Duration::from_mins(1);
+/// Minimum interval between warnings about a failing collector.
+const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 
 pub(super) fn start(settings: &Settings, link: Link, queue: Arc<Queue>) -> Result<(), String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
@@ -38,7 +38,7 @@ pub(super) fn start(settings: &Settings, link: Link, queue: Arc<Queue>) -> Resul
     thread.spawn(move || runtime.block_on(work)).map(drop).map_err(|err| err.to_string())
 }
 
-/// It reads the variables with headers by itself.
+/// Builds the OTLP exporter, which reads the `OTEL_EXPORTER_OTLP_*HEADERS` variables itself.
 fn exporter(settings: &Settings, link: Link) -> Result<SpanExporter, String> {
     let (builder, endpoint) = (SpanExporter::builder(), settings.endpoint.clone());
     let built = if settings.protocol == Protocol::Grpc {
@@ -53,28 +53,28 @@ fn exporter(settings: &Settings, link: Link) -> Result<SpanExporter, String> {
 }
 
 async fn run(mut exporter: SpanExporter, settings: Settings, link: Link, queue: Arc<Queue>) {
-    let (mut named, mut complained) = (false, None::<Instant>);
+    let (mut has_replica_name, mut last_warning) = (false, None::<Instant>);
     loop {
         let batch = queue.take(settings.delay).await;
-        if !named {
-            named = REPLICA.get().is_some();
+        if !has_replica_name {
+            has_replica_name = REPLICA.get().is_some();
             exporter.set_resource(&resource(settings.service.clone()));
         }
-        // The exporter's own timeout leaves out connecting.
+        // The exporter's own timeout does not cover connecting.
         let sent = tokio::time::timeout(settings.timeout, exporter.export(batch)).await;
         let sent = sent.unwrap_or(Err(OTelSdkError::Timeout(settings.timeout)));
         if let Err(err) = &sent
-            && complained.is_none_or(|at| at.elapsed() >= COMPLAINT_INTERVAL)
+            && last_warning.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL)
         {
-            complained = Some(Instant::now());
+            last_warning = Some(Instant::now());
             let err = link.failure().unwrap_or_else(|| err.to_string());
-            tracing::warn!(to = %settings, %err, "the collector does not take spans, so they are dropped");
+            tracing::warn!(to = %settings, %err, "cannot export spans to the collector; dropping them");
         }
         queue.settle(sent.is_ok());
     }
 }
 
-/// Who sends; what the operator says comes last and counts.
+/// The resource attributes of this process. The operator's settings are applied last and win.
 fn resource(service: Option<String>) -> Resource {
     let instance = REPLICA.get().map(|name| KeyValue::new("service.instance.id", name.as_str()));
     Resource::builder_empty()

@@ -1,4 +1,4 @@
-//! Connections to the collector for both protocols, plain or with TLS.
+//! Connects to the OTLP collector, for gRPC or HTTP, with or without TLS.
 
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -18,7 +18,7 @@ use tower::{BoxError, Service, ServiceExt as _};
 
 use super::settings::{Settings, TlsFiles};
 
-/// Reads certificates. It is handed in because `tls` counts its own work, and so stands above this layer.
+/// Builds a TLS configuration from files. Injected, because the `tls` module depends on this one.
 pub(crate) type ReadTls = fn(&TlsFiles) -> Result<ClientConfig, String>;
 
 pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -31,6 +31,7 @@ impl Connection for Box<dyn Stream> {
     }
 }
 
+/// Opens connections to the collector, and remembers the last connection error.
 #[derive(Debug, Clone)]
 pub(super) struct Link {
     tls: Option<TlsFiles>,
@@ -51,19 +52,19 @@ impl Link {
         }
     }
 
-    /// Why the last try to connect failed, if it did: the exporter's errors leave that out.
+    /// The error of the last connection attempt, if it failed. The exporter's errors omit it.
     pub(super) fn failure(&self) -> Option<String> {
         self.failure.lock().clone()
     }
 
-    async fn connect(&self, to: Uri) -> Result<Box<dyn Stream>, BoxError> {
-        let host = to.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
+    async fn connect(&self, uri: Uri) -> Result<Box<dyn Stream>, BoxError> {
+        let host = uri.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
         let mut tcp = HttpConnector::new();
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
-        let stream = tcp.oneshot(to).await?.into_inner();
+        let stream = tcp.oneshot(uri).await?.into_inner();
         let Some(files) = &self.tls else { return Ok(Box::new(stream)) };
-        // Anew for each connection, so that renewed files need no restart.
+        // Read the files for each connection, so that renewed certificates need no restart.
         let mut config = (self.read_tls)(files)?;
         config.alpn_protocols = vec![self.alpn.into()];
         let name = ServerName::try_from(host)?;
@@ -80,15 +81,15 @@ impl Service<Uri> for Link {
         Poll::Ready(Ok(()))
     }
 
-    fn call(&mut self, to: Uri) -> Self::Future {
-        let link = self.clone();
+    fn call(&mut self, uri: Uri) -> Self::Future {
+        let connector = self.clone();
         Box::pin(async move {
-            // A channel of gRPC would wait for the same silent handshake with every later batch.
-            let made = tokio::time::timeout(link.timeout, link.connect(to)).await;
-            let made = made.unwrap_or_else(|_| Err("no connection in time".into()));
-            *link.failure.lock() =
-                made.as_ref().err().map(|err| err.source().unwrap_or(&**err).to_string());
-            made.map(TokioIo::new)
+            // Without a timeout, a stalled handshake would block a gRPC channel for all later batches.
+            let result = tokio::time::timeout(connector.timeout, connector.connect(uri)).await;
+            let result = result.unwrap_or_else(|_| Err("timed out connecting".into()));
+            *connector.failure.lock() =
+                result.as_ref().err().map(|err| err.source().unwrap_or(&**err).to_string());
+            result.map(TokioIo::new)
         })
     }
 }

@@ -1,8 +1,8 @@
-//! Traces: spans of `tracing`, turned into OpenTelemetry's and sent to a collector.
+//! Distributed tracing: converts `tracing` spans to OpenTelemetry and exports them to a collector.
 //!
-//! Promises: whether something is traced is decided once, where it begins, and what is not has no span
-//! anywhere; nobody waits for the collector. Never: does a trace reach a disk or decide anything, nor
-//! does it read a clock or a random number while traces are off.
+//! Sampling is decided once, where a trace starts; an unsampled request creates no span on any
+//! replica. Requests never wait for the collector. Trace data is never stored on disk and never
+//! affects behaviour. While tracing is off, no clock or random number is read.
 
 mod context;
 mod export;
@@ -32,7 +32,7 @@ pub(crate) use span::{Awaited, Span};
 
 use crate::limits::SPANS_FLUSH_TIMEOUT;
 
-/// Set while traces are on.
+/// Set only if tracing is enabled.
 static TRACES: OnceLock<Traces> = OnceLock::new();
 
 struct Traces {
@@ -40,7 +40,7 @@ struct Traces {
     queue: Arc<Queue>,
 }
 
-/// Starts the export if the environment asks for it; the layer that feeds it, and what is to be logged.
+/// Starts the exporter if the environment enables it. Returns its layer and the endpoint to log.
 pub(super) fn start<S>(read_tls: ReadTls) -> Result<Option<(impl Layer<S>, String)>, String>
 where
     S: tracing::Subscriber + for<'a> LookupSpan<'a>,
@@ -50,7 +50,7 @@ where
     let queue = Arc::new(Queue::new(settings.queue_len, settings.batch_len));
     export::start(&settings, Link::new(&settings, read_tls), Arc::clone(&queue))?;
     let provider = SdkTracerProvider::builder()
-        // The operator's sampler is asked before there is a span, since making one is what costs.
+        // The configured sampler runs earlier, to avoid the cost of creating unsampled spans.
         .with_sampler(Sampler::AlwaysOn)
         .with_max_links_per_span(settings.links_max)
         .with_span_processor(Intake(Arc::clone(&queue)))
@@ -66,24 +66,24 @@ where
     Ok(Some((layer, settings.to_string())))
 }
 
-/// Whether spans go anywhere.
+/// Whether tracing is enabled.
 pub(crate) fn is_on() -> bool {
     TRACES.get().is_some()
 }
 
-/// Says whose spans these are, which only the disk knows.
+/// Sets `service.instance.id`. The name is known only after the data directory is opened.
 pub(crate) fn name_replica(name: String) {
     export::REPLICA.get_or_init(|| name);
 }
 
-/// Gives the collector a moment to take the last spans: for who is about to end the process.
+/// Waits briefly for queued spans to be exported. Call it before the process exits.
 pub fn flush_traces() {
     if let Some(traces) = TRACES.get() {
         traces.queue.flush(SPANS_FLUSH_TIMEOUT);
     }
 }
 
-/// What became of the spans so far.
+/// The numbers of spans exported and dropped since startup.
 pub(super) fn counts() -> Counts {
     TRACES.get().map(|traces| traces.queue.counts()).unwrap_or_default()
 }

@@ -1,6 +1,6 @@
-//! Spans that wait for the collector, and the count of what became of each.
+//! The bounded queue of finished spans that wait for export.
 //!
-//! The SDK has such a queue, but tells nobody how much it drops.
+//! It replaces the SDK's batch processor, which does not report how many spans it drops.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 use super::span::DISCARDED;
 use crate::limits::SPANS_FLUSH_TIMEOUT;
 
-/// Spans by what became of them.
+/// The number of spans exported, and of those dropped for each reason.
 #[derive(Debug, Clone, Copy, Default)]
 pub(in crate::telemetry) struct Counts {
     pub(in crate::telemetry) exported: u64,
@@ -28,21 +28,21 @@ pub(super) struct Queue {
     batch_len: usize,
     state: Mutex<State>,
     due: Notify,
-    settled: Condvar,
+    batch_finished: Condvar,
 }
 
 #[derive(Debug, Default)]
 struct State {
     waiting: VecDeque<SpanData>,
-    under_way: u64,
+    in_flight: u64,
     flushing: bool,
     counts: Counts,
 }
 
 impl Queue {
     pub(super) fn new(len_max: usize, batch_len: usize) -> Queue {
-        let (due, settled) = (Notify::new(), Condvar::new());
-        Queue { len_max, batch_len, state: Mutex::default(), due, settled }
+        let (due, batch_finished) = (Notify::new(), Condvar::new());
+        Queue { len_max, batch_len, state: Mutex::default(), due, batch_finished }
     }
 
     fn push(&self, span: SpanData) {
@@ -56,45 +56,45 @@ impl Queue {
     }
 
     fn wake_if_due(&self, state: &State) {
-        let enough = if state.flushing { 1 } else { self.batch_len };
-        if state.under_way == 0 && state.waiting.len() >= enough {
+        let threshold = if state.flushing { 1 } else { self.batch_len };
+        if state.in_flight == 0 && state.waiting.len() >= threshold {
             self.due.notify_one();
         }
     }
 
-    /// A full batch, or what there is after `delay`; never an empty one.
+    /// Waits for a full batch, or returns a partial one after `delay`. Never returns an empty batch.
     pub(super) async fn take(&self, delay: Duration) -> Vec<SpanData> {
         loop {
             let _elapsed = tokio::time::timeout(delay, self.due.notified()).await;
             let mut state = self.state.lock();
             let len = state.waiting.len().min(self.batch_len);
             if len > 0 {
-                state.under_way = len as u64;
+                state.in_flight = len as u64;
                 return state.waiting.drain(..len).collect();
             }
         }
     }
 
-    /// Counts the batch that was taken last.
+    /// Records whether the batch last returned by `take` was exported.
     pub(super) fn settle(&self, exported: bool) {
         let mut state = self.state.lock();
-        let spans = std::mem::take(&mut state.under_way);
+        let spans = std::mem::take(&mut state.in_flight);
         if exported {
             state.counts.exported += spans;
         } else {
             state.counts.export_failed += spans;
         }
         self.wake_if_due(&state);
-        self.settled.notify_all();
+        self.batch_finished.notify_all();
     }
 
-    /// Has everything sent now; whether that was over in time.
-    pub(super) fn flush(&self, patience: Duration) -> bool {
+    /// Triggers the export of all queued spans and blocks until it ends. Returns false on timeout.
+    pub(super) fn flush(&self, timeout: Duration) -> bool {
         let mut state = self.state.lock();
         state.flushing = true;
         self.wake_if_due(&state);
-        let busy = |state: &mut State| state.under_way > 0 || !state.waiting.is_empty();
-        let waited = self.settled.wait_while_for(&mut state, busy, patience);
+        let busy = |state: &mut State| state.in_flight > 0 || !state.waiting.is_empty();
+        let waited = self.batch_finished.wait_while_for(&mut state, busy, timeout);
         state.flushing = false;
         !waited.timed_out()
     }
@@ -104,7 +104,7 @@ impl Queue {
     }
 }
 
-/// The queue as the SDK sees it.
+/// The SDK span processor that feeds the queue.
 #[derive(Debug)]
 pub(super) struct Intake(pub(super) Arc<Queue>);
 

@@ -1,6 +1,6 @@
-//! What the `OTEL_*` variables ask for.
+//! Parses and validates the `OTEL_*` environment variables.
 //!
-//! The SDK passes over a value that it does not understand, and a misspelt sampler would trace every push.
+//! The SDK ignores invalid values, so a misspelled sampler would trace every push.
 
 use std::fmt::{self, Display};
 use std::ops::RangeInclusive;
@@ -19,12 +19,12 @@ use crate::limits::{BATCH_MUTATIONS_MAX, SPANS_QUEUED_MAX};
 #[derive(Debug, Clone)]
 pub(super) struct Settings {
     pub(super) endpoint: Uri,
-    /// With `https://`.
+    /// Set for an `https://` endpoint.
     pub(super) tls: Option<TlsFiles>,
     pub(super) protocol: Protocol,
     pub(super) service: Option<String>,
     pub(super) sampling: Sampling,
-    /// For one batch, with its retries.
+    /// The export timeout for one batch, including retries.
     pub(super) timeout: Duration,
     /// How long spans wait for a batch to fill.
     pub(super) delay: Duration,
@@ -33,7 +33,7 @@ pub(super) struct Settings {
     pub(super) links_max: u32,
 }
 
-/// Whom to trust and what to show on the way to the collector; empty: not given.
+/// Paths of the CA, client certificate and key for the collector connection; empty if unset.
 #[derive(Debug, Clone)]
 pub(crate) struct TlsFiles {
     pub(crate) ca: String,
@@ -41,10 +41,10 @@ pub(crate) struct TlsFiles {
     pub(crate) key: String,
 }
 
-/// Which requests are traced.
+/// The sampling policy, which decides which requests are traced.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Sampling {
-    /// Whether a client's `traceparent` decides.
+    /// Whether the sampled flag in a client's `traceparent` takes precedence over `ratio`.
     parent_based: bool,
     pub(super) ratio: f64,
 }
@@ -63,44 +63,44 @@ impl Sampling {
 }
 
 impl Settings {
-    /// `None`: traces are off. An error names the variable.
+    /// Returns `None` if tracing is disabled. An error names the invalid variable.
     pub(super) fn read(variable: Lookup<'_>) -> Result<Option<Settings>, String> {
-        let all = Variables(variable);
-        if all.get(&all.otlp("ENDPOINT")).is_none()
-            || all.is_true("OTEL_SDK_DISABLED")
-            || !all.one_of("OTEL_TRACES_EXPORTER", [("otlp", true), ("none", false)])?
+        let env = Variables(variable);
+        if env.get(&env.otlp("ENDPOINT")).is_none()
+            || env.is_true("OTEL_SDK_DISABLED")
+            || !env.one_of("OTEL_TRACES_EXPORTER", [("otlp", true), ("none", false)])?
         {
             return Ok(None);
         }
         let protocols = [("http/protobuf", Protocol::HttpBinary), ("grpc", Protocol::Grpc)];
-        let protocol = all.one_of(&all.otlp("PROTOCOL"), protocols)?;
-        let timeout = all.millis(&all.otlp("TIMEOUT"), 10_000)?;
-        let spans = |name, default| all.number(name, default, 1..=SPANS_QUEUED_MAX);
+        let protocol = env.one_of(&env.otlp("PROTOCOL"), protocols)?;
+        let timeout = env.millis(&env.otlp("TIMEOUT"), 10_000)?;
+        let spans = |name, default| env.number(name, default, 1..=SPANS_QUEUED_MAX);
         let queue_len = spans("OTEL_BSP_MAX_QUEUE_SIZE", 2048)?;
         let links = u32::try_from(BATCH_MUTATIONS_MAX).unwrap_or(u32::MAX);
-        let endpoint = all.endpoint(protocol)?;
+        let endpoint = env.endpoint(protocol)?;
         Ok(Some(Settings {
-            tls: (endpoint.scheme_str() == Some("https")).then(|| all.tls_files()).transpose()?,
+            tls: (endpoint.scheme_str() == Some("https")).then(|| env.tls_files()).transpose()?,
             endpoint,
             protocol,
-            service: all.get("OTEL_SERVICE_NAME"),
-            sampling: all.sampling()?,
-            timeout: timeout.min(all.millis("OTEL_BSP_EXPORT_TIMEOUT", 30_000)?),
-            delay: all.millis("OTEL_BSP_SCHEDULE_DELAY", 5000)?,
+            service: env.get("OTEL_SERVICE_NAME"),
+            sampling: env.sampling()?,
+            timeout: timeout.min(env.millis("OTEL_BSP_EXPORT_TIMEOUT", 30_000)?),
+            delay: env.millis("OTEL_BSP_SCHEDULE_DELAY", 5000)?,
             queue_len,
             batch_len: spans("OTEL_BSP_MAX_EXPORT_BATCH_SIZE", 512)?.min(queue_len),
-            links_max: all.number("OTEL_SPAN_LINK_COUNT_LIMIT", links, 0..=u32::MAX)?,
+            links_max: env.number("OTEL_SPAN_LINK_COUNT_LIMIT", links, 0..=u32::MAX)?,
         }))
     }
 }
 
-/// Where spans go, without the query, which may be a secret.
+/// Formats the endpoint without its query, which may hold a secret.
 impl Display for Settings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let host = self.endpoint.authority().map_or("", |host| host.as_str());
         let scheme = self.endpoint.scheme_str().unwrap_or_default();
         if self.protocol == Protocol::Grpc {
-            return write!(f, "{scheme}://{host} by gRPC");
+            return write!(f, "{scheme}://{host} (gRPC)");
         }
         write!(f, "{scheme}://{host}{}", self.endpoint.path())
     }
@@ -108,10 +108,11 @@ impl Display for Settings {
 
 type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
+/// Typed access to environment variables.
 struct Variables<'a>(Lookup<'a>);
 
 impl Variables<'_> {
-    /// An empty one is not set.
+    /// The trimmed value of a variable. An empty value counts as unset.
     fn get(&self, name: &str) -> Option<String> {
         (self.0)(name).map(|value| value.trim().to_owned()).filter(|value| !value.is_empty())
     }
@@ -120,13 +121,13 @@ impl Variables<'_> {
         self.get(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
 
-    /// The name of the variable for traces if that is set, else of the one for all signals.
-    fn otlp(&self, what: &str) -> String {
-        let own = format!("OTEL_EXPORTER_OTLP_TRACES_{what}");
-        if self.get(&own).is_some() { own } else { format!("OTEL_EXPORTER_OTLP_{what}") }
+    /// The name of the trace-specific OTLP variable if it is set, otherwise of the generic one.
+    fn otlp(&self, suffix: &str) -> String {
+        let name = format!("OTEL_EXPORTER_OTLP_TRACES_{suffix}");
+        if self.get(&name).is_some() { name } else { format!("OTEL_EXPORTER_OTLP_{suffix}") }
     }
 
-    /// The first choice is the default.
+    /// Parses a variable as one of `choices`, ignoring case. The first choice is the default.
     fn one_of<T: Copy, const N: usize>(
         &self,
         name: &str,
@@ -135,7 +136,8 @@ impl Variables<'_> {
         let value = self.get(name).unwrap_or_default();
         let fits = |(word, _): &(&str, T)| value.is_empty() || word.eq_ignore_ascii_case(&value);
         choices.into_iter().find(fits).map(|(_, meaning)| meaning).ok_or_else(|| {
-            format!("{name} is {value:?}, not one of {}", choices.map(|(word, _)| word).join(", "))
+            let choices = choices.map(|(word, _)| word).join(", ");
+            format!("{name} is {value:?}; expected one of {choices}")
         })
     }
 
@@ -145,7 +147,8 @@ impl Variables<'_> {
     {
         let Some(value) = self.get(name) else { return Ok(default) };
         value.parse().ok().filter(|number| range.contains(number)).ok_or_else(|| {
-            format!("{name} is {value:?}, not a number from {} to {}", range.start(), range.end())
+            let (min, max) = range.into_inner();
+            format!("{name} is {value:?}; expected a number from {min} to {max}")
         })
     }
 
@@ -168,15 +171,15 @@ impl Variables<'_> {
     }
 
     fn tls_files(&self) -> Result<TlsFiles, String> {
-        let names = ["CERTIFICATE", "CLIENT_CERTIFICATE", "CLIENT_KEY"].map(|what| self.otlp(what));
+        let names = ["CERTIFICATE", "CLIENT_CERTIFICATE", "CLIENT_KEY"].map(|name| self.otlp(name));
         let [ca, cert, key] = names.each_ref().map(|name| self.get(name).unwrap_or_default());
         if cert.is_empty() != key.is_empty() {
-            return Err(format!("{} and {} need each other", names[1], names[2]));
+            return Err(format!("{} and {} must be set together", names[1], names[2]));
         }
         Ok(TlsFiles { ca, cert, key })
     }
 
-    /// Errors do not repeat it: it may have a password.
+    /// Parses the endpoint URL. Errors do not quote it, because it may contain a password.
     fn endpoint(&self, protocol: Protocol) -> Result<Uri, String> {
         let name = self.otlp("ENDPOINT");
         let mut url = self.get(&name).unwrap_or_default();
@@ -193,14 +196,14 @@ impl Variables<'_> {
         let authority = authority.map_or("", |authority| authority.as_str());
         match url.scheme_str() {
             _ if authority.contains('@') => {
-                Err(format!("{name} has credentials: they belong in OTEL_EXPORTER_OTLP_HEADERS"))
+                Err(format!("{name} contains credentials; move them to OTEL_EXPORTER_OTLP_HEADERS"))
             }
             Some("http" | "https")
                 if !host.is_empty() && (authority == host || url.port().is_some()) =>
             {
                 Ok(url)
             }
-            _ => Err(format!("{name} is not of the form http://host:port or https://host:port")),
+            _ => Err(format!("{name} must have the form http://host:port or https://host:port")),
         }
     }
 }

@@ -1,7 +1,7 @@
-//! A span that is two empty pointers unless its trace is recorded.
+//! A span handle that is just two null pointers unless its trace is sampled.
 //!
-//! Parents are always named: one task works for many requests, so what `tracing` has entered on a thread
-//! would be the wrong one.
+//! Parents are always explicit: one task works for many requests, so the span that `tracing` has
+//! entered on the thread would be the wrong parent.
 
 use std::fmt::{self, Display, Write as _};
 use std::ops::Deref;
@@ -14,16 +14,16 @@ use tracing_opentelemetry::OpenTelemetrySpanExt as _;
 use super::{Context, TRACES, key};
 use crate::limits::SPAN_TEXT_BYTES_MAX;
 
-/// By this our spans are told from those of libraries.
+/// The `tracing` target that distinguishes our spans from those of libraries.
 pub(super) const TARGET: &str = module_path!();
-/// The attribute of a span that is not to be exported.
+/// The attribute that excludes a span from export.
 pub(super) const DISCARDED: &str = "discarded";
 
 tokio::task_local! {
     static CURRENT: Span;
 }
 
-/// Ends when its last clone is dropped. By default one that records nothing.
+/// A span that ends when its last clone is dropped. The default records nothing.
 #[derive(Clone, Default)]
 pub(crate) struct Span {
     open: Option<Arc<tracing::Span>>,
@@ -31,27 +31,27 @@ pub(crate) struct Span {
 }
 
 impl Context {
-    /// Begins a step below this one.
+    /// Starts an internal child span.
     pub(crate) fn child(&self, name: &str) -> Span {
-        self.below(name, "internal")
+        self.start_child(name, "internal")
     }
 
-    /// Begins a call of a method of another replica.
+    /// Starts a client span for an RPC to a peer.
     pub(crate) fn calling(&self, name: &str, method: &str) -> Span {
-        self.below(name, "client").of_rpc(method)
+        self.start_child(name, "client").with_rpc_attributes(method)
     }
 
-    /// Begins the answer to such a call.
+    /// Starts a server span for an RPC from a peer.
     pub(crate) fn answering(&self, name: &str, method: &str) -> Span {
-        self.below(name, "server").of_rpc(method)
+        self.start_child(name, "server").with_rpc_attributes(method)
     }
 
-    fn below(&self, name: &str, kind: &str) -> Span {
-        if self.is_sampled() { Span::begin(self, name, kind) } else { self.clone().into() }
+    fn start_child(&self, name: &str, kind: &str) -> Span {
+        if self.is_sampled() { Span::start(self, name, kind) } else { self.clone().into() }
     }
 }
 
-/// Records nothing itself, but has the ids for log lines and calls.
+/// A non-recording span that carries the ids for log lines and outgoing requests.
 impl From<Context> for Span {
     fn from(context: Context) -> Span {
         Span { open: None, context }
@@ -59,34 +59,35 @@ impl From<Context> for Span {
 }
 
 impl Span {
-    /// Begins a request that the sampler has chosen.
+    /// Starts the server span of a request that the sampler has selected.
     pub(crate) fn request(parent: &Context, name: &str) -> Span {
-        Span::begin(parent, name, "server")
+        Span::start(parent, name, "server")
     }
 
-    /// Begins a step of what this task works on.
+    /// Starts a child of the current task's span.
     pub(crate) fn step(name: &str) -> Span {
         CURRENT.try_with(|current| current.context.child(name)).unwrap_or_default()
     }
 
-    /// Begins what is too rare to be left to chance: as a step, or else as a trace of its own.
+    /// Starts a span for a rare event, bypassing the sampler unless its ratio is 0: as a child of the
+    /// current span if that is sampled, otherwise as the root of a new trace.
     pub(crate) fn rare(name: &str) -> Span {
         let step = Span::step(name);
         let wanted = TRACES.get().is_some_and(|traces| traces.sampling.ratio > 0.0);
         if wanted && !step.is_recorded() {
-            return Span::begin(&Context::default(), name, "internal");
+            return Span::start(&Context::default(), name, "internal");
         }
         step
     }
 
-    /// What this task works on.
+    /// The current task's span.
     pub(crate) fn current() -> Span {
         CURRENT.try_with(Span::clone).unwrap_or_default()
     }
 
     #[cold]
-    fn begin(parent: &Context, name: &str, kind: &str) -> Span {
-        // Of the level that no --log.level turns off.
+    fn start(parent: &Context, name: &str, kind: &str) -> Span {
+        // The error level ensures that --log.level never filters the span out.
         let span = tracing::error_span!(parent: None, "span", otel.name = name, otel.kind = kind);
         if let Some(parent) = parent.0.as_deref() {
             let parent = opentelemetry::Context::new().with_remote_span_context(parent.clone());
@@ -97,7 +98,7 @@ impl Span {
         Span { context: Context::of(&span.context()), open: Some(Arc::new(span)) }
     }
 
-    fn of_rpc(self, method: &str) -> Span {
+    fn with_rpc_attributes(self, method: &str) -> Span {
         self.text("rpc.system.name", "grpc");
         self.text("rpc.method", format_args!("quorumgate.v1.Cluster/{method}"));
         self
@@ -111,17 +112,17 @@ impl Span {
         self.open.is_some()
     }
 
-    /// Makes it the current one for `work`, and keeps it open that long.
+    /// Makes this the current span while the future `work` runs, and keeps it open that long.
     pub(crate) fn around<F: Future>(&self, work: F) -> TaskLocalFuture<Span, F> {
         CURRENT.scope(self.clone(), work)
     }
 
-    /// The same for work that does not wait.
+    /// Makes this the current span while the synchronous `work` runs.
     pub(crate) fn during<T>(&self, work: impl FnOnce() -> T) -> T {
         CURRENT.sync_scope(self.clone(), work)
     }
 
-    /// Adds an attribute, cut to a bound.
+    /// Sets a string attribute, truncated to `SPAN_TEXT_BYTES_MAX`.
     pub(crate) fn text(&self, key: &'static str, value: impl Display) -> &Span {
         if let Some(span) = &self.open {
             span.set_attribute(key, bounded(&value));
@@ -129,7 +130,7 @@ impl Span {
         self
     }
 
-    /// Adds an attribute.
+    /// Sets an integer attribute.
     pub(crate) fn number(&self, key: &'static str, value: impl TryInto<i64>) -> &Span {
         if let Some(span) = &self.open {
             span.set_attribute(key, value.try_into().unwrap_or(i64::MAX));
@@ -137,51 +138,51 @@ impl Span {
         self
     }
 
-    /// Says which place in the log it is about.
+    /// Sets the Raft log index and term attributes.
     pub(crate) fn at(&self, index: u64, term: u64) -> &Span {
         self.number(key::INDEX, index).number(key::TERM, term)
     }
 
-    /// Points to a span that need not be of this trace.
+    /// Adds a link to another span, which may belong to a different trace.
     pub(crate) fn link(&self, to: &Context) {
         if let (Some(span), Some(to)) = (&self.open, to.sampled()) {
-            // Without its state, of which a batch would have hundreds.
+            // Omit the trace state: a batch can have hundreds of links.
             let (trace, id, flags) = (to.trace_id(), to.span_id(), to.trace_flags());
             span.add_link(SpanContext::new(trace, id, flags, to.is_remote(), TraceState::NONE));
         }
     }
 
-    /// Marks it as failed.
+    /// Sets the span's status to error.
     pub(crate) fn fail(&self, why: impl Display) {
         if let Some(span) = &self.open {
             span.set_status(Status::error(bounded(&why)));
         }
     }
 
-    /// Ends it, as failed if the result is an error.
+    /// Drops this handle and returns `result`, marking the span as failed if it is an error.
     pub(crate) fn end<T, E: Display>(self, result: Result<T, E>) -> Result<T, E> {
         result.inspect_err(|err| self.fail(err))
     }
 
-    /// Takes back one that has no children and has turned out to say nothing.
+    /// Excludes the span from export. Only for a span without children.
     pub(crate) fn discard(self) {
         self.number(DISCARDED, 1);
     }
 
-    /// Has it fail for this reason should it be dropped before it is [`Awaited::done`].
+    /// Returns a guard that marks the span as failed with `why` if the guard is dropped.
     pub(crate) fn or_fail(self, why: &'static str) -> Awaited {
         Awaited { span: self, why }
     }
 }
 
-/// The span of something that may be given up at any await.
+/// Marks a span as failed on drop, to record that a future was cancelled.
 pub(crate) struct Awaited {
     span: Span,
     why: &'static str,
 }
 
 impl Awaited {
-    /// It was not given up.
+    /// Returns the span without marking it as failed.
     pub(crate) fn done(mut self) -> Span {
         std::mem::take(&mut self.span)
     }
@@ -201,20 +202,20 @@ impl Drop for Awaited {
     }
 }
 
-/// The beginning of a text; the rest is never written.
+/// Formats `text` up to `SPAN_TEXT_BYTES_MAX`, then stops and appends an ellipsis.
 pub(super) fn bounded(text: &dyn Display) -> String {
-    struct Room(String);
-    impl fmt::Write for Room {
+    struct BoundedWriter(String);
+    impl fmt::Write for BoundedWriter {
         fn write_str(&mut self, part: &str) -> fmt::Result {
-            let room = SPAN_TEXT_BYTES_MAX - self.0.len();
-            let (fits, rest) = part.split_at(part.floor_char_boundary(room));
+            let remaining = SPAN_TEXT_BYTES_MAX - self.0.len();
+            let (fits, rest) = part.split_at(part.floor_char_boundary(remaining));
             self.0.push_str(fits);
             if rest.is_empty() { Ok(()) } else { Err(fmt::Error) }
         }
     }
-    let mut room = Room(String::new());
-    if write!(room, "{text}").is_err() {
-        room.0.push('…');
+    let mut writer = BoundedWriter(String::new());
+    if write!(writer, "{text}").is_err() {
+        writer.0.push('…');
     }
-    room.0
+    writer.0
 }

@@ -4,7 +4,7 @@ use crate::limits::SPAN_TEXT_BYTES_MAX;
 const SAMPLED: &str = "00-0123456789abcdef0123456789abcdef-00000000000000aa-01";
 const ON: &str = "EXPORTER_OTLP_ENDPOINT=http://c:1";
 
-/// From `NAME=value` without `OTEL_`; of two the last counts.
+/// Parses `NAME=value` pairs, given without the `OTEL_` prefix. The last duplicate wins.
 fn settings(variables: &str) -> Result<Option<Settings>, String> {
     Settings::read(&|name| {
         let name = name.strip_prefix("OTEL_")?;
@@ -14,7 +14,7 @@ fn settings(variables: &str) -> Result<Option<Settings>, String> {
 }
 
 #[test]
-fn variables_say_whether_and_where_spans_go() {
+fn variables_enable_tracing_and_set_the_endpoint() {
     assert!(settings("TRACES_SAMPLER=odd EXPORTER_OTLP_LOGS_ENDPOINT=http://c").unwrap().is_none());
     for (more, expected) in [
         ("", Some("http://c:1/v1/traces")),
@@ -22,13 +22,13 @@ fn variables_say_whether_and_where_spans_go() {
         ("EXPORTER_OTLP_TRACES_ENDPOINT=http://t:2/in?secret", Some("http://t:2/in")),
         (
             "EXPORTER_OTLP_PROTOCOL=odd EXPORTER_OTLP_TRACES_PROTOCOL=GRPC",
-            Some("http://c:1 by gRPC"),
+            Some("http://c:1 (gRPC)"),
         ),
         (
             "EXPORTER_OTLP_PROTOCOL=grpc EXPORTER_OTLP_ENDPOINT=c:2 EXPORTER_OTLP_INSECURE=true",
-            Some("http://c:2 by gRPC"),
+            Some("http://c:2 (gRPC)"),
         ),
-        ("EXPORTER_OTLP_PROTOCOL=grpc EXPORTER_OTLP_ENDPOINT=c:2", Some("https://c:2 by gRPC")),
+        ("EXPORTER_OTLP_PROTOCOL=grpc EXPORTER_OTLP_ENDPOINT=c:2", Some("https://c:2 (gRPC)")),
         ("EXPORTER_OTLP_ENDPOINT=https://c", Some("https://c/v1/traces")),
         ("EXPORTER_OTLP_ENDPOINT=", None),
         ("SDK_DISABLED=True", None),
@@ -40,7 +40,7 @@ fn variables_say_whether_and_where_spans_go() {
 }
 
 #[test]
-fn a_wrong_variable_is_named() {
+fn error_names_the_invalid_variable() {
     for wrong in [
         "EXPORTER_OTLP_ENDPOINT=c:1",
         "EXPORTER_OTLP_ENDPOINT=http://c:99999",
@@ -63,7 +63,7 @@ fn a_wrong_variable_is_named() {
 }
 
 #[test]
-fn samplers_choose() {
+fn samplers_follow_ratio_and_parent() {
     let yes = Context::parse(SAMPLED, "");
     let parents = [Context::default(), yes.clone(), yes.unsampled()];
     let (none, some, all) = (&(0..=0), &(700..=1300), &(10_000..=10_000));
@@ -85,7 +85,7 @@ fn samplers_choose() {
 }
 
 #[test]
-fn headers_are_passed_on_if_they_make_sense() {
+fn only_valid_headers_are_propagated() {
     let passed = |parent: &str, state: &str| {
         Context::parse(parent, state).headers().map(|headers| headers.map(|(_, value)| value))
     };
@@ -99,7 +99,7 @@ fn headers_are_passed_on_if_they_make_sense() {
 }
 
 #[test]
-fn texts_are_cut_between_characters() {
+fn text_is_truncated_at_a_char_boundary() {
     let fits = "x".repeat(SPAN_TEXT_BYTES_MAX);
     assert_eq!(span::bounded(&fits), fits);
     let cut = span::bounded(&"日".repeat(SPAN_TEXT_BYTES_MAX));
