@@ -1,4 +1,4 @@
-//! When files that have changed count. It knows no clock: time is the number of its looks.
+//! Decides when changed files are reloaded. Time is measured in polls, not by a clock.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use crate::limits::{RELOAD_DOUBT, RELOAD_INTERVAL};
 
 type Load<T> = Box<dyn Fn(&mut Sources) -> Result<T, String> + Send + Sync>;
 
-/// What a look has found that the one before has not.
+/// A new result of polling. The same failure or deferral is not reported twice in a row.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Event<T> {
     Taken(T),
@@ -16,75 +16,80 @@ pub(super) enum Event<T> {
     Failed(String),
 }
 
+/// Polls the files of one configuration value, and reloads it once they stop changing.
 pub(super) struct Follower<T> {
     load: Load<T>,
-    judge: fn(&T, &T) -> Verdict,
-    /// What the value in force is made of.
-    good: Sources,
-    /// The files of the last attempt, as they were at the last look.
-    seen: Stamps,
-    /// How long they have stood still, unless they are in force.
+    check: fn(&T, &T) -> Verdict,
+    /// The files from which the active value was loaded.
+    active: Sources,
+    /// The metadata, as of the last poll, of the files that the last load attempt read.
+    stamps: Stamps,
+    /// How long the changed files have been stable; `None` if no change is pending.
     pending: Option<Duration>,
-    /// What was said of them.
-    told: Option<String>,
+    /// The last error or deferral reason reported for the pending change.
+    reported: Option<String>,
 }
 
 impl<T> Follower<T> {
-    pub(super) fn open(load: Load<T>, judge: fn(&T, &T) -> Verdict) -> Result<(Self, T), String> {
-        let mut good = Sources::default();
-        let first = load(&mut good)?;
-        Ok((Follower { load, judge, seen: good.stamps(), good, pending: None, told: None }, first))
+    /// Loads the initial value. `check` is later called with the active and the new value.
+    pub(super) fn open(load: Load<T>, check: fn(&T, &T) -> Verdict) -> Result<(Self, T), String> {
+        let mut active = Sources::default();
+        let first = load(&mut active)?;
+        let stamps = active.stamps();
+        Ok((Follower { load, check, active, stamps, pending: None, reported: None }, first))
     }
 
-    /// To be called once in [`RELOAD_INTERVAL`].
+    /// Checks the files and reloads them if due. Call it once per [`RELOAD_INTERVAL`].
     pub(super) fn look(&mut self, current: &T) -> Option<Event<T>> {
-        if self.has_moved(self.seen.again()) {
+        if self.has_changed(self.stamps.again()) {
             return None;
         }
-        let still = self.pending? + RELOAD_INTERVAL;
-        self.pending = Some(still);
-        // Also after a failure, which may have been for want of a file descriptor.
+        let stable_for = self.pending? + RELOAD_INTERVAL;
+        self.pending = Some(stable_for);
+        // Retry even after a failure, which may have been transient (no free file descriptor).
         let mut sources = Sources::of_reload();
         let loaded = (self.load)(&mut sources);
-        if self.has_moved(sources.stamps()) || self.has_moved(self.seen.again()) {
+        if self.has_changed(sources.stamps()) || self.has_changed(self.stamps.again()) {
             return None;
         }
-        let value = match loaded.and_then(|value| sources.none_emptied(&self.good).map(|()| value))
-        {
+        let loaded = loaded.and_then(|value| sources.none_emptied(&self.active).map(|()| value));
+        let value = match loaded {
             Ok(value) => value,
-            Err(error) => return self.is_news(&error).then_some(Event::Failed(error)),
+            Err(error) => return self.is_new_report(&error).then_some(Event::Failed(error)),
         };
-        let verdict = match (self.judge)(current, &value) {
-            Verdict::Take if sources.is_cut(&self.good) => {
-                Verdict::Doubt("a file has lost its end")
+        let verdict = match (self.check)(current, &value) {
+            Verdict::Take if sources.is_cut(&self.active) => {
+                Verdict::Doubt("a file looks truncated")
             }
-            Verdict::Opens(_) if sources.is_cut(&self.good) => Verdict::Refuse(
-                "a file has lost its end, and with it what keeps strangers out; if that is meant, \
-                 add a comment to it",
+            Verdict::Opens(_) if sources.is_cut(&self.active) => Verdict::Refuse(
+                "a file looks truncated and would weaken access control; if the change is \
+                 intended, add a comment to the file",
             ),
             verdict => verdict,
         };
         match verdict {
-            Verdict::Refuse(why) => self.is_news(why).then(|| Event::Failed(why.to_owned())),
-            Verdict::Doubt(why) | Verdict::Opens(why) if still < RELOAD_DOUBT => {
-                self.is_news(why).then_some(Event::Doubted(why))
+            Verdict::Refuse(why) => self.is_new_report(why).then(|| Event::Failed(why.to_owned())),
+            Verdict::Doubt(why) | Verdict::Opens(why) if stable_for < RELOAD_DOUBT => {
+                self.is_new_report(why).then_some(Event::Doubted(why))
             }
             Verdict::Take | Verdict::Doubt(_) | Verdict::Opens(_) => {
-                (self.good, self.pending) = (sources, None);
+                (self.active, self.pending) = (sources, None);
                 Some(Event::Taken(value))
             }
         }
     }
 
-    fn has_moved(&mut self, now: Stamps) -> bool {
-        let has_moved = now != self.seen;
-        if has_moved {
-            (self.seen, self.pending, self.told) = (now, Some(Duration::ZERO), None);
+    /// Whether the files changed since the last poll. If so, restarts the wait for stability.
+    fn has_changed(&mut self, now: Stamps) -> bool {
+        let has_changed = now != self.stamps;
+        if has_changed {
+            (self.stamps, self.pending, self.reported) = (now, Some(Duration::ZERO), None);
         }
-        has_moved
+        has_changed
     }
 
-    fn is_news(&mut self, text: &str) -> bool {
-        self.told.replace(text.to_owned()).is_none_or(|told| told != text)
+    /// Remembers `text` as reported, and returns whether it differs from the previous report.
+    fn is_new_report(&mut self, text: &str) -> bool {
+        self.reported.replace(text.to_owned()).is_none_or(|reported| reported != text)
     }
 }

@@ -1,9 +1,9 @@
-//! Settings that come from files and follow them while the process runs.
+//! Configuration that is loaded from files and reloaded when they change.
 //!
-//! What it promises: who asks gets the last good value and never waits for a disk; files count only
-//! once they stand still, and what may be the first half of a file must stand still for long.
+//! Readers get the last good value and never block on the disk. Files are reloaded only after they
+//! stop changing, and after a longer wait if they look partially written.
 //!
-//! What it must never do: show what a file holds, which may be a secret.
+//! Errors and logs must never include file contents, which may be secret.
 
 mod follower;
 mod sources;
@@ -20,26 +20,26 @@ pub(crate) use sources::{Sources, text_of};
 use crate::limits::{RELOAD_DOUBT, RELOAD_INTERVAL};
 use crate::telemetry::Metrics;
 
-/// What is to become of a new value that is valid in itself.
+/// Whether a newly loaded, valid value may replace the active one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Take,
-    /// Half a file could look like this, for the reason given: it counts if it stays.
+    /// Accept only if the files stay unchanged for [`RELOAD_DOUBT`]: they may be partially written.
     Doubt(&'static str),
-    /// The same where strangers would get in: of a file that has only lost its end it never counts.
+    /// The value weakens access control: reject it if a file looks truncated, otherwise defer it.
     Opens(&'static str),
-    /// It cannot follow the value in force.
+    /// Keep the active value.
     Refuse(&'static str),
 }
 
-/// A value that is made of files. Clones share it.
+/// A value that is loaded from files and reloaded when they change. Clones share it.
 pub(crate) struct Reloaded<T>(Arc<Shared<T>>);
 
 struct Shared<T> {
     name: &'static str,
     current: RwLock<Arc<T>>,
-    /// Until a thread takes it.
-    follower: Mutex<Option<Follower<T>>>,
+    /// `None` once the reload thread has taken it.
+    watcher: Mutex<Option<Follower<T>>>,
 }
 
 impl<T> Clone for Reloaded<T> {
@@ -55,7 +55,7 @@ impl<T> std::fmt::Debug for Reloaded<T> {
 }
 
 impl<T: Send + Sync + 'static> Reloaded<T> {
-    /// Loads the first value. `name` is what log and metric call it.
+    /// Loads the initial value. `name` is the `config` label in logs and metrics.
     pub(crate) fn open(
         name: &'static str,
         load: impl Fn(&mut Sources) -> Result<T, String> + Send + Sync + 'static,
@@ -63,15 +63,15 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
         Reloaded::open_judged(name, load, |_, _| Verdict::Take)
     }
 
-    /// The same with a judge of each later value, who is given the one in force and the new one.
+    /// Loads the initial value. Each reload must pass `check(active, new)`.
     pub(crate) fn open_judged(
         name: &'static str,
         load: impl Fn(&mut Sources) -> Result<T, String> + Send + Sync + 'static,
-        judge: fn(&T, &T) -> Verdict,
+        check: fn(&T, &T) -> Verdict,
     ) -> Result<Reloaded<T>, String> {
-        let (follower, first) = Follower::open(Box::new(load), judge)?;
-        let (current, follower) = (RwLock::new(Arc::new(first)), Mutex::new(Some(follower)));
-        Ok(Reloaded(Arc::new(Shared { name, current, follower })))
+        let (watcher, first) = Follower::open(Box::new(load), check)?;
+        let (current, watcher) = (RwLock::new(Arc::new(first)), Mutex::new(Some(watcher)));
+        Ok(Reloaded(Arc::new(Shared { name, current, watcher })))
     }
 
     /// The last good value.
@@ -79,43 +79,44 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
         Arc::clone(&self.0.current.read())
     }
 
-    /// Follows the files for as long as a clone lives. Only the first call counts.
+    /// Starts a thread that reloads the files until all clones are dropped. Later calls do nothing.
     pub(crate) fn watch(&self, metrics: &Metrics) {
         self.watch_and(metrics, |_, _| {});
     }
 
-    /// The same, and shows `taken` the value in force, now and after each change.
+    /// Like [`Self::watch`], and calls `on_load` with the active value now and after each reload.
     pub(crate) fn watch_and(
         &self,
         metrics: &Metrics,
-        taken: impl Fn(&T, &Metrics) + Send + 'static,
+        on_load: impl Fn(&T, &Metrics) + Send + 'static,
     ) {
-        let follower = self.0.follower.lock().take();
-        let Some(mut follower) = follower else { return };
-        let (config, shared, shown) = (self.0.name, Arc::downgrade(&self.0), metrics.clone());
+        let watcher = self.0.watcher.lock().take();
+        let Some(mut watcher) = watcher else { return };
+        let (config, shared, gauges) = (self.0.name, Arc::downgrade(&self.0), metrics.clone());
         metrics.set_reloaded(config, true);
-        taken(&self.current(), metrics);
-        // A thread of its own, since a file system may hang.
+        on_load(&self.current(), metrics);
+        // A dedicated thread, because file system calls can hang.
         let spawned = std::thread::Builder::new().name("reload".to_owned()).spawn(move || {
             loop {
                 std::thread::sleep(RELOAD_INTERVAL);
                 let Some(this) = shared.upgrade().map(Reloaded) else { return };
-                let Some(event) = follower.look(&this.current()) else { continue };
-                let is_taken = matches!(event, Event::Taken(_));
-                this.follow(event);
-                if is_taken {
-                    taken(&this.current(), &shown);
+                let Some(event) = watcher.look(&this.current()) else { continue };
+                let is_reloaded = matches!(event, Event::Taken(_));
+                this.handle_event(event);
+                if is_reloaded {
+                    on_load(&this.current(), &gauges);
                 }
-                shown.set_reloaded(config, is_taken);
+                gauges.set_reloaded(config, is_reloaded);
             }
         });
         if let Err(err) = spawned {
             metrics.set_reloaded(config, false);
-            tracing::error!(config, %err, "cannot follow the configuration; changes need a restart");
+            tracing::error!(config, %err, "cannot start the reload thread; restart to apply changes");
         }
     }
 
-    fn follow(&self, event: Event<T>) {
+    /// Logs `event`, and activates its value if it has one.
+    fn handle_event(&self, event: Event<T>) {
         let config = self.0.name;
         match event {
             Event::Taken(value) => {
@@ -126,12 +127,12 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
                 config,
                 reason,
                 wait = ?RELOAD_DOUBT,
-                "the configuration may be half written; it counts if it stays as it is"
+                "the configuration may be partially written; reloading it if it stays unchanged"
             ),
             Event::Failed(err) => tracing::error!(
                 config,
                 err,
-                "cannot reload the configuration; the last good one stays"
+                "cannot reload the configuration; the previous one remains active"
             ),
         }
     }
