@@ -4,48 +4,68 @@ use std::time::Duration;
 
 use crate::storage;
 
-/// The replica cannot take the request now. The text is what the client reads.
+/// The replica cannot serve the request now. Clients see this text: as a 503 it is one short line
+/// without operator commands, which are in the log, `/-/ready` and the cluster status.
+///
+/// Older drills take the prefixes `no quorum: ` and `this replica is ` to mean "not proposed".
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Unavailable {
-    /// Not decided within the request's deadline; whether it takes effect is unknown.
+    /// Not committed before the request's deadline; the change may still take effect.
     #[error(
-        "not committed within the deadline; it is unknown whether it will take effect: retry with the same Idempotency-Key ({0})"
+        "timed out, and it is unknown whether it will take effect; retry with the same Idempotency-Key ({0:.110})"
     )]
     Timeout(String),
-    /// No leader that a quorum follows, within the request's deadline; nothing was proposed.
-    #[error("no quorum: {0}")]
+    /// No leader with a quorum was found before the request's deadline; nothing was proposed.
+    #[error("no quorum: {0:.190}")]
     NoQuorum(String),
     /// The replica does not belong to a cluster yet; nothing was proposed.
     #[error("this replica is not part of a cluster yet: {0}")]
     Starting(String),
-    /// What this replica has is older than the reader accepts.
-    #[error("{}, and {max:?} is accepted (max_staleness)", staleness(*.age))]
+    /// The local state is older than the stale read allows.
+    #[error("{}; the limit is {max:?} (max_staleness)", staleness(*.age))]
     TooStale { age: Option<Duration>, max: Duration },
-    /// It needs a format of the log that is not written yet; nothing was proposed.
-    #[error("this request needs a log format that begins when the upgrade has ended: {0}")]
+    /// The request needs a log format that is not in use yet; nothing was proposed.
+    #[error("this request needs a newer log format, which is used once the upgrade has ended: {0}")]
     NotUpgraded(String),
     /// The replica is stopping; nothing was proposed.
     #[error("this replica is shutting down")]
     ShuttingDown,
-    /// Too little disk space to promise durability; nothing was proposed.
+    /// Too little disk space to guarantee durability; nothing was proposed.
     #[error(
         "disk nearly full: {free} bytes free, {needed} needed (--limits.disk-free-bytes); free some space, deletes are still accepted"
     )]
     DiskFull { free: u64, needed: u64 },
-    /// The replica has failed and is about to exit; whether the request takes effect is unknown.
-    #[error("this replica has failed, and it is unknown whether the request took effect: {0}")]
+    /// The replica has failed with this error and is about to exit; the change may still take effect.
+    #[error(
+        "the replica has failed, and it is unknown whether the request took effect; retry with the same Idempotency-Key"
+    )]
     Fatal(String),
+}
+
+impl Unavailable {
+    /// The cause alone, to be embedded in another error that a client may see.
+    pub(super) fn cause(&self) -> String {
+        match self {
+            Unavailable::Timeout(detail) | Unavailable::NoQuorum(detail) => detail.clone(),
+            Unavailable::NotUpgraded(_) => "the upgrade has not ended".to_owned(),
+            Unavailable::DiskFull { .. } => "disk nearly full".to_owned(),
+            Unavailable::Fatal(_) => "a replica has failed".to_owned(),
+            Unavailable::Starting(_) | Unavailable::TooStale { .. } | Unavailable::ShuttingDown => {
+                self.to_string()
+            }
+        }
+    }
 }
 
 fn staleness(age: Option<Duration>) -> String {
     match age {
         Some(age) => format!("the state of this replica may be {} ms old", age.as_millis()),
-        None => "how old the state of this replica is cannot be told".to_owned(),
+        None => "replica staleness is unknown".to_owned(),
     }
 }
 
 impl Error {
-    /// Whether the disk works but what is on it cannot be trusted.
+    /// Whether the disk works but its contents cannot be trusted.
     pub(super) fn is_distrust(&self) -> bool {
         match self {
             Error::Untrusted(_) => true,
@@ -63,13 +83,13 @@ impl Error {
 /// The replica cannot start, or had to stop.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    /// A failure of the disk or of what is on it.
+    /// An I/O error, or corrupt data.
     #[error(transparent)]
     Storage(#[from] storage::Error),
-    /// The disk's parts do not add up to a state that can be trusted.
+    /// The files in the data directory are inconsistent with each other.
     #[error("{0}")]
     Untrusted(String),
-    /// An internal encoding on disk does not decode.
+    /// Stored Raft metadata cannot be decoded.
     #[error("cannot convert {what}: {source}")]
     Decode { what: &'static str, source: std::io::Error },
     /// A thread cannot be started.
@@ -78,18 +98,18 @@ pub(crate) enum Error {
     /// Raft stopped by itself.
     #[error("raft has stopped: {0}")]
     Raft(String),
-    /// It ran, and ended for this reason.
+    /// The replica was running and failed for this reason.
     #[error("{0}")]
     Ended(String),
-    /// Alone it could do nothing, and the others would miss it.
+    /// A member of a multi-node cluster was started standalone, where it could never reach a quorum.
     #[error(
         "this disk belongs to a cluster of {0}: start it with the --cluster.* flags that it had; if the \
-         others are gone for good, `quorumgate recover --help` says how to go on without them"
+         others are permanently lost, see `quorumgate recover --help`"
     )]
     Member(String),
     /// The log could not be closed in time.
     #[error(
-        "the raft log was not closed within {0:?}: the disk does not answer; what was acknowledged is on disk: see to the disk, then start again"
+        "the raft log was not closed within {0:?}: the disk is unresponsive; acknowledged pushes are durable: check the disk, then restart"
     )]
     Stuck(Duration),
 }

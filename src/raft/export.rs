@@ -1,4 +1,4 @@
-//! Hands out what is stored, as a snapshot file that nobody keeps here.
+//! Streams the state as a snapshot file, without storing that file locally.
 
 use std::io;
 use std::time::Duration;
@@ -15,13 +15,13 @@ use super::replica::{Consistency, Replica};
 use super::state::last_applied::LastApplied;
 use super::state::machine::Machine;
 
-/// Blocks of a snapshot that are made ahead of the network.
+/// Snapshot blocks that are encoded ahead of the network.
 const BLOCKS_AHEAD: usize = 2;
 
-/// What is stored, as a snapshot file that is made while it is sent. What is cut short has no footer,
-/// and nobody takes it for a snapshot.
+/// A snapshot file that is encoded while it is sent. A truncated stream lacks the footer, so it is
+/// never mistaken for a valid snapshot.
 pub(crate) struct Exported {
-    /// Of the last log entry in it.
+    /// The index of the last log entry in the snapshot.
     pub(crate) index: u64,
     pub(crate) term: u64,
     /// The maximum age of a stale export, if it is known.
@@ -30,7 +30,7 @@ pub(crate) struct Exported {
 }
 
 impl Replica {
-    /// Hands out what is stored, not older than any change acknowledged before the call.
+    /// Exports a state that includes every change acknowledged before the call.
     pub(crate) async fn export(&self, deadline: Instant) -> Result<Exported, Unavailable> {
         self.read(Consistency::Linearizable, deadline).await?;
         Ok(Exported { age: None, ..self.export_stale()? })
@@ -50,12 +50,12 @@ impl Exported {
         let (view, last_applied) = machine.view_at();
         let (index, term) = last_applied.index_and_term();
         let (sender, blocks) = mpsc::channel(BLOCKS_AHEAD);
-        // It ends with the file, or when nobody receives any more.
+        // The task ends at the end of the file, or when the receiver is dropped.
         tokio::task::spawn_blocking(move || {
-            match write(Sender(sender), &view, &last_applied, cluster) {
-                Ok(()) => tracing::info!(index, "a snapshot was handed out"),
+            match write(ChannelWriter(sender), &view, &last_applied, cluster) {
+                Ok(()) => tracing::info!(index, "snapshot exported"),
                 Err(err) => {
-                    tracing::warn!(index, err = %err, "a snapshot was not handed out to its end");
+                    tracing::warn!(index, err = %err, "snapshot export aborted");
                 }
             }
         });
@@ -63,7 +63,7 @@ impl Exported {
     }
 }
 
-/// Writes the snapshot file. Takes as long as `out` takes to take it.
+/// Writes the snapshot file. Blocks for as long as `out` does.
 fn write(
     out: impl io::Write,
     view: &View,
@@ -78,13 +78,13 @@ fn write(
     encoder.finish()?.flush()
 }
 
-/// Hands on what is written. Each write is a block of the file.
-struct Sender(mpsc::Sender<Bytes>);
+/// Sends each write to a channel, as one block of the file.
+struct ChannelWriter(mpsc::Sender<Bytes>);
 
-impl io::Write for Sender {
+impl io::Write for ChannelWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let sent = self.0.blocking_send(Bytes::copy_from_slice(bytes));
-        sent.map_err(|_| io::Error::new(io::ErrorKind::BrokenPipe, "whoever asked has gone"))?;
+        sent.map_err(|_| io::Error::new(io::ErrorKind::BrokenPipe, "the client disconnected"))?;
         Ok(bytes.len())
     }
 

@@ -1,4 +1,4 @@
-//! The replica's own state: how it is read, changed, and stored in the `NOTES` file.
+//! The local node's state, and the part of it that is persisted in the `NOTES` file.
 
 use std::sync::Arc;
 
@@ -7,16 +7,15 @@ use parking_lot::Mutex;
 use crate::storage::{self, FenceKind, Folder, Identity, Notes};
 
 use super::members::refused::Refused;
-use super::node::reason::Reason;
+use super::node::reason::{Bootstrap, Reason};
 use super::node::state::{NodeState, Phase};
-use super::replica::Replica;
 use super::runtime::blocking;
 
-/// The state, and the directory that stores its notes.
+/// The node's state, and the data directory that stores its metadata.
 pub(super) struct Local {
     state: Mutex<Arc<NodeState>>,
     pub(super) folder: Arc<Folder>,
-    /// Held while the identity or the notes are written. Readers of the state do not wait for it.
+    /// Held while the identity or the metadata is written. Readers of the state do not wait for it.
     writing: Mutex<()>,
 }
 
@@ -24,19 +23,17 @@ impl Local {
     pub(super) fn new(state: NodeState, folder: Arc<Folder>) -> Local {
         Local { state: Mutex::new(Arc::new(state)), folder, writing: Mutex::default() }
     }
-}
 
-impl Replica {
     pub(super) fn state(&self) -> Arc<NodeState> {
-        Arc::clone(&self.local().state.lock())
+        Arc::clone(&self.state.lock())
     }
 
     pub(super) fn change_state(&self, change: impl FnOnce(&mut NodeState)) {
-        let mut state = self.local().state.lock();
+        let mut state = self.state.lock();
         change(Arc::make_mut(&mut state));
     }
 
-    /// Stores a change of the notes, and then shows it in the state. Writes nothing if nothing changes.
+    /// Persists a change to the metadata, then publishes it in the state. Skips a no-op write.
     pub(super) fn change_notes(&self, change: impl Fn(&mut Notes)) -> Result<(), storage::Error> {
         let state = self.state();
         let mut changed = state.notes.clone();
@@ -45,8 +42,8 @@ impl Replica {
             return Ok(());
         }
         blocking::in_place(|| {
-            let _turn = self.local().writing.lock();
-            self.local().folder.change_notes(&self.state().identity, |notes| {
+            let _guard = self.writing.lock();
+            self.folder.change_notes(&self.state().identity, |notes| {
                 change(notes);
                 changed = notes.clone();
             })?;
@@ -55,36 +52,37 @@ impl Replica {
         })
     }
 
-    /// Has `write` store another identity. Notes belong to one identity, so they are read again.
+    /// Switches to an identity that `write` persists. Metadata is per identity, so it is reloaded.
     pub(super) fn replace_identity<T>(
         &self,
         identity: Identity,
         write: impl FnOnce() -> Result<T, storage::Error>,
     ) -> Result<T, storage::Error> {
         blocking::in_place(|| {
-            let _turn = self.local().writing.lock();
-            let (written, notes) = (write()?, self.local().folder.notes(&identity)?);
+            let _guard = self.writing.lock();
+            let (written, notes) = (write()?, self.folder.notes(&identity)?);
             self.change_state(|state| (state.identity, state.notes) = (identity, notes));
             Ok(written)
         })
     }
 
+    /// Refreshes the count of set-aside directories that may hold the only copy of some pushes.
     pub(super) fn count_set_aside(&self) {
-        let count = blocking::in_place(|| self.local().folder.irreplaceable_directories());
+        let count = blocking::in_place(|| self.folder.irreplaceable_directories());
         self.change_state(|state| state.irreplaceable = count);
     }
 
-    /// Stores that the cluster has served, before a client's change is proposed: from then on it does not
-    /// yield. If that fails, the next change tries again.
+    /// Records, before a client's change is proposed, that the cluster has served: from then on it
+    /// does not yield to another cluster. If the write fails, the next change retries it.
     pub(super) fn mark_served(&self) {
         if self.state().notes.unserved_after().is_some()
             && let Err(err) = self.change_notes(Notes::mark_served)
         {
-            tracing::warn!(err = %err, "cannot store that this cluster has served");
+            tracing::warn!(err = %err, "cannot record that this cluster has accepted a change");
         }
     }
 
-    /// Lifts the fence, for good against the cluster that caused it.
+    /// Lifts the fence. The cluster that caused it can never fence this replica again.
     pub(super) fn unfence(&self) -> Result<(), Refused> {
         let state = self.state();
         let Some(cluster) = state.fenced_by() else {
@@ -105,6 +103,20 @@ impl Replica {
 }
 
 impl NodeState {
+    /// Why Raft is not running, for a client: [`NodeState::waits_for`] without details and remedy.
+    pub(super) fn startup_summary(&self) -> String {
+        match &self.phase {
+            Phase::Loading | Phase::Joining | Phase::Running(_) => self.waits_for(),
+            Phase::Discovering(Reason::Bootstrap(Bootstrap::Count { here, .. })) => {
+                format!("found {} of {} replicas; see /-/ready", here.len(), self.options.expect)
+            }
+            Phase::Discovering(_) if self.fenced_by().is_none() => {
+                "it is waiting for its peers; see /-/ready".to_owned()
+            }
+            Phase::Discovering(_) | Phase::Fenced { .. } => "it is fenced; see /-/ready".to_owned(),
+        }
+    }
+
     /// The cluster that has fenced this replica, if an operator can lift that.
     pub(super) fn fenced_by(&self) -> Option<[u8; 16]> {
         let (Phase::Fenced { reason, .. } | Phase::Discovering(reason)) = &self.phase else {

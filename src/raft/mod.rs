@@ -1,26 +1,25 @@
-//! The replica: openraft, and what binds it to the state machine, the disk and the edges.
+//! The replica: openraft, and its bindings to the state machine, the disk and the servers.
 //!
-//! Promises: a change is acknowledged only when a quorum has it on disk; a read is never older than
-//! any change acknowledged before it began; a change takes effect at most once however often it is
-//! proposed; a replica that cannot trust its disk does not take part.
+//! Promises: a change is acknowledged only when a quorum has it on disk; a read reflects every change
+//! acknowledged before it began; a change takes effect at most once, however often it is proposed; a
+//! replica that cannot trust its disk does not participate.
 //!
-//! Never: does this layer let anything above it see openraft, nor does it block the async runtime
-//! on a disk. It is the only place that names openraft.
+//! Never: exposes openraft to other layers, or blocks the async runtime on disk I/O.
 //!
-//! What the rest of the program sees are the files beside this one. Below them, from the top down, each
-//! folder uses only what comes after it:
+//! The files beside this one are the interface to the rest of the program. Each directory below uses
+//! only those listed after it:
 //!
-//! | folder | what |
+//! | directory | purpose |
 //! |---|---|
-//! | `start` | start-up and fencing |
-//! | `health` | what is wrong, and what to do about it |
-//! | `node` | this replica from within |
-//! | `members`, `requests` | who belongs to the cluster; what clients ask for |
-//! | `leader` | who leads, and the way there |
-//! | `peers` | the other replicas |
-//! | `offline`, `recovery` | what operators do to a disk; what it holds |
-//! | `state`, `log` | what the log adds up to; the log |
-//! | `types`, `runtime` | what all of them are made of and run on |
+//! | `start` | startup, bootstrap and fencing |
+//! | `health` | health issues, their remedies, and readiness |
+//! | `node` | the local node's state and its running Raft instance |
+//! | `members`, `requests` | membership changes; client writes and reads |
+//! | `leader` | elections, heartbeats, calls to the leader, log format upgrades |
+//! | `peers` | connections to other replicas, and their status |
+//! | `offline`, `recovery` | offline tools for a data directory; loading it at startup |
+//! | `state`, `log` | the state machine and snapshots; the Raft log |
+//! | `types`, `runtime` | openraft's type configuration; async helpers |
 //!
 //! ```text
 //!  push ───► replica ─► requests/proposer ─► committer ─► log/store, peers/network ─► state/store
@@ -56,7 +55,7 @@ pub(crate) use error::{Error, Unavailable};
 pub(crate) use export::Exported;
 pub(crate) use health::members::{MemberStatus, Role};
 pub(crate) use health::ready::{Check, Health};
-pub(crate) use leader::format::{UpgradePhase, UpgradeStatus};
+pub(crate) use leader::upgrade::{UpgradePhase, UpgradeStatus};
 pub(crate) use members::autopilot::CleanUp;
 pub(crate) use members::places::Policy as VoterPolicy;
 pub(crate) use members::refused::Refused;
@@ -66,7 +65,7 @@ pub(crate) use node::running::Options as RunOptions;
 pub(crate) use node::state::ClusterOptions;
 pub(crate) use recovery::folder::Options as StorageOptions;
 pub(crate) use replica::{Consistency, MemberChange, Reading, Replica};
-pub(crate) use requests::waiting::Applied;
+pub(crate) use requests::attempt::Applied;
 pub(crate) use runtime::seldom::Seldom;
 pub(crate) use service::Service;
 pub(crate) use start::options::Options;

@@ -1,4 +1,4 @@
-//! The handle of this process's replica: all that the edges see of the layers below.
+//! The handle to this process's replica: the servers' only interface to Raft.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,8 +11,8 @@ use tokio::time::{Instant, MissedTickBehavior};
 use crate::group::{BatchFormat, Change, Mutation, RequestId, View};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::pb::v1;
-use crate::pb::v1::change_members_request::Change as Asked;
-use crate::storage::Folder;
+use crate::pb::v1::change_members_request::Change as PbChange;
+use crate::storage::{self, Folder, Identity, Notes};
 use crate::telemetry::StateGauges;
 use crate::telemetry::trace::Span;
 
@@ -20,8 +20,8 @@ use super::error::{Error, Unavailable};
 use super::health::ready::{self, Health};
 use super::health::trouble::Finding;
 use super::health::voice::Voice;
-use super::health::{explain, log_troubles, troubles};
-use super::leader::format::UpgradeStatus;
+use super::health::{explain, log_troubles, stale, troubles};
+use super::leader::upgrade::UpgradeStatus;
 use super::local::Local;
 use super::members::refused::Refused;
 use super::members::transfer::Cause;
@@ -29,35 +29,35 @@ use super::members::wish::Wish;
 use super::node::running::Running;
 use super::node::state::NodeState;
 use super::peers::table::PeerTable;
+use super::requests::attempt::Applied;
 use super::requests::reader::ReadIndex;
-use super::requests::waiting::Applied;
 use super::runtime::{blocking, watch};
 use super::status::{self, ClusterStatus};
 
-/// How long a request waits for a replica that is being started.
-const START_PATIENCE: Duration = Duration::from_secs(5);
-/// How often the log is told what is wrong.
-const TELL_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a request waits for a replica that is starting.
+const START_WAIT: Duration = Duration::from_secs(5);
+/// How often health issues are evaluated for the log.
+const HEALTH_LOG_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How fresh a read has to be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Consistency {
     /// Not older than any change acknowledged before the read began.
     Linearizable,
-    /// What this replica has, if it is at most this old.
+    /// The local state, if it is at most this old.
     Stale(Duration),
 }
 
-/// What an operator wants of the membership.
+/// A membership or leadership change that an operator requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum MemberChange {
-    /// Take in the replica that waits at this address.
+    /// Add the replica that is waiting at this peer address.
     Add { address: String },
-    /// Take a member out.
+    /// Remove a member.
     Remove(u64),
     /// Make a learner a voter.
     Promote(u64),
-    /// Have a voter lead; `None`: any other.
+    /// Transfer leadership to this voter; `None`: to any other.
     Lead(Option<u64>),
     /// End the downgrade window.
     FinishUpgrade,
@@ -65,14 +65,14 @@ pub(crate) enum MemberChange {
     Unfence,
 }
 
-/// A picture of the state.
+/// The result of a read: an immutable view of the state, and its position in the log.
 pub(crate) struct Reading {
     pub(crate) view: View,
-    /// The log index that the picture stands for.
+    /// The last log index applied to the view.
     pub(crate) index: u64,
-    /// The leader's term when the picture was confirmed; of a stale one, the term seen last.
+    /// The term of the leader that confirmed the read; for a stale read, the latest known term.
     pub(crate) term: u64,
-    /// How old it can be at most; `None`: it is not.
+    /// Upper bound on the age of a stale read; `None`: the read is linearizable.
     pub(crate) age: Option<Duration>,
 }
 
@@ -85,20 +85,20 @@ pub(crate) struct Replica {
 struct Inner {
     local: Local,
     peer_table: Arc<PeerTable>,
-    /// Gone while this replica waits for a place.
+    /// `None` until Raft has started, and while the replica is fenced or rejoining.
     running: RwLock<Option<Arc<Running>>>,
-    /// Whether it is on its way from one place to another.
+    /// Set while `stop_raft` shuts Raft down.
     withdraws: AtomicBool,
     /// Held while Raft is being started.
     starts: tokio::sync::Mutex<()>,
-    /// The task of the supervisor.
+    /// The supervisor task.
     life: Mutex<Option<AbortHandle>>,
-    /// Tells whoever waits that it runs.
+    /// Wakes the requests that wait for Raft to start.
     runs: watch::Sender<bool>,
     stopping: AtomicBool,
-    /// Until when requests had better go elsewhere, since the replica is about to be removed.
+    /// Until when the replica reports not ready because it is about to be removed.
     leaving: Mutex<Option<Instant>>,
-    /// Why the replica cannot go on.
+    /// The fatal error, if the replica has failed.
     failure: watch::Sender<Option<String>>,
 }
 
@@ -123,6 +123,34 @@ impl Replica {
         &self.inner.local
     }
 
+    pub(super) fn state(&self) -> Arc<NodeState> {
+        self.local().state()
+    }
+
+    pub(super) fn change_state(&self, change: impl FnOnce(&mut NodeState)) {
+        self.local().change_state(change);
+    }
+
+    pub(super) fn change_notes(&self, change: impl Fn(&mut Notes)) -> Result<(), storage::Error> {
+        self.local().change_notes(change)
+    }
+
+    pub(super) fn replace_identity<T>(
+        &self,
+        identity: Identity,
+        write: impl FnOnce() -> Result<T, storage::Error>,
+    ) -> Result<T, storage::Error> {
+        self.local().replace_identity(identity, write)
+    }
+
+    pub(super) fn count_set_aside(&self) {
+        self.local().count_set_aside();
+    }
+
+    pub(super) fn unfence(&self) -> Result<(), Refused> {
+        self.local().unfence()
+    }
+
     pub(super) fn peer_table(&self) -> &Arc<PeerTable> {
         &self.inner.peer_table
     }
@@ -136,11 +164,11 @@ impl Replica {
         v1::IdentifyResponse { ready, ..self.state().describe_running(&running) }
     }
 
-    /// The replica belongs to a cluster from now on.
+    /// Publishes the started Raft instance and wakes the waiting requests.
     pub(super) fn set_running(&self, running: Running) {
-        let mut place = self.inner.running.write();
-        *place = Some(Arc::new(running));
-        drop(place);
+        let mut slot = self.inner.running.write();
+        *slot = Some(Arc::new(running));
+        drop(slot);
         self.inner.runs.send_replace(true);
     }
 
@@ -148,7 +176,7 @@ impl Replica {
         self.inner.stopping.load(Ordering::Relaxed)
     }
 
-    /// Keeps a stop waiting until Raft is either not started or in its place.
+    /// Taken to start Raft, so that a shutdown never sees it half started.
     pub(super) async fn turn(&self) -> tokio::sync::MutexGuard<'_, ()> {
         self.inner.starts.lock().await
     }
@@ -160,10 +188,10 @@ impl Replica {
         *self.inner.life.lock() = Some(task);
     }
 
-    /// Lets go of its place, with the disk closed.
+    /// Stops Raft and closes the log, while the process keeps running.
     pub(super) async fn withdraw(&self) -> Result<(), Error> {
         let Some(running) = self.place() else { return Ok(()) };
-        // A disk that has failed is not to be opened again by this process.
+        // This process must not reopen a disk that has failed.
         let metrics = running.metrics();
         metrics.running_state.map_err(|fatal| Error::Raft(fatal.to_string()))?;
         self.inner.withdraws.store(true, Ordering::Relaxed);
@@ -174,6 +202,7 @@ impl Replica {
         Ok(())
     }
 
+    /// The Raft instance, even while `stop_raft` shuts it down.
     fn place(&self) -> Option<Arc<Running>> {
         self.inner.running.read().clone()
     }
@@ -182,21 +211,26 @@ impl Replica {
         self.place().filter(|_| !self.inner.withdraws.load(Ordering::Relaxed))
     }
 
+    /// The Raft instance, or the error that a client gets while there is none.
     pub(super) fn running(&self) -> Result<Arc<Running>, Unavailable> {
-        let waits_for = || Unavailable::Starting(self.state().waits_for());
-        self.maybe_running().ok_or_else(waits_for)
+        self.maybe_running().ok_or_else(|| Unavailable::Starting(self.state().startup_summary()))
     }
 
-    /// The same, waiting a little for a replica that is just being started: a load balancer may not
-    /// have noticed that it was gone.
+    /// The full reason why Raft is not running, with the remedy, for operators.
+    fn why_not_running(&self) -> String {
+        Unavailable::Starting(self.state().waits_for()).to_string()
+    }
+
+    /// Waits briefly for Raft to start: a load balancer may not have noticed a restart.
     async fn started(&self, deadline: Instant) -> Result<Arc<Running>, Unavailable> {
         let mut runs = self.inner.runs.subscribe();
-        let limit = deadline.min(Instant::now() + START_PATIENCE);
-        // Either way it is looked at again.
+        let limit = deadline.min(Instant::now() + START_WAIT);
+        // `running` reports the outcome, also after a timeout.
         let _elapsed = tokio::time::timeout_at(limit, runs.wait_for(|runs| *runs)).await;
         self.running()
     }
 
+    /// Records a fatal error, which makes the process exit.
     pub(super) fn fail(&self, err: &Error) {
         self.inner.failure.send_replace(Some(err.to_string()));
     }
@@ -212,7 +246,7 @@ impl Replica {
         self.maybe_running().is_some_and(|running| members(&running) > 1)
     }
 
-    /// Commits one change and tells how it was applied.
+    /// Commits one change and returns its outcome.
     pub(crate) async fn propose(
         &self,
         id: RequestId,
@@ -220,13 +254,13 @@ impl Replica {
         deadline: Instant,
     ) -> Result<Applied, Unavailable> {
         let running = self.started(deadline).await?;
-        self.mark_served();
+        self.local().mark_served();
         let mutation = Mutation { id, change };
         let proposed = running.proposer.propose(mutation, deadline).await;
         proposed.map_err(|err| self.explained(&running, err))
     }
 
-    /// A picture of the state, as fresh as asked for.
+    /// Reads the state with the requested consistency.
     pub(crate) async fn read(
         &self,
         consistency: Consistency,
@@ -235,7 +269,7 @@ impl Replica {
         let running = self.started(deadline).await?;
         match consistency {
             Consistency::Linearizable => {
-                let term = up_to_date(&running, deadline).await;
+                let term = catch_up(&running, deadline).await;
                 let term = term.map_err(|err| self.explained(&running, err))?;
                 Ok(reading(&running, term, None))
             }
@@ -249,7 +283,7 @@ impl Replica {
         }
     }
 
-    /// The newest picture that this replica has, confirmed by nobody.
+    /// The latest local state, without any guarantee of freshness.
     pub(crate) fn view(&self) -> View {
         match self.maybe_running() {
             Some(running) => running.machine.view(),
@@ -257,21 +291,28 @@ impl Replica {
         }
     }
 
-    /// What the health endpoints tell.
+    /// The results for `/-/healthy` and `/-/ready`.
     pub(crate) fn health(&self) -> Health {
         let failure = self.inner.failure.borrow().clone();
-        let leaves = match (self.inner.stopping.load(Ordering::Relaxed), self.is_leaving()) {
+        let drain_reason = match (self.inner.stopping.load(Ordering::Relaxed), self.is_leaving()) {
             (true, _) => Some("this replica is shutting down"),
             (false, true) => Some("this replica is about to be removed"),
             (false, false) => None,
         };
-        match self.running() {
-            Ok(running) => ready::of(&running, failure, leaves, &self.state()),
-            Err(starting) => ready::starting(&starting.to_string(), failure),
+        match self.maybe_running() {
+            Some(running) => ready::of(&running, failure, drain_reason, &self.state()),
+            None => ready::starting(&self.why_not_running(), failure),
         }
     }
 
-    /// Whether requests had better go elsewhere, since the replica is about to stop or to be removed.
+    /// Like [`Replica::health`], but stays ready without a quorum while the state is at most `max` old.
+    pub(crate) fn health_for_stale_reads(&self, max: Duration) -> Health {
+        let health = self.health();
+        let Some(running) = self.maybe_running() else { return health };
+        stale::relax(health, &running, &self.state(), max)
+    }
+
+    /// Whether clients should switch to another replica, because this one will stop or be removed.
     pub(crate) fn is_retiring(&self) -> bool {
         self.inner.stopping.load(Ordering::Relaxed) || self.is_leaving()
     }
@@ -281,30 +322,30 @@ impl Replica {
         until.is_some_and(|until| Instant::now() < until)
     }
 
-    /// Tells the load balancer for this long to go elsewhere, and gives the lead to another replica.
-    /// No time takes it back.
+    /// Reports not ready for `time` and transfers leadership, ahead of this replica's removal. A zero
+    /// `time` cancels the announcement.
     pub(super) async fn leave(&self, time: Duration) {
         let until = (!time.is_zero()).then(|| Instant::now() + time);
         *self.inner.leaving.lock() = until;
         if until.is_none() {
-            return tracing::info!("not about to be removed any more");
+            return tracing::info!("pending removal cancelled");
         }
         tracing::info!(seconds = time.as_secs_f64(), "not ready: about to be removed");
         self.hand_over(Cause::Removal).await;
     }
 
-    /// Gives the lead to another replica. Whether there is one.
+    /// Transfers leadership if this replica has it. Returns whether there are other replicas.
     async fn hand_over(&self, cause: Cause) -> bool {
         let Some(running) = self.maybe_running().filter(|running| !running.is_alone()) else {
             return false;
         };
         if let Err(refused) = running.transfer.hand_over(cause).await {
-            tracing::warn!(err = %refused, "the lead was not handed over");
+            tracing::warn!(err = %refused, "leadership transfer failed");
         }
         true
     }
 
-    /// How far the upgrade is; `None`: this replica has no cluster.
+    /// The progress of the log format upgrade; `None`: this replica has no cluster.
     pub(crate) fn upgrade(&self) -> Option<UpgradeStatus> {
         Some(self.maybe_running()?.formats.status())
     }
@@ -322,13 +363,13 @@ impl Replica {
         }
     }
 
-    /// What is wrong, the worst first.
+    /// The current health issues, worst first.
     fn troubles(&self, running: &Running) -> Vec<Finding> {
         let failure = self.inner.failure.borrow().clone();
         troubles(running, failure.as_deref(), &self.state())
     }
 
-    /// Says what is wrong when it is for want of a quorum.
+    /// Adds the state of the cluster to a timeout or no-quorum error.
     fn explained(&self, running: &Running, unavailable: Unavailable) -> Unavailable {
         let why = || explain(running, &self.state());
         match unavailable {
@@ -338,29 +379,29 @@ impl Replica {
         }
     }
 
-    /// Has the leader change the membership.
+    /// Asks the leader to change the membership. Unfencing is local.
     pub(crate) async fn change_members(
         &self,
         change: MemberChange,
         deadline: Instant,
     ) -> Result<(), Refused> {
-        let running = || self.running().map_err(|err| Refused::Now(err.to_string()));
+        let running = || self.maybe_running().ok_or_else(|| Refused::Now(self.why_not_running()));
         let change = match change {
             MemberChange::Unfence => return self.unfence(),
-            MemberChange::Remove(id) => Asked::Remove(id),
-            MemberChange::Promote(id) => Asked::Promote(id),
-            MemberChange::Lead(to) => Asked::TransferLeader(to.unwrap_or(0)),
-            MemberChange::FinishUpgrade => Asked::FinishUpgrade(true),
+            MemberChange::Remove(id) => PbChange::Remove(id),
+            MemberChange::Promote(id) => PbChange::Promote(id),
+            MemberChange::Lead(to) => PbChange::TransferLeader(to.unwrap_or(0)),
+            MemberChange::FinishUpgrade => PbChange::FinishUpgrade(true),
             MemberChange::Add { address } => {
-                Asked::Join(running()?.members.invite(&address).await?)
+                PbChange::Join(running()?.members.invite(&address).await?)
             }
         };
         running()?.members.change(Wish::of_operator(change), deadline).await
     }
 
-    /// The figures that only this layer knows, for the replica's own metrics.
+    /// The Raft and storage gauges of the self-metrics.
     pub(crate) fn gauges(&self) -> StateGauges {
-        // Sizes on disk are asked of the disk.
+        // Measuring sizes on disk blocks.
         blocking::in_place(|| {
             let gauges = if let Some(running) = self.maybe_running() {
                 status::gauges(&running, &self.troubles(&running))
@@ -374,7 +415,7 @@ impl Replica {
         })
     }
 
-    /// Waits until the replica cannot go on, which is so only after a failure of the disk.
+    /// Waits for a fatal error, such as a disk failure.
     pub(crate) async fn failed(&self) -> Error {
         let mut failure = self.inner.failure.subscribe();
         match failure.wait_for(Option::is_some).await.map(|failure| failure.clone()) {
@@ -383,52 +424,52 @@ impl Replica {
         }
     }
 
-    /// Tells the load balancer to go elsewhere, and gives the lead to another replica. Whether there
-    /// is another one.
+    /// Reports not ready and transfers leadership, ahead of a shutdown. Returns whether there are
+    /// other replicas.
     pub(crate) async fn retire(&self) -> bool {
         self.inner.stopping.store(true, Ordering::Relaxed);
         self.hand_over(Cause::Shutdown).await
     }
 
-    /// Stops Raft, then brings everything that is in memory to the disk. An error means that the
-    /// disk does not take it.
+    /// Stops Raft and flushes everything to disk. An error means that the flush failed.
     pub(crate) async fn shutdown(&self) -> Result<(), Error> {
         self.inner.stopping.store(true, Ordering::Relaxed);
         if let Some(task) = self.inner.life.lock().take() {
             task.abort();
         }
-        let _turn = self.turn().await;
+        let _guard = self.turn().await;
         match self.place() {
             Some(running) => running.shutdown().await,
             None => Ok(()),
         }
     }
 
-    /// Whether this is still its place.
+    /// Whether `running` is still the current Raft instance.
     fn is_at(&self, running: &Arc<Running>) -> bool {
         self.maybe_running().is_some_and(|current| Arc::ptr_eq(&current, running))
     }
 
-    /// Tells the log what is wrong for as long as Raft runs.
+    /// Spawns a task that logs health issues for as long as the current Raft instance runs.
     pub(super) fn tell_troubles(&self) {
         let replica = self.clone();
         tokio::spawn(async move {
             let Ok(running) = replica.running() else { return };
-            let (mut voice, mut ticks) = (Voice::default(), tokio::time::interval(TELL_INTERVAL));
+            let (mut logger, mut ticks) =
+                (Voice::default(), tokio::time::interval(HEALTH_LOG_INTERVAL));
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
             // A failure is logged once, when the process exits.
             let has_failed = || replica.inner.failure.borrow().is_some();
             while replica.is_at(&running) && !replica.is_stopping() && !has_failed() {
-                log_troubles(&mut voice, &running, &replica.state());
+                log_troubles(&mut logger, &running, &replica.state());
                 ticks.tick().await;
             }
         });
     }
 }
 
-/// Waits until this replica has all that was acknowledged before; tells the leader's term. With the
-/// mistake it takes what it has for that.
-async fn up_to_date(running: &Running, deadline: Instant) -> Result<u64, Unavailable> {
+/// Waits until this replica has applied every acknowledged change, and returns the leader's term.
+async fn catch_up(running: &Running, deadline: Instant) -> Result<u64, Unavailable> {
+    // Injected bug: read the local state without asking the leader.
     if fault_injection::bug(Bug::LocalRead) {
         return Ok(running.metrics().current_term);
     }

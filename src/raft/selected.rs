@@ -1,4 +1,4 @@
-//! What the edge needs of a replica to select groups, and to delete them.
+//! Support for selecting groups by age, and for deleting them by selector.
 
 use std::time::Duration;
 
@@ -9,13 +9,13 @@ use super::replica::Replica;
 use crate::group::{BatchFormat, Gone, RequestId};
 use crate::time::clock::UnixNanos;
 
-/// A replica that has just started hears the others within a second.
-const PAUSE: Duration = Duration::from_millis(50);
+/// Poll interval. A replica that has just started hears from its peers within a second.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 impl Replica {
-    /// The time from which ages count: one wrong clock must not make all groups look old.
+    /// The cluster's agreed time, for computing ages: one wrong clock must not make all groups look old.
     pub(crate) async fn agreed_time(&self, deadline: Instant) -> Result<UnixNanos, Unavailable> {
-        let unheard = "too few replicas have reported their time to this one";
+        let detail = "too few replicas have reported their time to this one";
         loop {
             let running = self.running()?;
             match running.time.passed() {
@@ -27,14 +27,14 @@ impl Replica {
                 }
                 None if Instant::now() < deadline => {
                     running.peer_table.hurry();
-                    tokio::time::sleep(PAUSE).await;
+                    tokio::time::sleep(POLL_INTERVAL).await;
                 }
-                None => return Err(Unavailable::NoQuorum(unheard.to_owned())),
+                None => return Err(Unavailable::NoQuorum(detail.to_owned())),
             }
         }
     }
 
-    /// What went by a request that was answered with this index; `None`: this replica does not know.
+    /// The groups deleted by the request `id`, which was applied at `index`; `None`: unknown here.
     pub(crate) async fn deleted(
         &self,
         id: RequestId,

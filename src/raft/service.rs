@@ -1,4 +1,4 @@
-//! What this replica answers its peers.
+//! The server side of the peer protocol.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -14,7 +14,6 @@ use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
 use crate::telemetry::trace::{Context, Span, key};
 
-use super::error::Unavailable;
 use super::export::Exported;
 use super::leader::contact::{self, Heard};
 use super::log::disk_space::DiskSpace;
@@ -34,7 +33,7 @@ use super::state::snapshots::{self, Snapshot};
 use super::transport::{Answers, CallError, Route};
 use super::types::{NodeId, TypeConfig, convert};
 
-/// Answers the calls of peers. Cheap to clone.
+/// Handles calls from peers and from `ctl`. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Service {
     replica: Replica,
@@ -45,23 +44,24 @@ impl Service {
         Service { replica }
     }
 
-    /// The running replica, if the call is meant for it.
+    /// Returns the running replica if the call is addressed to its node id.
     fn admit(&self, route: Route) -> Result<Arc<Running>, CallError> {
         match route.to {
-            0 => Err(CallError::Refused("this call must say for which node it is".to_owned())),
+            0 => Err(CallError::Refused("this call needs a target node id".to_owned())),
             _ => self.admit_any(route),
         }
     }
 
-    /// The running replica, if the call is meant for it or, by node id 0, for whoever is here.
+    /// Like [`Service::admit`], but also accepts node id 0, which means any node at this address.
     fn admit_any(&self, route: Route) -> Result<Arc<Running>, CallError> {
         let table = self.replica.peer_table();
         if !table.admits(route.process) {
             let text = "the caller has not identified itself as a replica of this cluster";
             return Err(CallError::Refused(text.to_owned()));
         }
-        let running = self.replica.running().map_err(|why| {
+        let running = self.replica.running().map_err(|_| {
             table.record_invitation(route);
+            let why = self.replica.state().waits_for();
             CallError::Refused(format!("this replica has no cluster yet: {why}"))
         })?;
         let identity = &running.identity;
@@ -75,41 +75,41 @@ impl Service {
         }
         if !running.incarnations.admits(route.from, route.incarnation) {
             return Err(CallError::Refused(
-                "another process on a copy of the caller's disk has taken its place".to_owned(),
+                "the caller was superseded by another process on a copy of its disk".to_owned(),
             ));
         }
         Ok(running)
     }
 
-    /// Who this replica is. Answered to anybody.
+    /// Describes this replica. Any caller gets a response, also one from another cluster.
     pub(crate) fn identify(
         &self,
         route: Route,
-        asked: &v1::IdentifyRequest,
+        request: &v1::IdentifyRequest,
     ) -> v1::IdentifyResponse {
-        let (mut about, table) = (self.replica.describe(), self.replica.peer_table());
-        table.record_call(route, asked, &about);
+        let (mut description, table) = (self.replica.describe(), self.replica.peer_table());
+        table.record_call(route, request, &description);
         // An empty replica of an older version joins only under its own label, as in a rollback.
-        if asked.sender.is_none() && table.is_unlabelled(route.from) {
-            about.label.clear();
+        if request.sender.is_none() && table.is_unlabelled(route.from) {
+            description.label.clear();
         }
         let Ok(running) = self.replica.running() else {
             let known_index = self.replica.state().known_index(route.from);
-            return v1::IdentifyResponse { known_index, ..about };
+            return v1::IdentifyResponse { known_index, ..description };
         };
-        // A replica that lags behind may have admitted a clone's calls before it could tell.
+        // A lagging replica may have admitted a clone's calls before it could recognize the clone.
         for (node, incarnation) in table.clones() {
             running.incarnations.forget(node, incarnation);
         }
-        let (newest, contradicts) = compared(&running, asked);
+        let (newest, contradicts) = compare_logs(&running, request);
         v1::IdentifyResponse {
-            agrees: running.machine.agrees(asked.applied_index, &asked.digest),
+            agrees: running.machine.agrees(request.applied_index, &request.digest),
             known_index: running.known_index(route.from),
             incarnation_met: running.incarnations.of(route.from),
             committed: newest.map(|sample| convert::log_id_to_pb(&sample.id)),
             committed_crc: newest.map_or(0, |sample| sample.crc),
             contradicts,
-            ..about
+            ..description
         }
     }
 
@@ -119,19 +119,19 @@ impl Service {
         request: v1::VoteRequest,
     ) -> Result<v1::VoteResponse, CallError> {
         let running = self.admit(route)?;
-        let asked = convert::vote_request_from_pb(&request).map_err(senseless)?;
-        let answer = if request.pre_vote {
-            running.raft.pre_vote(asked).await
+        let decoded = convert::vote_request_from_pb(&request).map_err(invalid_request)?;
+        let response = if request.pre_vote {
+            running.raft.pre_vote(decoded).await
         } else {
-            // Before the vote is on the disk, which may take long.
+            // Before the vote is persisted, which may be slow.
             running.candidacy.another_stands();
-            // The successor may be heard before the leader that has named it.
-            if asked.leadership_transfer {
-                running.transfer.heard_of(asked.vote.leader_id.term.saturating_sub(1));
+            // The successor's vote request may arrive before the old leader's transfer request.
+            if decoded.leadership_transfer {
+                running.transfer.heard_of(decoded.vote.leader_id.term.saturating_sub(1));
             }
-            running.raft.vote(asked).await
+            running.raft.vote(decoded).await
         };
-        Ok(convert::vote_reply_to_pb(&answer.map_err(failed)?))
+        Ok(convert::vote_reply_to_pb(&response.map_err(failed)?))
     }
 
     pub(crate) fn append(
@@ -141,14 +141,14 @@ impl Service {
     ) -> Result<Answers<v1::AppendResponse>, CallError> {
         let running = self.admit(route)?;
         let (contact, candidacy) = (Arc::clone(&running.contact), running.candidacy.clone());
-        // openraft answers in the order of the requests.
+        // openraft responds in request order.
         let arrivals = Arc::new(Mutex::new(VecDeque::new()));
-        let noted = Arc::clone(&arrivals);
+        let recorded = Arc::clone(&arrivals);
         let disk = Arc::clone(&running.disk_space);
         let incarnations = Arc::clone(&running.incarnations);
         let log = Arc::clone(&running.log);
         let requests = requests
-            // Whoever was held up while its place was taken ends with the next request.
+            // If a newer incarnation replaced a paused sender, end its stream at the next request.
             .take_while(move |_| {
                 std::future::ready(incarnations.admits(route.from, route.incarnation))
             })
@@ -161,21 +161,23 @@ impl Service {
                     request
                 }
             })
-            .scan((), move |(), request| std::future::ready(note(request, &disk, &noted)));
-        let answers = running.raft.stream_append(requests).map(move |result| {
+            .scan((), move |(), request| {
+                std::future::ready(accept_append(request, &disk, &recorded))
+            });
+        let responses = running.raft.stream_append(requests).map(move |result| {
             let arrived = arrivals.lock().pop_front();
             let result = result.map_err(failed)?;
-            if let Some((at, sign)) = arrived {
+            if let Some((at, contact_info)) = arrived {
                 if !matches!(result, Err(StreamAppendError::HigherVote(_))) {
                     candidacy.led(at);
                 }
-                if let (Ok(_), Some(sign)) = (&result, sign) {
-                    contact.heard(sign);
+                if let (Ok(_), Some(contact_info)) = (&result, contact_info) {
+                    contact.heard(contact_info);
                 }
             }
             Ok(convert::append_result_to_pb(&result))
         });
-        Ok(answers.boxed())
+        Ok(responses.boxed())
     }
 
     pub(crate) async fn install_snapshot(
@@ -184,15 +186,15 @@ impl Service {
         chunks: impl Stream<Item = Result<v1::SnapshotChunk, CallError>> + Unpin + Send,
     ) -> Result<v1::InstallSnapshotResponse, CallError> {
         let running = self.admit(route)?;
-        let room = |bytes| running.disk_space.promise(bytes).map_err(|full| full.to_string());
-        let (vote, file) = snapshot_transfer::receive(&running.snapshots, chunks, room).await?;
+        let reserve = |bytes| running.disk_space.promise(bytes).map_err(|full| full.to_string());
+        let (vote, file) = snapshot_transfer::receive(&running.snapshots, chunks, reserve).await?;
         let index = file.index;
         Span::current().at(index, file.term).number(key::BYTES, file.bytes);
-        let described: Snapshot = snapshots::describe(file).map_err(senseless)?;
+        let described: Snapshot = snapshots::describe(file).map_err(invalid_request)?;
         let installed = running.raft.install_full_snapshot(vote, described).await;
-        let answer = installed.map_err(failed)?;
+        let response = installed.map_err(failed)?;
         tracing::info!(index, "received a snapshot from the leader");
-        Ok(v1::InstallSnapshotResponse { vote: Some(convert::vote_to_pb(&answer.vote)) })
+        Ok(v1::InstallSnapshotResponse { vote: Some(convert::vote_to_pb(&response.vote)) })
     }
 
     pub(crate) async fn transfer_leader(
@@ -201,11 +203,11 @@ impl Service {
         request: v1::TransferLeaderRequest,
     ) -> Result<v1::TransferLeaderResponse, CallError> {
         let running = self.admit(route)?;
-        let asked = convert::transfer_from_pb(&request).map_err(senseless)?;
-        running.transfer.heard_of(asked.from_leader().leader_id.term);
-        let answer = running.raft.handle_transfer_leader(asked).await.map_err(failed)?;
+        let decoded = convert::transfer_from_pb(&request).map_err(invalid_request)?;
+        running.transfer.heard_of(decoded.from_leader().leader_id.term);
+        let response = running.raft.handle_transfer_leader(decoded).await.map_err(failed)?;
         running.candidacy.leader_leaves();
-        Ok(convert::transfer_reply_to_pb(&answer))
+        Ok(convert::transfer_reply_to_pb(&response))
     }
 
     pub(crate) async fn propose(
@@ -215,10 +217,10 @@ impl Service {
     ) -> Result<v1::ProposeResponse, CallError> {
         let running = self.admit(route)?;
         let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
-        self.replica.mark_served();
+        self.replica.local().mark_served();
         let (leader, traces) = (&running.proposer, &request.traces);
         let proposed = request.mutations.into_iter().enumerate().map(|(at, mutation)| async move {
-            let mutation = decode_mutation(mutation).map_err(senseless)?;
+            let mutation = decode_mutation(mutation).map_err(invalid_request)?;
             let result =
                 leader.propose_as_leader(mutation, deadline, Context::from_pb(traces, at)).await;
             Ok(attempt::result_to_pb(result))
@@ -240,7 +242,7 @@ impl Service {
             }
             Err(err) => {
                 Span::current().fail(&err);
-                v1::ReadIndexResponse { index: 0, term: 0, unavailable: detail_of(&err) }
+                v1::ReadIndexResponse { index: 0, term: 0, unavailable: err.cause() }
             }
         })
     }
@@ -254,36 +256,36 @@ impl Service {
             let identity = &self.replica.state().identity;
             if node != identity.node {
                 return Err(CallError::Refused(format!(
-                    "another replica, {}, is there",
+                    "this address belongs to another replica, {}",
                     identity.name
                 )));
             }
             return Ok(refused::response(self.replica.unfence()));
         }
-        // Whoever asks to join does not know whom it asks.
+        // A joining replica does not know the node id of the member it calls.
         let running = self.admit_any(route)?;
-        let change = request.change.ok_or_else(|| senseless("a change of nothing"))?;
+        let change = request.change.ok_or_else(|| invalid_request("no change is specified"))?;
         let label = self.replica.state().options.label.clone();
-        // Whoever passes it on to the leader has compared them, and operators may know better.
+        // A forwarding member has already compared the labels, and operators may override them.
         let joins = matches!(change, Change::Join(_)) && (route.from, route.to) != (0, 0);
         if joins && route.to == 0 && labels_differ(&request.label, &label) {
             let text = format!("this cluster has the --cluster.label {label:?}");
             return Ok(refused::response(Err(Refused::Never(text))));
         }
-        // Whoever comes back elsewhere may be needed to elect who is to change its address.
+        // A member that returns at a new address may be needed to elect the leader that records it.
         if let Change::Join(v1::Member { node_id, address, .. }) = &change {
             running.peers.met_one(*node_id, address);
         }
-        let wish = Wish::from_node(route.from, change).keeping(request.keep);
-        let patience = if joins { JOIN_TIMEOUT } else { CHANGE_TIMEOUT };
+        let change_request = Wish::from_node(route.from, change).keeping(request.keep);
+        let timeout = if joins { JOIN_TIMEOUT } else { CHANGE_TIMEOUT };
         let changed = match route.to {
-            0 => running.members.change(wish, Instant::now() + patience).await,
-            _ => running.members.change_as_leader(wish).await,
+            0 => running.members.change(change_request, Instant::now() + timeout).await,
+            _ => running.members.change_as_leader(change_request).await,
         };
         Ok(refused::response(changed))
     }
 
-    /// Tells the load balancer to go elsewhere, for as long as it is asked to.
+    /// Makes the replica report not ready for the requested time, ahead of its removal.
     pub(crate) async fn leave(
         &self,
         route: Route,
@@ -294,7 +296,7 @@ impl Service {
         Ok(v1::LeaveResponse {})
     }
 
-    /// What is stored as a snapshot file; unless `stale`, not older than any change acknowledged before.
+    /// Streams a snapshot. Unless `stale` is set, it includes every change acknowledged before the call.
     pub(crate) async fn export_snapshot(
         &self,
         route: Route,
@@ -317,33 +319,26 @@ impl Service {
     }
 }
 
-/// What whoever asks can compare its log with, and whether the log here has another entry in the place of
-/// one that it has committed.
-fn compared(running: &Running, asked: &v1::IdentifyRequest) -> (Option<Sample>, bool) {
-    let Some(theirs) = sample_from_pb(asked.committed.as_ref(), asked.committed_crc) else {
+/// Returns a sample of the local log for the caller to check, and whether the local log has
+/// committed a different entry at the index of the caller's sample.
+fn compare_logs(running: &Running, request: &v1::IdentifyRequest) -> (Option<Sample>, bool) {
+    let Some(theirs) = sample_from_pb(request.committed.as_ref(), request.committed_crc) else {
         return (None, false);
     };
-    // What cannot be read contradicts nobody.
+    // An unreadable entry does not count as a conflict.
     blocking::in_place(|| {
         let mine = Sample::newest(&running.log).unwrap_or(None);
         (mine, theirs.is_contradicted_by(&running.log).unwrap_or(false))
     })
 }
 
-/// How long a replica that does not lead looks for the leader on behalf of who wants a change.
+/// How long a follower keeps trying to forward a membership change to the leader.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
-/// The same for one that joins, which asks again by itself and can tell people the reason meanwhile.
+/// The limit for a join. It is short because the joining replica retries, and reports why it waits.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(1);
 
-fn detail_of(unavailable: &Unavailable) -> String {
-    match unavailable {
-        Unavailable::NoQuorum(detail) => detail.clone(),
-        other => other.to_string(),
-    }
-}
-
-/// Takes a request apart and remembers when it came.
-fn note(
+/// Decodes an append request and records its arrival time. `None` ends the stream.
+fn accept_append(
     request: Result<v1::AppendRequest, CallError>,
     disk: &DiskSpace,
     arrivals: &Mutex<VecDeque<(Instant, Option<Heard>)>>,
@@ -351,9 +346,9 @@ fn note(
     let request = request.ok()?;
     let batches = request.entries.iter().flat_map(|entry| &entry.batch);
     let bytes: u64 = batches.map(|batch| batch.len() as u64).sum();
-    // A heartbeat takes no room, and without it this replica would stand for election.
+    // Heartbeats pass even on a full disk: without them this replica would start an election.
     if bytes > 0 && !disk.takes_replicated(bytes) {
-        // The stream ends here, the leader tries again later, and a quorum goes on without.
+        // End the stream. The leader retries later, and commits with the other replicas.
         return None;
     }
     let quorum_age_ms = request.quorum_age_ms;
@@ -361,17 +356,17 @@ fn note(
     let request = match convert::append_from_pb(request) {
         Ok(request) => request,
         Err(err) => {
-            tracing::error!(err = %err, "a peer sent entries that make no sense");
+            tracing::error!(err = %err, "cannot decode the log entries that a peer sent");
             return None;
         }
     };
-    // A leader that no quorum has followed yet proves nothing, and does not undo what was proved.
+    // A leader that no quorum has acknowledged yet neither proves freshness nor revokes it.
     let commit = contact::commit_known_to(&request.vote, request.leader_commit);
     let followed = quorum_age_ms != QUORUM_AGE_UNKNOWN;
     let now = Instant::now();
     let at = followed.then(|| now.checked_sub(quorum_age)).flatten();
-    let sign = at.map(|at| Heard { at, commit });
-    arrivals.lock().push_back((now, sign));
+    let contact_info = at.map(|at| Heard { at, commit });
+    arrivals.lock().push_back((now, contact_info));
     Some(request)
 }
 
@@ -379,6 +374,6 @@ fn failed(err: impl std::fmt::Display) -> CallError {
     CallError::Failed(err.to_string())
 }
 
-fn senseless(err: impl std::fmt::Display) -> CallError {
-    CallError::Failed(format!("a call that makes no sense: {err}"))
+fn invalid_request(err: impl std::fmt::Display) -> CallError {
+    CallError::Failed(format!("invalid request: {err}"))
 }

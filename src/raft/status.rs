@@ -7,30 +7,30 @@ use crate::telemetry::{StateGauges, Trouble};
 
 use super::health::members::{MemberStatus, applied_here, members, voters_wanted};
 use super::health::trouble::Finding;
-use super::leader::format::UpgradePhase;
+use super::leader::upgrade::UpgradePhase;
 use super::node::running::Running;
 use super::node::state::NodeState;
 use super::peers::table::PeerTable;
 
-/// How far the log of one replica has come. What is purged and what a snapshot has is applied, too; of
-/// a leader, what is applied and committed is in its log. A follower may have it from a snapshot.
+/// The log positions of one replica. `purged` and `snapshot` never exceed the applied index. On a
+/// leader, all committed entries were in its log; a follower may have them from a snapshot.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct LogStatus {
-    /// Up to here nothing is kept.
+    /// Entries up to this index were removed by log compaction.
     pub(crate) purged: u64,
-    /// What the newest whole snapshot on this disk stands for.
+    /// The last index in the newest intact snapshot on this disk.
     pub(crate) snapshot: u64,
     pub(crate) committed: u64,
-    /// The newest entry, or what a snapshot has in its place.
+    /// The index of the newest entry, or of the snapshot if that is newer.
     pub(crate) last: u64,
     /// The term of the newest vote that is on disk.
     pub(crate) vote_term: u64,
 }
 
-/// The cluster.
+/// The cluster status, as served by the API and shown by `ctl` and the web UI.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ClusterStatus {
-    /// Who says all this.
+    /// The name of the reporting replica.
     pub(crate) replica: String,
     /// `None`: this replica has no cluster yet.
     pub(crate) cluster_id: Option<[u8; 16]>,
@@ -38,34 +38,35 @@ pub(crate) struct ClusterStatus {
     pub(crate) term: u64,
     pub(crate) applied_index: u64,
     pub(crate) digest: u128,
-    /// An earlier index and the digest as of there: the same indexes on all replicas.
+    /// A recent index and the digest at that index. All replicas use the same indexes.
     pub(crate) checkpoint: Option<(u64, u128)>,
     /// `None`: this replica has no cluster yet.
     pub(crate) log: Option<LogStatus>,
     /// Whether a quorum follows a leader.
     pub(crate) healthy: bool,
-    /// How many voters the cluster wants; 0: any number, or this replica has no cluster yet.
+    /// The target voter count; 0: unlimited, or this replica has no cluster yet.
     pub(crate) voters_wanted: u64,
-    /// Voters that may fail before nothing is accepted any more.
+    /// How many more voters can fail before the quorum is lost.
     pub(crate) failure_tolerance: u64,
     /// What this replica waits for, if it has no cluster.
     pub(crate) waits_for: Option<String>,
     /// Its node id and peer address, if it has a fence that an operator can lift.
     pub(crate) fenced_at: Option<(u64, String)>,
-    /// What is wrong, the worst first.
+    /// The current health issues, worst first.
     pub(crate) troubles: Vec<Finding>,
     pub(crate) members: Vec<MemberStatus>,
 }
 
-/// What there is no leader with that could be asked.
+/// The health issues that mean that this replica has no usable leader.
 const LEADERLESS: &[Trouble] = &[Trouble::NoLeader, Trouble::NoQuorum, Trouble::Removed];
 
 fn has(troubles: &[Finding], wanted: &[Trouble]) -> bool {
     troubles.iter().any(|found| wanted.contains(&found.trouble))
 }
 
+/// The status of a replica that runs Raft.
 pub(super) fn of(running: &Running, troubles: Vec<Finding>) -> ClusterStatus {
-    // From the oldest to the newest, since all of them grow meanwhile.
+    // Read the lowest index first, so that they stay ordered while all of them advance.
     let purged = running.log.purged_index();
     let snapshot = running.snapshots.newest().map_or(0, |file| file.index);
     let (applied_index, digest) = applied_here(running);
@@ -81,7 +82,7 @@ pub(super) fn of(running: &Running, troubles: Vec<Finding>) -> ClusterStatus {
     let following = members.iter().filter(|member| member.voter && member.follows).count();
     let leader = metrics.current_leader.filter(|_| !has(&troubles, LEADERLESS));
     let healthy = leader.is_some() && !troubles.iter().any(|found| found.trouble.is_critical());
-    // Whoever is new hears a leader before it knows the members.
+    // A joining replica hears from the leader before it knows the members.
     let leader = leader.and_then(|id| members.iter().find(|member| member.id == id));
     let tolerance = following.saturating_sub(voters / 2 + 1);
     ClusterStatus {
@@ -103,6 +104,7 @@ pub(super) fn of(running: &Running, troubles: Vec<Finding>) -> ClusterStatus {
     }
 }
 
+/// The status of a replica that is starting or fenced.
 pub(super) fn without_cluster(state: &NodeState, peers: &PeerTable) -> ClusterStatus {
     let mut troubles = vec![Finding::without_cluster(&state.waits_for())];
     troubles.extend(Finding::of_foreign(&peers.foreign()));
@@ -125,7 +127,7 @@ pub(super) fn without_cluster(state: &NodeState, peers: &PeerTable) -> ClusterSt
     }
 }
 
-/// The figures that only this layer knows, for the replica's own metrics.
+/// The Raft and storage gauges of the self-metrics.
 pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
     let (view, metrics, log) =
         (running.machine.view(), running.metrics(), running.log.stats().ok());
@@ -151,7 +153,7 @@ pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
         staleness: running.staleness(),
         groups: view.group_count(),
         series: view.series_count(),
-        // The edge adds as many as its flag says.
+        // The HTTP layer fills these in, up to its configured limit.
         jobs: [].into(),
         families: view.family_count(),
         state_bytes: view.state_bytes(),

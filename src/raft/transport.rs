@@ -1,6 +1,6 @@
-//! The seam to other replicas: what can be asked of a peer, whatever carries it there.
+//! The client side of the peer protocol, independent of the transport.
 //!
-//! Two implementations: `grpc` over TCP, and the network of the tests, whose links can be cut.
+//! Implemented by `grpc` over TCP, and by the tests' in-memory network, whose links can be cut.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,10 +10,10 @@ use futures_util::stream::BoxStream;
 
 use crate::pb::v1;
 
-/// Which of a peer's connections a call takes: what must be prompt never queues behind what is large.
+/// Selects one of the connections to a peer, so that urgent calls never queue behind large ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Lane {
-    /// Heartbeats, votes, read indexes, questions.
+    /// Heartbeats, votes, read indexes, probes and membership changes.
     Control,
     /// Log entries and forwarded proposals.
     Log,
@@ -21,56 +21,56 @@ pub(crate) enum Lane {
     Snapshot,
 }
 
-/// From whom to whom, in which cluster. Whoever is not meant refuses.
+/// The sender, recipient and cluster of a call. A replica rejects calls addressed to another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Route {
-    /// All zero: none yet.
+    /// The cluster id; all zeros if the sender has no cluster yet.
     pub(crate) cluster: [u8; 16],
     pub(crate) from: u64,
-    /// 0: whoever is at that address.
+    /// The recipient's node id; 0: any node at that address.
     pub(crate) to: u64,
-    /// Which of the lives of its disk the sender is; 0: it does not say.
+    /// The sender's incarnation, which orders the processes that have used its disk; 0: not given.
     pub(crate) incarnation: u64,
     /// The sender's process id, as in its `Identify` response; 0: a tool, or an older version.
     pub(crate) process: u64,
 }
 
-/// How a call is made.
+/// The addressing and timeout of a call.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Call {
     pub(crate) route: Route,
-    /// After this time there is no answer.
+    /// The call fails with [`CallError::Timeout`] after this long.
     pub(crate) timeout: Duration,
 }
 
-/// Why a call has no answer.
+/// Why a call to a peer failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CallError {
-    /// The peer is not there.
+    /// No connection could be made; the call was not sent.
     #[error("unreachable: {0}")]
     Unreachable(String),
     /// The connection broke; the peer may have acted.
     #[error("lost: {0}")]
     Lost(String),
-    /// The peer did not answer in time; it may have acted.
+    /// The peer did not respond in time; it may have acted.
     #[error("no answer in time")]
     Timeout,
-    /// The call was not meant for who got it.
+    /// The peer rejected the call without acting, for example because it was addressed to another node.
     #[error("refused: {0}")]
     Refused(String),
-    /// The peer failed, or its answer makes no sense.
+    /// The peer failed, or its response is invalid.
     #[error("failed: {0}")]
     Failed(String),
 }
 
 impl CallError {
-    /// What it means where a new connection has only asked who is there. How another service breaks that
-    /// off is a matter of chance, so it is left out.
+    /// Describes the failure of the first `Identify` call on a connection. How a foreign service breaks
+    /// off that call varies from attempt to attempt, so that detail is only logged.
     pub(crate) fn at_first_call(&self) -> String {
         match self {
             CallError::Lost(_) | CallError::Failed(_) => {
-                tracing::debug!(err = %self, "no replica has answered");
-                "somebody answers there, but not as a replica (name the port of its \
+                tracing::debug!(err = %self, "the address did not respond as a replica");
+                "this address responds, but not as a replica (use the port of its \
                  --cluster.listen-address, not that of --web.listen-address)"
                     .to_owned()
             }
@@ -83,12 +83,12 @@ pub(crate) type Answer<T> = BoxFuture<'static, Result<T, CallError>>;
 pub(crate) type Requests<T> = BoxStream<'static, T>;
 pub(crate) type Answers<T> = BoxStream<'static, Result<T, CallError>>;
 
-/// Makes connections.
+/// Creates connections to peers.
 pub(crate) trait Transport: Send + Sync + 'static {
-    /// A connection that is made when it is first needed, and again whenever it is lost.
+    /// Returns a connection that is established lazily, and re-established whenever it is lost.
     fn connect(&self, address: &str, lane: Lane) -> Arc<dyn Peer>;
 
-    /// Round trips until a new connection has brought its first answer.
+    /// How many round trips a new connection needs for its first response.
     fn first_round_trips(&self) -> u32 {
         2
     }
@@ -98,7 +98,7 @@ pub(crate) trait Transport: Send + Sync + 'static {
 pub(crate) trait Peer: Send + Sync {
     fn identify(&self, call: Call, request: v1::IdentifyRequest) -> Answer<v1::IdentifyResponse>;
     fn vote(&self, call: Call, request: v1::VoteRequest) -> Answer<v1::VoteResponse>;
-    /// The timeout holds for the beginning of the answers only.
+    /// The timeout applies only to opening the response stream.
     fn append(
         &self,
         call: Call,

@@ -1,12 +1,12 @@
-//! How this replica and its cluster are: the one source of what `/-/ready`, the status, the metrics, the
-//! log and refusals say about it.
+//! The health of this replica and its cluster: the single source for `/-/ready`, the cluster status,
+//! the self-metrics, the log and the errors that clients get.
 //!
-//! Promises: whatever keeps pushes from being accepted is known within seconds, with what to do about it.
-//! Never: does one sign say that all is well while another one says what is wrong.
+//! Promises: any cause of rejected pushes is reported within seconds, with a remedy. Never: one health
+//! signal reports healthy while another reports an issue.
 
 pub(super) mod members;
 pub(super) mod ready;
-mod stale;
+pub(super) mod stale;
 pub(super) mod trouble;
 pub(super) mod voice;
 
@@ -23,13 +23,13 @@ use crate::raft::types::Metrics;
 use crate::telemetry::audit;
 
 use self::members::{members, voters_wanted};
-use self::trouble::{Facts, Finding, Room, diagnose, who_is_there};
+use self::trouble::{Facts, Finding, Room, client_summary, diagnose};
 use self::voice::Voice;
 
-/// How long pushes may fail before it is said that nothing is accepted: longer than most elections.
+/// How long pushes may fail before that is reported as an issue: longer than most elections.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(2);
 
-/// What is wrong with a running replica and its cluster, the worst first.
+/// The health issues of a running replica and its cluster, worst first.
 pub(super) fn troubles(
     running: &Running,
     failure: Option<&str>,
@@ -41,35 +41,29 @@ pub(super) fn troubles(
     diagnose(&facts(running, failure, state), SILENCE_MAX)
 }
 
-/// Logs the conditions of [`troubles`], and their recovery.
-pub(super) fn log_troubles(voice: &mut Voice, running: &Running, state: &NodeState) {
+/// Logs the current health issues, and those that are resolved.
+pub(super) fn log_troubles(logger: &mut Voice, running: &Running, state: &NodeState) {
     if !bug(Bug::SilentSigns) {
-        voice.tell(&facts(running, None, state), Instant::now());
+        logger.tell(&facts(running, None, state), Instant::now());
     }
 }
 
-/// Why a request has found no quorum.
+/// Why a request found no quorum, in a few words for the client.
 pub(super) fn explain(running: &Running, state: &NodeState) -> String {
-    let facts = facts(running, None, state);
-    let worst = diagnose(&facts, Duration::ZERO).into_iter().next();
-    let told = worst.filter(|finding| finding.trouble.is_critical()).map(|finding| {
-        let text = finding.to_string();
-        // What the refusal begins with.
-        text.strip_prefix("no quorum: ").map_or_else(|| text.clone(), str::to_owned)
-    });
-    told.unwrap_or_else(|| who_is_there(&facts))
+    client_summary(&facts(running, None, state))
 }
 
+/// Collects the inputs of [`diagnose`].
 fn facts(running: &Running, failure: Option<&str>, state: &NodeState) -> Facts {
     let metrics = running.metrics();
     let me = running.identity.node;
-    let leads = metrics.current_leader == Some(me);
+    let is_leader = metrics.current_leader == Some(me);
     let is_member = metrics.membership_config.membership().get_node(&me).is_some();
     let joins = (!is_member).then(|| match running.join_error().as_str() {
         "" => "this replica is not a member of its cluster yet".to_owned(),
         why => format!("this replica is not a member of its cluster yet: {why}"),
     });
-    let (uncommitted, is_slow) = match metrics.current_leader.filter(|_| !leads) {
+    let (uncommitted, is_slow) = match metrics.current_leader.filter(|_| !is_leader) {
         Some(leader) => running.peer_table.stall_at(leader),
         None => (running.stall.lasts(), running.stall.is_slow()),
     };
@@ -86,13 +80,13 @@ fn facts(running: &Running, failure: Option<&str>, state: &NodeState) -> Facts {
         members: members(running, &metrics),
         voters_wanted: voters_wanted(running, &metrics),
         leader: metrics.current_leader,
-        is_leader: leads,
+        is_leader,
         silence: running.leaderless_for().unwrap_or_else(|| running.begun.elapsed()),
         uncommitted,
         is_slow,
         differing: running.peer_table.differing(),
         agreeing: running.peer_table.agreeing(),
-        behind: running.staleness().filter(|_| !leads),
+        behind: running.staleness().filter(|_| !is_leader),
         room: room(running, &running.disk_space, &metrics),
         is_unaudited: audit::forbids_changes(),
         refusing: others
@@ -106,6 +100,7 @@ fn facts(running: &Running, failure: Option<&str>, state: &NodeState) -> Facts {
     }
 }
 
+/// Combines the free disk space of this replica, the leader and the other voters.
 fn room(running: &Running, here: &DiskSpace, metrics: &Metrics) -> Room {
     let is_full = here.check().is_err();
     let leader_is_full = match metrics.current_leader {

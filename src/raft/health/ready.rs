@@ -1,4 +1,4 @@
-//! Whether this process is sound, and whether requests should be sent to it.
+//! Liveness (`/-/healthy`) and readiness (`/-/ready`).
 
 use std::time::Duration;
 
@@ -9,12 +9,12 @@ use crate::telemetry::Trouble;
 use super::facts;
 use super::trouble::{BEHIND_MAX, Finding, diagnose};
 
-/// How long the cluster may be without a leader before its replicas are not ready: longer than any
-/// election, so that an election takes nobody out of service.
+/// How long the cluster may lack a leader before its replicas report not ready. Longer than any
+/// election, so that an election takes no replica out of service.
 const LEADERLESS_MAX: Duration = Duration::from_secs(5);
-/// How long a new member that does not vote yet is not ready. Whoever restarts the next replica once this
-/// one is ready must not find too few voters; and where it cannot become one, it had better serve.
-const LEARNING_MAX: Duration = Duration::from_secs(30);
+/// How long a learner that awaits promotion reports not ready, so that a rolling restart does not
+/// continue with too few voters. If it is not promoted by then, it serves as a learner.
+const PROMOTION_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// One condition of readiness.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,12 +24,12 @@ pub(crate) struct Check {
     pub(crate) detail: String,
 }
 
-/// What the health endpoints tell.
+/// The results for `/-/healthy` and `/-/ready`.
 #[derive(Debug, Clone)]
 pub(crate) struct Health {
-    /// This process and its disk: an error means that a restart is due.
+    /// Liveness of this process and its disk: an error means that it should be restarted.
     pub(crate) healthy: Result<(), String>,
-    /// Whether requests should be sent here.
+    /// The readiness checks; the replica is ready if all pass.
     pub(crate) ready: Vec<Check>,
 }
 
@@ -38,50 +38,50 @@ pub(super) fn check(name: &'static str, result: Result<String, String>) -> Check
     Check { name, ok, detail: result.unwrap_or_else(|detail| detail) }
 }
 
-/// Of a replica that has no cluster yet.
+/// The health of a replica that has no cluster yet.
 pub(in crate::raft) fn starting(waits_for: &str, failure: Option<String>) -> Health {
     let healthy = failure.map_or(Ok(()), Err);
     Health { healthy, ready: vec![check("cluster", Err(waits_for.to_owned()))] }
 }
 
-/// Of a running one. `leaves`: why requests had better go elsewhere.
+/// The health of a running replica. `drain_reason` is set if it is about to stop or be removed.
 pub(in crate::raft) fn of(
     running: &Running,
     failure: Option<String>,
-    leaves: Option<&'static str>,
+    drain_reason: Option<&'static str>,
     state: &NodeState,
 ) -> Health {
-    // Read before the facts, so that a silence that is too long always has its finding.
+    // Read before the inputs, so that a leaderless period over the limit always has a finding.
     let silence = running.leaderless_for();
     let facts = facts(running, failure.as_deref(), state);
     let found = diagnose(&facts, LEADERLESS_MAX);
-    let told = |troubles: &[Trouble]| {
+    let describe = |troubles: &[Trouble]| {
         found.iter().find(|f| troubles.contains(&f.trouble)).map(Finding::to_string)
     };
     let metrics = running.metrics();
     let running_state = metrics.running_state.map_err(|fatal| fatal.to_string());
     let healthy = failure.map_or(running_state, Err);
-    let disk = match told(&[Trouble::DiskFull]) {
+    let disk = match describe(&[Trouble::DiskFull]) {
         Some(full) => Err(full),
-        // Scrapes and deletes go on here, and somebody has to take them.
-        None => Ok(told(&[Trouble::NoRoom]).unwrap_or_else(|| "enough space".to_owned())),
+        // All disks are full: stay ready, since scrapes and deletes still work.
+        None => Ok(describe(&[Trouble::NoRoom]).unwrap_or_else(|| "enough space".to_owned())),
     };
-    // Of two sides that disagree, that of the leader serves.
-    let is_like =
+    // If replicas diverge, those that agree with the leader stay ready.
+    let agrees =
         |node| node == running.identity.node || running.peer_table.agreeing().contains(&node);
-    let apart = told(&[Trouble::Disagrees]).filter(|_| !facts.leader.is_some_and(is_like));
+    let diverged = describe(&[Trouble::Disagrees]).filter(|_| !facts.leader.is_some_and(agrees));
     let mut ready = vec![
         check("raft", healthy.clone().map(|()| "running".to_owned())),
-        check("member", member(running, told(&[Trouble::Removed, Trouble::NoCluster]))),
+        check("member", member(running, describe(&[Trouble::Removed, Trouble::NoCluster]))),
         check("leader", leader(running, silence, &found)),
-        check("caught-up", apart.map_or_else(|| caught_up(running), Err)),
+        check("caught-up", diverged.map_or_else(|| caught_up(running), Err)),
         check("disk", disk),
     ];
-    if let Some(why) = told(&[Trouble::Unaudited]) {
-        // As with full disks, somebody has to take the scrapes.
+    if let Some(why) = describe(&[Trouble::Unaudited]) {
+        // If no other replica accepts pushes either, stay ready for scrapes.
         ready.push(check("audit", if running.others_have_room() { Err(why) } else { Ok(why) }));
     }
-    if let Some(why) = leaves {
+    if let Some(why) = drain_reason {
         ready.push(check("stopping", Err(why.to_owned())));
     }
     Health { healthy, ready }
@@ -94,13 +94,14 @@ fn member(running: &Running, trouble: Option<String>) -> Result<String, String> 
     let metrics = running.metrics();
     let membership = metrics.membership_config.membership();
     let voters = membership.voter_ids().count();
-    let learns = running.begun.elapsed() < LEARNING_MAX && running.members.may_vote(membership);
+    let awaits_promotion =
+        running.begun.elapsed() < PROMOTION_WAIT_MAX && running.members.may_vote(membership);
     if membership.voter_ids().any(|id| id == running.identity.node) {
         Ok(format!("one of {voters} voters"))
-    } else if learns {
+    } else if awaits_promotion {
         Err("this replica is about to become a voter".to_owned())
     } else {
-        Ok(format!("a learner beside {voters} voters"))
+        Ok(format!("a learner; the cluster has {voters} voters"))
     }
 }
 
@@ -111,24 +112,24 @@ fn leader(
 ) -> Result<String, String> {
     let metrics = running.metrics();
     let is_silent = silence.is_none_or(|silence| silence > LEADERLESS_MAX);
-    // A leader that can commit nothing in its term does not know what else is committed.
+    // A leader that has committed nothing in its term does not know the commit index.
     let is_old = running.staleness().is_none_or(|age| age > BEHIND_MAX);
-    let nobody = |f: &&Finding| match f.trouble {
-        // Else scrapes go on, and nobody else takes pushes either.
+    let blocks_readiness = |f: &&Finding| match f.trouble {
+        // Otherwise stay ready: scrapes still work, and no other replica accepts pushes either.
         Trouble::NoQuorum | Trouble::NoLeader => is_silent || is_old,
         Trouble::LeaderUnreachable => true,
         _ => false,
     };
-    if let Some(finding) = found.iter().find(nobody) {
+    if let Some(finding) = found.iter().find(blocks_readiness) {
         return Err(finding.to_string());
     }
-    let Some(silence) = silence else { return Err("none heard of yet".to_owned()) };
+    let Some(silence) = silence else { return Err("no leader seen yet".to_owned()) };
     let membership = metrics.membership_config.membership();
     let name = |id: u64| {
         membership.get_node(&id).map_or_else(|| format!("node {id:016x}"), |m| m.name.clone())
     };
     match metrics.current_leader {
-        _ if is_silent => Err(format!("none for {} s", silence.as_secs())),
+        _ if is_silent => Err(format!("no leader for {} s", silence.as_secs())),
         Some(id) => Ok(name(id)),
         None => Ok(format!(
             "an election is under way, {} ms since the last leader",
@@ -139,13 +140,15 @@ fn leader(
 
 fn caught_up(running: &Running) -> Result<String, String> {
     match (running.metrics().current_leader, running.staleness()) {
-        (Some(id), Some(_)) if id == running.identity.node => Ok("leads".to_owned()),
+        (Some(id), Some(_)) if id == running.identity.node => {
+            Ok("this replica is the leader".to_owned())
+        }
         (Some(id), None) if id == running.identity.node => {
-            Err("leads, and nothing is committed in its term yet".to_owned())
+            Err("this replica is the leader, but has committed nothing in its term yet".to_owned())
         }
         (_, Some(age)) if age <= BEHIND_MAX => Ok(format!("{} ms behind", age.as_millis())),
         (_, Some(age)) => Err(format!("{} s behind", age.as_secs())),
-        (None, None) => Err("no leader has said yet how far the others are".to_owned()),
-        (Some(_), None) => Err("the leader is too far ahead".to_owned()),
+        (None, None) => Err("no leader has reported a commit index yet".to_owned()),
+        (Some(_), None) => Err("still catching up with the leader".to_owned()),
     }
 }

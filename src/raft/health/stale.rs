@@ -7,7 +7,8 @@
 use std::time::Duration;
 
 use crate::raft::error::Unavailable;
-use crate::raft::replica::Replica;
+use crate::raft::node::running::Running;
+use crate::raft::node::state::NodeState;
 use crate::telemetry::Trouble;
 
 use super::ready::{Health, check};
@@ -16,28 +17,28 @@ use super::troubles;
 /// The checks that a stale read does not depend on.
 const WAIVED: [&str; 4] = ["leader", "caught-up", "disk", "audit"];
 
-impl Replica {
-    /// Like [`Replica::health`], but without a quorum the replica stays ready while its state is at most
-    /// `max` old.
-    pub(crate) fn health_for_stale_reads(&self, max: Duration) -> Health {
-        let mut health = self.health();
-        let Ok(running) = self.running() else { return health };
-        if health.ready.iter().all(|check| check.ok) {
-            return health;
-        }
-        let found = troubles(&running, None, &self.state());
-        let has = |trouble| found.iter().any(|finding| finding.trouble == trouble);
-        if !has(Trouble::NoQuorum) || has(Trouble::Disagrees) {
-            return health;
-        }
-        let staleness = match running.staleness() {
-            Some(age) if age <= max => {
-                Ok(format!("no quorum; the state is at most {} s old", age.as_secs() + 1))
-            }
-            age => Err(format!("no quorum; {}", Unavailable::TooStale { age, max })),
-        };
-        health.ready.retain(|check| !WAIVED.contains(&check.name));
-        health.ready.push(check("staleness", staleness));
-        health
+/// Relaxes `health` so that a replica without a quorum stays ready while its state is at most `max` old.
+pub(in crate::raft) fn relax(
+    mut health: Health,
+    running: &Running,
+    state: &NodeState,
+    max: Duration,
+) -> Health {
+    if health.ready.iter().all(|check| check.ok) {
+        return health;
     }
+    let found = troubles(running, None, state);
+    let has = |trouble| found.iter().any(|finding| finding.trouble == trouble);
+    if !has(Trouble::NoQuorum) || has(Trouble::Disagrees) {
+        return health;
+    }
+    let staleness = match running.staleness() {
+        Some(age) if age <= max => {
+            Ok(format!("no quorum; the state is at most {} s old", age.as_secs() + 1))
+        }
+        age => Err(format!("no quorum; {}", Unavailable::TooStale { age, max })),
+    };
+    health.ready.retain(|check| !WAIVED.contains(&check.name));
+    health.ready.push(check("staleness", staleness));
+    health
 }

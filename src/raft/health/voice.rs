@@ -1,4 +1,4 @@
-//! Logs health conditions: when one has lasted a moment, once a minute after that, and when it has ended.
+//! Logs each health issue once it has persisted briefly, then once a minute, and when it is resolved.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,36 +11,36 @@ use super::SILENCE_MAX;
 use super::trouble::resolved::{is_resolved, reporters};
 use super::trouble::{Facts, Finding, diagnose};
 
-/// How long something must last to be said: an election, or a replica on its way in, is no trouble.
-const PATIENCE: Duration = Duration::from_secs(2);
-/// How often what lasts is said again.
-const AGAIN_AFTER: Duration = Duration::from_mins(1);
+/// How long an issue must persist to be logged, so that an election or a join is not.
+const LOG_DELAY: Duration = Duration::from_secs(2);
+/// How often a persisting issue is logged again.
+const REPEAT_INTERVAL: Duration = Duration::from_mins(1);
 
 #[derive(Debug)]
-struct Seen {
+struct TrackedIssue {
     first: Instant,
-    /// When it was said last, if it was.
-    said: Option<Instant>,
+    /// When the issue was last logged; `None`: not yet.
+    logged_at: Option<Instant>,
     /// The members that have reported it.
     reporters: BTreeSet<u64>,
 }
 
-/// Knows what is wrong, and what of it has been said.
+/// Tracks the current health issues and when each was logged.
 #[derive(Debug, Default)]
 pub(in crate::raft) struct Voice {
-    seen: BTreeMap<Trouble, Seen>,
+    issues: BTreeMap<Trouble, TrackedIssue>,
 }
 
 impl Voice {
-    /// Logs the conditions that are due, and those that have ended.
+    /// Logs the issues that are due, and those that are resolved.
     pub(super) fn tell(&mut self, facts: &Facts, now: Instant) {
         let (due, resolved) = self.update(facts, now);
         for finding in due {
             let (reason, remedy) = (finding.trouble.name(), &finding.remedy);
             if finding.trouble.is_critical() {
-                tracing::error!(reason, remedy, "{}", finding.text);
+                tracing::error!(reason, detail = finding.text, remedy, "health issue detected");
             } else {
-                tracing::warn!(reason, remedy, "{}", finding.text);
+                tracing::warn!(reason, detail = finding.text, remedy, "health issue detected");
             }
         }
         for (trouble, lasted) in resolved {
@@ -49,7 +49,7 @@ impl Voice {
         }
     }
 
-    /// Returns the conditions to log now, and those that have ended with their durations.
+    /// Returns the issues to log now, and the resolved ones with their durations.
     pub(super) fn update(
         &mut self,
         facts: &Facts,
@@ -59,15 +59,15 @@ impl Voice {
         // The bootstrap code logs this one.
         found.retain(|finding| finding.trouble != Trouble::NoCluster);
         let mut resolved = Vec::new();
-        self.seen.retain(|trouble, seen| {
+        self.issues.retain(|trouble, tracked| {
             if found.iter().any(|finding| finding.trouble == *trouble) {
                 return true;
             }
-            if seen.said.is_none() {
+            if tracked.logged_at.is_none() {
                 return false;
             }
-            let has_ended = is_resolved(*trouble, &seen.reporters, facts);
-            resolved.extend(has_ended.then(|| (*trouble, now - seen.first)));
+            let has_ended = is_resolved(*trouble, &tracked.reporters, facts);
+            resolved.extend(has_ended.then(|| (*trouble, now - tracked.first)));
             !has_ended
         });
         found.retain(|finding| self.is_due(finding.trouble, facts, now));
@@ -75,16 +75,16 @@ impl Voice {
     }
 
     fn is_due(&mut self, trouble: Trouble, facts: &Facts, now: Instant) -> bool {
-        let new = || Seen { first: now, said: None, reporters: BTreeSet::new() };
-        let seen = self.seen.entry(trouble).or_insert_with(new);
-        seen.reporters.extend(reporters(trouble, facts));
-        seen.reporters.retain(|id| facts.members.iter().any(|member| member.id == *id));
-        let is_due = match seen.said {
-            None => now - seen.first >= PATIENCE,
-            Some(said) => now - said >= AGAIN_AFTER,
+        let new = || TrackedIssue { first: now, logged_at: None, reporters: BTreeSet::new() };
+        let tracked = self.issues.entry(trouble).or_insert_with(new);
+        tracked.reporters.extend(reporters(trouble, facts));
+        tracked.reporters.retain(|id| facts.members.iter().any(|member| member.id == *id));
+        let is_due = match tracked.logged_at {
+            None => now - tracked.first >= LOG_DELAY,
+            Some(logged_at) => now - logged_at >= REPEAT_INTERVAL,
         };
         if is_due {
-            seen.said = Some(now);
+            tracked.logged_at = Some(now);
         }
         is_due
     }

@@ -1,8 +1,8 @@
-//! When this replica stands for election.
+//! The election timer: when this replica becomes a candidate.
 //!
-//! openraft has a clock of its own for that. It waits for votes for half of the election timeout and
-//! then asks anew, as often as it takes: where answers take longer than that, no vote ever counts. Here
-//! a vote is waited for as long as the leader is, and whoever has asked twice in vain takes more time.
+//! openraft's own timer waits half the election timeout for votes and then starts over, so an election
+//! never succeeds if responses take longer. This one waits as long for votes as for the leader, and
+//! backs off after two failed attempts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,69 +15,69 @@ use tokio::time::Instant;
 use crate::raft::runtime::random::random;
 use crate::raft::state::store::Raft;
 
-/// Attempts after which the pause until the next one is twice as long. It does not grow beyond that:
-/// whoever was cut off must not wait long once it is back.
+/// Attempts after which the pause between elections doubles. It grows no further, so that a replica
+/// recovers quickly from a partition.
 const QUICK_ATTEMPTS: u32 = 2;
 
-/// What speaks against standing for election. Cheap to clone.
+/// Decides when this replica starts an election. Cheap to clone.
 #[derive(Clone)]
 pub(in crate::raft) struct Candidacy {
-    /// How long a sign of the leader keeps everybody from it.
+    /// The election timeout: how long contact with a leader suppresses elections.
     timeout: Duration,
-    quiet: Arc<Mutex<Quiet>>,
+    state: Arc<Mutex<TimerState>>,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Quiet {
-    /// Until then nobody need stand.
+struct TimerState {
+    /// The randomized pause before the next election starts at this time.
     until: Instant,
-    /// Attempts since there was a leader.
+    /// Elections started since the last contact with a leader.
     attempts: u32,
 }
 
 impl Candidacy {
     pub(in crate::raft) fn new(timeout: Duration) -> Candidacy {
-        let quiet = Quiet { until: Instant::now(), attempts: 0 };
-        Candidacy { timeout, quiet: Arc::new(Mutex::new(quiet)) }
+        let state = TimerState { until: Instant::now(), attempts: 0 };
+        Candidacy { timeout, state: Arc::new(Mutex::new(state)) }
     }
 
-    /// There was a leader then: this replica has followed it or is it.
+    /// Resets the timer: at `at`, this replica followed a leader or was the leader.
     pub(in crate::raft) fn led(&self, at: Instant) {
-        let mut quiet = self.quiet.lock();
-        *quiet = Quiet { until: quiet.until.max(at + self.timeout), attempts: 0 };
+        let mut state = self.state.lock();
+        *state = TimerState { until: state.until.max(at + self.timeout), attempts: 0 };
     }
 
-    /// Another one stands for election, and may win.
+    /// Restarts the pause, because another candidate may win.
     pub(in crate::raft) fn another_stands(&self) {
-        let mut quiet = self.quiet.lock();
-        quiet.until = quiet.until.max(Instant::now());
+        let mut state = self.state.lock();
+        state.until = state.until.max(Instant::now());
     }
 
-    /// The leader hands over the lead: whoever is to take it may fail.
+    /// Cancels the timeout during a leadership transfer, because the successor may fail.
     pub(in crate::raft) fn leader_leaves(&self) {
-        self.quiet.lock().until = Instant::now();
+        self.state.lock().until = Instant::now();
     }
 
-    /// This replica stands for election.
-    fn stood(&self) {
-        let mut quiet = self.quiet.lock();
-        *quiet = Quiet { until: Instant::now(), attempts: quiet.attempts + 1 };
+    /// Records that this replica has started an election.
+    fn on_election_started(&self) {
+        let mut state = self.state.lock();
+        *state = TimerState { until: Instant::now(), attempts: state.attempts + 1 };
     }
 
-    /// When to stand, where `jitter` is a number below 1, so that not all do it at once.
+    /// When to start the next election. `jitter`, from 0 to 1, keeps replicas from starting together.
     fn due(&self, jitter: f64) -> Instant {
-        let quiet = *self.quiet.lock();
+        let state = *self.state.lock();
         let pause = self.timeout.mul_f64(0.5 + jitter / 2.0);
-        quiet.until + if quiet.attempts < QUICK_ATTEMPTS { pause } else { 2 * pause }
+        state.until + if state.attempts < QUICK_ATTEMPTS { pause } else { 2 * pause }
     }
 
-    /// Stands for election whenever it is due.
+    /// Spawns the task that starts elections when they are due.
     pub(in crate::raft) fn start(&self, raft: Raft) -> AbortHandle {
-        tokio::spawn(stand(self.clone(), raft)).abort_handle()
+        tokio::spawn(run(self.clone(), raft)).abort_handle()
     }
 }
 
-async fn stand(candidacy: Candidacy, raft: Raft) {
+async fn run(candidacy: Candidacy, raft: Raft) {
     loop {
         let jitter = random();
         while Instant::now() < candidacy.due(jitter) {
@@ -87,8 +87,8 @@ async fn stand(candidacy: Candidacy, raft: Raft) {
             candidacy.led(Instant::now());
             continue;
         }
-        candidacy.stood();
-        // Nobody's term changes before a majority has said that it would vote for this replica.
+        candidacy.on_election_started();
+        // With pre-vote, no term changes until a majority would vote for this replica.
         if raft.trigger().elect(true).await.is_err() {
             return;
         }
@@ -102,12 +102,12 @@ mod tests {
     const TIMEOUT: Duration = Duration::from_millis(200);
 
     #[tokio::test(start_paused = true)]
-    async fn who_hears_a_leader_waits_and_who_fails_waits_longer_each_time() {
+    async fn leader_contact_delays_elections_and_failures_back_off() {
         let candidacy = Candidacy::new(TIMEOUT);
         let due_in = |jitter| candidacy.due(jitter) - Instant::now();
         assert_eq!((due_in(0.0), due_in(0.5)), (TIMEOUT / 2, TIMEOUT * 3 / 4));
         for pause in [TIMEOUT / 2, TIMEOUT, TIMEOUT] {
-            candidacy.stood();
+            candidacy.on_election_started();
             assert_eq!(due_in(0.0), pause);
         }
         candidacy.led(Instant::now());

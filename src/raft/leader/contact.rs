@@ -1,4 +1,4 @@
-//! When this replica heard from the leader, and how old its own state can be at most.
+//! Tracks contact with the leader, which bounds the staleness of the local state.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -8,59 +8,58 @@ use tokio::time::Instant;
 
 use crate::raft::types::{LogId, Vote};
 
-/// Signs of life that are remembered: of a few seconds.
-const REMEMBERED: usize = 64;
+/// How many contacts are kept: a few seconds' worth.
+const CONTACTS_KEPT: usize = 64;
 
-/// How often a leader notes that it was followed.
-const LED_INTERVAL: Duration = Duration::from_millis(100);
+/// How often a leader records that a quorum has acknowledged it.
+const LEADER_RECORD_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A sign of life of the leader, which this replica has followed.
+/// A time at which the leader was known to have a quorum.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::raft) struct Heard {
     pub(in crate::raft) at: Instant,
-    /// What was committed when it sent it; `None`: it did not know yet.
+    /// The leader's commit index at that time; `None`: it did not know that yet.
     pub(in crate::raft) commit: Option<u64>,
 }
 
-/// Up to where the log is committed, as a leader sees it: there may be more until something of its own
-/// is.
+/// The commit index, if the entry is of this leader's term. Until a leader has committed an entry of
+/// its own, more may be committed than it knows.
 pub(in crate::raft) fn commit_known_to(leader: &Vote, committed: Option<LogId>) -> Option<u64> {
     committed.filter(|id| id.leader_id == leader.leader_id).map(|id| id.index)
 }
 
-/// The leader's latest signs of life, oldest first.
+/// The latest contacts with the leader, oldest first.
 #[derive(Debug, Default)]
 pub(in crate::raft) struct Contact {
     heard: Mutex<VecDeque<Heard>>,
 }
 
 impl Contact {
-    pub(in crate::raft) fn heard(&self, sign: Heard) {
+    pub(in crate::raft) fn heard(&self, contact: Heard) {
         let mut heard = self.heard.lock();
-        if heard.len() == REMEMBERED {
+        if heard.len() == CONTACTS_KEPT {
             heard.pop_front();
         }
-        heard.push_back(sign);
+        heard.push_back(contact);
     }
 
-    /// The same of this replica, while it leads itself; what comes soon after another is left out.
-    pub(in crate::raft) fn led(&self, sign: Heard) {
-        if self.newest().is_none_or(|newest| newest.at + LED_INTERVAL <= sign.at) {
-            self.heard(sign);
+    /// Records a contact while this replica is the leader, at most once per [`LEADER_RECORD_INTERVAL`].
+    pub(in crate::raft) fn led(&self, contact: Heard) {
+        if self.newest().is_none_or(|newest| newest.at + LEADER_RECORD_INTERVAL <= contact.at) {
+            self.heard(contact);
         }
     }
 
-    /// The newest sign of life.
+    /// The latest contact.
     pub(in crate::raft) fn newest(&self) -> Option<Heard> {
         self.heard.lock().back().copied()
     }
 
-    /// When a state that has applied everything up to `applied` was the newest there is. `None`: too
-    /// long ago to tell.
+    /// The last time at which a state applied up to `applied` was up to date; `None`: too long ago.
     pub(in crate::raft) fn fresh_at(&self, applied: Option<u64>) -> Option<Instant> {
         let heard = self.heard.lock();
-        let holds = |sign: &&Heard| sign.commit.is_some() && sign.commit <= applied;
-        heard.iter().rev().find(holds).map(|sign| sign.at)
+        let is_applied = |contact: &&Heard| contact.commit.is_some() && contact.commit <= applied;
+        heard.iter().rev().find(is_applied).map(|contact| contact.at)
     }
 }
 
@@ -69,11 +68,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_age_of_a_state_is_that_of_the_newest_commit_it_holds() {
+    fn freshness_follows_the_newest_applied_commit() {
         let contact = Contact::default();
         assert!(contact.newest().is_none() && contact.fresh_at(Some(9)).is_none());
-        let begin = Instant::now();
-        let second = |n| begin + Duration::from_secs(n);
+        let start = Instant::now();
+        let second = |n| start + Duration::from_secs(n);
         for (at, commit) in [(0, Some(3)), (1, Some(5)), (2, Some(5)), (3, Some(8)), (4, None)] {
             contact.heard(Heard { at: second(at), commit });
         }
@@ -82,9 +81,9 @@ mod tests {
         assert_eq!(contact.fresh_at(Some(7)), Some(second(2)));
         assert_eq!(contact.fresh_at(Some(8)), Some(second(3)));
         assert_eq!(contact.newest().unwrap().at, second(4));
-        for _ in 0..REMEMBERED {
+        for _ in 0..CONTACTS_KEPT {
             contact.heard(Heard { at: second(4), commit: Some(9) });
         }
-        assert_eq!(contact.fresh_at(Some(8)), None, "older signs are forgotten");
+        assert_eq!(contact.fresh_at(Some(8)), None, "older contacts are dropped");
     }
 }

@@ -1,4 +1,4 @@
-//! In which format the leader writes log entries.
+//! Chooses the format in which the leader writes log entries.
 //!
 //! Every member, learners included, must be able to read what is written, and after an upgrade the
 //! operator must be able to roll back for a while. So a cluster stays with the format that it has until
@@ -11,30 +11,29 @@ use openraft::async_runtime::WatchReceiver;
 
 use crate::group::{BatchFormat, Change};
 use crate::raft::leader::contact::commit_known_to;
+use crate::raft::leader::upgrade::{UpgradePhase, UpgradeStatus};
 use crate::raft::leader::view::Leader;
 use crate::raft::leader::window::Window;
 use crate::raft::peers::time::AgreedTime;
 use crate::raft::runtime::random::random;
 use crate::raft::runtime::seldom::Seldom;
 use crate::raft::state::machine::Machine;
-use crate::time::clock::UnixNanos;
-use crate::time::period;
 
 /// How long a change waits for the version of a member that has never responded.
-const PATIENCE: Duration = Duration::from_secs(2);
+const VERSION_WAIT: Duration = Duration::from_secs(2);
 
 /// The end of the id of a cluster that was created with this format, like the version bits of a UUID. Every
 /// member has the id before the first entry is written.
 const FOUNDING_MARK: [u8; 4] = [b'q', b'g', 0, BatchFormat::NEWEST as u8];
 
-/// The id for a cluster that begins empty.
+/// A random id for a new, empty cluster, marked with the newest format.
 pub(in crate::raft) fn new_cluster_id() -> [u8; 16] {
     let mut id: [u8; 16] = random();
     id[12..].copy_from_slice(&FOUNDING_MARK);
     id
 }
 
-/// Decides on the format of entries.
+/// Chooses the format of log entries, and reports the progress of an upgrade.
 pub(in crate::raft) struct Formats {
     machine: Arc<Machine>,
     time: AgreedTime,
@@ -44,49 +43,6 @@ pub(in crate::raft) struct Formats {
     warned: Seldom,
 }
 
-/// How far an upgrade is.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct UpgradeStatus {
-    /// The format in use.
-    pub(crate) format: BatchFormat,
-    pub(crate) phase: UpgradePhase,
-}
-
-/// What the newest format waits for.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum UpgradePhase {
-    /// Nothing: it is in use, or will be from the next entry on.
-    Finished,
-    /// This member runs an older version.
-    OlderMember(String),
-    /// This member does not respond; it may be down for a rollback.
-    SilentMember(String),
-    /// The downgrade window: its end and the time left, once all members have reported their upgrade.
-    Window(Option<(UnixNanos, Duration)>),
-}
-
-impl UpgradePhase {
-    /// Why the newest format is not in use.
-    pub(crate) fn reason(&self) -> Option<String> {
-        Some(match self {
-            UpgradePhase::Finished => return None,
-            UpgradePhase::OlderMember(name) => format!("the member {name} runs an older version"),
-            UpgradePhase::SilentMember(name) => {
-                format!("the member {name} does not respond, so its version is unknown")
-            }
-            UpgradePhase::Window(end) => {
-                let left = end.map(|(_, left)| Duration::from_secs(left.as_secs() + 1));
-                let left = left.map(|left| format!(" for {} more", period::show(left)));
-                format!(
-                    "the downgrade window is open{}; `quorumgate ctl upgrade finish` or \
-                     --storage.downgrade-window=0 ends it",
-                    left.unwrap_or_default()
-                )
-            }
-        })
-    }
-}
-
 /// The format of the next entry.
 pub(in crate::raft) enum Choice {
     Newest,
@@ -94,7 +50,7 @@ pub(in crate::raft) enum Choice {
         format: BatchFormat,
         why: String,
     },
-    /// It will be known in a moment.
+    /// Not known yet; retry shortly.
     Open,
 }
 
@@ -148,15 +104,15 @@ impl Formats {
             Leader::At(peer) => match self.time.peer_table.batch_format_max(peer.id()) {
                 None if needs_newer => return Choice::Open,
                 Some(known) if known < BatchFormat::NEWEST.number() => UpgradeStatus {
-                    format: lowest([Some(known)].into_iter()),
+                    format: common_format([Some(known)].into_iter()),
                     phase: UpgradePhase::OlderMember(peer.name().to_owned()),
                 },
                 _ => return Choice::Newest,
             },
-            // A first entry in an old format would cost a new cluster a whole window.
+            // Wait: a first entry in an old format would put a new cluster through a full downgrade window.
             Leader::Here(_)
                 if (needs_newer || written.is_none())
-                    && (!self.is_current() || self.is_asking()) =>
+                    && (!self.is_current() || self.awaits_version_report()) =>
             {
                 return Choice::Open;
             }
@@ -168,19 +124,22 @@ impl Formats {
         let loses_deadlines =
             format < BatchFormat::V3 && { changes }.any(|c| c.schedule().is_some());
         if loses_deadlines && self.warned.is_due("upgrade") {
-            tracing::warn!(err = why, "groups get no deadlines until the upgrade has ended");
+            tracing::warn!(
+                err = why,
+                "TTLs and push intervals are not applied until the upgrade has ended"
+            );
         }
         Choice::Older { format, why }
     }
 
-    /// Whether all is applied that the leaders before this one have written.
+    /// Whether this replica has applied all entries of earlier leaders.
     pub(in crate::raft) fn is_current(&self) -> bool {
         let metrics = self.time.raft.metrics();
         let metrics = metrics.borrow_watched();
         commit_known_to(&metrics.vote, metrics.last_applied).is_some()
     }
 
-    /// How far the upgrade is, as this replica sees it.
+    /// The progress of the upgrade, as this replica sees it.
     pub(in crate::raft) fn status(&self) -> UpgradeStatus {
         let finished = UpgradeStatus { format: BatchFormat::NEWEST, phase: UpgradePhase::Finished };
         let written = self.machine.newest_format();
@@ -199,17 +158,17 @@ impl Formats {
                 open => open,
             },
         };
-        // Every member has to read what is written already, whether or not it responds.
-        let known = || lowest(peers.iter().map(|peer| peer.format)).min(BatchFormat::V3);
+        // Every member has to read the format already in use, whether or not it responds.
+        let known = || common_format(peers.iter().map(|peer| peer.format)).min(BatchFormat::V3);
         let format = written.unwrap_or_else(known);
         UpgradeStatus { format, phase }
     }
 
     /// Whether a member's first report of its version may come any moment.
-    fn is_asking(&self) -> bool {
+    fn awaits_version_report(&self) -> bool {
         self.peers().iter().any(|peer| {
             let silent = self.time.peer_table.hindered_since(peer.id);
-            peer.format.is_none() && silent.is_none_or(|since| since.elapsed() < PATIENCE)
+            peer.format.is_none() && silent.is_none_or(|since| since.elapsed() < VERSION_WAIT)
         })
     }
 
@@ -229,8 +188,8 @@ impl Formats {
     }
 }
 
-/// The newest format that all know, of whom each has told the newest that it knows, or nothing yet.
-fn lowest(members: impl Iterator<Item = Option<u32>>) -> BatchFormat {
+/// The newest format that all members support. A member that has not reported one counts as format 1.
+fn common_format(members: impl Iterator<Item = Option<u32>>) -> BatchFormat {
     let newest = BatchFormat::NEWEST.number();
     let all = members.map(|known| known.unwrap_or(0).min(newest)).min().unwrap_or(newest);
     BatchFormat::of_number(all).unwrap_or(BatchFormat::V1)
@@ -241,7 +200,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_member_that_knows_least_decides() {
+    fn the_oldest_member_decides_the_format() {
         for (members, expected) in [
             (&[][..], BatchFormat::NEWEST),
             (&[Some(2), Some(2)], BatchFormat::V2),
@@ -250,7 +209,7 @@ mod tests {
             (&[Some(2), None], BatchFormat::V1),
             (&[Some(0)], BatchFormat::V1),
         ] {
-            assert_eq!(lowest(members.iter().copied()), expected, "{members:?}");
+            assert_eq!(common_format(members.iter().copied()), expected, "{members:?}");
         }
     }
 }

@@ -1,8 +1,7 @@
-//! How a leader shows that it is there.
+//! The leader's heartbeat timer.
 //!
-//! openraft could do it by itself, but takes its heartbeat interval also for the time that an answer may
-//! take. A leader whose followers are farther away than that would take itself for abandoned and fall
-//! silent, so openraft is told the latter, and the interval is kept here.
+//! openraft uses its heartbeat interval as the response timeout too, so a leader with distant followers
+//! would consider its quorum lost. openraft is therefore given the timeout, and the interval is kept here.
 
 use std::time::Duration;
 
@@ -12,18 +11,18 @@ use tokio::time::MissedTickBehavior;
 
 use crate::raft::state::store::Raft;
 
-/// Sends heartbeats while this replica leads.
+/// Spawns the task that sends heartbeats while this replica is the leader.
 pub(in crate::raft) fn start(raft: Raft, interval: Duration) -> AbortHandle {
-    let beating = async move {
+    let task = async move {
         let mut ticks = tokio::time::interval(interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            let leads = raft.metrics().borrow_watched().state.is_leader();
-            if leads && raft.trigger().heartbeat().await.is_err() {
+            let is_leader = raft.metrics().borrow_watched().state.is_leader();
+            if is_leader && raft.trigger().heartbeat().await.is_err() {
                 return;
             }
         }
     };
-    tokio::spawn(beating).abort_handle()
+    tokio::spawn(task).abort_handle()
 }

@@ -1,4 +1,4 @@
-//! Whether one commit after the other takes so long that impatient clients give up. Pure.
+//! Detects consecutive commits that are slow enough for clients to time out. Pure.
 
 use std::time::Duration;
 
@@ -6,38 +6,38 @@ use tokio::time::Instant;
 
 /// An entry that has waited this long is slow.
 pub(in crate::raft) const SLOW: Duration = Duration::from_millis(500);
-/// A single one may have waited for an election, or be large.
+/// Slow commits in a row that are reported. A single one may be large, or have waited for an election.
 const IN_A_ROW: u32 = 3;
-/// How long that is told when nothing more is pushed.
-const TOLD_FOR: Duration = Duration::from_secs(5);
+/// How long the report lasts after the last slow commit.
+const REPORT_FOR: Duration = Duration::from_secs(5);
 
-/// Follows one entry at a time until it is committed.
+/// Measures commit latency by tracking one pending entry at a time.
 #[derive(Debug, Default)]
 pub(super) struct Latency {
-    followed: Option<Followed>,
+    pending: Option<PendingEntry>,
     slow_in_a_row: u32,
     last_slow: Option<Instant>,
 }
 
 #[derive(Debug)]
-struct Followed {
+struct PendingEntry {
     index: u64,
     since: Instant,
     is_slow: bool,
 }
 
 impl Latency {
-    /// Takes note of how far the leader's log is.
+    /// Samples the leader's commit index and last log index.
     pub(super) fn look(&mut self, committed: u64, last: u64, now: Instant) {
-        if let Some(done) = self.followed.take_if(|followed| followed.index <= committed) {
+        if let Some(done) = self.pending.take_if(|pending| pending.index <= committed) {
             let before = if self.is_recent(done.since) { self.slow_in_a_row } else { 0 };
             self.slow_in_a_row = if done.is_slow { before.saturating_add(1) } else { 0 };
             self.last_slow = done.is_slow.then_some(now);
         }
         if last > committed {
-            let newest = Followed { index: last, since: now, is_slow: false };
-            let followed = self.followed.get_or_insert(newest);
-            followed.is_slow = now - followed.since >= SLOW;
+            let newest = PendingEntry { index: last, since: now, is_slow: false };
+            let pending = self.pending.get_or_insert(newest);
+            pending.is_slow = now - pending.since >= SLOW;
         }
     }
 
@@ -46,7 +46,7 @@ impl Latency {
     }
 
     fn is_recent(&self, now: Instant) -> bool {
-        self.last_slow.is_some_and(|at| now - at < TOLD_FOR)
+        self.last_slow.is_some_and(|at| now - at < REPORT_FOR)
     }
 }
 
@@ -54,8 +54,8 @@ impl Latency {
 mod tests {
     use super::*;
 
-    /// Whether it is told after commits that took so many quarters of a second, each with a pause after it.
-    fn is_told(commits: &[u32], pause: Duration) -> bool {
+    /// Whether slowness is reported after commits of these durations (in units of 250 ms), each followed by `pause`.
+    fn is_reported(commits: &[u32], pause: Duration) -> bool {
         let (mut latency, mut now) = (Latency::default(), Instant::now());
         for (index, quarters) in (1..).zip(commits) {
             for _ in 0..*quarters {
@@ -69,11 +69,11 @@ mod tests {
     }
 
     #[test]
-    fn three_slow_commits_in_a_row_are_told_until_a_quick_one_or_a_pause() {
-        assert!(is_told(&[1, 4, 4, 4], Duration::ZERO));
+    fn three_slow_commits_are_reported_until_a_fast_one_or_a_pause() {
+        assert!(is_reported(&[1, 4, 4, 4], Duration::ZERO));
         for commits in [&[400][..], &[2; 9], &[4, 4, 1, 4], &[4, 4, 4, 1]] {
-            assert!(!is_told(commits, Duration::ZERO), "{commits:?}");
+            assert!(!is_reported(commits, Duration::ZERO), "{commits:?}");
         }
-        assert!(!is_told(&[4; 9], TOLD_FOR));
+        assert!(!is_reported(&[4; 9], REPORT_FOR));
     }
 }

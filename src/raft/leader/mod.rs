@@ -1,9 +1,7 @@
-//! Who leads: how the others hear of it, what they do in the silence, the way to the leader, and which
-//! format of the log it writes.
+//! Leadership: heartbeats, elections, calls to the leader, and the log format that it writes.
 //!
-//! Promises: without a leader one is elected, however far apart the replicas are. Never: does a replica
-//! stand for election that has just heard from a leader, or is a format written that a member does not
-//! know.
+//! Promises: a leader is elected whatever the latency between replicas. Never: a replica starts an
+//! election right after hearing from a leader, or a format is written that a member cannot read.
 
 pub(super) mod candidacy;
 pub(super) mod contact;
@@ -11,5 +9,6 @@ pub(super) mod format;
 pub(super) mod heartbeat;
 pub(super) mod latency;
 pub(super) mod stall;
+pub(super) mod upgrade;
 pub(super) mod view;
 pub(super) mod window;

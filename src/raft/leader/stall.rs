@@ -1,4 +1,4 @@
-//! For how long a leader has committed nothing although something waits, and whether commits are slow.
+//! Detects stalled and slow commits on the leader.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,28 +15,28 @@ use super::latency::Latency;
 
 const INTERVAL: Duration = Duration::from_millis(250);
 
-/// What was committed when something began to wait, and when that was.
-type Waiting = Option<(u64, Instant)>;
+/// While entries are pending: the commit index, and since when it has not advanced.
+type Pending = Option<(u64, Instant)>;
 
-/// Watches over what is committed. Clones share it.
+/// Monitors the progress of commits. Clones share their state.
 #[derive(Debug, Clone, Default)]
 pub(in crate::raft) struct Stall {
-    waiting: Arc<Mutex<Waiting>>,
+    pending: Arc<Mutex<Pending>>,
     latency: Arc<Mutex<Latency>>,
 }
 
 impl Stall {
-    /// Starts to look.
+    /// Spawns the monitoring task.
     pub(in crate::raft) fn start(&self, raft: Raft) -> AbortHandle {
-        let Stall { waiting, latency } = self.clone();
-        let looking = async move {
+        let Stall { pending, latency } = self.clone();
+        let task = async move {
             let mut ticks = tokio::time::interval(INTERVAL);
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
             loop {
                 ticks.tick().await;
                 let metrics = raft.metrics().borrow_watched().clone();
-                let mut waiting = waiting.lock();
-                *waiting = next(*waiting, &metrics, Instant::now());
+                let mut pending = pending.lock();
+                *pending = next(*pending, &metrics, Instant::now());
                 let mut latency = latency.lock();
                 match (metrics.local_committed, metrics.last_log_index) {
                     (Some(committed), Some(last)) if metrics.state.is_leader() => {
@@ -46,25 +46,25 @@ impl Stall {
                 }
             }
         };
-        tokio::spawn(looking).abort_handle()
+        tokio::spawn(task).abort_handle()
     }
 
-    /// Whether one commit after the other takes long.
+    /// Whether several commits in a row were slow.
     pub(in crate::raft) fn is_slow(&self) -> bool {
         self.latency.lock().is_slow(Instant::now())
     }
 
-    /// How long ago something was committed last, if more waits for it.
+    /// How long entries have been pending without any commit; zero if none are pending.
     pub(in crate::raft) fn lasts(&self) -> Duration {
-        let waiting = self.waiting.lock();
-        waiting.map_or(Duration::ZERO, |(_, since)| since.elapsed())
+        let pending = self.pending.lock();
+        pending.map_or(Duration::ZERO, |(_, since)| since.elapsed())
     }
 }
 
-fn next(before: Waiting, metrics: &Metrics, now: Instant) -> Waiting {
+fn next(before: Pending, metrics: &Metrics, now: Instant) -> Pending {
     let committed = metrics.local_committed.map_or(0, |id| id.index);
-    let waits = metrics.state.is_leader() && metrics.last_log_index > Some(committed);
-    waits.then(|| before.filter(|(then, _)| *then == committed).unwrap_or((committed, now)))
+    let has_pending = metrics.state.is_leader() && metrics.last_log_index > Some(committed);
+    has_pending.then(|| before.filter(|(then, _)| *then == committed).unwrap_or((committed, now)))
 }
 
 #[cfg(test)]
@@ -75,10 +75,10 @@ mod tests {
     use crate::raft::types::{LeaderId, LogId};
 
     #[test]
-    fn only_a_leader_waits_and_each_commit_begins_anew() {
-        let begin = Instant::now();
-        let second = |n| begin + Duration::from_secs(n);
-        let mut waiting = None;
+    fn only_a_leader_stalls_and_each_commit_resets_the_timer() {
+        let start = Instant::now();
+        let second = |n| start + Duration::from_secs(n);
+        let mut pending = None;
         let mut at = |n, state, last, committed| {
             let leader_id = LeaderId { term: 1, node_id: 1 };
             let metrics = Metrics {
@@ -87,8 +87,8 @@ mod tests {
                 local_committed: Some(LogId { leader_id, index: committed }),
                 ..Metrics::new_initial(1)
             };
-            waiting = next(waiting, &metrics, second(n));
-            waiting.map(|(_, since)| since)
+            pending = next(pending, &metrics, second(n));
+            pending.map(|(_, since)| since)
         };
         assert_eq!(at(0, ServerState::Leader, 5, 5), None);
         assert_eq!(at(1, ServerState::Leader, 6, 5), Some(second(1)));

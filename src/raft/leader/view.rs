@@ -1,4 +1,4 @@
-//! Who leads, as far as this replica knows, and the way there.
+//! The current leader as this replica knows it, and calls to that leader.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,10 +11,10 @@ use crate::raft::state::store::Raft;
 use crate::raft::transport::{Answer, Call, CallError, Lane, Peer};
 use crate::raft::types::{Member, ServerMetrics};
 
-/// Beyond what the leader takes, for the way to it and back.
-const WAY: Duration = Duration::from_millis(250);
+/// Added to the timeout of a call, for the network round trip.
+const ROUND_TRIP_MARGIN: Duration = Duration::from_millis(250);
 
-/// Tells who leads. Cheap to clone.
+/// Watches which node is the leader. Cheap to clone.
 #[derive(Clone)]
 pub(in crate::raft) struct LeaderView {
     raft: Raft,
@@ -22,11 +22,11 @@ pub(in crate::raft) struct LeaderView {
     peers: Arc<Peers>,
 }
 
-/// Who leads.
+/// The current leader.
 pub(in crate::raft) enum Leader {
-    /// This replica, as it believes.
+    /// This replica, with its node id, as far as it knows.
     Here(u64),
-    /// Another one.
+    /// Another replica.
     At(LeaderPeer),
     /// An election is due or under way.
     Unknown,
@@ -58,25 +58,25 @@ impl LeaderView {
         }
     }
 
-    /// Waits until another than `leader` leads, or nobody.
+    /// Waits until the current leader is no longer `leader`.
     pub(in crate::raft) async fn replaced(&self, leader: Option<u64>) {
         let mut metrics = self.raft.server_metrics();
         while metrics.borrow_watched().current_leader == leader {
             if metrics.changed().await.is_err() {
-                // Raft has ended; whoever waits must not spin.
+                // Raft has stopped; do not let the caller spin.
                 std::future::pending::<()>().await;
             }
         }
     }
 
-    /// Waits until somebody leads, at most for `timeout`.
+    /// Waits up to `timeout` for a leader to be elected.
     pub(in crate::raft) async fn elected(&self, timeout: Duration) {
-        // Either way the caller looks again.
+        // The caller checks the leader again, also after a timeout.
         let _elapsed = tokio::time::timeout(timeout, self.replaced(None)).await;
     }
 }
 
-/// Another replica, which leads.
+/// A client for calls to a leader that is another replica.
 pub(in crate::raft) struct LeaderPeer {
     id: u64,
     member: Member,
@@ -94,6 +94,19 @@ impl LeaderPeer {
 
     pub(in crate::raft) fn name(&self) -> &str {
         &self.member.name
+    }
+
+    /// Describes a failed call for a client. The error's own text may be long and advise operators.
+    pub(in crate::raft) fn summarize(&self, err: &CallError) -> String {
+        let what = match err {
+            CallError::Unreachable(_) => "is unreachable",
+            CallError::Lost(_) => "closed the connection",
+            CallError::Timeout => "did not respond in time",
+            CallError::Refused(_) => "rejected the call",
+            CallError::Failed(_) => "returned an error",
+        };
+        tracing::debug!(leader = self.name(), err = %err, "a call to the leader failed");
+        format!("the leader {} {what}", self.name())
     }
 
     pub(in crate::raft) async fn propose(
@@ -120,7 +133,7 @@ impl LeaderPeer {
     ) -> Result<v1::ChangeMembersResponse, CallError> {
         let change = |peer: &dyn Peer, mut call: Call| {
             if by_operator {
-                // As the operator's tool would have asked the leader itself.
+                // Sender 0 marks the request as an operator's, as if `ctl` had called the leader.
                 call.route.from = 0;
             }
             peer.change_members(call, request)
@@ -132,10 +145,10 @@ impl LeaderPeer {
         &self,
         lane: Lane,
         timeout: Duration,
-        question: impl FnOnce(&dyn Peer, Call) -> Answer<T>,
+        send: impl FnOnce(&dyn Peer, Call) -> Answer<T>,
     ) -> Result<T, CallError> {
-        let call = self.peers.call(self.id, timeout + WAY);
+        let call = self.peers.call(self.id, timeout + ROUND_TRIP_MARGIN);
         let address = &self.member.address;
-        self.peers.ask_node(self.id, address, lane, |peer| question(peer, call)).await
+        self.peers.ask_node(self.id, address, lane, |peer| send(peer, call)).await
     }
 }

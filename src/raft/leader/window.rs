@@ -1,4 +1,4 @@
-//! The downgrade window.
+//! The downgrade window: the time after an upgrade in which the old log format allows a rollback.
 //!
 //! Each replica stores since when its data directory has been used by this version, by the agreed time, and
 //! reports that to its peers. The window begins at the latest of these times, so neither a restart nor a
@@ -10,7 +10,7 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 
-use super::format::UpgradePhase;
+use super::upgrade::UpgradePhase;
 use crate::group::BatchFormat;
 use crate::raft::error::Error;
 use crate::raft::peers::time::AgreedTime;
@@ -23,12 +23,12 @@ use crate::time::clock::UnixNanos;
 
 const NOT_STORED: &str = "cannot store the start of the downgrade window";
 
-/// What a data directory holds about the window when Raft starts.
+/// The downgrade window record of a data directory, as loaded when Raft starts.
 pub(in crate::raft) struct Stored {
     upgraded: Option<Upgraded>,
     /// Whether it has no log yet, so that no older version has used it.
     is_blank: bool,
-    /// The term that this start leads to at least, and the time of the last entry that was loaded.
+    /// The lowest term that this start will reach, and the time of the last loaded entry.
     term: u64,
     last_entry_at: UnixNanos,
     folder: Arc<Folder>,
@@ -36,9 +36,9 @@ pub(in crate::raft) struct Stored {
 }
 
 impl Stored {
-    /// A rollback voids the record. A member of a cluster that runs an older version drops it from the
-    /// file. A standalone replica leaves the file alone, and is noticed by its election: so each start of
-    /// this version records the term of its own election beforehand.
+    /// Loads the record; a rollback invalidates it. An older version in a cluster drops it from the file.
+    /// A standalone one leaves the file alone and is detected by the term of its election, so each start
+    /// of this version records the term of its own election in advance.
     pub(in crate::raft) fn read(recovered: &Recovered) -> Result<Stored, Error> {
         let Recovered { folder, identity, log, machine, .. } = recovered;
         let vote = log.vote().and_then(|bytes| convert::decode_vote(&bytes).ok());
@@ -67,7 +67,7 @@ impl Stored {
     }
 }
 
-/// This replica's part in the downgrade window.
+/// Stores when this replica was upgraded, and computes the cluster's downgrade window.
 pub(in crate::raft) struct Window {
     length: Duration,
     time: AgreedTime,
@@ -80,17 +80,17 @@ impl Window {
         Window { length, time: time.clone(), stored: Mutex::new(stored), warned: Seldom::default() }
     }
 
-    /// Since when this replica runs this version; `None`: that is not stored.
+    /// When this replica was upgraded to this version; `None`: not stored yet.
     pub(in crate::raft) fn upgraded_at(&self) -> Option<UnixNanos> {
         self.stored.lock().upgraded.map(|upgraded| UnixNanos(upgraded.at_nanos))
     }
 
     /// The window of a cluster in which this replica and these peers all support the newest format.
     pub(super) fn phase(&self, peers: impl Iterator<Item = u64>) -> UpgradePhase {
-        let begun =
+        let start =
             peers.map(|id| self.time.peer_table.upgraded_at(id)).chain([self.upgraded_at()]);
-        let begun = begun.collect::<Option<Vec<_>>>().and_then(|all| all.into_iter().max());
-        match begun.map(|begun| begun.plus(self.length)).zip(self.time.passed()) {
+        let start = start.collect::<Option<Vec<_>>>().and_then(|all| all.into_iter().max());
+        match start.map(|start| start.plus(self.length)).zip(self.time.passed()) {
             _ if self.length.is_zero() => UpgradePhase::Finished,
             Some((end, now)) if end <= now => UpgradePhase::Finished,
             known => UpgradePhase::Window(known.map(|(end, now)| (end, end.since(now)))),
@@ -117,6 +117,7 @@ impl Window {
         }
     }
 
+    /// The record to store; `None` while there is no agreed time.
     fn record(&self) -> Option<Upgraded> {
         let (format, peer_table) = (BatchFormat::NEWEST.number(), &self.time.peer_table);
         let term = self.time.raft.metrics().borrow_watched().current_term;

@@ -1,7 +1,7 @@
-//! How much of the disk is free, and how much of that is promised to pushes under way.
+//! Tracks free disk space, and how much of it is reserved for pushes in flight.
 //!
-//! The disk is asked now and then only. Without the promises, everything that is pushed between two
-//! looks would be let in by the same figure, and the log could meet the end of the disk.
+//! Free space is only sampled periodically. Without reservations, all pushes between two samples would
+//! be admitted against the same figure, and the log could fill the disk.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,20 +10,20 @@ use crate::group::{Change, Mutation};
 use crate::raft::error::Unavailable;
 use crate::raft::runtime::seldom::Seldom;
 
-/// Stands for a disk that has not told yet.
+/// The value of `free` before the first sample.
 const UNKNOWN: u64 = u64::MAX;
 
-/// The free space, shared by those who ask the disk and those who want some of it.
+/// The free disk space, shared by the task that samples it and the writers that reserve it.
 #[derive(Debug)]
 pub(in crate::raft) struct DiskSpace {
     free: AtomicU64,
-    promised: AtomicU64,
-    /// Free space below which no push is taken; 0 turns the check off.
+    reserved: AtomicU64,
+    /// Free space below which pushes are rejected (`--limits.disk-free-bytes`); 0 disables the check.
     reserve: u64,
-    said: Seldom,
+    log_throttle: Seldom,
 }
 
-/// Space that a push may use; given back when dropped.
+/// Disk space reserved for a write. When dropped, it counts as used until the next sample.
 #[derive(Debug)]
 pub(in crate::raft) struct Promise {
     space: Arc<DiskSpace>,
@@ -34,45 +34,45 @@ impl DiskSpace {
     pub(in crate::raft) fn new(reserve: u64) -> DiskSpace {
         DiskSpace {
             free: AtomicU64::new(UNKNOWN),
-            promised: AtomicU64::new(0),
+            reserved: AtomicU64::new(0),
             reserve,
-            said: Seldom::default(),
+            log_throttle: Seldom::default(),
         }
     }
 
-    /// Takes over what the disk has told.
+    /// Stores a new sample of the free space.
     pub(in crate::raft) fn set_free(&self, bytes: u64) {
         self.free.store(bytes, Ordering::Relaxed);
     }
 
-    /// What the disk has told, if it has.
+    /// The free bytes; `None` before the first sample.
     pub(in crate::raft) fn free(&self) -> Option<u64> {
         Some(self.free.load(Ordering::Relaxed)).filter(|free| *free != UNKNOWN)
     }
 
-    /// Free space that pushes leave alone.
+    /// The free space that pushes must leave untouched.
     pub(in crate::raft) fn reserve(&self) -> u64 {
         self.reserve
     }
 
-    /// Whether the reserve is whole.
+    /// Fails if less than the reserve is free.
     pub(in crate::raft) fn check(&self) -> Result<(), Unavailable> {
-        self.suffices_for(0)
+        self.check_fits(0)
     }
 
-    /// Whether little is free beyond the reserve: about to refuse pushes, or doing so.
+    /// Whether less than 1.25 times the reserve is free: pushes are rejected, or soon will be.
     pub(in crate::raft) fn is_short(&self) -> bool {
         self.free.load(Ordering::Relaxed) < self.reserve.saturating_add(self.reserve / 4)
     }
 
-    /// Whether this replica may take the lead from one that is short: more than not to be short, so
-    /// that disks that fill up together do not pass the lead in circles.
+    /// Whether at least 1.5 times the reserve is free, so that this replica may take over leadership.
+    /// The gap to `is_low` keeps leadership from circling among disks that fill up together.
     pub(in crate::raft) fn is_roomy(&self) -> bool {
         self.free.load(Ordering::Relaxed) >= self.reserve.saturating_add(self.reserve / 2)
     }
 
-    /// Whether the log can take `bytes` that the leader has decided on. They may use half of the
-    /// reserve: it is there for what cannot be refused politely.
+    /// Checks that `bytes` of replicated entries fit. They may use half of the reserve, since rejecting
+    /// them stalls replication.
     pub(in crate::raft) fn check_replicated(&self, bytes: u64) -> Result<(), Unavailable> {
         let free = self.free.load(Ordering::Relaxed);
         let needed = match self.reserve {
@@ -82,21 +82,23 @@ impl DiskSpace {
         if free < needed { Err(Unavailable::DiskFull { free, needed }) } else { Ok(()) }
     }
 
-    /// The same for bytes that have come, and the log is told when following ends and begins again.
+    /// Like [`DiskSpace::check_replicated`], and logs when replication stops and resumes.
     pub(in crate::raft) fn takes_replicated(&self, bytes: u64) -> bool {
-        const STUCK: &str = "cannot follow the leader";
-        let room = self.check_replicated(bytes);
-        match &room {
-            Err(full) if self.said.is_due(STUCK) => tracing::warn!(err = %full, "{STUCK}"),
-            Ok(()) if self.said.ends(STUCK) => {
-                tracing::info!("the disk has room to follow the leader again");
+        const BLOCKED: &str = "cannot follow the leader";
+        let result = self.check_replicated(bytes);
+        match &result {
+            Err(full) if self.log_throttle.is_due(BLOCKED) => {
+                tracing::warn!(err = %full, "{BLOCKED}");
+            }
+            Ok(()) if self.log_throttle.ends(BLOCKED) => {
+                tracing::info!("disk space is available again; replication resumes");
             }
             _ => {}
         }
-        room.is_ok()
+        result.is_ok()
     }
 
-    /// Promises the log room for a mutation; what only frees space is always taken.
+    /// Reserves log space for a mutation. Mutations that store no group data are always admitted.
     pub(in crate::raft) fn promise_for(
         self: &Arc<Self>,
         mutation: &Mutation,
@@ -115,20 +117,20 @@ impl DiskSpace {
         }
     }
 
-    /// Promises the log room for `bytes` more that leaves the reserve whole.
+    /// Reserves `bytes`, if that leaves the reserve untouched.
     pub(in crate::raft) fn promise(self: &Arc<Self>, bytes: u64) -> Result<Promise, Unavailable> {
-        let others = self.promised.fetch_add(bytes, Ordering::Relaxed);
+        let others = self.reserved.fetch_add(bytes, Ordering::Relaxed);
         let promise = Promise { space: Arc::clone(self), bytes };
-        match self.suffices_for(others.saturating_add(bytes)) {
+        match self.check_fits(others.saturating_add(bytes)) {
             Ok(()) => Ok(promise),
-            Err(refusal) => {
-                promise.withdraw();
-                Err(refusal)
+            Err(err) => {
+                promise.cancel();
+                Err(err)
             }
         }
     }
 
-    fn suffices_for(&self, bytes: u64) -> Result<(), Unavailable> {
+    fn check_fits(&self, bytes: u64) -> Result<(), Unavailable> {
         let free = self.free.load(Ordering::Relaxed);
         let needed = match self.reserve {
             0 => 0,
@@ -139,20 +141,20 @@ impl DiskSpace {
 }
 
 impl Promise {
-    /// Gives the space back unused.
-    fn withdraw(mut self) {
-        self.space.promised.fetch_sub(self.bytes, Ordering::Relaxed);
+    /// Releases the reservation unused.
+    fn cancel(mut self) {
+        self.space.reserved.fetch_sub(self.bytes, Ordering::Relaxed);
         self.bytes = 0;
     }
 }
 
 impl Drop for Promise {
     fn drop(&mut self) {
-        // It counts as used until the disk is asked again.
+        // The space counts as used until the next sample.
         let used = |free: u64| (free != UNKNOWN).then(|| free.saturating_sub(self.bytes));
         // An error means that the free space is not known.
         let _unknown = self.space.free.fetch_update(Ordering::Relaxed, Ordering::Relaxed, used);
-        self.space.promised.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.space.reserved.fetch_sub(self.bytes, Ordering::Relaxed);
     }
 }
 
@@ -161,16 +163,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn promises_no_more_than_there_is() {
+    fn reserves_no_more_than_is_free() {
         let space = Arc::new(DiskSpace::new(100));
         drop(space.promise(u64::MAX).unwrap());
         space.set_free(150);
         let first = space.promise(30).unwrap();
-        let refusal = Unavailable::DiskFull { free: 150, needed: 160 };
-        assert_eq!(space.promise(30).unwrap_err(), refusal);
+        let err = Unavailable::DiskFull { free: 150, needed: 160 };
+        assert_eq!(space.promise(30).unwrap_err(), err);
         let second = space.promise(20).unwrap();
         assert_eq!(space.check(), Ok(()));
-        // What was promised is used, until the disk says otherwise.
+        // A dropped reservation counts as used until the next sample.
         drop(first);
         assert_eq!(space.free(), Some(120));
         assert!(space.promise(1).is_err());
@@ -185,11 +187,11 @@ mod tests {
     }
 
     #[test]
-    fn is_short_before_it_refuses() {
+    fn is_low_before_it_rejects() {
         let space = Arc::new(DiskSpace::new(100));
-        assert!(!space.is_short(), "it has not told yet");
+        assert!(!space.is_short(), "no sample yet");
         assert!(space.is_roomy());
-        for (free, roomy, short, refuses) in [
+        for (free, roomy, short, rejects) in [
             (150, true, false, false),
             (149, false, false, false),
             (125, false, false, false),
@@ -198,13 +200,13 @@ mod tests {
             (99, false, true, true),
         ] {
             space.set_free(free);
-            let told = (space.is_roomy(), space.is_short(), space.check().is_err());
-            assert_eq!(told, (roomy, short, refuses), "{free}");
+            let actual = (space.is_roomy(), space.is_short(), space.check().is_err());
+            assert_eq!(actual, (roomy, short, rejects), "{free}");
         }
     }
 
     #[test]
-    fn a_reserve_of_nothing_turns_the_check_off() {
+    fn a_zero_reserve_disables_the_check() {
         let space = Arc::new(DiskSpace::new(0));
         space.set_free(0);
         assert!(space.promise(1000).is_ok());

@@ -1,4 +1,4 @@
-//! Counts what the log has written.
+//! Counts the bytes written to the log.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::telemetry::Metrics;
 
-/// Bytes written to the log by this process, and those that no snapshot had at its start.
+/// Bytes written to the log by this process, plus those not covered by a snapshot when it started.
 #[derive(Debug, Default)]
 pub(in crate::raft) struct LogMeter {
     bytes: AtomicU64,
@@ -21,7 +21,7 @@ impl LogMeter {
         self.bytes.load(Ordering::Relaxed)
     }
 
-    /// What the log calls after each fsync.
+    /// The callback that the log runs after each fsync, with its duration, records and bytes.
     pub(in crate::raft) fn observer(
         self: &Arc<Self>,
         metrics: &Metrics,

@@ -1,7 +1,7 @@
-//! The Raft log as openraft sees it, and what it takes: memory for the newest entries, bytes, disk space.
+//! openraft's log storage, with a cache of the newest entries and disk space accounting.
 //!
-//! Promises: an entry is read back as it was appended, and a push is let in only where the disk has room
-//! for it. Never: does the log leave out an entry that it has.
+//! Promises: an entry is read back as it was appended, and a push is admitted only if the disk has space
+//! for it. Never: a read skips an entry that the log has.
 
 pub(super) mod disk_space;
 pub(super) mod meter;

@@ -1,19 +1,18 @@
-//! A follower takes no more entries from its leader than its disk keeps up with.
+//! Backpressure: a follower accepts entries no faster than its disk writes them.
 //!
-//! openraft takes 64 requests ahead of the disk, which with large pushes are hundreds of MiB. What is not
-//! taken stays with the leader.
+//! openraft reads 64 requests ahead of the disk, which with large pushes is hundreds of MiB.
 
 use std::time::Duration;
 
 use crate::pb::v1::AppendRequest;
 use crate::storage::RaftLog;
 
-/// Bytes of entries that wait for the disk, from which on the next ones have to wait elsewhere.
+/// Unwritten bytes at which the follower stops reading entries from the leader.
 const WAITING_BYTES_MAX: usize = 16 << 20;
-/// How often it is looked whether fewer wait.
+/// How often the backlog is checked.
 const INTERVAL: Duration = Duration::from_millis(5);
 
-/// Waits until the log has room for this request; heartbeats need none.
+/// Waits until the log's write backlog is below the limit. Heartbeats do not wait.
 pub(in crate::raft) async fn wait_for_room(log: &RaftLog, request: &AppendRequest) {
     while !request.entries.is_empty() && log.waiting_bytes() >= WAITING_BYTES_MAX {
         tokio::time::sleep(INTERVAL).await;

@@ -1,6 +1,6 @@
-//! A committed entry, told so that others can compare it with what their log has in its place.
+//! A fingerprint of a committed entry, which peers compare with their own entry at that index.
 //!
-//! Its id is not enough: whoever puts an old copy of a leader's disk back has it lead the same term again.
+//! The log id is not enough: a leader restored from an old copy of its disk can lead the same term again.
 
 use std::io;
 
@@ -11,35 +11,35 @@ use crate::storage::RaftLog;
 
 use super::store::known_committed;
 
-/// Bytes of a batch that tell it from any other: its time and the first request are among them.
-const BEGINNING: usize = 1024;
-/// How far back a batch is looked for: others are few.
-const BACK_MAX: u64 = 32;
+/// The bytes of a batch that are hashed. They identify it, since they hold its time and first request.
+const PREFIX_BYTES: usize = 1024;
+/// How many entries back a batch is searched for; other kinds of entries are rare.
+const LOOKBACK_MAX: u64 = 32;
 
-/// An entry with changes.
+/// The fingerprint of an entry that holds a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::raft) struct Sample {
     pub(in crate::raft) id: LogId,
-    /// Of how its batch begins.
+    /// The CRC-32 of the first [`PREFIX_BYTES`] of the batch.
     pub(in crate::raft) crc: u32,
 }
 
 impl Sample {
-    fn of(entry: &Entry) -> Option<Sample> {
+    fn from_entry(entry: &Entry) -> Option<Sample> {
         let EntryPayload::Normal(command) = &entry.payload else { return None };
-        let beginning = command.0.slice(..command.0.len().min(BEGINNING));
-        Some(Sample { id: entry.log_id, crc: crc32fast::hash(&beginning) })
+        let prefix = command.0.slice(..command.0.len().min(PREFIX_BYTES));
+        Some(Sample { id: entry.log_id, crc: crc32fast::hash(&prefix) })
     }
 
-    /// The newest in a log that is known to be committed. Old ones come from the disk.
+    /// Samples the newest batch that is known to be committed. May read from disk.
     pub(in crate::raft) fn newest(log: &RaftLog) -> io::Result<Option<Sample>> {
         let Some(committed) = known_committed(log)? else { return Ok(None) };
-        let first = committed.index.saturating_sub(BACK_MAX);
+        let first = committed.index.saturating_sub(LOOKBACK_MAX);
         for index in (first..=committed.index).rev() {
             match entry_at(log, index)? {
                 None => return Ok(None),
                 Some(entry) => {
-                    if let Some(sample) = Sample::of(&entry) {
+                    if let Some(sample) = Sample::from_entry(&entry) {
                         return Ok(Some(sample));
                     }
                 }
@@ -48,17 +48,17 @@ impl Sample {
         Ok(None)
     }
 
-    /// Whether a log has committed another entry in the place of this one.
+    /// Whether `log` has committed a different entry at this sample's index.
     pub(in crate::raft) fn is_contradicted_by(&self, log: &RaftLog) -> io::Result<bool> {
         if known_committed(log)?.is_none_or(|committed| committed.index < self.id.index) {
             return Ok(false);
         }
         let here = entry_at(log, self.id.index)?;
-        Ok(here.is_some_and(|entry| Sample::of(&entry) != Some(*self)))
+        Ok(here.is_some_and(|entry| Sample::from_entry(&entry) != Some(*self)))
     }
 }
 
-/// `None`: it is purged, or not there yet.
+/// The entry at `index`; `None`: it was compacted, or does not exist yet.
 fn entry_at(log: &RaftLog, index: u64) -> io::Result<Option<Entry>> {
     let records = log.read(index..index + 1, 1).map_err(io::Error::other)?;
     records.into_iter().next().map(|record| convert::decode_entry(record.bytes)).transpose()

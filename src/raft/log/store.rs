@@ -18,7 +18,7 @@ use crate::storage::{Done, Folder, Identity, Notes, RaftLog, Record};
 use super::tail::LogTail;
 use super::traced::Traced;
 
-/// Bytes of entries handed out by one limited read, so that one message to a peer stays small.
+/// The byte limit of one limited read, so that a message to a peer stays small.
 const READ_BYTES_MAX: usize = 4 << 20;
 
 /// The Raft log and the vote, on disk.
@@ -27,39 +27,43 @@ pub(in crate::raft) struct LogStore {
     log: Arc<RaftLog>,
     tail: Arc<LogTail>,
     traced: Arc<Traced>,
-    /// Whose log it is, to note there that it must not be gone on with.
+    /// The log's data directory and identity, for marking it as untrusted.
     owner: (Arc<Folder>, Identity),
 }
 
 impl LogStore {
-    pub(in crate::raft) fn new(log: Arc<RaftLog>, folder: Arc<Folder>, of: Identity) -> LogStore {
-        LogStore { log, tail: Arc::default(), traced: Arc::default(), owner: (folder, of) }
+    pub(in crate::raft) fn new(
+        log: Arc<RaftLog>,
+        folder: Arc<Folder>,
+        identity: Identity,
+    ) -> LogStore {
+        LogStore { log, tail: Arc::default(), traced: Arc::default(), owner: (folder, identity) }
     }
 
-    /// Refuses to drop what is committed. Only a leader that an old copy of a disk has helped to elect
-    /// asks for that, and this log would then be one of two that say different things for good.
-    fn keep_committed(&self, last_kept: Option<LogId>) -> io::Result<()> {
+    /// Fails, and marks the disk as untrusted, if truncation would drop committed entries. Only a leader
+    /// elected with an old copy of a disk requests that, and the logs would then diverge permanently.
+    fn guard_committed(&self, last_kept: Option<LogId>) -> io::Result<()> {
         let committed = known_committed(&self.log)?;
         if committed <= last_kept {
             return Ok(());
         }
         let index = |id: Option<LogId>| id.map_or(0, |id| id.index);
         let why = format!(
-            "entries {} to {} were committed here, and the leader has others in their place: an old copy \
-             of a disk has led meanwhile",
+            "entries {} to {} were committed here, but the leader has different ones: a replica with an old \
+             copy of a disk has been leader since",
             index(last_kept) + 1,
             index(committed)
         );
-        let (folder, of) = &self.owner;
-        let noted = folder
-            .notes(of)
-            .and_then(|notes| folder.note(of, &Notes { distrusted: why.clone(), ..notes }));
-        noted.map_err(io::Error::other)?;
-        Err(io::Error::other(format!("{why}; started again, this replica joins anew")))
+        let (folder, identity) = &self.owner;
+        let marked = folder
+            .notes(identity)
+            .and_then(|notes| folder.note(identity, &Notes { distrusted: why.clone(), ..notes }));
+        marked.map_err(io::Error::other)?;
+        Err(io::Error::other(format!("{why}; after a restart, this replica rejoins the cluster")))
     }
 
-    /// Hands a change to the log's thread. That waits for the disk once too much waits there, and other
-    /// tasks must not.
+    /// Submits a change to the log's thread. That blocks if its queue is full, which must not stall
+    /// other tasks.
     fn submit(&self, change: impl FnOnce(&RaftLog)) {
         if self.log.is_full() {
             blocking::in_place(|| change(&self.log));
@@ -68,13 +72,13 @@ impl LogStore {
         }
     }
 
-    /// What it keeps in memory.
+    /// The in-memory cache of the newest entries.
     pub(in crate::raft) fn tail(&self) -> Arc<LogTail> {
         Arc::clone(&self.tail)
     }
 
-    /// The entries from `start` up to `end`, or as many as there are. The log may answer in pieces;
-    /// a reader that took the first piece for all would leave committed entries out.
+    /// The entries in `start..end` that exist, up to about `bytes_max`. The log may return them in several
+    /// pieces; stopping after the first would skip committed entries.
     fn read(&self, start: u64, end: u64, bytes_max: usize) -> io::Result<Vec<Entry>> {
         if let Some(entries) = self.tail.read(start, end, bytes_max) {
             return Ok(entries);
@@ -101,7 +105,7 @@ fn last_purged(log: &RaftLog) -> io::Result<Option<LogId>> {
     log.purged_marker().map(|bytes| convert::decode_log_id(&bytes)).transpose()
 }
 
-/// The last entry of the log, which may be purged.
+/// The id of the last entry, even if that was compacted.
 pub(in crate::raft) fn last_log_id(log: &RaftLog) -> io::Result<Option<LogId>> {
     match log.last_index() {
         Some(last) => log_id_at(log, last),
@@ -115,8 +119,8 @@ fn log_id_at(log: &RaftLog, index: u64) -> io::Result<Option<LogId>> {
     Ok(entry.transpose()?.map(|entry| entry.log_id))
 }
 
-/// How far the log is known to be committed. What it remembers of that is a hint, by which all that
-/// stands in it is applied: it counts only if the log has that very entry.
+/// The last entry known to be committed. The stored commit hint causes everything up to it to be
+/// applied, so it counts only if the log has exactly that entry.
 pub(in crate::raft) fn known_committed(log: &RaftLog) -> io::Result<Option<LogId>> {
     let hint = log.committed().map(|bytes| convert::decode_log_id(&bytes)).transpose()?;
     let Some(id) = hint else { return Ok(None) };
@@ -141,7 +145,7 @@ fn bounds(range: &impl RangeBounds<u64>) -> Range<u64> {
 fn completion() -> (Done, oneshot::Receiver<io::Result<()>>) {
     let (sender, receiver) = oneshot::channel();
     let done: Done = Box::new(move |result| {
-        // Nobody waits any more when the node is being shut down.
+        // The receiver is gone during a shutdown.
         let _ignored = sender.send(result);
     });
     (done, receiver)
@@ -160,8 +164,8 @@ impl RaftLogReader<TypeConfig> for LogStore {
         self.read(start, end, usize::MAX)
     }
 
-    /// The committed entries that are to be applied, in pieces. None that the log has may be left
-    /// out: openraft takes the whole range for applied.
+    /// Streams committed entries for applying. No entry that the log has may be skipped: openraft
+    /// considers the entire range applied.
     async fn entries_stream<RB>(
         &mut self,
         range: RB,
@@ -188,8 +192,8 @@ impl RaftLogReader<TypeConfig> for LogStore {
         Box::pin(pieces.try_flatten())
     }
 
-    /// What is to be sent to a peer. Whoever reads for a call that has failed may find that `start`
-    /// is purged by now: openraft would send the rest as if it followed on `start - 1`.
+    /// The entries to send to a peer. Empty if `start` was compacted since a failed call: openraft would
+    /// send the rest as if it followed `start - 1`.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
         let entries = self.read(start, end, READ_BYTES_MAX)?;
         let follows = entries.first().is_some_and(|first| first.log_id.index == start);
@@ -248,7 +252,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             records.push(Record { index, bytes });
             kept.push((entry, len));
         }
-        // First, so that it never ends before the log does.
+        // First, so that the cache never ends before the log does.
         self.tail.append(kept);
         let done: Done = Box::new(move |result| {
             callback.io_completed(spans.into_iter().fold(result, |result, span| span.end(result)));
@@ -258,7 +262,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn truncate_after(&mut self, last_kept: Option<LogId>) -> io::Result<()> {
-        blocking::in_place(|| self.keep_committed(last_kept))?;
+        blocking::in_place(|| self.guard_committed(last_kept))?;
         self.tail.truncate_after(last_kept.map(|id| id.index));
         let (done, receiver) = completion();
         self.submit(|log| log.truncate_after(last_kept.map(|id| id.index), done));
@@ -267,7 +271,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {
         self.tail.purge(upto.index);
-        // Deleting needs no answer: the log thread does it in order, behind what is waiting.
+        // No need to wait: the log thread runs this in order, after the queued writes.
         self.submit(|log| log.purge(upto.index, convert::encode_log_id(&upto), Box::new(|_| {})));
         Ok(())
     }

@@ -1,5 +1,5 @@
-//! The newest entries as they were appended, so that sending and applying them neither decodes them
-//! again nor leaves the async runtime for a log that might have to go to the disk.
+//! A cache of the newest log entries, so that replicating and applying them needs neither decoding nor
+//! a blocking read.
 
 use std::collections::VecDeque;
 
@@ -7,84 +7,88 @@ use parking_lot::Mutex;
 
 use crate::raft::types::Entry;
 
-/// Bytes that are kept, as the log encodes them; the newest entry is kept whatever its size.
+/// The cache size in encoded bytes. The newest entry is kept whatever its size.
 const BYTES_MAX: usize = 4 << 20;
-/// What an entry costs beside them.
+/// The memory that an entry takes in addition to its encoded bytes.
 const ENTRY_OVERHEAD: usize = 128;
 
-/// Consecutive entries that end where the log ends; perhaps none.
+/// A cache of consecutive entries that ends where the log ends. May be empty.
 #[derive(Default)]
 pub(in crate::raft) struct LogTail {
-    kept: Mutex<Kept>,
+    cache: Mutex<Cache>,
 }
 
 #[derive(Default)]
-struct Kept {
+struct Cache {
     entries: VecDeque<(Entry, usize)>,
     bytes: usize,
-    /// The end of the log at the last [`LogTail::age`].
-    aged: Option<u64>,
+    /// The last index at the previous [`LogTail::evict_old`].
+    evict_up_to: Option<u64>,
 }
 
 impl LogTail {
-    /// Keeps entries that were appended, each with its encoded length.
+    /// Caches appended entries, each given with its encoded length.
     pub(super) fn append(&self, entries: Vec<(Entry, usize)>) {
-        let mut kept = self.kept.lock();
+        let mut cache = self.cache.lock();
         for (entry, bytes) in entries {
             let index = entry.log_id.index;
-            if kept.entries.back().is_some_and(|(last, _)| last.log_id.index + 1 != index) {
-                *kept = Kept::default();
+            if cache.entries.back().is_some_and(|(last, _)| last.log_id.index + 1 != index) {
+                *cache = Cache::default();
             }
-            kept.bytes += bytes + ENTRY_OVERHEAD;
-            kept.entries.push_back((entry, bytes));
+            cache.bytes += bytes + ENTRY_OVERHEAD;
+            cache.entries.push_back((entry, bytes));
         }
-        while kept.bytes > BYTES_MAX && kept.entries.len() > 1 {
-            kept.drop_oldest();
+        while cache.bytes > BYTES_MAX && cache.entries.len() > 1 {
+            cache.drop_oldest();
         }
     }
 
-    /// Forgets what is after `last_kept`.
+    /// Drops the entries after `last_kept`.
     pub(super) fn truncate_after(&self, last_kept: Option<u64>) {
-        let mut kept = self.kept.lock();
-        while kept.entries.back().is_some_and(|(last, _)| Some(last.log_id.index) > last_kept) {
-            if let Some((_, bytes)) = kept.entries.pop_back() {
-                kept.bytes -= bytes + ENTRY_OVERHEAD;
+        let mut cache = self.cache.lock();
+        while cache.entries.back().is_some_and(|(last, _)| Some(last.log_id.index) > last_kept) {
+            if let Some((_, bytes)) = cache.entries.pop_back() {
+                cache.bytes -= bytes + ENTRY_OVERHEAD;
             }
         }
     }
 
-    /// Forgets what is up to `upto`.
+    /// Drops the entries up to and including `upto`.
     pub(super) fn purge(&self, upto: u64) {
-        let mut kept = self.kept.lock();
-        while kept.entries.front().is_some_and(|(first, _)| first.log_id.index <= upto) {
-            kept.drop_oldest();
+        let mut cache = self.cache.lock();
+        while cache.entries.front().is_some_and(|(first, _)| first.log_id.index <= upto) {
+            cache.drop_oldest();
         }
     }
 
-    /// Forgets what was there already the last time this was called: by then it has been sent and
-    /// applied, or whoever needs it is behind and gets it from the disk.
+    /// Drops the entries that were already cached at the previous call. They have been replicated and
+    /// applied by now, and a lagging follower gets them from disk.
     pub(in crate::raft) fn age(&self) {
-        let mut kept = self.kept.lock();
-        while kept.entries.front().is_some_and(|(first, _)| Some(first.log_id.index) <= kept.aged) {
-            kept.drop_oldest();
+        let mut cache = self.cache.lock();
+        while cache
+            .entries
+            .front()
+            .is_some_and(|(first, _)| Some(first.log_id.index) <= cache.evict_up_to)
+        {
+            cache.drop_oldest();
         }
-        kept.aged = kept.entries.back().map(|(last, _)| last.log_id.index);
-        if kept.entries.is_empty() {
-            kept.entries = VecDeque::new();
+        cache.evict_up_to = cache.entries.back().map(|(last, _)| last.log_id.index);
+        if cache.entries.is_empty() {
+            cache.entries = VecDeque::new();
         }
     }
 
     /// The entries from `start` up to `end`, or as many as fit into `bytes_max` but at least one.
-    /// `None`: the log has to be asked.
+    /// `None`: a cache miss.
     pub(super) fn read(&self, start: u64, end: u64, bytes_max: usize) -> Option<Vec<Entry>> {
-        let kept = self.kept.lock();
-        let first = kept.entries.front()?.0.log_id.index;
+        let cache = self.cache.lock();
+        let first = cache.entries.front()?.0.log_id.index;
         let skip = usize::try_from(start.checked_sub(first)?).ok()?;
-        if skip >= kept.entries.len() {
+        if skip >= cache.entries.len() {
             return None;
         }
         let mut left = bytes_max;
-        let within = kept.entries.iter().skip(skip).take_while(|(entry, bytes)| {
+        let within = cache.entries.iter().skip(skip).take_while(|(entry, bytes)| {
             let fits = *bytes <= left || entry.log_id.index == start;
             left = left.saturating_sub(*bytes);
             fits && entry.log_id.index < end
@@ -93,7 +97,7 @@ impl LogTail {
     }
 }
 
-impl Kept {
+impl Cache {
     fn drop_oldest(&mut self) {
         if let Some((_, bytes)) = self.entries.pop_front() {
             self.bytes -= bytes + ENTRY_OVERHEAD;
@@ -121,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn what_it_does_not_have_the_log_is_asked_for() {
+    fn reads_outside_the_cache_miss() {
         let tail = LogTail::default();
         assert_eq!(read(&tail, 0, 9, 999), None);
         tail.append(entries(5..9, 10));
@@ -129,7 +133,7 @@ mod tests {
         assert_eq!(read(&tail, 5, u64::MAX, usize::MAX), Some(vec![5, 6, 7, 8]));
         assert_eq!(read(&tail, 6, 8, 999), Some(vec![6, 7]));
         assert_eq!(read(&tail, 9, 12, 999), None);
-        // As many as fit, but one.
+        // As many as fit, but at least one.
         assert_eq!(read(&tail, 5, 9, 25), Some(vec![5, 6]));
         assert_eq!(read(&tail, 5, 9, 0), Some(vec![5]));
     }
@@ -143,16 +147,16 @@ mod tests {
         assert_eq!(read(&tail, 5, 99, 999), Some(vec![5, 6, 7]));
         tail.purge(5);
         assert_eq!((read(&tail, 5, 99, 999), read(&tail, 6, 99, 999)), (None, Some(vec![6, 7])));
-        // A log that goes on elsewhere.
+        // The log continues after a gap.
         tail.append(entries(20..22, 10));
         assert_eq!((read(&tail, 7, 99, 999), read(&tail, 20, 99, 999)), (None, Some(vec![20, 21])));
         tail.truncate_after(None);
         assert_eq!(read(&tail, 20, 99, 999), None);
-        assert_eq!(tail.kept.lock().bytes, 0);
+        assert_eq!(tail.cache.lock().bytes, 0);
     }
 
     #[test]
-    fn what_is_old_goes() {
+    fn old_entries_are_evicted() {
         let tail = LogTail::default();
         tail.append(entries(5..9, 10));
         tail.age();
@@ -160,13 +164,13 @@ mod tests {
         assert_eq!(read(&tail, 5, 6, 999), Some(vec![5]));
         tail.age();
         assert_eq!((read(&tail, 8, 99, 999), read(&tail, 9, 99, 999)), (None, Some(vec![9, 10])));
-        // A log that goes on below what was there.
+        // The log continues at a lower index.
         tail.truncate_after(None);
         tail.append(entries(3..4, 10));
         tail.age();
         tail.age();
         assert_eq!(read(&tail, 3, 99, 999), None);
-        assert_eq!(tail.kept.lock().bytes, 0);
+        assert_eq!(tail.cache.lock().bytes, 0);
     }
 
     #[test]
@@ -180,6 +184,6 @@ mod tests {
         assert_eq!(read(&tail, 8, 99, usize::MAX), None);
         tail.append(entries(10..11, 10));
         assert_eq!(read(&tail, 9, 99, usize::MAX), None);
-        assert_eq!(tail.kept.lock().bytes, 10 + ENTRY_OVERHEAD);
+        assert_eq!(tail.cache.lock().bytes, 10 + ENTRY_OVERHEAD);
     }
 }

@@ -1,5 +1,5 @@
-//! Which of the newest entries belong to a trace. The disk does not know, and an entry that is slow to be
-//! sent or applied, which is the one to look at, comes from there.
+//! Keeps the trace contexts of recent entries. They are not stored on disk, and the entries that are slow
+//! to replicate or apply, which matter most in a trace, are read from there.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::limits::TRACED_ENTRIES_MAX;
 use crate::raft::types::{Entry, LogId, traces};
 use crate::telemetry::trace::Context;
 
-/// By log id, so that an entry in the place of another does not get its trace.
+/// Trace contexts by log id, so that an entry does not inherit the trace of one that it overwrote.
 #[derive(Default)]
 pub(super) struct Traced(Mutex<BTreeMap<LogId, Context>>);
 
@@ -23,7 +23,7 @@ impl Traced {
         }
     }
 
-    /// An entry from the disk, with the trace that it had.
+    /// Reattaches its trace context to an entry that was read from disk.
     pub(super) fn restored(&self, entry: Entry) -> Entry {
         let context = self.0.lock().get(&entry.log_id).cloned().unwrap_or_default();
         traces::within(entry, context)

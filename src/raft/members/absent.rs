@@ -1,4 +1,4 @@
-//! Since when members do not answer the leader.
+//! Tracks how long members have not responded to the leader.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,14 +9,14 @@ use tokio::time::Instant;
 use crate::raft::peers::followers::alive;
 use crate::raft::types::Metrics;
 
-/// Who does not, as far as this replica has seen while it leads.
+/// The unresponsive members, as observed while this replica is the leader.
 #[derive(Default)]
 pub(super) struct Absent {
     since: Mutex<BTreeMap<u64, Instant>>,
 }
 
 impl Absent {
-    /// Notes who of the others answers now.
+    /// Updates which of the other members are unresponsive.
     pub(super) fn observe(&self, metrics: &Metrics, me: u64) {
         let members = metrics.membership_config.membership().nodes().map(|(id, _)| *id);
         let silent = members.filter(|id| *id != me && !alive(metrics, *id));
@@ -25,12 +25,12 @@ impl Absent {
         *since = silent.map(|id| (id, since.get(&id).copied().unwrap_or(now))).collect();
     }
 
-    /// For how long a member has been away; `None`: it answers.
+    /// How long a member has been unresponsive; `None`: it responds.
     pub(super) fn away(&self, id: u64) -> Option<Duration> {
         self.since.lock().get(&id).map(Instant::elapsed)
     }
 
-    /// Another one leads: what was seen before says nothing of its followers.
+    /// Clears all observations. They do not apply once another replica is the leader.
     pub(super) fn forget(&self) {
         self.since.lock().clear();
     }

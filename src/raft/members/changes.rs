@@ -1,7 +1,7 @@
-//! Who belongs to the cluster, and the way to every change of that.
+//! The entry point for all membership changes.
 //!
-//! Only the leader changes anything, one thing at a time, and only what it has looked at: what a change
-//! was judged by must still be so when it is made.
+//! Only the leader makes changes, one at a time. A change is committed only if the membership that it
+//! was validated against is still current.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -35,9 +35,10 @@ use super::wish::Wish;
 /// How long one change may take to be committed.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 const NO_LEADER: &str =
-    "no leader is known; if that lasts, start its other members, with their disks";
-const TOO_FEW: &str = "too few voters answer the leader: start its other members, with their disks";
-/// Pause before a change that found no leader is asked for again.
+    "no leader is known; if this persists, start its other members, with their disks";
+const TOO_FEW: &str =
+    "too few voters respond to the leader: start its other members, with their disks";
+/// Pause before a change is retried.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 /// Changes the membership. Cheap to clone.
@@ -85,61 +86,62 @@ impl Members {
         Members { inner: Arc::new(inner) }
     }
 
-    /// Has the leader make a change, whoever it is, before the deadline.
+    /// Makes a change through the current leader, retrying until the deadline.
     pub(in crate::raft) async fn change(
         &self,
-        wish: impl Into<Wish>,
+        change_request: impl Into<Wish>,
         deadline: Instant,
     ) -> Result<(), Refused> {
-        let wish = wish.into();
+        let change_request = change_request.into();
         let first = self.metrics().current_leader;
         loop {
             let metrics = self.metrics();
-            // Asked again, the new leader would only hand the lead on.
-            if wish.change == Change::TransferLeader(0)
+            // Leadership has moved; a retry would make the new leader transfer it again.
+            if change_request.change == Change::TransferLeader(0)
                 && metrics.current_leader.is_some_and(|id| first.is_some_and(|first| id != first))
             {
                 return Ok(());
             }
-            let refused = match self.inner.leader.current() {
-                Leader::Here(_) => self.change_as_leader(wish.clone()).await.err(),
+            let error = match self.inner.leader.current() {
+                Leader::Here(_) => self.change_as_leader(change_request.clone()).await.err(),
                 Leader::At(peer) => {
                     let request = v1::ChangeMembersRequest {
-                        change: Some(wish.change.clone()),
+                        change: Some(change_request.change.clone()),
                         label: String::new(),
-                        keep: wish.keep.clone(),
+                        keep: change_request.keep.clone(),
                     };
-                    let changed = peer.change_members(CHANGE_TIMEOUT, request, wish.by_operator);
+                    let changed =
+                        peer.change_members(CHANGE_TIMEOUT, request, change_request.by_operator);
                     match changed.await {
                         Ok(response) => refused_from_pb(response),
                         Err(err) => Some(Refused::Now(format!(
-                            "the leader {}: {err}; if that lasts, start its other members, with their disks",
+                            "the leader {}: {err}; if this persists, start its other members, with their disks",
                             peer.name()
                         ))),
                     }
                 }
                 Leader::Unknown => Some(Refused::Now(NO_LEADER.to_owned())),
             };
-            match refused {
+            match error {
                 None => return Ok(()),
                 Some(Refused::Now(_)) if Instant::now() + RETRY_PAUSE < deadline => {
                     tokio::time::sleep(RETRY_PAUSE).await;
                 }
-                Some(refused) => return Err(refused),
+                Some(error) => return Err(error),
             }
         }
     }
 
-    /// Makes a change here.
+    /// Makes a change locally. Fails unless this replica is the leader.
     pub(in crate::raft) async fn change_as_leader(
         &self,
-        wish: impl Into<Wish>,
+        change_request: impl Into<Wish>,
     ) -> Result<(), Refused> {
-        let Wish { change, by_operator, keep } = wish.into();
-        let _turn = self.turn().await?;
+        let Wish { change, by_operator, keep } = change_request.into();
+        let _guard = self.turn().await?;
         let metrics = self.metrics();
         if metrics.current_leader != Some(self.inner.me) {
-            return Err(Refused::Now("this replica does not lead".to_owned()));
+            return Err(Refused::Now("this replica is not the leader".to_owned()));
         }
         match change {
             Change::Join(member) => self.join(&metrics, member, by_operator).await,
@@ -160,15 +162,15 @@ impl Members {
         }
     }
 
-    /// One thing at a time.
+    /// Takes the lock that serializes membership changes.
     pub(super) async fn turn(&self) -> Result<MutexGuard<'_, ()>, Refused> {
-        let turn = timeout(CHANGE_TIMEOUT, self.inner.changing.lock()).await;
-        turn.map_err(|_| Refused::Now("another change is under way".to_owned()))
+        let guard = timeout(CHANGE_TIMEOUT, self.inner.changing.lock()).await;
+        guard.map_err(|_| Refused::Now("another membership change is in progress".to_owned()))
     }
 
-    /// Completes a change that an earlier leader had begun, if there is one.
+    /// Completes a joint configuration that an earlier leader left, if there is one.
     pub(super) async fn complete(&self) -> Result<(), Refused> {
-        let _turn = self.turn().await?;
+        let _guard = self.turn().await?;
         let metrics = self.metrics();
         if metrics.membership_config.membership().get_joint_config().len() < 2 {
             return Ok(());
@@ -192,14 +194,14 @@ impl Members {
         &self.inner.absent
     }
 
-    /// Whom an operator has taken in and who does not vote yet.
+    /// The learners that an operator has added and that await promotion.
     pub(super) fn invited(&self, membership: &Membership) -> BTreeSet<u64> {
         self.inner.invited.among(membership)
     }
 
     async fn remove(&self, metrics: &Metrics, id: u64) -> Result<(), Refused> {
         let membership = metrics.membership_config.membership();
-        // Whoever asks again cannot know that the first time was enough.
+        // Idempotent: a retrying client cannot know that its first attempt succeeded.
         if membership.get_node(&id).is_none() {
             return Ok(());
         }
@@ -210,54 +212,55 @@ impl Members {
             self.check_quorum(&left, &format!("without {name}")).await?;
             if id == self.inner.me {
                 self.inner.transfer.hand_over(Cause::Removal).await?;
-                return Err(Refused::Now("the lead was handed over first".to_owned()));
+                return Err(Refused::Now(
+                    "leadership was transferred first; retry the removal".to_owned(),
+                ));
             }
             ChangeMembers::RemoveVoters(BTreeSet::from([id]))
         } else {
             ChangeMembers::RemoveNodes(BTreeSet::from([id]))
         };
         self.submit(metrics, change).await?;
-        tracing::info!(node = %NodeId(id), name, "a member was removed");
+        tracing::info!(node = %NodeId(id), name, "member removed");
         Ok(())
     }
 
-    /// Refuses a change that would leave these voters, if too few of them answer for anything to be
-    /// committed then.
+    /// Rejects a change unless a majority of the resulting `voters` responds. `changed` describes the
+    /// change in the error.
     pub(super) async fn check_quorum(&self, voters: &[u64], changed: &str) -> Result<(), Refused> {
         let needed = voters.len() / 2 + 1;
-        let up = self.answering(voters, needed).await;
+        let up = self.count_responding(voters, needed).await;
         if self.metrics().current_leader != Some(self.inner.me) {
-            return Err(Refused::Now("this replica leads no longer".to_owned()));
+            return Err(Refused::Now("this replica is no longer the leader".to_owned()));
         }
         if up < needed {
             return Err(Refused::Never(format!(
-                "{changed}, {up} of {} voters would be alive and {needed} are needed: nothing would \
-                 be accepted any more",
+                "{changed}, {up} of {} voters would be alive and {needed} are needed: the cluster \
+                 would lose its quorum",
                 voters.len()
             )));
         }
         Ok(())
     }
 
-    /// How many of these voters answer what is sent to them from now on; waits for no more than are
-    /// needed. That one of them answered a moment ago would not do: without it, the change could never
-    /// be committed, and nothing else either.
-    async fn answering(&self, voters: &[u64], needed: usize) -> usize {
-        let asked = Instant::now();
+    /// Counts the voters that respond from now on, waiting for at most `needed`. An earlier response is not
+    /// enough: if that voter has just failed, neither this change nor any later entry could be committed.
+    async fn count_responding(&self, voters: &[u64], needed: usize) -> usize {
+        let start = Instant::now();
         loop {
             let metrics = self.metrics();
-            let answers = |voter: u64| {
-                silence(&metrics, voter).is_some_and(|silence| silence < asked.elapsed())
+            let responds = |voter: u64| {
+                silence(&metrics, voter).is_some_and(|silence| silence < start.elapsed())
             };
-            let up = voters.iter().filter(|id| **id == self.inner.me || answers(**id)).count();
-            if up >= needed || asked.elapsed() >= ALIVE_FOR {
+            let up = voters.iter().filter(|id| **id == self.inner.me || responds(**id)).count();
+            if up >= needed || start.elapsed() >= ALIVE_FOR {
                 return up;
             }
             tokio::time::sleep(RETRY_PAUSE).await;
         }
     }
 
-    /// Whether a change can be committed now, as far as this leader knows.
+    /// Whether this leader has a quorum, as far as it knows.
     pub(super) fn is_followed(&self) -> bool {
         let (raft, metrics) = (&self.inner.raft, self.metrics());
         let lease = Duration::from_millis(raft.config().election_timeout_max);
@@ -265,21 +268,21 @@ impl Members {
         is_alone || metrics.last_quorum_acked.is_some_and(|acked| acked.elapsed() < lease)
     }
 
-    /// Makes a change that was judged by these metrics.
+    /// Commits a change, provided that the membership in `metrics` is still current.
     pub(super) async fn submit(
         &self,
         metrics: &Metrics,
         change: ChangeMembers<u64, Member>,
     ) -> Result<(), Refused> {
-        // openraft would refuse it as well, with an error in the log for each time that it is tried.
+        // openraft would reject it too, but log an error for each attempt.
         if !self.is_followed() {
             return Err(Refused::Now(TOO_FEW.to_owned()));
         }
         let last_membership_log_id = *metrics.membership_config.log_id();
-        let as_judged = [Precondition::LastMembershipLogId { last_membership_log_id }];
+        let precondition = [Precondition::LastMembershipLogId { last_membership_log_id }];
         let span = Span::rare("change members");
         span.text("quorumgate.change", &change);
-        let changed = self.inner.raft.change_membership_if(change, false, as_judged);
+        let changed = self.inner.raft.change_membership_if(change, false, precondition);
         let changed = timeout(CHANGE_TIMEOUT, changed).await;
         if let Ok(Ok(made)) = &changed
             && let Some(membership) = &made.membership
@@ -288,7 +291,7 @@ impl Members {
                 .text("quorumgate.voters", names(membership, membership.voter_ids()))
                 .text("quorumgate.learners", names(membership, membership.learner_ids()));
         }
-        span.end(committed(changed))
+        span.end(to_result(changed))
     }
 }
 
@@ -298,7 +301,8 @@ fn names(membership: &Membership, ids: impl Iterator<Item = u64>) -> String {
     names.join(",")
 }
 
-fn committed<T>(
+/// Converts openraft's result of a membership change.
+fn to_result<T>(
     result: Result<
         Result<T, RaftError<TypeConfig, ClientWriteError<TypeConfig>>>,
         tokio::time::error::Elapsed,
@@ -307,12 +311,12 @@ fn committed<T>(
     match result {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(RaftError::APIError(err))) => {
-            tracing::debug!(err = %err, "raft has refused a change of the members");
+            tracing::debug!(err = %err, "raft rejected a membership change");
             let why = match err {
                 ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(_)) => {
-                    "another change is under way"
+                    "another membership change is in progress"
                 }
-                _ => "the lead or the members have changed meanwhile",
+                _ => "the leader or the membership changed concurrently",
             };
             Err(Refused::Now(why.to_owned()))
         }

@@ -1,4 +1,4 @@
-//! Whom an operator has taken in and who does not vote yet: a place is kept for each.
+//! Learners that an operator has added. A voter slot is reserved for each.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 
 use crate::raft::types::Membership;
 
-/// Their node ids, as far as this replica took them in.
+/// The node ids of the learners that an operator added through this replica.
 #[derive(Default)]
 pub(super) struct Invited {
     nodes: Mutex<BTreeSet<u64>>,
@@ -17,7 +17,7 @@ impl Invited {
         self.nodes.lock().insert(id);
     }
 
-    /// Those that are still learners.
+    /// The invited nodes that are still learners.
     pub(super) fn among(&self, membership: &Membership) -> BTreeSet<u64> {
         let nodes = self.nodes.lock();
         membership.learner_ids().filter(|id| nodes.contains(id)).collect()

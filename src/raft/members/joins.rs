@@ -1,4 +1,4 @@
-//! How a replica becomes a member: as a learner, in the place of those that are gone.
+//! Adds a replica as a learner, replacing dead learners where needed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,44 +15,44 @@ use super::changes::Members;
 use super::refused::Refused;
 use super::wanted::{carried, said, with_room};
 
-/// How long a replica may take to say who it is.
+/// The timeout for identifying a replica that an operator adds.
 const INVITE_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Members {
-    /// Who waits at an address to become a member.
+    /// Identifies the replica at `address`, which must not belong to a cluster yet.
     pub(in crate::raft) async fn invite(&self, address: &str) -> Result<v1::Member, Refused> {
         let (call, request) =
             (self.inner.peers.call(0, INVITE_TIMEOUT), v1::IdentifyRequest::default());
-        let asked =
+        let response =
             self.inner.peers.ask(address, Lane::Control, |peer| peer.identify(call, request));
-        let who = asked
+        let info = response
             .await
             .map_err(|err| Refused::Now(format!("{address}: {}", err.at_first_call())))?;
-        if who.initialized {
-            let name = who.name;
+        if info.initialized {
+            let name = info.name;
             return Err(Refused::Never(format!(
                 "{name} at {address} belongs to a cluster already"
             )));
         }
         Ok(v1::Member {
-            node_id: who.node_id,
-            name: who.name,
-            address: who.address,
+            node_id: info.node_id,
+            name: info.name,
+            address: info.address,
             ..v1::Member::default()
         })
     }
 
-    /// Takes a replica in, or notes where it is now.
+    /// Adds a replica as a learner, or updates the address of an existing member.
     pub(super) async fn join(
         &self,
         metrics: &Metrics,
-        joins: v1::Member,
+        joining: v1::Member,
         by_operator: bool,
     ) -> Result<(), Refused> {
         let membership = metrics.membership_config.membership();
-        let (id, name, address) = (joins.node_id, joins.name, joins.address);
+        let (id, name, address) = (joining.node_id, joining.name, joining.address);
         let wanted = if by_operator {
-            self.wanted_with(membership, id, &name)
+            self.target_after_add(membership, id, &name)
         } else {
             self.wanted(membership)
         };
@@ -65,19 +65,19 @@ impl Members {
         {
             return Ok(());
         }
-        let mut carry = carried(membership.nodes(), wanted);
+        let mut updated = carried(membership.nodes(), wanted);
         if known.is_some() {
-            // Whoever is at a wrong address refuses what is not addressed to it, so a new address
-            // cannot make a voter of anybody else.
-            carry.insert(id, member);
-            return self.submit(metrics, ChangeMembers::SetNodes(carry)).await;
+            // A replica rejects calls addressed to another node id, so a wrong address cannot turn another
+            // node into a voter.
+            updated.insert(id, member);
+            return self.submit(metrics, ChangeMembers::SetNodes(updated)).await;
         }
         let replaced = self.replaced_by(metrics, &member.name)?;
         let (name, address) = (member.name.clone(), member.address.clone());
         self.submit(
             metrics,
             ChangeMembers::Batch(vec![
-                ChangeMembers::SetNodes(carry),
+                ChangeMembers::SetNodes(updated),
                 ChangeMembers::RemoveNodes(replaced),
                 ChangeMembers::AddNodes(BTreeMap::from([(id, member)])),
             ]),
@@ -86,18 +86,18 @@ impl Members {
         if by_operator {
             self.inner.invited.add(id);
         }
-        tracing::info!(node = %NodeId(id), name, address, "a replica has joined");
+        tracing::info!(node = %NodeId(id), name, address, "replica joined as a learner");
         Ok(())
     }
 
-    /// How many voters are wanted once an operator has taken this replica in: there is room for it
-    /// beside those that vote and those that were taken in before.
-    fn wanted_with(&self, membership: &Membership, id: u64, name: &str) -> usize {
+    /// The target voter count after an operator adds this replica: raised, if needed, to cover it, the
+    /// current voters and the learners invited earlier.
+    fn target_after_add(&self, membership: &Membership, id: u64, name: &str) -> usize {
         let wanted = self.wanted(membership);
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
-        let has_place =
+        let is_voter_of_same_name =
             |(other, known): (&u64, &Member)| voters.contains(other) && known.name == name;
-        if voters.contains(&id) || membership.nodes().any(has_place) {
+        if voters.contains(&id) || membership.nodes().any(is_voter_of_same_name) {
             return wanted;
         }
         let mut invited = self.inner.invited.among(membership);
@@ -105,24 +105,24 @@ impl Members {
         with_room(wanted, voters.len() + invited.len())
     }
 
-    /// Which learners go when a replica of this name joins.
+    /// The learners to remove when a replica of this name joins. Fails if the name is in use.
     fn replaced_by(&self, metrics: &Metrics, name: &str) -> Result<BTreeSet<u64>, Refused> {
         let membership = metrics.membership_config.membership();
-        let is_there = |id: u64| id == self.inner.me || alive(metrics, id);
+        let is_alive = |id: u64| id == self.inner.me || alive(metrics, id);
         let namesakes = membership.nodes().filter(|(_, known)| known.name == name);
-        let (there, gone): (Vec<u64>, Vec<u64>) =
-            namesakes.map(|(other, _)| *other).partition(|other| is_there(*other));
-        if let Some(other) = there.first().copied().map(NodeId) {
+        let (live, dead): (Vec<u64>, Vec<u64>) =
+            namesakes.map(|(other, _)| *other).partition(|other| is_alive(*other));
+        if let Some(other) = live.first().copied().map(NodeId) {
             return Err(Refused::Now(format!(
-                "a member named {name} is there and alive (node {other}); give each replica a name \
-                 of its own (--cluster.name)"
+                "a member named {name} is already running (node {other}); give each replica a \
+                 unique --cluster.name"
             )));
         }
-        // One that loses its disk again and again before it becomes a voter would fill the cluster.
+        // A replica that repeatedly loses its disk before its promotion would fill up the membership.
         let learners: BTreeSet<u64> = membership.learner_ids().collect();
         let mut replaced: BTreeSet<u64> =
-            gone.into_iter().filter(|id| learners.contains(id)).collect();
-        // So would those that come under another name each time.
+            dead.into_iter().filter(|id| learners.contains(id)).collect();
+        // So would replicas that return under a new name each time.
         let mut lost: Vec<(Duration, u64)> = learners
             .difference(&replaced)
             .filter_map(|id| Some((self.inner.absent.away(*id)?, *id)))

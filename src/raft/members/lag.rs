@@ -1,15 +1,15 @@
-//! How far a member may be behind and still count as one that keeps up.
+//! Whether a member has caught up with the leader.
 
 use crate::raft::peers::followers::{alive, matched};
 use crate::raft::types::Metrics;
 
-/// Log entries that a learner which keeps up may lack.
+/// How many log entries a member may lack and still count as caught up.
 pub(in crate::raft) const LAG_MAX: u64 = 256;
 
-/// What a learner lacks to become a voter.
+/// Why a member is not caught up; `None`: it is.
 pub(in crate::raft) fn lacks(metrics: &Metrics, id: u64) -> Option<String> {
     if !alive(metrics, id) {
-        return Some("it does not answer".to_owned());
+        return Some("it does not respond".to_owned());
     }
     let last = metrics.last_log_index.unwrap_or(0);
     match matched(metrics, id) {

@@ -1,7 +1,7 @@
-//! Who belongs to the cluster, who of them votes, and to whom the leader gives the lead.
+//! Membership: joins, removals, promotion to voter, and leadership transfer.
 //!
-//! Promises: only the leader changes anything, one thing at a time, and what it leaves has a quorum that
-//! answers. Never: does a learner vote that has yet to catch up.
+//! Promises: only the leader makes changes, one at a time, and the resulting voters have a live quorum.
+//! Never: a learner is promoted before it has caught up.
 
 mod absent;
 pub(super) mod autopilot;

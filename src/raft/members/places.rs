@@ -1,18 +1,18 @@
-//! Whether a learner that keeps up becomes a voter, and in whose place.
+//! Decides whether a caught-up learner is promoted, and which voter it replaces.
 //!
-//! Every voter raises the number that must answer before anything is accepted, also one that was never
-//! meant to be there. So there are no more than the cluster wants.
+//! Every voter raises the quorum size, including one that joined by mistake. So the number of voters is
+//! limited to the cluster's target.
 
 use std::time::Duration;
 
 use crate::raft::types::Membership;
 
-/// What the operator says about the voters.
+/// The operator's settings for voters.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Policy {
-    /// How many the cluster is to have; 0: that was not said.
+    /// The target voter count (`--cluster.bootstrap-expect`); 0: not set.
     pub(crate) expect: usize,
-    /// After what time one that is gone gives its place to a learner of another name; `None`: never.
+    /// How long a voter must be down to be replaced by a learner of another name; `None`: never.
     pub(crate) replace_after: Option<Duration>,
 }
 
@@ -21,12 +21,12 @@ pub(crate) struct Policy {
 pub(in crate::raft) struct Voter<'a> {
     pub(in crate::raft) id: u64,
     pub(in crate::raft) name: &'a str,
-    /// For how long it has not answered; `None`: it does.
+    /// How long the voter has been unresponsive; `None`: it responds.
     pub(in crate::raft) away: Option<Duration>,
 }
 
 impl<'a> Voter<'a> {
-    /// The voters among these members; `away` tells for how long one has not answered.
+    /// The voters of a membership. `away` returns how long a node has been unresponsive.
     pub(in crate::raft) fn all(
         members: &'a Membership,
         away: impl Fn(u64) -> Option<Duration>,
@@ -38,56 +38,56 @@ impl<'a> Voter<'a> {
     }
 }
 
-/// What a learner gets, the most urgent first.
+/// The voter slot that a learner is promoted into, highest priority first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::raft) enum Place {
-    /// That of the voter of its name.
+    /// The slot of an unresponsive voter with the learner's name.
     Own,
-    /// One that nobody has.
+    /// A vacant slot.
     Free,
-    /// That of a voter of another name.
+    /// The slot of this dead voter, which has another name.
     Of(u64),
 }
 
-/// Why a learner gets none.
+/// Why a learner is not promoted.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(in crate::raft) enum Waits {
-    #[error("it does not vote, since another replica of its name does")]
+    #[error("it does not vote, since a voter has the same name")]
     Namesake,
-    #[error("it does not vote, since the cluster has as many voters as it wants ({0})")]
+    #[error("it does not vote, since the cluster has reached its target voter count ({0})")]
     Full(usize),
-    #[error("it does not vote yet, since that would raise the quorum while {0} does not answer")]
+    #[error("it does not vote yet, since that would raise the quorum while {0} is down")]
     Quorum(String),
-    #[error("it takes the place of {0} once that has not answered for {1:?}")]
+    #[error("it replaces {0} once that voter has been down for {1:?}")]
     InReserve(String, Duration),
 }
 
-/// The place of a learner that keeps up, where so many voters are wanted; 0: any number.
+/// Finds a slot for the caught-up learner `name`. `wanted` is the target voter count; 0: unlimited.
 pub(in crate::raft) fn place_for(
     name: &str,
     voters: &[Voter<'_>],
     wanted: usize,
     replace_after: Option<Duration>,
 ) -> Result<Place, Waits> {
-    let mut namesakes = voters.iter().filter(|voter| voter.name == name).peekable();
-    if namesakes.peek().is_some() {
-        let gone = namesakes.all(|voter| voter.away.is_some());
-        return if gone { Ok(Place::Own) } else { Err(Waits::Namesake) };
+    let mut same_name = voters.iter().filter(|voter| voter.name == name).peekable();
+    if same_name.peek().is_some() {
+        let down = same_name.all(|voter| voter.away.is_some());
+        return if down { Ok(Place::Own) } else { Err(Waits::Namesake) };
     }
-    let has_room = wanted == 0 || voters.len() < wanted;
+    let has_vacancy = wanted == 0 || voters.len() < wanted;
     let longest = voters.iter().filter_map(|voter| Some((voter.away?, voter)));
-    let Some((away, gone)) = longest.max_by_key(|(away, _)| *away) else {
-        return if has_room { Ok(Place::Free) } else { Err(Waits::Full(wanted)) };
+    let Some((away, down)) = longest.max_by_key(|(away, _)| *away) else {
+        return if has_vacancy { Ok(Place::Free) } else { Err(Waits::Full(wanted)) };
     };
-    // Of an even number, a majority is as many as of one more.
+    // With an even number of voters, one more does not raise the quorum size.
     let keeps_quorum = voters.len().is_multiple_of(2);
-    if wanted == 0 || (has_room && keeps_quorum) {
+    if wanted == 0 || (has_vacancy && keeps_quorum) {
         return Ok(Place::Free);
     }
     match replace_after {
-        Some(after) if away > after => Ok(Place::Of(gone.id)),
-        Some(after) => Err(Waits::InReserve(gone.name.to_owned(), after)),
-        None if has_room => Err(Waits::Quorum(gone.name.to_owned())),
+        Some(after) if away > after => Ok(Place::Of(down.id)),
+        Some(after) => Err(Waits::InReserve(down.name.to_owned(), after)),
+        None if has_vacancy => Err(Waits::Quorum(down.name.to_owned())),
         None => Err(Waits::Full(wanted)),
     }
 }
@@ -98,9 +98,9 @@ mod tests {
 
     const AFTER: Duration = Duration::from_mins(10);
 
-    /// How the voters are: `+` answers, `-` is away, `=` has been away for longer than [`AFTER`]. They
-    /// are `1`, `2` and so on by id and name.
-    fn of(
+    /// `voters` has one character each: `+` responds, `-` is down, `=` has been down for longer than
+    /// [`AFTER`]. Their ids and names are `1`, `2` and so on.
+    fn slot(
         voters: &str,
         name: &str,
         wanted: usize,
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn who_comes_back_takes_its_own_place_whatever_else_is() {
+    fn a_returning_replica_always_takes_its_own_slot() {
         for wanted in 0..=5 {
             for after in [None, Some(AFTER)] {
                 for (voters, expected) in [
@@ -127,18 +127,18 @@ mod tests {
                     ("-++", Ok(Place::Own)),
                     ("=+-", Ok(Place::Own)),
                 ] {
-                    assert_eq!(of(voters, "1", wanted, after), expected, "{voters} of {wanted}");
+                    assert_eq!(slot(voters, "1", wanted, after), expected, "{voters} of {wanted}");
                 }
             }
         }
     }
 
     #[test]
-    fn who_is_new_gets_a_place_that_is_wanted_and_costs_no_quorum() {
+    fn a_new_replica_is_promoted_within_the_target_and_without_risking_quorum() {
         let (free, full) = (Ok(Place::Free), |wanted| Err(Waits::Full(wanted)));
         let reserve = |name: &str| Err(Waits::InReserve(name.to_owned(), AFTER));
         let quorum = |name: &str| Err(Waits::Quorum(name.to_owned()));
-        // Voters, how many are wanted, and what follows where voters are replaced and where not.
+        // Voters, target count, and the expected result with and without replacement.
         let table = [
             ("+", 0, free.clone(), free.clone()),
             ("+-", 0, free.clone(), free.clone()),
@@ -149,24 +149,28 @@ mod tests {
             ("+++", 3, full(3), full(3)),
             ("+++", 1, full(1), full(1)),
             ("+++", 5, free.clone(), free.clone()),
-            // One is away, and there is room.
+            // One voter is down, and a slot is vacant.
             ("+-", 3, free.clone(), free.clone()),
             ("+=", 3, free.clone(), free.clone()),
             ("++-", 5, reserve("3"), quorum("3")),
             ("++=", 5, Ok(Place::Of(3)), quorum("3")),
             ("+++-", 5, free.clone(), free),
-            // One is away, and there is none.
+            // One voter is down, and no slot is vacant.
             ("++-", 3, reserve("3"), full(3)),
             ("++=", 3, Ok(Place::Of(3)), full(3)),
             ("+++-", 4, reserve("4"), full(4)),
             ("++-", 1, reserve("3"), full(1)),
-            // Who has been away for longest.
+            // The voter that has been down longest is replaced.
             ("+=-++", 5, Ok(Place::Of(2)), full(5)),
             ("+-=++", 5, Ok(Place::Of(3)), full(5)),
         ];
         for (voters, wanted, replacing, never) in table {
-            assert_eq!(of(voters, "9", wanted, Some(AFTER)), replacing, "{voters} of {wanted}");
-            assert_eq!(of(voters, "9", wanted, None), never, "{voters} of {wanted}, no replacing");
+            assert_eq!(slot(voters, "9", wanted, Some(AFTER)), replacing, "{voters} of {wanted}");
+            assert_eq!(
+                slot(voters, "9", wanted, None),
+                never,
+                "{voters} of {wanted}, no replacing"
+            );
         }
     }
 }

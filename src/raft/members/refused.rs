@@ -1,19 +1,19 @@
-//! Why the membership stays as it is, and the form in which a leader tells another replica.
+//! The error of a membership change, and its wire form.
 
 use crate::pb::v1;
 
-/// Why a change was not made.
+/// Why a membership change was not made.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Refused {
-    /// It must not be made.
+    /// The change is invalid or unsafe; a retry will not help.
     #[error("{0}")]
     Never(String),
-    /// Not now, or not here.
+    /// The change may succeed later, or on another replica.
     #[error("{0}")]
     Now(String),
 }
 
-/// What the leader has answered; `None`: the change is made.
+/// Decodes the leader's response; `None`: the change was made.
 pub(super) fn refused_from_pb(response: v1::ChangeMembersResponse) -> Option<Refused> {
     match (response.refused, response.retry) {
         (refused, _) if refused.is_empty() => None,
@@ -22,7 +22,7 @@ pub(super) fn refused_from_pb(response: v1::ChangeMembersResponse) -> Option<Ref
     }
 }
 
-/// What the leader answers another replica.
+/// Encodes the result of a change for the caller.
 pub(in crate::raft) fn response(result: Result<(), Refused>) -> v1::ChangeMembersResponse {
     match result {
         Ok(()) => v1::ChangeMembersResponse { refused: String::new(), retry: false },

@@ -1,5 +1,5 @@
-//! A leader whose disk gets full gives the lead to a voter that has room, so that one full disk of
-//! three does not end the pushes of all.
+//! A leader that is low on disk space transfers leadership to a voter with enough, so that one full disk
+//! does not stop all pushes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ const INTERVAL: Duration = Duration::from_millis(100);
 /// Pause after an attempt, whether or not it succeeded.
 const PAUSE: Duration = Duration::from_secs(5);
 
-/// Starts to watch over the disk.
+/// Spawns the task that watches the free disk space.
 pub(in crate::raft) fn start(transfer: Transfer, disk: Arc<DiskSpace>) -> AbortHandle {
     tokio::spawn(run(transfer, disk)).abort_handle()
 }
@@ -29,9 +29,9 @@ async fn run(transfer: Transfer, disk: Arc<DiskSpace>) {
             continue;
         }
         let Some(successor) = transfer.successor_with_room() else { continue };
-        tracing::warn!(free = disk.free(), "the disk gets full: the lead goes to another replica");
-        if let Err(refused) = transfer.hand_over_to(successor, Cause::Disk).await {
-            tracing::warn!(err = %refused, "the lead was not handed over");
+        tracing::warn!(free = disk.free(), "low on disk space; transferring leadership");
+        if let Err(err) = transfer.hand_over_to(successor, Cause::Disk).await {
+            tracing::warn!(err = %err, "leadership transfer failed");
         }
         tokio::time::sleep(PAUSE).await;
     }

@@ -1,4 +1,4 @@
-//! Gives the lead to another voter.
+//! Leadership transfer.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,39 +17,39 @@ use crate::telemetry::trace::{Span, key};
 use super::lag::lacks;
 use super::refused::Refused;
 
-/// How long a successor may take to lead.
-const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a successor may take to become the leader.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Why a leader gives the lead away.
+/// Why leadership is transferred.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::raft) enum Cause {
     Asked,
     Shutdown,
     Removal,
     Disk,
-    /// It is another replica, whose log says why.
+    /// Another replica started the transfer; its log has the reason.
     Untold,
 }
 
 impl Cause {
     pub(in crate::raft) fn text(self) -> &'static str {
         match self {
-            Cause::Asked => "handed over: it was asked for",
+            Cause::Asked => "handed over: on request",
             Cause::Shutdown => "handed over: the leader shuts down",
             Cause::Removal => "handed over: the leader is to be removed",
-            Cause::Disk => "handed over: the leader's disk gets full",
+            Cause::Disk => "handed over: the leader is low on disk space",
             Cause::Untold => "handed over",
         }
     }
 }
 
-/// The lead, as far as it is this replica's to give. Cheap to clone.
+/// Transfers this replica's leadership, and remembers the latest transfer. Cheap to clone.
 #[derive(Clone)]
 pub(in crate::raft) struct Transfer {
     raft: Raft,
     me: u64,
     peer_table: Arc<PeerTable>,
-    /// The last term whose leader has given the lead away, and why.
+    /// The last term whose leader transferred leadership, and why.
     last: Arc<Mutex<Option<(u64, Cause)>>>,
 }
 
@@ -58,52 +58,54 @@ impl Transfer {
         Transfer { raft, me, peer_table, last: Arc::default() }
     }
 
-    /// Notes that the leader of this term gives the lead away.
+    /// Records that the leader of `term`, another replica, is transferring leadership.
     pub(in crate::raft) fn heard_of(&self, term: u64) {
-        self.note(term, Cause::Untold);
+        self.record(term, Cause::Untold);
     }
 
-    fn note(&self, term: u64, cause: Cause) {
+    fn record(&self, term: u64, cause: Cause) {
         let mut last = self.last.lock();
-        if last.is_none_or(|(noted, _)| noted < term) {
+        if last.is_none_or(|(recorded, _)| recorded < term) {
             *last = Some((term, cause));
         }
     }
 
-    /// Why the lead was given away in this term or since, if it was.
+    /// Why leadership was transferred in `term` or later, if it was.
     pub(in crate::raft) fn cause_since(&self, term: u64) -> Option<Cause> {
         let last = *self.last.lock();
-        last.filter(|(noted, _)| *noted >= term).map(|(_, cause)| cause)
+        last.filter(|(recorded, _)| *recorded >= term).map(|(_, cause)| cause)
     }
 
-    /// Whether a member would refuse pushes as a leader, or soon give the lead back.
-    fn lacks_room(&self, id: u64) -> bool {
-        self.peer_table.report(id).is_ok_and(|told| told.disk_short)
+    /// Whether a member is low on disk space: as the leader it would reject pushes, or soon step down.
+    fn is_low_on_disk(&self, id: u64) -> bool {
+        self.peer_table.report(id).is_ok_and(|report| report.disk_short)
     }
 
     fn metrics(&self) -> Metrics {
         self.raft.metrics().borrow_watched().clone()
     }
 
-    /// Gives the lead to the voter that knows most, if this replica has it; rather to one whose disk
-    /// has room.
+    /// If this replica is the leader, transfers leadership to the most up-to-date voter, preferring those
+    /// with enough disk space.
     pub(in crate::raft) async fn hand_over(&self, cause: Cause) -> Result<(), Refused> {
         if self.metrics().current_leader != Some(self.me) {
             return Ok(());
         }
-        let best = self.successor_with_room().or_else(|| self.successor(|id| !self.lacks_room(id)));
+        let best =
+            self.successor_with_room().or_else(|| self.successor(|id| !self.is_low_on_disk(id)));
         match best.or_else(|| self.successor(|_| true)) {
             Some(id) => self.hand_over_to(id, cause).await,
             None => Err(Refused::Never("no other voter is alive".to_owned())),
         }
     }
 
-    /// Of the other voters that are alive, ready and have room on their disks, the one that knows most;
-    /// `None` where this replica does not lead.
+    /// The most up-to-date other voter that is alive, ready and has enough disk space; `None` if there is
+    /// none, or this replica is not the leader.
     pub(super) fn successor_with_room(&self) -> Option<u64> {
         self.successor(|id| self.peer_table.has_room(id))
     }
 
+    /// The most up-to-date other voter that is alive and satisfies `fits`.
     fn successor(&self, fits: impl Fn(u64) -> bool) -> Option<u64> {
         let (metrics, me) = (self.metrics(), self.me);
         let voters: BTreeSet<u64> = metrics.membership_config.membership().voter_ids().collect();
@@ -116,21 +118,22 @@ impl Transfer {
             .map(|(id, _)| *id)
     }
 
-    /// Gives the lead to that voter and nobody else: while it catches up, no change would be accepted.
+    /// Transfers leadership to exactly this voter. It must be caught up, since writes pause until it is.
     pub(super) async fn have_lead(&self, metrics: &Metrics, to: u64) -> Result<(), Refused> {
         let name = name_of(metrics, to);
-        let can_catch_up = to != self.me && !self.lacks_room(to) && alive(metrics, to);
+        let can_catch_up = to != self.me && !self.is_low_on_disk(to) && alive(metrics, to);
         if let Some(lacks) = lacks(metrics, to).filter(|_| can_catch_up) {
-            return Err(Refused::Now(format!("{name} cannot lead yet: {lacks}")));
+            return Err(Refused::Now(format!("{name} cannot become the leader yet: {lacks}")));
         }
         self.hand_over_to(to, Cause::Asked).await?;
         let other = self.metrics().current_leader.filter(|leader| *leader != to);
-        let refused =
-            |other| Refused::Now(format!("{} took the lead, not {name}", name_of(metrics, other)));
+        let refused = |other| {
+            Refused::Now(format!("{} became the leader, not {name}", name_of(metrics, other)))
+        };
         other.map_or(Ok(()), |other| Err(refused(other)))
     }
 
-    /// Gives the lead to that voter, or whoever is faster.
+    /// Transfers leadership to this voter. Also succeeds if another voter wins the election.
     pub(super) async fn hand_over_to(&self, to: u64, cause: Cause) -> Result<(), Refused> {
         let metrics = self.metrics();
         let name = name_of(&metrics, to);
@@ -142,34 +145,35 @@ impl Transfer {
         }
         match silence(&metrics, to) {
             Some(silence) if silence < ALIVE_FOR => {}
-            Some(_) => return Err(Refused::Never(format!("{name} does not answer"))),
-            // This replica leads since a moment ago.
-            None => return Err(Refused::Now(format!("{name} has not answered yet"))),
+            Some(_) => return Err(Refused::Never(format!("{name} does not respond"))),
+            // This replica has only just become the leader.
+            None => return Err(Refused::Now(format!("{name} has not responded yet"))),
         }
-        // A leader that has to go has no choice.
-        if cause == Cause::Asked && self.lacks_room(to) {
+        // A leader that must step down accepts any successor.
+        if cause == Cause::Asked && self.is_low_on_disk(to) {
             return Err(Refused::Never(format!(
-                "the disk of {name} is nearly full, and a leader needs room for all pushes: free some \
-                 space there"
+                "the disk of {name} is nearly full, and a leader needs space for all pushes: free \
+                 some space there"
             )));
         }
-        self.note(metrics.current_term, cause);
-        tracing::info!(to = name, reason = cause.text(), "the lead moves");
+        self.record(metrics.current_term, cause);
+        tracing::info!(to = name, reason = cause.text(), "transferring leadership");
         let span = Span::rare("hand over lead");
         if let Some(successor) = metrics.membership_config.membership().get_node(&to) {
             span.text(key::PEER, &successor.name).number(key::TERM, metrics.current_term);
         }
-        span.end(self.make_way_for(to, &name).await)
+        span.end(self.transfer_and_wait(to, &name).await)
     }
 
-    async fn make_way_for(&self, to: u64, name: &str) -> Result<(), Refused> {
+    /// Starts the transfer, and waits until another replica is the leader.
+    async fn transfer_and_wait(&self, to: u64, name: &str) -> Result<(), Refused> {
         let fatal = |err: &dyn std::fmt::Display| Refused::Now(err.to_string());
         self.raft.trigger().transfer_leader(to).await.map_err(|err| fatal(&err))?;
-        let deadline = Instant::now() + HAND_OVER_TIMEOUT;
+        let deadline = Instant::now() + TRANSFER_TIMEOUT;
         let mut server = self.raft.server_metrics();
         while server.borrow_watched().current_leader.is_none_or(|id| id == self.me) {
             let changed = timeout_at(deadline, server.changed()).await;
-            let late = |_| Refused::Now(format!("{name} did not take the lead in time"));
+            let late = |_| Refused::Now(format!("{name} did not become the leader in time"));
             changed.map_err(late)?.map_err(|err| fatal(&err))?;
         }
         Ok(())

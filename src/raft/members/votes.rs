@@ -1,4 +1,4 @@
-//! Who votes: how many are wanted, and how a learner gets a place among them.
+//! Sets the target voter count, and promotes learners.
 
 use std::collections::BTreeSet;
 
@@ -15,19 +15,19 @@ use super::refused::Refused;
 use super::wanted::{carried, said, wanted, with_room};
 
 impl Members {
-    /// How many voters these members want; 0: whoever keeps up is to vote.
+    /// The target voter count of this membership; 0: every caught-up learner is promoted.
     pub(in crate::raft) fn wanted(&self, membership: &Membership) -> usize {
         wanted(membership, self.inner.policy.expect)
     }
 
-    /// Whether this replica, which does not vote, may get a place while all voters are there.
+    /// Whether this replica, a learner, could be promoted if all voters were up.
     pub(in crate::raft) fn may_vote(&self, membership: &Membership) -> bool {
         let Some(me) = membership.get_node(&self.inner.me) else { return false };
         let voters = Voter::all(membership, |_| None);
         !matches!(place_for(&me.name, &voters, self.wanted(membership), None), Err(Waits::Full(_)))
     }
 
-    /// Sets the wanted number of voters, and their names unless `keep` is empty.
+    /// Sets the target voter count, and the names to keep unless `keep` is empty.
     pub(super) async fn want(
         &self,
         metrics: &Metrics,
@@ -42,22 +42,22 @@ impl Members {
         if said(membership) == voters && knows_names {
             return Ok(());
         }
-        let mut carry = carried(membership.nodes(), voters);
-        for member in carry.values_mut().filter(|_| !keep.is_empty()) {
+        let mut updated = carried(membership.nodes(), voters);
+        for member in updated.values_mut().filter(|_| !keep.is_empty()) {
             member.kept_names.clone_from(&keep);
         }
-        self.submit(metrics, ChangeMembers::SetNodes(carry)).await?;
-        tracing::info!(voters, "the cluster wants another number of voters");
+        self.submit(metrics, ChangeMembers::SetNodes(updated)).await?;
+        tracing::info!(voters, "target voter count changed");
         Ok(())
     }
 
-    /// Makes a learner a voter, in the place of whoever had its name. Where no place was found for it,
-    /// an operator wants it to have one.
+    /// Promotes a learner, replacing any member of the same name. Without a `slot` the promotion is an
+    /// operator's, and raises the target voter count if needed.
     pub(super) async fn promote(
         &self,
         metrics: &Metrics,
         id: u64,
-        place: Option<Place>,
+        slot: Option<Place>,
     ) -> Result<(), Refused> {
         let membership = metrics.membership_config.membership();
         let node = NodeId(id);
@@ -70,16 +70,16 @@ impl Members {
         if let Some(lacks) = lacks(metrics, id) {
             return Err(Refused::Now(format!("{name} (node {node}) cannot vote yet: {lacks}")));
         }
-        let namesakes = membership.nodes().filter(|(other, m)| **other != id && m.name == *name);
+        let same_name = membership.nodes().filter(|(other, m)| **other != id && m.name == *name);
         let (mut old_voters, old_learners): (BTreeSet<u64>, BTreeSet<u64>) =
-            namesakes.map(|(other, _)| *other).partition(|other| voters.contains(other));
-        if let Some(Place::Of(gone)) = place {
-            old_voters.insert(gone);
+            same_name.map(|(other, _)| *other).partition(|other| voters.contains(other));
+        if let Some(Place::Of(dead)) = slot {
+            old_voters.insert(dead);
         }
-        let then: Vec<u64> = voters.difference(&old_voters).copied().chain([id]).collect();
-        self.check_quorum(&then, &format!("with {name} among the voters")).await?;
+        let new_voters: Vec<u64> = voters.difference(&old_voters).copied().chain([id]).collect();
+        self.check_quorum(&new_voters, &format!("with {name} among the voters")).await?;
         let wanted = self.wanted(membership);
-        let wanted = if place.is_none() { with_room(wanted, then.len()) } else { wanted };
+        let wanted = if slot.is_none() { with_room(wanted, new_voters.len()) } else { wanted };
         let mut changes = vec![
             ChangeMembers::SetNodes(carried(membership.nodes(), wanted)),
             ChangeMembers::AddVoterIds(BTreeSet::from([id])),
@@ -95,13 +95,13 @@ impl Members {
             changes.push(ChangeMembers::RemoveNodes(old_learners));
         }
         self.submit(metrics, ChangeMembers::Batch(changes)).await?;
-        tracing::info!(%node, name, replaced = replaced.join(", "), "a learner has become a voter");
+        tracing::info!(%node, name, replaced = replaced.join(", "), "learner promoted to voter");
         Ok(())
     }
 
-    /// Says how many voters are wanted, if nobody has.
+    /// Stores the target voter count in the membership, if it has none yet.
     pub(super) async fn say_wanted(&self) -> Result<(), Refused> {
-        let _turn = self.turn().await?;
+        let _guard = self.turn().await?;
         let metrics = self.metrics();
         let membership = metrics.membership_config.membership();
         match said(membership) {
@@ -110,14 +110,19 @@ impl Members {
         }
     }
 
-    /// Gives a learner the place that was found for it, unless things have changed since.
-    pub(super) async fn seat(&self, seen: &Metrics, id: u64, place: Place) -> Result<(), Refused> {
-        let _turn = self.turn().await?;
+    /// Promotes a learner into `slot`, unless the membership has changed or the replaced voter is back.
+    pub(super) async fn seat(
+        &self,
+        observed: &Metrics,
+        id: u64,
+        slot: Place,
+    ) -> Result<(), Refused> {
+        let _guard = self.turn().await?;
         let metrics = self.metrics();
-        let is_back = matches!(place, Place::Of(gone) if alive(&metrics, gone));
-        if is_back || metrics.membership_config != seen.membership_config {
+        let is_back = matches!(slot, Place::Of(dead) if alive(&metrics, dead));
+        if is_back || metrics.membership_config != observed.membership_config {
             return Ok(());
         }
-        self.promote(&metrics, id, Some(place)).await
+        self.promote(&metrics, id, Some(slot)).await
     }
 }

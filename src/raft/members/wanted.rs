@@ -1,17 +1,15 @@
-//! How many voters the cluster wants: the membership carries it, so that it outlives every leader.
+//! The target voter count. It is stored in the membership, so that it survives leader changes.
 
 use std::collections::BTreeMap;
 
 use crate::raft::types::{Member, Membership};
 
-/// What the members carry; 0: nobody has said it, or a version that does not know it was the last to
-/// write the membership.
+/// The target stored in the membership; 0: never set, or dropped by an older version that wrote it last.
 pub(super) fn said(membership: &Membership) -> usize {
     membership.nodes().map(|(_, member)| member.voters_wanted).max().unwrap_or(0)
 }
 
-/// The same, or what a leader with this `--cluster.bootstrap-expect` says where it was not said. 0:
-/// whoever keeps up is to vote.
+/// The stored target, or else the one derived from `--cluster.bootstrap-expect`; 0: unlimited.
 pub(in crate::raft) fn wanted(membership: &Membership, expect: usize) -> usize {
     match said(membership) {
         0 if expect > 0 => expect.max(membership.voter_ids().count()),
@@ -19,18 +17,18 @@ pub(in crate::raft) fn wanted(membership: &Membership, expect: usize) -> usize {
     }
 }
 
-/// What is wanted once there must be room for so many voters.
+/// Raises a target to at least `voters`. An unlimited target (0) stays unlimited.
 pub(super) fn with_room(wanted: usize, voters: usize) -> usize {
     if wanted == 0 { 0 } else { wanted.max(voters) }
 }
 
-/// These members, carrying another number.
+/// Copies of these members with the target set to `wanted`.
 pub(in crate::raft) fn carried<'a>(
     members: impl IntoIterator<Item = (&'a u64, &'a Member)>,
     wanted: usize,
 ) -> BTreeMap<u64, Member> {
-    let carries = |member: &Member| Member { voters_wanted: wanted, ..member.clone() };
-    members.into_iter().map(|(id, member)| (*id, carries(member))).collect()
+    let with_target = |member: &Member| Member { voters_wanted: wanted, ..member.clone() };
+    members.into_iter().map(|(id, member)| (*id, with_target(member))).collect()
 }
 
 #[cfg(test)]
@@ -47,18 +45,18 @@ mod tests {
     }
 
     #[test]
-    fn what_was_said_counts_and_the_flag_where_nothing_was() {
+    fn the_stored_target_takes_precedence_over_the_flag() {
         for (said, expect, expected) in
             [(0, 0, 0), (0, 1, 3), (0, 5, 5), (1, 0, 1), (1, 5, 1), (5, 3, 5)]
         {
-            assert_eq!(wanted(&three(said), expect), expected, "{said} said, {expect} expected");
+            assert_eq!(wanted(&three(said), expect), expected, "{said} stored, {expect} expected");
         }
         assert_eq!([(0, 4), (3, 4), (5, 4)].map(|(w, voters)| with_room(w, voters)), [0, 4, 5]);
     }
 
     #[test]
-    fn it_travels_with_the_membership() {
-        let there = convert::membership_from_pb(convert::membership_to_pb(&three(5))).unwrap();
-        assert_eq!(there, three(5));
+    fn the_target_survives_encoding() {
+        let decoded = convert::membership_from_pb(convert::membership_to_pb(&three(5))).unwrap();
+        assert_eq!(decoded, three(5));
     }
 }

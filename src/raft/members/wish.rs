@@ -1,18 +1,18 @@
-//! A change of the members, and who asked for it.
+//! A requested membership change, and its origin.
 
 use crate::pb::v1::change_members_request::Change;
 
-/// What an operator asks for has room made for it; a replica that joins takes what there is.
+/// A requested membership change. An operator's join may raise the target voter count; a replica's not.
 #[derive(Debug, Clone, PartialEq)]
 pub(in crate::raft) struct Wish {
     pub(super) change: Change,
     pub(super) by_operator: bool,
-    /// With a wanted number of voters: their names, if the operator gave them.
+    /// With a new target voter count: the names of the members to keep, if the operator gave them.
     pub(super) keep: Vec<String>,
 }
 
 impl Wish {
-    /// As a call says that comes from this node; 0: from none, so from an operator's tool.
+    /// A request from this node id; 0 means an operator's tool.
     pub(in crate::raft) fn from_node(node: u64, change: Change) -> Wish {
         Wish { change, by_operator: node == 0, keep: Vec::new() }
     }
@@ -21,7 +21,7 @@ impl Wish {
         Wish { keep, ..self }
     }
 
-    /// As an operator asks for it.
+    /// A request from an operator.
     pub(in crate::raft) fn of_operator(change: Change) -> Wish {
         Wish::from_node(0, change)
     }

@@ -1,27 +1,36 @@
-//! What one attempt to commit a batch came to, and the form in which a leader tells another replica.
+//! The result of one attempt to commit a batch, and its wire form for forwarded proposals.
 
 use crate::group::Outcome;
 use crate::pb::v1;
 use crate::pb::v1::unavailable::Kind;
 use crate::raft::error::Unavailable;
 
-use super::waiting::Applied;
+/// The result of a committed and applied change.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Applied {
+    /// The state machine's verdict.
+    pub(crate) outcome: Outcome,
+    /// The log index at which it was applied.
+    pub(crate) index: u64,
+    /// The term of the leader that proposed it.
+    pub(crate) term: u64,
+}
 
-/// What an attempt made of one mutation.
+/// The result of an attempt for one mutation.
 pub(super) enum Fate {
     Decided(Result<Applied, Unavailable>),
-    /// Not decided: it is tried again, with the same request id.
+    /// Undecided: retry with the same request id.
     Again {
-        /// Whether it may be committed all the same.
+        /// Whether the attempt may have been committed nevertheless.
         proposed: bool,
     },
 }
 
-/// What an attempt made of a batch.
+/// The result of an attempt for a batch.
 pub(super) struct Attempt {
     /// One for each mutation.
     pub(super) fates: Vec<Fate>,
-    /// Why some are to be tried again.
+    /// Why some mutations need a retry. Clients may see it, so it is short.
     pub(super) detail: String,
 }
 
@@ -37,7 +46,7 @@ impl Attempt {
         Attempt { fates, detail: String::new() }
     }
 
-    /// What the leader made of a batch, as it tells.
+    /// Decodes the leader's response to a forwarded batch.
     pub(super) fn from_pb(results: Vec<v1::Proposed>) -> Attempt {
         let mut detail = String::new();
         let fates = results.into_iter().map(|one| fate_from_pb(one, &mut detail)).collect();
@@ -67,7 +76,7 @@ fn fate_from_pb(proposed: v1::Proposed, detail: &mut String) -> Fate {
     }
 }
 
-/// The other direction of the same: what the leader tells of one mutation.
+/// Encodes the leader's result for one forwarded mutation.
 pub(in crate::raft) fn result_to_pb(result: Result<Applied, Unavailable>) -> v1::Proposed {
     use v1::proposed::Result as Pb;
     let result = match result {
@@ -84,7 +93,7 @@ pub(in crate::raft) fn result_to_pb(result: Result<Applied, Unavailable>) -> v1:
             };
             let detail = match unavailable {
                 Unavailable::NotUpgraded(why) => why,
-                other => other.to_string(),
+                other => other.cause(),
             };
             Pb::Unavailable(v1::Unavailable { kind: kind.into(), detail, free_bytes, needed_bytes })
         }

@@ -1,8 +1,7 @@
-//! Has a batch of changes committed, over every change of leader, until their deadlines.
+//! Commits a batch of changes, retrying across leader changes until their deadlines.
 //!
-//! While this replica leads, the batch becomes an entry of its own log; else it goes to the leader.
-//! Request ids stay the same throughout, so a change takes effect once even when an attempt that seemed
-//! to fail was committed after all.
+//! The leader appends the batch to its own log; a follower forwards it. Retries keep their request ids,
+//! so a change takes effect once even if an attempt that seemed to fail was committed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +13,9 @@ use parking_lot::Mutex;
 use tokio::sync::RwLock;
 use tokio::time::{Instant, timeout_at};
 
-use crate::group::{BatchFormat, Mutation, StateLimits, Terms, encode_batch, encode_mutation};
+use crate::group::{
+    BatchFormat, Import, Mutation, StateLimits, Terms, encode_batch, encode_mutation,
+};
 use crate::instrument::fault_injection::{self, Place};
 use crate::limits::{CLOCK_BEHIND_MAX, Limits};
 use crate::pb::v1;
@@ -23,6 +24,7 @@ use crate::raft::leader::format::{Choice, Formats};
 use crate::raft::leader::view::{Leader, LeaderPeer, LeaderView};
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::peers::time::AgreedTime;
+use crate::raft::runtime::blocking;
 use crate::raft::state::machine::Machine;
 use crate::raft::state::store::Raft;
 use crate::raft::transport::CallError;
@@ -31,15 +33,15 @@ use crate::telemetry;
 use crate::telemetry::trace::key;
 use crate::time::clock::UnixNanos;
 
-use super::attempt::{Attempt, Fate};
+use super::attempt::{Applied, Attempt, Fate};
 use super::older_format::{fit, import_of};
 use super::trail::BatchSpan;
-use super::waiting::{Applied, Waiting};
+use super::waiting::Waiting;
 
-/// Pause before a proposal that found no leader is tried again.
+/// Pause before an undecided proposal is retried.
 const RETRY_PAUSE: Duration = Duration::from_millis(5);
-/// How long changes that set no deadline wait for the clocks of the other voters.
-const CLOCK_PATIENCE: Duration = Duration::from_secs(2);
+/// How long changes that set no expiry time wait for the other voters to report their clocks.
+const CLOCK_WAIT: Duration = Duration::from_secs(2);
 
 /// Writes batches to the log, here or at the leader.
 pub(in crate::raft) struct Committer {
@@ -51,17 +53,17 @@ pub(in crate::raft) struct Committer {
     pub(in crate::raft) limits: Limits,
     pub(in crate::raft) disk_space: Arc<DiskSpace>,
     pub(in crate::raft) metrics: telemetry::Metrics,
-    /// Shared by all writers but one that must know the state to which its entry is applied.
+    /// Writers take this lock shared, except one that must know the exact state its entry applies to.
     pub(in crate::raft) log_access: RwLock<()>,
-    /// Since when changes wait for the agreed time.
+    /// Since when changes have been waiting for the agreed time.
     pub(in crate::raft) lacks_time_since: Mutex<Option<Instant>>,
 }
 
 impl Committer {
-    /// Ends when everybody in the batch has an answer.
+    /// Returns once every change in the batch has a result.
     pub(super) async fn commit(&self, mut waiting: Vec<Waiting>) {
-        let begun = Instant::now();
-        let mut detail = "the log does not keep up".to_owned();
+        let start = Instant::now();
+        let mut detail = "the log is overloaded".to_owned();
         self.metrics.observe_batch(waiting.len());
         loop {
             waiting = without_expired(waiting, &detail);
@@ -72,7 +74,7 @@ impl Committer {
                     waiting.into_iter().filter_map(|one| fit(one, *format, &leader, why)).collect();
             }
             let Some(deadline) = waiting.iter().map(|w| w.deadline).max() else { return };
-            // What was forwarded is not forwarded again.
+            // A forwarded change is never forwarded again.
             for one in
                 waiting.iter_mut().filter(|w| !w.forwarded || !matches!(leader, Leader::At(_)))
             {
@@ -80,34 +82,34 @@ impl Committer {
             }
             let attempt = match choice.format() {
                 Some(format) => self.attempt(leader, format, &waiting, deadline).await,
-                None => self.not_yet(waiting.len()),
+                None => self.retry_after_probe(waiting.len()),
             };
             detail = attempt.detail;
-            let mut left = Vec::new();
+            let mut retries = Vec::new();
             for (mut one, fate) in waiting.into_iter().zip(attempt.fates) {
                 match fate {
                     Fate::Decided(result) => one.decide(result),
                     Fate::Again { proposed } => {
                         one.proposed |= proposed;
                         one.trail.set_back(&detail);
-                        if one.forwarded { one.give_up(&detail) } else { left.push(one) }
+                        if one.forwarded { one.give_up(&detail) } else { retries.push(one) }
                     }
                 }
             }
-            if left.is_empty() {
-                self.metrics.observe_proposal(begun.elapsed());
+            if retries.is_empty() {
+                self.metrics.observe_proposal(start.elapsed());
                 return;
             }
-            waiting = left;
+            waiting = retries;
             tokio::time::sleep(RETRY_PAUSE).await;
         }
     }
 
-    /// What the entry for these changes is stamped with; `None`: the agreed time is not known yet.
-    fn terms(&self, format: BatchFormat, waiting: &[Waiting]) -> Option<Terms> {
+    /// The header of the log entry for these changes; `None`: the agreed time is not known yet.
+    fn batch_header(&self, format: BatchFormat, waiting: &[Waiting]) -> Option<Terms> {
         let (early, late) = self.now(waiting)?;
-        // Where clocks are split, one that is behind the last entry is wrong. Else the earlier one dates the
-        // push and the later one its deadlines, so that neither an alert comes late nor an expiry early.
+        // If the two medians differ, one that is behind the last entry is wrong. Otherwise the earlier dates
+        // the push and the later its expiry, so that no alert fires late and no group expires early.
         let is_behind = || self.machine.view().last_at().since(early) > CLOCK_BEHIND_MAX;
         let at = if early == late || is_behind() { late } else { early };
         let agreed_at = Some(late).filter(|late| *late != at && format >= BatchFormat::V3);
@@ -118,31 +120,36 @@ impl Committer {
         Some(Terms { format, hash_key, at, agreed_at, limits })
     }
 
-    /// See [`AgreedTime::medians`]. Just after a start or a step of the clock it is unknown, and changes wait for it.
-    /// If it stays unknown, those that set or renew no deadline get this replica's time.
+    /// The [`AgreedTime::medians`]. They are unknown just after a start or a clock step, and changes wait.
+    /// If they stay unknown, changes that set or renew no expiry time use the local clock.
     fn now(&self, waiting: &[Waiting]) -> Option<(UnixNanos, UnixNanos)> {
         let mut since = self.lacks_time_since.lock();
         if let Some(agreed) = self.time.medians() {
             *since = None;
             return Some(agreed);
         }
-        let has_waited = since.get_or_insert_with(Instant::now).elapsed() > CLOCK_PATIENCE;
+        let has_waited = since.get_or_insert_with(Instant::now).elapsed() > CLOCK_WAIT;
         let sets_deadlines = waiting.iter().any(|w| w.mutation.change.schedule().is_some())
             || self.machine.next_deadline().is_some()
             || !self.formats.is_current();
         // Versions before format 3 report no time.
-        let waits_in_vain = self.machine.newest_format() < Some(BatchFormat::V3)
+        let peers_report_no_time = self.machine.newest_format() < Some(BatchFormat::V3)
             && self.time.peer_table.knows_of_format_below(BatchFormat::V3.number());
         let own = self.time.clock.now();
-        (waits_in_vain || (has_waited && !sets_deadlines)).then_some((own, own))
+        (peers_report_no_time || (has_waited && !sets_deadlines)).then_some((own, own))
     }
 
-    fn not_yet(&self, count: usize) -> Attempt {
+    /// Triggers a probe of the peers, and retries the batch: their clocks or versions are unknown.
+    fn retry_after_probe(&self, count: usize) -> Attempt {
         self.time.peer_table.hurry();
-        Attempt::again(count, false, "the leader has not heard the others")
+        Attempt::again(
+            count,
+            false,
+            "the leader is waiting for its peers to report their time and version",
+        )
     }
 
-    /// Both ways are boxed, since spawning a task copies it several times.
+    /// Makes one attempt, locally or through the leader. The futures are boxed because spawning copies them.
     async fn attempt(
         &self,
         leader: Leader,
@@ -156,12 +163,12 @@ impl Committer {
                 biased;
                 attempt = Box::pin(self.write_what_fits(format, waiting, deadline)) => attempt,
                 () = self.leader.replaced(Some(me)) => {
-                    Attempt::again(count, true, "this replica has lost the lead")
+                    Attempt::again(count, true, "this replica lost leadership")
                 }
             },
-            // Who sent it here asks the leader itself.
+            // The forwarding replica finds the new leader itself.
             Leader::At(peer) if waiting.iter().any(|w| w.forwarded) => {
-                let detail = format!("this replica does not lead, {} does", peer.name());
+                let detail = format!("leadership has moved to {}", peer.name());
                 Attempt::again(count, false, detail)
             }
             Leader::At(peer) => tokio::select! {
@@ -172,58 +179,120 @@ impl Committer {
                 }
             },
             Leader::Unknown => {
-                let patience = deadline.saturating_duration_since(Instant::now());
-                self.leader.elected(patience).await;
+                let timeout = deadline.saturating_duration_since(Instant::now());
+                self.leader.elected(timeout).await;
                 Attempt::again(count, false, "no leader is known")
             }
         }
     }
 
-    /// Proposes to this replica's own log what its disk has room for. The leader's disk decides: the
-    /// others make a quorum without a follower that has no room.
+    /// Appends the changes for which the leader's disk has space. Only that disk matters: a quorum can
+    /// commit without a follower whose disk is full.
     async fn write_what_fits(
         &self,
         format: BatchFormat,
         waiting: &[Waiting],
         deadline: Instant,
     ) -> Attempt {
-        let Some(terms) = self.terms(format, waiting) else { return self.not_yet(waiting.len()) };
-        let promises = waiting.iter().map(|w| self.disk_space.promise_for(&w.mutation));
-        let promises: Vec<_> = promises.collect();
-        let has_room = std::iter::zip(waiting, &promises).filter(|(_, promise)| promise.is_ok());
-        let fitting: Vec<_> = has_room.map(|(w, _)| w).collect();
+        let Some(header) = self.batch_header(format, waiting) else {
+            return self.retry_after_probe(waiting.len());
+        };
+        let reservations = waiting.iter().map(|w| self.disk_space.promise_for(&w.mutation));
+        let reservations: Vec<_> = reservations.collect();
+        let reserved =
+            std::iter::zip(waiting, &reservations).filter(|(_, reservation)| reservation.is_ok());
+        let fitting: Vec<_> = reserved.map(|(w, _)| w).collect();
         let written = if fitting.is_empty() {
             Attempt::again(0, false, "")
         } else if format < BatchFormat::V4 && fitting.iter().any(|w| import_of(w).is_some()) {
-            Box::pin(self.write_with_imports(terms, &fitting, deadline)).await
+            Box::pin(self.write_with_imports(header, &fitting, deadline)).await
         } else if let Ok(_shared) = timeout_at(deadline, self.log_access.read()).await {
-            self.write(terms, &fitting, deadline).await.0
+            self.write(header, &fitting, deadline).await.0
         } else {
-            Attempt::again(fitting.len(), false, "the log does not keep up")
+            Attempt::again(fitting.len(), false, "the log is overloaded")
         };
-        let mut fates = written.fates.into_iter();
-        let fate = |promise: Result<_, _>| match promise {
-            Ok(_promise) => fates.next(),
+        let mut results = written.fates.into_iter();
+        let fate = |reservation: Result<_, _>| match reservation {
+            Ok(_reservation) => results.next(),
             Err(full) => Some(Fate::Decided(Err(full))),
         };
-        Attempt { fates: promises.into_iter().filter_map(fate).collect(), detail: written.detail }
+        Attempt {
+            fates: reservations.into_iter().filter_map(fate).collect(),
+            detail: written.detail,
+        }
     }
 
-    /// Writes one entry with these changes. With their fates comes its id, if it was applied.
-    pub(super) async fn write(
+    /// Writes a batch with imports in a format that does not support them.
+    ///
+    /// The leader blocks all other entries, evaluates each import against its state, and writes the result
+    /// as the very next entry of its term. So no push can come between evaluation and effect.
+    async fn write_with_imports(
         &self,
-        terms: Terms,
+        header: Terms,
+        waiting: &[&Waiting],
+        deadline: Instant,
+    ) -> Attempt {
+        let Ok(_exclusive) = timeout_at(deadline, self.log_access.write()).await else {
+            return Attempt::again(waiting.len(), false, "the log is overloaded");
+        };
+        // Written even if it is empty: once it is applied, so is everything proposed before it.
+        let others: Vec<_> = waiting.iter().copied().filter(|w| import_of(w).is_none()).collect();
+        let (first, mut last) = self.write(header, &others, deadline).await;
+        let (mut other_results, mut detail) = (first.fates.into_iter(), first.detail);
+        let mut fates = Vec::with_capacity(waiting.len());
+        for one in waiting {
+            match (import_of(one), last) {
+                (None, _) => fates.extend(other_results.next()),
+                (Some(_), None) => fates.push(Fate::Again { proposed: false }),
+                (Some(import), Some(after)) => {
+                    let (mut attempt, written) =
+                        self.write_import(header, one, import, after, deadline).await;
+                    fates.extend(attempt.fates.pop());
+                    (last, detail) = (written, attempt.detail);
+                }
+            }
+        }
+        Attempt { fates, detail }
+    }
+
+    /// Writes one import, whose result is the attempt's last. Also returns the last entry known to be applied.
+    async fn write_import(
+        &self,
+        header: Terms,
+        one: &Waiting,
+        import: &Import,
+        after: LogId,
+        deadline: Instant,
+    ) -> (Attempt, Option<LogId>) {
+        let decide = || self.machine.import_in_older_format(header, one.mutation.id, import);
+        match blocking::in_place(decide) {
+            Ok((header, mutations)) => {
+                let mutations: Vec<_> = mutations.iter().collect();
+                self.append(header, &mutations, &[one], Some(after), deadline).await
+            }
+            Err(outcome) => {
+                let applied = Applied { outcome, index: after.index, term: after.leader_id.term };
+                let fates = vec![Fate::Decided(Ok(applied))];
+                (Attempt { fates, detail: String::new() }, Some(after))
+            }
+        }
+    }
+
+    /// Writes one entry with these changes. Also returns its log id, if it was applied.
+    async fn write(
+        &self,
+        header: Terms,
         waiting: &[&Waiting],
         deadline: Instant,
     ) -> (Attempt, Option<LogId>) {
         let mutations: Vec<_> = waiting.iter().map(|w| &w.mutation).collect();
-        self.append(terms, &mutations, waiting, None, deadline).await
+        self.append(header, &mutations, waiting, None, deadline).await
     }
 
-    /// The same for mutations that stand for these changes. With `after`, only in the term of that entry.
-    pub(super) async fn append(
+    /// Writes one entry with `mutations` on behalf of `waiting`. With `after`, only in that entry's term.
+    async fn append(
         &self,
-        terms: Terms,
+        header: Terms,
         mutations: &[&Mutation],
         waiting: &[&Waiting],
         after: Option<LogId>,
@@ -231,7 +300,7 @@ impl Committer {
     ) -> (Attempt, Option<LogId>) {
         let count = mutations.len();
         let mut batch = BatchSpan::of(waiting.iter().map(|w| &w.trail));
-        let bytes = encode_batch(&terms, mutations.iter().copied());
+        let bytes = encode_batch(&header, mutations.iter().copied());
         batch.span.number("quorumgate.changes", count).number(key::BYTES, bytes.len());
         let command = Command(bytes, batch.span.context().clone());
         let failed = match timeout_at(deadline, self.client_write(command, after)).await {
@@ -241,15 +310,15 @@ impl Committer {
                 batch.failure = None;
                 let outcomes = response.data.0.into_iter();
                 let applied = outcomes.map(|outcome| Applied { outcome, index, term });
-                let fates = applied.map(|applied| Fate::Decided(Ok(applied))).collect();
-                return (Attempt { fates, detail: String::new() }, Some(response.log_id));
+                let results = applied.map(|applied| Fate::Decided(Ok(applied))).collect();
+                return (Attempt { fates: results, detail: String::new() }, Some(response.log_id));
             }
             Ok(Ok(Err(err))) => {
                 let proposed = !matches!(err, ClientWriteError::ForwardToLeader(_));
                 if !proposed {
                     batch.discard();
                 }
-                Attempt::again(count, proposed, "the leader does not reach a quorum")
+                Attempt::again(count, proposed, "the leader cannot reach a quorum")
             }
             Ok(Err(fatal)) => Attempt::failed(count, &Unavailable::Fatal(fatal.to_string())),
             Err(_elapsed) => {
@@ -277,7 +346,7 @@ impl Committer {
     }
 }
 
-/// Whoever waited in vain learns what is known, and nothing more will be proposed for them.
+/// Fails the changes that have timed out or whose client is gone, and returns the others.
 fn without_expired(waiting: Vec<Waiting>, detail: &str) -> Vec<Waiting> {
     let now = Instant::now();
     let (waiting, expired): (Vec<_>, Vec<_>) =
@@ -288,7 +357,7 @@ fn without_expired(waiting: Vec<Waiting>, detail: &str) -> Vec<Waiting> {
     waiting
 }
 
-/// Has the leader propose.
+/// Forwards a batch to the leader.
 async fn forward(peer: &LeaderPeer, waiting: &[Waiting], deadline: Instant) -> Attempt {
     let timeout = deadline.saturating_duration_since(Instant::now());
     let mutations = waiting.iter().map(|w| encode_mutation(&w.mutation)).collect();
@@ -299,16 +368,20 @@ async fn forward(peer: &LeaderPeer, waiting: &[Waiting], deadline: Instant) -> A
     if let Err(err) = fault_injection::at(Place::ForwardBefore) {
         return Attempt::again(count, false, err.to_string());
     }
-    let answer = peer.propose(timeout, request).await;
+    let response = peer.propose(timeout, request).await;
     if let Err(err) = fault_injection::at(Place::ForwardAfter) {
         return Attempt::again(count, true, err.to_string());
     }
-    match answer {
+    match response {
         Ok(response) if response.results.len() == count => Attempt::from_pb(response.results),
-        Ok(_) => Attempt::again(count, true, format!("{}: an incomplete answer", peer.name())),
+        Ok(_) => Attempt::again(
+            count,
+            true,
+            format!("incomplete response from the leader {}", peer.name()),
+        ),
         Err(err) => {
             let proposed = !matches!(err, CallError::Refused(_) | CallError::Unreachable(_));
-            Attempt::again(count, proposed, format!("the leader {}: {err}", peer.name()))
+            Attempt::again(count, proposed, peer.summarize(&err))
         }
     }
 }

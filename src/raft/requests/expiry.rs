@@ -1,4 +1,4 @@
-//! The leader writes into the log that deadlines have passed: no replica acts on its own clock.
+//! Expires groups through log entries of the leader, so that no replica acts on its own clock.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,9 +14,9 @@ use crate::raft::leader::view::Leader;
 use crate::time::clock::UnixNanos;
 
 const INTERVAL: Duration = Duration::from_millis(200);
-const PATIENCE: Duration = Duration::from_secs(5);
+const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Starts to watch over the deadlines.
+/// Spawns the task that proposes the expiry of groups while this replica is the leader.
 pub(in crate::raft) fn start(committer: Arc<Committer>, proposer: Proposer) -> AbortHandle {
     let run = async move {
         loop {
@@ -25,8 +25,8 @@ pub(in crate::raft) fn start(committer: Arc<Committer>, proposer: Proposer) -> A
                 continue;
             };
             let change = Change::Expire { until, most: EXPIRED_AT_ONCE };
-            let done = proposer.propose_own(change, Instant::now() + PATIENCE).await;
-            // A backlog is worked off at once, while a trickle shares its entries.
+            let done = proposer.propose_own(change, Instant::now() + PROPOSE_TIMEOUT).await;
+            // Work off a backlog at once; otherwise pause, so that several expiries share an entry.
             if done.is_err() || !is_due(&committer, until) {
                 sleep(INTERVAL).await;
             }
@@ -39,6 +39,7 @@ fn is_due(committer: &Committer, now: UnixNanos) -> bool {
     committer.machine.next_deadline().is_some_and(|at| at <= now)
 }
 
+/// The agreed time, if this replica is the leader and a group has expired.
 fn due(committer: &Committer) -> Option<UnixNanos> {
     let now = committer.time.passed().filter(|now| is_due(committer, *now))?;
     matches!(committer.leader.current(), Leader::Here(_)).then_some(now)

@@ -1,8 +1,8 @@
-//! What clients ask for, on its way to a quorum: changes to the log, reads to a read index.
+//! Client requests: changes go to the log, and linearizable reads get a read index.
 //!
-//! Promises: a change is answered once it is applied, and takes effect once however often it is tried;
-//! a read index is not below anything acknowledged before it was asked for. Never: does one that waits
-//! delay another for company, or is "unknown" told as "failed".
+//! Promises: a change is acknowledged once it is applied, and takes effect once however often it is
+//! retried; a read index covers everything acknowledged before the read. Never: a request is delayed
+//! to fill a batch, or an unknown outcome is reported as a failure.
 
 pub(super) mod attempt;
 pub(super) mod committer;

@@ -1,7 +1,7 @@
-//! Turns single changes into batches: whatever waits shares one log entry and one fsync.
+//! Batches changes: those that are queued share one log entry and one fsync.
 //!
-//! A change that finds the log idle is proposed at once. While entries are under way, what arrives
-//! is collected, so batches grow with the load and nobody is delayed for company.
+//! A change that finds the log idle is proposed at once. Changes that arrive while entries are in flight
+//! are collected, so batches grow with the load and no change is delayed to fill one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,37 +15,38 @@ use crate::raft::error::Unavailable;
 use crate::raft::runtime::random::random;
 use crate::telemetry::trace::{Context, Span};
 
+use super::attempt::Applied;
 use super::committer::Committer;
 use super::trail::{self, Trail};
-use super::waiting::{Applied, Waiting};
+use super::waiting::Waiting;
 
-/// How long after its deadline a change is answered at the latest.
+/// How long after its deadline a change gets a result at the latest.
 const GRACE: Duration = Duration::from_millis(250);
 
-/// The way in for changes. Cheap to clone.
+/// The entry point for changes. Cheap to clone.
 #[derive(Clone)]
 pub(in crate::raft) struct Proposer {
     queue: mpsc::Sender<Waiting>,
     /// Deletions by selector are proposed one at a time, so that no push waits for more than one of them.
-    selection_turn: Arc<Semaphore>,
+    selector_permit: Arc<Semaphore>,
 }
 
 impl Proposer {
-    /// Starts the proposing task; it ends when the last clone of the proposer is gone.
+    /// Spawns the batching task, which ends when the last clone of the proposer is dropped.
     pub(in crate::raft) fn start(committer: Arc<Committer>) -> Proposer {
         let (queue, waiting) = mpsc::channel(PROPOSE_QUEUE_LEN);
         tokio::spawn(run(waiting, move |batch| {
             let committer = Arc::clone(&committer);
             async move { committer.commit(batch).await }
         }));
-        Proposer::of(queue)
+        Proposer::new(queue)
     }
 
-    fn of(queue: mpsc::Sender<Waiting>) -> Proposer {
-        Proposer { queue, selection_turn: Arc::new(Semaphore::new(1)) }
+    fn new(queue: mpsc::Sender<Waiting>) -> Proposer {
+        Proposer { queue, selector_permit: Arc::new(Semaphore::new(1)) }
     }
 
-    /// Commits one mutation and tells how it was applied.
+    /// Commits one mutation and returns its outcome.
     pub(in crate::raft) async fn propose(
         &self,
         mutation: Mutation,
@@ -57,7 +58,7 @@ impl Proposer {
         result
     }
 
-    /// The same for a mutation that another replica sent: refused unless this one leads.
+    /// Commits a mutation that another replica forwarded. Fails unless this replica is the leader.
     pub(in crate::raft) async fn propose_as_leader(
         &self,
         mutation: Mutation,
@@ -70,7 +71,7 @@ impl Proposer {
         result
     }
 
-    /// Commits a change that the leader itself has decided on.
+    /// Commits a change that originates in the leader, such as an expiry.
     pub(in crate::raft) async fn propose_own(
         &self,
         change: Change,
@@ -88,13 +89,13 @@ impl Proposer {
         trail: Trail,
     ) -> Result<Applied, Unavailable> {
         let busy =
-            |_| Unavailable::NoQuorum("other deletions by selector are under way".to_owned());
-        let _turn = if mutation.change.selects() {
-            Some(timeout_at(deadline, self.selection_turn.acquire()).await.map_err(busy)?)
+            |_| Unavailable::NoQuorum("other deletions by selector are in progress".to_owned());
+        let _permit = if mutation.change.selects() {
+            Some(timeout_at(deadline, self.selector_permit.acquire()).await.map_err(busy)?)
         } else {
             None
         };
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         let waiting = Waiting { mutation, deadline, forwarded, proposed: false, trail, reply };
         match timeout_at(deadline, self.queue.send(waiting)).await {
             Ok(sent) => sent.map_err(|_| Unavailable::ShuttingDown)?,
@@ -102,11 +103,11 @@ impl Proposer {
         }
         tokio::select! {
             biased;
-            // The task has ended with this runtime, perhaps in the middle of an attempt.
-            answer = answer => answer.unwrap_or_else(|_| {
+            // The task ended with the runtime, perhaps in the middle of an attempt.
+            response = response => response.unwrap_or_else(|_| {
                 Err(Unavailable::Timeout(Unavailable::ShuttingDown.to_string()))
             }),
-            // The task answers at the deadline with what it knows; this is for one that hangs.
+            // The task normally replies at the deadline; this covers one that hangs.
             () = sleep_until(deadline + GRACE) => {
                 Err(Unavailable::Timeout("the proposal hangs".to_owned()))
             }
@@ -114,7 +115,7 @@ impl Proposer {
     }
 }
 
-/// Hands what waits to `commit`, batch by batch, a few batches at once.
+/// Passes queued changes to `commit` in batches, with up to [`BATCHES_IN_FLIGHT`] at once.
 async fn run<C, F>(mut queue: mpsc::Receiver<Waiting>, commit: C)
 where
     C: Fn(Vec<Waiting>) -> F,
@@ -139,8 +140,8 @@ where
     }
 }
 
-/// Takes what is waiting, up to the size of one log entry, and tells which one did not fit: small
-/// changes are not to wait for a large one, or for a deletion by selector.
+/// Collects queued changes up to the size of one log entry, and also returns the one that did not fit.
+/// Small changes must not wait for a large one, or for a deletion by selector.
 fn collect(first: Waiting, queue: &mut mpsc::Receiver<Waiting>) -> (Vec<Waiting>, Option<Waiting>) {
     let weight = |Waiting { mutation, .. }: &Waiting| {
         if mutation.change.selects() { BATCH_BYTES_MAX } else { mutation.encoded_len() }
@@ -177,13 +178,13 @@ mod tests {
         }
     }
 
-    /// A runtime on which whoever waits for a time panics.
+    /// A runtime on which any use of a timer panics.
     fn without_timers() -> tokio::runtime::Runtime {
         tokio::runtime::Builder::new_current_thread().build().unwrap()
     }
 
     #[test]
-    fn a_wait_for_company_would_be_noticed() {
+    fn a_batching_delay_would_be_detected() {
         let noticed = without_timers().block_on(async {
             tokio::spawn(async { tokio::time::sleep(Duration::from_nanos(1)).await }).await
         });
@@ -191,30 +192,30 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_under_way_when_the_task_ends_may_count() {
+    async fn in_flight_changes_have_an_unknown_outcome_when_the_task_ends() {
         let (queue, mut waiting) = mpsc::channel(PROPOSE_QUEUE_LEN);
         let mutation = Mutation { id: RequestId([0; 16]), change: Change::Wipe };
         let deadline = Instant::now() + Duration::from_mins(1);
-        let proposer = Proposer::of(queue);
-        let (answer, ()) = tokio::join!(proposer.propose(mutation, deadline), async {
+        let proposer = Proposer::new(queue);
+        let (response, ()) = tokio::join!(proposer.propose(mutation, deadline), async {
             drop(waiting.recv().await);
         });
-        assert!(matches!(answer, Err(Unavailable::Timeout(_))), "{answer:?}");
+        assert!(matches!(response, Err(Unavailable::Timeout(_))), "{response:?}");
     }
 
     #[test]
-    fn a_lone_change_is_proposed_without_waiting_for_company() {
+    fn a_single_change_is_proposed_at_once() {
         without_timers().block_on(async {
             let (queue, incoming) = mpsc::channel(PROPOSE_QUEUE_LEN);
             let (proposed, mut proposals) = mpsc::channel(PROPOSE_QUEUE_LEN);
             let running = tokio::spawn(run(incoming, move |batch| {
-                // The test fails by what it receives, or does not.
+                // The test checks what arrives on this channel.
                 proposed.try_send(batch.len()).unwrap();
                 std::future::ready(())
             }));
             for _ in 0..10 {
                 queue.try_send(waiting()).ok().unwrap();
-                // Nothing else happens until it is proposed: no second change, no time.
+                // It must be proposed without a second change arriving or any time passing.
                 assert_eq!(proposals.recv().await, Some(1), "{running:?}");
             }
             drop(queue);
@@ -223,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_that_is_too_large_for_company_has_none() {
+    fn a_large_change_gets_its_own_batch() {
         let (queue, mut incoming) = mpsc::channel(PROPOSE_QUEUE_LEN);
         let large = || {
             let key = GroupingKey::new([("job".to_owned(), "j".to_owned())]);
@@ -241,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_gather_while_others_are_under_way() {
+    fn changes_are_batched_while_others_are_in_flight() {
         without_timers().block_on(async {
             let (queue, incoming) = mpsc::channel(PROPOSE_QUEUE_LEN);
             let (proposed, mut proposals) = mpsc::channel(PROPOSE_QUEUE_LEN);
@@ -262,7 +263,7 @@ mod tests {
             for _ in 0..10 {
                 tokio::task::yield_now().await;
             }
-            assert!(proposals.try_recv().is_err(), "no more are under way at once");
+            assert!(proposals.try_recv().is_err(), "the in-flight limit was exceeded");
             gate.add_permits(1);
             assert_eq!(proposals.recv().await, Some(20));
         });

@@ -1,8 +1,7 @@
-//! Linearizable reads: asks the leader how far a read that begins now must see.
+//! Linearizable reads: gets a read index from the leader.
 //!
-//! All reads that wait share one question, asked after the last of them arrived. The leader asks a
-//! quorum in turn whether it still leads; a lease would be cheaper and, after a restart of a follower,
-//! wrong.
+//! All waiting reads share one request, sent after the last of them arrived. The leader confirms its
+//! leadership with a quorum each time; a lease would be cheaper, but unsafe after a follower restarts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,80 +23,79 @@ use crate::raft::state::store::Raft;
 use crate::raft::types::{TypeConfig, convert};
 use crate::telemetry::trace::{Context, Span};
 
-/// Pause before a question that found no leader is asked again.
+/// Pause before a failed read index request is retried.
 const RETRY_PAUSE: Duration = Duration::from_millis(5);
-/// How long one question may take; a leader that lost its quorum does not answer.
+/// The timeout of one attempt; a leader that has lost its quorum does not respond.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long after its deadline a read is refused at the latest: before that the question under way may
-/// tell more of the reason.
+/// How long after its deadline a read fails at the latest. The attempt in flight may yield a better reason.
 const GRACE: Duration = Duration::from_millis(250);
 
-/// How far a read must see.
+/// The log position that must be applied before a read is served.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::raft) struct ReadIndex {
     /// Everything acknowledged before the read began is at or below this log index.
     pub(in crate::raft) index: u64,
-    /// The term of the leader that said so.
+    /// The term of the leader that confirmed it.
     pub(in crate::raft) term: u64,
 }
 
-struct Waiting {
+struct PendingRead {
     deadline: Instant,
-    /// Whether another replica asks, which wants an answer of this one alone.
+    /// Whether another replica sent the request, in which case this one must be the leader.
     forwarded: bool,
     trace: Context,
     reply: oneshot::Sender<Result<ReadIndex, Unavailable>>,
 }
 
-/// The way in for reads. Cheap to clone.
+/// The entry point for linearizable reads. Cheap to clone.
 #[derive(Clone)]
 pub(in crate::raft) struct Reader {
-    queue: mpsc::Sender<Waiting>,
-    trouble: Trouble,
+    queue: mpsc::Sender<PendingRead>,
+    last_error: LastError,
 }
 
-/// Why the question before had no answer.
-type Trouble = Arc<Mutex<String>>;
+/// Why the previous attempt failed.
+type LastError = Arc<Mutex<String>>;
 
 impl Reader {
-    /// Starts the asking task; it ends when the last clone of the reader is gone.
+    /// Spawns the task that fetches read indexes, which ends when the last clone of the reader is dropped.
     pub(in crate::raft) fn start(
         raft: Raft,
         leader: LeaderView,
         followers: Arc<Followers>,
     ) -> Reader {
-        let asker = Arc::new(Asker { raft, leader, followers });
-        Reader::asking(move |deadline| {
-            let asker = Arc::clone(&asker);
-            async move { asker.ask(deadline).await }
+        let fetcher = Arc::new(Fetcher { raft, leader, followers });
+        Reader::with_fetch(move |deadline| {
+            let fetcher = Arc::clone(&fetcher);
+            async move { fetcher.ask(deadline).await }
         })
     }
 
-    fn asking<A, F>(ask: A) -> Reader
+    fn with_fetch<A, F>(ask: A) -> Reader
     where
         A: Fn(Instant) -> F + Send + 'static,
-        F: Future<Output = Result<Asked, Unavailable>> + Send + 'static,
+        F: Future<Output = Result<Attempt, Unavailable>> + Send + 'static,
     {
         let (queue, waiting) = mpsc::channel(READ_QUEUE_LEN);
-        let trouble = Trouble::default();
-        tokio::spawn(run(waiting, Arc::clone(&trouble), ask));
-        Reader { queue, trouble }
+        let last_error = LastError::default();
+        tokio::spawn(run(waiting, Arc::clone(&last_error), ask));
+        Reader { queue, last_error }
     }
 
-    /// How far a read that begins now must see.
+    /// The read index for a read that begins now.
     pub(in crate::raft) async fn read_index(
         &self,
         deadline: Instant,
     ) -> Result<ReadIndex, Unavailable> {
         let span = Span::step("read index");
-        let asked = self.ask(deadline, false, span.context().clone()).await;
-        if let Ok(ReadIndex { index, term }) = asked {
+        let result = self.ask(deadline, false, span.context().clone()).await;
+        if let Ok(ReadIndex { index, term }) = result {
             span.at(index, term);
         }
-        span.end(asked)
+        span.end(result)
     }
 
-    /// The same for a read at another replica: answered only while this one leads.
+    /// The read index for another replica's read. Fails unless this replica is the leader.
     pub(in crate::raft) async fn read_index_as_leader(
         &self,
         deadline: Instant,
@@ -111,47 +109,46 @@ impl Reader {
         forwarded: bool,
         trace: Context,
     ) -> Result<ReadIndex, Unavailable> {
-        let (reply, answer) = oneshot::channel();
-        let waiting = Waiting { deadline, forwarded, trace, reply };
+        let (reply, response) = oneshot::channel();
+        let waiting = PendingRead { deadline, forwarded, trace, reply };
         match timeout_at(deadline, self.queue.send(waiting)).await {
             Ok(sent) => sent.map_err(|_| Unavailable::ShuttingDown)?,
             Err(_) => return Err(Unavailable::NoQuorum("too many reads are waiting".to_owned())),
         }
         tokio::select! {
             biased;
-            answer = answer => answer.unwrap_or(Err(Unavailable::ShuttingDown)),
-            // The question under way may be for others who have more time.
+            response = response => response.unwrap_or(Err(Unavailable::ShuttingDown)),
+            // The attempt in flight may serve other reads with later deadlines.
             () = sleep_until(deadline + GRACE) => {
-                let trouble = self.trouble.lock().clone();
-                Err(Unavailable::NoQuorum(trouble))
+                let last_error = self.last_error.lock().clone();
+                Err(Unavailable::NoQuorum(last_error))
             }
         }
     }
 }
 
-/// Answers what waits, question by question.
-async fn run<A, F>(mut queue: mpsc::Receiver<Waiting>, trouble: Trouble, ask: A)
+/// Serves the queued reads, one read index request at a time.
+async fn run<A, F>(mut queue: mpsc::Receiver<PendingRead>, last_error: LastError, ask: A)
 where
     A: Fn(Instant) -> F,
-    F: Future<Output = Result<Asked, Unavailable>>,
+    F: Future<Output = Result<Attempt, Unavailable>>,
 {
     while let Some(first) = queue.recv().await {
         let mut waiting = vec![first];
-        note(&trouble, "no answer in time");
+        set_last_error(&last_error, "no answer in time");
         loop {
-            // Who arrived until now is served by the question that is asked next.
+            // Every read that has arrived by now is served by the next request.
             while let Ok(more) = queue.try_recv() {
                 waiting.push(more);
             }
-            // Not only until the first of them has to give up, or a quorum that is far away would never
-            // be heard while reads are many.
+            // Use the latest deadline, or under many reads a distant quorum could never respond in time.
             let Some(last) = waiting.iter().map(|w| w.deadline).max() else { break };
-            // The leader's part shows in the first trace of those that share it.
+            // The leader's span appears in the first sampled trace among these reads.
             let trace = waiting.iter().map(|w| &w.trace).find(|trace| trace.is_sampled());
             let span = Span::from(trace.cloned().unwrap_or_default());
             let result = span.around(ask(last)).await;
-            if let Ok(Asked::Again(why)) = &result {
-                note(&trouble, why);
+            if let Ok(Attempt::Retry(why)) = &result {
+                set_last_error(&last_error, why);
             }
             waiting = settle(waiting, &result);
             if !waiting.is_empty() {
@@ -161,81 +158,83 @@ where
     }
 }
 
-fn note(trouble: &Trouble, why: &str) {
-    why.clone_into(&mut trouble.lock());
+fn set_last_error(last_error: &LastError, why: &str) {
+    why.clone_into(&mut last_error.lock());
 }
 
-/// Answers whom the result answers; the others wait on.
-fn settle(waiting: Vec<Waiting>, result: &Result<Asked, Unavailable>) -> Vec<Waiting> {
+/// Replies to the reads that `result` decides, and returns those that keep waiting.
+fn settle(waiting: Vec<PendingRead>, result: &Result<Attempt, Unavailable>) -> Vec<PendingRead> {
     let now = Instant::now();
     let mut left = Vec::new();
     for one in waiting {
-        let answer = match result {
-            Ok(Asked::Index { read_index, .. }) if !one.forwarded => Ok(*read_index),
-            Ok(Asked::Index { read_index, led_here: true }) => Ok(*read_index),
-            Ok(Asked::Index { led_here: false, .. }) => {
-                Err(Unavailable::NoQuorum("this replica does not lead".to_owned()))
+        let response = match result {
+            Ok(Attempt::Index { read_index, .. }) if !one.forwarded => Ok(*read_index),
+            Ok(Attempt::Index { read_index, is_local: true }) => Ok(*read_index),
+            Ok(Attempt::Index { is_local: false, .. }) => {
+                Err(Unavailable::NoQuorum("this replica is not the leader".to_owned()))
             }
-            Ok(Asked::Again(detail)) if one.forwarded || one.deadline <= now => {
+            Ok(Attempt::Retry(detail)) if one.forwarded || one.deadline <= now => {
                 Err(Unavailable::NoQuorum(detail.clone()))
             }
-            Ok(Asked::Again(_)) if one.reply.is_closed() => continue,
-            Ok(Asked::Again(_)) => {
+            Ok(Attempt::Retry(_)) if one.reply.is_closed() => continue,
+            Ok(Attempt::Retry(_)) => {
                 left.push(one);
                 continue;
             }
             Err(err) => Err(err.clone()),
         };
         // The client may have gone away.
-        let _ignored = one.reply.send(answer);
+        let _ignored = one.reply.send(response);
     }
     left
 }
 
-enum Asked {
-    Index { read_index: ReadIndex, led_here: bool },
-    Again(String),
+/// The result of one attempt to get a read index.
+enum Attempt {
+    Index { read_index: ReadIndex, is_local: bool },
+    Retry(String),
 }
 
-struct Asker {
+struct Fetcher {
+    /// Gets a read index from the leader, or from a quorum if this replica is the leader.
     raft: Raft,
     leader: LeaderView,
     followers: Arc<Followers>,
 }
 
-impl Asker {
-    /// Asks once; at the latest at `deadline` there is an answer.
-    async fn ask(&self, deadline: Instant) -> Result<Asked, Unavailable> {
+impl Fetcher {
+    /// Makes one attempt, which ends by `deadline`.
+    async fn ask(&self, deadline: Instant) -> Result<Attempt, Unavailable> {
         let now = Instant::now();
         let timeout = deadline.saturating_duration_since(now).min(ATTEMPT_TIMEOUT);
         match self.leader.current() {
             Leader::Here(me) => self.ask_followers(me, timeout).await,
             Leader::At(peer) => Ok(tokio::select! {
                 biased;
-                asked = ask_leader(&peer, timeout) => asked,
-                () = self.leader.replaced(Some(peer.id())) => Asked::Again("the leader has changed".to_owned()),
+                attempt = ask_leader(&peer, timeout) => attempt,
+                () = self.leader.replaced(Some(peer.id())) => Attempt::Retry("the leader has changed".to_owned()),
             }),
             Leader::Unknown => {
                 self.leader.elected(timeout).await;
-                Ok(Asked::Again("no leader is known".to_owned()))
+                Ok(Attempt::Retry("no leader is known".to_owned()))
             }
         }
     }
 
-    /// Asks a quorum; with the mistake nobody, as if this replica held a lease.
-    async fn ask_followers(&self, me: u64, timeout: Duration) -> Result<Asked, Unavailable> {
+    /// Confirms leadership with a quorum, unless the injected bug of trusting a lease is on.
+    async fn ask_followers(&self, me: u64, timeout: Duration) -> Result<Attempt, Unavailable> {
         if fault_injection::bug(Bug::LeaseRead)
             && let Some(id) = self.raft.metrics().borrow_watched().local_committed
         {
             let read_index = ReadIndex { index: id.index, term: id.leader_id.term };
-            return Ok(Asked::Index { read_index, led_here: true });
+            return Ok(Attempt::Index { read_index, is_local: true });
         }
         self.ask_quorum(me, timeout).await
     }
 
-    async fn ask_quorum(&self, me: u64, timeout: Duration) -> Result<Asked, Unavailable> {
-        let (asked, until) = (self.followers.now(), Instant::now() + timeout);
-        // A zero age asks for a round of its own: a lease could be out of date unnoticed.
+    async fn ask_quorum(&self, me: u64, timeout: Duration) -> Result<Attempt, Unavailable> {
+        let (sent_at, until) = (self.followers.now(), Instant::now() + timeout);
+        // A zero age forces a heartbeat round: a lease could have lapsed unnoticed.
         let option = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(timeout);
         match self.raft.get_read_linearizer(option).await {
             Ok(linearizer) => {
@@ -244,38 +243,42 @@ impl Asker {
                 let members = self.raft.metrics().borrow_watched().membership_config.clone();
                 let followed = async {
                     tokio::select! {
-                        // First: who has lost the lead meanwhile is confirmed by nobody.
+                        // Checked first: a replica that has lost leadership must not be confirmed.
                         biased;
                         () = self.leader.replaced(Some(me)) => false,
-                        () = self.followers.quorum_after(asked, me, members.membership()) => true,
+                        () = self.followers.quorum_after(sent_at, me, members.membership()) => true,
                     }
                 };
                 Ok(match timeout_at(until, followed).await {
-                    Ok(true) => Asked::Index { read_index, led_here: true },
-                    _ => Asked::Again("no quorum has confirmed that this replica leads".to_owned()),
+                    Ok(true) => Attempt::Index { read_index, is_local: true },
+                    _ => Attempt::Retry("leadership was not confirmed by a quorum".to_owned()),
                 })
             }
             Err(RaftError::Fatal(fatal)) => Err(Unavailable::Fatal(fatal.to_string())),
-            Err(RaftError::APIError(err)) => Ok(Asked::Again(describe(&err))),
+            Err(RaftError::APIError(err)) => Ok(Attempt::Retry(describe(&err))),
         }
     }
 }
 
-async fn ask_leader(peer: &LeaderPeer, timeout: Duration) -> Asked {
+async fn ask_leader(peer: &LeaderPeer, timeout: Duration) -> Attempt {
     let request = v1::ReadIndexRequest { timeout_ms: convert::millis(timeout) };
     match peer.read_index(timeout, request).await {
         Ok(v1::ReadIndexResponse { index, term, unavailable }) if unavailable.is_empty() => {
-            Asked::Index { read_index: ReadIndex { index, term }, led_here: false }
+            Attempt::Index { read_index: ReadIndex { index, term }, is_local: false }
         }
-        Ok(refused) => Asked::Again(refused.unavailable),
-        Err(err) => Asked::Again(format!("the leader {}: {err}", peer.name())),
+        Ok(rejected) => Attempt::Retry(rejected.unavailable),
+        Err(err) => Attempt::Retry(peer.summarize(&err)),
     }
 }
 
 fn describe(err: &LinearizableReadError<TypeConfig>) -> String {
     match err {
-        LinearizableReadError::ForwardToLeader(_) => "this replica does not lead now".to_owned(),
-        LinearizableReadError::QuorumNotEnough(_) => "too few voters answer the leader".to_owned(),
+        LinearizableReadError::ForwardToLeader(_) => {
+            "this replica is no longer the leader".to_owned()
+        }
+        LinearizableReadError::QuorumNotEnough(_) => {
+            "too few voters respond to the leader".to_owned()
+        }
     }
 }
 
@@ -285,40 +288,40 @@ mod tests {
 
     use super::*;
 
-    /// One that has more time has the question asked that the leader does not answer.
+    /// A read with a later deadline keeps a request in flight to which the leader never responds.
     #[tokio::test(start_paused = true)]
-    async fn a_read_whose_time_is_over_waits_for_no_question() {
-        let reader = Reader::asking(|deadline| async move {
+    async fn an_expired_read_does_not_wait_for_the_request_in_flight() {
+        let reader = Reader::with_fetch(|deadline| async move {
             sleep_until(deadline).await;
-            Ok(Asked::Again("nobody is there".to_owned()))
+            Ok(Attempt::Retry("leader unreachable".to_owned()))
         });
         let now = Instant::now();
         let read = async |seconds| {
             let deadline = now + Duration::from_secs(seconds);
-            let refused = reader.read_index(deadline).await.unwrap_err();
+            let rejected = reader.read_index(deadline).await.unwrap_err();
             assert!(Instant::now() <= deadline + GRACE, "{seconds} s: {:?}", now.elapsed());
-            refused.to_string()
+            rejected.to_string()
         };
         let (short, long) = tokio::join!(read(1), read(10));
         assert!(short.contains("no answer in time"), "{short}");
-        assert!(long.contains("nobody is there"), "{long}");
+        assert!(long.contains("leader unreachable"), "{long}");
     }
 
-    /// Reads that arrive while a question is under way must not be served by it: what they have to
-    /// see may be newer than the quorum's answer.
+    /// A read must not be served by a request that was already in flight when it arrived: that read index
+    /// may be too old for it.
     #[tokio::test(start_paused = true)]
-    async fn reads_share_the_question_that_is_asked_after_they_arrived() {
-        let (questions, mut asked) = mpsc::channel(READ_QUEUE_LEN);
+    async fn reads_share_the_request_sent_after_they_arrived() {
+        let (requests, mut asked) = mpsc::channel(READ_QUEUE_LEN);
         let (gate, count) = (Arc::new(Semaphore::new(0)), Arc::new(Semaphore::new(0)));
         let (held, counted) = (Arc::clone(&gate), Arc::clone(&count));
-        let reader = Reader::asking(move |_| {
+        let reader = Reader::with_fetch(move |_| {
             counted.add_permits(1);
             let index = counted.available_permits() as u64;
-            questions.try_send(index).unwrap();
+            requests.try_send(index).unwrap();
             let held = Arc::clone(&held);
             async move {
                 held.acquire().await.unwrap().forget();
-                Ok(Asked::Index { read_index: ReadIndex { index, term: 1 }, led_here: true })
+                Ok(Attempt::Index { read_index: ReadIndex { index, term: 1 }, is_local: true })
             }
         });
         let read = || {
@@ -337,6 +340,6 @@ mod tests {
         for read in later {
             assert_eq!(read.await.unwrap(), 2);
         }
-        assert_eq!(count.available_permits(), 2, "one question for twenty reads");
+        assert_eq!(count.available_permits(), 2, "one request for twenty reads");
     }
 }

@@ -1,6 +1,6 @@
-//! What a trace shows of one change on its way to the log.
+//! The trace spans of a change on its way to the log.
 //!
-//! Attempts come every few milliseconds while a leader is gone, so those that go the same way share a span.
+//! Without a leader, retries come every few milliseconds, so attempts with the same target share a span.
 
 use crate::group::Outcome;
 use crate::raft::error::Unavailable;
@@ -8,23 +8,24 @@ use crate::raft::leader::view::Leader;
 use crate::telemetry::redact::without_values;
 use crate::telemetry::trace::{Context, Span};
 
-use super::waiting::Applied;
+use super::attempt::Applied;
 
-/// The spans of one change; by default none.
+/// The spans of one change; empty by default, and if the change is not traced.
 #[derive(Default)]
 pub(super) struct Trail(Option<Box<Spans>>);
 
 struct Spans {
-    whole: Span,
-    way: Way,
+    root: Span,
+    target: Target,
     step: Span,
     attempts: u32,
-    /// Why the last attempt of this step decided nothing.
-    setback: Option<String>,
+    /// Why the last attempt of this step failed.
+    last_error: Option<String>,
 }
 
+/// Where the change is in the current step.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Way {
+enum Target {
     Queue,
     OwnLog,
     To(u64),
@@ -32,62 +33,62 @@ enum Way {
 }
 
 impl Trail {
-    /// Begins with the wait for a batch.
-    pub(super) fn below(whole: &Span) -> Trail {
-        Trail(whole.is_recorded().then(|| {
-            let (whole, step) = (whole.clone(), whole.context().child("wait for batch"));
-            Box::new(Spans { whole, way: Way::Queue, step, attempts: 0, setback: None })
+    /// Starts with a "wait for batch" span below `root`.
+    pub(super) fn below(root: &Span) -> Trail {
+        Trail(root.is_recorded().then(|| {
+            let (root, step) = (root.clone(), root.context().child("wait for batch"));
+            Box::new(Spans { root, target: Target::Queue, step, attempts: 0, last_error: None })
         }))
     }
 
-    /// An attempt begins.
+    /// Records the start of an attempt through `leader`.
     pub(super) fn heads_for(&mut self, leader: &Leader) {
         let Some(spans) = &mut self.0 else { return };
-        let way = match leader {
-            Leader::Here(_) => Way::OwnLog,
-            Leader::At(peer) => Way::To(peer.id()),
-            Leader::Unknown => Way::NoLeader,
+        let target = match leader {
+            Leader::Here(_) => Target::OwnLog,
+            Leader::At(peer) => Target::To(peer.id()),
+            Leader::Unknown => Target::NoLeader,
         };
-        if way != spans.way {
+        if target != spans.target {
             spans.end_step();
-            spans.way = way;
+            spans.target = target;
             match leader {
                 Leader::Here(_) => {}
                 Leader::At(peer) => {
-                    spans.step = spans.whole.context().calling("forward to leader", "Propose");
+                    spans.step = spans.root.context().calling("forward to leader", "Propose");
                     peer.member().describe(&spans.step);
                 }
-                Leader::Unknown => spans.step = spans.whole.context().child("wait for leader"),
+                Leader::Unknown => spans.step = spans.root.context().child("wait for leader"),
             }
         }
         spans.attempts += 1;
-        spans.setback = None;
+        spans.last_error = None;
     }
 
-    /// The attempt has decided nothing.
+    /// Records why the attempt ended undecided.
     pub(super) fn set_back(&mut self, why: &str) {
         if let Some(spans) = &mut self.0 {
-            spans.setback = Some(why.to_owned());
+            spans.last_error = Some(why.to_owned());
         }
     }
 
-    /// What the leader is to continue.
+    /// The context of the current step, which the leader continues.
     pub(super) fn step(&self) -> Option<&Context> {
         self.0.as_ref().map(|spans| spans.step.context())
     }
 
-    /// The span of the whole change.
-    pub(super) fn whole(&self) -> Option<&Span> {
-        self.0.as_ref().map(|spans| &spans.whole)
+    /// The span of the entire change.
+    pub(super) fn root(&self) -> Option<&Span> {
+        self.0.as_ref().map(|spans| &spans.root)
     }
 }
 
 impl Spans {
     fn end_step(&mut self) {
         let (step, attempts) = (std::mem::take(&mut self.step), std::mem::take(&mut self.attempts));
-        if let Way::To(_) = self.way {
+        if let Target::To(_) = self.target {
             step.number("quorumgate.attempts", attempts);
-            if let Some(why) = &self.setback {
+            if let Some(why) = &self.last_error {
                 step.fail(why);
             }
         }
@@ -100,22 +101,22 @@ impl Drop for Spans {
     }
 }
 
-/// The span of a log entry: a child of the first change in it that is traced, linked with each both ways.
+/// The span of a log entry: a child of its first traced change, and linked both ways with each of them.
 pub(super) struct BatchSpan<'a> {
     pub(super) span: Span,
     changes: Vec<&'a Span>,
-    /// Why it has failed, should it end now.
+    /// The error that the span records if it is dropped now.
     pub(super) failure: Option<&'static str>,
 }
 
 impl<'a> BatchSpan<'a> {
     pub(super) fn of(trails: impl Iterator<Item = &'a Trail>) -> BatchSpan<'a> {
-        let changes: Vec<_> = trails.filter_map(Trail::whole).collect();
+        let changes: Vec<_> = trails.filter_map(Trail::root).collect();
         let span = changes.first().map(|first| first.context().child("batch")).unwrap_or_default();
         BatchSpan { span, changes, failure: Some("not committed while this replica led") }
     }
 
-    /// It has not become an entry.
+    /// Drops the span unrecorded, because the batch never became a log entry.
     pub(super) fn discard(mut self) {
         std::mem::take(&mut self.span).discard();
     }
@@ -133,17 +134,17 @@ impl Drop for BatchSpan<'_> {
     }
 }
 
-/// Says how a change has ended.
-pub(super) fn conclude(whole: &Span, result: &Result<Applied, Unavailable>) {
+/// Records the result of a change on its span.
+pub(super) fn conclude(root: &Span, result: &Result<Applied, Unavailable>) {
     match result {
         Ok(Applied { outcome, index, term }) => {
-            whole.at(*index, *term);
+            root.at(*index, *term);
             if let Outcome::Rejected(why) | Outcome::OverLimit(why) = outcome
-                && whole.is_recorded()
+                && root.is_recorded()
             {
-                whole.fail(without_values(why));
+                root.fail(without_values(why));
             }
         }
-        Err(unavailable) => whole.fail(unavailable),
+        Err(unavailable) => root.fail(unavailable),
     }
 }

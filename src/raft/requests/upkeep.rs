@@ -1,4 +1,4 @@
-//! The entries that no client asks for: the first one of a new format, and those that change the hash key.
+//! Proposes maintenance entries: the first one of a new log format, and those that set the hash key.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use super::committer::Committer;
 use super::proposer::Proposer;
 use crate::group::{BatchFormat, Change};
-use crate::raft::leader::format::UpgradePhase;
+use crate::raft::leader::upgrade::UpgradePhase;
 use crate::raft::leader::view::Leader;
 use crate::raft::runtime::blocking;
 use crate::raft::runtime::random::random;
@@ -22,8 +22,8 @@ pub(in crate::raft) fn start(committer: Arc<Committer>, proposer: Proposer) -> A
     let run = async move {
         let machine = &committer.machine;
         let next_round = async |change: Option<Change>| {
-            let leads = matches!(committer.leader.current(), Leader::Here(_));
-            if let Some(change) = change.filter(|_| leads) {
+            let is_leader = matches!(committer.leader.current(), Leader::Here(_));
+            if let Some(change) = change.filter(|_| is_leader) {
                 // A proposal that fails is made again in the next round.
                 drop(proposer.propose_own(change, Instant::now() + TIMEOUT).await);
             }
@@ -54,7 +54,7 @@ async fn upgrade(committer: &Committer) -> Option<Change> {
     is_due.then_some(Change::Upgrade)
 }
 
-/// Announces a key, prepares for it, and then has an entry written that can carry it.
+/// The next step of setting the hash key: announce a key, or once prepared, write an entry to carry it.
 async fn rehash(committer: &Committer) -> Option<Change> {
     let machine = Arc::clone(&committer.machine);
     if machine.rehash().announced().is_none() {

@@ -1,60 +1,50 @@
-//! One change that is to be committed, from its arrival to its outcome.
+//! A change that is waiting to be committed.
 
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::group::{Mutation, Outcome};
+use crate::group::Mutation;
 use crate::raft::error::Unavailable;
 
+use super::attempt::Applied;
 use super::trail::Trail;
 
-/// How one change ended.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Applied {
-    /// What the state machine made of it.
-    pub(crate) outcome: Outcome,
-    /// The log index at which it was applied.
-    pub(crate) index: u64,
-    /// The term of the leader that proposed it.
-    pub(crate) term: u64,
-}
-
-/// A change on its way to the log, and whoever waits for its end.
+/// A change that is waiting to be committed, and the channel for its result.
 pub(super) struct Waiting {
     pub(super) mutation: Mutation,
     pub(super) deadline: Instant,
-    /// Whether another replica sent it, which looks for the leader itself.
+    /// Whether another replica forwarded it. That replica retries by itself.
     pub(super) forwarded: bool,
-    /// Whether an attempt may have been committed without our knowledge.
+    /// Whether an earlier attempt may have been committed.
     pub(super) proposed: bool,
     pub(super) trail: Trail,
     pub(super) reply: oneshot::Sender<Result<Applied, Unavailable>>,
 }
 
 impl Waiting {
-    fn answer(self, result: Result<Applied, Unavailable>) {
-        // First, so that its steps end before the request does.
+    fn respond(self, result: Result<Applied, Unavailable>) {
+        // First, so that its spans end before the request does.
         drop(self.trail);
         // The client may have gone away; the change is committed all the same.
         let _ignored = self.reply.send(result);
     }
 
-    /// Ends with what an attempt decided. A refusal of this attempt says nothing of those before.
+    /// Replies with an attempt's result. An error becomes a timeout if an earlier attempt may have committed.
     pub(super) fn decide(self, result: Result<Applied, Unavailable>) {
         match result {
-            Err(refusal) if self.proposed => self.give_up(&refusal.to_string()),
-            result => self.answer(result),
+            Err(err) if self.proposed => self.give_up(&err.cause()),
+            result => self.respond(result),
         }
     }
 
-    /// Ends without a result.
+    /// Replies with a timeout if the change may have been committed, and otherwise with no quorum.
     pub(super) fn give_up(self, detail: &str) {
         let unavailable = if self.proposed {
             Unavailable::Timeout(detail.to_owned())
         } else {
             Unavailable::NoQuorum(detail.to_owned())
         };
-        self.answer(Err(unavailable));
+        self.respond(Err(unavailable));
     }
 }
 
@@ -64,10 +54,10 @@ mod tests {
     use crate::group::{Change, RequestId};
 
     #[test]
-    fn a_refusal_after_an_attempt_that_may_count_is_no_refusal() {
+    fn an_error_after_a_possible_commit_becomes_a_timeout() {
         let full = Unavailable::DiskFull { free: 1, needed: 2 };
         for proposed in [false, true] {
-            let (reply, mut answer) = oneshot::channel();
+            let (reply, mut response) = oneshot::channel();
             let mutation = Mutation { id: RequestId([0; 16]), change: Change::Wipe };
             let deadline = Instant::now();
             let waiting = Waiting {
@@ -79,8 +69,8 @@ mod tests {
                 reply,
             };
             waiting.decide(Err(full.clone()));
-            let answer = answer.try_recv().unwrap().unwrap_err();
-            assert_eq!(matches!(answer, Unavailable::Timeout(_)), proposed, "{answer}");
+            let response = response.try_recv().unwrap().unwrap_err();
+            assert_eq!(matches!(response, Unavailable::Timeout(_)), proposed, "{response}");
         }
     }
 }

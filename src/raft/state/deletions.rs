@@ -1,14 +1,14 @@
-//! What the last deletions by selector took away.
+//! The groups removed by the latest deletions by selector.
 //!
-//! Every replica applies them, so the one that was asked can list what went, also to a request that is
-//! repeated, and the list need neither travel nor be stored.
+//! Every replica applies a deletion, so the one that served the request can list the removed groups, also
+//! on a retry, without that list being sent or stored.
 
 use std::collections::VecDeque;
 
 use crate::group::{Gone, RequestId};
 use crate::limits::{DELETED_KEYS_KEPT, DELETIONS_KEPT};
 
-/// The newest first; that one stays whatever its size.
+/// Removed groups by request id, newest first. The newest is kept whatever its size.
 #[derive(Default)]
 pub(super) struct Deletions(VecDeque<(RequestId, Gone)>);
 

@@ -1,14 +1,14 @@
-//! The digests of the state after the last entries, so that replicas which never stand at the same index
-//! when they are asked can be compared all the same.
+//! The state digests after recent entries, so that replicas can be compared even though they are rarely
+//! at the same index.
 
 use std::collections::VecDeque;
 
-/// More entries than are applied while one question is answered.
+/// How many digests are kept: more than the entries applied during one probe.
 const KEPT: usize = 4096;
-/// All replicas tell operators the digest at the last multiple of this.
+/// Every replica reports the digest at the last multiple of this index, for operators to compare.
 const CHECKPOINT_EVERY: u64 = 128;
 
-/// Log indexes in their order, each with the digest as of there.
+/// Log indexes in ascending order, each with the digest at that index.
 #[derive(Debug, Default)]
 pub(super) struct Digests(VecDeque<(u64, u128)>);
 
@@ -20,12 +20,13 @@ impl Digests {
         self.0.push_back((index, digest));
     }
 
-    /// `None`: that is too long ago, or yet to come.
+    /// The digest at `index`; `None`: too old, or not applied yet.
     pub(super) fn at(&self, index: u64) -> Option<u128> {
-        let place = self.0.binary_search_by_key(&index, |(index, _)| *index).ok()?;
-        self.0.get(place).map(|(_, digest)| *digest)
+        let position = self.0.binary_search_by_key(&index, |(index, _)| *index).ok()?;
+        self.0.get(position).map(|(_, digest)| *digest)
     }
 
+    /// The last multiple of [`CHECKPOINT_EVERY`] and its digest.
     pub(super) fn checkpoint(&self) -> Option<(u64, u128)> {
         let (newest, _) = self.0.back()?;
         let index = newest - newest % CHECKPOINT_EVERY;

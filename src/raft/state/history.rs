@@ -1,4 +1,4 @@
-//! Tells apart two clones of one cluster, which share the cluster id and all node ids.
+//! Distinguishes two clones of one cluster, which share the cluster id and all node ids.
 //!
 //! A clone commits new addresses for its members, and its source does not. Raft never commits two
 //! entries at one index, so two replicas whose committed memberships conflict are in different clusters.
@@ -11,7 +11,7 @@ use crate::pb::v1;
 use crate::raft::types::Membership;
 use crate::storage::MembershipSpan;
 
-/// Memberships that are remembered.
+/// How many memberships are kept.
 const SPANS_MAX: usize = 64;
 
 /// The last committed memberships of a log, the oldest first. Some may be missing in between.
@@ -19,14 +19,14 @@ const SPANS_MAX: usize = 64;
 pub(in crate::raft) struct History(pub(in crate::raft) Vec<MembershipSpan>);
 
 impl History {
-    /// Adds that the membership at index `first` is in effect up to the committed index `last`.
+    /// Records that the membership at index `first` is in effect up to the committed index `last`.
     pub(in crate::raft) fn add(&mut self, first: u64, last: u64, membership: &Membership) {
         if membership.nodes().next().is_some() {
             self.insert(MembershipSpan { first, last: last.max(first), hash: hash_of(membership) });
         }
     }
 
-    /// Adds what another history of the same log knows.
+    /// Merges in another history of the same log.
     pub(in crate::raft) fn with(mut self, other: &[MembershipSpan]) -> History {
         for span in other {
             self.insert(*span);
@@ -83,7 +83,7 @@ impl History {
     }
 }
 
-/// Covers only the fields that every version stores.
+/// Hashes node ids, addresses and voters: only the fields that every version stores.
 fn hash_of(membership: &Membership) -> u64 {
     let members = membership.nodes().map(|(id, member)| format!("{id} {}", member.address));
     stable_hash(members.chain(membership.voter_ids().map(|id| id.to_string())))
@@ -127,7 +127,7 @@ mod tests {
             (log(&[(0, 199, "a"), (200, 500, "b")]), true),
             (log(&[(0, 11, "a"), (12, 89, "b")]), false),
             (log(&[(0, 11, "a"), (12, 12, "c")]), true),
-            // One that joined later, and one that missed a change by installing a snapshot.
+            // A replica that joined later, and one that missed a change by installing a snapshot.
             (log(&[(90, 119, "a"), (120, 130, "d")]), false),
             (log(&[(0, 5, "a"), (90, 95, "a")]), false),
         ] {
@@ -149,8 +149,8 @@ mod tests {
 
     #[test]
     fn a_replay_adds_nothing_and_old_memberships_are_forgotten() {
-        let whole = log(&[(0, 11, "a"), (12, 50, "b")]);
-        assert_eq!(whole.clone().with(&log(&[(0, 5, "a")]).0), whole);
+        let full = log(&[(0, 11, "a"), (12, 50, "b")]);
+        assert_eq!(full.clone().with(&log(&[(0, 5, "a")]).0), full);
         let many = log(&(0..100).map(|index| (index, index, "a")).collect::<Vec<_>>());
         assert_eq!((many.0.len(), many.newest()), (SPANS_MAX, Some(99)));
     }

@@ -1,4 +1,4 @@
-//! Up to where the log has been applied, in memory and as the state database and snapshots say it.
+//! The applied log position, and its encoding in the state database and in snapshots.
 
 use std::io;
 
@@ -8,7 +8,7 @@ use prost::Message;
 use crate::pb::v1;
 use crate::raft::types::{LogId, StoredMembership, convert};
 
-/// Up to where the log has been applied, and the members as of there.
+/// The last applied log entry, and the membership at that entry.
 #[derive(Debug, Clone, Default)]
 pub(in crate::raft) struct LastApplied {
     pub(in crate::raft) log_id: Option<LogId>,
@@ -20,7 +20,7 @@ impl LastApplied {
         self.encode_with(Bytes::new())
     }
 
-    /// As [`LastApplied::encode`], for a file that must say on its own whose state it has.
+    /// Like [`LastApplied::encode`], plus the cluster id, so that a snapshot file identifies its cluster.
     pub(in crate::raft) fn encode_of(&self, cluster: [u8; 16]) -> Bytes {
         self.encode_with(Bytes::copy_from_slice(&cluster))
     }
@@ -34,7 +34,7 @@ impl LastApplied {
         pb.encode_to_vec().into()
     }
 
-    /// The cluster that [`LastApplied::encode_of`] has named.
+    /// The cluster id that [`LastApplied::encode_with_cluster`] stored.
     pub(in crate::raft) fn cluster_of(bytes: &[u8]) -> Option<[u8; 16]> {
         v1::LastApplied::decode(bytes).ok()?.cluster_id.as_ref().try_into().ok()
     }

@@ -1,4 +1,4 @@
-//! The applied state, shared by the one task that changes it and all who read it.
+//! The applied state, shared by the one task that changes it and by all readers.
 //!
 //! No reader waits for an expensive entry: it is applied outside the lock, and until it is done readers get
 //! the state before it.
@@ -28,16 +28,16 @@ use super::history::History;
 use super::last_applied::LastApplied;
 use super::rehash::{QUICK_SERIES_MAX, Rehash};
 
-/// The state machine: the groups, and up to where the log has been applied to them.
+/// The state machine: the groups, and the last log entry applied to them.
 pub(in crate::raft) struct Machine {
     state: Mutex<State>,
     /// Held while the store is out of `state`. Taken before `state`.
     store_lent: Mutex<()>,
     rehash: Rehash,
-    /// Tells whoever waits how far the state is.
+    /// Publishes the applied index.
     applied: watch::Sender<Option<u64>>,
-    /// The number of the newest format in the state, or 0; and whether its hashes have a key of their own.
-    /// For who must not wait while an entry is applied.
+    /// The newest log format in the state, or 0. This and the next two fields mirror the state, for
+    /// readers that must not wait while an entry is applied.
     newest_format: AtomicU32,
     has_hash_key: AtomicBool,
     next_deadline: AtomicI64,
@@ -53,8 +53,9 @@ struct State {
     history: History,
 }
 
+/// The group store, or a view of it while it is moved out of the lock.
 enum Store {
-    Here(Box<GroupStore>),
+    Present(Box<GroupStore>),
     /// An expensive entry is being applied to it. This is the state before that entry.
     Lent(Box<View>),
 }
@@ -62,27 +63,28 @@ enum Store {
 impl Store {
     fn view(&self) -> View {
         match self {
-            Store::Here(store) => store.view(),
+            Store::Present(store) => store.view(),
             Store::Lent(view) => View::clone(view),
         }
     }
 
     fn digest(&self) -> u128 {
         match self {
-            Store::Here(store) => store.digest(),
+            Store::Present(store) => store.digest(),
             Store::Lent(view) => view.digest(),
         }
     }
 
-    /// For the task that applies, or with `Machine::store_lent` held.
-    fn here(&mut self) -> &mut GroupStore {
-        let store = if let Store::Here(store) = self { Some(store) } else { None };
+    /// The store itself. Only for the applying task, or with `Machine::store_lent` held.
+    fn get_mut(&mut self) -> &mut GroupStore {
+        let store = if let Store::Present(store) = self { Some(store) } else { None };
         store.expect("the store is not lent")
     }
 
+    /// Moves the store out, and leaves a view for readers.
     fn lend(&mut self) -> Box<GroupStore> {
         let lent = std::mem::replace(self, Store::Lent(Box::new(self.view())));
-        let store = if let Store::Here(store) = lent { Some(store) } else { None };
+        let store = if let Store::Present(store) = lent { Some(store) } else { None };
         store.expect("one entry is applied at a time")
     }
 }
@@ -90,34 +92,34 @@ impl Store {
 impl State {
     fn new(store: GroupStore, last_applied: LastApplied) -> State {
         let mut state = State {
-            store: Store::Here(Box::new(store)),
+            store: Store::Present(Box::new(store)),
             last_applied,
             digests: Digests::default(),
             deletions: Deletions::default(),
             history: History::default(),
         };
-        state.note_digest();
+        state.record_digest();
         state
     }
 
-    fn note_membership(&mut self) {
+    fn record_membership(&mut self) {
         let LastApplied { log_id, membership } = &self.last_applied;
         if let Some((first, last)) = membership.log_id().zip(*log_id) {
             self.history.add(first.index, last.index, membership.membership());
         }
     }
 
-    fn note_digest(&mut self) {
+    fn record_digest(&mut self) {
         if let Some(index) = self.last_applied.index() {
             self.digests.note(index, self.store.digest());
         }
     }
 }
 
-/// Bytes of a log entry from which on it counts as expensive.
-const LARGE: usize = 256 << 10;
+/// The size in bytes from which a log entry counts as expensive.
+const LARGE_ENTRY_BYTES: usize = 256 << 10;
 
-/// What has changed since the last time, up to one log entry.
+/// The changes since the previous [`Machine::take_changes`], up to `last_applied`.
 pub(super) struct Changes {
     pub(super) last_applied: LastApplied,
     pub(super) dirty: Dirty,
@@ -141,18 +143,18 @@ impl Machine {
             has_hash_key: AtomicBool::new(false),
             metrics,
         };
-        machine.note_format(&view);
+        machine.record_format(&view);
         machine
     }
 
-    fn note_format(&self, view: &View) {
+    fn record_format(&self, view: &View) {
         let format = view.newest_format().map_or(0, BatchFormat::number);
         self.newest_format.store(format, Ordering::Relaxed);
         self.has_hash_key.store(view.has_hash_key(), Ordering::Relaxed);
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        // Other tasks, such as heartbeats, must not wait with this one.
+        // Do not stall other tasks, such as heartbeats, while waiting.
         self.state.try_lock().unwrap_or_else(|| blocking::in_place(|| self.state.lock()))
     }
 
@@ -164,7 +166,7 @@ impl Machine {
     /// The applied memberships, as far as this process has seen them.
     pub(in crate::raft) fn history(&self) -> History {
         let mut state = self.lock();
-        state.note_membership();
+        state.record_membership();
         state.history.clone()
     }
 
@@ -174,8 +176,8 @@ impl Machine {
         matches!(self.lock().store, Store::Lent(_))
     }
 
-    /// Applies one committed entry. An entry that cannot be understood is an error and stops the
-    /// replica: skipping it would let replicas drift apart.
+    /// Applies one committed entry. One that cannot be decoded is an error and stops the replica: skipping
+    /// it would make replicas diverge.
     pub(in crate::raft) fn apply(&self, entry: &Entry) -> io::Result<Reply> {
         let (started, index) = (Instant::now(), entry.log_id.index);
         fault_injection::at(Place::ApplyBefore)?;
@@ -187,12 +189,12 @@ impl Machine {
             let mut state = self.lock();
             if let EntryPayload::Membership(membership) = &entry.payload {
                 fault_injection::at(Place::MembershipApply)?;
-                state.note_membership();
+                state.record_membership();
                 state.last_applied.membership =
                     StoredMembership::new(Some(entry.log_id), membership.clone());
             }
             state.last_applied.log_id = Some(entry.log_id);
-            state.note_digest();
+            state.record_digest();
             Vec::new()
         };
         fault_injection::at(Place::ApplyAfter)?;
@@ -201,20 +203,21 @@ impl Machine {
     }
 
     fn apply_batch(&self, id: LogId, bytes: &Bytes) -> io::Result<Vec<Outcome>> {
-        if bytes.len() >= LARGE {
+        if bytes.len() >= LARGE_ENTRY_BYTES {
             return blocking::in_place(|| Ok(self.apply_unlocked(id, &decode(id.index, bytes)?)));
         }
         let batch = decode(id.index, bytes)?;
         let mut state = self.lock();
-        if state.store.here().is_expensive(&batch) {
+        if state.store.get_mut().is_expensive(&batch) {
             drop(state);
             return Ok(blocking::in_place(|| self.apply_unlocked(id, &batch)));
         }
-        let outcomes = state.store.here().apply(id.index, &batch);
+        let outcomes = state.store.get_mut().apply(id.index, &batch);
         self.publish(&mut state, id, &batch);
         Ok(outcomes)
     }
 
+    /// Applies an expensive batch outside the state lock.
     fn apply_unlocked(&self, id: LogId, batch: &Batch) -> Vec<Outcome> {
         let _lent = self.hold_store();
         let mut store = self.lock().store.lend();
@@ -224,18 +227,18 @@ impl Machine {
         }
         let outcomes = store.apply(id.index, batch);
         let mut state = self.lock();
-        state.store = Store::Here(store);
+        state.store = Store::Present(store);
         self.publish(&mut state, id, batch);
         // It may be the last reference to everything that the entry has removed.
         blocking::drop_in_background(before);
         outcomes
     }
 
-    /// Brings everything beside the store up to an entry that has just been applied to it.
+    /// Updates everything derived from the store after a batch was applied to it.
     fn publish(&self, state: &mut State, id: LogId, batch: &Batch) {
-        let store = state.store.here();
+        let store = state.store.get_mut();
         if self.newest_format() < Some(batch.terms.format) || batch.terms.hash_key.is_some() {
-            self.note_format(&store.view());
+            self.record_format(&store.view());
         }
         self.next_deadline.store(next_deadline(store), Ordering::Relaxed);
         let Swept { expired, selected } = store.take_swept();
@@ -251,7 +254,7 @@ impl Machine {
             }
         }
         state.last_applied.log_id = Some(id);
-        state.note_digest();
+        state.record_digest();
     }
 
     /// See [`GroupStore::import_in_older_format`].
@@ -262,15 +265,15 @@ impl Machine {
         import: &Import,
     ) -> Result<(Terms, Vec<Mutation>), Outcome> {
         let _lent = self.hold_store();
-        self.lock().store.here().import_in_older_format(terms, id, import)
+        self.lock().store.get_mut().import_in_older_format(terms, id, import)
     }
 
     pub(in crate::raft) fn rehash(&self) -> &Rehash {
         &self.rehash
     }
 
-    /// The hash key that an entry of this format is to bring: any while the state is small, else the
-    /// announced one once this replica has prepared for it.
+    /// The hash key for the next entry to carry, if the state has none: a random one while the state is
+    /// small, otherwise the announced one once this replica has prepared for it.
     pub(in crate::raft) fn next_hash_key(&self, format: BatchFormat) -> Option<HashKey> {
         if format < BatchFormat::V2 || self.has_hash_key() {
             return None;
@@ -283,12 +286,12 @@ impl Machine {
         self.view().series_count() <= QUICK_SERIES_MAX
     }
 
-    /// The earliest deadline of a group.
+    /// The earliest expiry time of any group.
     pub(in crate::raft) fn next_deadline(&self) -> Option<UnixNanos> {
         Some(self.next_deadline.load(Ordering::Relaxed)).filter(|at| *at < i64::MAX).map(UnixNanos)
     }
 
-    /// What a deletion by selector took away, if it was applied here lately.
+    /// The groups removed by a deletion by selector, if this replica applied it recently.
     pub(in crate::raft) fn deleted(&self, id: RequestId) -> Option<Gone> {
         self.lock().deletions.of(id)
     }
@@ -303,7 +306,7 @@ impl Machine {
         self.has_hash_key.load(Ordering::Relaxed)
     }
 
-    /// Follows how far the state is.
+    /// Subscribes to the applied index.
     pub(in crate::raft) fn applied(&self) -> watch::Receiver<Option<u64>> {
         self.applied.subscribe()
     }
@@ -312,54 +315,57 @@ impl Machine {
         self.lock().last_applied.clone()
     }
 
-    /// An index that all replicas have passed or will, and the digest as of there; `None` until the
-    /// first since the start.
+    /// The latest checkpoint index, which is the same on all replicas, and its digest; `None` until one is
+    /// reached after a start.
     pub(in crate::raft) fn checkpoint(&self) -> Option<(u64, u128)> {
         self.lock().digests.checkpoint()
     }
 
-    /// Up to where the log is applied, and the digest as of there, as they are told to peers.
+    /// The applied index and the digest at that index, as reported to peers.
     pub(in crate::raft) fn digest(&self) -> (u64, Bytes) {
         let state = self.lock();
         let digest = Bytes::copy_from_slice(&state.store.digest().to_be_bytes());
         (state.last_applied.index().unwrap_or(0), digest)
     }
 
-    /// Whether the state here had a peer's digest at its index; `None`: that is not known.
+    /// Whether the local state had a peer's digest at `index`; `None`: unknown.
     pub(in crate::raft) fn agrees(&self, index: u64, digest: &[u8]) -> Option<bool> {
-        // Who has applied nothing says 0, too.
-        let here = self.lock().digests.at(index).filter(|_| index > 0)?;
-        Some(here == u128::from_be_bytes(digest.try_into().ok()?))
+        // A peer that has applied nothing also reports index 0.
+        let local = self.lock().digests.at(index).filter(|_| index > 0)?;
+        Some(local == u128::from_be_bytes(digest.try_into().ok()?))
     }
 
-    /// An immutable picture of the state; taking it holds up applying for an instant only.
+    /// An immutable view of the state. Taking it blocks applying only for an instant.
     pub(in crate::raft) fn view(&self) -> View {
         self.lock().store.view()
     }
 
-    /// The picture, and up to where the log is applied in it.
+    /// A view of the state, and the last entry applied to it.
     pub(in crate::raft) fn view_at(&self) -> (View, LastApplied) {
         let state = self.lock();
         (state.store.view(), state.last_applied.clone())
     }
 
-    /// What the state database does not have yet. It is encoded later, while applying goes on.
+    /// Takes the changes that the state database lacks. They are encoded later, while applying continues.
     pub(super) fn take_changes(&self) -> Changes {
         let _lent = self.hold_store();
         let mut state = self.lock();
-        Changes { last_applied: state.last_applied.clone(), dirty: state.store.here().take_dirty() }
+        Changes {
+            last_applied: state.last_applied.clone(),
+            dirty: state.store.get_mut().take_dirty(),
+        }
     }
 
-    /// Everything, for a state database that starts anew; later changes count from here.
+    /// The entire state, for rewriting the state database. Change tracking restarts here.
     pub(super) fn restart_changes(&self) -> (View, LastApplied) {
         let Changes { last_applied, dirty } = self.take_changes();
         (dirty.into_view(), last_applied)
     }
 
-    /// Replaces the whole state by one that was received.
+    /// Replaces the entire state with that of a received snapshot.
     pub(in crate::raft) fn replace(&self, store: GroupStore, last_applied: LastApplied) {
         let index = last_applied.index();
-        self.note_format(&store.view());
+        self.record_format(&store.view());
         self.next_deadline.store(next_deadline(&store), Ordering::Relaxed);
         let replaced = std::mem::replace(&mut *self.lock(), State::new(store, last_applied));
         blocking::drop_in_background(replaced);
@@ -371,16 +377,17 @@ fn next_deadline(store: &GroupStore) -> i64 {
     store.next_deadline().map_or(i64::MAX, |at| at.0)
 }
 
+/// Decodes the batch of the log entry at `index`.
 pub(in crate::raft) fn decode(index: u64, bytes: &Bytes) -> io::Result<Batch> {
     let batch = Batch::decode(bytes.clone()).map_err(|err| {
         let message = format!("cannot apply log entry {index}: {err}");
         io::Error::new(io::ErrorKind::InvalidData, message)
     })?;
-    Ok(stamped(batch))
+    Ok(inject_local_time(batch))
 }
 
-/// Has the time of its proposal; with the mistake, that of this replica.
-fn stamped(batch: Batch) -> Batch {
+/// Returns the batch unchanged, unless the injected bug of using the local clock is on.
+fn inject_local_time(batch: Batch) -> Batch {
     if fault_injection::bug(Bug::ApplyLocalTime) {
         let terms = Terms { at: Clock::System.now(), ..batch.terms };
         return Batch { terms, ..batch };

@@ -1,7 +1,7 @@
-//! What the log adds up to, in memory, in the state database and in snapshots.
+//! The state machine: in memory, in the state database and in snapshots.
 //!
-//! Promises: entries are applied in their order, each once, and every picture says which entry it ends
-//! with. Never: does a read or a disk hold up applying, or is an entry skipped that makes no sense.
+//! Promises: entries are applied in order, once each, and every view has a known log position. Never: a
+//! read or disk I/O blocks applying, or an invalid entry is skipped.
 
 mod deletions;
 mod digests;

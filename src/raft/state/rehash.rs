@@ -10,10 +10,10 @@ use crate::raft::runtime::blocking;
 
 /// Series that are rehashed in a fraction of a second.
 pub(super) const QUICK_SERIES_MAX: u64 = 50_000;
-/// After this many rounds of catching up, the rest is left to the entry however much it is.
+/// After this many catch-up rounds, the entry does the remaining work, however much that is.
 const ROUNDS_MAX: u32 = 10;
 
-/// The announced key, and the state under it.
+/// The announced hash key, and a copy of the state rehashed with it.
 #[derive(Default)]
 pub(in crate::raft) struct Rehash {
     progress: Mutex<Progress>,
@@ -36,12 +36,12 @@ impl Rehash {
         }
     }
 
-    /// The key that the log has announced last.
+    /// The key that was announced last in the log.
     pub(in crate::raft) fn announced(&self) -> Option<HashKey> {
         self.progress.lock().key
     }
 
-    /// The announced key, once little is left to do for it.
+    /// The announced key, once little rehashing remains.
     pub(super) fn ready(&self) -> Option<HashKey> {
         let progress = self.progress.lock();
         progress.key.filter(|_| progress.is_ready)
@@ -68,16 +68,16 @@ impl Rehash {
         self.ready()
     }
 
-    /// The state under the key that an entry brings, if it is to have it.
-    pub(super) fn finish(&self, view: &View, terms: &Terms) -> Option<Rekeyed> {
-        let key = terms.hash_key.filter(|_| !view.has_hash_key())?;
+    /// Completes the rehash, if this batch header sets the state's first hash key.
+    pub(super) fn finish(&self, view: &View, header: &Terms) -> Option<Rekeyed> {
+        let key = header.hash_key.filter(|_| !view.has_hash_key())?;
         let prepared = self.prepared.lock().take().filter(|it| it.key() == Some(key));
-        let Some(mut prepared) = prepared else { return view.rekeyed(terms) };
+        let Some(mut prepared) = prepared else { return view.rekeyed(header) };
         prepared.catch_up(view.clone());
         Some(prepared)
     }
 
-    /// Frees what was prepared in vain, as when a snapshot has brought the key.
+    /// Frees an unused rehashed state, for example after a snapshot supplied the key.
     pub(in crate::raft) fn discard(&self) {
         blocking::drop_in_background(self.prepared.lock().take());
     }

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use crate::group::{GroupStore, Restore, View};
 use crate::instrument::fault_injection::{self, Bug, Place};
 use crate::raft::types::{SnapshotMeta, TypeConfig};
-use crate::storage::{self, Incoming, SnapshotFile, Snapshots as Folder};
+use crate::storage::{self, Incoming, SnapshotFile, Snapshots as SnapshotDir};
 use crate::time::clock::UnixNanos;
 
 use super::last_applied::LastApplied;
@@ -21,45 +21,45 @@ use super::last_applied::LastApplied;
 pub(in crate::raft) type SnapshotData = Arc<SnapshotFile>;
 pub(in crate::raft) type Snapshot = openraft::alias::SnapshotOf<TypeConfig, SnapshotData>;
 
-/// The snapshots on disk, and which of them are known to be whole.
+/// The snapshots on disk, and which of them are known to be intact.
 pub(in crate::raft) struct Snapshots {
-    folder: Folder,
+    directory: SnapshotDir,
     cluster: [u8; 16],
     /// Oldest first; only files that this process has written or verified.
-    whole: Mutex<Vec<SnapshotData>>,
-    /// Until when none is written, since the last one could not be.
-    put_off: Mutex<Option<Instant>>,
+    intact: Mutex<Vec<SnapshotData>>,
+    /// After a failed write: no snapshot is attempted before this time.
+    retry_at: Mutex<Option<Instant>>,
 }
 
-/// How long it takes until the next try to write one after a failure.
+/// Pause after a failed write.
 const RETRY_PAUSE: Duration = Duration::from_secs(30);
 
-/// Whole snapshots that are kept, the newest ones.
+/// How many intact snapshots are kept.
 const KEPT: usize = 2;
 
-/// Snapshots that the log is kept for as if they were damaged: the newest one, but for the mistake.
+/// How many of the newest snapshots log compaction ignores, in case they are corrupt: 1 (injected bug: 0).
 fn spare() -> usize {
     usize::from(!fault_injection::bug(Bug::PurgeBeforeSnapshot))
 }
 
 impl Snapshots {
     pub(in crate::raft) fn new(
-        folder: Folder,
+        directory: SnapshotDir,
         cluster: [u8; 16],
         newest: Option<SnapshotFile>,
     ) -> Snapshots {
-        let whole = newest.into_iter().map(Arc::new).collect();
-        Snapshots { folder, cluster, whole: Mutex::new(whole), put_off: Mutex::default() }
+        let intact = newest.into_iter().map(Arc::new).collect();
+        Snapshots { directory, cluster, intact: Mutex::new(intact), retry_at: Mutex::default() }
     }
 
     pub(in crate::raft) fn newest(&self) -> Option<SnapshotData> {
-        self.whole.lock().last().cloned()
+        self.intact.lock().last().cloned()
     }
 
-    /// The index that another whole snapshot than the newest one reaches.
+    /// The index of the second newest intact snapshot, up to which the log may be compacted.
     pub(in crate::raft) fn second_newest_index(&self) -> Option<u64> {
-        let whole = self.whole.lock();
-        whole.iter().rev().nth(spare()).map(|file| file.index)
+        let intact = self.intact.lock();
+        intact.iter().rev().nth(spare()).map(|file| file.index)
     }
 
     /// Writes a durable snapshot of `view`, which ends with `last_applied`.
@@ -69,9 +69,9 @@ impl Snapshots {
         last_applied: &LastApplied,
     ) -> io::Result<SnapshotData> {
         let (index, term) = last_applied.index_and_term();
-        let note = last_applied.encode_of(self.cluster);
+        let meta = last_applied.encode_of(self.cluster);
         fault_injection::at(Place::SnapshotBuild)?;
-        let mut writer = self.folder.create(index, term, &note).map_err(io::Error::other)?;
+        let mut writer = self.directory.create(index, term, &meta).map_err(io::Error::other)?;
         for item in view.items() {
             writer.write_item(&item.encode()).map_err(io::Error::other)?;
         }
@@ -80,8 +80,8 @@ impl Snapshots {
         Ok(file)
     }
 
-    /// Leaves it at the snapshot before, since a new one cannot be written. A failed sync cannot be left at
-    /// that and comes back.
+    /// Handles a failed write: returns the previous snapshot and postpones the next attempt. A failed fsync
+    /// is fatal, and is returned as an error.
     pub(super) fn put_off(&self, err: io::Error) -> io::Result<Snapshot> {
         let cause = err.get_ref().and_then(|err| err.downcast_ref::<storage::Error>());
         if cause.is_some_and(storage::Error::is_fatal) {
@@ -90,55 +90,54 @@ impl Snapshots {
         tracing::error!(
             err = %err,
             retry_seconds = RETRY_PAUSE.as_secs(),
-            "a snapshot cannot be written; the one before stays, and the log grows meanwhile"
+            "cannot write a snapshot; keeping the previous one, and the log grows until a retry succeeds"
         );
         let until = Some(Instant::now() + RETRY_PAUSE);
-        *self.put_off.lock() = until;
+        *self.retry_at.lock() = until;
         match self.newest() {
             Some(file) => describe(file),
             None => Ok(openraft::Snapshot { meta: SnapshotMeta::default(), snapshot: no_file() }),
         }
     }
 
-    /// Whether it is too early to try again after one that could not be written.
+    /// Whether the pause after a failed write is still running.
     pub(in crate::raft) fn is_put_off(&self) -> bool {
-        let until = *self.put_off.lock();
+        let until = *self.retry_at.lock();
         until.is_some_and(|until| Instant::now() < until)
     }
 
-    /// Begins to receive a snapshot of another replica.
+    /// Starts receiving a snapshot from another replica.
     pub(in crate::raft) fn receive(&self) -> Result<Incoming, storage::Error> {
-        self.folder.receive()
+        self.directory.receive()
     }
 
-    /// Counts a whole snapshot among those that can be used, and removes what is older than all
-    /// that are kept. While fewer are known to be whole, nothing is removed: what is left unread
-    /// from before may be the only one that can be used, should this one be damaged one day.
+    /// Registers an intact snapshot, and removes files older than the [`KEPT`] newest. While fewer are known
+    /// to be intact, nothing is removed: an older, unverified file may be the only fallback.
     pub(super) fn adopt(&self, file: SnapshotData) {
-        let mut whole = self.whole.lock();
-        whole.retain(|known| known.path != file.path);
-        whole.push(file);
-        whole.sort_by_key(|file| (file.index, file.term));
-        let surplus = whole.len().saturating_sub(KEPT);
-        whole.drain(..surplus);
-        let oldest = whole.first().filter(|_| whole.len() == KEPT).cloned();
-        drop(whole);
-        if let Some(Err(err)) = oldest.map(|oldest| self.folder.remove_older_than(&oldest)) {
-            tracing::warn!(err = %err, "cannot remove the snapshots that are not needed any more");
+        let mut intact = self.intact.lock();
+        intact.retain(|known| known.path != file.path);
+        intact.push(file);
+        intact.sort_by_key(|file| (file.index, file.term));
+        let surplus = intact.len().saturating_sub(KEPT);
+        intact.drain(..surplus);
+        let oldest = intact.first().filter(|_| intact.len() == KEPT).cloned();
+        drop(intact);
+        if let Some(Err(err)) = oldest.map(|oldest| self.directory.remove_older_than(&oldest)) {
+            tracing::warn!(err = %err, "cannot remove obsolete snapshots");
         }
     }
 }
 
-/// For openraft, which wants a file beside the news that there is no snapshot, and does not look at it.
+/// A placeholder: openraft needs a file even for "no snapshot", and never reads it.
 fn no_file() -> SnapshotData {
     let (meta, path, created) = (Bytes::new(), PathBuf::new(), UnixNanos::default());
     Arc::new(SnapshotFile { index: 0, term: 0, meta, path, bytes: 0, created })
 }
 
-/// Removes a damaged snapshot that nothing depends on any more.
+/// Removes a corrupt snapshot that nothing depends on any more.
 pub(in crate::raft) fn discard(path: &Path) {
     if let Err(err) = std::fs::remove_file(path) {
-        tracing::warn!(path = %path.display(), err = %err, "cannot remove a damaged snapshot");
+        tracing::warn!(path = %path.display(), err = %err, "cannot remove a corrupt snapshot");
     }
 }
 
@@ -151,12 +150,12 @@ pub(in crate::raft) fn restore(file: &SnapshotFile, hash_key: [u8; 16]) -> io::R
     restore.finish().map_err(io::Error::other)
 }
 
-/// What a snapshot's metadata names.
+/// The log position and membership in a snapshot's metadata.
 pub(super) fn last_applied(meta: &SnapshotMeta) -> LastApplied {
     LastApplied { log_id: meta.last_log_id, membership: meta.last_membership.clone() }
 }
 
-/// What openraft needs to know of a snapshot file.
+/// Wraps a snapshot file with the metadata that openraft needs.
 pub(in crate::raft) fn describe(file: SnapshotData) -> io::Result<Snapshot> {
     let LastApplied { log_id, membership } = LastApplied::decode(&file.meta)?;
     let meta = SnapshotMeta { last_log_id: log_id, last_membership: membership };
@@ -183,21 +182,21 @@ mod tests {
         names
     }
 
-    /// Damaged, unknown and unread files count for nothing, whatever index they claim.
+    /// Corrupt, unknown and unverified files do not count, whatever index they claim.
     #[test]
-    fn two_are_kept_that_are_known_to_be_whole() {
+    fn two_intact_snapshots_are_kept() {
         let dir = tempfile::tempdir().unwrap();
         let view = GroupStore::new([7; 16]).view();
         let open = || {
-            let folder = Folder::open(dir.path()).unwrap();
-            let newest = folder.newest().unwrap();
-            (Snapshots::new(folder, [7; 16], newest.file), newest.damaged.len())
+            let directory = SnapshotDir::open(dir.path()).unwrap();
+            let newest = directory.newest().unwrap();
+            (Snapshots::new(directory, [7; 16], newest.file), newest.damaged.len())
         };
         let (snapshots, _) = open();
         for index in [5, 10] {
             snapshots.write(&view, &at(index)).unwrap();
         }
-        // Two newer ones: of a format to come, and damaged.
+        // Two newer files: one of a future format, and one corrupt.
         let good =
             std::fs::read(dir.path().join(format!("{:020}-{:020}.snapshot", 10, 1))).unwrap();
         for (index, offset) in [(30, 7), (31, 40)] {
@@ -206,12 +205,12 @@ mod tests {
             std::fs::write(dir.path().join(format!("{index:020}-{:020}.snapshot", 1)), bad)
                 .unwrap();
         }
-        let (snapshots, damaged) = open();
-        assert_eq!(damaged, 2);
+        let (snapshots, corrupt) = open();
+        assert_eq!(corrupt, 2);
         assert_eq!(snapshots.newest().map(|file| file.index), Some(10));
         assert_eq!(snapshots.second_newest_index(), None, "the one at 5 has not been read");
         assert_eq!(names(dir.path()), [5, 10, 30, 31]);
-        // One of ours below theirs: it is the newest that counts, and the log may go below 10.
+        // A valid one with a lower index counts as the newest, and the log may be compacted up to 10.
         snapshots.write(&view, &at(20)).unwrap();
         assert_eq!(snapshots.newest().map(|file| file.index), Some(20));
         assert_eq!(snapshots.second_newest_index(), Some(10));
@@ -225,11 +224,11 @@ mod tests {
     }
 
     #[test]
-    fn while_only_one_is_known_to_be_whole_nothing_is_removed() {
+    fn nothing_is_removed_while_only_one_is_known_to_be_intact() {
         let dir = tempfile::tempdir().unwrap();
         let view = GroupStore::new([7; 16]).view();
         for index in [5, 10] {
-            let snapshots = Snapshots::new(Folder::open(dir.path()).unwrap(), [7; 16], None);
+            let snapshots = Snapshots::new(SnapshotDir::open(dir.path()).unwrap(), [7; 16], None);
             snapshots.write(&view, &at(index)).unwrap();
             assert_eq!(snapshots.second_newest_index(), None);
         }

@@ -18,16 +18,16 @@ use super::machine::Machine;
 use super::snapshots::{self, Snapshot, SnapshotData, Snapshots};
 use super::writer::StateWriter;
 
-/// openraft with this state.
+/// The openraft handle, bound to this state machine.
 pub(in crate::raft) type Raft = openraft::Raft<TypeConfig, StateStore>;
 
-/// The applied state together with where its snapshots go.
+/// Implements openraft's state machine over the applied state, the snapshots and the state database.
 #[derive(Clone)]
 pub(in crate::raft) struct StateStore {
     pub(in crate::raft) machine: Arc<Machine>,
     pub(in crate::raft) snapshots: Arc<Snapshots>,
     pub(in crate::raft) writer: StateWriter,
-    /// Keys the hashes of the state, the same on all replicas of a cluster.
+    /// The initial key of the state's hashes, the same on all replicas of a cluster.
     pub(in crate::raft) hash_key: [u8; 16],
 }
 
@@ -94,7 +94,7 @@ pub(in crate::raft) struct Builder {
     state_store: StateStore,
     view: View,
     last_applied: LastApplied,
-    /// Whether the replica cannot go on without it.
+    /// Whether openraft requires this snapshot, so that a failure is fatal.
     needed: bool,
 }
 
@@ -112,7 +112,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
         let span = Span::rare("build snapshot");
         let (index, term) = self.last_applied.index_and_term();
         span.at(index, term).number(key::SERIES, self.view.series_count());
-        // The log below a snapshot goes some time: first let the state database reach the disk too.
+        // The log below a snapshot will be compacted, so make the state database durable first.
         self.state_store.writer.checkpoint().await;
         let (view, last_applied) = (self.view.clone(), self.last_applied.clone());
         let snapshots = Arc::clone(&self.state_store.snapshots);
@@ -122,7 +122,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
             Err(err) => span.fail(err),
         }
         match written {
-            // openraft would end for it, with a log and a state that are sound.
+            // An error would stop openraft, although the log and the state are intact.
             Err(err) if !self.needed => span.during(|| self.state_store.snapshots.put_off(err)),
             written => snapshots::describe(written?),
         }

@@ -1,9 +1,8 @@
 //! Keeps the state database close behind the applied state, on a thread of its own.
 //!
-//! The database spares a restart the replay of the log; it is never the only copy of anything.
-//! So changes are collected and written some time after they were applied, each time as one atomic
-//! batch together with the log entry that they reach, and trouble with the database never
-//! holds up a push: it is set aside and written anew.
+//! The database only spares a restart the replay of the log; it is never the only copy of anything. So
+//! changes are written some time after they were applied, together with the log position they reach. A
+//! database failure never blocks a push: the database is discarded and rebuilt.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,40 +23,39 @@ use super::machine::Machine;
 
 /// How long changes are collected before they are written.
 const INTERVAL: Duration = Duration::from_millis(500);
-/// Changes that are written at once. sled keeps a copy of a page for each until they are all written,
-/// and what is freed then leaves holes between what stays.
+/// Changes per write. sled keeps a copy of a page for each change until all are written, and freeing
+/// those fragments the heap.
 const PIECE_CHANGES: usize = 512;
-/// How many times the room that a write needs there must be to begin a database anew, so that it is not
-/// given up again at once.
-const ROOM_TO_BEGIN: u64 = 2;
-/// How long a failed database is left alone before it is written anew.
+/// A rebuild needs this multiple of the disk space of a write, so that it is not discarded again at once.
+const REBUILD_SPACE_FACTOR: u64 = 2;
+/// Pause before a failed database is rebuilt.
 const RECREATE_PAUSE: Duration = Duration::from_secs(10);
-/// How many times its size sled may take on disk until it has cleaned up.
+/// The multiple of its data size that sled may use on disk before it cleans up.
 const WRITE_AMPLIFICATION: u64 = 3;
-/// Bytes of the state that are encoded at once while it is written from scratch.
+/// Bytes of the state that are encoded at once during a rebuild.
 const REWRITE_BATCH_BYTES: usize = 1 << 20;
 /// With more items than this to remove at once, the database is rewritten instead: that takes no memory for
 /// their keys.
 const REMOVED_ITEMS_MAX: usize = 100_000;
-/// Orders waiting; they are rare, and each is answered or needs no answer.
-const ORDERS_MAX: usize = 16;
+/// The capacity of the command queue. Commands are rare.
+const COMMANDS_MAX: usize = 16;
 
-/// The key of what is last applied among the state machine's own items.
+/// The database key of the last applied log position.
 pub(in crate::raft) const LAST_APPLIED_KEY: &[u8] = b"position";
 
-enum Order {
+enum WriterCommand {
     /// Write everything and make it durable.
     Checkpoint(oneshot::Sender<()>),
-    /// The whole state was replaced.
-    StartAnew,
-    /// Write everything, make it durable and end.
+    /// Rebuild the database, because the entire state was replaced.
+    Rebuild,
+    /// Write everything, make it durable and exit.
     Stop,
 }
 
 /// The handle of the writing thread. Cheap to clone.
 #[derive(Clone)]
 pub(in crate::raft) struct StateWriter {
-    orders: SyncSender<Order>,
+    commands: SyncSender<WriterCommand>,
     up: Arc<AtomicBool>,
     thread: Arc<Mutex<Option<JoinHandle<()>>>>,
 }
@@ -70,39 +68,39 @@ impl StateWriter {
         machine: Arc<Machine>,
         disk_free_min: u64,
     ) -> std::io::Result<StateWriter> {
-        let (orders, incoming) = sync_channel(ORDERS_MAX);
+        let (commands, incoming) = sync_channel(COMMANDS_MAX);
         let up = Arc::new(AtomicBool::new(db.is_some()));
-        let taken = machine.last_applied().index();
+        let taken_index = machine.last_applied().index();
         let thread = Thread {
             db,
             folder,
             machine,
             pending: BTreeMap::new(),
-            taken,
+            taken_index,
             disk_free_min,
-            lacks_room: false,
+            lacks_space: false,
             retry_at: Instant::now(),
             up: Arc::clone(&up),
         };
         let handle = std::thread::Builder::new()
             .name("state-db".to_owned())
             .spawn(move || thread.run(&incoming))?;
-        Ok(StateWriter { orders, up, thread: Arc::new(Mutex::new(Some(handle))) })
+        Ok(StateWriter { commands, up, thread: Arc::new(Mutex::new(Some(handle))) })
     }
 
-    /// Of a replica that has no state database.
+    /// A writer without a thread or database.
     #[cfg(test)]
     pub(in crate::raft) fn absent() -> StateWriter {
-        let (orders, _) = sync_channel(ORDERS_MAX);
-        StateWriter { orders, up: Arc::default(), thread: Arc::default() }
+        let (commands, _) = sync_channel(COMMANDS_MAX);
+        StateWriter { commands, up: Arc::default(), thread: Arc::default() }
     }
 
-    /// Whether the database takes what it is given.
+    /// Whether the database is working.
     pub(in crate::raft) fn is_up(&self) -> bool {
         self.up.load(Ordering::Relaxed)
     }
 
-    /// Makes the database durable up to now; with the mistake that is left to chance.
+    /// Makes everything applied so far durable in the database, unless the injected bug is on.
     pub(super) async fn checkpoint(&self) {
         if !fault_injection::bug(Bug::PurgeBeforeSnapshot) {
             self.flushed().await;
@@ -111,21 +109,21 @@ impl StateWriter {
 
     async fn flushed(&self) {
         let (done, finished) = oneshot::channel();
-        if self.orders.try_send(Order::Checkpoint(done)).is_ok() {
+        if self.commands.try_send(WriterCommand::Checkpoint(done)).is_ok() {
             // An error means that the thread has ended, which leaves nothing to wait for.
             let _ended = finished.await;
         }
     }
 
-    /// Writes the database from scratch, since the state was replaced.
+    /// Rebuilds the database after the state was replaced.
     pub(super) fn start_anew(&self) {
-        // The channel is only full or closed when the thread is about to write or gone.
-        let _full = self.orders.try_send(Order::StartAnew);
+        // The channel is only full if the thread is about to write, and closed if it has exited.
+        let _full = self.commands.try_send(WriterCommand::Rebuild);
     }
 
-    /// Writes what is left, makes it durable and ends the thread.
+    /// Writes the remaining changes, makes them durable and joins the thread.
     pub(in crate::raft) fn stop(&self) {
-        let _gone = self.orders.send(Order::Stop);
+        let _gone = self.commands.send(WriterCommand::Stop);
         let handle = self.thread.lock().take();
         if let Some(handle) = handle {
             // A panic of the thread has already been reported and has aborted the process.
@@ -140,43 +138,45 @@ struct Thread {
     machine: Arc<Machine>,
     /// Items that the database does not have yet, by key.
     pending: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
-    /// The log index that the database and what is pending add up to.
-    taken: Option<u64>,
-    /// Free disk space that is left to the log.
+    /// The log index that the database reaches once `pending` is written.
+    taken_index: Option<u64>,
+    /// Free disk space that is reserved for the log.
     disk_free_min: u64,
-    /// Whether it was said that the disk has no room for the database.
-    lacks_room: bool,
+    /// Whether the lack of disk space has been logged.
+    lacks_space: bool,
     retry_at: Instant,
     up: Arc<AtomicBool>,
 }
 
 impl Thread {
-    fn run(mut self, orders: &Receiver<Order>) {
+    fn run(mut self, commands: &Receiver<WriterCommand>) {
         loop {
-            let order = orders.recv_timeout(INTERVAL);
-            if matches!(order, Ok(Order::StartAnew)) {
+            let command = commands.recv_timeout(INTERVAL);
+            if matches!(command, Ok(WriterCommand::Rebuild)) {
                 self.db = None;
                 self.retry_at = Instant::now();
             }
             self.write();
-            match order {
-                Ok(Order::Checkpoint(done)) => {
+            match command {
+                Ok(WriterCommand::Checkpoint(done)) => {
                     self.flush();
                     let _gone = done.send(());
                 }
-                Ok(Order::Stop) | Err(RecvTimeoutError::Disconnected) => return self.flush(),
-                Ok(Order::StartAnew) | Err(RecvTimeoutError::Timeout) => {}
+                Ok(WriterCommand::Stop) | Err(RecvTimeoutError::Disconnected) => {
+                    return self.flush();
+                }
+                Ok(WriterCommand::Rebuild) | Err(RecvTimeoutError::Timeout) => {}
             }
         }
     }
 
     fn write(&mut self) {
         let Some(db) = &mut self.db else {
-            // The next one begins with the whole state.
+            // Discard the changes: a rebuild starts from the entire state.
             drop(self.machine.take_changes());
             return self.recreate();
         };
-        if self.machine.last_applied().index() != self.taken {
+        if self.machine.last_applied().index() != self.taken_index {
             let changes = self.machine.take_changes();
             if changes.dirty.removed_in_bulk() > REMOVED_ITEMS_MAX {
                 drop(changes);
@@ -185,15 +185,15 @@ impl Thread {
             }
             self.pending.extend(changes.dirty.into_items());
             self.pending.extend([last_applied_item(&changes.last_applied)]);
-            self.taken = changes.last_applied.index();
+            self.taken_index = changes.last_applied.index();
         }
         let written = if self.pending.is_empty() {
             db.tidy()
         } else {
             let bytes = self.pending.values().flatten().map(Vec::len).sum::<usize>() as u64;
-            // sled writes a small item together with its neighbours, which may be all there is.
+            // sled rewrites a small item's neighbours too, at worst the entire state.
             let bytes = bytes.saturating_add(self.machine.view().state_bytes());
-            if !self.has_room(bytes) {
+            if !self.has_space(bytes) {
                 return self.remove();
             }
             let Some(db) = &mut self.db else { return };
@@ -201,7 +201,7 @@ impl Thread {
             pieces.try_for_each(|piece| db.write(piece))
         };
         if let Err(err) = written {
-            self.give_up(&err);
+            self.handle_failure(&err);
         }
     }
 
@@ -209,29 +209,29 @@ impl Thread {
         if let Some(db) = &mut self.db
             && let Err(err) = db.flush()
         {
-            self.give_up(&err);
+            self.handle_failure(&err);
         }
     }
 
-    fn give_up(&mut self, err: &storage::Error) {
-        // Without its folder the whole replica ends, and says so.
+    fn handle_failure(&mut self, err: &storage::Error) {
+        // If the data directory is gone, the replica exits and logs that instead.
         if self.folder.check_in_place().is_ok() {
             tracing::error!(
                 err = %err,
                 retry_seconds = RECREATE_PAUSE.as_secs(),
-                "the state database failed and will be written anew; no push is affected"
+                "the state database failed and will be rebuilt; no push is affected"
             );
         }
         self.remove();
     }
 
-    /// Goes on without a database, and without anything kept in memory for it.
+    /// Continues without a database, and drops the changes buffered for it.
     fn remove(&mut self) {
         self.db = None;
         self.pending.clear();
-        // What has failed for want of space must not keep the space that the next one needs.
+        // A database that failed on a full disk must free the space for its successor.
         if let Err(err) = StateDb::discard(&self.folder) {
-            tracing::warn!(err = %err, "the failed state database cannot be removed");
+            tracing::warn!(err = %err, "cannot remove the failed state database");
         }
         self.retry_at = Instant::now() + RECREATE_PAUSE;
         self.up.store(false, Ordering::Relaxed);
@@ -241,53 +241,53 @@ impl Thread {
         if Instant::now() < self.retry_at {
             return;
         }
-        // What nobody reads any more must not keep the space that the new one needs.
+        // Free the old database's space first.
         if let Err(err) = StateDb::discard(&self.folder) {
-            return self.give_up(&err);
+            return self.handle_failure(&err);
         }
-        if !self.has_room(self.machine.view().state_bytes().saturating_mul(ROOM_TO_BEGIN)) {
+        if !self.has_space(self.machine.view().state_bytes().saturating_mul(REBUILD_SPACE_FACTOR)) {
             self.retry_at = Instant::now() + RECREATE_PAUSE;
             return;
         }
         let mut db = match StateDb::rewrite(&self.folder) {
             Ok(db) => db,
-            Err(err) => return self.give_up(&err),
+            Err(err) => return self.handle_failure(&err),
         };
         let (view, last_applied) = self.machine.restart_changes();
         match write_all(&mut db, &view, &last_applied) {
             Ok(()) => {
                 self.db = Some(db);
                 self.pending.clear();
-                self.taken = last_applied.index();
+                self.taken_index = last_applied.index();
                 self.up.store(true, Ordering::Relaxed);
-                if std::mem::take(&mut self.lacks_room) {
-                    tracing::info!("the disk has room for the state database again");
+                if std::mem::take(&mut self.lacks_space) {
+                    tracing::info!("disk space is available again; the state database was rebuilt");
                 }
             }
-            Err(err) => self.give_up(&err),
+            Err(err) => self.handle_failure(&err),
         }
     }
 
-    /// Whether the disk can take `bytes` of the state, which sled may write several times over, and leave
-    /// the log its reserve. That it cannot is said once.
-    fn has_room(&mut self, bytes: u64) -> bool {
+    /// Whether `bytes` of state, with sled's write amplification, fit on the disk besides the log's reserve.
+    /// A shortage is logged once.
+    fn has_space(&mut self, bytes: u64) -> bool {
         let needed = self.disk_free_min.saturating_add(bytes.saturating_mul(WRITE_AMPLIFICATION));
-        // Whether a disk that does not tell takes anything, the next write shows.
+        // If the free space is unknown, try the write.
         let free = self.folder.free_bytes().unwrap_or(u64::MAX);
-        if free < needed && !std::mem::replace(&mut self.lacks_room, true) {
+        if free < needed && !std::mem::replace(&mut self.lacks_space, true) {
             tracing::warn!(
                 free,
                 needed,
-                "no disk space for the state database: it is left out until there is; no push is \
-                 affected, and a start takes longer"
+                "no disk space for the state database: it is disabled until space is freed; no push \
+                 is affected, but a restart takes longer"
             );
         }
         free >= needed
     }
 }
 
-/// Cuts changes into pieces that are written one after the other. With more than one, what is last
-/// applied is gone from the first to the last, so that nobody takes a part for the whole.
+/// Splits changes into pieces that are written in order. With several, the first removes the last applied
+/// position and the last restores it, so that a partial write is never mistaken for a complete one.
 fn pieces(mut changes: BTreeMap<Vec<u8>, Option<Vec<u8>>>) -> Vec<Vec<storage::Change>> {
     let last_applied = changes.remove_entry(LAST_APPLIED_KEY);
     let no_last_applied = (LAST_APPLIED_KEY.to_vec(), None);
@@ -302,8 +302,8 @@ fn pieces(mut changes: BTreeMap<Vec<u8>, Option<Vec<u8>>>) -> Vec<Vec<storage::C
     pieces
 }
 
-/// Writes the whole state, a bounded piece at a time, and what is last applied at the end: whoever opens
-/// a database without it knows that it was not finished.
+/// Writes the entire state in bounded pieces, and the last applied position at the end. A database
+/// without that position is known to be incomplete.
 pub(in crate::raft) fn write_all(
     db: &mut StateDb,
     view: &View,
@@ -338,17 +338,17 @@ mod tests {
     use crate::telemetry::Metrics;
     use crate::time::clock::UnixNanos;
 
-    /// Whatever comes and goes while the disk has no room for the database.
+    /// Changes must not pile up in memory while the disk has no space for the database.
     #[test]
-    fn without_room_nothing_is_kept_for_the_database() {
+    fn nothing_is_buffered_without_disk_space() {
         let dir = tempfile::tempdir().unwrap();
         let folder = Arc::new(Folder::lock(dir.path()).unwrap());
         let store = GroupStore::new([7; 16]);
         let machine = Arc::new(Machine::new(store, LastApplied::default(), Metrics::new()));
         let apply = |index| {
             let mutations = vec![Mutation { id: id(index), change: push(&index.to_string(), 1.0) }];
-            let terms = Terms::new(UnixNanos(1), StateLimits::default());
-            let batch = Batch { terms, mutations };
+            let header = Terms::new(UnixNanos(1), StateLimits::default());
+            let batch = Batch { terms: header, mutations };
             let log_id = LogId::new(LeaderId::new(1, 1).to_committed(), index);
             let payload = EntryPayload::Normal(Command::from(batch.encode()));
             machine.apply(&Entry { log_id, payload }).unwrap();
@@ -358,30 +358,30 @@ mod tests {
             folder,
             machine: Arc::clone(&machine),
             pending: BTreeMap::new(),
-            taken: None,
+            taken_index: None,
             disk_free_min: u64::MAX,
-            lacks_room: false,
+            lacks_space: false,
             retry_at: Instant::now(),
             up: Arc::new(AtomicBool::new(true)),
         };
         for index in 1..5 {
             apply(index);
             thread.write();
-            assert!(thread.db.is_none() && thread.pending.is_empty() && thread.lacks_room);
+            assert!(thread.db.is_none() && thread.pending.is_empty() && thread.lacks_space);
             assert!(!thread.up.load(Ordering::Relaxed));
             assert!(!dir.path().join("state").exists());
-            // Beside what is always there.
+            // Only the item that is always written.
             assert_eq!(machine.take_changes().dirty.into_items().len(), 1);
         }
         (thread.disk_free_min, thread.retry_at) = (0, Instant::now());
         thread.write();
-        assert!(thread.db.is_some() && thread.up.load(Ordering::Relaxed) && !thread.lacks_room);
+        assert!(thread.db.is_some() && thread.up.load(Ordering::Relaxed) && !thread.lacks_space);
     }
 
     type Changes = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
 
     #[test]
-    fn a_part_of_the_changes_never_says_what_is_applied() {
+    fn a_partial_write_has_no_last_applied_position() {
         let before = BTreeMap::from([(LAST_APPLIED_KEY.to_vec(), vec![1])]);
         for count in [0, 1, PIECE_CHANGES, PIECE_CHANGES + 1, 3 * PIECE_CHANGES] {
             let items = (0..count).map(|i| (format!("z{i:05}").into_bytes(), Some(vec![3])));

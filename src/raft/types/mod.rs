@@ -1,7 +1,7 @@
-//! The types that openraft is instantiated with, and their form on the disk and between replicas.
+//! The types that openraft is instantiated with, and their encodings on disk and on the wire.
 //!
-//! Promises: what any version has written or sent is read as what it was. Never: does openraft's own
-//! encoding leave the process; it promises to stay the same to nobody.
+//! Promises: data written or sent by any version keeps its meaning. Never: openraft's own encoding, which
+//! is not stable, leaves the process.
 
 pub(super) mod convert;
 pub(super) mod traces;
@@ -22,7 +22,7 @@ openraft::declare_raft_types!(
         AsyncRuntime = Runtime,
 );
 
-/// What openraft runs on.
+/// The async runtime of openraft; simulated in tests.
 #[cfg(not(test))]
 type Runtime = openraft::TokioRuntime;
 #[cfg(test)]
@@ -39,10 +39,10 @@ pub(crate) type AppendResult = openraft::raft::StreamAppendResult<TypeConfig>;
 pub(crate) type ServerMetrics = openraft::metrics::RaftServerMetrics<TypeConfig>;
 pub(crate) type Metrics = openraft::RaftMetrics<TypeConfig>;
 
-/// What a log entry carries: an encoded batch of mutations.
+/// The payload of a log entry: an encoded batch of mutations, and its trace context.
 ///
 /// It stays encoded from the proposal to the state machine, so that the log, the wire and every
-/// replica work on the same bytes. The trace that it belongs to goes with it in memory only.
+/// replica work on the same bytes. The trace context is not stored on disk.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Command(pub(crate) Bytes, pub(crate) Context);
 
@@ -64,24 +64,24 @@ impl fmt::Display for Command {
     }
 }
 
-/// What applying a log entry yields: one outcome per mutation of its batch.
+/// The result of applying a log entry: one outcome per mutation of its batch.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Reply(pub(crate) Vec<Outcome>);
 
-/// A member of the cluster: its name and where the other replicas reach it.
+/// A member of the cluster: its name and peer address.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Member {
     pub(crate) name: String,
     pub(crate) address: String,
-    /// How many voters the cluster wants: the same for all members of a membership, and 0 where it was
-    /// not said, as of a replica that speaks for itself.
+    /// The cluster's target voter count, the same for all members of a membership; 0: not set, as when a
+    /// replica describes itself.
     pub(crate) voters_wanted: usize,
     /// The names last given to `ctl member keep`, carried like `voters_wanted`.
     pub(crate) kept_names: Vec<String>,
 }
 
 impl Member {
-    /// Whether a replica that says this of itself is known as it is.
+    /// Whether both have the same name and address.
     pub(crate) fn is_known_as(&self, known: &Member) -> bool {
         (&self.name, &self.address) == (&known.name, &known.address)
     }
@@ -93,7 +93,7 @@ impl fmt::Display for Member {
     }
 }
 
-/// A node id as people read it, and as `ctl` takes it.
+/// Displays a node id as 16 hex digits, the form that `ctl` accepts.
 pub(super) struct NodeId(pub(super) u64);
 
 impl fmt::Display for NodeId {
@@ -102,7 +102,7 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// What a member is called; of one that is not known, its node id.
+/// A member's name, or its node id if it is not a member.
 pub(super) fn name_of(metrics: &Metrics, id: u64) -> String {
     let member = metrics.membership_config.membership().get_node(&id);
     member.map_or_else(|| format!("node {}", NodeId(id)), |member| member.name.clone())

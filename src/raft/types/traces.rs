@@ -1,4 +1,4 @@
-//! What traces say of log entries and members.
+//! Tracing helpers for log entries and members.
 
 use openraft::EntryPayload;
 
@@ -14,7 +14,7 @@ pub(in crate::raft) fn context_of(entry: &Entry) -> Option<&Context> {
     }
 }
 
-/// The entry as a part of that trace.
+/// Attaches a trace context to an entry.
 pub(in crate::raft) fn within(mut entry: Entry, context: Context) -> Entry {
     if let EntryPayload::Normal(command) = &mut entry.payload {
         command.1 = context;
@@ -22,7 +22,7 @@ pub(in crate::raft) fn within(mut entry: Entry, context: Context) -> Entry {
     entry
 }
 
-/// Has `begin` make a span of something that is done with an entry, if that is traced.
+/// If the entry is traced, creates a span with `begin` and adds the entry's position and size to it.
 pub(in crate::raft) fn span_of(
     entry: &Entry,
     begin: impl FnOnce(&Context) -> Span,
@@ -34,7 +34,7 @@ pub(in crate::raft) fn span_of(
 }
 
 impl Member {
-    /// Says that a call goes to this member.
+    /// Adds this member's name and address to the span of a call to it.
     pub(in crate::raft) fn describe(&self, call: &Span) {
         call.text(key::PEER, &self.name);
         if call.is_recorded()

@@ -1,4 +1,4 @@
-//! What is wrong with a replica's place in its cluster, and what to do about it. Pure.
+//! Diagnoses the health issues of a replica and its cluster, each with a remedy. Pure.
 
 pub(super) mod resolved;
 
@@ -15,26 +15,26 @@ use crate::time::clock::UnixNanos;
 
 use super::members::MemberStatus;
 
-/// How far behind the leader a replica may be and still take requests.
+/// How far a replica may lag behind the leader and still be ready.
 pub(super) const BEHIND_MAX: Duration = Duration::from_secs(5);
-const BEHIND_REMEDY: &str = "if that lasts, see how busy its disk is";
+const BEHIND_REMEDY: &str = "if this persists, check the load on its disk";
 
-/// One thing that is wrong. Every sign of health shows these two sentences.
+/// One health issue with its description and remedy, which every health signal shows.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Finding {
     pub(crate) trouble: Trouble,
     pub(crate) text: String,
-    /// What to do; empty: the text says that, too.
+    /// What the operator should do; empty if `text` includes that.
     pub(crate) remedy: String,
 }
 
 impl Finding {
-    /// Of a replica that waits for a cluster; the reason says what to do as well.
+    /// The finding for a replica that has no cluster yet. `waits_for` includes the remedy.
     pub(in crate::raft) fn without_cluster(waits_for: &str) -> Finding {
         Finding::new(Trouble::NoCluster, waits_for, "")
     }
 
-    /// Of the replicas of other clusters that were heard lately, if there are any.
+    /// The finding for recently seen replicas of other clusters, if there are any.
     pub(in crate::raft) fn of_foreign(replicas: &[(Party, Mismatch)]) -> Option<Finding> {
         let (text, remedy) = messages::foreign(replicas);
         (!replicas.is_empty()).then(|| Finding::new(Trouble::ForeignReplica, text, remedy))
@@ -52,70 +52,70 @@ impl fmt::Display for Finding {
     }
 }
 
-/// The room that disks have for pushes.
+/// Whether the disks have enough free space for pushes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Room {
     Enough,
-    /// Too little here, but a voter has more.
+    /// This replica's disk is nearly full, but the cluster can still accept pushes.
     Elsewhere,
-    /// Too little where the leader is, and no voter has more.
+    /// The leader's disk is nearly full, and no voter has enough space to take over.
     Nowhere,
 }
 
-/// All that is asked for.
+/// Everything that [`diagnose`] evaluates.
 #[derive(Debug, Clone)]
 pub(super) struct Facts {
     pub(super) now: UnixNanos,
-    /// Why the process cannot go on.
+    /// The fatal error, if the replica has failed.
     pub(super) failure: Option<String>,
-    /// Who says that it was removed, and what to do then.
+    /// The peer that reports this replica as removed, and the remedy.
     pub(super) removed: Option<(String, String)>,
-    /// Of a replica that is no member yet.
+    /// Set, to a description, while this replica is not a member yet.
     pub(super) joins: Option<String>,
-    /// As this replica sees them, itself included.
+    /// All members as this replica sees them, itself included.
     pub(super) members: Vec<MemberStatus>,
-    /// How many voters the cluster wants; 0: any number.
+    /// The target voter count; 0: unlimited.
     pub(super) voters_wanted: usize,
-    /// Whom it takes for the leader.
+    /// The node id of the leader, as far as this replica knows.
     pub(super) leader: Option<u64>,
-    /// Whether that is this replica.
+    /// Whether this replica is the leader.
     pub(super) is_leader: bool,
-    /// How long ago a quorum followed a leader, as far as it knows.
+    /// The time since a leader was last known to have a quorum.
     pub(super) silence: Duration,
-    /// For how long nothing was committed although something waits.
+    /// How long entries have been pending without any commit.
     pub(super) uncommitted: Duration,
-    /// Whether one commit after the other takes long.
+    /// Whether several commits in a row were slow.
     pub(super) is_slow: bool,
-    /// The members that have another state at the same log index.
+    /// The members that have a different state at the same log index.
     pub(super) differing: BTreeSet<u64>,
     /// The members that have the same state at the same log index.
     pub(super) agreeing: BTreeSet<u64>,
-    /// How far its state is behind; `None`: it cannot tell.
+    /// The maximum staleness of a follower's state; `None`: unknown, or this is the leader.
     pub(super) behind: Option<Duration>,
     pub(super) room: Room,
-    /// Whether changes are refused here because they cannot be recorded.
+    /// Whether this replica rejects changes because it cannot write the audit log.
     pub(super) is_unaudited: bool,
-    /// The other members that take no pushes from clients, and why.
+    /// The other members that reject pushes from clients, and why.
     pub(super) refusing: BTreeMap<u64, &'static str>,
-    /// What is left to do if no leader can come from the disks that there are; else empty.
+    /// Recovery instructions if the remaining disks cannot elect a leader; otherwise empty.
     pub(super) way_out: String,
-    /// The replicas of other clusters that were heard lately.
+    /// Recently seen replicas of other clusters.
     pub(super) foreign: Vec<(Party, Mismatch)>,
 }
 
-/// What is wrong, the worst first. A silence that may be an election is overlooked for as long as
-/// `patience`.
-pub(super) fn diagnose(facts: &Facts, patience: Duration) -> Vec<Finding> {
+/// Returns the health issues, worst first. A missing leader is tolerated for `grace`, since an election
+/// may be under way.
+pub(super) fn diagnose(facts: &Facts, grace: Duration) -> Vec<Finding> {
     if let Some(why) = &facts.failure {
-        return vec![Finding::new(Trouble::Failed, why, "see to its disk, then start it again")];
+        return vec![Finding::new(Trouble::Failed, why, "check its disk, then restart it")];
     }
     if let Some((by, remedy)) = &facts.removed {
-        let text = format!("this replica was removed from its cluster, as {by} says");
+        let text = format!("this replica was removed from its cluster, as {by} reports");
         return vec![Finding::new(Trouble::Removed, text, remedy)];
     }
     if let Some(why) = &facts.joins {
-        // What it is sent it hands on to the leader that it hears.
-        if facts.leader.is_some() && facts.silence <= patience {
+        // A joining replica that knows a leader can already forward requests.
+        if facts.leader.is_some() && facts.silence <= grace {
             let text = "this replica is new, and does not have the state of its cluster yet";
             return vec![Finding::new(Trouble::Behind, text, BEHIND_REMEDY)];
         }
@@ -123,31 +123,30 @@ pub(super) fn diagnose(facts: &Facts, patience: Duration) -> Vec<Finding> {
             "" => "start its other members, with their disks",
             way_out => way_out,
         };
-        let remedy = if facts.silence > patience { way_out } else { "" };
+        let remedy = if facts.silence > grace { way_out } else { "" };
         return vec![Finding::new(Trouble::NoCluster, why, remedy)];
     }
     let mut found = Vec::new();
-    found.extend(nothing_accepted(facts, patience));
+    found.extend(write_outage(facts, grace));
     if facts.is_unaudited {
-        let text =
-            "this replica cannot write its audit log, and takes no pushes (--audit.required)";
+        let text = "this replica cannot write its audit log, and rejects pushes (--audit.required)";
         found.push(Finding::new(
             Trouble::Unaudited,
             text,
-            "see to the disk or the reader of --audit.log",
+            "check the disk of --audit.log, or the process that reads it",
         ));
     }
     match facts.room {
         Room::Enough => {}
         Room::Elsewhere => found.push(Finding::new(
             Trouble::DiskFull,
-            "the disk of this replica is nearly full, so it takes no pushes",
-            "free some space there",
+            "the disk of this replica is nearly full, so it rejects pushes",
+            "free disk space on this replica",
         )),
         Room::Nowhere => found.push(Finding::new(
             Trouble::NoRoom,
-            "no voter has room on its disk for pushes",
-            "free some space, or delete groups: deletes and scrapes go on",
+            "no voter has enough free disk space for pushes",
+            "free disk space, or delete groups: deletes and scrapes still work",
         )),
     }
     let behind = facts.behind.filter(|behind| *behind > BEHIND_MAX);
@@ -157,9 +156,9 @@ pub(super) fn diagnose(facts: &Facts, patience: Duration) -> Vec<Finding> {
     }
     found.extend(disagreement(facts));
     if !found.iter().any(|finding| finding.trouble.is_critical()) {
-        found.extend(missing(facts));
+        found.extend(members_down(facts));
         found.extend(too_few_voters(facts));
-        found.extend(refusing(facts));
+        found.extend(members_rejecting(facts));
         found.extend(facts.is_slow.then(slow));
     }
     found.extend(Finding::of_foreign(&facts.foreign));
@@ -170,21 +169,21 @@ fn slow() -> Finding {
     Finding::new(
         Trouble::Slow,
         format!(
-            "pushes wait more than {} ms for a quorum, and clients may give up",
+            "pushes wait more than {} ms for a quorum, and clients may time out",
             SLOW.as_millis()
         ),
-        "see how busy the disks of the voters are, and the network between them",
+        "check the load on the voters' disks, and the network between them",
     )
 }
 
 fn disagreement(facts: &Facts) -> Option<Finding> {
     let differing = facts.members.iter().filter(|member| facts.differing.contains(&member.id));
     let names = differing.map(|member| member.name.as_str()).collect::<Vec<_>>().join(" and ");
-    let remedy = "who differs from a quorum joins anew by itself; if this lasts, start the members that \
-                  are away, or see `quorumgate ctl digest` and move the folders of those that differ from \
-                  the leader away, one at a time";
+    let remedy = "a replica whose state differs from the majority's rejoins automatically; if this \
+        persists, start the members that are down, or run `quorumgate ctl digest` and move away the \
+        data directories of those that differ from the leader, one at a time";
     (!names.is_empty()).then(|| {
-        let text = format!("this replica has another state than {names} at the same log index");
+        let text = format!("this replica has a different state than {names} at the same log index");
         Finding::new(Trouble::Disagrees, text, remedy)
     })
 }
@@ -197,75 +196,97 @@ fn following(facts: &Facts) -> usize {
     voters(facts).filter(|member| member.follows).count()
 }
 
-/// How many of the voters take what a leader sends, and why the others do not.
-pub(super) fn who_is_there(facts: &Facts) -> String {
-    let (there, all) = (following(facts), voters(facts).count());
-    let missing = voters(facts).filter(|member| !member.follows).map(MemberStatus::trouble);
-    match missing.collect::<Vec<_>>().join("; ") {
-        why if why.is_empty() => format!("{there} of {all} voters reachable"),
-        why => format!("{there} of {all} voters reachable ({why})"),
+/// Summarizes for a client why its request found no quorum: no error details, and no remedy.
+pub(super) fn client_summary(facts: &Facts) -> String {
+    match diagnose(facts, Duration::ZERO).first().map(|worst| worst.trouble) {
+        Some(Trouble::Failed) => "this replica has failed".to_owned(),
+        Some(Trouble::Removed) => "this replica was removed from its cluster".to_owned(),
+        Some(Trouble::NoCluster) => "this replica is not a member of its cluster yet".to_owned(),
+        Some(Trouble::LeaderUnreachable) => "this replica cannot reach the leader".to_owned(),
+        _ => {
+            let count =
+                format!("{} of {} voters reachable", following(facts), voters(facts).count());
+            let missing: Vec<_> =
+                voters(facts).filter(|m| !m.follows).map(|m| m.name.as_str()).collect();
+            if missing.is_empty() {
+                count
+            } else {
+                format!("{count} (missing: {})", missing.join(", "))
+            }
+        }
     }
 }
 
-fn nothing_accepted(facts: &Facts, patience: Duration) -> Option<Finding> {
+/// Describes how many voters follow the leader, and why the others do not.
+fn who_is_there(facts: &Facts) -> String {
+    let (count, all) = (following(facts), voters(facts).count());
+    let missing = voters(facts).filter(|member| !member.follows).map(MemberStatus::trouble);
+    match missing.collect::<Vec<_>>().join("; ") {
+        why if why.is_empty() => format!("{count} of {all} voters reachable"),
+        why => format!("{count} of {all} voters reachable ({why})"),
+    }
+}
+
+/// The finding that explains why no push can be committed, if that is the case.
+fn write_outage(facts: &Facts, grace: Duration) -> Option<Finding> {
     let quorum = voters(facts).count() / 2 + 1;
     let lacks_quorum = following(facts) < quorum;
-    // Those that only answer still elect a leader.
-    let answering = voters(facts).filter(|member| member.reachable).count();
-    let (silent, stuck) = (facts.silence > patience, facts.uncommitted > patience);
-    let there = who_is_there(facts);
-    if lacks_quorum && (silent || stuck || answering >= quorum) {
+    // Voters that respond but accept no entries can still elect a leader.
+    let responding = voters(facts).filter(|member| member.reachable).count();
+    let (silent, stuck) = (facts.silence > grace, facts.uncommitted > grace);
+    let voter_report = who_is_there(facts);
+    if lacks_quorum && (silent || stuck || responding >= quorum) {
         return Some(Finding::new(
             Trouble::NoQuorum,
-            format!("no quorum: {there}"),
-            remedy(facts, "`quorumgate recover` goes on without them"),
+            format!("no quorum: {voter_report}"),
+            remedy(facts, "`quorumgate recover` continues without them"),
         ));
     }
-    let lasting = "if that lasts, look for errors in the logs of all members";
+    let check_logs = "if this persists, look for errors in the logs of all members";
     if silent {
-        let remedy = if facts.way_out.is_empty() { lasting } else { &facts.way_out };
-        return Some(Finding::new(Trouble::NoLeader, format!("no leader: {there}"), remedy));
+        let remedy = if facts.way_out.is_empty() { check_logs } else { &facts.way_out };
+        return Some(Finding::new(Trouble::NoLeader, format!("no leader: {voter_report}"), remedy));
     }
     if stuck {
-        let text = format!("nothing is committed, although something waits: {there}");
-        return Some(Finding::new(Trouble::NoQuorum, text, lasting));
+        let text = format!("nothing is committed, although entries are pending: {voter_report}");
+        return Some(Finding::new(Trouble::NoQuorum, text, check_logs));
     }
     let leader = facts.members.iter().find(|member| Some(member.id) == facts.leader)?;
-    let since = leader.since.filter(|since| facts.now.since(*since) > patience);
+    let since = leader.since.filter(|since| facts.now.since(*since) > grace);
     since.filter(|_| !leader.reachable)?;
     Some(Finding::new(
         Trouble::LeaderUnreachable,
-        format!("the leader is not reached at {}: {}", leader.address, leader.trouble()),
+        format!("the leader is unreachable at {}: {}", leader.address, leader.trouble()),
         format!(
-            "see whether --cluster.advertise-address of {} is right, and what lies between",
+            "check the --cluster.advertise-address of {}, and the network path to it",
             leader.name
         ),
     ))
 }
 
-/// Voters whose loss the cluster has got over.
-fn missing(facts: &Facts) -> Option<Finding> {
-    // One that was not asked yet has no time.
+/// The finding for voters that are down while the cluster still has a quorum.
+fn members_down(facts: &Facts) -> Option<Finding> {
+    // A voter that has not been probed yet has no `since`.
     let is_missing = |m: &&MemberStatus| !m.follows && (m.reachable || m.since.is_some());
     let missing: Vec<_> = voters(facts).filter(is_missing).collect();
     if missing.is_empty() {
         return None;
     }
     let text: Vec<_> = missing.iter().map(|member| member.trouble()).collect();
-    let gone = missing.iter().find(|member| !member.reachable);
-    let removal = gone.map(|gone| format!("`quorumgate ctl member remove {}`", gone.name));
+    let down = missing.iter().find(|member| !member.reachable);
+    let removal = down.map(|down| format!("`quorumgate ctl member remove {}`", down.name));
     let remedy = remedy(facts, &removal.unwrap_or_default());
     Some(Finding::new(Trouble::MemberDown, text.join("; "), remedy))
 }
 
-/// Voters that were removed or never joined; `missing` covers those that are members.
+/// The finding for voters that were removed or never joined, as opposed to members that are down.
 fn too_few_voters(facts: &Facts) -> Option<Finding> {
     let (count, wanted) = (voters(facts).count(), facts.voters_wanted);
     (count < wanted).then(|| {
         let names: Vec<_> = facts.members.iter().map(|member| member.name.as_str()).collect();
         Finding::new(
             Trouble::TooFewVoters,
-            format!("voters {count} of {wanted}: the cluster has fewer voters than it wants"),
+            format!("voters {count} of {wanted}: the cluster is below its target voter count"),
             format!(
                 "start the missing replicas; if the cluster is meant to be smaller: `quorumgate ctl \
                  member keep {}`",
@@ -275,33 +296,35 @@ fn too_few_voters(facts: &Facts) -> Option<Finding> {
     })
 }
 
-/// Balancers pass them by, so who asks through one would never hear of them.
-fn refusing(facts: &Facts) -> Option<Finding> {
-    let told = |member: &MemberStatus| {
+/// The finding for members that reject pushes. Load balancers skip them, so the others must report it.
+fn members_rejecting(facts: &Facts) -> Option<Finding> {
+    let describe = |member: &MemberStatus| {
         let why = facts.refusing.get(&member.id).filter(|_| member.follows)?;
-        Some(format!("{} takes no pushes: {why}", member.name))
+        Some(format!("{} rejects pushes: {why}", member.name))
     };
-    let text = facts.members.iter().filter_map(told).collect::<Vec<_>>().join("; ");
-    (!text.is_empty()).then(|| Finding::new(Trouble::MemberRefuses, text, "see to the disks there"))
+    let text = facts.members.iter().filter_map(describe).collect::<Vec<_>>().join("; ");
+    (!text.is_empty())
+        .then(|| Finding::new(Trouble::MemberRefuses, text, "check the disks of those members"))
 }
 
-/// What to do about voters that do not follow; `at_last` if their disks are gone for good.
-fn remedy(facts: &Facts, at_last: &str) -> String {
+/// The remedy for voters that do not follow. `last_resort` applies if they are permanently lost.
+fn remedy(facts: &Facts, last_resort: &str) -> String {
     if !facts.way_out.is_empty() {
         return facts.way_out.clone();
     }
     let names = |reachable: bool| {
-        let hindered = voters(facts).filter(|m| !m.follows && m.reachable == reachable);
-        hindered.map(|member| member.name.as_str()).collect::<Vec<_>>().join(" and ")
+        let blocked = voters(facts).filter(|m| !m.follows && m.reachable == reachable);
+        blocked.map(|member| member.name.as_str()).collect::<Vec<_>>()
     };
-    let (away, hindered) = (names(false), names(true));
+    let (down, blocked) = (names(false), names(true));
     let mut steps = Vec::new();
-    if !hindered.is_empty() {
-        steps.push(format!("see to what hinders {hindered}"));
+    if !blocked.is_empty() {
+        steps.push(format!("fix the reported problem on {}", blocked.join(" and ")));
     }
-    if !away.is_empty() {
-        let its = if away.contains(" and ") { "their disks" } else { "its disk" };
-        steps.push(format!("start {away} again, with {its}; if gone for good: {at_last}"));
+    if !down.is_empty() {
+        let disks = if down.len() > 1 { "their disks" } else { "its disk" };
+        let down = down.join(" and ");
+        steps.push(format!("start {down} again, with {disks}; if permanently lost: {last_resort}"));
     }
     steps.join("; ")
 }

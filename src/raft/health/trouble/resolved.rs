@@ -1,6 +1,6 @@
-//! Whether a health condition has ended. Pure.
+//! Whether a health issue is resolved. Pure.
 //!
-//! A condition also disappears from the diagnosis when a worse one supersedes it, or when this replica
+//! An issue also disappears from the diagnosis when a worse one supersedes it, or when this replica
 //! can no longer observe it. Recovery therefore needs evidence of its own.
 
 use std::collections::BTreeSet;
@@ -10,7 +10,7 @@ use crate::telemetry::Trouble;
 
 use super::{BEHIND_MAX, Facts, Room, following, voters};
 
-/// The members whose own reports raise a condition. Only their later reports can clear it.
+/// The members whose own reports raise an issue. Only their later reports can clear it.
 pub(in crate::raft::health) fn reporters(trouble: Trouble, facts: &Facts) -> BTreeSet<u64> {
     match trouble {
         Trouble::Disagrees => facts.differing.clone(),
@@ -19,13 +19,13 @@ pub(in crate::raft::health) fn reporters(trouble: Trouble, facts: &Facts) -> BTr
     }
 }
 
-/// Whether the facts show that a condition, last raised by these `reporters`, has ended.
+/// Whether the inputs show that an issue, last raised by these `reporters`, is resolved.
 pub(in crate::raft::health) fn is_resolved(
     trouble: Trouble,
     reporters: &BTreeSet<u64>,
     facts: &Facts,
 ) -> bool {
-    // Outside a cluster, the facts about it are out of date.
+    // Outside a cluster, the inputs about it are out of date.
     if facts.failure.is_some() || facts.removed.is_some() || facts.joins.is_some() {
         return false;
     }

@@ -1,4 +1,4 @@
-//! What is written to disk, and sent as it is written.
+//! Protobuf encodings of the Raft types that are stored on disk. Peers exchange the same encodings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -13,6 +13,7 @@ use crate::raft::types::{
     Command, Entry, LeaderId, LogId, Member, Membership, StoredMembership, Vote,
 };
 
+/// The error for data that cannot be decoded.
 pub(super) fn damaged(what: &str, err: impl std::fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("{what}: {err}"))
 }
@@ -122,7 +123,7 @@ pub(in crate::raft) fn decode_entry(bytes: Bytes) -> io::Result<Entry> {
 }
 
 pub(super) fn entry_from_pb(pb: v1::Entry) -> io::Result<Entry> {
-    let log_id = pb.log_id.ok_or_else(|| damaged("log entry", "without a log id"))?;
+    let log_id = pb.log_id.ok_or_else(|| damaged("log entry", "the log id is missing"))?;
     let payload = match (pb.batch, pb.membership) {
         (None, None) => EntryPayload::Blank,
         (Some(batch), None) => EntryPayload::Normal(Command::from(batch)),

@@ -1,6 +1,6 @@
-//! openraft's types in our own protobuf form: openraft promises no stable encoding of its own.
+//! Converts openraft's types to and from our protobuf messages, since openraft has no stable encoding.
 //!
-//! Promises: what was converted there and back is the same. Never: is anything guessed that is missing.
+//! Promises: a round trip is lossless. Never: a missing field is guessed.
 
 mod disk;
 mod wire;

@@ -1,4 +1,4 @@
-//! What replicas send each other.
+//! Protobuf encodings of the Raft requests and responses between replicas.
 
 use std::io;
 use std::time::Duration;
@@ -160,7 +160,7 @@ pub(in crate::raft) fn transfer_reply_from_pb(
     })
 }
 
-/// Whole milliseconds, at least one.
+/// A duration in whole milliseconds, at least 1.
 pub(in crate::raft) fn millis(duration: Duration) -> u32 {
     u32::try_from(duration.as_millis()).unwrap_or(u32::MAX).max(1)
 }
