@@ -376,7 +376,7 @@ fn where_no_sign_told_the_report_says_so() {
     assert!(report.text().contains(row), "{}", report.text());
     let json: Value = serde_json::from_str(&report.json()).unwrap();
     assert_eq!(json["rounds"][0]["first_sign"], Value::Null);
-    assert!(report.html().unwrap().contains("No sign of health told of this round"));
+    assert!(report.html().unwrap().contains("No health signal fired in this round"));
 }
 
 #[test]

@@ -72,7 +72,7 @@ fn each_kind_of_credential_works_by_flag_and_by_variable() {
         ("", "--password=hunter2", "unknown flag"),
         ("", "--user ops --token-file token", "either"),
         ("", "--token-file web.yml", "more than one line"),
-        ("", "--tls.cert-file client-ops.crt", "need each other"),
+        ("", "--tls.cert-file client-ops.crt", "must be set together"),
     ] {
         let said = ring.run(&format!("{variables} {check} {flags}")).unwrap_err();
         assert!(said.contains(why) && !said.contains("hunter2"), "{flags}: {said}");
@@ -102,7 +102,7 @@ fn errors_of_tls_name_their_cause() {
     for (flags, why) in [
         ("", "signed by an unknown CA (--tls.ca-file)"),
         ("--tls.ca-file ca.crt", "wrong name: not 127.0.0.1, but [gate.example]"),
-        (TRUST, "asks for a client certificate (--tls.cert-file)"),
+        (TRUST, "requires a client certificate (--tls.cert-file)"),
         (&put("foreign", Authority::new("other").issue(&["ops"])), "our certificate: unknown CA"),
         (
             &put("old", ca.issue_until(&["ops"], 2002)),

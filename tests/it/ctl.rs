@@ -286,7 +286,7 @@ fn a_single_replica_needs_no_admin_api() {
     for (words, part) in [
         (&["member", "add", "127.0.0.1:1"][..], "127.0.0.1:1"),
         (&["member", "remove", "x"], "no member has this name or id"),
-        (&["member", "remove", &name], "nothing would be accepted any more"),
+        (&["member", "remove", &name], "the cluster would lose its quorum"),
         (&["member", "keep", "x,y"], "nobody would be left"),
         (&["leader", "transfer"], "no other voter is alive"),
     ] {
@@ -460,10 +460,7 @@ fn a_saved_snapshot_becomes_a_replica_with_the_same_metrics() {
 
 fn refuses_what_is_there(restore: &[&str]) {
     let err = fails(1, restore);
-    assert!(
-        err.contains("holds data already (of the replica r)") && err.contains("--force"),
-        "{err}"
-    );
+    assert!(err.contains("already holds data (of replica r)") && err.contains("--force"), "{err}");
     let made = done_json(&[restore, &["--force"]].concat());
     let aside = made["set_aside"].as_str().unwrap();
     assert!(Path::new(aside).join("IDENTITY").exists());

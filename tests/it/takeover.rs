@@ -66,7 +66,7 @@ fn what_a_pushgateway_has_stored_is_taken_over() {
     let mut gate = Server::gate_bare(folder.path(), &flags);
     assert_eq!(pushed(&gate), after);
     assert_eq!(fs::read(&file).unwrap(), bytes);
-    let warning = "the Pushgateway has written its file after this storage folder was begun";
+    let warning = "the persistence file is newer than the data directory";
     assert!(!gate.stderr().contains(warning));
     gate.kill();
 
@@ -107,7 +107,7 @@ fn a_damaged_persistence_file_is_not_passed_over() {
         let output = start();
         assert!(!output.status.success());
         let said = String::from_utf8_lossy(&output.stderr);
-        let told = "metrics.store cannot be used: it is no whole persistence file of a Pushgateway";
+        let told = "metrics.store cannot be used: corrupt or not a Pushgateway persistence file";
         assert!(said.contains(told), "{said}");
     }
 }

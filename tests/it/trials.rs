@@ -67,7 +67,7 @@ fn a_place_that_panics_ends_the_process_and_costs_nothing_acknowledged() {
         let how = if once.iter().any(|begins| place.starts_with(begins)) { "" } else { "5%" };
         let mut run = run(folder.path(), "FAILPOINTS", &format!("{place}={how}panic"));
         let acknowledged = push_until_it_ends(&mut run);
-        assert!(run.stderr().contains("the process aborts"), "{place}");
+        assert!(run.stderr().contains("broken invariant"), "{place}");
         let server = Server::gate_in(folder.path(), FLAGS);
         let scrape = server.send("GET", "/metrics", "").text();
         for n in acknowledged {

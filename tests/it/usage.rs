@@ -53,7 +53,9 @@ fn long_names_are_cut_and_wrong_queries_explained() {
         assert_eq!(server.send("PUT", &path, "a 1\n").status, 200);
     }
     assert_eq!(own(&server)[2..], [format!("series{{pushed_job=\"{}\"}} 6", "j".repeat(256))]);
-    for (query, hint) in [("sort=size", "one of bytes, series"), ("limit=-1", "whole number")] {
+    for (query, hint) in
+        [("sort=size", "one of bytes, series"), ("limit=-1", "non-negative integer")]
+    {
         let answer = server.send("GET", &format!("/api/v1/usage?{query}"), "");
         assert!(answer.status == 400 && answer.text().contains(hint), "{}", answer.text());
     }

@@ -44,7 +44,9 @@ fn stalled_handshakes_hold_up_neither_others_nor_the_stop() {
     assert!(site.curl(&gate, "", "/-/metrics").1.contains("{reason=\"handshake\"} 20"));
     gate.signal("TERM");
     assert!(gate.wait().success());
-    assert!((20..100).contains(&gate.stderr().matches("no TLS handshake").count()));
+    assert!(
+        (20..100).contains(&gate.stderr().matches("TLS handshake with a client failed").count())
+    );
 }
 
 #[test]
@@ -54,7 +56,7 @@ fn slow_beginnings_end_on_time_and_resting_connections_go_on() {
     let mut resting = secured(&site, &gate, "");
     let half_a_header = secured(&site, &gate, "GET /");
     assert_ends(&mut begin(&gate, HALF_A_HELLO));
-    gate.until_said("it took too long");
+    gate.until_said("timed out (--limits.header-timeout)");
     assert_eq!(until_closed(half_a_header), "");
     heard(&gate, RELOADED, || site.keep("gate", &site.ca.issue(&["another"])));
     resting.write_all(&http::request("GET", "/-/healthy", &[], b"")).unwrap();
@@ -109,6 +111,8 @@ fn guesses_take_no_place_and_do_not_wait_for_ever() {
     let mut guesses: Vec<_> = (0..50).map(guess).collect();
     let known = gate.send_with("GET", "/metrics", &[("Authorization", &basic("a", PASSWORD))]);
     assert_eq!(known.status, 200);
-    let late = |answer: &http::Response| answer.text().contains("could not be checked in time");
+    let late = |answer: &http::Response| {
+        answer.text().contains("timed out waiting to verify the password")
+    };
     assert!(guesses.iter_mut().map(answer).filter(late).count() > 40);
 }

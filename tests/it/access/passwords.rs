@@ -115,7 +115,7 @@ fn the_rate_limit_comes_before_the_password_and_stays_as_at_the_start() {
 
     let servers = site.servers();
     site.write("web.yml", &format!("{HEADERS}{}", users(&["a"])));
-    servers.last().unwrap().until_said("rate_limit counts from the next start");
+    servers.last().unwrap().until_said("rate_limit has changed; restart to apply it");
     for server in servers {
         assert_eq!(
             ["", "", "", "", PASSWORD].map(|p| login(&server, "a", p)),

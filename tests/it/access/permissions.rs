@@ -202,10 +202,10 @@ fn each_kind_of_credentials_proves_a_principal() {
 #[test]
 fn rules_and_tokens_follow_the_file() {
     let (site, gate) = start(&users(&["a"]), "", &[]);
-    gate.until_said("has no such user");
+    gate.until_said("user is not in --web.config.file");
     let reads =
         || ["read", "next", "push"].map(|who| ask(&gate, who, "GET", "/metrics", "").status);
-    heard(&gate, "last good one stays", || site.write("auth.yml", "principals:\n"));
+    heard(&gate, "previous one remains active", || site.write("auth.yml", "principals:\n"));
     assert_eq!(reads(), [200, 401, 403]);
     let open = file("- {principals: [anonymous], verbs: [read]}");
     let open = open.replace(&sha256("read-token"), &sha256("next-token"));
@@ -226,12 +226,15 @@ fn wrong_files_are_refused_and_that_of_the_manual_is_not() {
         ("rules: []".to_owned(), "there are no rules"),
         (file("- {principals: [x], verbs: [read]}"), "rule 5: there is no principal \"x\""),
         (file("- {principals: [read], verbs: []}"), "must not be empty"),
-        (file("- {principals: [read], verbs: [write]}"), "known are push, delete, read, admin"),
+        (
+            file("- {principals: [read], verbs: [write]}"),
+            "expected one of push, delete, read, admin",
+        ),
         (file("- {principals: [read], verbs: [push]}"), "push and delete need jobs"),
         (file("- {principals: [read], verbs: [read], jobs: [a]}"), "only push and delete"),
-        (changed("name: read", "name: push"), "the name is taken"),
-        (changed("name: read", "name: anonymous"), "the name is taken"),
-        (changed("name: read", "name: 'user:a'"), "without a colon"),
+        (changed("name: read", "name: push"), "the name is duplicate or reserved"),
+        (changed("name: read", "name: anonymous"), "the name is duplicate or reserved"),
+        (changed("name: read", "name: 'user:a'"), "without colons"),
         (changed("read-user", "push-user"), "push and read share"),
         (changed("users:", "token: hunter2, users:"), "unknown key `token`"),
         (changed(&sha256("read-token"), "hunter2"), "64 hexadecimal digits"),

@@ -26,10 +26,10 @@ fn users_follow_the_file_unless_it_is_broken() {
     let with_tls = format!("{TLS}{}", users(&["a"]));
     for (file, said, original) in [
         (Some("basic_auth_users: {a: $2y$04$cut}"), "not a bcrypt hash", [401, 401]),
-        (Some("basic_auth"), "expected keys", [500, 500]),
+        (Some("basic_auth"), "expected a mapping", [500, 500]),
         (None, "No such file", [500, 500]),
         (Some(""), "has become empty", [200, 200]),
-        (Some(&*with_tls), "takes a restart", [200, 401]),
+        (Some(&*with_tls), "requires a restart", [200, 401]),
     ] {
         heard(gate, said, || match file {
             Some(file) => site.write("web.yml", file),
@@ -85,7 +85,7 @@ fn a_file_that_is_cut_after_a_line_never_opens_and_else_counts_when_it_has_staye
                     cut.push_str("# meant\n");
                 }
                 let begun = Instant::now();
-                heard(&gate, "may be half written", || site.write(&file, &cut));
+                heard(&gate, "may be partially written", || site.write(&file, &cut));
                 assert!(status() == before || begun.elapsed() >= RELOAD_DOUBT, "{cut}");
                 gate.until_said(RELOADED);
                 assert!(begun.elapsed() >= RELOAD_DOUBT);
@@ -109,7 +109,7 @@ fn a_certificate_counts_once_its_key_has_come() {
     for (file, text, said, original, ours) in [
         ("gate.crt", &*next.cert, "does not belong", [0, 0], [200, 0]),
         ("gate.key", &next.key, RELOADED, [0, 200], [0, 200]),
-        ("web.yml", "{}", "takes a restart", [0, 0], [0, 200]),
+        ("web.yml", "{}", "requires a restart", [0, 0], [0, 200]),
         ("web.yml", "nope: 1", "unknown key", [0, 0], [0, 200]),
         ("web.yml", &strict, RELOADED, [0, 0], [0, 0]),
     ] {

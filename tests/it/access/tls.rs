@@ -47,11 +47,16 @@ fn versions_suites_curves_and_protocols() {
             ("-groups P-521", [WORKS, FAILS]),
         ],
     );
-    assert!(compare("  min_version: TLS10", &[(TLS11, [WORKS, FAILS])]).contains("nothing older"));
+    assert!(
+        compare("  min_version: TLS10", &[(TLS11, [WORKS, FAILS])])
+            .contains("versions before TLS 1.2")
+    );
     compare("  min_version: TLS13", &[("-tls1_2", [NO_VERSION; 2]), ("", [WORKS; 2])]);
     compare("  max_version: TLS12", &[("-tls1_3", [FAILS; 2]), ("", ["New, TLSv1.2"; 2])]);
     let curves = [("-groups X25519", [FAILS; 2]), ("-groups P-384", [WORKS; 2])];
-    assert!(compare("  curve_preferences: [CurveP521, CurveP384]", &curves).contains("not served"));
+    assert!(
+        compare("  curve_preferences: [CurveP521, CurveP384]", &curves).contains("not supported")
+    );
     let suites = "  prefer_server_cipher_suites: false\n  cipher_suites: [TLS_AES_256_GCM_SHA384, \
         TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA]\n";
     let said = compare(
@@ -63,7 +68,7 @@ fn versions_suites_curves_and_protocols() {
             ("-alpn h2,http/1.1", ["No ALPN negotiated"; 2]),
         ],
     );
-    assert!(said.contains("CBC is not served"));
+    assert!(said.contains("CBC is not supported"));
 }
 
 #[test]
@@ -139,7 +144,7 @@ fn the_policies_for_client_certificates() {
             assert_eq!(got, expected, "{policy} {args}");
         }
         if expected == [0, 200, 0, 0] {
-            for why in ["shown no certificate", "unknown CA", "expired since 2001-01-01"] {
+            for why in ["presented no certificate", "unknown CA", "expired since 2001-01-01"] {
                 servers.last().unwrap().until_said(why);
             }
         }

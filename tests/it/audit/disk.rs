@@ -101,7 +101,7 @@ fn a_full_disk_is_reported_and_every_line_is_written_or_counted() {
 #[test]
 fn where_it_is_required_a_full_disk_stops_changes() {
     let (gate, log) = audited(&["--audit.required"], full);
-    for (method, text) in [("PUT", "has taken effect"), ("DELETE", "nothing was changed")] {
+    for (method, text) in [("PUT", "was applied anyway"), ("DELETE", "nothing was changed")] {
         let answer = gate.send(method, "/metrics/job/1", "a 1\n");
         assert!(answer.status == 503 && answer.text().contains(text), "{}", answer.text());
     }
@@ -129,7 +129,7 @@ fn a_disk_that_gets_full_within_a_line_keeps_whole_ones() {
     };
     let last = (0..2000).find(fails).unwrap();
     fs::remove_file(filler).unwrap();
-    gate.until_said("written again");
+    gate.until_said("audit log writes have recovered");
     line(&log, last);
     assert_eq!(jobs(&log), (0..=last).collect::<Vec<_>>());
 }
@@ -154,7 +154,7 @@ fn standard_output_takes_it_and_holds_up_nobody() {
     assert_eq!(push(&gate, 2), 200);
     gate.signal("TERM");
     assert!(gate.wait().success());
-    gate.until_said("the last lines of the audit log are lost");
+    gate.until_said("exiting before all audit log lines were written");
 }
 
 #[test]

@@ -127,7 +127,7 @@ fn a_fourth_replica_with_the_same_flags_joins_and_does_not_vote() {
         eventually(PATIENCE, "three of four voters, and why", || {
             let (voters, others) = cluster.members(name);
             let why = cluster.member(name, "g4", "detail");
-            let is_said = why.as_str()?.contains("as many voters as it wants (3)");
+            let is_said = why.as_str()?.contains("reached its target voter count (3)");
             (voters == THREE && others == ["g4"] && is_said).then_some(())
         });
     }

@@ -181,7 +181,7 @@ fn a_removal_that_would_lose_the_quorum_is_refused() {
         for at in &left {
             let answer = admin(&cluster, at, &format!("member/remove?member={name}"));
             assert_eq!(answer.status, 409, "{}", answer.text());
-            assert!(answer.text().contains("nothing would be accepted"), "{}", answer.text());
+            assert!(answer.text().contains("would lose its quorum"), "{}", answer.text());
         }
         cluster.push(name, "job/j", "a 1\n");
     }
@@ -220,7 +220,7 @@ fn a_change_that_no_quorum_can_commit_is_not_made_and_says_so_once() {
     let remove = format!("member/remove?member={}", gone[0]);
     let answer = admin(&cluster, leader, &remove);
     assert_eq!(answer.status, 503, "{}", answer.text());
-    let removals = |said: &str| said.matches("a member was removed").count();
+    let removals = |said: &str| said.matches("member removed").count();
     let said = cluster.server(leader).stderr();
     assert!(removals(&said) == 0 && !said.contains("first step error"), "{said}");
 

@@ -125,14 +125,14 @@ fn the_ca_is_replaced_and_no_push_fails() {
     let trusted = [old.pem(), both.clone(), both, new.pem()];
     let own = [old.issue(&[NAME]), new.issue_until(&[NAME], 2080)];
     let write = |who: &str, step: usize| equip(&ring, who, &trusted[step], &own[step / 2]);
-    let cluster = rotate(&ring, write, "it refuses our certificate: unknown CA");
+    let cluster = rotate(&ring, write, "rejected our certificate: unknown CA");
 
     let server = cluster.server("g1");
     for (bad, why) in [
         (Identity { key: own[0].key.clone(), ..new.issue(&[NAME]) }, "does not belong"),
         (old.issue(&[NAME]), "g1.cert: its certificate is signed by an unknown CA"),
         (new.issue_until(&[NAME], 2001), "is expired"),
-        (new.issue(&["gate.staging.example"]), "has another name"),
+        (new.issue(&["gate.staging.example"]), "has a different name"),
     ] {
         equip(&ring, "g1", &new.pem(), &bad);
         server.until_said(why);
@@ -150,8 +150,8 @@ fn the_secret_is_replaced_and_no_push_fails() {
     let ring = Keyring::new();
     let [old, new] = [(); 2].map(|()| ring.run("ctl secret").unwrap());
     let steps = [old.clone(), format!("{old}{new}"), format!("{new}{old}"), new.clone()];
-    let cluster = rotate(&ring, |who, step| share(&ring, who, &steps[step]), "another secret");
-    let said = cluster.server("g1").until_said("another secret");
+    let cluster = rotate(&ring, |who, step| share(&ring, who, &steps[step]), "a different secret");
+    let said = cluster.server("g1").until_said("a different secret");
     assert!(!said.contains(old.trim()) && !said.contains(new.trim()));
 }
 
@@ -173,9 +173,9 @@ fn a_replica_with_the_wrong_certificate_is_refused_and_all_say_why() {
         (
             company.issue(&["gate.staging.example"]),
             "it is for [gate.staging.example]",
-            "not of this cluster",
+            "not a cluster member",
         ),
-        (company.issue(&["*.prod.example"]), "it is for [*.prod.example]", "not of this cluster"),
+        (company.issue(&["*.prod.example"]), "it is for [*.prod.example]", "not a cluster member"),
         (
             company.issue_until(&[NAME], 2001),
             "expired since 2001-01-01",
@@ -185,7 +185,7 @@ fn a_replica_with_the_wrong_certificate_is_refused_and_all_say_why() {
         cluster.kill("g3");
         cluster
             .start_with("g3", &words(&format!("{} {allowed}", equip(&ring, "g3", &trusted, &own))));
-        for side in ["with a caller", "with another replica"] {
+        for side in ["with a caller", "with a peer"] {
             eventually(PATIENCE, &format!("{side}: {why}"), || {
                 let said = cluster.server("g1").stderr();
                 said.lines().any(|line| line.contains(side) && line.contains(why)).then_some(())
@@ -209,7 +209,7 @@ fn a_replica_with_the_wrong_certificate_is_refused_and_all_say_why() {
     let port = cluster.address("g1");
     let bare = format!("ctl ready --endpoint {port} --tls.ca-file g1.ca --tls.server-name {NAME}");
     ring.run(&bare).unwrap_err();
-    cluster.server("g1").until_said("it has shown no certificate");
+    cluster.server("g1").until_said("presented no certificate");
 }
 
 #[test]
@@ -231,10 +231,10 @@ fn a_replica_does_not_start_with_files_that_cannot_work() {
     ring.run("ctl certs . --client ci").unwrap();
     let client = Identity { cert: ring.read("client-ci.crt"), key: ring.read("client-ci.key") };
     for (flags, why) in [
-        (named("a", &["gate", NAME]), "say with --cluster.tls.allowed-name"),
-        (named("b", &["*.example.com"]), "say with --cluster.tls.allowed-name"),
-        (named("c", &["127.0.0.1"]), "has no DNS name"),
-        (named("d", &[NAME]) + " --cluster.tls.allowed-name=other", "not of this cluster"),
+        (named("a", &["gate", NAME]), "set --cluster.tls.allowed-name"),
+        (named("b", &["*.example.com"]), "set --cluster.tls.allowed-name"),
+        (named("c", &["127.0.0.1"]), "has no DNS subject alternative name"),
+        (named("d", &[NAME]) + " --cluster.tls.allowed-name=other", "not a cluster member"),
         (equip(&ring, "e", &ring.read("ca.crt"), &client), "server auth"),
         (share(&ring, "f", "short"), "at least 32"),
         (format!("--cluster.secret-file={}", ring.path("absent")), "absent: No such file"),

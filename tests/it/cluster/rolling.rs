@@ -105,7 +105,7 @@ fn a_rolling_restart_fails_no_push_and_no_scrape() {
         assert!(why.contains("stopping: failed"), "{why}");
         let (status, said) = cluster.until_stopped(name);
         assert_eq!(status.code(), Some(0), "{said}");
-        assert!(!said.contains("the lead was not handed over"), "{said}");
+        assert!(!said.contains("leadership transfer failed"), "{said}");
         assert!(!said.contains("level=error"), "{said}");
         all_serve(&refusals, name);
         let last = keeps.join().unwrap();

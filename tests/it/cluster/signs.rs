@@ -83,7 +83,8 @@ fn all_signs_tell_of_one_lost_voter_and_then_of_no_quorum() {
     let (text, remedy) = worst(&cluster, last);
     assert!(text.starts_with("no quorum: 1 of 3 voters reachable ("), "{text}");
     assert!(remedy.contains("again, with their disks"), "{remedy}");
-    let refused = cluster.send(last, "PUT", "/metrics/job/c", "a 1\n").text();
+    let body = cluster.send(last, "PUT", "/metrics/job/c", "a 1\n").text();
+    assert!(body.contains("1 of 3 voters reachable") && !body.contains("recover"), "{body}");
     let not_ready = eventually(PATIENCE, "it not to be ready", || {
         let ready = cluster.ready(last);
         (ready.status == 503).then(|| ready.text())
@@ -91,7 +92,7 @@ fn all_signs_tell_of_one_lost_voter_and_then_of_no_quorum() {
     let (code, status) = ctl_status(&cluster, last, &[]);
     assert_eq!(code, Some(3), "{status}");
     cluster.server(last).until_said("reason=no_quorum");
-    for told in [refused, not_ready, status] {
+    for told in [not_ready, status] {
         assert!(told.contains(&text) && told.contains(&remedy), "{text}; {remedy}\n{told}");
     }
     // Balancers that probe in another way are told the same.
@@ -191,7 +192,7 @@ fn a_leader_that_is_not_reached_at_its_address_is_named_with_it() {
         let ready = cluster.ready(deaf);
         (ready.status == 503).then(|| ready.text())
     });
-    for part in [nowhere, "see whether --cluster.advertise-address of g1 is right"] {
+    for part in [nowhere, "check the --cluster.advertise-address of g1"] {
         assert!(not_ready.contains(part), "{part}: {not_ready}");
     }
     cluster.kill(wrong);
@@ -210,7 +211,7 @@ fn until_all_say(cluster: &Cluster, at: &str, part: &str) {
 fn an_empty_replica_tells_of_a_name_in_use_and_of_a_cluster_without_a_quorum() {
     let mut cluster = Cluster::of(THREE, FLAGS);
     cluster.start_with("g4", &[&format!("--cluster.name={}", cluster.follower())]);
-    until_all_say(&cluster, "g4", "is there and alive");
+    until_all_say(&cluster, "g4", "is already running");
     for name in ["g4", "g2", "g3"] {
         cluster.kill(name);
     }

@@ -178,7 +178,9 @@ fn trial(
             assert!(!must_heal, "{what} must be healed, but: {refusal}");
             let said = refusal.to_lowercase();
             assert!(
-                ["damaged", "missing", "lost", "ends"].iter().any(|word| said.contains(word)),
+                ["damaged", "corrupt", "missing", "lost", "ends"]
+                    .iter()
+                    .any(|word| said.contains(word)),
                 "{what}: the refusal does not say what is wrong: {refusal}"
             );
             assert!(

@@ -37,7 +37,7 @@ fn a_disk_that_does_not_answer_does_not_hold_up_the_stop() {
     // Raft has something to say of the requests that were given up.
     let mut errors = said.lines().filter(|line| line.contains("level=error"));
     let last = errors.next_back().unwrap_or_default();
-    for part in ["quorumgate cannot go on", "the disk does not answer", "start again"] {
+    for part in ["quorumgate cannot go on", "the disk is unresponsive", "then restart"] {
         assert!(last.contains(part), "{said}");
     }
 

@@ -30,7 +30,11 @@ fn a_full_disk_refuses_pushes_until_it_is_freed() {
     // Nobody else could take the scrapes and the deletes.
     let ready = server.send("GET", "/-/ready?verbose", "");
     assert_eq!(ready.status, 200, "{}", ready.text());
-    assert!(ready.text().contains("no voter has room on its disk for pushes"), "{}", ready.text());
+    assert!(
+        ready.text().contains("no voter has enough free disk space for pushes"),
+        "{}",
+        ready.text()
+    );
     assert_eq!(server.send("GET", "/-/healthy", "").status, 200);
 
     std::fs::remove_file(&filler).unwrap();

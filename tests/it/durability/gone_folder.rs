@@ -59,7 +59,7 @@ fn assert_one_error(status: ExitStatus, log: &str, case: &str) {
         errors.retain(|line| !line.contains("the state database failed"));
     }
     assert_eq!(errors.len(), 1, "{case}:\n{log}");
-    assert!(errors[0].contains("the storage folder is gone: "), "{case}: {}", errors[0]);
+    assert!(errors[0].contains("the data directory is missing: "), "{case}: {}", errors[0]);
 }
 
 #[test]

@@ -43,7 +43,7 @@ fn what_a_failed_fsync_leaves_in_memory_is_not_durable() {
     let start = || Server::gate_in(folder, FLAGS);
     let mut server = std::panic::catch_unwind(start).unwrap_or_else(|why| {
         let why = why.downcast_ref::<String>().unwrap();
-        assert!(why.contains("could not be read, and nothing of it was cut off"), "{why}");
+        assert!(why.contains("could not be read, and was left unchanged"), "{why}");
         disk.power_on().unwrap();
         start()
     });

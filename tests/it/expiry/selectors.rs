@@ -39,10 +39,10 @@ fn a_slip_deletes_nothing() {
     let server = Server::gate(&[]);
     fill(&server);
     for (query, body, why) in [
-        ("", "", "say what"),
-        ("older_than=0", "", "say what"),
-        ("match[]={}", "", "needs a condition"),
-        ("match[]={i=''}", "", "needs a condition"),
+        ("", "", "specify what"),
+        ("older_than=0", "", "specify what"),
+        ("match[]={}", "", "needs a matcher"),
+        ("match[]={i=''}", "", "needs a matcher"),
         ("match[]=&older_than=1ms", "", "invalid selector"),
         ("match[]={job=x}", "", "needs quotes"),
         ("match[]={job='x'}&older_than=", "", "its unit"),
@@ -99,7 +99,7 @@ fn ctl_lists_and_deletes_by_the_same_selectors() {
     // As from a variable that is not set.
     assert_eq!(ctl(&server, &["group", "delete", "", "--older-than=1ms"]).0, 2);
     let (code, said) = ctl(&server, &["group", "delete"]);
-    assert!(code == 1 && said.contains("say what is to be deleted"), "{said}");
+    assert!(code == 1 && said.contains("specify what to delete"), "{said}");
     assert_eq!(stored(&server), "xa1 xa2 x");
 }
 

@@ -92,7 +92,7 @@ fn groups_come_over_from_a_folder_and_from_a_snapshot() {
 
     let to = Server::gate(&[UTF8_NAMES]);
     let err = fails(1, &import(&data, &url(&to)));
-    assert!(err.contains("is in use by a running replica: stop that first"), "{err}");
+    assert!(err.contains("is in use by a running replica: stop the replica first"), "{err}");
     source.signal("TERM");
     source.wait();
 

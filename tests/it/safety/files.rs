@@ -67,7 +67,7 @@ fn a_dry_run_prints_the_plan_and_changes_no_file() {
     home.run("ctl snapshot restore backups --storage.path new --if-new --dry-run").unwrap();
     home.refuses(
         "ctl snapshot restore backups --storage.path data --dry-run",
-        "holds data already",
+        "already holds data",
     );
     home.refuses("ctl certs pki --dry-run", "--force renews it");
     assert!(contents(&home) == before, "files were changed");

@@ -28,7 +28,7 @@ fn a_file_of_another_kind_is_called_what_it_is() {
         has(&fails(1, &["snapshot", "inspect", &at(name)]), &[what]);
         has(&fails(1, &["snapshot", "restore", &at(name), "--storage.path", &at("new")]), &[what]);
     }
-    for (name, what) in [("saved", "it is a snapshot of quorumgate"), (".", "it is a folder")] {
+    for (name, what) in [("saved", "it is a snapshot of quorumgate"), (".", "it is a directory")] {
         has(&ends(1, gate_in(folder.path(), &[&format!("--persistence.file={name}")])), &[what]);
     }
 }

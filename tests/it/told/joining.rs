@@ -7,7 +7,7 @@ use crate::ctl::fails;
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::process::Server;
 
-const STRANGER: &str = "somebody answers there, but not as a replica";
+const STRANGER: &str = "this address responds, but not as a replica";
 
 #[test]
 fn the_web_port_is_named_once() {
@@ -32,7 +32,7 @@ fn the_web_port_is_named_once() {
 fn a_list_of_only_itself_is_named() {
     let mut cluster = Cluster::prepared(&["g1"], &[]);
     cluster.start_with("g1", &["--cluster.bootstrap-expect=3"]);
-    cluster.server("g1").until_said("here: g1; --cluster.join leads to this replica only");
+    cluster.server("g1").until_said("here: g1; --cluster.join resolves to this replica only");
 }
 
 #[test]

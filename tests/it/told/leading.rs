@@ -27,7 +27,7 @@ fn the_log_says_why_the_lead_moves() {
     let said = done(&["leader", "transfer", "--endpoint", &cluster.web_address(first)]);
     let second = cluster.leader();
     assert_eq!(said, format!("{second} leads\n"));
-    has(&line(cluster.server(first), "the lead moves"), &["level=info", "it was asked for"]);
+    has(&line(cluster.server(first), "transferring leadership"), &["level=info", "on request"]);
     for (name, before) in THREE.iter().zip(before) {
         let said = eventually(PATIENCE, "the new leader and the reason", || {
             let said = cluster.server(name).stderr().split_off(before);
@@ -46,7 +46,7 @@ fn the_log_says_why_the_lead_moves() {
     cluster.start(second);
     cluster.until_ready(THREE);
     cluster.kill(cluster.leader());
-    cluster.server(cluster.leader()).until_said("the leader before was not heard in time");
+    cluster.server(cluster.leader()).until_said("no heartbeat from the previous leader");
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn members_have_their_names_and_ids_one_spelling() {
     let mut cluster = Cluster::of(THREE, CALM);
     let (leader, gone) = (cluster.leader(), cluster.follower());
     let id = format!("node={} name={gone}", cluster.member(leader, gone, "id").as_str().unwrap());
-    has(&line(cluster.server(gone), "the first start"), &[&id]);
+    has(&line(cluster.server(gone), "first start: "), &[&id]);
     cluster.kill(gone);
     let (other, at) = (cluster.follower(), cluster.web_address(leader));
     has(
@@ -62,7 +62,7 @@ fn members_have_their_names_and_ids_one_spelling() {
         &[&format!("without {other},")],
     );
     done(&["member", "remove", gone, "--endpoint", &at]);
-    has(&line(cluster.server(leader), "a member was removed"), &[&id]);
+    has(&line(cluster.server(leader), "member removed"), &[&id]);
 }
 
 #[test]
@@ -90,6 +90,6 @@ fn a_full_disk_gets_no_lead_and_is_told_once_and_at_its_end() {
     // The leader tries again several times meanwhile.
     std::thread::sleep(Duration::from_secs(2));
     std::fs::remove_file(filler).unwrap();
-    let said = cluster.server("g3").until_said("room to follow the leader again");
+    let said = cluster.server("g3").until_said("replication resumes");
     assert_eq!(said.matches(stuck).count(), 1, "{said}");
 }

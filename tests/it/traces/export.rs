@@ -107,7 +107,7 @@ fn what_a_collector_does_not_take_is_counted_until_it_is_well_again() {
         }
         let counted = (server.metric(DROPPED), server.metric(EXPORTED));
         assert_eq!(counted, (Some(f64::from(3 * SPANS)), Some(0.0)), "{protocol}");
-        server.until_said("the collector does not take spans");
+        server.until_said("cannot export spans to the collector");
         eventually(PATIENCE, "spans to be taken", || {
             push(server.addr(), &trace(2), true);
             server.metric(EXPORTED).filter(|spans| *spans > 0.0)
@@ -119,7 +119,9 @@ fn what_a_collector_does_not_take_is_counted_until_it_is_well_again() {
 fn with_a_wrong_variable_it_says_so_and_serves_without_traces() {
     let collector = Collector::start(HTTP);
     let mut server = gate(&collector.variables(&[("OTEL_TRACES_SAMPLER", "sometimes")]));
-    server.until_said("msg=\"traces are off\" err=\"OTEL_TRACES_SAMPLER is");
+    server.until_said(
+        "msg=\"tracing disabled: cannot start the exporter\" err=\"OTEL_TRACES_SAMPLER is",
+    );
     send(server.addr(), "PUT /metrics/job/j", REFUSED, &trace(1), true);
     stop(&mut server);
     assert!(!server.until_said("timestamp").contains("trace_id"));

@@ -16,7 +16,11 @@ const PADDING: usize = 360;
 /// the fate of a change.
 const NOT_PROPOSED: [&str; 2] = ["no quorum: ", "this replica is not part of a cluster yet: "];
 /// The same for refusals of a replica that is busy.
-const BUSY: [&str; 2] = ["requests are being served already", "the bodies of all current requests"];
+const BUSY: [&str; 3] = [
+    "requests are being served already",
+    "the bodies of all current requests",
+    "too much memory is in use for request bodies",
+];
 
 /// Performs one action at one replica.
 pub(crate) fn perform(

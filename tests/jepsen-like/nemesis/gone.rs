@@ -12,7 +12,7 @@ use crate::world::World;
 const END_LIMIT: Duration = Duration::from_secs(5);
 /// The process goes on making files meanwhile, so that not every attempt succeeds.
 const DELETE_LIMIT: Duration = Duration::from_secs(2);
-const REASON: &str = "the storage folder is gone";
+const REASON: &str = "was removed, moved or replaced";
 
 pub(super) struct Gone {
     hit: Hit,

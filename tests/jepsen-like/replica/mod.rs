@@ -20,11 +20,11 @@ use manner::Manner;
 pub(crate) type Holder = usize;
 
 /// With this the server's panic hook begins, in `src/telemetry/panic.rs`.
-pub(crate) const PANIC: &str = "broken invariant, the process aborts";
+pub(crate) const PANIC: &str = "broken invariant";
 
 /// With one of these a panic tells of a fault, rightly: a place to fail at, an fsync of raft-engine that
 /// failed, a folder that was deleted.
-const OF_FAULTS: [&str; 3] = ["failpoint", "fdatasync", "the storage folder is gone"];
+const OF_FAULTS: [&str; 3] = ["failpoint", "fdatasync", "was removed, moved or replaced"];
 
 /// The lines that tell of panics which no fault explains.
 pub(crate) fn panics(said: &str) -> impl Iterator<Item = &str> {
