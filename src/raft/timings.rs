@@ -2,41 +2,41 @@
 
 use std::time::Duration;
 
-/// Between two probes while Raft does not run.
+/// Interval between probes while Raft is not running.
 pub(super) const DISCOVERY_INTERVAL: Duration = Duration::from_millis(250);
-/// Between two probes while Raft runs.
+/// Interval between probes while Raft is running.
 pub(super) const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-/// Between two probes while a request waits for their result.
+/// Interval between probes while a request waits for their result.
 pub(super) const HURRIED_INTERVAL: Duration = Duration::from_millis(50);
-/// For a probe while Raft runs: below the interval, so that probes do not overlap.
+/// Probe timeout while Raft is running. Below the interval, so that probes do not overlap.
 pub(super) const PROBE_TIMEOUT: Duration = Duration::from_millis(800);
-/// For each round trip of a probe on a new connection.
+/// Timeout per round trip of a probe on a new connection.
 pub(super) const ROUND_TRIP_TIMEOUT: Duration = Duration::from_millis(500);
-/// A healthy replica resolves names, compares logs and stores its peers' indexes in one of so many probes.
+/// On every nth probe, a healthy replica resolves names, compares logs and stores peer indexes.
 pub(super) const FULL_PROBE_EVERY: u64 = 5;
 
-/// A member whose last response is older is unreachable.
+/// A member is unreachable once its last response is older than this.
 pub(super) const REACHABLE_FOR: Duration = Duration::from_millis(2500);
-/// The same if its last probe failed.
+/// Replaces `REACHABLE_FOR` for a member whose last probe failed.
 pub(super) const REACHABLE_AFTER_FAILURE: Duration = Duration::from_secs(1);
-/// A foreign replica is reported for this long after the last contact.
+/// A replica of another cluster is reported for this long after the last contact.
 pub(super) const FOREIGN_FOR: Duration = Duration::from_secs(15);
 
-/// Within this time every replica that knows an address has probed it.
+/// Every replica that knows this replica's address probes it within this time.
 pub(super) const CALL_WAIT: Duration = Duration::from_secs(3);
-/// How long a replica waits for a peer that does not answer, where that peer could take precedence.
+/// How long a starting replica waits for an unresponsive peer that could take precedence.
 pub(super) const SILENCE_WAIT: Duration = Duration::from_secs(10);
 
-/// A cluster has a leader if a quorum followed one within this time.
+/// A leader counts as live if a quorum has acknowledged it within this time.
 pub(super) const LEADER_WITHIN: Duration = Duration::from_secs(5);
-/// A leader's word counts against a log only if a quorum followed it within this time.
+/// A leader's report can mark a log as outdated only if a quorum acknowledged it within this time.
 pub(super) const CURRENT_LEADER_WITHIN: Duration = Duration::from_secs(1);
 
-/// Between two requests to join.
+/// Interval between join requests.
 pub(super) const JOIN_INTERVAL: Duration = Duration::from_millis(500);
-/// For one request to join, or to change the wanted number of voters.
+/// Timeout of a request to join or to change the target voter count.
 pub(super) const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
-/// A joining replica gives up on a cluster of which no member has answered for this long.
+/// A joining replica gives up when no member of the cluster has responded for this long.
 pub(super) const JOIN_GIVE_UP: Duration = Duration::from_secs(30);
-/// A removed replica rejoins after this time. Scaling down stops it before that.
+/// A removed replica rejoins after this time. A scale-down stops it sooner.
 pub(super) const REJOIN_AFTER: Duration = Duration::from_mins(5);

@@ -1,4 +1,4 @@
-//! What this replica reports about itself, in responses to probes and in its own probes.
+//! Builds this replica's self-description, which it sends in probes and probe responses.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use super::running::Running;
 use super::state::{Disk, NodeState, Phase};
 
 impl NodeState {
-    /// Describes a replica whose Raft does not run.
+    /// Describes this replica while Raft is not running.
     pub(in crate::raft) fn describe(&self, table: &PeerTable) -> v1::IdentifyResponse {
         let (listed, mut sees) = table.listed();
         sees.insert(self.identity.node);
@@ -26,8 +26,8 @@ impl NodeState {
             (_, Disk::Corrupt(why)) => why.clone(),
             _ => String::new(),
         };
-        let standing = self.standing();
-        let committed = standing.and_then(|standing| standing.committed);
+        let persisted = self.standing();
+        let committed = persisted.and_then(|persisted| persisted.committed);
         v1::IdentifyResponse {
             node_id: self.identity.node,
             name: self.identity.name.clone(),
@@ -46,22 +46,22 @@ impl NodeState {
             moves: self.notes.moves.clone(),
             unserved_since: self.unserved_since(),
             loading: self.phase == Phase::Loading,
-            provisional: standing.is_some_and(|it| self.is_provisional(&it.membership)),
+            provisional: persisted.is_some_and(|it| self.is_provisional(&it.membership)),
             incarnation: self.incarnation(),
             lives: self.notes.incarnation,
             distrusted,
             cannot_follow: self.waits_for(),
-            initialized: standing.is_some(),
-            members: standing.map(|standing| convert::membership_to_pb(&standing.membership)),
-            last_log_index: standing.map_or(0, |standing| standing.last_index),
-            durable_index: standing.map_or(0, |standing| standing.durable_index),
+            initialized: persisted.is_some(),
+            members: persisted.map(|persisted| convert::membership_to_pb(&persisted.membership)),
+            last_log_index: persisted.map_or(0, |persisted| persisted.last_index),
+            durable_index: persisted.map_or(0, |persisted| persisted.durable_index),
             committed: committed.map(|sample| convert::log_id_to_pb(&sample.id)),
             committed_crc: committed.map_or(0, |sample| sample.crc),
             ..v1::IdentifyResponse::default()
         }
     }
 
-    /// Describes a replica whose Raft runs.
+    /// Describes this replica while Raft is running.
     pub(in crate::raft) fn describe_running(&self, running: &Running) -> v1::IdentifyResponse {
         let (metrics, table) = (running.metrics(), &running.peer_table);
         let membership = metrics.membership_config.membership();
@@ -74,7 +74,7 @@ impl NodeState {
             history: history.to_pb(),
             provisional: self.is_provisional(membership),
             leader_id: metrics.current_leader.unwrap_or(0),
-            // Rounded up: it must not seem newer than it is.
+            // Round up, so that the acknowledgement never looks newer than it is.
             quorum_age_ms: running
                 .leaderless_for()
                 .map_or(QUORUM_AGE_UNKNOWN, |age| convert::millis(age + Duration::from_millis(1))),
@@ -97,18 +97,18 @@ impl NodeState {
         }
     }
 
-    /// What a replica whose Raft does not run knows to be durable on a peer.
+    /// The highest index known to be durable on a peer, while Raft is not running here.
     pub(in crate::raft) fn known_index(&self, node: u64) -> u64 {
         match &self.disk {
             Disk::Unread(known) => known.get(&node),
-            Disk::Intact(standing) => standing.known.get(&node),
+            Disk::Intact(persisted) => persisted.known.get(&node),
             Disk::Empty | Disk::Corrupt(_) | Disk::InUse => None,
         }
         .map_or(0, |index| *index)
     }
 
-    /// Whether its cluster may still yield to another one: it has never served, or it is a gateway that
-    /// starts with a new list of peers. Several replicas that formed a cluster together never yield.
+    /// Whether this replica's cluster may still yield to another: it has never served, or it is a single
+    /// gateway that starts with a new peer list. Replicas that formed a cluster together never yield.
     pub(in crate::raft) fn is_provisional(&self, membership: &Membership) -> bool {
         let lineage = self.lineage();
         let is_founded_together = lineage.sources.is_empty() && membership.nodes().count() != 1;

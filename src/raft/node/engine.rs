@@ -1,4 +1,4 @@
-//! openraft, with the times and limits that it is given here.
+//! Configures and starts openraft.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,17 +11,17 @@ use crate::raft::log::store::LogStore;
 use crate::raft::peers::network::Network;
 use crate::raft::state::store::{Raft, StateStore};
 
-/// How fast replicas notice that the leader is gone.
+/// The timing of leader failure detection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Timing {
-    /// How often the leader shows that it is there.
+    /// The interval between the leader's heartbeats.
     pub(crate) heartbeat: Duration,
-    /// How long a follower waits for that; then it waits for half to once as long again, by chance, so
-    /// that not all of them stand for election at once.
+    /// The election timeout. A follower starts an election after a random 1.5 to 2 times this without
+    /// a heartbeat, so that followers do not all start at once.
     pub(crate) election: Duration,
 }
 
-/// Starts it on this log and this state.
+/// Starts openraft on this log and state.
 pub(super) async fn start(
     timing: Timing,
     network: Network,
@@ -30,36 +30,35 @@ pub(super) async fn start(
 ) -> Result<Raft, Error> {
     let failed = |err: &dyn std::fmt::Display| Error::Raft(err.to_string());
     let config = Arc::new(config(timing).validate().map_err(|err| failed(&err))?);
-    let quorum = Arc::clone(&network.quorum);
+    let metrics = Arc::clone(&network.quorum);
     let raft = Raft::new(network.me, config, network, log_store, state_store).await;
     let raft = raft.map_err(|err| failed(&err))?;
-    // Nobody else sets it.
-    let _first = quorum.set(raft.metrics());
+    // This is the only place that sets it.
+    let _first = metrics.set(raft.metrics());
     Ok(raft)
 }
 
 fn config(timing: Timing) -> Config {
     let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     let election = millis(timing.election);
-    // Expired when the first candidate asks, which waits for half as long again as the timeout.
+    // The lease must expire before the first candidate asks for votes, at 1.5 times the timeout.
     let lease = election * 7 / 5;
     Config {
         cluster_name: "quorumgate".to_owned(),
-        // heartbeat and candidacy decide when there is a heartbeat and an election. What is left of these:
-        // an answer to a heartbeat may take as long as the first, one to a candidate as long as the
-        // second, and a sign of the leader keeps voters from voting as long as the last. The next
-        // heartbeat waits for the answer, which a slow disk holds up, and must come within the lease.
+        // `leader::heartbeat` and `leader::candidacy` trigger heartbeats and elections. The three times
+        // below only set the heartbeat RPC timeout, the vote RPC timeout and the leader lease. The next
+        // heartbeat waits for the previous response, which a slow disk delays, and must fall in the lease.
         enable_elect: false,
         enable_heartbeat: false,
         heartbeat_interval: election * 4 / 5,
         election_timeout_min: lease - 1,
         election_timeout_max: lease,
-        // A leader that reaches some but not a quorum must make room for one that does.
+        // A leader that reaches some voters but no quorum must yield to one that reaches a quorum.
         quorum_loss_probe_interval: Some(election * 4),
-        // housekeeping decides by count and by bytes, and purges below the second newest snapshot.
+        // `housekeeping` triggers snapshots and purges.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
-        // Whoever lacks less than is kept is served from the log.
+        // Replicate from the log whenever it still has the entries.
         replication_lag_threshold: u64::MAX,
         purge_batch_size: 1024,
         install_snapshot_timeout: millis(SNAPSHOT_TIMEOUT),

@@ -1,4 +1,4 @@
-//! What runs beside the requests: when a snapshot is due, what may be purged, how full the disk is.
+//! The background task that triggers snapshots, compacts the log and monitors free disk space.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,11 +25,11 @@ use crate::storage::{Folder, RaftLog};
 use crate::telemetry::trace::Context;
 
 const INTERVAL: Duration = Duration::from_millis(250);
-/// How many snapshots' worth of log is kept beyond what is needed here, for members that catch up: who
-/// installs a snapshot must find the entries that follow it.
-const HELD_FOR_OTHERS: u64 = 16;
+/// How many snapshot intervals of extra log are retained for lagging members. A member that installs
+/// a snapshot needs the entries that follow it.
+const RETAINED_INTERVALS_MAX: u64 = 16;
 
-/// When a snapshot is taken.
+/// A snapshot is taken when either threshold is reached.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Policy {
     /// Entries applied since the newest snapshot.
@@ -38,7 +38,7 @@ pub(crate) struct Policy {
     pub(crate) bytes: u64,
 }
 
-/// Looks after these.
+/// The components that the housekeeping task works on.
 pub(super) struct Housekeeper {
     pub(super) raft: Raft,
     pub(super) folder: Arc<Folder>,
@@ -52,19 +52,19 @@ pub(super) struct Housekeeper {
     pub(super) followers: Arc<Followers>,
 }
 
-/// The running task.
+/// The handle of the running housekeeping task.
 pub(super) struct Housekeeping {
     stop: CancellationToken,
     task: Mutex<Option<JoinHandle<Option<()>>>>,
 }
 
 impl Housekeeping {
-    /// Ends the task and waits until it has let go of everything.
+    /// Stops the task, and waits until it has released its resources.
     pub(super) async fn stop(&self) {
         self.stop.cancel();
         let task = self.task.lock().take();
         if let Some(task) = task {
-            // It only fails by a panic, which has already been reported.
+            // The only possible error is a panic, which has already been reported.
             let _ended = task.await;
         }
     }
@@ -83,31 +83,30 @@ impl Housekeeper {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let snapshot = self.snapshots.newest().map(|file| file.index);
         let mut state = SinceSnapshot { snapshot, ..SinceSnapshot::default() };
-        let mut held = Held::default();
-        let (mut disk_unknown, mut purged_kept) = (false, false);
+        let mut retention = Retention::default();
+        let (mut disk_unknown, mut reclaim_failing) = (false, false);
         loop {
             ticks.tick().await;
             self.watch_disk(&mut disk_unknown);
-            self.watch_log(&mut purged_kept);
+            self.watch_log(&mut reclaim_failing);
             self.tail.age();
-            let tended = async {
-                let room = state.tend(&self).await?;
-                let is_cramped = self.is_cramped();
-                if is_cramped {
-                    self.make_room().await?;
+            let result = async {
+                let has_space = state.snapshot_if_due(&self).await?;
+                let needs_space = self.needs_space();
+                if needs_space {
+                    self.free_space().await?;
                 }
-                self.purge(&mut held, room && !is_cramped).await
+                self.purge(&mut retention, has_space && !needs_space).await
             };
-            if let Err(err) = tended.await {
-                // The replica's own watch on Raft reports the failure and stops the process.
-                tracing::debug!(err = %err, "housekeeping ends");
+            if let Err(err) = result.await {
+                // `start::failure` reports the error and stops the process.
+                tracing::debug!(err = %err, "housekeeping stopped");
                 return;
             }
         }
     }
 
-    /// Asks how much space is free; `unknown` is whether that could not be told the last time, so that
-    /// trouble that lasts is logged once.
+    /// Updates the free disk space. `unknown` tracks a failure, so that it is logged only once.
     fn watch_disk(&self, unknown: &mut bool) {
         let free = self.folder.free_bytes();
         let was_unknown = std::mem::replace(unknown, free.is_err());
@@ -115,34 +114,33 @@ impl Housekeeper {
             Ok(free) => {
                 self.disk_space.set_free(free);
                 if was_unknown {
-                    tracing::info!(free, "it can be told again how much disk space is free");
+                    tracing::info!(free, "free disk space can be determined again");
                 }
             }
             Err(err) if !was_unknown => {
-                tracing::warn!(err = %err, "cannot tell how much disk space is free");
+                tracing::warn!(err = %err, "cannot determine free disk space");
             }
             Err(_) => {}
         }
     }
 
-    /// Tells when what was purged cannot be deleted; `kept` is whether that was so the last time.
-    fn watch_log(&self, kept: &mut bool) {
+    /// Logs when deleting compacted log files starts or stops failing. `failing` is the last state.
+    fn watch_log(&self, failing: &mut bool) {
         let error = self.log.reclaim_error();
-        let was_kept = std::mem::replace(kept, error.is_some());
+        let was_failing = std::mem::replace(failing, error.is_some());
         match error {
-            Some(err) if !was_kept => tracing::warn!(
+            Some(err) if !was_failing => tracing::warn!(
                 err,
-                "purged parts of the log cannot be deleted and keep their space; it is tried again with \
-                 each purge"
+                "cannot delete compacted log files to free disk space; retrying at each compaction"
             ),
-            None if was_kept => tracing::info!("purged parts of the log can be deleted again"),
+            None if was_failing => tracing::info!("compacted log files can be deleted again"),
             _ => {}
         }
     }
 
-    /// Whether the log is about to fill the disk, or has, while snapshots would free much of it. They may
-    /// use half of the reserve for that: else pushes would be refused for ever.
-    fn is_cramped(&self) -> bool {
+    /// Whether the log has (nearly) filled the disk and snapshots would free much of it. They may use
+    /// half of the disk reserve, because otherwise pushes would be rejected forever.
+    fn needs_space(&self) -> bool {
         let (reserve, state) = (self.disk_space.reserve(), self.machine.view().state_bytes());
         let short = reserve.saturating_add(LOG_FILE_BYTES.saturating_add(state).saturating_mul(2));
         let can_help = (reserve / 2).saturating_add(state)..short;
@@ -152,8 +150,8 @@ impl Housekeeper {
             && log() > LOG_FILE_BYTES.saturating_add(state)
     }
 
-    /// Takes the next step towards two snapshots at the end of the log.
-    async fn make_room(&self) -> Result<(), Fatal> {
+    /// Takes one step towards two snapshots at the end of the log, so that all of it can be purged.
+    async fn free_space(&self) -> Result<(), Fatal> {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let (newest, older) = (index(metrics.snapshot), self.snapshots.second_newest_index());
         if index(metrics.purged) < older || self.snapshots.is_put_off() {
@@ -165,65 +163,68 @@ impl Housekeeper {
         let is_idle =
             metrics.current_leader == Some(metrics.id) && metrics.last_log_index == newest;
         if is_idle && newest > older.map(|older| older + 1) {
-            // Another snapshot needs another entry, and no push brings one.
+            // Another snapshot needs another entry, and no push is coming, so write an empty batch.
             let view = self.machine.view();
             let format = view.newest_format().unwrap_or(BatchFormat::V1);
-            let terms = Terms { format, ..Terms::new(view.last_at(), StateLimits::default()) };
-            let empty =
-                Command(Batch { terms, mutations: Vec::new() }.encode(), Context::default());
-            // If it fails, the next round sees that.
+            let header = Terms { format, ..Terms::new(view.last_at(), StateLimits::default()) };
+            let empty = Command(
+                Batch { terms: header, mutations: Vec::new() }.encode(),
+                Context::default(),
+            );
+            // On failure, the next tick retries.
             drop(tokio::time::timeout(INTERVAL, self.raft.client_write(empty)).await);
         }
         Ok(())
     }
 
-    /// Purges the log down to the second newest snapshot, so that one damaged snapshot file and a damaged
-    /// state database together still leave a way to the whole state.
-    async fn purge(&self, held: &mut Held, room: bool) -> Result<(), Fatal> {
+    /// Purges the log up to the second newest snapshot, so that the state survives the corruption of
+    /// both one snapshot and the state database. Waits for lagging members if `has_space`.
+    async fn purge(&self, retention: &mut Retention, has_space: bool) -> Result<(), Fatal> {
         let Some(upto) = self.snapshots.second_newest_index() else { return Ok(()) };
         let metrics = self.raft.metrics().borrow_watched().clone();
         let purged = index(metrics.purged);
         if purged >= Some(upto) {
-            *held = Held::default();
+            *retention = Retention::default();
             return Ok(());
         }
         let entries = upto - purged.unwrap_or(0);
         let newest = self.snapshots.newest().map_or(0, |file| file.bytes);
-        let needed = room && is_needed(&metrics, upto, SNAPSHOT_TIMEOUT + time_for(newest));
-        if needed && held.may_grow(entries, self.meter.bytes(), self.policy) {
+        let needed =
+            has_space && is_needed_by_member(&metrics, upto, SNAPSHOT_TIMEOUT + time_for(newest));
+        if needed && retention.may_grow(entries, self.meter.bytes(), self.policy) {
             return Ok(());
         }
-        *held = Held::default();
+        *retention = Retention::default();
         self.raft.trigger().purge_log(upto).await?;
         self.followers.log_is_purged(upto);
         Ok(())
     }
 }
 
-/// What has been logged since the newest snapshot.
+/// Tracks log growth since the newest snapshot, to trigger the next one.
 #[derive(Default)]
 struct SinceSnapshot {
     snapshot: Option<u64>,
     bytes_before: u64,
-    /// Whether the next snapshot has been asked for.
+    /// Whether the next snapshot has been triggered.
     asked: bool,
-    /// Whether it was said that the next snapshot has to wait for disk space.
-    held_back: bool,
+    /// Whether the warning was logged that the next snapshot lacks disk space.
+    postponed: bool,
 }
 
 impl SinceSnapshot {
-    /// Tells whether the disk has room for another snapshot.
-    async fn tend(&mut self, keeper: &Housekeeper) -> Result<bool, Fatal> {
+    /// Triggers a snapshot if one is due. Returns whether the disk has space for another one.
+    async fn snapshot_if_due(&mut self, keeper: &Housekeeper) -> Result<bool, Fatal> {
         let (applied, snapshot) = {
             let metrics = keeper.raft.metrics();
             let metrics = metrics.borrow_watched();
             (index(metrics.last_applied), index(metrics.snapshot))
         };
         let appended = keeper.meter.bytes();
-        // Raft knows of none yet while it starts.
+        // Raft reports no snapshot while it starts.
         if snapshot > self.snapshot {
-            if self.held_back {
-                tracing::info!(index = snapshot, "the snapshot that was held back is made");
+            if self.postponed {
+                tracing::info!(index = snapshot, "the postponed snapshot was created");
             }
             *self = SinceSnapshot { snapshot, bytes_before: appended, ..SinceSnapshot::default() };
         }
@@ -234,19 +235,23 @@ impl SinceSnapshot {
         let needed = keeper.machine.view().state_bytes().saturating_mul(2);
         let needed = keeper.disk_space.reserve().saturating_add(needed);
         let free = keeper.disk_space.free();
-        let room = free.is_none_or(|free| free >= needed);
+        let has_space = free.is_none_or(|free| free >= needed);
         if keeper.snapshots.is_put_off() {
-            // It was said why.
-        } else if due && entries > 0 && room {
+            // The reason has already been logged.
+        } else if due && entries > 0 && has_space {
             self.bytes_before = appended;
             self.asked = true;
             keeper.raft.trigger().snapshot().await?;
-        } else if due && entries > 0 && !self.asked && !self.held_back {
-            // A snapshot being written takes space as well, and is not held back by that.
-            self.held_back = true;
-            tracing::warn!(free, needed, "no disk space for a snapshot; the log grows meanwhile");
+        } else if due && entries > 0 && !self.asked && !self.postponed {
+            // A snapshot in progress uses space too, but must not cause this warning.
+            self.postponed = true;
+            tracing::warn!(
+                free,
+                needed,
+                "no disk space for a snapshot; the log grows until space is freed"
+            );
         }
-        Ok(room)
+        Ok(has_space)
     }
 }
 
@@ -256,28 +261,28 @@ fn index(id: Option<LogId>) -> Option<u64> {
     id.map(|id| id.index)
 }
 
-/// Whether a member lacks an entry up to `upto` that has answered this leader within `patience`: who
-/// installs a snapshot is silent.
-fn is_needed(metrics: &Metrics, upto: u64, patience: Duration) -> bool {
+/// Whether a member that responded within `timeout` lacks an entry up to `upto`. The timeout is long
+/// because a member does not respond while it installs a snapshot.
+fn is_needed_by_member(metrics: &Metrics, upto: u64, timeout: Duration) -> bool {
     let mut matched = metrics.replication.iter().flatten();
     matched.any(|(id, matched)| {
-        let is_there = silence(metrics, *id).is_some_and(|silence| silence < patience);
-        *id != metrics.id && is_there && index(*matched) < Some(upto)
+        let is_alive = silence(metrics, *id).is_some_and(|silence| silence < timeout);
+        *id != metrics.id && is_alive && index(*matched) < Some(upto)
     })
 }
 
-/// A part of the log that is kept for others.
+/// Tracks log that is retained only for lagging members.
 #[derive(Default)]
-struct Held {
-    /// Bytes that had been logged when that began.
+struct Retention {
+    /// The total of logged bytes when the retention began.
     since: Option<u64>,
 }
 
-impl Held {
-    /// Whether `entries` may be kept longer, when `logged` bytes have been logged altogether.
+impl Retention {
+    /// Whether `entries` may be retained for longer. `logged` is the total of logged bytes.
     fn may_grow(&mut self, entries: u64, logged: u64, policy: Policy) -> bool {
         let grown = logged - *self.since.get_or_insert(logged);
-        let most = |snapshot: u64| snapshot.saturating_mul(HELD_FOR_OTHERS);
+        let most = |snapshot: u64| snapshot.saturating_mul(RETAINED_INTERVALS_MAX);
         entries < most(policy.entries) && grown < most(policy.bytes)
     }
 }
@@ -287,12 +292,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_kept_for_others_has_an_end() {
+    fn retention_for_lagging_members_is_bounded() {
         let policy = Policy { entries: 100, bytes: 1000 };
-        let mut held = Held::default();
-        assert!(held.may_grow(200, 50_000, policy));
-        assert!(held.may_grow(1599, 65_999, policy));
-        assert!(!held.may_grow(1600, 65_999, policy));
-        assert!(!held.may_grow(200, 66_000, policy));
+        let mut retention = Retention::default();
+        assert!(retention.may_grow(200, 50_000, policy));
+        assert!(retention.may_grow(1599, 65_999, policy));
+        assert!(!retention.may_grow(1600, 65_999, policy));
+        assert!(!retention.may_grow(200, 66_000, policy));
     }
 }

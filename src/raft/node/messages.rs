@@ -1,6 +1,6 @@
-//! The sentences for the reasons of `reason.rs`: what is the case, and what the operator can do.
+//! The operator messages for the types in `reason.rs`: what happened, and what to do.
 //!
-//! No sentence advises deleting data: a directory may hold the only copy of an acknowledged push.
+//! No message advises deleting data: a directory may hold the only copy of an acknowledged push.
 
 use std::fmt;
 
@@ -17,7 +17,7 @@ const START_MEMBERS: &str = "start its other members, with their disks";
 const UNFENCE: &str = "`quorumgate ctl unfence`";
 
 impl NodeState {
-    /// Why Raft does not run.
+    /// Explains why Raft is not running.
     pub(in crate::raft) fn waits_for(&self) -> String {
         match &self.phase {
             Phase::Loading => "reading the data directory".to_owned(),
@@ -26,12 +26,12 @@ impl NodeState {
         }
     }
 
-    /// What to do about a running replica that was removed.
+    /// The remedy for a running replica that was removed from its cluster.
     pub(in crate::raft) fn removal_remedy(&self) -> String {
         if self.options.rejoins() {
-            return "stop it; if it is to stay, it rejoins by itself within minutes".to_owned();
+            return "stop it; if left running, it rejoins automatically within minutes".to_owned();
         }
-        format!("stop it; to have it join again, {}", self.move_away())
+        format!("stop it; to rejoin, {}", self.move_away())
     }
 
     fn explain(&self, reason: &Reason) -> String {
@@ -39,7 +39,7 @@ impl NodeState {
             Reason::Stored(fence) => self.stored_fence(fence),
             Reason::Duplicate(by) => format!(
                 "a copy of this disk is in use by {}: stop one of the two; to add a replica, {}",
-                at(by),
+                locate(by),
                 self.move_away()
             ),
             Reason::Superseded(peer) => {
@@ -52,12 +52,12 @@ impl NodeState {
             Reason::Contender(by) => format!(
                 "{} belongs to another cluster, which takes precedence if it elects a leader. If \
                  both wait, give each a --cluster.join that lists the other; to continue with this disk instead, stop it or run {UNFENCE}",
-                at(by)
+                locate(by)
             ),
             Reason::Undecided(by) => format!(
                 "{} belongs to another cluster; waiting up to {CALL_WAIT:?} to see whether its \
                  --cluster.join lists this replica",
-                at(by)
+                locate(by)
             ),
             Reason::PeerLoading(peer) => {
                 format!("waiting for {peer} of --cluster.join to read its data directory")
@@ -65,27 +65,33 @@ impl NodeState {
             Reason::Unanswered(silent) => format!(
                 "waiting up to {SILENCE_WAIT:?} for the peers of --cluster.join, in case one of them \
                  holds a cluster that takes precedence{}",
-                if silent.is_empty() { String::new() } else { format!("; {}", no_answer(silent)) }
+                if silent.is_empty() {
+                    String::new()
+                } else {
+                    format!("; {}", no_response(silent))
+                }
             ),
             Reason::AwaitingCalls => {
                 format!(
-                    "waiting {CALL_WAIT:?} for calls from an existing cluster before running alone"
+                    "waiting {CALL_WAIT:?} for calls from an existing cluster before forming a new one"
                 )
             }
-            Reason::AnonymousCaller => "a cluster of an older version calls this address: add its \
+            Reason::AnonymousCaller => {
+                "a cluster that runs an older version calls this address: add its \
                 members to --cluster.join to join it, or use another address"
-                .to_owned(),
+                    .to_owned()
+            }
             Reason::Untrusted(why, obstacle) => self.untrusted(why, obstacle),
             Reason::Contradicted(peer) => {
-                format!("{peer} follows a leader with other log entries: {START_MEMBERS}")
+                format!("{peer} follows a leader with a conflicting log: {START_MEMBERS}")
             }
             Reason::Removed(peer) => self.removed(peer),
             Reason::MembersChanged => {
-                format!("its cluster has other members by now, and no leader yet: {START_MEMBERS}")
+                format!("the cluster has no leader, and no longer has this member: {START_MEMBERS}")
             }
             Reason::Unconfirmed(unconfirmed) => unconfirmed.to_string(),
             Reason::ClusterGone => {
-                format!("cannot join: no member of the cluster has answered for {JOIN_GIVE_UP:?}")
+                format!("cannot join: no member of the cluster has responded for {JOIN_GIVE_UP:?}")
             }
             Reason::SeveralClusters => {
                 "the peers belong to different clusters; correct --cluster.join".to_owned()
@@ -101,8 +107,8 @@ impl NodeState {
             "{} runs a restored copy of this cluster, has accepted pushes, and lists this replica. \
              To continue with that copy, {}; to continue with this cluster, stop the copy or run \
              {UNFENCE}",
-            at(by),
-            self.hand_over()
+            locate(by),
+            self.export_steps()
         )
     }
 
@@ -111,13 +117,13 @@ impl NodeState {
             "{} has accepted pushes and lists this replica: this cluster has moved there, or was \
              cloned. To join it, {}; only if this disk belongs to a cluster that must continue \
              separately, correct that list or run {UNFENCE}",
-            at(by),
-            self.hand_over()
+            locate(by),
+            self.export_steps()
         )
     }
 
     fn stored_fence(&self, Fence { kind, by }: &Fence) -> String {
-        let other = at(by);
+        let other = locate(by);
         match kind {
             FenceKind::Replaced => {
                 let id = u128::from_be_bytes(by.cluster);
@@ -129,12 +135,12 @@ impl NodeState {
                 format!(
                     "fenced: the cluster of this disk was recovered as {successor}. To join that one, \
                      {}; if the replacement was a mistake, stop it and run {UNFENCE}",
-                    self.hand_over()
+                    self.export_steps()
                 )
             }
             FenceKind::Yielded if matches!(self.disk, Disk::Empty) => format!(
                 "the cluster of {other} counts this replica as a member, and has no leader: \
-                 {START_MEMBERS}; to form a new cluster here instead, take its members out of \
+                 {START_MEMBERS}; to form a new cluster here instead, remove its members from \
                  --cluster.join and run {UNFENCE}"
             ),
             FenceKind::Yielded => format!(
@@ -142,8 +148,8 @@ impl NodeState {
                  and takes precedence. To join that one, {}; to continue with this disk instead, stop \
                  that cluster and run {UNFENCE}",
                 self.identity.name,
-                self.standing().map_or(0, |standing| standing.groups),
-                self.hand_over()
+                self.standing().map_or(0, |persisted| persisted.groups),
+                self.export_steps()
             ),
             FenceKind::Duplicate => format!(
                 "fenced: a copy of this disk is in use by {other}. To add a replica, {}; if the replica \
@@ -163,7 +169,7 @@ impl NodeState {
             Obstacle::NoLeader(Some(recovery)) => format!("{waits}: {why}. {recovery}"),
             Obstacle::NoLeader(None) => format!("{waits}: {why}; {START_MEMBERS}"),
             Obstacle::NotLinked => format!(
-                "{why}. The cluster that answers has another address for this replica and may be a \
+                "{why}. The cluster that responds has another address for this replica and may be a \
                  clone: correct --cluster.join, or {}",
                 self.move_away()
             ),
@@ -179,17 +185,17 @@ impl NodeState {
     fn removed(&self, peer: &str) -> String {
         let removed = format!("this replica was removed from its cluster, as {peer} reports");
         if self.options.rejoins() {
-            return format!("{removed}, and rejoins once that has a leader: {START_MEMBERS}");
+            return format!("{removed}; it rejoins once there is a leader: {START_MEMBERS}");
         }
-        format!("{removed}; to join again, {}", self.move_away())
+        format!("{removed}; to rejoin, {}", self.move_away())
     }
 
     fn move_away(&self) -> String {
         format!("move {} away and start this replica again", self.path.display())
     }
 
-    /// How to give up a disk that may hold the only copy of some pushes.
-    fn hand_over(&self) -> String {
+    /// The steps to give up a disk that may hold the only copy of some pushes.
+    fn export_steps(&self) -> String {
         let path = quoted(&self.path.to_string_lossy());
         format!(
             "stop this replica, copy its groups with `quorumgate ctl group import {path} --endpoint \
@@ -198,10 +204,10 @@ impl NodeState {
     }
 }
 
-/// The health condition of foreign replicas: its text and its remedy.
+/// The message and the remedy of the health issue "replicas of another cluster were seen".
 pub(in crate::raft) fn foreign(replicas: &[(Party, Mismatch)]) -> (String, &'static str) {
     let text = join(replicas, |(party, mismatch)| mismatched(party, *mismatch));
-    let remedy = "it is rejected; correct --cluster.join or the DNS record that leads there, or stop it. \
+    let remedy = "its calls are rejected; correct --cluster.join or the DNS record that points to it, or stop it. \
                   If clients reach both clusters, continue with one and import the other's groups";
     (text, remedy)
 }
@@ -212,7 +218,7 @@ fn mismatched(party: &Party, mismatch: Mismatch) -> String {
         Mismatch::ClusterId => format!("id {:032x}", u128::from_be_bytes(party.cluster)),
         Mismatch::Cloned => "a clone of this one, or its source".to_owned(),
     };
-    format!("{} belongs to another cluster ({detail})", at(party))
+    format!("{} belongs to another cluster ({detail})", locate(party))
 }
 
 fn leaderless(peer: &str) -> String {
@@ -225,18 +231,18 @@ fn leaderless(peer: &str) -> String {
 
 fn not_named(by: &Party) -> String {
     format!(
-        "{} belongs to a cluster that does not name this replica, and not all of --cluster.join leads \
-         to it: correct that list; to join that cluster, give this replica its --cluster.label, or name \
+        "{} belongs to a cluster that does not name this replica, and some --cluster.join addresses \
+             are not its members: correct that list; to join that cluster, give this replica its --cluster.label, or name \
          it in `quorumgate ctl member keep`",
-        at(by)
+        locate(by)
     )
 }
 
 fn bootstrap(why: &Bootstrap, expect: usize) -> String {
     let rest = |here: &[String], silent: &[Silent]| match (silent.is_empty(), here.len()) {
-        (false, _) => no_answer(silent),
-        (true, 1) => "--cluster.join leads to this replica only".to_owned(),
-        (true, _) => "--cluster.join leads to no others".to_owned(),
+        (false, _) => no_response(silent),
+        (true, 1) => "--cluster.join resolves to this replica only".to_owned(),
+        (true, _) => "--cluster.join resolves to no other replicas".to_owned(),
     };
     match why {
         Bootstrap::NotExpected { here, silent } => format!(
@@ -256,16 +262,16 @@ fn bootstrap(why: &Bootstrap, expect: usize) -> String {
         ),
         Bootstrap::SameName(members) => format!(
             "several replicas have the same name (--cluster.name): {}; a data directory keeps its first \
-             name, so give another one together with a new directory",
+             name, so use a new directory along with the new name",
             join(members, |member| format!("{} at {}", member.name, member.address))
         ),
         Bootstrap::OtherExpect(peer, theirs) => {
             format!("{peer} expects {theirs} replicas (--cluster.bootstrap-expect), not {expect}")
         }
-        Bootstrap::Silent(silent) => no_answer(silent),
+        Bootstrap::Silent(silent) => no_response(silent),
         Bootstrap::Blind(peer) => format!("{peer} does not see all of --cluster.join yet"),
         Bootstrap::Adopted(peer) => format!(
-            "waiting for {peer} to form the cluster or to take a new node id; if that lasts, move its \
+            "waiting for {peer} to form the cluster or to take a new node id; if this persists, move its \
              data directory away"
         ),
         Bootstrap::Founder(peer) => format!("waiting for {peer} to form the cluster"),
@@ -286,12 +292,12 @@ impl fmt::Display for Distrust {
             }
             Distrust::Contradicted(peer) => write!(
                 f,
-                "{peer} and a quorum have other entries in place of some that were committed here: an \
-                 old copy of a disk has led meanwhile"
+                "{peer} and a quorum have entries that conflict with those committed here: a replica on \
+                 an old copy of a disk was the leader at some point"
             ),
             Distrust::Outvoted(peer) => write!(
                 f,
-                "{peer} and a quorum have another state than this replica at the same log index"
+                "{peer} and a quorum have a different state from this replica's at the same log index"
             ),
         }
     }
@@ -302,8 +308,12 @@ impl fmt::Display for Reset {
         match self {
             Reset::Untrusted { why, .. } => write!(f, "its disk cannot be trusted: {why}"),
             Reset::Removed(peer) => write!(f, "it was removed from its cluster, as {peer} reports"),
-            Reset::KnownNodeId => f.write_str("peers know its node id, and it holds no log"),
-            Reset::Unused => f.write_str("its own cluster is empty, and an existing one names it"),
+            Reset::KnownNodeId => {
+                f.write_str("its node id may already be in use, and it holds no log")
+            }
+            Reset::Unused => {
+                f.write_str("its own cluster is empty, and it is configured for an existing one")
+            }
         }
     }
 }
@@ -322,10 +332,9 @@ impl fmt::Display for Recovery {
 
 impl fmt::Display for Unconfirmed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Unconfirmed { confirmed, needed, silent, strangers, recovery } = self;
-        let strangers =
-            strangers.iter().map(|party| format!("{}: not of this cluster", party.name));
-        let others: Vec<_> = strangers.chain(silent.iter().map(Silent::to_string)).collect();
+        let Unconfirmed { confirmed, needed, silent, strangers: foreign, recovery } = self;
+        let foreign = foreign.iter().map(|party| format!("{}: not of this cluster", party.name));
+        let others: Vec<_> = foreign.chain(silent.iter().map(Silent::to_string)).collect();
         write!(
             f,
             "{confirmed} of {needed} other voters have confirmed this disk ({}); if they are \
@@ -350,11 +359,12 @@ impl fmt::Display for Silent {
     }
 }
 
-fn no_answer(silent: &[Silent]) -> String {
-    format!("no answer: {}", join(silent, Silent::to_string))
+fn no_response(silent: &[Silent]) -> String {
+    format!("no response from {}", join(silent, Silent::to_string))
 }
 
-fn at(party: &Party) -> String {
+/// Formats a replica as "NAME at ADDRESS".
+fn locate(party: &Party) -> String {
     format!("{} at {}", party.name, party.address)
 }
 
@@ -362,7 +372,7 @@ fn join<T>(items: &[T], text: impl Fn(&T) -> String) -> String {
     items.iter().map(text).collect::<Vec<_>>().join("; ")
 }
 
-/// As one word for a shell.
+/// Quotes `text` as one shell word, if needed.
 fn quoted(text: &str) -> String {
     let is_plain = |c: char| c.is_alphanumeric() || "/._-".contains(c);
     if text.chars().all(is_plain) {

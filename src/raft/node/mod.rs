@@ -1,7 +1,7 @@
-//! This replica from within: its state from start to stop, and all that runs once it has a cluster.
+//! The local node: its state from start to stop, and the components that run once it has a cluster.
 //!
-//! Promises: what peers hear of this replica's log is on its disk; a stop leaves a disk that needs no
-//! repair. Never: does it answer for a cluster that it does not belong to.
+//! What the node reports to peers about its log is on its disk. A clean stop leaves a disk that needs
+//! no repair. The node never serves a cluster that it does not belong to.
 
 mod describe;
 pub(super) mod engine;

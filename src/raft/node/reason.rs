@@ -1,21 +1,21 @@
-//! Why a replica waits, is fenced, or cannot serve. `messages.rs` turns these into sentences.
+//! Why a replica waits, is fenced, or cannot serve. `messages.rs` has the operator messages.
 
 use crate::raft::peers::round::Silent;
 use crate::raft::types::Member;
 use crate::storage::{Fence, Party};
 
-/// Why a replica does not run Raft.
+/// Why a replica is not running Raft. A `String` is the name of a peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::raft) enum Reason {
-    /// A fence that is stored, and so outlasts a restart.
+    /// A persisted fence, which survives a restart.
     Stored(Fence),
     /// Another process on a copy of this disk takes precedence.
     Duplicate(Party),
-    /// This member has seen a newer process on a copy of this disk.
+    /// The named member has seen a newer process on a copy of this disk.
     Superseded(String),
-    /// A copy of this cluster has served, and lists this replica.
+    /// A restored copy of this cluster has accepted pushes, and lists this replica.
     ServedCopy(Party),
-    /// The same for a cluster that has moved to other addresses, or was cloned there.
+    /// A moved or cloned instance of this cluster has accepted pushes, and lists this replica.
     ServedClone(Party),
     /// Another cluster takes precedence if it elects a leader.
     Contender(Party),
@@ -23,31 +23,31 @@ pub(in crate::raft) enum Reason {
     Undecided(Party),
     /// A listed peer is still reading its disk.
     PeerLoading(String),
-    /// Listed peers do not answer, or fewer are listed than expected.
+    /// Listed peers do not respond, or fewer are listed than expected.
     Unanswered(Vec<Silent>),
     /// A replica that would run alone waits for calls from an existing cluster.
     AwaitingCalls,
-    /// Such a call has come from an older version, which does not say which member it expects.
+    /// A cluster of an older version has called, which does not report the member that it expects.
     AnonymousCaller,
 
     /// The disk cannot be used, and the replica cannot rejoin yet.
     Untrusted(Distrust, Obstacle),
-    /// This peer follows a leader whose log conflicts with this one.
+    /// The named peer follows a leader whose log conflicts with this replica's.
     Contradicted(String),
-    /// This peer reports that the replica was removed.
+    /// The named peer reports that this replica was removed.
     Removed(String),
     /// The newest membership lacks the replica, but has no leader yet.
     MembersChanged,
     /// Too few voters have confirmed the disk.
     Unconfirmed(Unconfirmed),
-    /// No member of the cluster that was to be joined answers.
+    /// No member of the cluster being joined responds.
     ClusterGone,
 
     /// More than one cluster could be joined.
     SeveralClusters,
-    /// The cluster of this peer could be joined, but has no leader.
+    /// The named peer's cluster could be joined, but has no leader.
     Leaderless(String),
-    /// This peer's cluster is not the one that the replica was configured for.
+    /// The peer's cluster is not the one that this replica is configured for.
     NotNamed(Party),
     Bootstrap(Bootstrap),
 }
@@ -55,27 +55,27 @@ pub(in crate::raft) enum Reason {
 /// Why a disk must not be used again.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::raft) enum Distrust {
-    /// It cannot be read, with this error.
+    /// The disk cannot be read. Holds the error.
     Corrupt(String),
-    /// Its log ends before an entry that a peer knows to have been durable here.
+    /// The log ends before an entry that a peer knows to have been durable here.
     Outdated { last_index: u64, known_index: u64, peer: String },
-    /// This peer has seen a later process on a copy of it.
+    /// The named peer has seen a later process on a copy of this disk.
     Superseded(String),
-    /// This peer and a quorum have other committed entries.
+    /// The named peer and a quorum have conflicting committed entries.
     Contradicted(String),
-    /// This peer and a quorum have another state at the same index.
+    /// The named peer and a quorum have a different state at the same log index.
     Outvoted(String),
-    /// One of the above, as an earlier process stored it.
+    /// The persisted text of an earlier finding.
     Stored(String),
 }
 
 /// Why a replica with an untrusted disk does not rejoin.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::raft) enum Obstacle {
-    /// It has no `--cluster.join`.
+    /// `--cluster.join` is not set.
     NoPeers,
     NoLeader(Option<Recovery>),
-    /// The peers with a leader may be a clone: nothing in the configuration links them to it.
+    /// The peers with a leader may be a clone: no configuration links this replica to them.
     NotLinked,
     /// Too many set-aside directories exist that only an operator may delete.
     SetAsideLimit,
@@ -88,12 +88,13 @@ pub(in crate::raft) struct Recovery {
     pub(in crate::raft) last_index: u64,
 }
 
+/// How many voters have confirmed a disk, how many must, and why the others have not.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::raft) struct Unconfirmed {
     pub(in crate::raft) confirmed: usize,
     pub(in crate::raft) needed: usize,
     pub(in crate::raft) silent: Vec<Silent>,
-    /// Peers that answered, but are not of this cluster.
+    /// Peers that responded, but belong to another cluster or to none.
     pub(in crate::raft) strangers: Vec<Party>,
     pub(in crate::raft) recovery: Option<Recovery>,
 }
@@ -106,42 +107,42 @@ pub(in crate::raft) enum Bootstrap {
         here: Vec<String>,
         silent: Vec<Silent>,
     },
-    /// More or fewer replicas answer than expected.
+    /// More or fewer replicas respond than expected.
     Count {
         here: Vec<String>,
         silent: Vec<Silent>,
     },
     SameName(Vec<Member>),
-    /// This peer expects another number.
+    /// The named peer has this other `--cluster.bootstrap-expect`.
     OtherExpect(String, usize),
     Silent(Vec<Silent>),
-    /// This peer does not see all the others yet.
+    /// The named peer does not see all the others yet.
     Blind(String),
-    /// This peer had begun to join a cluster, and must take a new node id first.
+    /// The named peer had begun to join a cluster, and must take a new node id first.
     Adopted(String),
-    /// This peer forms the cluster.
+    /// The named peer has the lowest name, and will form the cluster.
     Founder(String),
 }
 
-/// Why a replica sets its data aside and takes a new node id.
+/// Why a replica moves its data to a set-aside directory and takes a new node id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::raft) enum Reset {
     /// `is_redundant`: whether the cluster is known to have every acknowledged push on the disk.
     Untrusted { why: Distrust, is_redundant: bool },
-    /// This peer reports that the replica was removed.
+    /// The named peer reports that this replica was removed.
     Removed(String),
-    /// Peers know its node id, and it holds no log.
+    /// The replica holds no log, but peers may know its node id.
     KnownNodeId,
-    /// It formed a cluster that never served, beside the one that it was configured for.
+    /// The replica formed a cluster that never served, next to the one that it is configured for.
     Unused,
 }
 
 /// What keeps a running replica from serving.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::raft) enum Problem {
-    /// This peer reports that the replica was removed.
+    /// The named peer reports that this replica was removed.
     Removed(String),
-    /// The leader has another address for it.
+    /// The leader has a different address for this replica.
     WrongAddress,
     /// No leader can be elected.
     Unrecoverable(Recovery),

@@ -1,4 +1,4 @@
-//! A replica that belongs to a cluster: Raft, and everything that works on it.
+//! A running cluster member: Raft and the components built on it.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -53,14 +53,14 @@ use crate::time::clock::Clock;
 use super::engine::{self, Timing};
 use super::housekeeping::{self, Housekeeper, Housekeeping};
 
-/// How long the log may take to be closed after everything else has stopped.
+/// Shutdown timeout for closing the log, which is the last step.
 const LOG_STOP_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long the state database may take to reach the disk when stopping.
+/// Shutdown timeout for flushing the state database.
 const STATE_STOP_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long the Raft tasks may take to end.
+/// Shutdown timeout for the Raft tasks.
 const RAFT_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What a running replica is made with, beside what was recovered from its disk.
+/// The configuration of a running replica.
 #[derive(Clone)]
 pub(crate) struct Options {
     pub(crate) transport: Arc<dyn Transport>,
@@ -68,13 +68,14 @@ pub(crate) struct Options {
     pub(crate) voters: places::Policy,
     pub(crate) clean_up: Option<CleanUp>,
     pub(crate) snapshots: housekeeping::Policy,
-    /// For how long the version before can be gone back to once all members have this one.
+    /// How long a rollback to the previous version stays possible after all members are upgraded.
     pub(crate) downgrade_window: Duration,
     pub(crate) limits: Limits,
     pub(crate) clock: Clock,
     pub(crate) metrics: telemetry::Metrics,
 }
 
+/// One run of Raft, with its components and background tasks. Recreated after each fence.
 pub(in crate::raft) struct Running {
     pub(in crate::raft) identity: Identity,
     pub(in crate::raft) raft: Raft,
@@ -95,7 +96,7 @@ pub(in crate::raft) struct Running {
     pub(in crate::raft) writer: StateWriter,
     pub(in crate::raft) time: AgreedTime,
     pub(in crate::raft) formats: Arc<Formats>,
-    /// Times that another leader was seen.
+    /// The number of leader changes observed.
     pub(in crate::raft) leader_changes: AtomicU64,
     pub(in crate::raft) begun: Instant,
     pub(in crate::raft) disk_space: Arc<DiskSpace>,
@@ -106,22 +107,22 @@ pub(in crate::raft) struct Running {
     pub(in crate::raft) folder: Arc<Folder>,
 }
 
-/// Starts Raft with what a disk holds. With it comes what is kept of the log in memory, and who follows.
-async fn raft_on(
+/// Starts Raft on a recovered disk. Also returns the in-memory log tail and the follower tracker.
+async fn start_raft(
     recovered: &Recovered,
     timing: Timing,
     peers: &Arc<Peers>,
 ) -> Result<(Raft, Arc<LogTail>, Arc<Followers>), Error> {
-    let Recovered { identity, log, folder, .. } = recovered;
-    let log_store = LogStore::new(Arc::clone(log), Arc::clone(folder), identity.clone());
+    let Recovered { identity, log, folder: data_dir, .. } = recovered;
+    let log_store = LogStore::new(Arc::clone(log), Arc::clone(data_dir), identity.clone());
     let (tail, followers) = (log_store.tail(), Arc::default());
     let network = Network::new(identity.node, peers, &followers);
     let raft = engine::start(timing, network, log_store, recovered.state_store()).await?;
     Ok((raft, tail, followers))
 }
 
-/// What writes to the log of this Raft.
-fn committer_on(
+/// Creates the committer, which writes batches to this Raft's log.
+fn new_committer(
     recovered: &Recovered,
     options: &Options,
     raft: &Raft,
@@ -155,16 +156,16 @@ impl Running {
         peer_table: Arc<PeerTable>,
     ) -> Result<Running, Error> {
         let Options { timing, voters, clean_up, .. } = options;
-        let me = recovered.identity.node;
         let peers = Arc::new(Peers::new(Arc::clone(&options.transport), route));
         let stored = blocking::in_place(|| window::Stored::read(&recovered))?;
-        let (raft, tail, followers) = raft_on(&recovered, timing, &peers).await?;
-        let committer = committer_on(&recovered, &options, &raft, &peers, &peer_table, stored);
-        let Recovered { identity, machine, log, meter, snapshots, writer, folder } = recovered;
+        let (raft, tail, followers) = start_raft(&recovered, timing, &peers).await?;
+        let committer = new_committer(&recovered, &options, &raft, &peers, &peer_table, stored);
+        let Recovered { identity, machine, log, meter, snapshots, writer, folder: data_dir } =
+            recovered;
 
         let (leader, disk_space) = (committer.leader.clone(), Arc::clone(&committer.disk_space));
         let proposer = Proposer::start(Arc::clone(&committer));
-        let transfer = Transfer::new(raft.clone(), me, Arc::clone(&peer_table));
+        let transfer = Transfer::new(raft.clone(), identity.node, Arc::clone(&peer_table));
         let members = Members::new(
             raft.clone(),
             &peers,
@@ -185,7 +186,7 @@ impl Running {
         ];
         let housekeeper = Housekeeper {
             raft: raft.clone(),
-            folder: Arc::clone(&folder),
+            folder: Arc::clone(&data_dir),
             log: Arc::clone(&log),
             meter,
             tail,
@@ -221,11 +222,11 @@ impl Running {
             housekeeping: housekeeper.start(),
             tasks,
             join_error: Mutex::default(),
-            folder,
+            folder: data_dir,
         })
     }
 
-    /// Begins the cluster, whose only member or first voice this replica is.
+    /// Initializes a new cluster with these members, unless Raft is already initialized.
     pub(in crate::raft) async fn form(
         &self,
         members: std::collections::BTreeMap<u64, Member>,
@@ -253,38 +254,37 @@ impl Running {
         self.metrics().membership_config.membership().voter_ids().eq([self.identity.node])
     }
 
-    /// Stands for election at once: the only voter need not wait to hear from another leader.
+    /// Starts an election at once. The only voter need not wait for another leader's heartbeat.
     pub(in crate::raft) async fn lead_alone(&self) -> Result<(), Error> {
         let elected = self.raft.trigger().elect(false).await;
         elected.map_err(|err| Error::Raft(err.to_string()))
     }
 
     pub(in crate::raft) fn metrics(&self) -> Metrics {
-        // Cloned, since a borrowed peer_table value must not be held across an await.
+        // Clone, because a borrow of the watch channel must not be held across an await.
         self.raft.metrics().borrow_watched().clone()
     }
 
-    /// Whether a part of its cluster's log is durable here. What is only in memory may be gone after a
-    /// power cut, and others must not join a cluster that nobody has then.
+    /// Whether part of the cluster's log is durable here. Entries in memory do not count: after a
+    /// power failure, peers would have joined a cluster that no replica holds.
     pub(in crate::raft) fn initialized(&self) -> bool {
         self.log.durable_index().is_some() || self.machine.last_applied().log_id.is_some()
     }
 
-    /// The last entry that is here, in the log or only in the state.
+    /// The index of the last entry in the log or the applied state.
     pub(in crate::raft) fn last_index(&self) -> u64 {
         let applied = self.machine.last_applied().index();
         self.log.last_index().max(applied).unwrap_or(0)
     }
 
-    /// Up to where the log is durable and known to be committed. What is beyond may still be lost in
-    /// a power cut or give way to another leader's entries, and nobody may hold that against this
-    /// disk.
+    /// The highest index that is both durable here and known to be committed. Later entries may still
+    /// be lost or overwritten, so peers must not take their absence for an outdated disk.
     pub(in crate::raft) fn durable_index(&self) -> u64 {
         let committed = self.metrics().local_committed.map_or(0, |id| id.index);
         self.log.durable_index().unwrap_or(0).min(committed)
     }
 
-    /// What is known to be durable on a peer and committed.
+    /// The highest index known to be committed and durable on a peer.
     pub(in crate::raft) fn known_index(&self, node: u64) -> u64 {
         let metrics = self.metrics();
         let committed = metrics.local_committed.map_or(0, |id| id.index);
@@ -292,7 +292,7 @@ impl Running {
         matched.max(self.peer_table.known_index(node))
     }
 
-    /// Whether another voter takes requests and has space on its disk.
+    /// Whether another voter is ready and has enough free disk space.
     pub(in crate::raft) fn others_have_room(&self) -> bool {
         let metrics = self.metrics();
         let others = metrics.membership_config.membership().voter_ids();
@@ -300,29 +300,29 @@ impl Running {
         others.any(|id| self.peer_table.has_room(id))
     }
 
-    /// Why this replica takes no entries from a leader, if that is so.
+    /// Why this replica cannot accept entries from a leader; `None` if it can.
     pub(in crate::raft) fn cannot_follow(&self) -> Option<String> {
         let stopped = self.metrics().running_state.err().map(|fatal| fatal.to_string());
         let full = || self.disk_space.check_replicated(0).err().map(|_| "disk full".to_owned());
         stopped.or_else(full)
     }
 
-    /// How old the applied state can be at most; `None`: nobody knows.
+    /// An upper bound on the age of the applied state; `None` if unknown.
     pub(in crate::raft) fn staleness(&self) -> Option<Duration> {
         let (vote, applied) = (self.metrics().vote, self.machine.last_applied());
-        // What the leaders before have acknowledged stands in front of its own first entry. Until it has
-        // applied that, a leader has only what it heard as a follower.
+        // Entries that earlier leaders acknowledged precede a new leader's first entry. Until that is
+        // applied, the leader is only as fresh as it was as a follower.
         let own = contact::commit_known_to(&vote, applied.log_id);
-        let followed = self.followed().filter(|_| own.is_some());
-        followed.or_else(|| self.contact.fresh_at(applied.index()).map(|at| at.elapsed()))
+        let quorum_age = self.followed().filter(|_| own.is_some());
+        quorum_age.or_else(|| self.contact.fresh_at(applied.index()).map(|at| at.elapsed()))
     }
 
-    /// How long ago a leader was there that a quorum followed; `None`: not since the start.
+    /// Time since a quorum last acknowledged any leader; `None` if not since the start.
     pub(in crate::raft) fn leaderless_for(&self) -> Option<Duration> {
         self.followed().or_else(|| self.contact.newest().map(|heard| heard.at.elapsed()))
     }
 
-    /// How long ago a quorum followed this replica, if it leads and one has.
+    /// Time since a quorum last acknowledged this replica as the leader; `None` if it is no leader.
     fn followed(&self) -> Option<Duration> {
         let metrics = self.metrics();
         if metrics.current_leader != Some(self.identity.node) {
@@ -332,8 +332,8 @@ impl Running {
             return Some(Duration::ZERO);
         }
         let at = self.followers.quorum_at(&metrics)?;
-        // Should it lose the lead now, this is the newest that it knows of a leader. Peers and load
-        // balancers ask often enough for it to be noted.
+        // Record this as the last leader contact, in case leadership is lost. Peers and load balancers
+        // call this often enough to keep the record fresh.
         let commit = contact::commit_known_to(&metrics.vote, metrics.local_committed);
         self.contact.led(Heard { at, commit });
         Some(at.elapsed())
@@ -357,21 +357,20 @@ impl Running {
         }
     }
 
-    /// Stops Raft, then brings everything that is in memory to the disk. An error means that the
-    /// disk does not take it.
+    /// Stops Raft, then flushes the state and closes the log. Fails if the disk hangs on the log.
     pub(in crate::raft) async fn shutdown(&self) -> Result<(), Error> {
         self.tasks.iter().for_each(AbortHandle::abort);
         self.housekeeping.stop().await;
         let stopped = tokio::time::timeout(RAFT_STOP_TIMEOUT, self.raft.shutdown()).await;
         if !matches!(stopped, Ok(Ok(()))) {
-            tracing::warn!("raft did not stop in time; what was acknowledged is on disk");
+            tracing::warn!("timed out stopping Raft; all acknowledged changes are on disk");
         }
         let writer = self.writer.clone();
         let flushed = blocking::aside(move || writer.stop());
         if !matches!(tokio::time::timeout(STATE_STOP_TIMEOUT, flushed).await, Ok(Ok(()))) {
-            tracing::warn!("the state database was not flushed in time; a start replays the log");
+            tracing::warn!("timed out flushing the state database; the next start replays the log");
         }
-        // Here and not where the last one lets go of it, which would wait for the disk for ever.
+        // Close here, with a timeout. The last `Arc`'s drop would wait for a hung disk forever.
         let log = Arc::clone(&self.log);
         let closed = tokio::time::timeout(LOG_STOP_TIMEOUT, blocking::aside(move || log.close()));
         closed.await.map_or(Err(Error::Stuck(LOG_STOP_TIMEOUT)), |_| Ok(()))

@@ -11,7 +11,7 @@ use crate::storage::{Identity, Known, Lineage, Notes};
 
 use super::reason::{Problem, Reason};
 
-/// Changes of address that a replica remembers.
+/// How many address changes a replica remembers.
 const MOVES_MAX: usize = 16;
 
 /// The `--cluster.*` flags.
@@ -19,7 +19,7 @@ const MOVES_MAX: usize = 16;
 pub(crate) struct ClusterOptions {
     /// Where the other replicas reach this one.
     pub(crate) address: String,
-    /// `host:port`s of peers; a host that has several addresses stands for all of them.
+    /// The `host:port` of peers. A host with several IP addresses stands for all of them.
     pub(crate) join: Vec<String>,
     /// How many replicas form a new cluster; 0: never form one.
     pub(crate) expect: usize,
@@ -35,7 +35,7 @@ impl ClusterOptions {
         self.rejoin && !self.join.is_empty()
     }
 
-    /// Never 0, which stands for an unknown list.
+    /// A hash of `--cluster.join`. Never 0, which means unknown.
     pub(in crate::raft) fn join_hash(&self) -> u64 {
         stable_hash(&self.join).max(1)
     }
@@ -44,30 +44,30 @@ impl ClusterOptions {
 /// What the data directory holds.
 #[derive(Debug, Clone)]
 pub(in crate::raft) enum Disk {
-    /// Not read yet, but for the indexes that are known to be durable on peers.
+    /// Not read yet, except for the indexes known to be durable on peers.
     Unread(Known),
-    /// No part of a cluster's log.
+    /// Holds no entries of any cluster's log.
     Empty,
     Intact(Arc<Standing>),
-    /// A member's data that cannot be read, with the error.
+    /// Holds a member's data, which cannot be read. Contains the error.
     Corrupt(String),
-    /// Raft runs on it.
+    /// Raft is running on the directory.
     InUse,
 }
 
-/// What a replica is doing.
+/// The start-up phase of a replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::raft) enum Phase {
-    /// Reads its disk, and probes its peers for the first time.
+    /// Reading the disk, and probing the peers for the first time.
     Loading,
-    /// Waits for peers. They may count on its disk.
+    /// Waiting for peers, which may rely on this disk.
     Discovering(Reason),
-    /// Does not run on its disk, and peers must not count on it. `confirmed`: when the reason last held.
+    /// Raft must not run, and peers must not rely on this disk. `confirmed`: when the reason last held.
     Fenced {
         reason: Reason,
         confirmed: Instant,
     },
-    /// Starts Raft.
+    /// Starting Raft.
     Joining,
     Running(Watchdog),
 }
@@ -77,25 +77,25 @@ pub(in crate::raft) enum Phase {
 pub(in crate::raft) struct Watchdog {
     /// Whether the last probe found a reason to stop, which the next one must confirm.
     pub(in crate::raft) is_suspect: bool,
-    /// Whether it has been a member for certain.
+    /// Whether the replica has certainly been a member.
     pub(in crate::raft) was_member: bool,
-    /// When a replica with its cluster's log was last heard.
+    /// When an initialized peer of this cluster was last seen.
     pub(in crate::raft) last_contact: Instant,
-    /// What keeps it from serving, and since when.
+    /// What keeps the replica from serving, and since when.
     pub(in crate::raft) problem: Option<(Problem, Instant)>,
 }
 
-/// All that the rules of `start` know about this replica.
+/// Everything that `start::rules` knows about this replica.
 #[derive(Debug, Clone)]
 pub(in crate::raft) struct NodeState {
     pub(in crate::raft) options: ClusterOptions,
     pub(in crate::raft) path: PathBuf,
-    /// Random, for each process.
+    /// A random id of this process.
     pub(in crate::raft) process: u64,
     pub(in crate::raft) identity: Identity,
     pub(in crate::raft) notes: Notes,
     pub(in crate::raft) disk: Disk,
-    /// The set-aside directories that only an operator may delete.
+    /// The number of set-aside directories that only an operator may delete.
     pub(in crate::raft) irreplaceable: usize,
     pub(in crate::raft) phase: Phase,
     /// When the disk was read, or Raft was started.
@@ -105,7 +105,7 @@ pub(in crate::raft) struct NodeState {
 impl NodeState {
     pub(in crate::raft) fn standing(&self) -> Option<&Standing> {
         match &self.disk {
-            Disk::Intact(standing) => Some(standing),
+            Disk::Intact(persisted) => Some(persisted),
             _ => None,
         }
     }
@@ -121,51 +121,52 @@ impl NodeState {
         self.watchdog()?.problem.as_ref().map(|(problem, _)| problem)
     }
 
-    /// Of the Raft that runs or is being started; else 0.
+    /// The incarnation of the running or starting Raft; otherwise 0.
     pub(in crate::raft) fn incarnation(&self) -> u64 {
         let runs = matches!(self.phase, Phase::Joining | Phase::Running(_));
         if runs { self.notes.incarnation } else { 0 }
     }
 
-    /// Whether it starts at another address than its log has for it: it was moved, or is a clone.
+    /// Whether the replica starts at an address other than the one in its log: moved, or cloned.
     pub(in crate::raft) fn has_moved(&self) -> bool {
         let known = self.standing().and_then(|it| it.membership.get_node(&self.identity.node));
         known.is_some_and(|known| known.address != self.options.address)
     }
 
-    /// The stored moves, and this one if it has moved.
+    /// Hashes of the replica's latest new addresses, newest first, including this start's.
     pub(in crate::raft) fn moves(&self) -> Vec<u64> {
         let here = self.has_moved().then(|| stable_hash([&self.options.address]));
         let before = self.notes.moves.iter().copied().filter(|hash| Some(*hash) != here);
         here.into_iter().chain(before).take(MOVES_MAX).collect()
     }
 
-    /// The last index of the log when it moved, now or earlier, if no client has changed its cluster since.
+    /// The last log index at this or an earlier address change, if no client has written since.
     pub(in crate::raft) fn unserved_since(&self) -> Option<u64> {
         let moving = self.standing().filter(|_| self.has_moved());
-        self.notes.unserved_since.or_else(|| moving.map(|standing| standing.last_index))
+        self.notes.unserved_since.or_else(|| moving.map(|persisted| persisted.last_index))
     }
 
-    /// Whether it starts as the only voter, with another `--cluster.join` than the last time.
+    /// Whether the replica starts as the only voter, and `--cluster.join` changed since the last start.
     pub(in crate::raft) fn is_relisted(&self) -> bool {
-        self.standing().is_some_and(|standing| standing.is_alone(self.identity.node))
+        self.standing().is_some_and(|persisted| persisted.is_alone(self.identity.node))
             && ![0, self.options.join_hash()].contains(&self.notes.join_hash)
     }
 
-    /// The stored lineage, with what the log adds for a gateway that may have to be ranked.
+    /// The stored lineage, updated from the log if this gateway may be ranked against others.
     pub(in crate::raft) fn lineage(&self) -> Lineage {
         let mut lineage = self.notes.lineage.clone();
-        if let Some(standing) = self.standing().filter(|_| !lineage.settled || self.is_relisted()) {
-            lineage.settled |= standing.had_others();
+        if let Some(persisted) = self.standing().filter(|_| !lineage.settled || self.is_relisted())
+        {
+            lineage.settled |= persisted.had_others();
             lineage.name.clone_from(&self.identity.name);
-            lineage.groups = standing.groups;
+            lineage.groups = persisted.groups;
         }
         lineage
     }
 
-    /// The committed memberships, as far as they are known while Raft does not run.
+    /// The committed memberships that are known while Raft is not running.
     pub(in crate::raft) fn history(&self) -> History {
-        let in_log = self.standing().map(|standing| standing.history.clone());
+        let in_log = self.standing().map(|persisted| persisted.history.clone());
         in_log.unwrap_or_default().with(&self.notes.memberships)
     }
 }

@@ -1,34 +1,34 @@
-//! Why a disk was left as it is.
+//! Errors of the offline operations.
 
 use std::path::PathBuf;
 
 use crate::raft::error::Error as ReplicaError;
 use crate::storage;
 
-/// Why nothing was done. What was there is unchanged unless the text says otherwise.
+/// Why an offline operation failed. Existing data is unchanged unless the message states otherwise.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    /// The snapshot file is not to be used.
+    /// The snapshot file is unreadable or corrupt.
     #[error("{} cannot be used: {}", .0.path.display(), .0.detail)]
     Snapshot(storage::Error),
-    /// Its bytes are whole, but what they say is not a state.
+    /// The file does not contain a valid state.
     #[error("{} cannot be used: {detail}", path.display())]
     State { path: PathBuf, detail: String },
-    /// There is data already.
+    /// The data directory already holds data.
     #[error(
-        "{} holds data already{whose}; give another folder, or --force to set it aside", path.display()
+        "{} already holds data{whose}; use another directory, or --force to set it aside", path.display()
     )]
     Occupied { path: PathBuf, whose: String },
-    /// A process works on it.
-    #[error("{} is in use by a running replica: stop that first", path.display())]
+    /// A running replica has locked the data directory.
+    #[error("{} is in use by a running replica: stop the replica first", path.display())]
     InUse { path: PathBuf },
     /// There is nothing to recover.
     #[error("{} {why}", path.display())]
     Nothing { path: PathBuf, why: &'static str },
-    /// Any of these, found in a copy, with the paths of the original.
+    /// An error in a scratch copy, with the paths rewritten to those of the real directory.
     #[error("{0}")]
     OfCopy(String),
-    /// A failure of the disk or of what is on it.
+    /// An I/O error, or corrupt data.
     #[error(transparent)]
     Replica(#[from] ReplicaError),
 }

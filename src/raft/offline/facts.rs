@@ -1,16 +1,16 @@
-//! What an operator is told of a state on disk.
+//! Summaries of a stored state, for display to the operator.
 
 use std::path::PathBuf;
 
 use crate::group::View;
 use crate::raft::state::last_applied::LastApplied;
 
-/// A state on disk, as an operator sees it.
+/// A summary of the state in a snapshot file or data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Facts {
-    /// `None`: the file does not say, so its digest was not compared either.
+    /// `None` if the file has no cluster id. Its digest was then not verified.
     pub(crate) cluster: Option<[u8; 16]>,
-    /// Of the last log entry in it.
+    /// The index of the last applied log entry.
     pub(crate) index: u64,
     pub(crate) term: u64,
     pub(crate) members: Vec<MemberFacts>,
@@ -19,7 +19,7 @@ pub(crate) struct Facts {
     pub(crate) digest: u128,
 }
 
-/// A member of the cluster as of that state.
+/// A cluster member, as recorded in the summarized state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct MemberFacts {
     pub(crate) name: String,
@@ -54,14 +54,14 @@ impl Facts {
     }
 }
 
-/// A replica that was made: the only member of a cluster of its own.
+/// A replica created by a restore, recovery or import: the only member of a new cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Made {
     pub(super) cluster: [u8; 16],
     pub(crate) node: u64,
     pub(crate) name: String,
-    /// What it starts from.
+    /// The replica's initial state.
     pub(crate) facts: Facts,
-    /// Where what was in the folder is now.
+    /// Where the previous content of the data directory was moved, if there was any.
     pub(crate) aside: Option<PathBuf>,
 }

@@ -1,4 +1,4 @@
-//! What an original Pushgateway has left, as the state that a replica starts from.
+//! Converts the Pushgateway's persistence file into the initial state of a replica.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ use super::error::Error;
 use super::file_kind::FileKind;
 use super::rebuild::Start;
 
-/// The term in which it all happened.
+/// The Raft term assigned to the imported changes.
 const TERM: u64 = 1;
 
 /// Reads a persistence file.
@@ -23,25 +23,25 @@ pub(super) fn read(path: &Path) -> Result<Past, Error> {
     FileKind::Pushgateway.check(path)?;
     let unusable = |detail: String| Error::State { path: path.to_path_buf(), detail };
     let file = std::fs::read(path).map_err(|err| unusable(err.to_string()))?;
-    // What was accepted once is not held against the limits of today.
+    // The Pushgateway accepted these groups, so the configured limits do not apply.
     let rules = PushRules { labels_max: usize::MAX, own: telemetry::own_families() };
     let past = persistence::read(&file, &rules).map_err(|err| unusable(err.to_string()))?;
     for what in &past.left_out {
-        tracing::warn!(file = %path.display(), detail = what, "left out what cannot be taken over");
+        tracing::warn!(file = %path.display(), detail = what, "skipped data that cannot be imported");
     }
     Ok(past)
 }
 
-/// Applies the changes as if each had been an entry of the log.
+/// Builds the state by applying each imported change as one log entry.
 pub(super) fn start(past: Past, identity: &Identity) -> Start {
     let mut store = GroupStore::new(identity.cluster);
-    // No push was made in the future.
+    // Push timestamps in the future are clamped to the current time.
     let now = Clock::System.now();
     let mut last = 0;
     for ((at, change), index) in past.changes.into_iter().zip(1..) {
         let at = at.min(now);
         if let Some(reason) = store.refusal(at, &change) {
-            tracing::warn!(err = reason, "left out what contradicts the rest");
+            tracing::warn!(err = reason, "skipped data that conflicts with other imported groups");
             continue;
         }
         let id = RequestId(u128::from(index).to_be_bytes());

@@ -1,10 +1,9 @@
-//! What operators do to a disk that no replica works on: look into a snapshot file, make a replica
-//! out of one, and make a cluster out of what is left of a replica's.
+//! Operations on the data of a stopped replica: inspect or restore a snapshot, import the
+//! Pushgateway's persistence file, and recover a cluster from a surviving disk.
 //!
-//! Promises: whatever is made here belongs to a new cluster under a new node id, so that nothing that
-//! remembers the old one takes it for the same; a replica that comes back is refused by its cluster id.
-//! It is made beside what is there and takes its place at the end, and belongs to whoever owns the
-//! folder. Never: is the old content deleted; it is set aside.
+//! The result always has a new cluster id and node id, so old members that return are rejected. New
+//! content is built next to the old, swapped in last, and owned by the owner of the data directory.
+//! Old content is moved to a set-aside directory, never deleted.
 
 mod error;
 mod facts;

@@ -1,31 +1,31 @@
-//! Whose the files in a storage folder are. Commands are often run by root, and servers are not.
+//! Fixes file ownership in a data directory. Commands often run as root, and servers do not.
 
 use std::fs::{self, Metadata};
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, lchown};
 use std::path::{Path, PathBuf};
 
-/// Leaves to the owner of a folder whatever this process makes there, once it is dropped: after all
-/// that works on the folder, and however that ends. A folder that is made meanwhile gets the owner of
-/// the one around it.
+/// On drop, changes the files that this process created in a directory to the directory's owner.
+/// Create it first, so that it drops last. A missing directory takes the owner of its parent.
 pub(super) struct Owner {
-    folder: PathBuf,
+    dir: PathBuf,
     user: u32,
     group: u32,
 }
 
 impl Owner {
-    pub(super) fn of(folder: &Path) -> Option<Owner> {
-        let absolute = std::path::absolute(folder).ok()?;
+    /// Returns `None` if this process's user already owns the directory, or the owner is unknown.
+    pub(super) fn of(dir: &Path) -> Option<Owner> {
+        let absolute = std::path::absolute(dir).ok()?;
         let found = absolute.ancestors().find_map(|path| fs::metadata(path).ok())?;
         let (user, group) = (found.uid(), found.gid());
         let is_other = user != rustix::process::geteuid().as_raw();
-        is_other.then_some(Owner { folder: absolute, user, group })
+        is_other.then_some(Owner { dir: absolute, user, group })
     }
 
-    /// Gives away what is there, if it is this process's own.
-    fn give(&self, path: &Path, found: &Metadata) -> io::Result<()> {
-        // Another name of a file may be somewhere else, where it is not this owner's.
+    /// Changes the owner of one file or directory, if this process's user owns it.
+    fn chown_one(&self, path: &Path, found: &Metadata) -> io::Result<()> {
+        // Skip hard-linked files: another link may be outside the directory.
         let is_only_here = found.is_dir() || (found.is_file() && found.nlink() == 1);
         if is_only_here && found.uid() == rustix::process::geteuid().as_raw() {
             lchown(path, Some(self.user), Some(self.group))?;
@@ -33,29 +33,29 @@ impl Owner {
         Ok(())
     }
 
-    fn give_all(&self, path: &Path) -> io::Result<()> {
+    fn chown_all(&self, path: &Path) -> io::Result<()> {
         let found = match fs::symlink_metadata(path) {
             Err(err) if err.kind() == io::ErrorKind::NotFound => return Ok(()),
             found => found?,
         };
         if found.is_dir() {
             for entry in fs::read_dir(path)? {
-                self.give_all(&entry?.path())?;
+                self.chown_all(&entry?.path())?;
             }
         }
-        self.give(path, &found)
+        self.chown_one(path, &found)
     }
 }
 
 impl Drop for Owner {
     fn drop(&mut self) {
-        if let Err(err) = self.give_all(&self.folder) {
+        if let Err(err) = self.chown_all(&self.dir) {
             tracing::warn!(
                 err = %err,
-                path = %self.folder.display(),
+                path = %self.dir.display(),
                 user = self.user,
-                "the files made here cannot be given to the owner of the folder, who may be unable to \
-                 use them: chown them"
+                "cannot change the owner of the new files; chown them to the owner of the data \
+                 directory, or the server may be unable to use them"
             );
         }
     }
@@ -67,7 +67,7 @@ mod tests {
 
     #[test]
     #[ignore = "needs root"]
-    fn what_root_makes_belongs_to_the_owner_of_the_folder() {
+    fn files_created_by_root_get_the_owner_of_the_directory() {
         let home = tempfile::tempdir().unwrap();
         let at = |name: &str| home.path().join(name);
         std::os::unix::fs::chown(home.path(), Some(1234), Some(1235)).unwrap();
@@ -81,15 +81,15 @@ mod tests {
         fs::hard_link(at("elsewhere"), data.join("linked")).unwrap();
         std::os::unix::fs::symlink(at("elsewhere"), data.join("link")).unwrap();
         drop(owner);
-        let whose = |path: &Path| {
+        let owner_of = |path: &Path| {
             let found = fs::metadata(path).unwrap();
             (found.uid(), found.gid())
         };
         for name in ["", "inner", "inner/file"] {
-            assert_eq!(whose(&data.join(name)), (1234, 1235), "{name}");
+            assert_eq!(owner_of(&data.join(name)), (1234, 1235), "{name}");
         }
-        assert_eq!(whose(&data.join("third")).0, 77);
-        assert_eq!(whose(&at("elsewhere")).0, 0);
-        assert!(Owner::of(Path::new("/")).is_none(), "root's own");
+        assert_eq!(owner_of(&data.join("third")).0, 77);
+        assert_eq!(owner_of(&at("elsewhere")).0, 0);
+        assert!(Owner::of(Path::new("/")).is_none(), "already owned by root");
     }
 }

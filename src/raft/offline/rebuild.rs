@@ -1,4 +1,4 @@
-//! The making of a replica that is a cluster of its own, from a state.
+//! Builds the data directory of a new one-member cluster from a state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -15,69 +15,69 @@ use crate::raft::state::snapshots::Snapshots;
 use crate::raft::types::{LeaderId, LogId, Member, Membership, StoredMembership, Vote, convert};
 use crate::storage::{
     Done, Folder, Identity, Lineage, Notes, Options as LogOptions, RaftLog, SnapshotFile,
-    Snapshots as SnapshotFolder,
+    Snapshots as SnapshotDir,
 };
 
 use super::error::Error;
 use super::facts::{Facts, Made};
 
-/// What a new replica starts from.
+/// The state that a new replica starts with.
 pub(super) struct Start {
-    /// Keyed by the new cluster.
+    /// Hashed with the new cluster's id as the key.
     pub(super) store: GroupStore,
-    /// The last log entry in it.
+    /// The last log entry applied to `store`.
     pub(super) applied: LogId,
-    /// The highest term that anybody is known to have voted in.
+    /// The highest term in which any node is known to have voted.
     pub(super) term: u64,
-    /// The clusters that it comes from; `None`: it continues a Pushgateway, as a standalone gateway.
+    /// The clusters that the state comes from; `None` for an import from the Pushgateway.
     pub(super) sources: Option<Vec<[u8; 16]>>,
-    /// Whether it replaces them; otherwise it is a copy.
+    /// Whether the new cluster replaces its sources. Otherwise it is a copy.
     pub(super) replaces_sources: bool,
 }
 
-/// What to do with what is in the folder.
+/// What to do with the existing content of the data directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Old {
-    /// There is nothing.
+    /// The directory holds no data.
     None,
     SetAside,
 }
 
-/// A new cluster with a new node in it.
+/// An identity with a new cluster id and a new node id.
 pub(super) fn new_identity(name: &str) -> Identity {
     Identity { cluster: random(), ..folder::new_identity(name) }
 }
 
-/// Makes the folder that of a replica which is the only voter of its cluster.
+/// Fills the data directory so that its replica is the only voter of a new cluster.
 pub(super) fn rebuild(
-    folder: &Folder,
+    data_dir: &Folder,
     old: Old,
     identity: Identity,
     start: Start,
 ) -> Result<Made, Error> {
-    let new = folder.new_content()?;
-    let facts = write(&new, &identity, start)?;
-    let aside = match old {
+    let new = data_dir.new_content()?;
+    let summary = write(&new, &identity, start)?;
+    let set_aside = match old {
         Old::None => None,
-        Old::SetAside => Some(folder.set_aside()?),
+        Old::SetAside => Some(data_dir.set_aside()?),
     };
-    folder.take_over(new).map_err(|err| told_where(err, aside.as_ref()))?;
+    data_dir.take_over(new).map_err(|err| with_old_data_path(err, set_aside.as_ref()))?;
     let Identity { cluster, node, name } = identity;
-    Ok(Made { cluster, node, name, facts, aside })
+    Ok(Made { cluster, node, name, facts: summary, aside: set_aside })
 }
 
-fn told_where(mut err: crate::storage::Error, aside: Option<&PathBuf>) -> Error {
-    if let Some(aside) = aside {
-        err.detail = format!("{} (the old data is in {})", err.detail, aside.display());
+fn with_old_data_path(mut err: crate::storage::Error, set_aside: Option<&PathBuf>) -> Error {
+    if let Some(set_aside) = set_aside {
+        err.detail = format!("{} (the old data is in {})", err.detail, set_aside.display());
     }
     err.into()
 }
 
-/// Writes complete content, durably, its identity last.
+/// Durably writes a complete data directory, with the identity file last.
 fn write(new: &Folder, identity: &Identity, start: Start) -> Result<Facts, Error> {
     let Start { store, applied, term, sources, replaces_sources } = start;
     new.prepare()?;
-    begin_log(new, identity, applied, term.max(applied.leader_id.term))?;
+    create_log(new, identity, applied, term.max(applied.leader_id.term))?;
 
     let me = Member { name: identity.name.clone(), ..Member::default() };
     let membership = Membership::new(
@@ -88,7 +88,7 @@ fn write(new: &Folder, identity: &Identity, start: Start) -> Result<Facts, Error
         membership.map_err(|err| Error::Replica(ReplicaError::Raft(err.to_string())))?;
     let membership = StoredMembership::new(Some(applied), membership);
     let last_applied = LastApplied { log_id: Some(applied), membership };
-    let snapshots = Snapshots::new(SnapshotFolder::open(&new.snapshots())?, identity.cluster, None);
+    let snapshots = Snapshots::new(SnapshotDir::open(&new.snapshots())?, identity.cluster, None);
     let view = store.view();
     let written = snapshots.write(&view, &last_applied);
     let written = written
@@ -103,20 +103,20 @@ fn write(new: &Folder, identity: &Identity, start: Start) -> Result<Facts, Error
         name: identity.name.clone(),
     };
     new.note(identity, &Notes { lineage, ..Notes::default() })?;
-    // Read again before anything is moved: it is all that the new replica will have.
+    // Verify before the old data is moved: this snapshot is the new replica's only data.
     SnapshotFile::verify(&written.path)?;
     new.identify(identity)?;
     Ok(Facts::of(&view, &last_applied, Some(identity.cluster)))
 }
 
-/// Has the log begin after what the state holds, in a term that nobody has voted in.
-fn begin_log(new: &Folder, identity: &Identity, applied: LogId, term: u64) -> Result<(), Error> {
+/// Creates a log that starts after `applied`, with a vote in the unused term `term + 1`.
+fn create_log(new: &Folder, identity: &Identity, applied: LogId, term: u64) -> Result<(), Error> {
     let options = LogOptions::default();
     let (log, _empty) = RaftLog::open(&new.raft_log(), &new.high_water(), options)?;
-    let (told, results) = sync_channel(2);
+    let (sender, results) = sync_channel(2);
     let done = || -> Done {
-        let told = told.clone();
-        Box::new(move |result| drop(told.send(result)))
+        let sender = sender.clone();
+        Box::new(move |result| drop(sender.send(result)))
     };
     log.purge(applied.index, convert::encode_log_id(&applied), done());
     let vote = Vote { leader_id: LeaderId::new(term + 1, identity.node), committed: false };

@@ -1,4 +1,4 @@
-//! What is left of a cluster on one disk, and making a cluster of its own out of it.
+//! Disaster recovery: reads one surviving disk, and forces a new cluster from it.
 
 use std::path::Path;
 
@@ -19,15 +19,15 @@ use super::owner::Owner;
 use super::rebuild::{Old, Start, new_identity, rebuild};
 use super::snapshot::clusters_of;
 
-/// Bytes of the log that are read at once.
+/// Limit on the bytes of log read at once.
 const READ_BYTES_MAX: usize = 4 << 20;
 
-/// A replica's disk, verified, with all of its log applied.
+/// A stopped replica's verified data, with its entire log applied.
 pub(crate) struct Remains {
     folder: Folder,
     pub(crate) identity: Identity,
     pub(crate) facts: Facts,
-    /// The highest index that is known to have been committed; what is above may have been or not.
+    /// The highest index known to be committed. Later entries may or may not have been committed.
     pub(crate) committed: u64,
     /// The highest term that this replica has seen.
     pub(crate) term: u64,
@@ -36,39 +36,47 @@ pub(crate) struct Remains {
 }
 
 impl Remains {
-    /// Reads and verifies everything, and applies the rest of the log, committed or not. Changes
-    /// nothing that a start would not. Blocks.
+    /// Reads and verifies the data directory, and applies the rest of the log, committed or not.
+    /// Modifies only what a normal start would. Blocks.
     pub(crate) fn read(path: &Path) -> Result<Remains, Error> {
         let nothing = |why| Error::Nothing { path: path.to_path_buf(), why };
         check_is_folder(path)?;
         let _owner = Owner::of(path);
-        let folder = Folder::lock(path)?;
-        let identity = folder.identity()?.ok_or_else(|| nothing("holds no data of a replica"))?;
+        let data_dir = Folder::lock(path)?;
+        let identity = data_dir.identity()?.ok_or_else(|| nothing("holds no replica data"))?;
         if identity.cluster == NO_CLUSTER {
-            return Err(nothing("is of a replica that never had a cluster: just start it"));
+            return Err(nothing("belongs to a replica that never had a cluster: just start it"));
         }
-        let content = Content::read(&folder, &identity, LogOptions::default())?;
-        let held = made_good(&content.found, &content.picture, path)?;
+        let content = Content::read(&data_dir, &identity, LogOptions::default())?;
+        let repair_point = made_good(&content.found, &content.picture, path)?;
         let lost_tail = content.found.lost_tail.is_some();
         let Content { log, picture: Picture { store, last_applied }, .. } = content;
         let machine = Machine::new(store, last_applied, Metrics::new());
         let term = vote_term(&log)?;
-        // Of a damaged entry nothing is known.
+        // If the entry is corrupt, the commit index is unknown.
         let hint = known_committed(&log).ok().flatten().map_or(0, |id| id.index);
         let certain = machine.last_applied().index().unwrap_or(0).max(hint);
-        // What follows a lost tail is older than what was lost.
-        if held.is_none() || !lost_tail {
+        // Entries that follow a lost tail are older than the lost ones.
+        if repair_point.is_none() || !lost_tail {
             apply_rest(&machine, &log)?;
         }
         let last_applied = machine.last_applied();
         let applied =
             last_applied.log_id.ok_or_else(|| nothing("has an empty log: just start it"))?;
-        let facts = Facts::of(&machine.view(), &last_applied, Some(identity.cluster));
+        let summary = Facts::of(&machine.view(), &last_applied, Some(identity.cluster));
         let committed = certain.min(applied.index);
-        Ok(Remains { folder, identity, facts, committed, term, machine, applied })
+        Ok(Remains {
+            folder: data_dir,
+            identity,
+            facts: summary,
+            committed,
+            term,
+            machine,
+            applied,
+        })
     }
 
-    /// All that was pushed.
+    /// A view of all groups.
     pub(super) fn view(&self) -> View {
         self.machine.view()
     }
@@ -78,15 +86,15 @@ impl Remains {
         Exported::of(&self.machine, self.identity.cluster)
     }
 
-    /// Makes it the only voter of a new cluster, under a new node id and with all that its log says.
+    /// Makes this replica the only voter of a new cluster, with a new node id and its full state.
     pub(crate) fn force_new_cluster(self) -> Result<Made, Error> {
-        let Remains { folder, identity, term, machine, applied, .. } = self;
-        let _owner = Owner::of(folder.path());
-        let sources = Some(clusters_of(&folder, &identity)?);
+        let Remains { folder: data_dir, identity, term, machine, applied, .. } = self;
+        let _owner = Owner::of(data_dir.path());
+        let sources = Some(clusters_of(&data_dir, &identity)?);
         let identity = new_identity(&identity.name);
         let mut items = Restore::new(identity.cluster);
         let inconsistent = |err: crate::group::RestoreError| {
-            ReplicaError::Untrusted(format!("the state does not add up: {err}"))
+            ReplicaError::Untrusted(format!("the state is inconsistent: {err}"))
         };
         for item in machine.view().items() {
             items.push(&item.key, &item.value).map_err(inconsistent)?;
@@ -94,12 +102,12 @@ impl Remains {
         drop(machine);
         let store = items.finish_under_new_key().map_err(inconsistent)?;
         let start = Start { store, applied, term, sources, replaces_sources: true };
-        rebuild(&folder, Old::SetAside, identity, start)
+        rebuild(&data_dir, Old::SetAside, identity, start)
     }
 }
 
 pub(super) fn check_is_folder(path: &Path) -> Result<(), Error> {
-    let why = "is no storage folder: there is no such folder";
+    let why = "is not a data directory: no such directory";
     if path.is_dir() { Ok(()) } else { Err(Error::Nothing { path: path.to_path_buf(), why }) }
 }
 
@@ -119,7 +127,7 @@ fn apply_rest(machine: &Machine, log: &RaftLog) -> Result<(), Error> {
     while next <= last {
         let records = log.read(next..last + 1, READ_BYTES_MAX)?;
         let Some(newest) = records.last() else {
-            let missing = std::io::Error::other(format!("entry {next} is not there"));
+            let missing = std::io::Error::other(format!("entry {next} is missing"));
             return Err(unreadable(missing));
         };
         next = newest.index + 1;

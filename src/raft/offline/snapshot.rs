@@ -1,5 +1,4 @@
-//! Files with a state in them: looking into a snapshot, and making a replica out of one or out of what
-//! an original Pushgateway has left.
+//! Inspects snapshot files, and restores a replica from one or from a Pushgateway persistence file.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -16,7 +15,7 @@ use super::heritage;
 use super::owner::Owner;
 use super::rebuild::{Old, Start, new_identity, rebuild};
 
-/// A snapshot file that was verified: its bytes, and the state that they add up to.
+/// A snapshot file whose checksums and state have been verified.
 pub(crate) struct Inspected {
     pub(crate) facts: Facts,
     pub(crate) bytes: u64,
@@ -24,25 +23,24 @@ pub(crate) struct Inspected {
     last_applied: LastApplied,
 }
 
-/// Verifies a snapshot file from its first byte to its last, and puts its state together. Takes the
-/// memory of that state, and blocks.
+/// Verifies an entire snapshot file, and rebuilds its state in memory. Blocks.
 pub(crate) fn inspect(path: &Path) -> Result<Inspected, Error> {
     FileKind::Snapshot.check(path)?;
     let file = SnapshotFile::verify(path).map_err(Error::Snapshot)?;
     let state = |detail: String| Error::State { path: path.to_path_buf(), detail };
     let last_applied = LastApplied::decode(&file.meta).map_err(|err| state(err.to_string()))?;
     let cluster = LastApplied::cluster_of(&file.meta);
-    let items = items_of(&file, cluster.unwrap_or_default())?;
+    let items = read_items(&file, cluster.unwrap_or_default())?;
     let store = match cluster {
         Some(_) => items.finish(),
         None => items.finish_under_new_key(),
     };
     let store = store.map_err(|err| state(err.to_string()))?;
-    let facts = Facts::of(&store.view(), &last_applied, cluster);
-    Ok(Inspected { facts, bytes: file.bytes, file, last_applied })
+    let summary = Facts::of(&store.view(), &last_applied, cluster);
+    Ok(Inspected { facts: summary, bytes: file.bytes, file, last_applied })
 }
 
-fn items_of(file: &SnapshotFile, hash_key: [u8; 16]) -> Result<Restore, Error> {
+fn read_items(file: &SnapshotFile, hash_key: [u8; 16]) -> Result<Restore, Error> {
     let state = |detail: String| Error::State { path: file.path.clone(), detail };
     let mut items = Restore::new(hash_key);
     for item in file.items().map_err(Error::Snapshot)? {
@@ -52,7 +50,7 @@ fn items_of(file: &SnapshotFile, hash_key: [u8; 16]) -> Result<Restore, Error> {
     Ok(items)
 }
 
-/// What a replica can be made of, read and verified.
+/// A verified file that a replica can be restored from.
 pub(super) enum Source {
     Snapshot(Box<Inspected>),
     Pushgateway(Past),
@@ -67,7 +65,7 @@ impl Source {
     }
 
     pub(super) fn start(self, identity: &Identity) -> Result<Start, Error> {
-        let Inspected { facts, file, last_applied, .. } = match self {
+        let Inspected { facts: summary, file, last_applied, .. } = match self {
             Source::Snapshot(inspected) => *inspected,
             Source::Pushgateway(past) => {
                 return Ok(heritage::start(past, identity));
@@ -75,25 +73,25 @@ impl Source {
         };
         let state = |detail: String| Error::State { path: file.path.clone(), detail };
         let Some(applied) = last_applied.log_id else {
-            return Err(state("it does not say which log position it stands for".to_owned()));
+            return Err(state("it has no log position".to_owned()));
         };
         let store: Result<GroupStore, _> =
-            items_of(&file, identity.cluster)?.finish_under_new_key();
+            read_items(&file, identity.cluster)?.finish_under_new_key();
         let store = store.map_err(|err| state(err.to_string()))?;
-        // Its replicas may come back with the disks that they had.
-        let sources = Some(facts.cluster.into_iter().collect());
+        // The source cluster's replicas may return with their old disks.
+        let sources = Some(summary.cluster.into_iter().collect());
         Ok(Start { store, applied, term: applied.leader_id.term, sources, replaces_sources: false })
     }
 }
 
-/// The cluster of a data directory, and those that it replaced; not those that it is only a copy of.
-pub(super) fn clusters_of(folder: &Folder, identity: &Identity) -> Result<Vec<[u8; 16]>, Error> {
-    let lineage = folder.notes(identity)?.lineage;
+/// A data directory's cluster id and the ids that it replaced, but not those that it only copies.
+pub(super) fn clusters_of(data_dir: &Folder, identity: &Identity) -> Result<Vec<[u8; 16]>, Error> {
+    let lineage = data_dir.notes(identity)?.lineage;
     let before = if lineage.replaces_sources { lineage.sources } else { Vec::new() };
     Ok([identity.cluster].into_iter().chain(before).filter(|id| *id != NO_CLUSTER).collect())
 }
 
-/// Whether a folder is a replica's already.
+/// Whether a directory already belongs to a replica.
 pub(crate) fn is_used(path: &Path) -> Result<bool, Error> {
     let _owner = Owner::of(path);
     Ok(path.is_dir() && !matches!(Folder::lock(path)?.identity(), Ok(None)))
@@ -102,7 +100,7 @@ pub(crate) fn is_used(path: &Path) -> Result<bool, Error> {
 /// How a file is restored.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RestoreOptions {
-    /// Set existing data aside instead of rejecting the directory.
+    /// Move existing data to a set-aside directory instead of failing.
     pub(crate) force: bool,
     /// The new cluster replaces the one that the file or the directory comes from.
     pub(crate) replace_cluster: bool,
@@ -117,25 +115,25 @@ pub(crate) fn restore(
 ) -> Result<Made, Error> {
     let source = Source::open(file)?;
     let _owner = Owner::of(path);
-    let folder = Folder::lock(path)?;
-    let found = folder.identity();
+    let data_dir = Folder::lock(path)?;
+    let found = data_dir.identity();
     let before = match &found {
-        Ok(Some(identity)) => clusters_of(&folder, identity)?,
+        Ok(Some(identity)) => clusters_of(&data_dir, identity)?,
         _ => Vec::new(),
     };
     let old = old_content(found, path, force)?;
     let identity = new_identity(name);
     let mut start = source.start(&identity)?;
-    // The others of the cluster that this folder was of may come back as well.
+    // The other members of this directory's former cluster may return as well.
     if !before.is_empty() {
         start.sources.get_or_insert_default().extend(before);
     }
     start.replaces_sources = replace_cluster;
-    rebuild(&folder, old, identity, start)
+    rebuild(&data_dir, old, identity, start)
 }
 
-/// Whether [`restore`] would move data in `path` aside, or the error with which it would refuse the
-/// directory. Reads a copy, and changes nothing.
+/// A dry run of [`restore`]: whether it would set data in `path` aside, or the error that it would
+/// return for the directory. Reads a copy, and changes nothing.
 pub(crate) fn would_set_aside(path: &Path, force: bool) -> Result<bool, Error> {
     if !path.exists() {
         return Ok(false);
@@ -154,51 +152,51 @@ fn old_content(
     let whose = match found {
         Ok(None) => return Ok(Old::None),
         _ if force => return Ok(Old::SetAside),
-        Ok(Some(identity)) => format!(" (of the replica {})", identity.name),
+        Ok(Some(identity)) => format!(" (of replica {})", identity.name),
         Err(_) => String::new(),
     };
     Err(Error::Occupied { path: path.to_path_buf(), whose })
 }
 
-/// Makes the folder at `path`, if it is a new one, that of a replica with what a Pushgateway has left
-/// in its persistence file, if there is one. Tells what was made.
+/// Imports the Pushgateway's persistence file into the data directory at `path`. Returns `None`
+/// if the file is missing or empty, or if the directory is already initialized.
 pub(crate) fn inherit(file: &Path, path: &Path, name: &str) -> Result<Option<Made>, Error> {
     match std::fs::metadata(file) {
         Err(err) if err.kind() == ErrorKind::NotFound => {
             if !path.exists() {
-                tracing::info!(file = %file.display(), "no persistence file is there to be taken over");
+                tracing::info!(file = %file.display(), "no persistence file to import");
             }
             return Ok(None);
         }
-        // A Pushgateway that is stopped amid its first write leaves it so.
+        // The Pushgateway leaves an empty file if it is stopped during its first write.
         Ok(found) if found.is_file() && found.len() == 0 => {
             if !is_used(path)? {
                 tracing::warn!(
                     file = %file.display(),
-                    "the persistence file is empty: nothing is taken over; if the Pushgateway had stored \
-                     anything, stop, put a whole file there, and start with a new storage folder"
+                    "the persistence file is empty, so nothing is imported; if the Pushgateway had data, \
+                     stop, provide the complete file, and start with a new data directory"
                 );
             }
             return Ok(None);
         }
         _ => {}
     }
-    let folder = Folder::lock(path)?;
-    if folder.identity()?.is_some() {
+    let data_dir = Folder::lock(path)?;
+    if data_dir.identity()?.is_some() {
         let written = std::fs::metadata(file).and_then(|file| file.modified());
-        if let (Ok(written), Ok(begun)) = (written, folder.begun())
-            && written > begun
+        if let (Ok(written), Ok(created)) = (written, data_dir.begun())
+            && written > created
         {
             tracing::warn!(
                 file = %file.display(),
                 path = %path.display(),
-                "the Pushgateway has written its file after this storage folder was begun, and that is \
-                 not taken over: to start from the file, move the folder away; else remove the file"
+                "the persistence file is newer than the data directory and is not imported; to import \
+                 it, move the directory away; otherwise remove the file"
             );
         }
         return Ok(None);
     }
     let identity = new_identity(name);
     let start = heritage::start(heritage::read(file)?, &identity);
-    rebuild(&folder, Old::None, identity, start).map(Some)
+    rebuild(&data_dir, Old::None, identity, start).map(Some)
 }

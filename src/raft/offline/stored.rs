@@ -1,4 +1,4 @@
-//! What a gateway that is stopped has stored, in whichever form it keeps it.
+//! Reads the groups of a stopped gateway from any supported storage format.
 
 use std::path::Path;
 
@@ -12,19 +12,19 @@ use super::snapshot::Source;
 /// All groups of a stopped gateway.
 pub(crate) struct Stored {
     pub(crate) view: View,
-    /// As long as it is held, nobody starts a replica that would go on from there.
-    _folder: Option<Sight>,
+    /// Keeps the data directory locked, so that no replica starts on it.
+    _data_dir: Option<Sight>,
 }
 
 impl Stored {
-    /// Reads and verifies a storage folder, a snapshot file, or the persistence file of a Pushgateway.
-    /// Changes nothing. Takes the memory of that state, and blocks.
+    /// Reads and verifies a data directory, a snapshot file or a Pushgateway persistence file. Loads
+    /// the entire state into memory, changes nothing, and blocks.
     pub(crate) fn read(source: &Path) -> Result<Stored, Error> {
         if !source.is_dir() {
             let start = Source::open(source)?.start(&new_identity(""))?;
-            return Ok(Stored { view: start.store.view(), _folder: None });
+            return Ok(Stored { view: start.store.view(), _data_dir: None });
         }
-        let sight = Sight::of_stopped(source)?;
-        Ok(Stored { view: sight.remains().view(), _folder: Some(sight) })
+        let data_dir = Sight::of_stopped(source)?;
+        Ok(Stored { view: data_dir.remains().view(), _data_dir: Some(data_dir) })
     }
 }

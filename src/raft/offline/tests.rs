@@ -1,4 +1,4 @@
-//! A replica's disk, taken apart and put together again.
+//! Tests of inspecting, restoring and recovering a replica's data.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -11,13 +11,13 @@ use super::super::tests::{id, let_go, newest, push, soon, start};
 use super::*;
 use crate::group::View;
 
-/// A replica that has some groups, some of them only in its log, and the file of a snapshot.
-async fn replica_and_file(folder: &TempDir) -> (Replica, PathBuf) {
-    let replica = start(folder, 5).await;
+/// Starts a replica with some groups, a few only in its log, and exports a snapshot file.
+async fn replica_and_file(dir: &TempDir) -> (Replica, PathBuf) {
+    let replica = start(dir, 5).await;
     for n in 0..17 {
         replica.propose(id(n), push(&format!("job{n}"), 1.0), soon()).await.unwrap();
     }
-    let path = folder.path().join("file");
+    let path = dir.path().join("file");
     let mut exported = replica.export(soon()).await.unwrap();
     let mut file = File::create(&path).unwrap();
     while let Some(block) = exported.blocks.recv().await {
@@ -35,9 +35,9 @@ fn forcing(force: bool) -> RestoreOptions {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_snapshot_file_becomes_a_cluster_of_its_own() {
-    let (folder, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (replica, file) = replica_and_file(&folder).await;
+async fn a_snapshot_file_becomes_a_new_cluster() {
+    let (dir, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (replica, file) = replica_and_file(&dir).await;
     let old = newest(&replica).await;
     let inspected = inspect(&file).unwrap();
     assert_eq!(inspected.facts.digest, old.view.digest());
@@ -56,64 +56,64 @@ async fn a_snapshot_file_becomes_a_cluster_of_its_own() {
     assert_eq!(read.view.groups().count(), 17);
     assert!(texts(&read.view) == texts(&old.view));
     assert_eq!(restored.name(), "new");
-    // It remembers requests, and takes new ones.
+    // The restored replica still deduplicates old request ids, and accepts new ones.
     restored.propose(id(3), push("again", 2.0), soon()).await.unwrap();
     restored.propose(id(100), push("more", 2.0), soon()).await.unwrap();
     assert_eq!(newest(&restored).await.view.group_count(), 18);
     let_go(restored, &other).await;
 
-    let refused = restore(&file, &data, "new", forcing(false)).unwrap_err();
-    assert!(matches!(refused, Error::Occupied { .. }), "{refused}");
+    let err = restore(&file, &data, "new", forcing(false)).unwrap_err();
+    assert!(matches!(err, Error::Occupied { .. }), "{err}");
     let made = restore(&file, &data, "newer", forcing(true)).unwrap();
     assert!(made.aside.unwrap().join("IDENTITY").exists());
     let restored = start(&other, 5).await;
     assert_eq!(newest(&restored).await.view.group_count(), 17);
     let_go(restored, &other).await;
-    let_go(replica, &folder).await;
+    let_go(replica, &dir).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn any_flipped_bit_of_a_file_is_noticed() {
-    let folder = tempfile::tempdir().unwrap();
-    let (replica, file) = replica_and_file(&folder).await;
+    let dir = tempfile::tempdir().unwrap();
+    let (replica, file) = replica_and_file(&dir).await;
     let good = std::fs::read(&file).unwrap();
     for offset in (0..good.len()).step_by(7) {
         let mut bad = good.clone();
         bad[offset] ^= 1 << (offset % 8);
         std::fs::write(&file, bad).unwrap();
         assert!(inspect(&file).is_err(), "{offset}");
-        let data = folder.path().join("other");
+        let data = dir.path().join("other");
         assert!(restore(&file, &data, "x", forcing(false)).is_err() && !data.exists(), "{offset}");
     }
     std::fs::write(&file, &good[..good.len() - 1]).unwrap();
     assert!(inspect(&file).is_err());
-    let_go(replica, &folder).await;
+    let_go(replica, &dir).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_left_becomes_a_cluster_of_its_own() {
-    let folder = tempfile::tempdir().unwrap();
-    let (replica, _) = replica_and_file(&folder).await;
+async fn a_recovered_disk_becomes_a_new_cluster() {
+    let dir = tempfile::tempdir().unwrap();
+    let (replica, _) = replica_and_file(&dir).await;
     let (old, status) = (newest(&replica).await, replica.status());
-    let data = folder.path().join("data");
-    assert!(Remains::read(&data).is_err(), "a replica works on it");
-    let_go(replica, &folder).await;
+    let data = dir.path().join("data");
+    assert!(Remains::read(&data).is_err(), "a running replica has locked it");
+    let_go(replica, &dir).await;
 
-    let remains = Remains::read(&data).unwrap();
-    assert_eq!(remains.facts.digest, old.view.digest());
-    assert_eq!(Some(remains.identity.cluster), status.cluster_id);
-    assert!(remains.facts.index >= old.index && remains.committed <= remains.facts.index);
-    drop(remains);
+    let offline = Remains::read(&data).unwrap();
+    assert_eq!(offline.facts.digest, old.view.digest());
+    assert_eq!(Some(offline.identity.cluster), status.cluster_id);
+    assert!(offline.facts.index >= old.index && offline.committed <= offline.facts.index);
+    drop(offline);
     let made = Remains::read(&data).unwrap().force_new_cluster().unwrap();
     assert_ne!(Some(made.cluster), status.cluster_id);
     assert_ne!(made.node, status.members[0].id);
     assert!(made.aside.unwrap().join("raft-log").exists());
-    let replica = start(&folder, 5).await;
+    let replica = start(&dir, 5).await;
     let new = newest(&replica).await;
     assert!(texts(&new.view) == texts(&old.view));
     assert!(new.term > old.term);
     replica.propose(id(100), push("more", 2.0), soon()).await.unwrap();
-    let_go(replica, &folder).await;
+    let_go(replica, &dir).await;
     let empty = tempfile::tempdir().unwrap();
     assert!(matches!(Remains::read(empty.path()), Err(Error::Nothing { .. })));
 }

@@ -1,4 +1,4 @@
-//! Log entries on their way to a peer: which of them it has answered, and for how long it owes an answer.
+//! Tracks the append requests in flight to a peer, and times out missing responses.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -19,11 +19,10 @@ use super::failures::{Failures, senseless};
 use super::followers::{Followers, Moment};
 use super::snapshot_transfer;
 
-/// A peer that owes an answer to an append this long, and the time that its size takes, is taken for
-/// hung: openraft would wait for ever.
-const APPEND_ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+/// Timeout for an append, plus a transfer time by size. openraft itself would wait forever.
+const APPEND_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Appends that a peer has not answered, the oldest first. There is one answer to each, in their order.
+/// The appends in flight to one peer, oldest first. Each gets one response, in request order.
 pub(super) struct Owed {
     peer: u64,
     pub(super) followers: Arc<Followers>,
@@ -32,20 +31,20 @@ pub(super) struct Owed {
 
 struct Append {
     sent: Moment,
-    /// Since when its answer is waited for.
+    /// When the timeout of this append started.
     since: Instant,
     bytes: u64,
-    /// Of its entries that are traced.
+    /// The spans of its traced entries.
     spans: Vec<Awaited>,
 }
 
-/// Begins a span for each entry that is traced, and tells what the peer is to continue.
+/// Starts a span for each traced entry. Also returns the trace contexts to send to the peer.
 pub(super) fn replicating(entries: &[Entry], to: &Member) -> (Vec<Awaited>, Vec<v1::TraceContext>) {
     let traced = entries.iter().enumerate().filter_map(|(position, entry)| {
         let span = traces::span_of(entry, |trace| trace.calling("replicate", "Append"))?;
         to.describe(&span);
-        let told = span.context().to_pb(position)?;
-        Some((span.or_fail("the follower did not confirm it"), told))
+        let context = span.context().to_pb(position)?;
+        Some((span.or_fail("the follower did not acknowledge the entry"), context))
     });
     traced.unzip()
 }
@@ -55,7 +54,7 @@ impl Owed {
         Owed { peer, followers: Arc::clone(followers), appends: Mutex::default() }
     }
 
-    /// Notes that so many bytes are on their way.
+    /// Records that an append of this size was sent.
     pub(super) fn sent(&self, bytes: u64, spans: Vec<Awaited>) {
         let append = Append { sent: self.followers.now(), since: Instant::now(), bytes, spans };
         self.appends.lock().push_back(append);
@@ -71,60 +70,61 @@ impl Owed {
                 spans.into_iter().map(Awaited::done).for_each(drop);
             }
         }
-        // It shared its way with the one before.
+        // The next append was queued behind this one, so its timeout starts now.
         if let Some(next) = appends.front_mut() {
             next.since = Instant::now();
         }
     }
 
-    /// Whether the peer is still being sent what the log does not keep for it.
+    /// Whether the peer is still being sent entries that are due to be purged from the log.
     fn is_left_behind(&self, result: &AppendResult) -> bool {
         let matched = result.as_ref().ok().and_then(Option::as_ref);
         matched.is_some_and(|id| self.followers.needs_snapshot(id.index)) && self.due().is_some()
     }
 
-    /// When the next answer must have come.
+    /// When the oldest pending append times out; `None` if none is pending.
     fn due(&self) -> Option<Instant> {
         let appends = self.appends.lock();
         let Append { since, bytes, .. } = appends.front()?;
-        Some(*since + APPEND_ANSWER_TIMEOUT + snapshot_transfer::time_for(*bytes))
+        Some(*since + APPEND_TIMEOUT + snapshot_transfer::time_for(*bytes))
     }
 }
 
-/// The answers, ended by an error when one that is owed does not come.
+/// Decodes the response stream, and ends it with an error if a response is overdue.
 pub(super) fn watched(
-    answers: Answers<v1::AppendResponse>,
-    owed: Arc<Owed>,
+    responses: Answers<v1::AppendResponse>,
+    pending: Arc<Owed>,
     failures: Failures,
 ) -> impl Stream<Item = Result<AppendResult, RPCError<TypeConfig>>> {
-    stream::try_unfold(answers, move |mut answers| {
-        let owed = Arc::clone(&owed);
+    stream::try_unfold(responses, move |mut responses| {
+        let pending = Arc::clone(&pending);
         async move {
-            let answer = loop {
-                let look = owed.due().unwrap_or_else(|| Instant::now() + APPEND_ANSWER_TIMEOUT);
-                match tokio::time::timeout_at(look, answers.next()).await {
-                    Ok(answer) => break answer,
-                    Err(_) if owed.due().is_some_and(|due| due <= Instant::now()) => {
-                        return Err(failures.of(APPEND_ANSWER_TIMEOUT)(CallError::Timeout));
+            let response = loop {
+                let deadline = pending.due().unwrap_or_else(|| Instant::now() + APPEND_TIMEOUT);
+                match tokio::time::timeout_at(deadline, responses.next()).await {
+                    Ok(response) => break response,
+                    Err(_) if pending.due().is_some_and(|due| due <= Instant::now()) => {
+                        return Err(failures.of(APPEND_TIMEOUT)(CallError::Timeout));
                     }
                     Err(_) => {}
                 }
             };
-            let Some(answer) = answer else {
-                // Without an error openraft would ask again at once, for ever.
-                let lost = || CallError::Lost("the peer ended the stream".to_owned());
-                return match owed.due() {
-                    Some(_) => Err(failures.of(APPEND_ANSWER_TIMEOUT)(lost())),
+            let Some(response) = response else {
+                // Without an error, openraft would retry in a busy loop.
+                let lost = || CallError::Lost("the peer closed the stream".to_owned());
+                return match pending.due() {
+                    Some(_) => Err(failures.of(APPEND_TIMEOUT)(lost())),
                     None => Ok(None),
                 };
             };
-            let answer = answer.map_err(failures.of(APPEND_ANSWER_TIMEOUT))?;
-            let result = convert::append_result_from_pb(&answer).map_err(|err| senseless(&err))?;
-            owed.answered(&result);
-            if owed.is_left_behind(&result) {
-                return Err(senseless(&"it is too slow for the log, and gets a snapshot"));
+            let response = response.map_err(failures.of(APPEND_TIMEOUT))?;
+            let result =
+                convert::append_result_from_pb(&response).map_err(|err| senseless(&err))?;
+            pending.answered(&result);
+            if pending.is_left_behind(&result) {
+                return Err(senseless(&"the follower lags too far behind and needs a snapshot"));
             }
-            Ok(Some((result, answers)))
+            Ok(Some((result, responses)))
         }
     })
 }
@@ -134,19 +134,19 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_large_append_may_take_its_time() {
-        let (owed, begin) = (Owed::by(1, &Arc::default()), Instant::now());
-        assert_eq!(owed.due(), None);
+    async fn append_timeout_grows_with_size() {
+        let (pending, start) = (Owed::by(1, &Arc::default()), Instant::now());
+        assert_eq!(pending.due(), None);
         let large = 1 << 30;
-        let takes = APPEND_ANSWER_TIMEOUT + snapshot_transfer::time_for(large);
-        assert!(takes > 2 * APPEND_ANSWER_TIMEOUT);
-        owed.sent(large, Vec::new());
-        owed.sent(1, Vec::new());
-        assert_eq!(owed.due(), Some(begin + takes));
-        tokio::time::advance(takes).await;
-        owed.answered(&Ok(None));
-        assert_eq!(owed.due(), Some(begin + takes + APPEND_ANSWER_TIMEOUT));
-        owed.answered(&Ok(None));
-        assert_eq!(owed.due(), None);
+        let timeout = APPEND_TIMEOUT + snapshot_transfer::time_for(large);
+        assert!(timeout > 2 * APPEND_TIMEOUT);
+        pending.sent(large, Vec::new());
+        pending.sent(1, Vec::new());
+        assert_eq!(pending.due(), Some(start + timeout));
+        tokio::time::advance(timeout).await;
+        pending.answered(&Ok(None));
+        assert_eq!(pending.due(), Some(start + timeout + APPEND_TIMEOUT));
+        pending.answered(&Ok(None));
+        assert_eq!(pending.due(), None);
     }
 }

@@ -1,4 +1,4 @@
-//! The connections of this replica to its peers, each made once and kept.
+//! The pool of connections to peers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,76 +12,75 @@ use crate::raft::transport::{Answer, Call, CallError, Lane, Peer, Route, Transpo
 
 use super::info::PeerInfo;
 
-/// A connection is not given up before this time: whoever refuses may go on with it, and is not to be
-/// connected to at every call.
-const KEPT_FOR: Duration = Duration::from_secs(1);
+/// Minimum lifetime of a connection, so that a peer that keeps rejecting calls does not cause a
+/// reconnect for each call.
+const MIN_LIFETIME: Duration = Duration::from_secs(1);
 
-/// A connection by which no answer comes for so long is given up as well. Longer than it may take to be
-/// made, or one to a name that is slow to look up would never be.
-const SILENT_FOR: Duration =
-    PEER_LOOKUP_TIMEOUT.saturating_add(PEER_CONNECT_TIMEOUT).saturating_add(KEPT_FOR);
+/// A connection without any response for this long is dropped. This exceeds the lookup and connect
+/// timeouts, or a name that resolves slowly could never be connected to.
+const NO_RESPONSE_TIMEOUT: Duration =
+    PEER_LOOKUP_TIMEOUT.saturating_add(PEER_CONNECT_TIMEOUT).saturating_add(MIN_LIFETIME);
 
-/// The way to every peer. Calls carry this replica's cluster and node id.
+/// One cached connection per peer address and lane. Calls carry this replica's cluster and node id.
 pub(in crate::raft) struct Peers {
     transport: Arc<dyn Transport>,
     route: Route,
     open: Mutex<BTreeMap<(String, Lane), Connection>>,
-    /// Where members of the cluster were met, by node id.
+    /// Addresses at which members were observed, by node id. They override those in the membership.
     met: Mutex<BTreeMap<u64, Met>>,
 }
 
 struct Met {
     at: String,
-    /// The address that the cluster had of it when it was first asked there.
+    /// The member's address in the membership when this override was first used.
     instead_of: Option<String>,
 }
 
 struct Connection {
     peer: Arc<dyn Peer>,
     made: Instant,
-    /// When an answer of a replica came by it last, or else it was made.
+    /// When the last response arrived; initially, when the connection was created.
     answered: Instant,
 }
 
 impl Peers {
-    /// `route` names this replica as the sender.
+    /// `route` identifies this replica as the sender.
     pub(in crate::raft) fn new(transport: Arc<dyn Transport>, route: Route) -> Peers {
         Peers { transport, route, open: Mutex::default(), met: Mutex::default() }
     }
 
-    /// Asks whoever is at `address`. What is not the answer of the replica that is meant ends the
-    /// connection: it may lead to another replica, another service, or a proxy that says for ever that
-    /// nobody is behind it, and a name is looked up only when a connection is made.
+    /// Sends a request to `address`. A failure may drop the connection: it may lead to the wrong
+    /// replica, another service or a proxy without a backend, and only a reconnect resolves DNS again.
     pub(in crate::raft) async fn ask<T>(
         &self,
         address: &str,
         lane: Lane,
-        question: impl FnOnce(&dyn Peer) -> Answer<T>,
+        send: impl FnOnce(&dyn Peer) -> Answer<T>,
     ) -> Result<T, CallError> {
         let peer = self.at(address, lane);
-        let answer = question(&*peer).await;
-        self.judge(address, lane, answer.as_ref().err());
-        answer
+        let response = send(&*peer).await;
+        self.judge(address, lane, response.as_ref().err());
+        response
     }
 
-    /// Asks a node where it was met last, or else at `address`.
+    /// Sends a request to a node at its observed address, or else at `address`.
     pub(in crate::raft) async fn ask_node<T>(
         &self,
         node: u64,
         address: &str,
         lane: Lane,
-        question: impl FnOnce(&dyn Peer) -> Answer<T>,
+        send: impl FnOnce(&dyn Peer) -> Answer<T>,
     ) -> Result<T, CallError> {
-        let met_at = self.met_at(node, address);
-        let answer = self.ask(met_at.as_deref().unwrap_or(address), lane, question).await;
-        let is_gone = answer.as_ref().is_err_and(|err| *err != CallError::Timeout);
-        if is_gone && met_at.is_some() {
+        let observed = self.met_at(node, address);
+        let response = self.ask(observed.as_deref().unwrap_or(address), lane, send).await;
+        let has_failed = response.as_ref().is_err_and(|err| *err != CallError::Timeout);
+        if has_failed && observed.is_some() {
             self.met.lock().remove(&node);
         }
-        answer
+        response
     }
 
-    /// Where a node was met since the cluster has this address of it.
+    /// The node's observed address. It is dropped once `address`, the one in the membership, changes.
     fn met_at(&self, node: u64, address: &str) -> Option<String> {
         let mut all = self.met.lock();
         let met = all.get_mut(&node)?;
@@ -92,24 +91,25 @@ impl Peers {
         None
     }
 
-    /// Remembers where members of the cluster are, whatever addresses the cluster has of them.
-    pub(in crate::raft) fn met<'a>(&self, seen: impl Iterator<Item = &'a PeerInfo>) {
-        let members = seen.filter(|seen| seen.cluster == self.route.cluster);
-        members.for_each(|seen| self.met_one(seen.node, &seen.member.address));
+    /// Records the advertised addresses of those peers that belong to this cluster.
+    pub(in crate::raft) fn met<'a>(&self, peers: impl Iterator<Item = &'a PeerInfo>) {
+        let members = peers.filter(|peer| peer.cluster == self.route.cluster);
+        members.for_each(|peer| self.met_one(peer.node, &peer.member.address));
     }
 
-    /// The same of one that has said itself where it is.
+    /// Records the address that a node advertises.
     pub(in crate::raft) fn met_one(&self, node: u64, address: &str) {
         self.met.lock().insert(node, Met { at: address.to_owned(), instead_of: None });
     }
 
+    /// Returns the cached connection, or creates one.
     fn at(&self, address: &str, lane: Lane) -> Arc<dyn Peer> {
         let mut open = self.open.lock();
         let key = (address.to_owned(), lane);
         if let Some(connection) = open.get(&key) {
             return Arc::clone(&connection.peer);
         }
-        // Addresses come and go with the members; what is still needed is made again.
+        // Addresses change with the membership. Connections still in use are recreated.
         if open.len() >= PEER_CONNECTIONS_MAX {
             open.clear();
         }
@@ -119,24 +119,24 @@ impl Peers {
         peer
     }
 
-    /// Keeps a connection or not, by what came of a call.
+    /// Drops the connection if the result of a call shows that it is unusable.
     fn judge(&self, address: &str, lane: Lane, failure: Option<&CallError>) {
         let mut open = self.open.lock();
         let key = (address.to_owned(), lane);
         let Some(connection) = open.get_mut(&key) else { return };
-        let is_over = match failure {
+        let should_drop = match failure {
             None => {
                 connection.answered = Instant::now();
                 false
             }
-            // The next call connects anew by itself.
+            // The transport reconnects on the next call.
             Some(CallError::Unreachable(_)) => false,
-            Some(CallError::Timeout) => connection.answered.elapsed() >= SILENT_FOR,
+            Some(CallError::Timeout) => connection.answered.elapsed() >= NO_RESPONSE_TIMEOUT,
             Some(CallError::Refused(_) | CallError::Lost(_) | CallError::Failed(_)) => {
-                connection.made.elapsed() >= KEPT_FOR
+                connection.made.elapsed() >= MIN_LIFETIME
             }
         };
-        if is_over {
+        if should_drop {
             open.remove(&key);
         }
     }
@@ -146,7 +146,7 @@ impl Peers {
         self.route.from
     }
 
-    /// A call that only node `to` may answer.
+    /// The parameters of a call that only node `to` may serve.
     pub(in crate::raft) fn call(&self, to: u64, timeout: Duration) -> Call {
         Call { route: Route { to, ..self.route }, timeout }
     }

@@ -1,7 +1,7 @@
-//! The span of an election, from the first vote that this replica asks for until somebody leads.
+//! The trace span of an election, from this replica's first vote request until a leader is known.
 //!
-//! It begins at the network, since openraft also stands by itself: in a new cluster, and when the lead is
-//! handed over.
+//! The span starts in the network layer because openraft also starts elections by itself: in a new
+//! cluster, and on leadership transfer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,18 +13,18 @@ use parking_lot::Mutex;
 use crate::raft::types::{Metrics, TypeConfig};
 use crate::telemetry::trace::{Context, Span, key};
 
-/// Then the span ends and the next begins: nobody sees one that has not ended.
-const LONGEST: Duration = Duration::from_secs(5);
+/// An undecided election's span ends after this time, because only ended spans are exported.
+const SPAN_DURATION_MAX: Duration = Duration::from_secs(5);
 
-type Watched = WatchReceiverOf<TypeConfig, Metrics>;
+type MetricsReceiver = WatchReceiverOf<TypeConfig, Metrics>;
 
-/// The newest election, and the last term that belongs to it. Cheap to clone.
+/// The trace context of the latest election, and the last term that it covers. Cheap to clone.
 #[derive(Clone, Default)]
 pub(super) struct Elections(Arc<Mutex<(Context, Option<u64>)>>);
 
 impl Elections {
-    /// The election that asks for votes in this term.
-    pub(super) fn of(&self, term: u64, metrics: &Watched) -> Context {
+    /// Returns the trace context for vote requests in `term`. Starts a span for a new election.
+    pub(super) fn of(&self, term: u64, metrics: &MetricsReceiver) -> Context {
         let mut newest = self.0.lock();
         if newest.1 < Some(term) {
             let span = Span::rare("election");
@@ -36,24 +36,28 @@ impl Elections {
         newest.0.clone()
     }
 
-    async fn follow(self, span: Span, term: u64, metrics: Watched) {
-        let led = tokio::time::timeout(LONGEST, until_led(term, metrics)).await.ok().flatten();
-        self.0.lock().1 = led.as_ref().map(|led| led.current_term);
-        let Some(led) = led else {
+    /// Ends the span with the election's outcome.
+    async fn follow(self, span: Span, term: u64, metrics: MetricsReceiver) {
+        let elected = tokio::time::timeout(SPAN_DURATION_MAX, wait_for_leader(term, metrics))
+            .await
+            .ok()
+            .flatten();
+        self.0.lock().1 = elected.as_ref().map(|elected| elected.current_term);
+        let Some(elected) = elected else {
             span.number(key::TERM, term).text(key::OUTCOME, "undecided");
-            return span.fail("nobody was elected");
+            return span.fail("no leader was elected");
         };
-        let outcome = if led.current_leader == Some(led.id) { "won" } else { "lost" };
-        span.number(key::TERM, led.current_term).text(key::OUTCOME, outcome);
-        let members = led.membership_config.membership();
-        if let Some(leader) = led.current_leader.and_then(|id| members.get_node(&id)) {
+        let outcome = if elected.current_leader == Some(elected.id) { "won" } else { "lost" };
+        span.number(key::TERM, elected.current_term).text(key::OUTCOME, outcome);
+        let members = elected.membership_config.membership();
+        if let Some(leader) = elected.current_leader.and_then(|id| members.get_node(&id)) {
             span.text("quorumgate.leader", &leader.name);
         }
     }
 }
 
-/// `None`: Raft has ended.
-async fn until_led(term: u64, mut metrics: Watched) -> Option<Metrics> {
+/// Waits for a leader in `term` or later. Returns `None` if Raft has stopped.
+async fn wait_for_leader(term: u64, mut metrics: MetricsReceiver) -> Option<Metrics> {
     loop {
         let now = metrics.borrow_watched().clone();
         if now.current_term >= term && now.current_leader.is_some() {

@@ -1,4 +1,4 @@
-//! What openraft is told of calls that have failed.
+//! Converts failed calls to openraft errors.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use openraft::network::RPCTypes;
 use crate::raft::transport::CallError;
 use crate::raft::types::TypeConfig;
 
-/// Turns failed calls into openraft's errors.
+/// Converts the failed calls of one RPC type and target to openraft errors.
 #[derive(Clone, Copy)]
 pub(super) struct Failures {
     pub(super) me: u64,
@@ -19,9 +19,10 @@ pub(super) struct Failures {
 }
 
 impl Failures {
+    /// Returns the conversion for a call with this timeout.
     pub(super) fn of(self, timeout: Duration) -> impl Fn(CallError) -> RPCError<TypeConfig> {
         move |err| match err {
-            // A refusal is no better than an absence: it lasts until the peer is another one.
+            // A rejection lasts until the peer changes, so back off as if it were unreachable.
             CallError::Unreachable(_) | CallError::Lost(_) | CallError::Refused(_) => {
                 RPCError::Unreachable(Unreachable::new(&AnyError::error(err)))
             }
@@ -36,7 +37,7 @@ impl Failures {
     }
 }
 
-/// What an answer comes to that makes no sense.
+/// The openraft error for a malformed or unexpected response.
 pub(super) fn senseless(err: &impl Display) -> RPCError<TypeConfig> {
     RPCError::Network(NetworkError::new(&AnyError::error(err)))
 }

@@ -1,4 +1,4 @@
-//! The health of the other members, as the peer table has it.
+//! The peer table's queries about the health of other members.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,41 +23,42 @@ pub(super) fn distance(a: UnixNanos, b: UnixNanos) -> Duration {
 }
 
 impl PeerTable {
-    /// Forgets all members but for their stored durable indexes, before Raft starts.
+    /// Resets the member records to their persisted durable indexes. Called before Raft starts.
     pub(in crate::raft) fn reset_members(&self, known: &Known) {
         let health = |index| MemberHealth { known_index: index, ..MemberHealth::default() };
         self.lock().members = known.iter().map(|(id, index)| (*id, health(*index))).collect();
     }
 
-    /// An empty membership only means that Raft has not reported one yet.
+    /// Drops the records of removed members. An empty membership means that Raft has none yet.
     pub(super) fn retain_members(&self, membership: &Membership) {
         if membership.nodes().next().is_some() {
             self.lock().members.retain(|id, _| membership.get_node(id).is_some());
         }
     }
 
+    /// Records the result of probing a member, and logs changes of its reachability.
     pub(super) fn record_member(
         &self,
         id: u64,
         name: &str,
-        asked: Asked,
-        answer: Result<v1::IdentifyResponse, CallError>,
+        sent: Asked,
+        response: Result<v1::IdentifyResponse, CallError>,
         committed: u64,
     ) {
         let mut entries = self.lock();
         let health = entries.members.entry(id).or_default();
         let was_reachable = health.last.is_some() && health.failure.is_none();
-        health.record(asked, answer, committed);
+        health.record(sent, response, committed);
         match &health.failure {
             Some(err) if was_reachable => {
-                tracing::warn!(replica = name, err, "a replica does not answer");
+                tracing::warn!(replica = name, err, "replica is unreachable");
             }
-            None if !was_reachable => tracing::info!(replica = name, "a replica answers"),
+            None if !was_reachable => tracing::info!(replica = name, "replica is reachable"),
             _ => {}
         }
     }
 
-    /// A member's response if it is recent, else why there is none.
+    /// A member's last probe response if it is recent, or else the reason why there is none.
     pub(in crate::raft) fn report(&self, node: u64) -> Result<v1::IdentifyResponse, String> {
         let entries = self.lock();
         let health = entries.members.get(&node);
@@ -66,37 +67,37 @@ impl PeerTable {
         let last = health.and_then(|health| health.last.as_ref());
         match last.filter(|report| report.at.elapsed() < limit) {
             Some(report) => Ok(report.answer.clone()),
-            None => Err(failure.unwrap_or_else(|| "not asked yet".to_owned())),
+            None => Err(failure.unwrap_or_else(|| "not probed yet".to_owned())),
         }
     }
 
-    /// Since when a member does not answer, or rejects the leader's entries.
+    /// Since when a member has been unreachable or unable to accept the leader's entries.
     pub(in crate::raft) fn hindered_since(&self, node: u64) -> Option<Instant> {
         self.lock().members.get(&node)?.hindered_since
     }
 
-    /// For how long a leader has committed nothing although something waits, and whether its commits are slow.
+    /// How long the leader has had pending entries without a commit, and whether it commits slowly.
     pub(in crate::raft) fn stall_at(&self, leader: u64) -> (Duration, bool) {
         let report = self.report(leader).unwrap_or_default();
         (Duration::from_millis(report.uncommitted_ms.into()), report.commits_slowly)
     }
 
-    /// The members that just had this replica's state at the same index.
+    /// The members whose state recently matched this replica's at the same log index.
     pub(in crate::raft) fn agreeing(&self) -> BTreeSet<u64> {
         self.compared(true)
     }
 
-    /// Those that had another one.
+    /// The members whose state recently differed from this replica's at the same log index.
     pub(in crate::raft) fn differing(&self) -> BTreeSet<u64> {
         self.compared(false)
     }
 
     fn compared(&self, agrees: bool) -> BTreeSet<u64> {
-        let fits = |report: &Report| {
+        let is_match = |report: &Report| {
             report.answer.agrees == Some(agrees) && report.at.elapsed() < REACHABLE_FOR
         };
         let entries = self.lock();
-        let found = entries.members.iter().filter(|(_, m)| m.last.as_ref().is_some_and(fits));
+        let found = entries.members.iter().filter(|(_, m)| m.last.as_ref().is_some_and(is_match));
         found.map(|(node, _)| *node).collect()
     }
 
@@ -117,25 +118,26 @@ impl PeerTable {
         reports.any(|last| last.answer.batch_format_max < format)
     }
 
-    /// Since when a member runs its version, as it reported last.
+    /// When a member was upgraded to its current version, according to its last response.
     pub(in crate::raft) fn upgraded_at(&self, node: u64) -> Option<UnixNanos> {
         self.lock().members.get(&node)?.last.as_ref()?.answer.upgraded_at_nanos.map(UnixNanos)
     }
 
-    /// The latest such time of any member.
+    /// The latest upgrade time that any member has reported.
     pub(in crate::raft) fn latest_upgrade(&self) -> Option<UnixNanos> {
         let entries = self.lock();
         let reports = entries.members.values().flat_map(|member| &member.last);
         reports.filter_map(|last| last.answer.upgraded_at_nanos).max().map(UnixNanos)
     }
 
-    /// What a member's clock shows at least and at most while this replica's shows `own`, extrapolated from
-    /// its last response. `None` if this replica's clock has stepped since: the member's may have, too.
+    /// Lower and upper bounds on a member's clock, extrapolated from its last response, when this
+    /// replica's shows `own`. `None` if the local clock has stepped since: the member's may have, too.
     pub(super) fn clock(&self, node: u64, own: UnixNanos) -> Option<(UnixNanos, UnixNanos)> {
         let entries = self.lock();
-        let Report { asked, at, answer } = entries.members.get(&node)?.last.as_ref()?;
-        let (reported, elapsed) = (UnixNanos(answer.clock_nanos?), asked.at.elapsed());
-        let is_steady = distance(asked.wall_clock.plus(elapsed), own) <= CLOSE;
+        let Report { asked: sent, at, answer: response } =
+            entries.members.get(&node)?.last.as_ref()?;
+        let (reported, elapsed) = (UnixNanos(response.clock_nanos?), sent.at.elapsed());
+        let is_steady = distance(sent.wall_clock.plus(elapsed), own) <= CLOSE;
         is_steady.then(|| (reported.plus(at.elapsed()), reported.plus(elapsed)))
     }
 
@@ -146,7 +148,7 @@ impl PeerTable {
         full.or_else(|| report.unaudited.then_some("it cannot write its audit log"))
     }
 
-    /// Whether a member accepts requests and has free disk space.
+    /// Whether a member is ready, has enough free disk space, and can write its audit log.
     pub(in crate::raft) fn has_room(&self, node: u64) -> bool {
         self.report(node).is_ok_and(|it| it.ready && !it.disk_short && !it.unaudited)
     }
@@ -156,7 +158,7 @@ impl PeerTable {
         self.lock().members.get(&node).map_or(0, |member| member.known_index)
     }
 
-    /// The same for all members.
+    /// The durable and committed index of each member.
     pub(in crate::raft) fn known_indexes(&self) -> Known {
         self.lock().members.iter().map(|(id, member)| (*id, member.known_index)).collect()
     }

@@ -1,35 +1,35 @@
-//! Which life of a node's disk is the newest: whoever starts a copy of a disk takes the place of the
-//! process that worked on it before.
+//! Incarnation numbers. Each start of Raft on a disk picks a higher one, so a process on a copy of
+//! the disk supersedes the process that ran on it before.
 
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 
-/// Bits that two copies draw by lot, so that they are not the same when they start at once.
-const LOT_BITS: u32 = 20;
+/// Random low bits, so that two copies of a disk that start together get different incarnations.
+const RANDOM_BITS: u32 = 20;
 
-/// Nodes that are remembered: members, and those that they were before they lost a disk.
+/// Limit on tracked node ids: those of members, and their former ids from before a disk loss.
 const NODES_MAX: usize = 1024;
 
-/// The newest incarnation that was met, by node id.
+/// The highest incarnation seen of each node id.
 #[derive(Debug, Default)]
 pub(in crate::raft) struct Incarnations {
     met: Mutex<BTreeMap<u64, u64>>,
 }
 
 impl Incarnations {
-    /// Whether whoever calls is still the one that its node is. One that does not say is.
+    /// Records a caller's incarnation, and returns whether it is the highest. 0 (unset) is admitted.
     pub(in crate::raft) fn admits(&self, node: u64, incarnation: u64) -> bool {
-        // What operators ask for is passed on without a node.
+        // Forwarded operator requests have no node id.
         if node == 0 || incarnation == 0 {
             return true;
         }
-        let mut met = self.met.lock();
-        if met.len() >= NODES_MAX && !met.contains_key(&node) {
-            // Members are met again at once.
-            met.clear();
+        let mut seen = self.met.lock();
+        if seen.len() >= NODES_MAX && !seen.contains_key(&node) {
+            // The next call from each member restores its entry.
+            seen.clear();
         }
-        let newest = met.entry(node).or_insert(incarnation);
+        let newest = seen.entry(node).or_insert(incarnation);
         *newest = (*newest).max(incarnation);
         *newest == incarnation
     }
@@ -39,15 +39,15 @@ impl Incarnations {
         self.met.lock().retain(|id, newest| (*id, *newest) != (node, incarnation));
     }
 
-    /// The newest of a node; 0: none was met.
+    /// The highest incarnation seen of a node, or 0 if none.
     pub(in crate::raft) fn of(&self, node: u64) -> u64 {
         self.met.lock().get(&node).copied().unwrap_or(0)
     }
 }
 
-/// The one that follows on these.
-pub(in crate::raft) fn next(before: u64, lot: u64) -> u64 {
-    (((before >> LOT_BITS) + 1) << LOT_BITS) | (lot & ((1 << LOT_BITS) - 1))
+/// Returns an incarnation above `previous`, with its low bits taken from `random`.
+pub(in crate::raft) fn next(previous: u64, random: u64) -> u64 {
+    (((previous >> RANDOM_BITS) + 1) << RANDOM_BITS) | (random & ((1 << RANDOM_BITS) - 1))
 }
 
 #[cfg(test)]
@@ -55,21 +55,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_copy_of_a_disk_is_the_one() {
-        let (first, met) = (next(0, 7), Incarnations::default());
-        assert!(met.admits(1, first) && met.admits(1, first));
-        // Both copies start from the same notes.
+    fn only_the_highest_incarnation_is_admitted() {
+        let (first, seen) = (next(0, 7), Incarnations::default());
+        assert!(seen.admits(1, first) && seen.admits(1, first));
+        // Both copies start from the same stored incarnation.
         let (one, other) = (next(first, 3), next(first, u64::MAX));
         assert!(first < one && one < other);
-        assert!(met.admits(1, one) && !met.admits(1, first));
-        assert!(met.admits(1, other) && !met.admits(1, one));
-        assert!(met.admits(2, first), "another node's are its own");
-        assert!(met.admits(1, 0), "a released version says nothing");
-        assert!(met.admits(0, other) && met.admits(0, one), "operators ask through any replica");
-        assert_eq!((met.of(1), met.of(3)), (other, 0));
-        met.forget(1, one);
-        assert!(!met.admits(1, one));
-        met.forget(1, other);
-        assert!(met.admits(1, one) && met.of(2) == first);
+        assert!(seen.admits(1, one) && !seen.admits(1, first));
+        assert!(seen.admits(1, other) && !seen.admits(1, one));
+        assert!(seen.admits(2, first), "each node has its own incarnations");
+        assert!(seen.admits(1, 0), "older versions send no incarnation");
+        assert!(
+            seen.admits(0, other) && seen.admits(0, one),
+            "any replica forwards operator requests"
+        );
+        assert_eq!((seen.of(1), seen.of(3)), (other, 0));
+        seen.forget(1, one);
+        assert!(!seen.admits(1, one));
+        seen.forget(1, other);
+        assert!(seen.admits(1, one) && seen.of(2) == first);
     }
 }

@@ -13,37 +13,37 @@ use crate::raft::transport::CallError;
 use crate::raft::types::{Member, Membership, convert};
 use crate::storage::{Lineage, NO_CLUSTER, Party};
 
-/// How a peer was heard.
+/// How this replica came into contact with a peer, from the weakest to the strongest evidence.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::raft) enum Contact {
-    /// It probed this replica. What it knows about this replica is then missing.
+    /// The peer probed this replica. A probe lacks what the peer knows about this replica.
     #[default]
     Called,
-    /// It answered at the address of a member.
+    /// The peer responded at the address of a member.
     Answered,
-    /// It answered at an address of `--cluster.join`.
+    /// The peer responded at an address from `--cluster.join`.
     Listed,
 }
 
 /// Why a peer belongs to another cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::raft) enum Mismatch {
-    /// Both have a label, and the labels differ.
+    /// Both have a `--cluster.label`, and the labels differ.
     Label,
     ClusterId,
-    /// It has the same cluster id, but one of the two clusters is a clone of the other.
+    /// The cluster ids match, but one cluster runs on copies of the other's disks.
     Cloned,
 }
 
-/// A replica as its peers see it.
+/// A replica's decoded self-description. In the field docs, "it" is the described replica.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "independent fields of the response")]
 pub(in crate::raft) struct PeerInfo {
     pub(in crate::raft) contact: Contact,
-    /// The address at which it answered, or the one that it advertises.
+    /// The address at which it responded, or else the one that it advertises.
     pub(in crate::raft) reached_at: String,
     pub(in crate::raft) node: u64,
-    /// Random, for each process; 0: an older version.
+    /// Random id of its process; 0 for older versions.
     pub(in crate::raft) process: u64,
     pub(in crate::raft) member: Member,
     pub(in crate::raft) label: String,
@@ -53,42 +53,42 @@ pub(in crate::raft) struct PeerInfo {
     pub(in crate::raft) cluster: [u8; 16],
     pub(in crate::raft) lineage: Lineage,
     pub(in crate::raft) history: History,
-    /// Hashes of the last addresses that its disk has moved to. Its own log may lack such a move.
+    /// Hashes of its latest new addresses. Its own log may lack these address changes.
     pub(in crate::raft) moves: Vec<u64>,
-    /// The last index of its log when it moved, if no client has changed its cluster since.
+    /// Its last log index when its address changed, if no client has written to its cluster since.
     pub(in crate::raft) unserved_since: Option<u64>,
-    /// Empty if it has none.
+    /// Empty if it has no membership yet.
     pub(in crate::raft) membership: Membership,
-    /// Whether it holds a part of its cluster's log.
+    /// Whether it holds part of its cluster's log.
     pub(in crate::raft) initialized: bool,
-    /// Whether a cluster may know its node id.
+    /// Whether it has stored a cluster id, so that a cluster may know its node id.
     pub(in crate::raft) adopted: bool,
-    /// Whether it has a cluster, and is still reading its disk.
+    /// Whether it belongs to a cluster and is still reading its disk.
     pub(in crate::raft) is_loading: bool,
-    /// Whether it does not run on what its disk holds.
+    /// Whether it is fenced or its disk is corrupt, so that peers must not rely on its data.
     pub(in crate::raft) is_fenced: bool,
     /// Whether its cluster may still yield to another one.
     pub(in crate::raft) is_provisional: bool,
 
     pub(in crate::raft) has_leader: bool,
     pub(in crate::raft) is_leader: bool,
-    /// How long ago a quorum followed a leader, as far as it knows.
+    /// Time since a quorum last acknowledged a leader, as far as it knows.
     pub(in crate::raft) quorum_age: Duration,
     pub(in crate::raft) last_index: u64,
-    /// The newest entry with changes that it knows to be committed.
+    /// A sample of the newest entry with changes that it knows to be committed.
     pub(in crate::raft) committed: Option<Sample>,
-    /// Of the Raft that runs there; 0: none does.
+    /// The incarnation of its running Raft; 0 if Raft is not running.
     pub(in crate::raft) incarnation: u64,
-    /// Of the Raft that last ran on its disk.
+    /// The incarnation with which Raft last started on its disk.
     pub(in crate::raft) last_incarnation: u64,
     /// The members whose state equals its own at the same log index.
     pub(in crate::raft) agrees_with: BTreeSet<u64>,
-    /// The members whose state differs.
+    /// The members whose state differs from its own at the same log index.
     pub(in crate::raft) differs_from: BTreeSet<u64>,
-    /// The node ids without a cluster that it sees, its own included.
+    /// The node ids of the uninitialized replicas that it can reach, and its own.
     pub(in crate::raft) sees: BTreeSet<u64>,
 
-    /// Whether its `--cluster.join` leads to this replica.
+    /// Whether its `--cluster.join` resolves to this replica.
     pub(in crate::raft) lists_me: bool,
     /// The highest index that it knows to be durable on this replica.
     pub(in crate::raft) known_index: u64,
@@ -99,14 +99,14 @@ pub(in crate::raft) struct PeerInfo {
 }
 
 impl PeerInfo {
-    /// Reads a response. `me` is the replica that received it.
+    /// Decodes a probe response. `me` is the replica that received it.
     pub(in crate::raft) fn from_pb(
         pb: &v1::IdentifyResponse,
         me: &PeerInfo,
     ) -> Result<PeerInfo, CallError> {
         let cluster = match pb.cluster_id.as_ref() {
             [] => NO_CLUSTER,
-            id => id.try_into().map_err(|_| CallError::Failed("a malformed cluster id".into()))?,
+            id => id.try_into().map_err(|_| CallError::Failed("malformed cluster id".into()))?,
         };
         let membership = convert::membership_from_pb(pb.members.clone().unwrap_or_default())
             .map_err(|err| CallError::Failed(err.to_string()))?;
@@ -114,7 +114,7 @@ impl PeerInfo {
         let mut lineage = lineage_from_pb(&claim, pb.lives);
         lineage.settled |= membership.nodes().any(|(_, member)| !member.address.is_empty());
         let is_fenced = !pb.distrusted.is_empty();
-        // What the response of an older version implies is added to the newer fields.
+        // Older versions lack some fields, so infer them from the others.
         let is_unread = !pb.initialized && pb.incarnation == 0 && !is_fenced;
         let is_older = claim.served.is_none();
         Ok(PeerInfo {
@@ -150,7 +150,8 @@ impl PeerInfo {
             agrees_with: pb.agrees_with.iter().copied().collect(),
             differs_from: pb.differs_from.iter().copied().collect(),
             sees: pb.sees.iter().copied().collect(),
-            lists_me: pb.listed.contains(&me.process) || ids(&pb.rivals).contains(&me.cluster),
+            lists_me: pb.listed.contains(&me.process)
+                || cluster_ids(&pb.rivals).contains(&me.cluster),
             known_index: pb.known_index,
             incarnation_met: pb.incarnation_met,
             contradicts: pb.contradicts,
@@ -166,10 +167,10 @@ impl PeerInfo {
         } else if self.cluster != me.cluster {
             Some(Mismatch::ClusterId)
         } else {
-            // A diverged log at the members' own addresses is that of an old disk, which the rules repair.
+            // A diverged log at unchanged addresses is an outdated disk, which `start::rules` repairs.
             let has_diverged =
                 self.history.diverges_from(&me.history) && self.has_other_addresses(me);
-            // A replica that has moved may be an old copy of a member's disk, unless the logs conflict.
+            // A replica at a new address may be an old copy of a member's disk, unless the logs conflict.
             let has_left = |clone: &PeerInfo, source: &PeerInfo| {
                 clone.moved_from(source).is_some() && (!source.has_moved() || self.contradicts)
             };
@@ -177,8 +178,8 @@ impl PeerInfo {
         }
     }
 
-    /// The log index at which this replica's cluster began to move away from `source`, if it now has other
-    /// addresses for most voters, and one for `source` that only a copy of that disk can have announced.
+    /// If this replica's cluster has moved away from `source`, the log index where that began. Moved
+    /// means: most voters have other addresses, and `source` has one that it never announced itself.
     pub(in crate::raft) fn moved_from(&self, source: &PeerInfo) -> Option<u64> {
         let voters: Vec<u64> = source.membership.voter_ids().collect();
         let moved = voters.iter().filter(|id| self.address_of(**id) != source.address_of(**id));
@@ -190,7 +191,7 @@ impl PeerInfo {
             .filter(|_| moved.count() * 2 > voters.len() && is_replaced)
     }
 
-    /// Whether it advertises another address than its log has for it.
+    /// Whether the advertised address differs from the one in the replica's own membership.
     fn has_moved(&self) -> bool {
         self.address_of(self.node) != Some(&self.member.address)
     }
@@ -199,7 +200,7 @@ impl PeerInfo {
         self.membership.get_node(&node).map(|member| member.address.as_str())
     }
 
-    /// Whether the two have different addresses for some node.
+    /// Whether `self` and `other` disagree about the address of any node.
     fn has_other_addresses(&self, other: &PeerInfo) -> bool {
         self.addresses().any(|(node, address)| {
             other.addresses().any(|theirs| theirs.0 == node && theirs.1 != address)
@@ -211,7 +212,7 @@ impl PeerInfo {
         members.map(|(node, it)| (*node, it.address.as_str())).filter(|it| !it.1.is_empty())
     }
 
-    /// Whether a quorum has followed its leader within this time.
+    /// Whether the replica knows a leader that a quorum has acknowledged within `time`.
     pub(in crate::raft) fn is_led_within(&self, time: Duration) -> bool {
         self.has_leader && self.quorum_age < time
     }
@@ -220,7 +221,7 @@ impl PeerInfo {
         self.is_led_within(LEADER_WITHIN)
     }
 
-    /// Whether Raft runs there. The oldest version does not report it, and always runs.
+    /// Whether the replica runs Raft. The oldest version does not report this, and always does.
     pub(in crate::raft) fn is_running(&self) -> bool {
         self.incarnation > 0 || self.process == 0
     }
@@ -229,6 +230,7 @@ impl PeerInfo {
         self.membership.voter_ids().eq([self.node])
     }
 
+    /// The identity of this replica, as used in fences and messages.
     pub(in crate::raft) fn party(&self) -> Party {
         let Member { name, address, .. } = self.member.clone();
         Party { cluster: self.cluster, name, address, label: self.label.clone() }
@@ -244,9 +246,11 @@ pub(in crate::raft) fn sample_from_pb(id: Option<&v1::LogId>, crc: u32) -> Optio
     id.map(|id| Sample { id: convert::log_id_from_pb(id), crc })
 }
 
-/// Older versions fence themselves for any cluster in `replaces`, so a copy's sources go elsewhere.
+/// Older versions fence themselves if `replaces` has their cluster, so a copy uses `copy_of`.
 pub(in crate::raft) fn lineage_to_pb(lineage: &Lineage) -> v1::Claim {
-    let bytes = |ids: &[[u8; 16]]| ids.iter().map(|id| Bytes::copy_from_slice(id)).collect();
+    let bytes = |cluster_ids: &[[u8; 16]]| {
+        cluster_ids.iter().map(|id| Bytes::copy_from_slice(id)).collect()
+    };
     let (sources, none) = (bytes(&lineage.sources), Vec::new());
     let (replaces, copy_of) =
         if lineage.replaces_sources { (sources, none) } else { (none, sources) };
@@ -261,21 +265,21 @@ pub(in crate::raft) fn lineage_to_pb(lineage: &Lineage) -> v1::Claim {
     }
 }
 
-/// An older version does not tell `recover` from a plain restore: both count as copies.
+/// Older versions do not distinguish `recover` from a plain restore, so both count as copies.
 fn lineage_from_pb(pb: &v1::Claim, last_incarnation: u64) -> Lineage {
     let never_started = last_incarnation == 0 && !pb.replaces.is_empty();
     Lineage {
-        sources: [ids(&pb.replaces), ids(&pb.copy_of)].concat(),
+        sources: [cluster_ids(&pb.replaces), cluster_ids(&pb.copy_of)].concat(),
         replaces_sources: pb.served.is_some() && !pb.replaces.is_empty(),
         unserved: pb.served.map_or(never_started, |served| !served),
-        overridden: ids(&pb.overridden),
+        overridden: cluster_ids(&pb.overridden),
         groups: pb.groups,
         name: pb.name.clone(),
         settled: pb.settled,
     }
 }
 
-fn ids(all: &[Bytes]) -> Vec<[u8; 16]> {
+fn cluster_ids(all: &[Bytes]) -> Vec<[u8; 16]> {
     all.iter().filter_map(|id| id.as_ref().try_into().ok()).collect()
 }
 

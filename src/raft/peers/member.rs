@@ -1,4 +1,4 @@
-//! What the probes of one member have found.
+//! The health record of one cluster member, built from probe results.
 
 use tokio::time::Instant;
 
@@ -6,14 +6,14 @@ use crate::pb::v1;
 use crate::raft::transport::CallError;
 use crate::time::clock::UnixNanos;
 
-/// When a member was probed, by both of this replica's clocks.
+/// When a probe was sent, by this replica's monotonic and wall clocks.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Asked {
     pub(super) at: Instant,
     pub(super) wall_clock: UnixNanos,
 }
 
-/// A member's last response.
+/// A member's last probe response. `at` is when it was recorded.
 #[derive(Debug, Clone)]
 pub(super) struct Report {
     pub(super) asked: Asked,
@@ -24,32 +24,33 @@ pub(super) struct Report {
 #[derive(Debug, Default)]
 pub(super) struct MemberHealth {
     pub(super) last: Option<Report>,
-    /// Why its last probe failed.
+    /// Why the last probe failed, if it did.
     pub(super) failure: Option<String>,
-    /// Since when it does not answer, or rejects the leader's entries.
+    /// Since when the member has been unreachable or unable to accept the leader's entries.
     pub(super) hindered_since: Option<Instant>,
-    /// The highest log index that is known to be durable there and committed.
+    /// The highest log index that is known to be committed and durable on the member.
     pub(super) known_index: u64,
 }
 
 impl MemberHealth {
+    /// Records a probe result. `committed` is this replica's commit index.
     pub(super) fn record(
         &mut self,
-        asked: Asked,
-        answer: Result<v1::IdentifyResponse, CallError>,
+        sent: Asked,
+        response: Result<v1::IdentifyResponse, CallError>,
         committed: u64,
     ) {
         let now = Instant::now();
-        match answer {
-            Ok(answer) => {
-                self.known_index = self.known_index.max(answer.durable_index.min(committed));
+        match response {
+            Ok(response) => {
+                self.known_index = self.known_index.max(response.durable_index.min(committed));
                 let is_new = self.failure.take().is_some() || self.hindered_since.is_none();
-                self.hindered_since = match answer.cannot_follow.is_empty() {
+                self.hindered_since = match response.cannot_follow.is_empty() {
                     true => None,
                     false if is_new => Some(now),
                     false => self.hindered_since,
                 };
-                self.last = Some(Report { asked, at: now, answer });
+                self.last = Some(Report { asked: sent, at: now, answer: response });
             }
             Err(err) => {
                 if self.failure.replace(err.to_string()).is_none() {

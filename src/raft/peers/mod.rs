@@ -1,7 +1,7 @@
-//! The other replicas: who is there, how they are reached, what they are sent and what they answer.
+//! Communication with other replicas: discovery, health probes, connections and Raft RPCs.
 //!
-//! Promises: every call says for whom it is and has an end; an answer counts for the request that it
-//! belongs to. Never: is a peer taken for another one that had its address.
+//! Every call names its recipient and has a timeout. A response counts only for its own request. A
+//! peer is never mistaken for another replica that had the same address.
 
 mod appends;
 pub(super) mod connections;

@@ -1,4 +1,4 @@
-//! openraft's way to the other replicas.
+//! The openraft network implementation.
 
 use std::future::Future;
 use std::io;
@@ -32,17 +32,17 @@ use super::failures::{Failures, senseless};
 use super::followers::Followers;
 use super::snapshot_transfer;
 
-/// How long it may take to open a stream of appends: a round trip, or two with a new connection.
-/// openraft would wait for less than one heartbeat interval.
+/// Timeout for opening an append stream, which takes one round trip, or two on a new connection.
+/// openraft's own timeout is less than one heartbeat interval.
 const APPEND_OPEN_TIMEOUT: Duration = Duration::from_secs(1);
-/// The metrics of the Raft that the network belongs to; not there before Raft has started.
-type QuorumMetrics = Arc<OnceLock<WatchReceiverOf<TypeConfig, Metrics>>>;
+/// The metrics of the Raft instance that uses this network. Set once Raft has started.
+type SharedMetrics = Arc<OnceLock<WatchReceiverOf<TypeConfig, Metrics>>>;
 
-/// Makes openraft's connections.
+/// Creates openraft's connections to peers.
 pub(in crate::raft) struct Network {
     pub(in crate::raft) me: u64,
     peers: Arc<Peers>,
-    pub(in crate::raft) quorum: QuorumMetrics,
+    pub(in crate::raft) quorum: SharedMetrics,
     followers: Arc<Followers>,
     elections: Elections,
 }
@@ -87,22 +87,22 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 pub(in crate::raft) struct Connection {
     me: u64,
     peers: Arc<Peers>,
-    quorum: QuorumMetrics,
+    quorum: SharedMetrics,
     followers: Arc<Followers>,
     elections: Elections,
     target: u64,
-    /// Who and where the target was when openraft asked for the connection.
+    /// The target's name and address when openraft created the connection.
     member: Arc<Member>,
     lane: Lane,
 }
 
 impl Connection {
-    /// Asks the target where it is by the membership of now: openraft keeps a connection for as long as
-    /// its target is a member, also when that comes back at another address.
+    /// Sends a request to the target's address in the current membership. openraft keeps a connection
+    /// for as long as the target is a member, even if its address changes.
     async fn ask<T>(
         &self,
         lane: Lane,
-        question: impl FnOnce(&dyn Peer) -> Answer<T>,
+        send: impl FnOnce(&dyn Peer) -> Answer<T>,
     ) -> Result<T, CallError> {
         let address = self.quorum.get().and_then(|metrics| {
             let metrics = metrics.borrow_watched();
@@ -110,7 +110,7 @@ impl Connection {
             Some(member.address.clone())
         });
         let address = address.as_ref().unwrap_or(&self.member.address);
-        self.peers.ask_node(self.target, address, lane, question).await
+        self.peers.ask_node(self.target, address, lane, send).await
     }
 
     fn call(&self, timeout: Duration) -> Call {
@@ -123,7 +123,7 @@ impl Connection {
 }
 
 impl Connection {
-    async fn ask_for_vote(
+    async fn request_vote(
         &self,
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
@@ -132,17 +132,18 @@ impl Connection {
         let term = request.vote.leader_id.term;
         let election = self.quorum.get().map(|metrics| self.elections.of(term, metrics));
         let name = if pre_vote { "request pre-vote" } else { "request vote" };
-        let span = election.unwrap_or_default().calling(name, "Vote").or_fail("no answer in time");
+        let span = election.unwrap_or_default().calling(name, "Vote").or_fail("timed out");
         self.member.describe(span.number(key::TERM, term));
-        // Not the soft one, which is a quarter less: over slow links each answer counts.
+        // The soft timeout is 25% shorter, which would lose votes over slow links.
         let timeout = option.hard_ttl();
         let (call, request) = (self.call(timeout), convert::vote_request_to_pb(&request, pre_vote));
-        let answer = span.around(self.ask(Lane::Control, |peer| peer.vote(call, request))).await;
-        if let Ok(answer) = &answer {
-            span.text(key::OUTCOME, if answer.granted { "granted" } else { "denied" });
+        let response = span.around(self.ask(Lane::Control, |peer| peer.vote(call, request))).await;
+        if let Ok(response) = &response {
+            span.text(key::OUTCOME, if response.granted { "granted" } else { "denied" });
         }
-        let answer = span.done().end(answer).map_err(self.failures(RPCTypes::Vote).of(timeout))?;
-        convert::vote_reply_from_pb(&answer).map_err(|err| senseless(&err))
+        let response =
+            span.done().end(response).map_err(self.failures(RPCTypes::Vote).of(timeout))?;
+        convert::vote_reply_from_pb(&response).map_err(|err| senseless(&err))
     }
 }
 
@@ -155,9 +156,9 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
         let one = stream::iter([request]);
-        let mut answers = self.stream_append(one, option).await?;
-        match answers.next().await {
-            Some(answer) => answer.map(AppendEntriesResponse::from),
+        let mut responses = self.stream_append(one, option).await?;
+        match responses.next().await {
+            Some(response) => response.map(AppendEntriesResponse::from),
             None => Err(senseless(&io::Error::from(io::ErrorKind::UnexpectedEof))),
         }
     }
@@ -173,34 +174,34 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
-        let answers = stream::once(async move {
+        let responses = stream::once(async move {
             type Results = BoxStream<'static, Result<AppendResult, RPCError<TypeConfig>>>;
-            // openraft sleeps its back-off in here: whoever calls before asking spins on a dead peer.
+            // openraft's backoff is in this await. Connecting before it would spin on a dead peer.
             let Some(first) = input.next().await else {
                 return Ok::<Results, RPCError<TypeConfig>>(stream::empty().boxed());
             };
             let failures = self.failures(RPCTypes::AppendEntries);
-            let owed = Arc::new(Owed::by(self.target, &self.followers));
-            let (counted, metrics) = (Arc::clone(&owed), Arc::clone(&self.quorum));
+            let pending = Arc::new(Owed::by(self.target, &self.followers));
+            let (tracker, metrics) = (Arc::clone(&pending), Arc::clone(&self.quorum));
             let member = Arc::clone(&self.member);
             let requests = stream::iter([first]).chain(input).map(move |request| {
                 let quorum_age_ms = {
-                    // Not borrowed while the entries are converted: Raft waits to write to it.
+                    // Release the borrow before converting the entries, because it blocks Raft.
                     let metrics = metrics.get().map(|metrics| metrics.borrow_watched());
-                    counted.followers.quorum_age_ms(metrics.as_deref())
+                    tracker.followers.quorum_age_ms(metrics.as_deref())
                 };
                 let (spans, traces) = replicating(&request.entries, &member);
                 let request =
                     v1::AppendRequest { quorum_age_ms, traces, ..convert::append_to_pb(&request) };
-                counted.sent(request.encoded_len() as u64, spans);
+                tracker.sent(request.encoded_len() as u64, spans);
                 request
             });
             let (call, requests) = (self.call(APPEND_OPEN_TIMEOUT), requests.boxed());
-            let answers = self.ask(self.lane, |peer| peer.append(call, requests)).await;
-            let answers = answers.map_err(failures.of(APPEND_OPEN_TIMEOUT))?;
-            Ok(watched(answers, owed, failures).boxed())
+            let responses = self.ask(self.lane, |peer| peer.append(call, requests)).await;
+            let responses = responses.map_err(failures.of(APPEND_OPEN_TIMEOUT))?;
+            Ok(watched(responses, pending, failures).boxed())
         });
-        Box::pin(std::future::ready(Ok(answers.try_flatten().boxed())))
+        Box::pin(std::future::ready(Ok(responses.try_flatten().boxed())))
     }
 
     async fn vote(
@@ -208,7 +209,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        self.ask_for_vote(request, option, false).await
+        self.request_vote(request, option, false).await
     }
 
     async fn pre_vote(
@@ -216,7 +217,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        self.ask_for_vote(request, option, true).await
+        self.request_vote(request, option, true).await
     }
 
     async fn full_snapshot(
@@ -226,22 +227,21 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
-        // On top of that, a snapshot takes its time by its size.
+        // Larger snapshots get more time.
         let timeout = option.hard_ttl() + snapshot_transfer::time_for(snapshot.snapshot.bytes);
         let chunks = snapshot_transfer::chunks(vote, &snapshot.snapshot);
         let call = self.call(timeout);
-        let (span, file) =
-            (Span::rare("send snapshot").or_fail("it was called off"), &snapshot.snapshot);
+        let (span, file) = (Span::rare("send snapshot").or_fail("cancelled"), &snapshot.snapshot);
         self.member.describe(span.at(file.index, file.term).number(key::BYTES, file.bytes));
         let sending = self.ask(Lane::Snapshot, |peer| peer.install_snapshot(call, chunks));
-        let answer = tokio::select! {
+        let response = tokio::select! {
             biased;
             closed = cancel => return Err(StreamingError::Closed(closed)),
-            answer = span.around(sending) => span.done().end(answer),
+            response = span.around(sending) => span.done().end(response),
         };
-        let answer = answer.map_err(self.failures(RPCTypes::InstallSnapshot).of(timeout))?;
-        let vote = answer.vote.as_ref().map(convert::vote_from_pb);
-        let vote = vote.ok_or_else(|| senseless(&"an answer without a vote"))?;
+        let response = response.map_err(self.failures(RPCTypes::InstallSnapshot).of(timeout))?;
+        let vote = response.vote.as_ref().map(convert::vote_from_pb);
+        let vote = vote.ok_or_else(|| senseless(&"the snapshot response has no vote"))?;
         Ok(SnapshotResponse::new(vote))
     }
 
@@ -251,9 +251,9 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
         let timeout = option.soft_ttl();
-        let (call, asked) = (self.call(timeout), convert::transfer_to_pb(&request));
-        let answer = self.ask(Lane::Control, |peer| peer.transfer_leader(call, asked)).await;
-        let answer = answer.map_err(self.failures(RPCTypes::TransferLeader).of(timeout))?;
-        Ok(convert::transfer_reply_from_pb(&answer, &request))
+        let (call, pb) = (self.call(timeout), convert::transfer_to_pb(&request));
+        let response = self.ask(Lane::Control, |peer| peer.transfer_leader(call, pb)).await;
+        let response = response.map_err(self.failures(RPCTypes::TransferLeader).of(timeout))?;
+        Ok(convert::transfer_reply_from_pb(&response, &request))
     }
 }

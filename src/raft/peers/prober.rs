@@ -1,4 +1,4 @@
-//! Probes the peers with `Identify`, and enters their responses into the peer table.
+//! Probes peers with `Identify`, and records their responses in the peer table.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -23,10 +23,10 @@ use super::resolve::{Target, resolve, spare_addresses};
 use super::round::{Cause, Round, Silent};
 use super::table::PeerTable;
 
-/// Addresses that are probed besides those of members; half of the connections stay for Raft.
+/// Limit on probed non-member addresses. The other half of the connections is reserved for Raft.
 const ADDRESSES_MAX: usize = PEER_CONNECTIONS_MAX / 2;
 
-/// What a probe uses of a running Raft.
+/// The parts of a running Raft that a probe uses.
 pub(in crate::raft) struct Live<'a> {
     pub(in crate::raft) connections: &'a Peers,
     pub(in crate::raft) machine: &'a Machine,
@@ -34,37 +34,37 @@ pub(in crate::raft) struct Live<'a> {
     pub(in crate::raft) committed: u64,
 }
 
-/// One probe of all peers.
+/// The input for one round of probes.
 pub(in crate::raft) struct Probe<'a> {
-    /// This replica, as it is sent and as it is read.
+    /// This replica's description: `sender` in wire form, `me` decoded.
     pub(in crate::raft) sender: v1::IdentifyResponse,
     pub(in crate::raft) me: PeerInfo,
-    /// Whether to resolve names again and to compare logs.
+    /// Whether to also resolve DNS names again and compare logs.
     pub(in crate::raft) is_full: bool,
     pub(in crate::raft) live: Option<Live<'a>>,
 }
 
-/// What was heard at an address.
-struct Heard {
-    /// As it was configured.
+/// The result of probing one address.
+struct ProbeResult {
+    /// The configured name that resolved to `address`.
     name: String,
     address: String,
     is_listed: bool,
     result: Result<PeerInfo, Cause>,
 }
 
-/// The only caller of `Identify` in a replica, apart from `member add`.
+/// Probes all peers in rounds. The only caller of `Identify` in a replica, except `member add`.
 pub(in crate::raft) struct Prober {
     transport: Arc<dyn Transport>,
     table: Arc<PeerTable>,
     /// `--cluster.join`.
     join: Vec<String>,
-    /// Where other members have the members: a copy of a disk may have announced another address.
-    hearsay: BTreeSet<String>,
-    /// The processes that answered the last probe.
+    /// Member addresses reported by peers. A copy of a disk may have announced another address.
+    learned: BTreeSet<String>,
+    /// The ids of the processes that responded in the last round.
     answered: Vec<u64>,
     resolved: Vec<Target>,
-    /// A slow DNS server must not delay the probes of members.
+    /// A background lookup, so that slow DNS does not delay the probes of members.
     resolving: Option<AbortOnDropHandle<Vec<Target>>>,
 }
 
@@ -74,22 +74,22 @@ impl Prober {
         table: Arc<PeerTable>,
         join: Vec<String>,
     ) -> Prober {
-        let (hearsay, answered, resolved) = (BTreeSet::new(), Vec::new(), Vec::new());
-        Prober { transport, table, join, hearsay, answered, resolved, resolving: None }
+        let (learned, answered, resolved) = (BTreeSet::new(), Vec::new(), Vec::new());
+        Prober { transport, table, join, learned, answered, resolved, resolving: None }
     }
 
-    /// Remembers where the replicas of a cluster are, and where they have its members.
+    /// Adds to later rounds the addresses that a cluster's replicas advertise or have for members.
     pub(in crate::raft) fn learn_addresses(&mut self, round: &Round, cluster: [u8; 16]) {
         let peers = round.of_cluster(cluster);
         let advertised = peers.clone().map(|peer| peer.member.address.clone());
         let known = peers.flat_map(|peer| addresses_in(&peer.membership));
         let known: BTreeSet<String> = known.chain(advertised).collect();
         if !known.is_empty() {
-            self.hearsay = known;
+            self.learned = known;
         }
     }
 
-    /// Probes the members, the addresses of `--cluster.join`, and where else members may be.
+    /// Probes the members, the addresses from `--cluster.join`, and the learned addresses.
     pub(in crate::raft) async fn probe(&mut self, probe: Probe<'_>) -> Round {
         self.table.set_local(&probe.me);
         self.resolve(&probe).await;
@@ -105,19 +105,20 @@ impl Prober {
             sender: Some(probe.sender.clone()),
             answered: self.answered.clone(),
         };
-        let asked = Instant::now();
+        let started_at = Instant::now();
         let (members, others) =
-            join(self.ask_members(&probe, &request), self.ask_others(&probe, &request)).await;
-        let mut round = Round { is_full: probe.is_full, ..Round::new(probe.me, asked) };
-        let heard: Vec<Heard> = members.into_iter().chain(others).collect();
-        self.answered = responses(&heard).map(|peer| peer.process).collect();
-        self.sort(heard, &mut round);
+            join(self.probe_members(&probe, &request), self.probe_others(&probe, &request)).await;
+        let mut round = Round { is_full: probe.is_full, ..Round::new(probe.me, started_at) };
+        let results: Vec<ProbeResult> = members.into_iter().chain(others).collect();
+        self.answered = responses(&results).map(|peer| peer.process).collect();
+        self.classify(results, &mut round);
         self.table.complete(&mut round);
         round
     }
 
+    /// Refreshes the resolved non-member targets, in the background while Raft runs.
     async fn resolve(&mut self, probe: &Probe<'_>) {
-        let mut names: BTreeSet<String> = self.hearsay.clone();
+        let mut names: BTreeSet<String> = self.learned.clone();
         if probe.live.is_none() {
             names.extend(addresses_in(&probe.me.membership));
         } else {
@@ -140,28 +141,38 @@ impl Prober {
     }
 
     /// Probes the other members over the connections that Raft uses.
-    async fn ask_members(&self, probe: &Probe<'_>, request: &v1::IdentifyRequest) -> Vec<Heard> {
+    async fn probe_members(
+        &self,
+        probe: &Probe<'_>,
+        request: &v1::IdentifyRequest,
+    ) -> Vec<ProbeResult> {
         let Some(live) = &probe.live else { return Vec::new() };
         let others = probe.me.membership.nodes().filter(|(id, _)| **id != probe.me.node);
         self.table.retain_members(&probe.me.membership);
-        let asked = Asked { at: Instant::now(), wall_clock: live.clock.now() };
+        let sent = Asked { at: Instant::now(), wall_clock: live.clock.now() };
         let me = Arc::new(probe.me.clone());
         let others: Vec<_> = others.collect();
-        let calls = others.iter().map(|(id, it)| ask_member(live, &me, **id, &it.address, request));
-        // Recorded together, so that the agreed time never rests on the faster half of the clocks.
-        let results = others.iter().zip(join_all(calls).await);
-        let heard = results.map(|((id, member), (peer, response))| {
+        let calls =
+            others.iter().map(|(id, it)| probe_member(live, &me, **id, &it.address, request));
+        // Record all at once, so that the agreed time never rests on only the faster clocks.
+        let responses = others.iter().zip(join_all(calls).await);
+        let results = responses.map(|((id, member), (peer, response))| {
             let failure = response.as_ref().err().cloned();
-            self.table.record_member(**id, &member.name, asked, response, live.committed);
+            self.table.record_member(**id, &member.name, sent, response, live.committed);
             let (name, address) = (member.address.clone(), member.address.clone());
             let result = peer.ok_or_else(|| Cause::Call(failure.unwrap_or(CallError::Timeout)));
-            Heard { is_listed: self.join.contains(&name), name, address, result }
+            ProbeResult { is_listed: self.join.contains(&name), name, address, result }
         });
-        heard.collect()
+        results.collect()
     }
 
-    async fn ask_others(&self, probe: &Probe<'_>, request: &v1::IdentifyRequest) -> Vec<Heard> {
-        let (me, mut heard, mut sockets) = (&probe.me, Vec::new(), BTreeMap::new());
+    /// Probes the resolved addresses that `probe_members` does not cover.
+    async fn probe_others(
+        &self,
+        probe: &Probe<'_>,
+        request: &v1::IdentifyRequest,
+    ) -> Vec<ProbeResult> {
+        let (me, mut results, mut sockets) = (&probe.me, Vec::new(), BTreeMap::new());
         let is_member = |name: &str| {
             let mut others = me.membership.nodes().filter(|(id, _)| **id != me.node);
             probe.live.is_some() && others.any(|(_, member)| member.address == name)
@@ -175,7 +186,7 @@ impl Prober {
                 Err(err) => {
                     let (name, address) = (name.clone(), name.clone());
                     let result = Err(Cause::Lookup(err.clone()));
-                    heard.push(Heard { name, address, is_listed, result });
+                    results.push(ProbeResult { name, address, is_listed, result });
                 }
             }
         }
@@ -183,13 +194,13 @@ impl Prober {
             let (name, is_listed, socket) = target;
             let response = self.ask(probe, &socket, request.clone()).await;
             let result = response.and_then(|pb| PeerInfo::from_pb(&pb, me)).map_err(Cause::Call);
-            Heard { name: name.clone(), address: address.clone(), is_listed, result }
+            ProbeResult { name: name.clone(), address: address.clone(), is_listed, result }
         });
-        heard.extend(join_all(calls).await);
-        heard
+        results.extend(join_all(calls).await);
+        results
     }
 
-    /// Calls whichever replica is at a socket address.
+    /// Probes a socket address, without expecting a particular node id.
     async fn ask(
         &self,
         probe: &Probe<'_>,
@@ -207,11 +218,11 @@ impl Prober {
         self.transport.connect(socket, Lane::Control).identify(call, request).await
     }
 
-    /// Sorts what was heard into usable peers and silent addresses.
-    fn sort(&self, mut heard: Vec<Heard>, round: &mut Round) {
-        let source = live_member(&heard, &round.me).cloned();
+    /// Adds each result to `round` as a usable peer, a clone or a silent address.
+    fn classify(&self, mut results: Vec<ProbeResult>, round: &mut Round) {
+        let source = live_member(&results, &round.me).cloned();
         let mut peers = Vec::new();
-        for Heard { address, is_listed, result, .. } in &mut heard {
+        for ProbeResult { address, is_listed, result, .. } in &mut results {
             let Ok(peer) = result else { continue };
             peer.contact = if *is_listed { Contact::Listed } else { Contact::Answered };
             peer.reached_at.clone_from(address);
@@ -229,7 +240,7 @@ impl Prober {
             }
         }
         let spare = spare_addresses(&self.resolved, &peers);
-        for Heard { name, address, is_listed, result } in heard {
+        for ProbeResult { name, address, is_listed, result } in results {
             if let Some(cause) = result.err().filter(|_| !spare.contains(&*address)) {
                 round.silent.push(Silent { name, address, is_listed, cause });
             }
@@ -240,9 +251,9 @@ impl Prober {
     }
 }
 
-/// Returns the replica that answered, and its response if it is the member that was meant. In that
-/// response, `agrees` is set if either of the two could compare their states.
-async fn ask_member(
+/// Probes one member. Returns the replica that responded, and the response if that is the expected
+/// member. The response's `agrees` is set if either side could compare the two states.
+async fn probe_member(
     live: &Live<'_>,
     me: &Arc<PeerInfo>,
     id: u64,
@@ -250,7 +261,7 @@ async fn ask_member(
     request: &v1::IdentifyRequest,
 ) -> (Option<PeerInfo>, Result<v1::IdentifyResponse, CallError>) {
     let (call, found) = (live.connections.call(id, PROBE_TIMEOUT), Arc::new(OnceLock::new()));
-    let asked = live.connections.ask_node(id, address, Lane::Control, |peer| {
+    let call_result = live.connections.ask_node(id, address, Lane::Control, |peer| {
         let response = peer.identify(call, request.clone());
         let (me, found) = (Arc::clone(me), Arc::clone(&found));
         // An error here closes the connection, so that the member's name is resolved again.
@@ -261,11 +272,11 @@ async fn ask_member(
             if peer.node == id && peer.mismatch(&me).is_none() {
                 return Ok(response);
             }
-            Err(CallError::Refused(format!("another replica, {}, is there", response.name)))
+            Err(CallError::Refused(format!("another replica, {}, has this address", response.name)))
         };
         checked.boxed()
     });
-    let response = asked.await.map(|response| {
+    let response = call_result.await.map(|response| {
         let agrees = live.machine.agrees(response.applied_index, &response.digest);
         let agrees = agrees.or(response.agrees).filter(|_| *response.cluster_id == me.cluster);
         v1::IdentifyResponse { agrees, ..response }
@@ -273,14 +284,14 @@ async fn ask_member(
     (found.get().cloned(), response)
 }
 
-fn responses(heard: &[Heard]) -> impl Iterator<Item = &PeerInfo> {
-    heard.iter().filter_map(|heard| heard.result.as_ref().ok())
+fn responses(results: &[ProbeResult]) -> impl Iterator<Item = &PeerInfo> {
+    results.iter().filter_map(|it| it.result.as_ref().ok())
 }
 
-/// A peer that has a leader and this replica's membership. A clone of its cluster is a clone of this
-/// replica's, too, although a replica that has moved cannot always tell that from its own log.
-fn live_member<'a>(heard: &'a [Heard], me: &PeerInfo) -> Option<&'a PeerInfo> {
-    responses(heard).find(|peer| {
+/// A peer with a live leader and this replica's membership. It serves to detect clones, which a
+/// replica whose address has changed cannot always detect from its own log.
+fn live_member<'a>(results: &'a [ProbeResult], me: &PeerInfo) -> Option<&'a PeerInfo> {
+    responses(results).find(|peer| {
         peer.is_led() && peer.membership == me.membership && peer.mismatch(me).is_none()
     })
 }

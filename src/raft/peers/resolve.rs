@@ -1,4 +1,4 @@
-//! The addresses that the names in `--cluster.join` stand for.
+//! Resolves the names in `--cluster.join` to socket addresses.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -10,12 +10,12 @@ use crate::limits::PEER_LOOKUP_TIMEOUT;
 
 use super::info::PeerInfo;
 
-/// A configured name, and what it resolves to now.
+/// A configured name and the result of resolving it.
 #[derive(Debug, Clone)]
 pub(super) struct Target {
     pub(super) name: String,
-    /// By the address that peers know: a name with a single address keeps its name, so that it is found
-    /// again after that address has changed.
+    /// Keyed by the address that peers use. For a name with a single IP address that is the name
+    /// itself, so that the replica is still found after its IP address changes.
     pub(super) addresses: Result<BTreeMap<String, SocketAddr>, String>,
 }
 
@@ -29,29 +29,30 @@ pub(super) async fn resolve(names: Vec<String>) -> Vec<Target> {
 
 async fn lookup(name: &str) -> io::Result<BTreeMap<String, SocketAddr>> {
     let found = tokio::time::timeout(PEER_LOOKUP_TIMEOUT, tokio::net::lookup_host(name)).await;
-    let late = |_| io::Error::other(format!("not looked up within {PEER_LOOKUP_TIMEOUT:?}"));
+    let timed_out =
+        |_| io::Error::other(format!("DNS lookup timed out after {PEER_LOOKUP_TIMEOUT:?}"));
     // The same address may be listed several times.
-    let found: BTreeSet<_> = found.map_err(late)??.collect();
+    let found: BTreeSet<_> = found.map_err(timed_out)??.collect();
     match (found.first(), found.len()) {
-        (None, _) => Err(io::Error::other("it has no address")),
+        (None, _) => Err(io::Error::other("DNS returned no address")),
         (Some(only), 1) => Ok([(name.to_owned(), *only)].into()),
         _ => Ok(found.into_iter().map(|socket| (socket.to_string(), socket)).collect()),
     }
 }
 
-/// The addresses that need not answer, given the peers that did.
+/// The resolved addresses whose silence can be ignored, given the peers that responded.
 ///
-/// A replica behind a silent address may hold the cluster, so each address of a name counts by itself:
-/// the name may be that of all replicas. The exception is a name that stands for one replica, such as
-/// `localhost`, where nothing listens at one of two addresses.
+/// Normally every address counts: a name may cover all replicas, and a silent one may hold the
+/// cluster. The exception is the name of a single replica, such as `localhost`, that listens on only
+/// one of the name's addresses.
 pub(super) fn spare_addresses<'a>(targets: &'a [Target], peers: &[PeerInfo]) -> BTreeSet<&'a str> {
     let of_one_replica = targets.iter().filter_map(|Target { name, addresses }| {
         let addresses = addresses.as_ref().ok()?;
-        let answering = peers.iter().filter(|peer| addresses.contains_key(&peer.reached_at));
+        let responding = peers.iter().filter(|peer| addresses.contains_key(&peer.reached_at));
         let advertising = peers.iter().filter(|peer| peer.member.address == *name);
-        let both = answering.clone().chain(advertising.clone());
+        let both = responding.clone().chain(advertising.clone());
         let nodes: BTreeSet<u64> = both.map(|peer| peer.node).collect();
-        (nodes.len() == 1 && answering.count() > 0 && advertising.count() > 0).then_some(addresses)
+        (nodes.len() == 1 && responding.count() > 0 && advertising.count() > 0).then_some(addresses)
     });
     of_one_replica.flat_map(BTreeMap::keys).map(String::as_str).collect()
 }
@@ -67,47 +68,49 @@ mod tests {
         Target { name: name.to_owned(), addresses: Ok(addresses) }
     }
 
-    /// The silent addresses that count. Each answer has its address, node id and advertised address.
-    fn silent(targets: &[Target], answers: &[(&str, u64, &str)]) -> Vec<String> {
+    /// The silent addresses that count. A response is (address, node id, advertised address).
+    fn silent(targets: &[Target], responses: &[(&str, u64, &str)]) -> Vec<String> {
         let peer = |(at, node, address): &(&str, u64, &str)| PeerInfo {
             reached_at: (*at).to_owned(),
             node: *node,
             member: Member { address: (*address).to_owned(), ..Member::default() },
             ..PeerInfo::default()
         };
-        let spare = spare_addresses(targets, &answers.iter().map(peer).collect::<Vec<_>>());
+        let optional = spare_addresses(targets, &responses.iter().map(peer).collect::<Vec<_>>());
         let all = targets.iter().flat_map(|target| target.addresses.clone().unwrap().into_keys());
-        all.filter(|at| !spare.contains(&**at) && answers.iter().all(|answer| answer.0 != at))
-            .collect()
+        all.filter(|at| {
+            !optional.contains(&**at) && responses.iter().all(|response| response.0 != at)
+        })
+        .collect()
     }
 
     #[test]
-    fn the_other_addresses_of_a_replicas_own_name_are_not_missed() {
-        // Each has two, and listens at one: whether the first or the second.
+    fn unused_addresses_of_a_single_replica_name_are_optional() {
+        // Each name has two addresses, and its replica listens on either one.
         let targets =
             [target("a:1", &["4a", "6a"]), target("b:1", &["4b", "6b"]), target("c:1", &["c:1"])];
-        let answers = [("4a", 1, "a:1"), ("6b", 2, "b:1"), ("c:1", 3, "c:1")];
-        assert!(silent(&targets, &answers).is_empty());
-        // A replica that answers at none is missed at each.
-        assert_eq!(silent(&targets, &answers[..2]), ["c:1"]);
-        assert_eq!(silent(&targets, &answers[1..]), ["4a", "6a"]);
-        // It does not matter that another name has the silent address, too.
+        let responses = [("4a", 1, "a:1"), ("6b", 2, "b:1"), ("c:1", 3, "c:1")];
+        assert!(silent(&targets, &responses).is_empty());
+        // If a replica responds on no address, all of them count.
+        assert_eq!(silent(&targets, &responses[..2]), ["c:1"]);
+        assert_eq!(silent(&targets, &responses[1..]), ["4a", "6a"]);
+        // An address stays optional if another name resolves to it, too.
         let all = target("gate:1", &["4a", "6a", "4b", "6b"]);
         let [a_only, b_only, _] = targets;
-        assert!(silent(&[all, a_only, b_only], &answers).is_empty());
+        assert!(silent(&[all, a_only, b_only], &responses).is_empty());
     }
 
     #[test]
-    fn every_address_of_a_name_that_may_be_that_of_several_is_missed() {
-        // That of a headless service, however many of it answer.
+    fn every_address_of_a_shared_name_counts() {
+        // The name of a headless Service, no matter how many replicas respond.
         let all = [target("gate:1", &["1", "2", "3"])];
         assert_eq!(silent(&all, &[("1", 1, "a:1"), ("2", 2, "b:1")]), ["3"]);
         assert_eq!(silent(&all, &[("1", 1, "a:1"), ("3", 1, "a:1")]), ["2"]);
-        // Replicas that advertise it do not make it theirs.
+        // A name that several replicas advertise is not that of a single replica.
         assert_eq!(silent(&all, &[("1", 1, "gate:1"), ("2", 2, "gate:1")]), ["3"]);
         let elsewhere = [target("gate:1", &["1", "2"]), target("b:1", &["b:1"])];
         assert_eq!(silent(&elsewhere, &[("1", 1, "gate:1"), ("b:1", 2, "gate:1")]), ["2"]);
-        // Nor does one of them, if another replica is there.
+        // Nor is a name that one replica advertises while another responds there.
         assert_eq!(silent(&all, &[("1", 1, "gate:1"), ("2", 2, "b:1")]), ["3"]);
         assert!(silent(&all, &[("1", 1, "gate:1")]).is_empty());
     }

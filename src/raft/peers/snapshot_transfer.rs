@@ -1,4 +1,4 @@
-//! A snapshot on its way from the leader to a replica that needs it: the bytes of the file, in chunks.
+//! Streams a snapshot file in chunks from the leader to a follower.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -19,18 +19,17 @@ use crate::raft::types::{Vote, convert};
 /// Chunks read ahead of the network.
 const CHUNKS_AHEAD: usize = 4;
 
-/// How much longer than the smallest a snapshot of that size may take.
+/// The extra timeout for transferring `bytes` at the slowest tolerated rate.
 pub(in crate::raft) fn time_for(bytes: u64) -> Duration {
     Duration::from_secs(bytes / SNAPSHOT_BYTES_PER_SECOND_MIN)
 }
 
-/// The chunks of a snapshot file. A file that cannot be read ends the stream early, which the
-/// receiver notices.
+/// Streams a snapshot file. A read error ends the stream early, which the receiver detects.
 pub(super) fn chunks(vote: Vote, file: &SnapshotData) -> Requests<v1::SnapshotChunk> {
     let (sender, receiver) = mpsc::channel(CHUNKS_AHEAD);
     let file = SnapshotData::clone(file);
     let header = v1::SnapshotHeader { vote: Some(convert::vote_to_pb(&vote)), bytes: file.bytes };
-    // The task ends with the file, with its first error, or when nobody receives any more.
+    // The task ends at the end of the file, on an error, or when the receiver is dropped.
     tokio::spawn(async move {
         if let Err(err) = read_chunks(&file, header, &sender).await {
             tracing::warn!(path = %file.path.display(), err = %err, "cannot send a snapshot");
@@ -62,7 +61,7 @@ async fn read_chunks(
     }
 }
 
-/// The next bytes of the file, none at its end, and their checksum.
+/// Reads the next chunk, which is empty at the end of the file, and computes its checksum.
 fn read_chunk(mut file: File) -> io::Result<(File, Bytes, u32)> {
     let mut data = Vec::with_capacity(SNAPSHOT_CHUNK_BYTES);
     (&mut file).take(SNAPSHOT_CHUNK_BYTES as u64).read_to_end(&mut data)?;
@@ -70,11 +69,11 @@ fn read_chunk(mut file: File) -> io::Result<(File, Bytes, u32)> {
     Ok((file, Bytes::from(data), crc32))
 }
 
-/// Receives a snapshot file and keeps it, once it is whole and durable.
+/// Receives a snapshot file and stores it durably once complete. `reserve` reserves disk space.
 pub(in crate::raft) async fn receive(
     snapshots: &Snapshots,
     mut chunks: impl Stream<Item = Result<v1::SnapshotChunk, CallError>> + Unpin,
-    room: impl FnOnce(u64) -> Result<Promise, String>,
+    reserve: impl FnOnce(u64) -> Result<Promise, String>,
 ) -> Result<(Vote, SnapshotData), CallError> {
     let failed = |err: &dyn std::fmt::Display| CallError::Failed(format!("snapshot: {err}"));
     let mut next = chunks.next().await;
@@ -82,10 +81,10 @@ pub(in crate::raft) async fn receive(
         Some(Ok(chunk)) => chunk.header,
         _ => None,
     };
-    let header = header.ok_or_else(|| failed(&"it does not begin with a header"))?;
+    let header = header.ok_or_else(|| failed(&"the first chunk has no header"))?;
     let vote = header.vote.as_ref().map(convert::vote_from_pb);
-    let vote = vote.ok_or_else(|| failed(&"its sender has no vote"))?;
-    let _promise = room(header.bytes).map_err(|err| failed(&err))?;
+    let vote = vote.ok_or_else(|| failed(&"the header has no vote"))?;
+    let _reservation = reserve(header.bytes).map_err(|err| failed(&err))?;
 
     let mut incoming = blocking::in_place(|| snapshots.receive()).map_err(|err| failed(&err))?;
     let mut bytes = 0;
@@ -93,13 +92,13 @@ pub(in crate::raft) async fn receive(
         let v1::SnapshotChunk { data, crc32, .. } = chunk?;
         bytes += data.len() as u64;
         if crc32fast::hash(&data) != crc32 || bytes > header.bytes {
-            return Err(failed(&format!("it was spoiled on its way, at byte {bytes}")));
+            return Err(failed(&format!("corrupted in transit at byte {bytes}")));
         }
         blocking::in_place(|| incoming.write(&data)).map_err(|err| failed(&err))?;
         next = chunks.next().await;
     }
     if bytes != header.bytes {
-        return Err(failed(&format!("{bytes} of its {} bytes arrived", header.bytes)));
+        return Err(failed(&format!("only {bytes} of {} bytes arrived", header.bytes)));
     }
     let file = blocking::in_place(|| incoming.finish()).map_err(|err| failed(&err))?;
     Ok((vote, SnapshotData::new(file)))

@@ -1,5 +1,4 @@
-//! The table of peers: what each process and each member last reported. The prober and incoming probes
-//! fill it.
+//! The peer table: the last report of each process and member, from outgoing and incoming probes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,29 +16,29 @@ use super::info::{Contact, Mismatch, PeerInfo};
 use super::member::MemberHealth;
 use super::round::Round;
 
-/// Processes that are remembered; the one that was heard longest ago is forgotten first.
+/// Limit on tracked processes. The least recently seen one is evicted first.
 const PROCESSES_MAX: usize = 128;
-/// A caller with a longer description is not remembered. Real ones have a few KiB at most.
+/// Larger caller descriptions are ignored. Real ones have a few KiB at most.
 const SENDER_BYTES_MAX: usize = 64 << 10;
 
 struct Process {
     info: PeerInfo,
-    heard: Instant,
+    last_seen: Instant,
     mismatch: Option<Mismatch>,
 }
 
 #[derive(Default)]
 pub(super) struct Entries {
-    /// This replica, as of the last probe that it sent or answered.
+    /// This replica, as of the last probe that it sent or served.
     local: PeerInfo,
     processes: BTreeMap<u64, Process>,
     /// The other members of the running Raft, by node id.
     pub(super) members: BTreeMap<u64, MemberHealth>,
-    /// The processes at the addresses of `--cluster.join` in the last probe.
+    /// The ids of the processes at the `--cluster.join` addresses in the last round.
     listed: Vec<u64>,
-    /// The node ids among those that have no cluster.
+    /// The node ids of the listed peers that are uninitialized.
     empty: BTreeSet<u64>,
-    /// A node id of this replica, and the cluster that has called it by that.
+    /// A node id of this replica, and the cluster that has addressed a call to that id.
     invitation: Option<(u64, [u8; 16])>,
     anonymous_call: Option<Instant>,
 }
@@ -56,7 +55,7 @@ impl PeerTable {
         self.entries.lock()
     }
 
-    /// Asks for the next probe to come soon.
+    /// Requests that the next round of probes starts early.
     pub(in crate::raft) fn hurry(&self) {
         self.hurry.notify_one();
     }
@@ -65,7 +64,7 @@ impl PeerTable {
         self.hurry.notified().await;
     }
 
-    /// Sets what peers are compared with.
+    /// Updates this replica's description, and each peer's mismatch with it.
     pub(in crate::raft) fn set_local(&self, me: &PeerInfo) {
         let mut entries = self.lock();
         entries.processes.values_mut().for_each(|known| known.mismatch = known.info.mismatch(me));
@@ -80,15 +79,15 @@ impl PeerTable {
         // The oldest version has no process id.
         let key = if info.process == 0 { info.node } else { info.process };
         let mismatch = info.mismatch(&entries.local);
-        entries.processes.insert(key, Process { info, heard: Instant::now(), mismatch });
+        entries.processes.insert(key, Process { info, last_seen: Instant::now(), mismatch });
         if entries.processes.len() > PROCESSES_MAX {
-            let oldest = entries.processes.iter().min_by_key(|(_, known)| known.heard);
+            let oldest = entries.processes.iter().min_by_key(|(_, known)| known.last_seen);
             let oldest = oldest.map_or(key, |(oldest, _)| *oldest);
             entries.processes.remove(&oldest);
         }
     }
 
-    /// Records an incoming probe. `me` is the response, which may be newer than this replica's last probe.
+    /// Records an incoming probe. `me` is this replica's response, which may be newer than `local`.
     pub(in crate::raft) fn record_call(
         &self,
         route: Route,
@@ -97,7 +96,7 @@ impl PeerTable {
     ) {
         let sender = request.sender.as_ref().filter(|it| it.encoded_len() <= SENDER_BYTES_MAX);
         let Some(sender) = sender else {
-            // Only a member's probe of another member has both.
+            // Only a probe between members has both a cluster id and a target node id.
             if route.cluster != NO_CLUSTER && route.to != 0 && route.process == 0 {
                 self.lock().anonymous_call = Some(Instant::now());
             }
@@ -117,7 +116,7 @@ impl PeerTable {
         }
     }
 
-    /// Records that a cluster has called this replica, which does not run, by a node id.
+    /// Records that a cluster has called this replica by its node id while Raft is not running.
     pub(in crate::raft) fn record_invitation(&self, route: Route) {
         let mut entries = self.lock();
         if route.to == entries.local.node && route.cluster != NO_CLUSTER {
@@ -125,14 +124,15 @@ impl PeerTable {
         }
     }
 
-    /// Adds the recent callers to a round, and records which peers it found.
+    /// Adds the recent callers to a round, and records the round's listed peers.
     pub(super) fn complete(&self, round: &mut Round) {
         let mut entries = self.lock();
-        for Process { info, heard, mismatch } in entries.processes.values() {
-            if info.contact != Contact::Called || heard.elapsed() >= CALL_WAIT {
+        for Process { info, last_seen, mismatch } in entries.processes.values() {
+            if info.contact != Contact::Called || last_seen.elapsed() >= CALL_WAIT {
                 continue;
             }
-            let caller = PeerInfo { quorum_age: info.quorum_age + heard.elapsed(), ..info.clone() };
+            let caller =
+                PeerInfo { quorum_age: info.quorum_age + last_seen.elapsed(), ..info.clone() };
             match mismatch {
                 None | Some(Mismatch::ClusterId) => round.add(caller),
                 Some(Mismatch::Cloned) => round.clones.push(caller),
@@ -148,7 +148,7 @@ impl PeerTable {
         entries.empty = round.listed().filter(|p| !p.initialized).map(|peer| peer.node).collect();
     }
 
-    /// The processes at the addresses of `--cluster.join`, and the node ids there without a cluster.
+    /// The process ids at the `--cluster.join` addresses, and the uninitialized node ids among them.
     pub(in crate::raft) fn listed(&self) -> (Vec<u64>, BTreeSet<u64>) {
         let entries = self.lock();
         (entries.listed.clone(), entries.empty.clone())
@@ -162,7 +162,7 @@ impl PeerTable {
         process == 0 || matches!(mismatch, Some(None | Some(Mismatch::ClusterId)))
     }
 
-    /// The processes of cloned clusters, by node id and incarnation.
+    /// The node id and last incarnation of each process that belongs to a cloned cluster.
     pub(in crate::raft) fn clones(&self) -> Vec<(u64, u64)> {
         let entries = self.lock();
         let clones = entries.processes.values().filter(|it| it.mismatch == Some(Mismatch::Cloned));
@@ -174,20 +174,20 @@ impl PeerTable {
         self.lock().processes.values().any(|it| it.info.node == node && it.info.label.is_empty())
     }
 
-    /// The replicas of other clusters that were heard lately, one for each address.
+    /// The recently seen replicas of other clusters, one per address.
     pub(in crate::raft) fn foreign(&self) -> Vec<(Party, Mismatch)> {
         let entries = self.lock();
         let mut latest: BTreeMap<&str, &Process> = BTreeMap::new();
-        for known in entries.processes.values().filter(|p| p.heard.elapsed() < FOREIGN_FOR) {
+        for known in entries.processes.values().filter(|p| p.last_seen.elapsed() < FOREIGN_FOR) {
             let slot = latest.entry(&known.info.member.address).or_insert(known);
-            if slot.heard < known.heard {
+            if slot.last_seen < known.last_seen {
                 *slot = known;
             }
         }
         latest.values().filter_map(|known| Some((known.info.party(), known.mismatch?))).collect()
     }
 
-    /// The replicas that hold this replica's cluster and were heard lately.
+    /// The recently seen, initialized and unfenced peers of this replica's cluster.
     pub(in crate::raft) fn cluster_peers(&self) -> Vec<PeerInfo> {
         let entries = self.lock();
         let recent = entries.processes.values().filter(|known| {
@@ -195,7 +195,7 @@ impl PeerTable {
                 known.mismatch.is_none() && known.info.initialized && !known.info.is_fenced;
             is_of_cluster
                 && known.info.node != entries.local.node
-                && known.heard.elapsed() < CALL_WAIT
+                && known.last_seen.elapsed() < CALL_WAIT
         });
         recent.map(|known| known.info.clone()).collect()
     }

@@ -1,7 +1,7 @@
 //! The time that a quorum of clocks agrees on.
 //!
-//! Pushes are dated by it, and ages and deadlines are judged by it, so that one clock that jumps, the
-//! leader's included, removes no group early.
+//! It is used for push timestamps, ages and expiry, so that a jump of one clock, even the leader's,
+//! does not expire a group early.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use super::table::PeerTable;
 use crate::raft::state::store::Raft;
 use crate::time::clock::{Clock, UnixNanos};
 
-/// Cheap to clone.
+/// Derives the cluster's time from the clocks of the voters. Cheap to clone.
 #[derive(Clone)]
 pub(in crate::raft) struct AgreedTime {
     pub(in crate::raft) raft: Raft,
@@ -22,16 +22,16 @@ pub(in crate::raft) struct AgreedTime {
 }
 
 impl AgreedTime {
-    /// What a quorum of clocks has surely passed; `None`: too few were heard.
+    /// A time that a quorum of clocks has certainly passed; `None` if too few clocks are known.
     pub(in crate::raft) fn passed(&self) -> Option<UnixNanos> {
         let mut clocks = self.clocks(self.clock.now(), |(earliest, _)| earliest);
-        // Those that are unknown come first, as the least.
+        // Unknown clocks (`None`) sort first, as the earliest.
         clocks.sort_unstable();
         *clocks.get(clocks.len().checked_sub(1)? / 2)?
     }
 
-    /// The earliest and the latest time that can be the agreed one; `None`: too few were heard. They differ
-    /// only where an even number of clocks is split. A time close to this replica's counts as that.
+    /// The lower and upper median of the clocks, which differ only for an even count; `None` if too
+    /// few are known. A median within `CLOCK_TOLERANCE` of the local time is replaced by that time.
     pub(in crate::raft) fn medians(&self) -> Option<(UnixNanos, UnixNanos)> {
         let own = self.clock.now();
         let clocks = self.clocks(own, |(_, latest)| latest);
@@ -46,7 +46,7 @@ impl AgreedTime {
         median((known.len() - 1) / 2).zip(median(known.len() / 2))
     }
 
-    /// One for each voter.
+    /// Each voter's clock, if known. `bound` picks the lower or upper estimate.
     fn clocks(
         &self,
         own: UnixNanos,

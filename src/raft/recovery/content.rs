@@ -1,7 +1,7 @@
-//! What is on disk, read and verified, and the newest state that it adds up to.
+//! Reads and verifies a data directory, and selects the newest usable state.
 //!
-//! The log is the truth; the state database and the snapshots are pictures of it. A damaged picture
-//! is replaced by another one.
+//! The log is the source of truth. The state database and the snapshots are checkpoints of it, and a
+//! corrupt checkpoint is replaced by another one.
 
 use std::path::Path;
 
@@ -13,104 +13,117 @@ use crate::raft::state::writer::LAST_APPLIED_KEY;
 use crate::raft::types::{LogId, convert};
 use crate::storage::{
     self, Damage, Folder, Identity, LostTail, Newest, Opened, Options as LogOptions, RaftLog,
-    Snapshots as SnapshotFolder, StateDb,
+    Snapshots as SnapshotDir, StateDb,
 };
 
-/// The last resort where a disk is damaged. A new folder takes over the file of a Pushgateway, which
-/// may have been left long ago.
+/// The last-resort advice for a corrupt disk. A new data directory imports `--persistence.file`,
+/// which may be long outdated.
 const START_EMPTY: &str = "move it away, and any --persistence.file with it, to start empty";
 
-/// A state that adds up, and the log position that it stands for.
+/// A verified state and the log position that it reflects.
 pub(in crate::raft) struct Picture {
     pub(in crate::raft) store: GroupStore,
     pub(in crate::raft) last_applied: LastApplied,
 }
 
-/// What a folder holds, every part of it read and verified.
+/// The verified content of a data directory.
 pub(in crate::raft) struct Content {
     pub(in crate::raft) log: RaftLog,
     pub(in crate::raft) found: storage::Recovered,
-    /// The newest picture that can be used.
+    /// The newest usable checkpoint.
     pub(in crate::raft) picture: Picture,
-    /// Up to where the log is purged.
+    /// The index up to which the log is purged.
     pub(super) purged: Option<u64>,
     pub(super) db: Option<StateDb>,
-    pub(super) snapshots: SnapshotFolder,
+    pub(super) snapshots: SnapshotDir,
     pub(super) newest: Option<storage::SnapshotFile>,
     pub(super) damaged: Vec<storage::Error>,
 }
 
 impl Content {
-    /// Reads everything. Blocks for as long as that takes.
+    /// Reads and verifies the entire directory. Blocks.
     pub(in crate::raft) fn read(
-        folder: &Folder,
+        data_dir: &Folder,
         identity: &Identity,
         log_options: LogOptions,
     ) -> Result<Content, Error> {
-        let snapshots = SnapshotFolder::open(&folder.snapshots())?;
-        let Newest { file: newest, damaged } = snapshots.newest()?;
-        for err in &damaged {
-            tracing::warn!(err = %err, "a snapshot cannot be used");
+        let snapshots = SnapshotDir::open(&data_dir.snapshots())?;
+        let Newest { file: newest, damaged: unusable } = snapshots.newest()?;
+        for err in &unusable {
+            tracing::warn!(err = %err, "skipping an unusable snapshot");
         }
         #[cfg(test)]
         let without_state = log_options.by_hand.is_some();
         #[cfg(not(test))]
         let without_state = false;
-        let (log, found) = RaftLog::open(&folder.raft_log(), &folder.high_water(), log_options)?;
+        let (log, found) =
+            RaftLog::open(&data_dir.raft_log(), &data_dir.high_water(), log_options)?;
         if found.mark_slot_spoiled {
-            tracing::warn!("one copy of the high-water mark was spoiled, as a power cut can do");
+            tracing::warn!(
+                "one copy of the high-water mark is corrupt (power failure?); using the other"
+            );
         }
 
         let hash_key = identity.cluster;
-        let (db, loaded) = if without_state { (None, None) } else { load_state(folder, hash_key)? };
+        let (db, loaded) =
+            if without_state { (None, None) } else { load_state(data_dir, hash_key)? };
         let purged = log.purged_marker().map(|bytes| decode_purged(&bytes)).transpose()?;
-        let (picture, db) = match (loaded, &newest) {
-            (Some(picture), newest)
-                if picture.last_applied.index()
+        let (checkpoint, db) = match (loaded, &newest) {
+            (Some(checkpoint), newest)
+                if checkpoint.last_applied.index()
                     >= purged.max(newest.as_ref().map(|file| file.index)) =>
             {
-                (picture, db)
+                (checkpoint, db)
             }
-            // The database does not hold the state that is recovered, so it is written anew.
+            // The database does not hold the recovered state, so it is rebuilt.
             (_, Some(file)) => (from_snapshot(file, hash_key)?, None),
-            // Nothing yet: the database is as empty as the state.
+            // No checkpoint yet: both the state and the database are empty.
             (_, None) => (
                 Picture { store: GroupStore::new(hash_key), last_applied: LastApplied::default() },
                 db,
             ),
         };
-        if picture.last_applied.index() < purged {
-            return Err(no_way_to(folder.path(), &picture, purged));
+        if checkpoint.last_applied.index() < purged {
+            return Err(checkpoint_too_old(data_dir.path(), &checkpoint, purged));
         }
-        Ok(Content { log, found, picture, purged, db, snapshots, newest, damaged })
+        Ok(Content {
+            log,
+            found,
+            picture: checkpoint,
+            purged,
+            db,
+            snapshots,
+            newest,
+            damaged: unusable,
+        })
     }
 }
 
-/// The state database's picture, if it can be used.
+/// Opens the state database. Returns it if it can be reused, and its checkpoint if it has one.
 pub(in crate::raft) fn load_state(
-    folder: &Folder,
+    data_dir: &Folder,
     hash_key: [u8; 16],
 ) -> Result<(Option<StateDb>, Option<Picture>), Error> {
-    let (db, items) = match StateDb::open(folder)? {
+    let (db, items) = match StateDb::open(data_dir)? {
         Opened::Loaded { db, items } => (db, items),
         Opened::Rebuild { db, reason } => {
-            tracing::warn!(reason, "the state database was set aside; it is written anew");
+            tracing::warn!(reason, "the state database was set aside; rebuilding it");
             return Ok((Some(db), None));
         }
     };
     if items.is_empty() {
         return Ok((Some(db), None));
     }
-    match add_up(items, hash_key) {
-        Ok(picture) => Ok((Some(db), Some(picture))),
+    match decode_checkpoint(items, hash_key) {
+        Ok(checkpoint) => Ok((Some(db), Some(checkpoint))),
         Err(reason) => {
-            tracing::warn!(reason, "the state database does not add up; it is written anew");
+            tracing::warn!(reason, "the state database is inconsistent; rebuilding it");
             Ok((None, None))
         }
     }
 }
 
-fn add_up(items: Vec<storage::Item>, hash_key: [u8; 16]) -> Result<Picture, String> {
+fn decode_checkpoint(items: Vec<storage::Item>, hash_key: [u8; 16]) -> Result<Picture, String> {
     let mut restore = Restore::new(hash_key);
     let mut last_applied = None;
     for (key, value) in items {
@@ -120,7 +133,7 @@ fn add_up(items: Vec<storage::Item>, hash_key: [u8; 16]) -> Result<Picture, Stri
             restore.push(&key, &value).map_err(|err| err.to_string())?;
         }
     }
-    let last_applied = last_applied.ok_or("it does not say which log position it stands for")?;
+    let last_applied = last_applied.ok_or("it has no log position")?;
     Ok(Picture { store: restore.finish().map_err(|err| err.to_string())?, last_applied })
 }
 
@@ -138,10 +151,11 @@ fn decode_purged(marker: &[u8]) -> Result<u64, Error> {
     Ok(id.index)
 }
 
-/// If a part of the log is damaged or lost, what the picture holds, which must be all that it said.
+/// For a corrupt or truncated log, returns the checkpoint's log id, from which the log can restart.
+/// Fails if the checkpoint does not cover all affected entries. `None` if the log is intact.
 pub(in crate::raft) fn made_good(
     found: &storage::Recovered,
-    picture: &Picture,
+    checkpoint: &Picture,
     path: &Path,
 ) -> Result<Option<LogId>, Error> {
     let needed = [
@@ -149,13 +163,13 @@ pub(in crate::raft) fn made_good(
         found.lost_tail.as_ref().map(|LostTail { mark_next, .. }| mark_next.saturating_sub(1)),
     ];
     let Some(needed) = needed.into_iter().flatten().max() else { return Ok(None) };
-    let covered = picture.last_applied.log_id.filter(|applied| applied.index >= needed);
+    let covered = checkpoint.last_applied.log_id.filter(|applied| applied.index >= needed);
     covered.map(Some).ok_or_else(|| {
         Error::Untrusted(format!(
             "{}; the state reaches entry {} only, so acknowledged pushes would be lost: restore \
              {} from a backup, or {START_EMPTY}",
             describe(found),
-            picture.last_applied.index().unwrap_or(0),
+            checkpoint.last_applied.index().unwrap_or(0),
             path.display(),
         ))
     })
@@ -164,11 +178,11 @@ pub(in crate::raft) fn made_good(
 pub(super) fn describe(found: &storage::Recovered) -> String {
     let mut parts = Vec::new();
     if let Some(Damage { first, last, detail }) = &found.damage {
-        parts.push(format!("the raft log is damaged at entries {first} to {last}: {detail}"));
+        parts.push(format!("the raft log is corrupt at entries {first} to {last}: {detail}"));
     }
     if let Some(LostTail { mark_next, next, batches }) = &found.lost_tail {
         parts.push(format!(
-            "the raft log has lost its end: it ends before entry {next}, entries up to {} and \
+            "the raft log is truncated: it ends before entry {next}, but entries up to {} and \
              {batches} more writes had been durable",
             mark_next.saturating_sub(1),
         ));
@@ -176,12 +190,12 @@ pub(super) fn describe(found: &storage::Recovered) -> String {
     parts.join("; ")
 }
 
-fn no_way_to(path: &Path, picture: &Picture, purged: Option<u64>) -> Error {
+fn checkpoint_too_old(path: &Path, checkpoint: &Picture, purged: Option<u64>) -> Error {
     Error::Untrusted(format!(
-        "the log begins after entry {}, but the state database and the snapshots are damaged or \
+        "the log begins after entry {}, but the state database and the snapshots are corrupt or \
          missing and reach entry {} only: restore {} from a backup, or {START_EMPTY}",
         purged.unwrap_or(0),
-        picture.last_applied.index().unwrap_or(0),
+        checkpoint.last_applied.index().unwrap_or(0),
         path.display(),
     ))
 }

@@ -1,7 +1,7 @@
-//! From what is on disk to a state that can be trusted, or a refusal that says what is damaged.
+//! Start-up recovery: turns the data on disk into a verified state, or reports what is corrupt.
 //!
-//! Promises: what was acknowledged is in the recovered state, or there is none. Never: is a damaged log
-//! cut where no verified picture holds all that it said.
+//! The recovered state has every acknowledged change, or recovery fails. A corrupt log is cut only
+//! if a verified checkpoint covers all affected entries.
 
 pub(super) mod content;
 pub(super) mod folder;

@@ -1,7 +1,7 @@
-//! A replica's disk, opened and healed, and the state that it adds up to.
+//! Opens and repairs a replica's data directory, and recovers its state.
 //!
-//! A damaged log is healed only where a verified picture already holds everything that the damaged part
-//! said; otherwise the replica refuses to start.
+//! A corrupt log is repaired only if a verified checkpoint covers all affected entries. Otherwise the
+//! replica does not start on it.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -24,10 +24,10 @@ use crate::telemetry::Metrics;
 use super::content::{Content, Picture, describe, made_good};
 use super::folder::Options;
 
-/// Bytes of log entries that are looked through at once.
+/// Limit on the bytes of log read at once.
 const READ_BYTES: usize = 4 << 20;
 
-/// A replica's state as recovered, and the open parts of the disk.
+/// A replica's recovered state, with its open log, snapshots and state database.
 pub(in crate::raft) struct Recovered {
     pub(in crate::raft) identity: Identity,
     pub(in crate::raft) machine: Arc<Machine>,
@@ -39,9 +39,9 @@ pub(in crate::raft) struct Recovered {
 }
 
 impl Recovered {
-    /// Opens what is in the folder, and heals what can be. Blocks for as long as that takes.
+    /// Opens the data directory, and repairs what can be repaired. Blocks.
     pub(in crate::raft) fn open(
-        folder: Arc<Folder>,
+        data_dir: Arc<Folder>,
         identity: Identity,
         options: &Options,
         metrics: &Metrics,
@@ -53,25 +53,34 @@ impl Recovered {
             by_hand: options.by_hand.as_ref().map(crate::raft::tests::sim::HandsOn::hands),
             ..LogOptions::default()
         };
-        let content = Content::read(&folder, &identity, log_options)?;
-        let Content { log, found, picture, purged, db, snapshots, newest, damaged } = content;
+        let content = Content::read(&data_dir, &identity, log_options)?;
+        let Content {
+            log,
+            found,
+            picture: checkpoint,
+            purged,
+            db,
+            snapshots,
+            newest,
+            damaged: unusable,
+        } = content;
         let snapshots = Arc::new(Snapshots::new(snapshots, identity.cluster, newest));
-        heal_log(&log, &found, &picture, &snapshots, &options.path)?;
-        bring_forward(&log, &picture, &snapshots)?;
+        repair_log(&log, &found, &checkpoint, &snapshots, &options.path)?;
+        advance_log(&log, &checkpoint, &snapshots)?;
         if snapshots.newest().map(|file| file.index) < purged {
-            // The one that the log begins after is damaged, and whoever lags could not be helped.
-            keep(&picture, &snapshots)?;
+            // The snapshot that precedes the log is corrupt, and lagging followers need one.
+            write_snapshot(&checkpoint, &snapshots)?;
         }
-        // One that was written a moment ago may have the name of one that was damaged.
+        // A snapshot that was just written may have the same file name as a corrupt one.
         let newest = snapshots.newest().map(|file| file.path.clone());
-        for err in damaged.iter().filter(|err| err.kind == Kind::Damaged) {
+        for err in unusable.iter().filter(|err| err.kind == Kind::Damaged) {
             if newest.as_ref() != Some(&err.path) {
                 snapshots::discard(&err.path);
             }
         }
 
-        let Picture { store, last_applied } = picture;
-        // In full, since a relative one says little without the folder of the process.
+        let Picture { store, last_applied } = checkpoint;
+        // Log the absolute path, since the reader may not know the working directory.
         let path = std::path::absolute(&options.path).unwrap_or_else(|_| options.path.clone());
         tracing::info!(
             index = last_applied.index().unwrap_or(0),
@@ -85,24 +94,40 @@ impl Recovered {
         #[cfg(test)]
         if options.by_hand.is_some() {
             let (log, writer) = (Arc::new(log), StateWriter::absent());
-            return Ok(Recovered { identity, machine, log, meter, snapshots, writer, folder });
+            return Ok(Recovered {
+                identity,
+                machine,
+                log,
+                meter,
+                snapshots,
+                writer,
+                folder: data_dir,
+            });
         }
         let writer = StateWriter::start(
             db,
-            Arc::clone(&folder),
+            Arc::clone(&data_dir),
             Arc::clone(&machine),
             options.disk_free_min,
         )
         .map_err(|source| Error::Thread { source })?;
-        Ok(Recovered { identity, machine, log: Arc::new(log), meter, snapshots, writer, folder })
+        Ok(Recovered {
+            identity,
+            machine,
+            log: Arc::new(log),
+            meter,
+            snapshots,
+            writer,
+            folder: data_dir,
+        })
     }
 
-    /// Whether the disk holds a part of its cluster's log.
+    /// Whether the disk holds part of its cluster's log.
     pub(in crate::raft) fn initialized(&self) -> bool {
         self.log.last_index().is_some() || self.machine.last_applied().log_id.is_some()
     }
 
-    /// The part of it that openraft works on.
+    /// The state machine store for openraft.
     pub(in crate::raft) fn state_store(&self) -> StateStore {
         StateStore {
             machine: Arc::clone(&self.machine),
@@ -112,18 +137,18 @@ impl Recovered {
         }
     }
 
-    /// Closes all of it, so that the folder can be opened again. Blocks.
+    /// Closes everything, so that the data directory can be opened again. Blocks.
     pub(in crate::raft) fn close(self) {
         self.writer.stop();
     }
 
-    /// The memberships on the disk and where they stand in the log, the oldest first, which is that of
-    /// the state. All but the last are committed: a change begins when the one before it is.
+    /// The applied membership and all later ones in the log, with their indexes, oldest first. All but
+    /// the last are committed, because a change starts only after the previous one is committed.
     pub(super) fn memberships(&self) -> Result<Vec<(u64, Membership)>, Error> {
         let LastApplied { log_id, membership } = self.machine.last_applied();
         let index = membership.log_id().as_ref().map_or(0, |id| id.index);
         let mut found = vec![(index, membership.membership().clone())];
-        each_record(&self.log, log_id.map_or(0, |id| id.index + 1), |record| {
+        for_each_record(&self.log, log_id.map_or(0, |id| id.index + 1), |record| {
             let entry = convert::decode_entry(record.bytes)
                 .map_err(|source| Error::Decode { what: "a log entry", source })?;
             if let EntryPayload::Membership(membership) = entry.payload {
@@ -134,11 +159,11 @@ impl Recovered {
         Ok(found)
     }
 
-    /// Whether the log holds a change that a client asked for after this index, committed or not.
+    /// Whether the log holds a client's change after `index`, committed or not.
     pub(in crate::raft) fn has_client_change_after(&self, index: u64) -> Result<bool, Error> {
         let mut found = false;
         let unreadable = |source| Error::Decode { what: "a log entry", source };
-        each_record(&self.log, self.log.purged_index().max(index) + 1, |record| {
+        for_each_record(&self.log, self.log.purged_index().max(index) + 1, |record| {
             let entry = convert::decode_entry(record.bytes).map_err(unreadable)?;
             if let (false, EntryPayload::Normal(command)) = (found, &entry.payload) {
                 let batch = decode(entry.log_id.index, &command.0).map_err(unreadable)?;
@@ -152,10 +177,10 @@ impl Recovered {
         Ok(found)
     }
 
-    /// Applies the rest of the log. Only for the only voter, whose durable entries are all committed.
+    /// Applies the rest of the log. Only valid on the only voter, whose durable entries are committed.
     pub(in crate::raft) fn apply_log(&self) -> Result<(), Error> {
         let next = self.machine.last_applied().index().map_or(0, |index| index + 1);
-        each_record(&self.log, next, |record| {
+        for_each_record(&self.log, next, |record| {
             let applied =
                 convert::decode_entry(record.bytes).and_then(|it| self.machine.apply(&it));
             applied.map(drop).map_err(|source| Error::Decode { what: "a log entry", source })
@@ -163,75 +188,76 @@ impl Recovered {
     }
 }
 
-/// Bytes of the entries that the newest snapshot does not have.
+/// The size of the log entries after the snapshot at this index.
 fn log_bytes_after(log: &RaftLog, snapshot: Option<u64>) -> Result<u64, Error> {
     let mut bytes = 0;
-    each_record(log, snapshot.map_or(0, |index| index + 1), |record| {
+    for_each_record(log, snapshot.map_or(0, |index| index + 1), |record| {
         bytes += record.bytes.len() as u64;
         Ok(())
     })?;
     Ok(bytes)
 }
 
-/// Looks through the log from `next` on.
-fn each_record(
+/// Calls `visit` for each log record from index `next` on.
+fn for_each_record(
     log: &RaftLog,
     mut next: u64,
-    mut look: impl FnMut(Record) -> Result<(), Error>,
+    mut visit: impl FnMut(Record) -> Result<(), Error>,
 ) -> Result<(), Error> {
     while log.last_index() >= Some(next) {
         let records = log.read(next..u64::MAX, READ_BYTES)?;
         let Some(last) = records.last() else { break };
         next = last.index + 1;
-        records.into_iter().try_for_each(&mut look)?;
+        records.into_iter().try_for_each(&mut visit)?;
     }
     Ok(())
 }
 
-/// Cuts off a part of the log that is damaged or lost, if the picture holds all that it said.
-fn heal_log(
+/// Cuts off a corrupt or truncated log, if the checkpoint covers all affected entries.
+fn repair_log(
     log: &RaftLog,
     found: &storage::Recovered,
-    picture: &Picture,
+    checkpoint: &Picture,
     snapshots: &Snapshots,
     path: &Path,
 ) -> Result<(), Error> {
-    let Some(applied) = made_good(found, picture, path)? else { return Ok(()) };
+    let Some(applied) = made_good(found, checkpoint, path)? else { return Ok(()) };
     let what = describe(found);
-    // Its last vote may be among what was lost: alone that harms nobody, among others it could be
-    // cast twice.
-    if picture.last_applied.membership.membership().voter_ids().count() > 1 {
+    // The last vote may be lost as well. That is harmless for the only voter, but any other could
+    // vote twice in one term.
+    if checkpoint.last_applied.membership.membership().voter_ids().count() > 1 {
         return Err(Error::Untrusted(format!(
-            "{what}; a member of a cluster must not go on with such a log: move {} away, and it \
-             joins again by itself (--cluster.join)",
+            "{what}; a cluster member cannot safely use this log: move {} away, and the replica \
+             rejoins automatically (--cluster.join)",
             path.display(),
         )));
     }
-    tracing::warn!(what, index = applied.index, "the raft log is healed from the verified state");
-    keep(picture, snapshots)?;
+    tracing::warn!(what, index = applied.index, "repaired the raft log from the verified state");
+    write_snapshot(checkpoint, snapshots)?;
     log.reset_to(applied.index, convert::encode_log_id(&applied))?;
     Ok(())
 }
 
-/// Has the log begin after the state, if that is ahead of it: an entry is applied once a quorum has
-/// it on disk, which this replica need not be part of. What the log ends with instead was never
-/// committed, and without a snapshot nobody could be sent what the log skips.
-fn bring_forward(log: &RaftLog, picture: &Picture, snapshots: &Snapshots) -> Result<(), Error> {
+/// If the state is ahead of the log, restarts the log after it. An entry is applied once a quorum
+/// has it on disk, which need not include this replica. Any conflicting tail was never committed.
+/// Writes a snapshot, because followers cannot get the skipped entries otherwise.
+fn advance_log(log: &RaftLog, checkpoint: &Picture, snapshots: &Snapshots) -> Result<(), Error> {
     let last =
         last_log_id(log).map_err(|source| Error::Decode { what: "the last log entry", source })?;
-    let Some(applied) = picture.last_applied.log_id.filter(|applied| last < Some(*applied)) else {
+    let Some(applied) = checkpoint.last_applied.log_id.filter(|applied| last < Some(*applied))
+    else {
         return Ok(());
     };
-    tracing::info!(index = applied.index, "the state is ahead of the raft log, which follows it");
-    keep(picture, snapshots)?;
-    // Nobody waits for the disk: a start that finds it undone does it again.
+    tracing::info!(index = applied.index, "the state is ahead of the raft log; advancing the log");
+    write_snapshot(checkpoint, snapshots)?;
+    // No need to wait for the disk: the next start repeats this if it was lost.
     log.truncate_after(Some(applied.index), Box::new(drop));
     log.purge(applied.index, convert::encode_log_id(&applied), Box::new(drop));
     Ok(())
 }
 
 /// Writes the state as a snapshot.
-fn keep(picture: &Picture, snapshots: &Snapshots) -> Result<(), Error> {
-    let written = snapshots.write(&picture.store.view(), &picture.last_applied);
+fn write_snapshot(checkpoint: &Picture, snapshots: &Snapshots) -> Result<(), Error> {
+    let written = snapshots.write(&checkpoint.store.view(), &checkpoint.last_applied);
     written.map(drop).map_err(|source| Error::Decode { what: "the state into a snapshot", source })
 }

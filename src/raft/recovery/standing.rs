@@ -1,4 +1,4 @@
-//! What a replica's disk says of its time as a member.
+//! The member state that a replica reads from its disk before Raft starts.
 
 use crate::raft::error::Error;
 use crate::raft::log::sample::Sample;
@@ -9,17 +9,17 @@ use crate::storage::{Folder, Known};
 
 use super::recovered::Recovered;
 
-/// What a replica that has been a member is, before it goes on.
+/// What an intact disk records about a replica's log and membership.
 #[derive(Debug, Clone, Default)]
 pub(in crate::raft) struct Standing {
     pub(in crate::raft) last_index: u64,
-    /// Up to where that is known to be committed.
+    /// The index up to which the log is known to be committed.
     pub(in crate::raft) durable_index: u64,
     pub(in crate::raft) membership: Membership,
-    /// Whether it is certain that this replica was a member: it may have joined by an entry that was
-    /// never committed, and then the cluster does not know it.
+    /// Whether this replica has certainly been a member. If the entry that added it was never
+    /// committed, the cluster does not know it.
     pub(in crate::raft) was_member: bool,
-    /// What it knows to be durable on its peers.
+    /// The indexes known to be durable on the peers.
     pub(in crate::raft) known: Known,
     /// The committed memberships since the stored state.
     pub(in crate::raft) history: History,
@@ -29,7 +29,7 @@ pub(in crate::raft) struct Standing {
 }
 
 impl Standing {
-    pub(in crate::raft) fn of(recovered: &Recovered, folder: &Folder) -> Result<Standing, Error> {
+    pub(in crate::raft) fn of(recovered: &Recovered, data_dir: &Folder) -> Result<Standing, Error> {
         let last_applied = recovered.machine.last_applied();
         let mut memberships = recovered.memberships()?;
         let committed = known_committed(&recovered.log)
@@ -38,14 +38,14 @@ impl Standing {
             .max(last_applied.index());
         let was_member = was_member(recovered.identity.node, &memberships, committed);
         let last_index = recovered.log.last_index().max(last_applied.index()).unwrap_or(0);
-        let history = history_of(&memberships, committed.min(Some(last_index)));
+        let history = committed_history(&memberships, committed.min(Some(last_index)));
         let membership = memberships.pop().map(|(_, newest)| newest).unwrap_or_default();
         Ok(Standing {
             last_index,
             durable_index: last_applied.index().unwrap_or(0).min(last_index),
             membership,
             was_member,
-            known: folder.known()?,
+            known: data_dir.known()?,
             history,
             committed: Sample::newest(&recovered.log)
                 .map_err(|source| Error::Decode { what: "a log entry", source })?,
@@ -53,7 +53,7 @@ impl Standing {
         })
     }
 
-    /// Whether it ever was more than a gateway that ran alone, which has no address for others.
+    /// Whether the replica has ever had a peer port. A standalone gateway has no address.
     pub(in crate::raft) fn had_others(&self) -> bool {
         self.membership.nodes().any(|(_, member)| !member.address.is_empty())
     }
@@ -64,7 +64,7 @@ impl Standing {
     }
 }
 
-fn history_of(memberships: &[(u64, Membership)], committed: Option<u64>) -> History {
+fn committed_history(memberships: &[(u64, Membership)], committed: Option<u64>) -> History {
     let mut history = History::default();
     let ends = memberships.iter().skip(1).map(|(next, _)| next.saturating_sub(1)).chain([u64::MAX]);
     for ((first, membership), end) in memberships.iter().zip(ends) {
@@ -75,8 +75,8 @@ fn history_of(memberships: &[(u64, Membership)], committed: Option<u64>) -> Hist
     history
 }
 
-/// Whether this replica was a member for certain: by a membership that is committed, or since there
-/// is a cluster; or its disk knows that it is none any more.
+/// Whether this replica has certainly been a member: of the initial or a committed membership, or
+/// the newest membership shows that it was removed.
 fn was_member(me: u64, memberships: &[(u64, Membership)], committed: Option<u64>) -> bool {
     let is_in = |membership: &Membership| membership.get_node(&me).is_some();
     let Some(((index, newest), before)) = memberships.split_last() else { return false };

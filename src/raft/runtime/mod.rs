@@ -1,7 +1,7 @@
-//! What the rest of this layer runs on: threads that may wait for a disk, and numbers drawn at random.
+//! Runtime helpers: blocking work, randomness, watch channels and log throttling.
 //!
-//! Promises: in the simulator the order of everything and every number follow from the seed. Never:
-//! does a task of the async runtime wait for a disk.
+//! In the simulator, event order and random values depend only on the seed. Async tasks never block
+//! on the disk.
 
 pub(super) mod blocking;
 pub(super) mod random;

@@ -1,8 +1,8 @@
-//! Random numbers: ids, and how long to wait before an election.
+//! Random values for ids and election timeouts.
 
 use rand::distr::{Distribution, StandardUniform};
 
-/// A random value; in the simulator one that follows from the seed.
+/// Returns a random value. In the simulator it is derived from the seed.
 pub(in crate::raft) fn random<T>() -> T
 where
     StandardUniform: Distribution<T>,

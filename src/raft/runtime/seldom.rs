@@ -1,4 +1,4 @@
-//! Keeps what is tried again and again from filling the log.
+//! Keeps repeated failures from flooding the log.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,29 +6,29 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-const AGAIN_AFTER: Duration = Duration::from_mins(1);
-/// Different things that are said within that time.
-const SAID_MAX: usize = 32;
+const INTERVAL: Duration = Duration::from_mins(1);
+/// Limit on distinct messages per interval.
+const KEYS_MAX: usize = 32;
 
-/// What was said lately, and when.
+/// Limits each distinct message to one log line per minute.
 #[derive(Debug, Default)]
 pub(crate) struct Seldom(Mutex<BTreeMap<String, Instant>>);
 
 impl Seldom {
-    /// Whether to say this now: the first time, and then once a minute.
-    pub(crate) fn is_due(&self, what: &str) -> bool {
-        let mut said = self.0.lock();
-        said.retain(|_, at| at.elapsed() < AGAIN_AFTER);
-        let is_due = said.len() < SAID_MAX && !said.contains_key(what);
+    /// Whether to log the message with this key now. If so, records it as logged.
+    pub(crate) fn is_due(&self, key: &str) -> bool {
+        let mut logged = self.0.lock();
+        logged.retain(|_, at| at.elapsed() < INTERVAL);
+        let is_due = logged.len() < KEYS_MAX && !logged.contains_key(key);
         if is_due {
-            said.insert(what.to_owned(), Instant::now());
+            logged.insert(key.to_owned(), Instant::now());
         }
         is_due
     }
 
-    /// Notes that it is over. Whether it had been said.
-    pub(in crate::raft) fn ends(&self, what: &str) -> bool {
-        self.0.lock().remove(what).is_some()
+    /// Forgets a key once its condition is resolved. Returns whether it had been logged.
+    pub(in crate::raft) fn ends(&self, key: &str) -> bool {
+        self.0.lock().remove(key).is_some()
     }
 }
 
@@ -37,14 +37,14 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn once_then_each_minute_and_the_end() {
-        let said = Seldom::default();
-        assert_eq!(["a", "a", "b"].map(|what| said.is_due(what)), [true, false, true]);
-        tokio::time::advance(AGAIN_AFTER / 2).await;
-        assert!(!said.is_due("a"));
-        tokio::time::advance(AGAIN_AFTER / 2).await;
-        assert!(said.is_due("a"));
-        assert_eq!([said.ends("a"), said.ends("a")], [true, false]);
-        assert_eq!((0..1000).filter(|n| said.is_due(&n.to_string())).count(), SAID_MAX);
+    async fn logs_once_per_minute_until_cleared() {
+        let throttle = Seldom::default();
+        assert_eq!(["a", "a", "b"].map(|key| throttle.is_due(key)), [true, false, true]);
+        tokio::time::advance(INTERVAL / 2).await;
+        assert!(!throttle.is_due("a"));
+        tokio::time::advance(INTERVAL / 2).await;
+        assert!(throttle.is_due("a"));
+        assert_eq!([throttle.ends("a"), throttle.ends("a")], [true, false]);
+        assert_eq!((0..1000).filter(|n| throttle.is_due(&n.to_string())).count(), KEYS_MAX);
     }
 }

@@ -1,4 +1,4 @@
-//! Watch channels. Those of tests wake who waits in order, so that the simulator's seeds repeat.
+//! Watch channels. In tests they wake waiters in order, so that simulator runs are reproducible.
 
 #[cfg(not(test))]
 pub(in crate::raft) use tokio::sync::watch::{Receiver, Sender, channel};

@@ -1,7 +1,6 @@
-//! Why a replica that runs has to end: Raft has stopped by itself, or the storage folder is gone.
+//! Detects fatal failures of a running replica: Raft has stopped, or the data directory is gone.
 //!
-//! Whoever goes on in a folder that was removed writes into files without a name, and the next start finds
-//! nothing.
+//! After the directory is removed, writes go to unlinked files and are lost at the next start.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -17,58 +16,63 @@ use crate::raft::runtime::blocking;
 use crate::raft::types::name_of;
 use crate::storage;
 
-/// How often the folder is looked for.
+/// How often to check that the data directory still exists.
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// Has the replica end for what runs now, should that have to; also tells who leads.
+/// Spawns a task that fails the replica on a fatal error of its Raft, and logs leader changes.
 pub(super) fn watch(replica: &Replica) {
     let replica = replica.clone();
     tokio::spawn(async move {
         let Ok(running) = replica.running() else { return };
-        let why = until_it_ends(&running).await;
-        // Whoever begins anew moves its folder's content aside once it does not run any more.
+        let why = wait_for_failure(&running).await;
+        // A rejoining replica stops Raft and moves its data on purpose, which is no failure.
         if replica.running().is_ok_and(|current| Arc::ptr_eq(&current, &running)) {
             replica.fail(&why);
         }
     });
 }
 
-async fn until_it_ends(running: &Running) -> Error {
+async fn wait_for_failure(running: &Running) -> Error {
     let mut metrics = running.raft.metrics();
-    let mut looks = tokio::time::interval(INTERVAL);
-    let (mut leader, mut led_in) = (None, None);
+    let mut ticks = tokio::time::interval(INTERVAL);
+    let (mut leader, mut previous_term) = (None, None);
     loop {
-        let (state, now, term) = {
+        let (state, current, term) = {
             let metrics = metrics.borrow_watched();
             (metrics.running_state.clone(), metrics.current_leader, metrics.current_term)
         };
-        if now != leader {
-            leader = now;
-            note_leader(running, leader, term, led_in);
+        if current != leader {
+            leader = current;
+            record_leader_change(running, leader, term, previous_term);
         }
-        led_in = leader.map(|_| term).or(led_in);
+        previous_term = leader.map(|_| term).or(previous_term);
         let check = || storage::check_in_place(&running.folder, &running.log);
-        let folder = || blocking::in_place(check);
+        let check_dir = || blocking::in_place(check);
         if let Err(fatal) = state {
-            return folder().map_or_else(Error::Storage, |()| Error::Raft(fatal.to_string()));
+            return check_dir().map_or_else(Error::Storage, |()| Error::Raft(fatal.to_string()));
         }
         tokio::select! {
             biased;
-            _ = looks.tick() => if let Err(gone) = folder() {
-                return Error::Storage(gone);
+            _ = ticks.tick() => if let Err(err) = check_dir() {
+                return Error::Storage(err);
             },
             changed = metrics.changed() => if changed.is_err() {
-                return Error::Raft("its task has ended".to_owned());
+                return Error::Raft("the Raft task has exited".to_owned());
             },
         }
     }
 }
 
-/// `led_in`: the term of the leader before, if one was known.
-fn note_leader(running: &Running, leader: Option<u64>, term: u64, led_in: Option<u64>) {
-    let cause = led_in.and_then(|term| running.transfer.cause_since(term));
+/// Logs and counts a leader change. `previous_term` is the previous leader's term, if known.
+fn record_leader_change(
+    running: &Running,
+    leader: Option<u64>,
+    term: u64,
+    previous_term: Option<u64>,
+) {
+    let cause = previous_term.and_then(|term| running.transfer.cause_since(term));
     let reason =
-        led_in.map(|_| cause.map_or("the leader before was not heard in time", Cause::text));
+        previous_term.map(|_| cause.map_or("no heartbeat from the previous leader", Cause::text));
     match leader {
         None if cause.is_some() => tracing::info!(term, reason, "no leader is known"),
         None => tracing::warn!(term, reason, "no leader is known"),

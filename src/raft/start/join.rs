@@ -1,4 +1,4 @@
-//! Makes a running replica a member, and keeps its address and the wanted number of voters up to date.
+//! Joins a running replica to the cluster, and updates its address and the target voter count.
 
 use std::collections::BTreeSet;
 
@@ -16,8 +16,8 @@ use crate::raft::timings::{JOIN_INTERVAL, JOIN_TIMEOUT, PROBE_INTERVAL};
 use crate::raft::transport::Lane;
 use crate::raft::types::{Member, Metrics};
 
-/// Runs for as long as Raft does. A replica that was a member and is none now was removed, and does not
-/// ask to join.
+/// Keeps this replica in the membership at its current address for as long as Raft runs. A former
+/// member that is missing from the membership was removed, and does not ask to join.
 pub(super) async fn announce(replica: Replica, was_member: bool) {
     let Ok(running) = replica.running() else { return };
     let state = replica.state();
@@ -25,10 +25,10 @@ pub(super) async fn announce(replica: Replica, was_member: bool) {
     let me = Member { name, address, ..Member::default() };
     let joiner = Joiner { replica: &replica, running: &running, me, logged: Seldom::default() };
     let voters = async {
-        joiner.until_known(true).await;
-        update_wanted_voters(&replica, &running).await;
+        joiner.wait_for_membership(true).await;
+        update_target_voters(&replica, &running).await;
     };
-    tokio::join!(biased; joiner.stay_member(was_member), voters);
+    tokio::join!(biased; joiner.maintain_membership(was_member), voters);
 }
 
 struct Joiner<'a> {
@@ -39,8 +39,8 @@ struct Joiner<'a> {
 }
 
 impl Joiner<'_> {
-    /// Goes by the committed membership: an entry that is not committed may be lost again.
-    async fn stay_member(&self, mut was_member: bool) {
+    /// Sends join requests as needed. Uses the committed membership: an uncommitted one may be lost.
+    async fn maintain_membership(&self, mut was_member: bool) {
         loop {
             let metrics = self.running.metrics();
             let members = metrics.committed_membership_config.membership();
@@ -56,21 +56,21 @@ impl Joiner<'_> {
             };
             let attempt = async {
                 if let Some(why) = why {
-                    self.ask(why).await;
+                    self.request_join(why).await;
                 }
                 tokio::time::sleep(JOIN_INTERVAL).await;
             };
-            // A replica that is added and removed again during an attempt must know that it was a member.
+            // If the replica is added and removed during one attempt, it must notice that it was a member.
             tokio::select! {
                 biased;
-                () = self.until_known(!is_known) => was_member = true,
+                () = self.wait_for_membership(!is_known) => was_member = true,
                 () = attempt => {}
             }
         }
     }
 
-    /// Waits until the committed membership has this replica at its address, or no longer has.
-    async fn until_known(&self, wanted: bool) {
+    /// Waits until "the committed membership has this replica at its address" equals `wanted`.
+    async fn wait_for_membership(&self, wanted: bool) {
         let mut metrics = self.running.raft.metrics();
         let is_known = |metrics: &Metrics| {
             let members = metrics.committed_membership_config.membership();
@@ -78,22 +78,22 @@ impl Joiner<'_> {
         };
         while is_known(&metrics.borrow_watched()) != wanted {
             if metrics.changed().await.is_err() {
-                // Raft has ended; the caller must not spin.
+                // Raft has stopped. Never return, so that the caller does not spin.
                 std::future::pending::<()>().await;
             }
         }
     }
 
-    /// Asks one replica after the other, until one has had the leader make the change. They know the leader;
-    /// a replica at a new address may be the one that the leader cannot reach.
-    async fn ask(&self, why: &str) {
+    /// Sends the join request to each peer in turn until one succeeds. Peers forward it to the leader,
+    /// which may be unable to reach a replica at a new address.
+    async fn request_join(&self, why: &str) {
         let (running, node) = (self.running, self.running.identity.node);
         let Member { name, address, .. } = self.me.clone();
         let change =
             Change::Join(v1::Member { node_id: node, name, address, ..Default::default() });
         let report = |address: &str, detail: &str| {
             if !detail.is_empty() && self.logged.is_due(detail) {
-                tracing::warn!(address, detail, "{why}");
+                tracing::warn!(address, detail, reason = why, "join request failed; retrying");
             }
         };
         if running.metrics().current_leader == Some(node) {
@@ -111,7 +111,7 @@ impl Joiner<'_> {
                 .peers
                 .ask(&address, Lane::Control, |peer| peer.change_members(call, request));
             let response = response.await;
-            // That one replica is down says less than what another has answered.
+            // A rejection is more informative than a connection error, so keep it.
             let is_informative = response.is_ok() || !has_response;
             has_response |= response.is_ok();
             let error = response.map_or_else(|err| err.to_string(), |response| response.refused);
@@ -126,8 +126,8 @@ impl Joiner<'_> {
         }
     }
 
-    /// The addresses to ask, each with the label to send. Older versions demand their own label, also
-    /// while one is being added.
+    /// The addresses to send the join request to, each with a label. Older versions require their own
+    /// label, even while a label is being rolled out.
     fn targets(&self) -> Vec<(String, String)> {
         let (running, label) = (self.running, self.replica.state().options.label.clone());
         let peers = running.peer_table.cluster_peers();
@@ -142,9 +142,9 @@ impl Joiner<'_> {
     }
 }
 
-/// If `--cluster.bootstrap-expect` has changed since the last start, updates the wanted number of voters
-/// once. The flag of a new member does not count.
-async fn update_wanted_voters(replica: &Replica, running: &Running) {
+/// If `--cluster.bootstrap-expect` changed since the last start, updates the cluster's target voter
+/// count once. The flag of a new member is ignored.
+async fn update_target_voters(replica: &Replica, running: &Running) {
     let (expect, before) = (running.members.policy().expect as u64, replica.state().notes.expect);
     if expect == 0 || before == expect {
         return;
@@ -155,13 +155,13 @@ async fn update_wanted_voters(replica: &Replica, running: &Running) {
             running.members.change(change.clone(), Instant::now() + JOIN_TIMEOUT).await
     {
         if let Refused::Never(err) = err {
-            tracing::warn!(err, "the cluster wants as many voters as before");
+            tracing::warn!(err, "cannot change the target voter count");
             break;
         }
         tokio::time::sleep(PROBE_INTERVAL).await;
     }
-    // What is not stored is sent again at the next start.
-    if let Err(err) = replica.change_notes(|notes| notes.expect = expect) {
-        tracing::warn!(err = %err, "the wanted number of voters was not stored");
+    // If this fails, the next start sends the change again.
+    if let Err(err) = replica.change_notes(|meta| meta.expect = expect) {
+        tracing::warn!(err = %err, "cannot store the target voter count; retrying at the next start");
     }
 }

@@ -1,4 +1,4 @@
-//! From a data directory to a running replica, and the fences that stop it again.
+//! Start-up, from a data directory to a running replica, and fencing, which stops Raft again.
 //!
 //! ```text
 //!  Loading ──► Discovering ──► Joining ──► Running
@@ -9,9 +9,9 @@
 //!
 //! `supervisor` repeats one step: probe the peers, call `rules::decide`, carry out its action.
 //!
-//! Promises: a cluster with a quorum stops only for a successor that an operator made; an existing
-//! cluster is joined, and not formed again; a replica that waits says why. Never: does a disk vote that may
-//! have forgotten something.
+//! Guarantees: a cluster with a quorum stops only for a successor that an operator created. An
+//! existing cluster is joined, never formed again. A waiting replica reports why it waits. A disk
+//! that may have lost votes or entries never votes.
 
 mod failure;
 mod join;

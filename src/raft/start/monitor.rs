@@ -1,4 +1,4 @@
-//! Paces the prober, and stores what a replica must remember of its probes.
+//! Schedules the probes, and persists what a replica learns from them.
 
 use std::io;
 use std::sync::Arc;
@@ -22,14 +22,15 @@ use crate::storage::{self, Known, Lineage, RaftLog};
 
 use super::starting::Starting;
 
+/// Runs the rounds of probes for the supervisor, or alone on a replica without one.
 pub(super) struct Monitor {
     replica: Replica,
     prober: Prober,
-    /// Probes since Raft was started.
+    /// The number of rounds since Raft started.
     probes: u64,
-    /// The peers' durable indexes, as they were last stored.
+    /// The peers' durable indexes as last persisted.
     stored: Known,
-    /// A disk that does not answer must not delay the probes.
+    /// A background write, so that a hung disk does not delay the probes.
     storing: Option<tokio::task::JoinHandle<()>>,
     failures: Arc<Seldom>,
 }
@@ -52,7 +53,7 @@ impl Monitor {
         self.prober.learn_addresses(round, cluster);
     }
 
-    /// Probes without deciding anything, until an error ends the process.
+    /// Probes forever without acting on the results. Returns only with a fatal error.
     pub(super) async fn run(mut self) -> Error {
         loop {
             match self.probe(None).await {
@@ -62,13 +63,13 @@ impl Monitor {
         }
     }
 
-    /// Probes all peers. `recovered` is the intact disk of a replica whose Raft does not run.
+    /// Probes all peers once. `recovered` is this replica's intact disk while Raft is not running.
     pub(super) async fn probe(&mut self, recovered: Option<&Recovered>) -> Result<Round, Error> {
         let running = self.replica.running().ok();
         let running = running.as_deref();
         self.probes = if running.is_some() { self.probes + 1 } else { 0 };
         let sender = self.replica.describe();
-        let mut me = read(&sender)?;
+        let mut me = decode_description(&sender)?;
         let is_suspect = self.replica.state().watchdog().is_some_and(|it| it.is_suspect);
         let is_full = self.probes.is_multiple_of(FULL_PROBE_EVERY)
             || is_suspect
@@ -85,8 +86,8 @@ impl Monitor {
             self.prober.learn_addresses(&round, round.me.cluster);
         }
         self.adopt_lineage(&round);
-        // The log now has whatever the leader knew to be here when it answered.
-        round.me = PeerInfo { committed, ..read(&self.replica.describe())? };
+        // Read again, so that the log is at least as new as what the leader reported about it.
+        round.me = PeerInfo { committed, ..decode_description(&self.replica.describe())? };
         if let Some(recovered) = recovered {
             mark_contradictions(&recovered.log, &mut round)
                 .map_err(|source| Error::Decode { what: "a log entry", source })?;
@@ -113,7 +114,7 @@ impl Monitor {
         }
     }
 
-    /// Learns from the other members that the cluster has served, or that a fence was lifted.
+    /// Merges the other members' lineage: whether the cluster has served, and which fences were lifted.
     fn adopt_lineage(&self, round: &Round) {
         let peers = round.of_cluster(round.me.cluster).filter(|peer| peer.initialized);
         let has_served = peers.clone().any(|peer| peer.unserved_since.is_none());
@@ -121,19 +122,20 @@ impl Monitor {
         let Some(theirs) = theirs.filter(|_| round.me.cluster != storage::NO_CLUSTER) else {
             return;
         };
-        let changed = self.replica.change_notes(|notes| {
-            notes.lineage = notes.lineage.clone().merge(theirs.clone());
-            notes.unserved_since = notes.unserved_since.filter(|_| !has_served);
+        let changed = self.replica.change_notes(|meta| {
+            meta.lineage = meta.lineage.clone().merge(theirs.clone());
+            meta.unserved_since = meta.unserved_since.filter(|_| !has_served);
         });
-        report(&self.failures, changed);
+        log_store_error(&self.failures, changed);
     }
 
+    /// Handles a round while Raft runs: compares logs, and persists peer indexes and memberships.
     fn observe(&mut self, running: &Running, round: &mut Round) {
         if round.is_full {
             let _unreadable = mark_contradictions(&running.log, round);
         }
         if !round.me.is_led_within(PROBE_INTERVAL) {
-            // All may have moved, and then no leader can be elected by the addresses in the log.
+            // If all members have moved, the addresses in the log cannot elect a leader.
             running.peers.met(round.of_cluster(round.me.cluster).filter(|it| it.incarnation > 0));
         }
         if self.storing.as_ref().is_some_and(|task| !task.is_finished()) {
@@ -141,7 +143,7 @@ impl Monitor {
         }
         let known = Some(running.peer_table.known_indexes())
             .filter(|known| *known != self.stored && self.probes % FULL_PROBE_EVERY == 1);
-        // The log itself shows for how long the newest membership has been in effect.
+        // Only a new membership needs storing. The log shows how long it has been in effect.
         let stored = self.replica.state().notes.memberships.last().map(|span| span.first);
         let history = Some(round.me.history.clone()).filter(|it| it.newest() != stored);
         if known.is_none() && history.is_none() {
@@ -149,12 +151,15 @@ impl Monitor {
         }
         self.stored = known.clone().unwrap_or_else(|| self.stored.clone());
         let (replica, failures) = (self.replica.clone(), Arc::clone(&self.failures));
-        let (folder, node) = (Arc::clone(&running.folder), round.me.node);
+        let (data_dir, node) = (Arc::clone(&running.folder), round.me.node);
         let store = move || {
             if replica.state().identity.node == node {
-                report(&failures, known.map_or(Ok(()), |known| folder.remember(&known)));
+                log_store_error(&failures, known.map_or(Ok(()), |known| data_dir.remember(&known)));
                 if let Some(History(spans)) = history {
-                    report(&failures, replica.change_notes(|it| it.memberships.clone_from(&spans)));
+                    log_store_error(
+                        &failures,
+                        replica.change_notes(|it| it.memberships.clone_from(&spans)),
+                    );
                 }
             }
         };
@@ -171,22 +176,22 @@ fn live(running: &Running) -> Live<'_> {
     }
 }
 
-fn read(description: &v1::IdentifyResponse) -> Result<PeerInfo, Error> {
+fn decode_description(description: &v1::IdentifyResponse) -> Result<PeerInfo, Error> {
     PeerInfo::from_pb(description, &PeerInfo::default()).map_err(|err| Error::Raft(err.to_string()))
 }
 
-/// What is not stored now is stored after a later probe.
-fn report(failures: &Seldom, result: Result<(), storage::Error>) {
+/// Logs a failed write, throttled. A later round retries it.
+fn log_store_error(failures: &Seldom, result: Result<(), storage::Error>) {
     if let Some(err) = result.err().filter(|err| failures.is_due(&err.to_string())) {
-        tracing::warn!(err = %err, "cannot store what is known about the cluster");
+        tracing::warn!(err = %err, "cannot store cluster metadata; retrying");
     }
 }
 
-/// Compares what the peers have committed with this log, where that is not compacted.
+/// Marks the peers whose committed entries conflict with the uncompacted part of this log.
 fn mark_contradictions(log: &RaftLog, round: &mut Round) -> io::Result<()> {
     let committed = round.me.committed.map_or(0, |newest| newest.id.index);
     for peer in round.peers.values_mut().filter(|peer| peer.cluster == round.me.cluster) {
-        // A leader has all that is committed, unless an old copy of a disk has helped to elect it.
+        // A leader has all committed entries, unless an old copy of a disk helped to elect it.
         peer.contradicts |= peer.is_leader
             && peer.is_led_within(CURRENT_LEADER_WITHIN)
             && peer.last_index < committed;

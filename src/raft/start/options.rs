@@ -1,13 +1,13 @@
-//! What a replica is started with.
+//! The options for starting a replica.
 
 use crate::raft::node::running;
 use crate::raft::node::state::ClusterOptions;
 use crate::raft::recovery::folder;
 
-/// Where its data is, who its peers are, and how it runs.
+/// The storage, cluster and runtime options of a replica.
 pub(crate) struct Options {
     pub(crate) storage: folder::Options,
-    /// Not set: a standalone gateway, unless the disk belongs to a cluster.
+    /// `None` runs a standalone replica, which fails if the disk belongs to a larger cluster.
     pub(crate) cluster: Option<ClusterOptions>,
     pub(crate) run: running::Options,
 }

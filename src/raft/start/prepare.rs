@@ -1,4 +1,4 @@
-//! From a storage folder to a running replica: the first steps, and which way it takes then.
+//! The entry point of start-up, and the start of a standalone replica.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,18 +21,18 @@ use super::options::Options;
 use super::starting::{First, Starting, blocking};
 use super::supervisor::Supervisor;
 
-/// How often a start that takes long says how far it is.
+/// How often a slow start logs its progress.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
 impl Replica {
-    /// Takes the storage folder, and returns what answers peers from now on and what remains to be
-    /// done: recovering the state from disk and starting Raft. A cluster of one is ready after that;
-    /// with others it may take until they are there.
+    /// Locks the data directory. Returns the replica, which can already serve peers, and a future
+    /// that recovers the state and starts Raft. A standalone replica is ready when that future
+    /// completes; a cluster member starts in the background and may have to wait for peers.
     pub(crate) async fn prepare(
         options: Options,
     ) -> Result<(Replica, impl Future<Output = Result<(), Error>>), Error> {
         let Options { storage, cluster, run } = options;
-        let (folder, identity) = {
+        let (data_dir, identity) = {
             let storage = storage.clone();
             blocking(move || folder::lock(&storage)).await?
         };
@@ -43,20 +43,20 @@ impl Replica {
                 .unwrap_or_else(|| ClusterOptions { expect: 1, ..Default::default() }),
             path: storage.path.clone(),
             process: random::<u64>().max(1),
-            notes: folder.notes(&identity)?,
+            notes: data_dir.notes(&identity)?,
             identity,
-            disk: Disk::Unread(if has_cluster { folder.known()? } else { Known::new() }),
+            disk: Disk::Unread(if has_cluster { data_dir.known()? } else { Known::new() }),
             irreplaceable: 0,
             phase: Phase::Loading,
             since: Instant::now(),
         };
-        let replica = Replica::new(state, Arc::clone(&folder));
-        let starting = Starting { replica: replica.clone(), folder, storage, run };
+        let replica = Replica::new(state, Arc::clone(&data_dir));
+        let starting = Starting { replica: replica.clone(), folder: data_dir, storage, run };
         let rest = async move {
             if cluster.is_none() {
-                return start_alone(starting).await;
+                return start_standalone(starting).await;
             }
-            // In a task of its own: reading a large state takes long, and probes need a response meanwhile.
+            // A separate task, because probes must be served while a large state loads.
             let replica = starting.replica.clone();
             replica.supervise(Supervisor::new(starting).run());
             Ok(())
@@ -65,32 +65,32 @@ impl Replica {
     }
 }
 
-async fn start_alone(starting: Starting) -> Result<(), Error> {
-    let Starting { replica, folder, .. } = &starting;
+async fn start_standalone(starting: Starting) -> Result<(), Error> {
+    let Starting { replica, folder: data_dir, .. } = &starting;
     let mut identity = replica.state().identity.clone();
     if identity.cluster == NO_CLUSTER {
         identity.cluster = new_cluster_id();
-        replica.replace_identity(identity.clone(), || folder.identify(&identity))?;
+        replica.replace_identity(identity.clone(), || data_dir.identify(&identity))?;
     }
     let recovered = starting.recover(&identity).await?;
-    let (standing, initialized) = (Standing::of(&recovered, folder)?, recovered.initialized());
-    if !standing.is_alone(identity.node) && initialized {
-        return Err(Error::Member(members_of(&standing)));
+    let (persisted, initialized) = (Standing::of(&recovered, data_dir)?, recovered.initialized());
+    if !persisted.is_alone(identity.node) && initialized {
+        return Err(Error::Member(describe_voters(&persisted)));
     }
     let me = Member { name: identity.name, ..Member::default() };
     let first =
         if initialized { First::LeadAlone } else { First::Form([(identity.node, me)].into()) };
     starting.begin(recovered, first, true).await?;
-    if standing.membership.nodes().count() > 1 {
-        // It was the only voter of a cluster, and its learners are still probed.
+    if persisted.membership.nodes().count() > 1 {
+        // The only voter of a cluster still probes its learners.
         replica.supervise(Monitor::new(&starting).run());
     }
-    until_ready(replica).await
+    wait_until_ready(replica).await
 }
 
-/// How many voters there are, and who.
-fn members_of(standing: &Standing) -> String {
-    let membership = &standing.membership;
+/// Formats the count and the names of the voters.
+fn describe_voters(persisted: &Standing) -> String {
+    let membership = &persisted.membership;
     let voters: Vec<&str> = membership
         .voter_ids()
         .filter_map(|id| membership.get_node(&id))
@@ -99,12 +99,12 @@ fn members_of(standing: &Standing) -> String {
     format!("{} ({})", voters.len(), voters.join(", "))
 }
 
-async fn until_ready(replica: &Replica) -> Result<(), Error> {
-    // Applying the rest of a long log takes as long as it takes; a signal ends the wait.
+async fn wait_until_ready(replica: &Replica) -> Result<(), Error> {
+    // No overall timeout: replaying a long log can be slow. A signal interrupts the wait.
     loop {
         match replica.read(Consistency::Linearizable, Instant::now() + REPORT_INTERVAL).await {
-            // What the health endpoints look at comes a moment later.
-            Ok(_) => return until_known(replica).await,
+            // The metrics that the health endpoints use are updated slightly later.
+            Ok(_) => return wait_for_metrics(replica).await,
             Err(Unavailable::Fatal(detail)) => return Err(Error::Raft(detail)),
             Err(err) => {
                 let running = replica.running().map_err(|err| Error::Raft(err.to_string()))?;
@@ -115,8 +115,8 @@ async fn until_ready(replica: &Replica) -> Result<(), Error> {
     }
 }
 
-/// Waits until Raft's metrics show what a read has just proven.
-async fn until_known(replica: &Replica) -> Result<(), Error> {
+/// Waits until Raft's metrics show this replica as the leader and a member.
+async fn wait_for_metrics(replica: &Replica) -> Result<(), Error> {
     let running = replica.running().map_err(|err| Error::Raft(err.to_string()))?;
     let mut metrics = running.raft.server_metrics();
     let me = running.identity.node;

@@ -1,4 +1,4 @@
-//! What every way to start a replica has in common.
+//! The start-up steps that standalone replicas and cluster members share.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,10 +19,10 @@ use crate::storage::{Folder, Identity, Known, Notes};
 
 use super::failure;
 
-/// The first thing that Raft does.
+/// What Raft does first after it starts.
 pub(super) enum First {
     Follow,
-    /// The only voter need not wait to hear from another leader.
+    /// Starts an election at once, as the only voter.
     LeadAlone,
     Form(BTreeMap<u64, Member>),
 }
@@ -42,32 +42,32 @@ impl Starting {
         if let Some(by_hand) = &self.storage.by_hand {
             by_hand.until_closed().await;
         }
-        let (folder, identity) = (Arc::clone(&self.folder), identity.clone());
+        let (data_dir, identity) = (Arc::clone(&self.folder), identity.clone());
         let (storage, metrics) = (self.storage.clone(), self.run.metrics.clone());
-        blocking(move || Recovered::open(folder, identity, &storage, &metrics)).await
+        blocking(move || Recovered::open(data_dir, identity, &storage, &metrics)).await
     }
 
-    /// Reads what the rules need of an intact disk.
+    /// Reads the member state that the rules need from an intact disk.
     pub(super) fn standing(&self, recovered: &Recovered) -> Result<Standing, Error> {
         let state = self.replica.state();
-        // A follower may have stored the first push before a probe told it so.
+        // A follower may have stored the first push before a probe reported that the cluster has served.
         if let Some(index) = state.notes.unserved_after()
             && recovered.has_client_change_after(index)?
         {
             self.replica.change_notes(Notes::mark_served)?;
         }
-        let standing = Standing::of(recovered, &self.folder)?;
+        let persisted = Standing::of(recovered, &self.folder)?;
         let may_be_ranked = state.notes.join_hash != state.options.join_hash();
-        if !(may_be_ranked && standing.is_alone(state.identity.node)) {
-            return Ok(standing);
+        if !(may_be_ranked && persisted.is_alone(state.identity.node)) {
+            return Ok(persisted);
         }
         // After a crash, the stored state lacks the newest groups.
         recovered.apply_log()?;
         Standing::of(recovered, &self.folder)
     }
 
-    /// Starts Raft, and lets the replica answer for its cluster. A stop waits for that, since it could not
-    /// end what is half started.
+    /// Starts Raft, and lets the replica serve its cluster. A shutdown waits for this to finish,
+    /// because it cannot stop a half-started Raft.
     pub(super) async fn begin(
         &self,
         recovered: Recovered,
@@ -79,15 +79,15 @@ impl Starting {
         let (incarnation, process) = (state.incarnation(), state.process);
         let route = Route { cluster, from, to: 0, incarnation, process };
         let known = self.folder.known().unwrap_or_else(|err| {
-            tracing::warn!(err = %err, "the stored indexes of the other replicas are unreadable");
+            tracing::warn!(err = %err, "cannot read the stored indexes of the peers; starting without them");
             Known::new()
         });
         let table = Arc::clone(replica.peer_table());
         table.reset_members(&known);
-        let begun = tokio::spawn(async move {
-            let _turn = replica.turn().await;
+        let task = tokio::spawn(async move {
+            let _guard = replica.turn().await;
             if replica.is_stopping() {
-                return Err(Error::Ended("it was stopped while it started".to_owned()));
+                return Err(Error::Ended("the replica was stopped during start-up".to_owned()));
             }
             let running = Running::start(recovered, run, route, table).await?;
             match first {
@@ -107,18 +107,18 @@ impl Starting {
             replica.tell_troubles();
             Ok(())
         });
-        begun.await.map_err(|err| Error::Raft(err.to_string()))?
+        task.await.map_err(|err| Error::Raft(err.to_string()))?
     }
 }
 
-/// Does what waits for the disk.
+/// Runs fallible disk I/O on a blocking thread.
 pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
     aside(work).await.map_err(|err| Error::Raft(err.to_string()))?
 }
 
-/// Lets go of a disk that this replica does not go on with.
+/// Closes a recovered disk that Raft will not run on.
 pub(super) async fn close(recovered: Recovered) -> Result<(), Error> {
     blocking(move || {
         recovered.close();

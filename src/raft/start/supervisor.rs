@@ -23,13 +23,13 @@ use super::monitor::Monitor;
 use super::rules::{Action, decide};
 use super::starting::{First, Starting, close};
 
-/// Runs a replica that has a peer port.
+/// Starts, fences and restarts Raft on a replica that has a peer port.
 pub(super) struct Supervisor {
     starting: Starting,
     monitor: Monitor,
-    /// The intact disk, while Raft does not run on it.
+    /// The intact disk, while Raft is not running on it.
     recovered: Option<Recovered>,
-    /// Keeps this replica a member at its address while Raft runs.
+    /// The task that keeps this replica in the membership while Raft runs.
     announcing: Option<AbortOnDropHandle<()>>,
 }
 
@@ -38,7 +38,7 @@ impl Supervisor {
         Supervisor { monitor: Monitor::new(&starting), starting, recovered: None, announcing: None }
     }
 
-    /// Returns only an error that ends the process.
+    /// Runs until a fatal error, and returns it.
     pub(super) async fn run(mut self) -> Error {
         loop {
             if let Err(err) = self.step().await {
@@ -73,17 +73,17 @@ impl Supervisor {
             Action::Wait(reason) => self.wait_in(Phase::Discovering(reason)).await,
             Action::Fence(reason) => {
                 if let Reason::Stored(fence) = &reason {
-                    // An operator may have lifted it since the decision.
-                    replica.change_notes(|notes| {
-                        if !notes.lineage.overridden.contains(&fence.by.cluster) {
-                            notes.fence = Some(fence.clone());
+                    // An operator may have lifted the fence since the decision.
+                    replica.change_notes(|meta| {
+                        if !meta.lineage.overridden.contains(&fence.by.cluster) {
+                            meta.fence = Some(fence.clone());
                         }
                     })?;
                 }
                 self.wait_in(Phase::Fenced { reason, confirmed: round.asked }).await
             }
             Action::Distrust(why) => {
-                replica.change_notes(|notes| notes.distrusted = why.to_string())?;
+                replica.change_notes(|meta| meta.distrusted = why.to_string())?;
                 tracing::warn!(reason = %why, "stopping Raft");
                 self.stop().await
             }
@@ -105,7 +105,7 @@ impl Supervisor {
         }
     }
 
-    /// Enters a phase without Raft, and logs a new reason.
+    /// Enters a waiting or fenced phase. Stops Raft if it runs, and logs the reason if it changed.
     async fn wait_in(&mut self, phase: Phase) -> Result<(), Error> {
         let replica = &self.starting.replica;
         let before = replica.state();
@@ -134,6 +134,7 @@ impl Supervisor {
         self.starting.replica.withdraw().await
     }
 
+    /// Reads the disk, and records whether it is empty, intact or corrupt.
     async fn load(&mut self) -> Result<(), Error> {
         let (starting, identity) = (&self.starting, self.starting.replica.state().identity.clone());
         let disk = match identity.cluster {
@@ -144,12 +145,12 @@ impl Supervisor {
                     Disk::Corrupt(err.to_string())
                 }
                 Err(err) => return Err(err),
-                // It had found a cluster, and has none of its log yet.
+                // The replica had found a cluster, but has none of its log yet.
                 Ok(empty) if !empty.initialized() => close(empty).await.map(|()| Disk::Empty)?,
                 Ok(recovered) => {
-                    let standing = blocking::in_place(|| starting.standing(&recovered))?;
+                    let persisted = blocking::in_place(|| starting.standing(&recovered))?;
                     self.recovered = Some(recovered);
-                    Disk::Intact(Arc::new(standing))
+                    Disk::Intact(Arc::new(persisted))
                 }
             },
         };
@@ -157,31 +158,31 @@ impl Supervisor {
         Ok(())
     }
 
-    /// Sets the data aside, and takes a new node id: peers know the old one.
+    /// Moves the data to a set-aside directory, and takes a new node id, since peers know the old one.
     async fn reset(&mut self, why: &Reset) -> Result<(), Error> {
-        let Starting { replica, folder, storage, .. } = &self.starting;
+        let Starting { replica, folder: data_dir, storage, .. } = &self.starting;
         if let Some(recovered) = self.recovered.take() {
             close(recovered).await?;
         }
-        // An empty disk takes the configured name: its stored one may be that of the disk it was copied from.
+        // An empty disk takes the configured name: the stored one may be that of the copied node.
         let state = replica.state();
         let name = if *why == Reset::KnownNodeId { &storage.name } else { &state.identity.name };
         let identity = folder::new_identity(name);
-        let aside = replica.replace_identity(identity.clone(), || {
-            let aside = folder.set_aside()?;
-            folder.initialise(&identity)?;
-            Ok(aside)
+        let moved_to = replica.replace_identity(identity.clone(), || {
+            let moved_to = data_dir.set_aside()?;
+            data_dir.initialise(&identity)?;
+            Ok(moved_to)
         })?;
         replica.change_state(|state| {
             (state.disk, state.phase, state.since) = (Disk::Empty, Phase::Loading, Instant::now());
         });
-        let (node, path) = (NodeId(identity.node), aside.display());
+        let (node, path) = (NodeId(identity.node), moved_to.display());
         tracing::warn!(%node, name, reason = %why, aside = %path, "rejoining with an empty data directory");
         blocking::in_place(|| match why {
-            Reset::Removed(_) => folder.keep_as_removed(&aside),
+            Reset::Removed(_) => data_dir.keep_as_removed(&moved_to),
             Reset::Untrusted { is_redundant: false, .. } => Ok(()),
             Reset::Untrusted { .. } | Reset::KnownNodeId | Reset::Unused => {
-                folder.keep_as_redundant(&aside)
+                data_dir.keep_as_redundant(&moved_to)
             }
         })?;
         Ok(())
@@ -189,13 +190,13 @@ impl Supervisor {
 
     async fn resume(&mut self, round: &Round) -> Result<(), Error> {
         let state = self.starting.replica.state();
-        let Some((recovered, standing)) = self.recovered.take().zip(state.standing()) else {
+        let Some((recovered, persisted)) = self.recovered.take().zip(state.standing()) else {
             return Err(Error::Untrusted("there is no log to resume".to_owned()));
         };
         self.prepare(state.lineage(), round)?;
-        let is_alone = standing.is_alone(state.identity.node);
+        let is_alone = persisted.is_alone(state.identity.node);
         let first = if is_alone { First::LeadAlone } else { First::Follow };
-        self.start(recovered, first, standing.was_member).await
+        self.start(recovered, first, persisted.was_member).await
     }
 
     /// Starts Raft with an empty disk.
@@ -206,27 +207,27 @@ impl Supervisor {
         first: First,
         round: &Round,
     ) -> Result<(), Error> {
-        let Starting { replica, folder, .. } = &self.starting;
+        let Starting { replica, folder: data_dir, .. } = &self.starting;
         let identity = Identity { cluster, ..replica.state().identity.clone() };
-        replica.replace_identity(identity.clone(), || folder.identify(&identity))?;
+        replica.replace_identity(identity.clone(), || data_dir.identify(&identity))?;
         self.monitor.learn_addresses(round, cluster);
         self.prepare(lineage, round)?;
         let recovered = self.starting.recover(&identity).await?;
         self.start(recovered, first, false).await
     }
 
-    /// Stores that Raft starts, with a higher incarnation than any peer has seen.
+    /// Persists the metadata for a start of Raft, with a higher incarnation than any peer has seen.
     fn prepare(&self, lineage: Lineage, round: &Round) -> Result<(), Error> {
         let (replica, state) = (&self.starting.replica, self.starting.replica.state());
         let peers = round.of_cluster(state.identity.cluster);
-        let met = peers.map(|peer| peer.incarnation_met).max().unwrap_or(0);
+        let seen = peers.map(|peer| peer.incarnation_met).max().unwrap_or(0);
         let name = if lineage.name.is_empty() { &state.identity.name } else { &lineage.name };
         let lineage = Lineage { settled: true, name: name.clone(), ..lineage };
-        let incarnation = incarnations::next(state.notes.incarnation.max(met), random());
-        replica.change_notes(|notes| {
-            (notes.incarnation, notes.fence) = (incarnation, None);
-            (notes.moves, notes.unserved_since) = (state.moves(), state.unserved_since());
-            (notes.join_hash, notes.lineage) = (state.options.join_hash(), lineage.clone());
+        let incarnation = incarnations::next(state.notes.incarnation.max(seen), random());
+        replica.change_notes(|meta| {
+            (meta.incarnation, meta.fence) = (incarnation, None);
+            (meta.moves, meta.unserved_since) = (state.moves(), state.unserved_since());
+            (meta.join_hash, meta.lineage) = (state.options.join_hash(), lineage.clone());
         })?;
         replica.change_state(|state| state.phase = Phase::Joining);
         Ok(())

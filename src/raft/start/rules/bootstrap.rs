@@ -1,8 +1,8 @@
-//! How an empty replica gets a cluster.
+//! Rules for an empty replica: join a cluster, or form one.
 //!
-//! It joins the cluster that it was configured for. A cluster is formed only when exactly the expected
-//! number of replicas answer, all of them empty and all seeing each other; the one with the lowest name
-//! forms it, and the others find that it names them.
+//! The replica joins the cluster that it is configured for. A new cluster forms only when exactly the
+//! expected number of replicas respond, all are empty, and all see each other. The replica with the
+//! lowest name forms it; the others then find themselves in its membership.
 
 use std::collections::BTreeSet;
 
@@ -16,14 +16,14 @@ use super::clusters::{store_fence, yielded};
 use super::identity::is_configured_for;
 use super::{Action, Input, Rule};
 
-const RULES: [Rule; 5] = [known_node_id, join, yielded, other_cluster, calls];
+const RULES: [Rule; 5] = [known_node_id, join, yielded, other_cluster, wait_for_calls];
 
 pub(super) fn decide(input: &Input<'_>) -> Action {
     RULES.iter().find_map(|rule| rule(input)).unwrap_or_else(|| form(input))
 }
 
-/// An empty disk may be a copy from before the first entry, whose node id has voted since; or it was
-/// joining a cluster that has been replaced.
+/// Takes a new node id if the current one is in use. The empty disk may be a copy from before the
+/// first entry, whose node has voted since, or may have been joining a replaced cluster.
 fn known_node_id(input: &Input<'_>) -> Option<Action> {
     let has_voted = input.round.peers.values().any(|peer| peer.known_index > 0)
         && !fault_injection::bug(Bug::WipedNodeVotes);
@@ -33,26 +33,27 @@ fn known_node_id(input: &Input<'_>) -> Option<Action> {
         .then_some(Action::Reset(Reset::KnownNodeId))
 }
 
-/// It joins the cluster that has its node id, or the only configured one that has a leader.
+/// Joins the cluster that has this node id, or else the only configured one with a leader.
 fn join(input: &Input<'_>) -> Option<Action> {
-    // A cluster that is being formed has no leader before its voters have joined.
-    let counting = members(input).find(|peer| peer.membership.get_node(&input.me.node).is_some());
+    // A new cluster has no leader until its voters have joined.
+    let counting =
+        initialized_peers(input).find(|peer| peer.membership.get_node(&input.me.node).is_some());
     let certain = counting.map(|peer| peer.cluster).or(input.round.invited_to);
-    let led = configured(input).filter(|peer| peer.is_led()).map(|peer| peer.cluster);
-    let led: BTreeSet<[u8; 16]> = led.collect();
-    if certain.is_none() && led.len() > 1 {
+    let live = configured_peers(input).filter(|peer| peer.is_led()).map(|peer| peer.cluster);
+    let live: BTreeSet<[u8; 16]> = live.collect();
+    if certain.is_none() && live.len() > 1 {
         return Some(Action::Wait(Reason::SeveralClusters));
     }
-    let cluster = certain.or_else(|| led.first().copied())?;
-    // It may have voted in the cluster that it found before.
+    let cluster = certain.or_else(|| live.first().copied())?;
+    // The node may have voted in a cluster that it found earlier.
     let may_join = [NO_CLUSTER, cluster].contains(&input.state.identity.cluster);
     Some(if may_join { Action::Join(cluster) } else { Action::Reset(Reset::KnownNodeId) })
 }
 
-/// It forms no cluster beside one that it cannot join yet.
+/// Prevents forming a new cluster next to an existing one that cannot be joined yet.
 fn other_cluster(input: &Input<'_>) -> Option<Action> {
-    if let Some(peer) = configured(input).find(|peer| !input.is_overridden(peer.cluster)) {
-        // Only a replica that forms a cluster alone could do so once these peers are silent.
+    if let Some(peer) = configured_peers(input).find(|peer| !input.is_overridden(peer.cluster)) {
+        // Store a fence if this replica could form a cluster alone once these peers go down.
         return Some(if input.me.expect == 1 {
             store_fence(FenceKind::Yielded, peer)
         } else {
@@ -67,8 +68,8 @@ fn other_cluster(input: &Input<'_>) -> Option<Action> {
     }))
 }
 
-/// Before it forms a cluster alone, it gives an existing one the time to call.
-fn calls(input: &Input<'_>) -> Option<Action> {
+/// Before forming a one-member cluster, waits in case an existing cluster probes this replica.
+fn wait_for_calls(input: &Input<'_>) -> Option<Action> {
     if input.me.expect != 1 {
         return None;
     }
@@ -78,14 +79,15 @@ fn calls(input: &Input<'_>) -> Option<Action> {
     (input.elapsed() < CALL_WAIT).then_some(Action::Wait(Reason::AwaitingCalls))
 }
 
-fn members<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
+fn initialized_peers<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
     input.round.peers.values().filter(|peer| peer.initialized)
 }
 
-fn configured<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
-    members(input).filter(|peer| is_configured_for(input, peer.cluster))
+fn configured_peers<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
+    initialized_peers(input).filter(|peer| is_configured_for(input, peer.cluster))
 }
 
+/// Forms a new cluster if all conditions hold and this replica has the lowest name.
 fn form(input: &Input<'_>) -> Action {
     let me = input.me;
     let wait = |why| Action::Wait(Reason::Bootstrap(why));
@@ -94,11 +96,11 @@ fn form(input: &Input<'_>) -> Action {
     if let Some(why) = obstacle(input, &all) {
         return wait(why);
     }
-    // No peer has anything of the cluster that it had begun to join.
+    // The replica had begun to join a cluster, but no peer has any of that cluster's log.
     if me.adopted {
         return Action::Reset(Reset::KnownNodeId);
     }
-    // That peer's node id will change, and a cluster with the old one would lack a voter.
+    // That peer's node id will change, so a cluster formed with the old id would lack a voter.
     if let Some(peer) = all.iter().find(|peer| peer.adopted) {
         return wait(Bootstrap::Adopted(peer.member.name.clone()));
     }

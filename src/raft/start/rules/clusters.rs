@@ -1,7 +1,7 @@
-//! When a replica stops or waits for another cluster.
+//! Split-brain rules: when a replica stops or waits because of another cluster.
 //!
-//! Only a successor that an operator made stops a cluster that has served. Otherwise the provisional side
-//! yields: see `NodeState::is_provisional`.
+//! A cluster "has served" once it has accepted a client's change. Only a successor that an operator
+//! created stops such a cluster. Otherwise the provisional side yields (`NodeState::is_provisional`).
 
 use std::cmp::Reverse;
 
@@ -15,7 +15,7 @@ use crate::storage::{Fence, FenceKind, NO_CLUSTER};
 use super::identity::{has_member_named, is_configured_for};
 use super::{Action, Input};
 
-/// A successor that has served fences the old members that it lists, across restarts.
+/// Fences an old member, across restarts, if a successor cluster has served and lists it.
 pub(super) fn replaced(input: &Input<'_>) -> Option<Action> {
     let stored = stored_fence(input, FenceKind::Replaced);
     stored.or_else(|| {
@@ -25,7 +25,7 @@ pub(super) fn replaced(input: &Input<'_>) -> Option<Action> {
     })
 }
 
-/// While their own cluster is down, old members do not start beside a served copy that lists them.
+/// Fences an old member while its cluster is down and a restored copy has served and lists it.
 pub(super) fn served_copy(input: &Input<'_>) -> Option<Action> {
     if !input.starts_without_leader() {
         return None;
@@ -35,7 +35,7 @@ pub(super) fn served_copy(input: &Input<'_>) -> Option<Action> {
     Some(Action::Fence(Reason::ServedCopy(copy.party())))
 }
 
-/// A provisional cluster that has met a live one stays fenced, until nothing is left of that one.
+/// Keeps a replica that yielded to a live cluster fenced until nothing is left of that cluster.
 pub(super) fn yielded(input: &Input<'_>) -> Option<Action> {
     let fence = input.state.notes.fence.as_ref()?;
     let still_yields = input.me.is_provisional || !input.me.initialized;
@@ -43,18 +43,19 @@ pub(super) fn yielded(input: &Input<'_>) -> Option<Action> {
         .filter(|_| still_yields && !is_dissolved(input, fence.by.cluster))
 }
 
-/// A provisional cluster yields to a live one that takes precedence, and waits while one may elect a leader.
+/// Makes a provisional cluster yield to a live one with precedence, or wait for its election.
 pub(super) fn contender(input: &Input<'_>) -> Option<Action> {
     if !input.me.is_provisional {
         return None;
     }
-    let contenders = || others(input).filter(|peer| !peer.is_fenced && has_precedence(input, peer));
+    let contenders =
+        || foreign_peers(input).filter(|peer| !peer.is_fenced && has_precedence(input, peer));
     if let Some(live) = contenders().find(|peer| input.is_live(peer)) {
         let is_unused = input.me.lineage.unserved
             && input.me.lineage.sources.is_empty()
-            && input.state.standing().is_some_and(|standing| standing.groups == 0);
+            && input.state.standing().is_some_and(|persisted| persisted.groups == 0);
         return Some(match (input.is_running(), is_unused) {
-            // A push may still arrive. The decision is made again once Raft has stopped.
+            // A push may still arrive, so stop Raft first and then decide again.
             (true, _) => Action::Wait(Reason::Contender(live.party())),
             (false, true) => Action::Reset(Reset::Unused),
             (false, false) => store_fence(FenceKind::Yielded, live),
@@ -64,7 +65,7 @@ pub(super) fn contender(input: &Input<'_>) -> Option<Action> {
     Some(Action::Wait(Reason::Contender(electable.party())))
 }
 
-/// Silence is not consent: before it starts, a replica waits for the peers that could still stop it.
+/// Before Raft starts, waits a limited time for silent peers that could still fence this replica.
 pub(super) fn unheard_peers(input: &Input<'_>) -> Option<Action> {
     let (me, round) = (input.me, input.round);
     if input.is_running() {
@@ -76,31 +77,31 @@ pub(super) fn unheard_peers(input: &Input<'_>) -> Option<Action> {
         if let Some(peer) = round.listed().find(|peer| peer.is_loading) {
             return Some(Action::Wait(Reason::PeerLoading(peer.member.name.clone())));
         }
-        let (silent, answering) = (round.listed_silent(), round.listed().count());
+        let (silent, responding) = (round.listed_silent(), round.listed().count());
         // A headless Service has no address for a pod that is not up.
-        let lacks_peers = me.is_provisional && answering + 1 < me.expect;
+        let lacks_peers = me.is_provisional && responding + 1 < me.expect;
         if (!silent.is_empty() || lacks_peers) && input.elapsed() < SILENCE_WAIT {
             return Some(Action::Wait(Reason::Unanswered(silent)));
         }
-        if me.lineage.unserved && answering == 0 && is_early {
+        if me.lineage.unserved && responding == 0 && is_early {
             return Some(Action::Wait(Reason::AwaitingCalls));
         }
     }
-    // A descendant that runs has to see this replica, and either fence it or stop.
+    // Give a cluster restored from this one time to see this replica, and to fence it or stop.
     let is_undecided = |peer: &&PeerInfo| {
         let is_descendant = peer.lineage.sources.contains(&me.cluster);
         let may_stop = is_descendant && peer.lineage.unserved && peer.is_running();
         let may_list_me = (is_descendant || me.is_provisional) && !peer.lists_me;
         !peer.is_fenced && (may_stop || may_list_me)
     };
-    let undecided = others(input).find(is_undecided).filter(|_| is_early)?;
+    let undecided = foreign_peers(input).find(is_undecided).filter(|_| is_early)?;
     Some(Action::Wait(Reason::Undecided(undecided.party())))
 }
 
 /// The stored fence, if it is of this kind and still applies.
 pub(super) fn stored_fence(input: &Input<'_>, kind: FenceKind) -> Option<Action> {
     let fence = input.state.notes.fence.as_ref().filter(|fence| fence.kind == kind)?;
-    // The operator makes a clone a cluster of its own by giving it a label.
+    // The operator turns a clone into a separate cluster by giving it a label.
     let (label, before) = (&input.me.label, &fence.by.label);
     let is_relabelled = kind == FenceKind::Duplicate && !label.is_empty() && label != before;
     let has_other_label = input.round.silent.iter().any(|silent| {
@@ -112,12 +113,13 @@ pub(super) fn stored_fence(input: &Input<'_>, kind: FenceKind) -> Option<Action>
     (!is_void).then(|| Action::Fence(Reason::Stored(fence.clone())))
 }
 
+/// The action that stores a fence because of the peer `by`.
 pub(super) fn store_fence(kind: FenceKind, by: &PeerInfo) -> Action {
     Action::Fence(Reason::Stored(Fence { kind, by: by.party() }))
 }
 
-/// The peers that belong to another cluster, but for those that an operator has overridden.
-fn others<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
+/// The peers in other clusters, except clusters that an operator has overridden with `unfence`.
+fn foreign_peers<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
     input.round.peers.values().filter(|peer| {
         ![NO_CLUSTER, input.me.cluster].contains(&peer.cluster)
             && !input.is_overridden(peer.cluster)
@@ -125,12 +127,12 @@ fn others<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
     })
 }
 
-/// Those whose cluster was recovered or restored from this replica's.
+/// The peers whose cluster was recovered or restored from this replica's cluster.
 fn descendants<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
-    others(input).filter(|peer| peer.lineage.sources.contains(&input.me.cluster))
+    foreign_peers(input).filter(|peer| peer.lineage.sources.contains(&input.me.cluster))
 }
 
-/// Whether the peer's cluster continues in place of this provisional one.
+/// Whether the peer's cluster wins over this replica's provisional one.
 fn has_precedence(input: &Input<'_>, peer: &PeerInfo) -> bool {
     let me = input.me;
     let is_listed = peer.contact == Contact::Listed;
@@ -139,7 +141,7 @@ fn has_precedence(input: &Input<'_>, peer: &PeerInfo) -> bool {
         return false;
     }
     if has_served(me) {
-        // Only its list has changed: it yields to one like itself, never to a larger cluster.
+        // Only `--cluster.join` has changed: yield to another single voter, never to a larger cluster.
         let is_replaced = is_source && me.lineage.replaces_sources;
         let is_mutual = is_listed && peer.lists_me && peer.is_only_voter();
         return is_mutual && !is_replaced && rank(peer) > rank(me);
@@ -147,18 +149,18 @@ fn has_precedence(input: &Input<'_>, peer: &PeerInfo) -> bool {
     if is_source && (is_listed || has_member_named(peer, me)) {
         return true;
     }
-    // A peer that does not list this replica continues in any case.
+    // A peer that does not list this replica will keep running regardless.
     let outranks =
         if is_listed { !peer.lists_me || rank(peer) > rank(me) } else { !peer.is_provisional };
     outranks && is_configured_for(input, peer.cluster)
 }
 
-/// Whether it has accepted pushes as a cluster with a peer port.
+/// Whether the peer has accepted pushes as a cluster with a peer port.
 fn has_served(peer: &PeerInfo) -> bool {
     peer.lineage.settled && !peer.lineage.unserved
 }
 
-/// The higher one continues. Both sides compute the same, and starting only raises a rank.
+/// The higher rank wins a conflict. Both sides compute the same ranks, and starting only raises one.
 fn rank(peer: &PeerInfo) -> impl Ord {
     let lineage = &peer.lineage;
     let is_restored = !lineage.sources.is_empty();
@@ -175,7 +177,7 @@ fn has_quorum_present(input: &Input<'_>, peer: &PeerInfo) -> bool {
     members.filter(|it| !it.is_fenced && voters.contains(&it.node)).count() * 2 > voters.len()
 }
 
-/// Whether all expected peers answer, and none has a usable disk of `cluster` or of a third one.
+/// Whether all expected peers respond, and none has a usable disk of `cluster` or a third cluster.
 fn is_dissolved(input: &Input<'_>, cluster: [u8; 16]) -> bool {
     let round = input.round;
     let is_cleared = |peer: &PeerInfo| {

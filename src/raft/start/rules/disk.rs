@@ -1,7 +1,7 @@
-//! Whether a member may start on its disk, by what the other members know of it.
+//! Rules for whether a member may start on its disk, given what other members know about it.
 //!
-//! An old copy of a disk gives a voter its old votes and an old log. Peers know what was durable on it, so
-//! it waits for as many of them as could elect a leader together with it.
+//! An old copy of a disk rolls back a voter's votes and log. Peers know what was durable on it, so
+//! the member waits for confirmation from enough peers to form a quorum with it.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,8 @@ use crate::raft::types::Membership;
 use super::identity::is_linked_to;
 use super::{Action, Input};
 
-pub(super) fn intact(input: &Input<'_>, standing: &Standing) -> Action {
+/// Decides for a readable disk: resume, wait for confirmation, or stop trusting it.
+pub(super) fn intact(input: &Input<'_>, persisted: &Standing) -> Action {
     let (me, stored) = (input.me, &input.state.notes.distrusted);
     if !stored.is_empty() {
         return untrusted(input, Distrust::Stored(stored.clone()));
@@ -29,8 +30,8 @@ pub(super) fn intact(input: &Input<'_>, standing: &Standing) -> Action {
     if let Some(why) = outdated(input) {
         return untrusted(input, why);
     }
-    if let Some(peer) = continuing_without_me(input).next().filter(|_| standing.was_member) {
-        // A leader of the past may only not know this replica yet.
+    if let Some(peer) = continuing_without_me(input).next().filter(|_| persisted.was_member) {
+        // A stale leader may just not know this replica yet.
         let is_sure = continuing_without_me(input).any(|peer| peer.quorum_age < input.elapsed());
         let name = peer.member.name.clone();
         return if is_sure && input.state.options.rejoins() {
@@ -39,17 +40,17 @@ pub(super) fn intact(input: &Input<'_>, standing: &Standing) -> Action {
             Action::Wait(Reason::Removed(name))
         };
     }
-    // The members may have changed while this replica was down.
+    // The membership may have changed while this replica was down.
     let newest = up_to_date(input).max_by_key(|peer| peer.last_index);
     let membership = newest.map_or(&me.membership, |peer| &peer.membership);
-    if standing.was_member && membership.get_node(&me.node).is_none() {
+    if persisted.was_member && membership.get_node(&me.node).is_none() {
         return Action::Wait(Reason::MembersChanged);
     }
     unconfirmed(input, membership)
         .map_or(Action::Resume, |it| Action::Wait(Reason::Unconfirmed(it)))
 }
 
-/// Rejoins once a quorum continues without this disk.
+/// Decides for an untrusted disk: rejoin empty once the cluster has a leader, or else stay fenced.
 pub(super) fn untrusted(input: &Input<'_>, why: Distrust) -> Action {
     let me = input.me;
     if input.state.options.join.is_empty() && me.membership.voter_ids().all(|id| id == me.node) {
@@ -71,7 +72,7 @@ pub(super) fn untrusted(input: &Input<'_>, why: Distrust) -> Action {
     Action::Fence(Reason::Untrusted(why, obstacle))
 }
 
-/// Whether nothing suggests that this disk has acknowledged pushes without the cluster.
+/// Whether there is no sign that this disk holds acknowledged pushes that the cluster lacks.
 fn is_redundant(input: &Input<'_>) -> bool {
     let me = input.me;
     let conflicts = |peer: &PeerInfo| peer.contradicts || peer.history.diverges_from(&me.history);
@@ -80,48 +81,50 @@ fn is_redundant(input: &Input<'_>) -> bool {
         && !input.round.witnesses().any(conflicts)
 }
 
-/// Whether a peer knows of entries, or of a process, that came after this copy of the disk.
+/// Detects an old copy of a disk: a peer knows of later entries or a later incarnation.
 fn outdated(input: &Input<'_>) -> Option<Distrust> {
-    let (me, mut witnesses) = (input.me, input.round.witnesses());
+    let (me, mut members) = (input.me, input.round.witnesses());
     let distrust = |peer: &PeerInfo| {
         if peer.known_index > me.last_index {
             return forgotten(me, peer);
         }
         Distrust::Superseded(peer.member.name.clone())
     };
-    let knows_most = witnesses.clone().max_by_key(|peer| peer.known_index);
-    // What that process has voted and acknowledged is not on this disk.
+    let knows_most = members.clone().max_by_key(|peer| peer.known_index);
+    // This disk lacks the votes and acknowledgements of the later incarnation.
     let has_seen_later =
         |peer: &&PeerInfo| me.last_incarnation > 0 && peer.incarnation_met > me.last_incarnation;
     let knows_more = knows_most.filter(|peer| peer.known_index > me.last_index);
-    knows_more.or_else(|| witnesses.find(has_seen_later)).map(distrust)
+    knows_more.or_else(|| members.find(has_seen_later)).map(distrust)
 }
 
+/// The finding that this log ends before an entry that `peer` knows to have been durable here.
 pub(super) fn forgotten(me: &PeerInfo, peer: &PeerInfo) -> Distrust {
     let (last_index, known_index) = (me.last_index, peer.known_index);
     Distrust::Outdated { last_index, known_index, peer: peer.member.name.clone() }
 }
 
-/// A peer that follows a leader with other committed entries, if most members do. An old copy of a disk,
-/// from when its cluster was smaller, may lead alone what it takes for the whole cluster.
+/// A peer whose committed entries conflict with this log, if most voters have a leader. The majority
+/// is needed because an old copy of a disk, from when the cluster was smaller, may lead by itself.
 pub(super) fn contradicting_majority<'a>(input: &'a Input<'_>) -> Option<&'a PeerInfo> {
-    let led = input.round.witnesses().filter(|peer| peer.has_leader);
-    let other = led.clone().find(|peer| peer.contradicts)?;
+    let with_leader = input.round.witnesses().filter(|peer| peer.has_leader);
+    let other = with_leader.clone().find(|peer| peer.contradicts)?;
     let voters: BTreeSet<u64> =
         input.me.membership.voter_ids().chain(other.membership.voter_ids()).collect();
-    (led.filter(|peer| voters.contains(&peer.node)).count() * 2 > voters.len()).then_some(other)
+    (with_leader.filter(|peer| voters.contains(&peer.node)).count() * 2 > voters.len())
+        .then_some(other)
 }
 
 /// The members whose membership is at least as new as this replica's.
 fn up_to_date<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
     input.round.witnesses().filter(|peer| {
-        // A peer with a conflicting log may have been left behind by the cluster itself.
+        // A peer with a conflicting log may itself be the outdated one.
         let has_all = peer.last_index >= input.me.last_index && !peer.contradicts;
         has_all && peer.membership.voter_ids().next().is_some()
     })
 }
 
-/// Those that follow a leader, and do not have this replica as a member.
+/// The up-to-date peers that have a leader, and whose membership lacks this replica.
 pub(super) fn continuing_without_me<'a>(
     input: &'a Input<'_>,
 ) -> impl Iterator<Item = &'a PeerInfo> {
@@ -129,40 +132,41 @@ pub(super) fn continuing_without_me<'a>(
         .filter(|peer| peer.has_leader && peer.membership.get_node(&input.me.node).is_none())
 }
 
-/// Whether the peers that answer are too few for a majority with this replica.
+/// Returns the details if too few voters responded to form a majority with this replica.
 fn unconfirmed(input: &Input<'_>, membership: &Membership) -> Option<Unconfirmed> {
     let (me, round) = (input.me, input.round);
-    // A peer whose own disk is an old copy knows nothing of what came later.
-    let here: BTreeSet<u64> = round.witnesses().filter(|p| !p.is_fenced).map(|p| p.node).collect();
+    // A fenced peer's disk may be an old copy, which cannot confirm anything.
+    let present: BTreeSet<u64> =
+        round.witnesses().filter(|p| !p.is_fenced).map(|p| p.node).collect();
     let count = |voters: &BTreeSet<u64>| {
         let needed = voters.len() / 2 + usize::from(!voters.contains(&me.node));
-        (voters.intersection(&here).count(), needed)
+        (voters.intersection(&present).count(), needed)
     };
     let mut configs = membership.get_joint_config().iter().map(count);
     let (confirmed, needed) = configs.find(|(confirmed, needed)| confirmed < needed)?;
-    let answered = round.peers.values().filter(|peer| peer.contact > Contact::Called);
-    let strangers =
-        answered.filter(|peer| peer.cluster != me.cluster).map(PeerInfo::party).collect();
+    let responded = round.peers.values().filter(|peer| peer.contact > Contact::Called);
+    let foreign =
+        responded.filter(|peer| peer.cluster != me.cluster).map(PeerInfo::party).collect();
     let (silent, recovery) = (round.silent.clone(), recovery(input));
-    Some(Unconfirmed { confirmed, needed, silent, strangers, recovery })
+    Some(Unconfirmed { confirmed, needed, silent, strangers: foreign, recovery })
 }
 
-/// The disk to recover from, if the disks that answer show that no leader can be elected.
+/// The best disk to run `recover` on, if the responses show that no leader can be elected.
 pub(super) fn recovery(input: &Input<'_>) -> Option<Recovery> {
-    let (me, witnesses) = (input.me, input.round.witnesses());
+    let (me, members) = (input.me, input.round.witnesses());
     let has_voters = |peer: &&PeerInfo| peer.membership.voter_ids().next().is_some();
-    let newest = witnesses.clone().filter(has_voters).max_by_key(|peer| peer.last_index);
+    let newest = members.clone().filter(has_voters).max_by_key(|peer| peer.last_index);
     let membership = &newest.or_else(|| Some(me).filter(has_voters))?.membership;
     let is_mine_usable = me.initialized
         && input.state.notes.distrusted.is_empty()
-        && witnesses.clone().all(|peer| peer.known_index <= me.last_index);
+        && members.clone().all(|peer| peer.known_index <= me.last_index);
     // A replica with a voter's name and another node id has another disk.
     let has_new_disk = |id: u64| {
         let name = membership.get_node(&id).map(|member| &member.name);
         let mut all = input.round.peers.values().chain([me]);
         all.any(|peer| peer.node != id && Some(&peer.member.name) == name)
     };
-    let is_usable = |id: &u64| match witnesses.clone().find(|peer| peer.node == *id) {
+    let is_usable = |id: &u64| match members.clone().find(|peer| peer.node == *id) {
         _ if *id == me.node => is_mine_usable,
         Some(peer) => !peer.is_fenced,
         None => !has_new_disk(*id),
@@ -170,7 +174,7 @@ pub(super) fn recovery(input: &Input<'_>) -> Option<Recovery> {
     if membership.voter_ids().filter(is_usable).count() * 2 > membership.voter_ids().count() {
         return None;
     }
-    let disks = witnesses.clone().chain([me]).filter(|peer| peer.initialized);
+    let disks = members.clone().chain([me]).filter(|peer| peer.initialized);
     let best = disks.max_by_key(|peer| (peer.last_index, !peer.is_fenced))?;
     Some(Recovery { replica: best.member.name.clone(), last_index: best.last_index })
 }

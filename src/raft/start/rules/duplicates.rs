@@ -1,4 +1,4 @@
-//! Copies of a disk, and of all disks. Two processes on copies of one disk would be one voter with two votes.
+//! Rules for copied disks and cloned clusters. Two copies of a disk would give one voter two votes.
 
 use crate::raft::node::reason::Reason;
 use crate::raft::peers::info::PeerInfo;
@@ -8,8 +8,8 @@ use crate::storage::FenceKind;
 use super::clusters::{store_fence, stored_fence};
 use super::{Action, Input};
 
-/// A replica waits while another process on a copy of its disk takes precedence. The clone, which starts
-/// at another address than its log has, stays fenced across restarts.
+/// Fences this replica while another process on a copy of its disk takes precedence. A copy that
+/// starts at an address other than the one in its log stays fenced across restarts.
 pub(super) fn duplicate(input: &Input<'_>) -> Option<Action> {
     stored_fence(input, FenceKind::Duplicate).or_else(|| {
         let known = input.round.witnesses().map(|peer| peer.known_index).max().unwrap_or(0);
@@ -26,8 +26,8 @@ pub(super) fn duplicate(input: &Input<'_>) -> Option<Action> {
     })
 }
 
-/// A clone of a cluster that has started out of its source's sight is a copy: it yields until it has served,
-/// and from then on the members of the source that it lists do not start beside it.
+/// Handles a clone that started while its source cluster was unreachable. The clone yields until it
+/// has served. After that, the source's members that it lists do not start next to it.
 pub(super) fn cloned_cluster(input: &Input<'_>) -> Option<Action> {
     let me = input.me;
     let others = || input.round.clones.iter().filter(|peer| !peer.is_fenced);
@@ -35,7 +35,7 @@ pub(super) fn cloned_cluster(input: &Input<'_>) -> Option<Action> {
         return None;
     }
     if let Some(source) = others().find(|peer| peer.is_led() && is_unserved_clone(input, peer)) {
-        // A push may still arrive. The decision is made again once Raft has stopped.
+        // A push may still arrive, so stop Raft first and then decide again.
         let is_sure = !input.is_running() && input.is_live(source);
         let wait = Action::Wait(Reason::Contender(source.party()));
         return Some(if is_sure { fence_as_clone(input, source) } else { wait });
@@ -52,14 +52,14 @@ pub(super) fn cloned_cluster(input: &Input<'_>) -> Option<Action> {
     Some(Action::Wait(Reason::Undecided(undecided.party())))
 }
 
-/// Whether this replica's cluster has moved away from `source`, and has not served since. Every acknowledged
-/// push is on a quorum of disks, so it takes the word of a quorum.
+/// Whether this replica's cluster has moved away from `source` and has not served since. A quorum
+/// must confirm this, because every acknowledged push is on a quorum of disks.
 fn is_unserved_clone(input: &Input<'_>, source: &PeerInfo) -> bool {
     let me = input.me;
     let Some(moved) = me.moved_from(source) else { return false };
     let members = input.round.of_cluster(me.cluster).filter(|peer| peer.initialized).chain([me]);
     let voters: Vec<u64> = me.membership.voter_ids().collect();
-    // It may have served before it moved, and the source be an old copy.
+    // The cluster may have served before it moved, and `source` may be an old copy.
     let is_shared = |index: u64| {
         let is_sample_older = me.committed.is_some_and(|sample| sample.id.index <= index);
         index <= source.last_index && !(source.contradicts && is_sample_older)
@@ -69,26 +69,27 @@ fn is_unserved_clone(input: &Input<'_>, source: &PeerInfo) -> bool {
         && members.filter(|member| voters.contains(&member.node)).count() * 2 > voters.len()
 }
 
-/// Whether a replica knows of no client's change since before the move that the index `moved` records.
+/// Whether the peer knows of no client change since before the move at log index `moved`.
 fn is_unserved(peer: &PeerInfo, moved: u64) -> bool {
     peer.unserved_since.is_some_and(|index| index < moved)
 }
 
-/// The fence has the label that the two share, so that another one lifts it.
+/// Stores a fence with the label that both sides share, so that setting another label lifts it.
 fn fence_as_clone(input: &Input<'_>, source: &PeerInfo) -> Action {
     let label = source.label.clone().max(input.me.label.clone());
     store_fence(FenceKind::Duplicate, &PeerInfo { label, ..source.clone() })
 }
 
-/// A running process beats a starting one; otherwise the one that peers follow, or that has more.
+/// Of two processes with one node id, a running one beats a starting one. Otherwise the higher
+/// incarnation wins, then the longer log.
 fn has_precedence(other: &PeerInfo, me: &PeerInfo) -> bool {
     match (other.is_running(), me.is_running()) {
         // The oldest version cannot yield.
         (true, true) if other.process == 0 => true,
         (true, true) => other.incarnation > me.incarnation,
         (false, false) => {
-            let has = |peer: &PeerInfo| (peer.last_incarnation, peer.last_index, peer.process);
-            has(other) > has(me)
+            let rank = |peer: &PeerInfo| (peer.last_incarnation, peer.last_index, peer.process);
+            rank(other) > rank(me)
         }
         (other_runs, _) => other_runs,
     }

@@ -1,6 +1,6 @@
 //! Whether a cluster is the one that this replica was configured for.
 //!
-//! An address alone proves little: Kubernetes gives the address of a stopped pod to another one.
+//! An address alone proves little: Kubernetes reuses the address of a stopped pod.
 
 use crate::raft::peers::info::{Contact, PeerInfo};
 use crate::raft::peers::round::Cause;
@@ -11,21 +11,21 @@ use super::Input;
 /// Whether an empty replica with these flags belongs in `cluster`.
 pub(super) fn is_configured_for(input: &Input<'_>, cluster: [u8; 16]) -> bool {
     let me = input.me;
-    // A name alone does not outweigh a label that only one side has.
+    // A matching name is not enough if only one side has a label.
     let has_my_name = |peer: &PeerInfo| {
         peer.contact == Contact::Listed && peer.label == me.label && has_member_named(peer, me)
     };
     is_linked_to(input, cluster) || input.round.of_cluster(cluster).any(has_my_name)
 }
 
-/// The same without the replica's name, which a clone of its cluster has as well.
+/// Like `is_configured_for`, but ignores the replica's name, which a cloned cluster also has.
 pub(super) fn is_linked_to(input: &Input<'_>, cluster: [u8; 16]) -> bool {
     let me = input.me;
     let names_me = |peer: &PeerInfo| {
         let members = || peer.membership.nodes().map(|(_, member)| member);
         let is_kept = members().any(|member| member.kept_names.contains(&me.member.name));
         let has_my_label = !me.label.is_empty() && peer.label == me.label;
-        // A caller may only have a stale address that leads here.
+        // A caller may merely have a stale address that now leads to this replica.
         let is_mutual = peer.contact > Contact::Called && (peer.lists_me || is_kept);
         has_my_label || is_mutual || members().any(|member| me.member.is_known_as(member))
     };
@@ -36,8 +36,8 @@ pub(super) fn has_member_named(peer: &PeerInfo, me: &PeerInfo) -> bool {
     peer.membership.nodes().any(|(_, member)| member.name == me.member.name)
 }
 
-/// Whether every other address of `--cluster.join` is that of a member, running or not. A minority may
-/// lead to empty replicas, which are joining at the same time.
+/// Whether every other `--cluster.join` address belongs to a member of `cluster`, running or not. A
+/// minority may belong to empty replicas that are joining at the same time.
 fn all_addresses_lead_to(input: &Input<'_>, cluster: [u8; 16]) -> bool {
     let round = input.round;
     let members: Vec<&PeerInfo> = round.listed().filter(|peer| peer.cluster == cluster).collect();
@@ -49,9 +49,9 @@ fn all_addresses_lead_to(input: &Input<'_>, cluster: [u8; 16]) -> bool {
         !matches!(silent.cause, Cause::Foreign(..))
             && (is_member_address(&silent.name) || is_member_address(&silent.address))
     });
-    let leading = members.len() + stopped.count();
+    let matching = members.len() + stopped.count();
     let empty = round.listed().filter(|peer| peer.cluster == NO_CLUSTER).count();
-    // A labelled cluster takes a replica without a label only if it names that replica.
+    // A labelled cluster accepts an unlabelled replica only if it names that replica.
     let lacks_label = input.me.label.is_empty() && members.iter().all(|m| !m.label.is_empty());
-    leading + empty == round.listed().count() + silent.len() && leading > empty && !lacks_label
+    matching + empty == round.listed().count() + silent.len() && matching > empty && !lacks_label
 }

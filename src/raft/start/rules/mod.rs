@@ -1,8 +1,7 @@
-//! Decides what a replica does after each probe. Pure: state, peers and time go in, and an action comes
-//! out.
+//! Decides what a replica does after each round of probes, as a pure function of state, peers and time.
 //!
 //! The first rule that applies wins. ARCHITECTURE.md has the same list, under "Start-up and fencing".
-//! Replicas with another label never get here, and only `cloned_cluster` sees those of a clone.
+//! Peers with another label never reach the rules, and only `cloned_cluster` sees those of a clone.
 
 mod bootstrap;
 mod clusters;
@@ -30,15 +29,15 @@ use crate::raft::types::Member;
 pub(super) enum Action {
     /// Stay in the current phase.
     Hold,
-    /// Do not run Raft yet; peers may count on the disk.
+    /// Do not run Raft yet. Peers may still rely on the disk.
     Wait(Reason),
-    /// Do not run Raft, and tell peers not to count on the disk. A stored fence is written first.
+    /// Do not run Raft, and report that peers must not rely on the disk. Persists `Reason::Stored`.
     Fence(Reason),
-    /// Store that the disk must not be used again, and stop Raft.
+    /// Persist that the disk must not be used again, and stop Raft.
     Distrust(Distrust),
-    /// Set the data aside, and take a new node id.
+    /// Move the data to a set-aside directory, and take a new node id.
     Reset(Reset),
-    /// End the process: there is no peer that could repair the disk.
+    /// Exit the process, because no peer could replace the disk's data.
     Exit(Distrust),
     /// Start Raft as the member that the disk belongs to.
     Resume,
@@ -50,7 +49,7 @@ pub(super) enum Action {
     Continue(Watchdog),
 }
 
-/// What the rules see. The time is `round.asked`.
+/// The input of every rule. The current time is `round.started_at`.
 struct Input<'a> {
     state: &'a NodeState,
     round: &'a Round,
@@ -59,7 +58,7 @@ struct Input<'a> {
 
 type Rule = fn(&Input<'_>) -> Option<Action>;
 
-/// For a disk with a cluster, whether Raft runs on it or not.
+/// The rules for a disk that belongs to a cluster, whether Raft is running or not.
 const MEMBER_RULES: [Rule; 8] = [
     clusters::replaced,
     duplicates::duplicate,
@@ -81,14 +80,14 @@ pub(super) fn decide(state: &NodeState, round: &Round) -> Action {
     }
     let fence = MEMBER_RULES.iter().find_map(|rule| rule(&input));
     fence.unwrap_or_else(|| match (&state.disk, state.watchdog()) {
-        (Disk::Intact(standing), _) => disk::intact(&input, standing),
+        (Disk::Intact(persisted), _) => disk::intact(&input, persisted),
         (Disk::Corrupt(why), _) => disk::untrusted(&input, Distrust::Corrupt(why.clone())),
         (_, Some(watchdog)) => running::decide(&input, watchdog),
         (_, None) => Action::Hold,
     })
 }
 
-/// A process that has fenced this replica and misses a probe may only be paused or restarting.
+/// Holds a fence for a while after its cause misses a probe: that process may only be paused.
 fn recently_fenced(input: &Input<'_>) -> Option<Action> {
     let Phase::Fenced { reason, confirmed } = &input.state.phase else { return None };
     let (Reason::Duplicate(by) | Reason::ServedCopy(by) | Reason::ServedClone(by)) = reason else {
@@ -99,7 +98,7 @@ fn recently_fenced(input: &Input<'_>) -> Option<Action> {
 }
 
 impl Input<'_> {
-    /// For how long the replica has been probing, or running.
+    /// Time since the disk was read or Raft was started.
     fn elapsed(&self) -> Duration {
         self.round.asked.saturating_duration_since(self.state.since)
     }
@@ -108,17 +107,17 @@ impl Input<'_> {
         self.state.watchdog().is_some()
     }
 
-    /// Whether Raft does not run here, and no other member reports a leader.
+    /// Whether Raft is not running here, and no other member reports a live leader.
     fn starts_without_leader(&self) -> bool {
         !self.is_running() && !self.round.of_cluster(self.me.cluster).any(PeerInfo::is_led)
     }
 
-    /// Whether an operator has lifted the fence of this cluster.
+    /// Whether an operator has lifted the fence caused by `cluster`.
     fn is_overridden(&self, cluster: [u8; 16]) -> bool {
         self.me.lineage.overridden.contains(&cluster)
     }
 
-    /// Whether a quorum has followed the peer's leader lately, and since this replica began to probe.
+    /// Whether a quorum has acknowledged the peer's leader recently, and within `elapsed()`.
     fn is_live(&self, peer: &PeerInfo) -> bool {
         peer.is_led() && peer.is_led_within(self.elapsed())
     }

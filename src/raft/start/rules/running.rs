@@ -1,4 +1,4 @@
-//! What the other members can show a running replica: that it must stop, or why it cannot serve.
+//! Rules for a running replica: whether it must stop, and why it cannot serve.
 
 use crate::raft::node::reason::{Distrust, Problem, Reason};
 use crate::raft::node::state::Watchdog;
@@ -25,7 +25,7 @@ pub(super) fn decide(input: &Input<'_>, before: &Watchdog) -> Action {
         next.is_suspect |= superseded(input).is_some();
         return Action::Continue(next);
     }
-    // What one probe shows may be over by the next.
+    // A finding may be transient, so stop only if two rounds confirm it.
     match superseded(input).or_else(|| distrust(input).map(Action::Distrust)) {
         Some(stop) if before.is_suspect => return stop,
         stop => next.is_suspect = stop.is_some(),
@@ -46,7 +46,7 @@ pub(super) fn decide(input: &Input<'_>, before: &Watchdog) -> Action {
     }
 }
 
-/// A process that was paused while a copy of its disk started hears of that from the other members.
+/// Fences a process that was paused while a copy of its disk started, as other members report.
 fn superseded(input: &Input<'_>) -> Option<Action> {
     let peer = input.round.witnesses().find(|peer| peer.incarnation_met > input.me.incarnation)?;
     Some(Action::Fence(Reason::Superseded(peer.member.name.clone())))
@@ -60,32 +60,37 @@ fn distrust(input: &Input<'_>) -> Option<Distrust> {
     if let Some(peer) = contradicting_majority(input).or_else(|| contradicting_leader(input)) {
         return Some(Distrust::Contradicted(name(peer)));
     }
-    // A leader does not send again what it takes to be here, so this replica would wait for ever.
+    // The leader does not resend entries that it believes are here, so this replica would be stuck.
     let mut leaders = input.round.witnesses().filter(|peer| peer.is_leader);
     let leader = leaders
         .find(|it| it.is_led_within(CURRENT_LEADER_WITHIN) && it.known_index > me.last_index);
     leader.map(|leader| forgotten(me, leader))
 }
 
-/// The leader, if its log conflicts with this one and more peers are with it than with this replica.
+/// The leader, if its log conflicts with this one and most responding members' logs do, too.
 fn contradicting_leader<'a>(input: &'a Input<'_>) -> Option<&'a PeerInfo> {
-    let (unlike, like): (Vec<_>, Vec<_>) = input.round.witnesses().partition(|it| it.contradicts);
-    unlike.iter().copied().find(|peer| peer.is_leader).filter(|_| unlike.len() > like.len())
+    let (conflicting, matching): (Vec<_>, Vec<_>) =
+        input.round.witnesses().partition(|it| it.contradicts);
+    conflicting
+        .iter()
+        .copied()
+        .find(|peer| peer.is_leader)
+        .filter(|_| conflicting.len() > matching.len())
 }
 
 fn problem(input: &Input<'_>, was_member: bool) -> Option<Problem> {
     let me = input.me;
-    let led = input.round.witnesses().filter(|peer| peer.is_led());
-    // However short its log is, a leader knows its members.
-    let leaders = led.clone().filter(|peer| {
+    let with_leader = input.round.witnesses().filter(|peer| peer.is_led());
+    // A leader's membership is authoritative, even if its log is shorter.
+    let leaders = with_leader.clone().filter(|peer| {
         peer.is_leader && !peer.contradicts && peer.membership.get_node(&me.node).is_none()
     });
     let mut without = continuing_without_me(input).filter(|peer| peer.is_led()).chain(leaders);
     if let Some(peer) = without.next().filter(|_| was_member) {
         return Some(Problem::Removed(peer.member.name.clone()));
     }
-    // Its own log may not show it: the address was changed after it last heard the leader.
-    let mut known = led.filter_map(|peer| peer.membership.get_node(&me.node));
+    // The address may have changed after the last contact with the leader, so the local log lacks it.
+    let mut known = with_leader.filter_map(|peer| peer.membership.get_node(&me.node));
     if !me.is_led_within(PROBE_INTERVAL) && known.any(|known| !me.member.is_known_as(known)) {
         return Some(Problem::WrongAddress);
     }

@@ -6,7 +6,7 @@ use crate::raft::log::sample::Sample;
 use crate::raft::node::reason::Reason;
 use crate::raft::types::convert;
 
-/// A clone that has not served since it was copied, and one that has.
+/// Values of `unserved_since`: the clone has not, or has, served since it was copied.
 const UNSERVED: Option<u64> = Some(50);
 const SERVED: Option<u64> = None;
 
@@ -20,7 +20,7 @@ fn source(node: u64) -> NodeState {
     state
 }
 
-/// A copy of that disk, whose cluster has moved these nodes by entry 52.
+/// A copy of a `source` disk, whose cluster changed the addresses of `moved` in entry 52.
 fn clone(node: u64, moved: &[u64], unserved_since: Option<u64>) -> NodeState {
     let at = |node: u64| match member(node) {
         it if moved.contains(&node) => Member { address: format!("clone-{node}:1"), ..it },
@@ -39,10 +39,10 @@ fn clone(node: u64, moved: &[u64], unserved_since: Option<u64>) -> NodeState {
 }
 
 #[test]
-fn a_clone_has_moved_most_voters_and_a_replica_that_is_still_in_its_place() {
+fn a_clone_has_new_addresses_for_most_voters_and_for_an_unmoved_replica() {
     let mut moved_itself = source(1);
     moved_itself.options.address = "elsewhere:1".to_owned();
-    // It announced the address itself, and returned before it received that entry.
+    // This replica announced a new address, and moved back before it received that entry.
     let mut returned = source(1);
     returned.options.address = "clone-1:1".to_owned();
     (returned.notes.moves, returned.options.address) = (returned.moves(), member(1).address);
@@ -80,11 +80,11 @@ fn a_clone_yields_to_a_live_source_and_stays_fenced_until_the_labels_differ() {
     let mut me = clone(1, THREE, UNSERVED);
     me.options.label = "preview".to_owned();
     let peers = [led(source(2)), info(&clone(3, THREE, UNSERVED))];
-    says(&me, action(&running(me.clone()), &peers, &[], LATE), "takes precedence");
-    says(&me, action(&me, &peers, &[], Duration::ZERO), "takes precedence");
+    waits(&me, action(&running(me.clone()), &peers, &[], LATE), "takes precedence");
+    waits(&me, action(&me, &peers, &[], Duration::ZERO), "takes precedence");
     let Action::Fence(Reason::Stored(fence)) = action(&me, &peers, &[], LATE) else { panic!() };
     me.notes.fence = Some(fence);
-    says(&me, action(&me, &peers[1..], &[], LATE), "fenced: a copy of this disk is in use");
+    waits(&me, action(&me, &peers[1..], &[], LATE), "fenced: a copy of this disk is in use");
 
     let mut round = Round::new(info(&me), me.since + LATE);
     round.add(peers[1].clone());
@@ -104,7 +104,7 @@ fn a_clone_continues_unless_a_quorum_holds_no_change_of_its_own() {
         // This replica may have missed the first push.
         (UNSERVED, member(SERVED), led(source(2))),
         (UNSERVED, vec![], led(source(2))),
-        // It served before it moved, or between two moves.
+        // The cluster served before it moved, or between two moves.
         (Some(51), member(Some(51)), led(source(2))),
         (Some(55), member(Some(55)), PeerInfo { last_index: 90, ..led(source(2)) }),
     ]
@@ -124,7 +124,7 @@ fn a_source_waits_only_for_a_served_clone_that_lists_it() {
         let clone = PeerInfo { lists_me, ..led(clone(3, THREE, since)) };
         action(&me, &[peer.clone(), clone], &[], elapsed)
     };
-    says(&me, beside(SERVED, true, LATE), "has moved there, or was cloned");
+    waits(&me, beside(SERVED, true, LATE), "has moved there, or was cloned");
     assert!(matches!(beside(SERVED, false, Duration::ZERO), Action::Wait(Reason::Undecided(_))));
     assert_eq!(beside(SERVED, false, LATE), Action::Resume);
     assert_eq!(beside(UNSERVED, true, LATE), Action::Resume);

@@ -15,19 +15,19 @@ fn the_lowest_name_forms_a_cluster_of_all_that_see_each_other() {
     let Action::Form(members) = action(&empty(21), &[b, c.clone()], &[], LATE) else { panic!() };
     assert_eq!(members.keys().copied().collect::<Vec<_>>(), [3, 12, 21]);
     assert_eq!(members[&12].name, "gate-2");
-    says(&empty(12), action(&empty(12), &[a, c], &[], LATE), "waiting for gate-1");
+    waits(&empty(12), action(&empty(12), &[a, c], &[], LATE), "waiting for gate-1");
 }
 
 #[test]
-fn empty_replicas_that_cannot_form_a_cluster_say_why() {
+fn empty_replicas_that_cannot_form_a_cluster_report_why() {
     let (me, b, c) = (empty(1), seeing(2, THREE), seeing(3, THREE));
     for (peers, absent, text) in [
         (
             vec![b.clone()],
             &[3][..],
-            "2 of 3 replicas are here: gate-1, gate-2; no answer: gate-3:1",
+            "2 of 3 replicas are here: gate-1, gate-2; no response from gate-3:1",
         ),
-        (vec![b.clone(), c.clone()], &[4], "no answer: gate-4:1"),
+        (vec![b.clone(), c.clone()], &[4], "no response from gate-4:1"),
         (vec![b.clone(), seeing(3, &[1, 3])], &[], "gate-3 does not see all"),
         (vec![b.clone(), c.clone(), seeing(4, THREE)], &[], "4 replicas are here, not 3"),
         (vec![b.clone(), PeerInfo { expect: 5, ..c.clone() }], &[], "gate-3 expects 5"),
@@ -35,110 +35,117 @@ fn empty_replicas_that_cannot_form_a_cluster_say_why() {
         (vec![PeerInfo { adopted: true, ..b.clone() }, c.clone()], &[], "or to take a new node id"),
         (vec![info(&stopped(2, OLD, &[11, 2, 3])), c.clone()], &[], "that has no leader"),
     ] {
-        says(&me, action(&me, &peers, absent, LATE), text);
+        waits(&me, action(&me, &peers, absent, LATE), text);
     }
     let mut never = empty(1);
     never.options.expect = 0;
-    says(&never, action(&never, &[b, c], &[], LATE), "--cluster.bootstrap-expect");
+    waits(&never, action(&never, &[b, c], &[], LATE), "--cluster.bootstrap-expect");
 }
 
-/// Power was cut while a first cluster was being formed, and only its id is left.
+/// Power was lost while the first cluster formed, and only the cluster id was stored.
 #[test]
 fn a_replica_that_had_found_a_cluster_takes_a_new_node_id_before_it_forms_one() {
     let mut me = empty(2);
     me.identity.cluster = OLD;
     let others = [seeing(1, THREE), seeing(3, THREE)];
     assert_eq!(action(&me, &others, &[], LATE), Action::Reset(Reset::KnownNodeId));
-    // The missing one may hold a part of that cluster.
-    says(&me, action(&me, &others[..1], &[], LATE), "2 of 3 replicas");
+    // The missing replica may hold part of that cluster's log.
+    waits(&me, action(&me, &others[..1], &[], LATE), "2 of 3 replicas");
 }
 
-fn witness(node: u64, last_index: u64, voters: &[u64]) -> PeerInfo {
+fn peer_at(node: u64, last_index: u64, voters: &[u64]) -> PeerInfo {
     PeerInfo { known_index: 50, last_index, ..info(&stopped(node, OLD, voters)) }
 }
 
-fn judged(voters: &[u64], peers: &[PeerInfo]) -> Action {
+fn action_of_node_4(voters: &[u64], peers: &[PeerInfo]) -> Action {
     action(&stopped(4, OLD, voters), peers, &[], LATE)
 }
 
 #[test]
 fn a_majority_has_to_confirm_a_disk() {
     let all = &[1, 2, 3, 4, 5];
-    let (me, one) = (stopped(4, OLD, all), witness(1, 50, all));
-    assert_eq!(judged(all, &[one.clone(), witness(2, 60, all)]), Action::Resume);
-    let stranger = PeerInfo { cluster: [8; 16], ..witness(2, 50, all) };
-    says(
+    let (me, one) = (stopped(4, OLD, all), peer_at(1, 50, all));
+    assert_eq!(action_of_node_4(all, &[one.clone(), peer_at(2, 60, all)]), Action::Resume);
+    let foreign = PeerInfo { cluster: [8; 16], ..peer_at(2, 50, all) };
+    waits(
         &me,
-        judged(all, &[one.clone(), stranger]),
+        action_of_node_4(all, &[one.clone(), foreign]),
         "1 of 2 other voters have confirmed this disk (gate-2:",
     );
-    // A call carries nothing about this disk.
-    let caller = PeerInfo { contact: Contact::Called, ..witness(2, 50, all) };
-    says(&me, judged(all, &[one, caller]), "1 of 2 other voters");
+    // An incoming probe carries no information about this disk.
+    let caller = PeerInfo { contact: Contact::Called, ..peer_at(2, 50, all) };
+    waits(&me, action_of_node_4(all, &[one, caller]), "1 of 2 other voters");
 }
 
-/// From its time as the only voter, say.
+/// For example, a copy from when the replica was the only voter.
 #[test]
 fn an_old_copy_is_noticed_by_any_peer() {
-    assert_eq!(judged(&[4], &[]), Action::Resume);
-    let later = PeerInfo { known_index: 51, ..witness(1, 80, &[1, 2, 4]) };
-    says(&empty(4), judged(&[4], &[later]), "gate-1 knows that entry 51");
+    assert_eq!(action_of_node_4(&[4], &[]), Action::Resume);
+    let later = PeerInfo { known_index: 51, ..peer_at(1, 80, &[1, 2, 4]) };
+    waits(&empty(4), action_of_node_4(&[4], &[later]), "gate-1 knows that entry 51");
     // An only voter may have acknowledged pushes since.
-    let led = [PeerInfo { has_leader: true, known_index: 51, ..witness(1, 80, &[1, 2, 4]) }];
+    let led = [PeerInfo { has_leader: true, known_index: 51, ..peer_at(1, 80, &[1, 2, 4]) }];
     for (voters, redundant) in [(&[4][..], false), (&[1, 2, 4], true)] {
-        let Action::Reset(Reset::Untrusted { is_redundant, .. }) = judged(voters, &led) else {
+        let Action::Reset(Reset::Untrusted { is_redundant, .. }) = action_of_node_4(voters, &led)
+        else {
             panic!("{voters:?}")
         };
         assert_eq!(is_redundant, redundant, "{voters:?}");
     }
 }
 
-/// While it was down, 3 was replaced by 6, and then 1 and 2 died.
+/// While node 4 was down, 6 replaced 3, and then 1 and 2 failed.
 #[test]
 fn the_newest_membership_counts() {
     let (then, now) = (&[1, 2, 3, 4, 5], &[1, 2, 6, 4, 5]);
-    assert_eq!(judged(then, &[witness(5, 90, now), witness(6, 90, now)]), Action::Resume);
-    says(&empty(4), judged(&[1, 2, 4], &[witness(1, 90, now)]), "1 of 2 other voters");
+    assert_eq!(action_of_node_4(then, &[peer_at(5, 90, now), peer_at(6, 90, now)]), Action::Resume);
+    waits(&empty(4), action_of_node_4(&[1, 2, 4], &[peer_at(1, 90, now)]), "1 of 2 other voters");
 }
 
 #[test]
 fn only_a_peer_with_as_long_a_log_knows_of_a_removal() {
-    let removed = |last_index| [PeerInfo { has_leader: true, ..witness(1, last_index, THREE) }];
-    assert_eq!(judged(&[1, 2, 4], &removed(50)), Action::Reset(Reset::Removed("gate-1".into())));
-    assert_eq!(judged(&[1, 2, 4], &removed(49)), Action::Resume);
-    let others = [1, 2, 3].map(|node| witness(node, 50, THREE));
-    assert_eq!(judged(&[4], &others), Action::Wait(Reason::MembersChanged));
+    let removed = |last_index| [PeerInfo { has_leader: true, ..peer_at(1, last_index, THREE) }];
+    assert_eq!(
+        action_of_node_4(&[1, 2, 4], &removed(50)),
+        Action::Reset(Reset::Removed("gate-1".into()))
+    );
+    assert_eq!(action_of_node_4(&[1, 2, 4], &removed(49)), Action::Resume);
+    let others = [1, 2, 3].map(|node| peer_at(node, 50, THREE));
+    assert_eq!(action_of_node_4(&[4], &others), Action::Wait(Reason::MembersChanged));
 }
 
-/// A disk that was copied when it was the only voter leads alone what it takes for the whole cluster.
+/// A disk that was copied while it was the only voter elects itself leader.
 #[test]
 fn most_members_decide_which_entries_stay() {
     let all = &[1, 2, 4];
     let other = |node, voters| PeerInfo {
         has_leader: true,
         contradicts: true,
-        ..witness(node, 60, voters)
+        ..peer_at(node, 60, voters)
     };
-    assert_eq!(judged(all, &[other(1, &[1]), witness(2, 50, all)]), Action::Resume);
+    assert_eq!(action_of_node_4(all, &[other(1, &[1]), peer_at(2, 50, all)]), Action::Resume);
     let (mut me, most) = (stopped(4, OLD, all), [other(1, all), other(2, all)]);
-    says(&me, action(&me, &most, &[], Duration::ZERO), "follows a leader with other log entries");
+    waits(&me, action(&me, &most, &[], Duration::ZERO), "leader with a conflicting log");
     let why = Distrust::Contradicted("gate-1".into());
-    assert_eq!(judged(all, &most), Action::Reset(Reset::Untrusted { why, is_redundant: false }));
+    assert_eq!(
+        action_of_node_4(all, &most),
+        Action::Reset(Reset::Untrusted { why, is_redundant: false })
+    );
     me.irreplaceable = 3;
-    says(&me, action(&me, &most, &[], LATE), "fewer than 3 set-aside directories");
+    waits(&me, action(&me, &most, &[], LATE), "fewer than 3 set-aside directories");
 }
 
 #[test]
 fn of_two_copies_of_a_disk_exactly_one_continues() {
     let one = stopped(4, OLD, &[4]);
     let other = NodeState { process: one.process + 1, ..one.clone() };
-    says(&one, action(&one, &[info(&other)], &[], LATE), "a copy of this disk is in use");
+    waits(&one, action(&one, &[info(&other)], &[], LATE), "a copy of this disk is in use");
     assert_eq!(action(&other, &[info(&one)], &[], LATE), Action::Resume);
-    // The one that runs continues, and of two that run the later one.
+    // The running copy wins. If both run, the higher incarnation wins.
     let (one, later) = (running(one), running(running(other.clone())));
-    says(&other, action(&other, &[info(&one)], &[], LATE), "a copy of this disk is in use");
+    waits(&other, action(&other, &[info(&one)], &[], LATE), "a copy of this disk is in use");
     assert!(matches!(action(&one, &[info(&other)], &[], LATE), Action::Continue(_)));
-    says(&one, action(&one, &[info(&later)], &[], LATE), "a copy of this disk is in use");
+    waits(&one, action(&one, &[info(&later)], &[], LATE), "a copy of this disk is in use");
     assert!(matches!(action(&later, &[info(&one)], &[], LATE), Action::Continue(_)));
 }
 
@@ -154,7 +161,7 @@ fn a_source_outlasts_the_silence_of_its_copy_and_a_clone_stays_fenced() {
     let fenced = action(&clone, &[led(source)], &[], LATE);
     let Action::Fence(Reason::Stored(fence)) = fenced else { panic!("{fenced:?}") };
     clone.notes.fence = Some(fence);
-    says(&clone, action(&clone, &[], &[], LATE * 100), "ctl unfence");
+    waits(&clone, action(&clone, &[], &[], LATE * 100), "ctl unfence");
     clone.options.label = "preview".to_owned();
     assert_eq!(action(&clone, &[], &[], LATE), Action::Resume);
 }

@@ -1,4 +1,4 @@
-//! The rules on modelled replicas: real states and descriptions, without disks, Raft or a network.
+//! Tests of the rules with real states and descriptions, but without disks, Raft or a network.
 
 mod clones;
 mod disks;
@@ -21,7 +21,7 @@ use crate::raft::transport::CallError;
 use crate::raft::types::{Member, Membership};
 use crate::storage::{Identity, Lineage, NO_CLUSTER, Notes};
 
-/// The cluster of the nodes 1, 2 and 3.
+/// The cluster id of nodes 1, 2 and 3.
 const OLD: [u8; 16] = [9; 16];
 const THREE: &[u64] = &[1, 2, 3];
 /// Longer than every wait.
@@ -38,7 +38,7 @@ fn membership(nodes: &[u64]) -> Membership {
     Membership::new(vec![members.keys().copied().collect()], members).unwrap()
 }
 
-/// A replica with an empty disk that expects three.
+/// A replica with an empty disk and `--cluster.bootstrap-expect=3`.
 fn empty(node: u64) -> NodeState {
     let Member { name, address, .. } = member(node);
     let join = vec!["gate:1".to_owned()];
@@ -62,8 +62,9 @@ fn stopped(node: u64, cluster: [u8; 16], voters: &[u64]) -> NodeState {
     state.notes.incarnation = 1;
     state.notes.lineage.settled = true;
     let membership = membership(voters);
-    let standing = Standing { last_index: 50, membership, was_member: true, ..Standing::default() };
-    state.disk = Disk::Intact(Arc::new(standing));
+    let persisted =
+        Standing { last_index: 50, membership, was_member: true, ..Standing::default() };
+    state.disk = Disk::Intact(Arc::new(persisted));
     state
 }
 
@@ -93,11 +94,11 @@ fn restored(node: u64, replaces_sources: bool) -> NodeState {
 }
 
 fn change_log(state: &mut NodeState, change: impl FnOnce(&mut Standing)) {
-    let Disk::Intact(standing) = &mut state.disk else { panic!("{state:?}") };
-    change(Arc::make_mut(standing));
+    let Disk::Intact(persisted) = &mut state.disk else { panic!("{state:?}") };
+    change(Arc::make_mut(persisted));
 }
 
-/// What a replica reports. The disk of a modelled running one stays `Intact`.
+/// The description that a replica reports. A modelled running replica keeps `Disk::Intact`.
 fn info(state: &NodeState) -> PeerInfo {
     let pb = state.describe(&PeerTable::default());
     let info = PeerInfo::from_pb(&pb, &PeerInfo::default()).unwrap();
@@ -118,7 +119,7 @@ fn running(mut state: NodeState) -> NodeState {
     state
 }
 
-/// What a replica reports that runs and has a leader.
+/// The description of this replica when it runs and has a leader.
 fn led(state: NodeState) -> PeerInfo {
     PeerInfo { has_leader: true, ..info(&running(state)) }
 }
@@ -128,7 +129,7 @@ fn silent(node: u64) -> Silent {
     Silent { name, address, is_listed: true, cause: Cause::Call(CallError::Timeout) }
 }
 
-/// The action after `elapsed`, when these peers answer and these nodes' addresses are silent.
+/// The action after `elapsed`, when `peers` respond and the nodes in `absent` do not.
 fn action(state: &NodeState, peers: &[PeerInfo], absent: &[u64], elapsed: Duration) -> Action {
     let mut round = Round::new(info(state), state.since + elapsed);
     for peer in peers.iter().cloned() {
@@ -144,10 +145,10 @@ fn action(state: &NodeState, peers: &[PeerInfo], absent: &[u64], elapsed: Durati
     decide(state, &round)
 }
 
-/// The sentence of an action that waits or fences.
+/// Asserts that the action waits or fences, with a message that contains `text`.
 #[track_caller]
-fn says(state: &NodeState, action: Action, text: &str) {
+fn waits(state: &NodeState, action: Action, text: &str) {
     let (Action::Wait(reason) | Action::Fence(reason)) = action else { panic!("{action:?}") };
-    let said = NodeState { phase: Phase::Discovering(reason), ..state.clone() }.waits_for();
-    assert!(said.contains(text), "{said}");
+    let message = NodeState { phase: Phase::Discovering(reason), ..state.clone() }.waits_for();
+    assert!(message.contains(text), "{message}");
 }

@@ -45,7 +45,7 @@ fn a_fence_by_a_successor_holds_until_an_operator_lifts_it() {
     let (mut me, successor) = (stopped(1, OLD, THREE), led(served(restored(13, true))));
     let peers = [info(&stopped(2, OLD, THREE)), successor.clone()];
     me.notes.fence = stored(action(&me, &peers, &[], LATE));
-    says(&me, action(&me, &peers[..1], &[3], LATE), "ctl group import /data");
+    waits(&me, action(&me, &peers[..1], &[3], LATE), "ctl group import /data");
     me.notes.lineage.overridden.push(successor.cluster);
     assert_eq!(action(&me, &peers, &[], LATE), Action::Resume);
 }
@@ -54,10 +54,10 @@ fn a_fence_by_a_successor_holds_until_an_operator_lifts_it() {
 fn old_members_wait_for_a_served_copy_only_if_it_lists_them_and_their_cluster_is_down() {
     let (me, copy) = (stopped(1, OLD, THREE), led(served(restored(13, false))));
     let down = info(&stopped(2, OLD, THREE));
-    says(&me, action(&me, &[down.clone(), copy.clone()], &[], LATE), "runs a restored copy");
+    waits(&me, action(&me, &[down.clone(), copy.clone()], &[], LATE), "runs a restored copy");
     assert_eq!(action(&me, &[old(2), copy.clone()], &[], LATE), Action::Resume);
     let peers = [down, PeerInfo { lists_me: false, ..copy }];
-    says(&me, action(&me, &peers, &[], Duration::ZERO), "lists this replica");
+    waits(&me, action(&me, &peers, &[], Duration::ZERO), "lists this replica");
     assert_eq!(action(&me, &peers, &[], LATE), Action::Resume);
 }
 
@@ -65,21 +65,21 @@ fn old_members_wait_for_a_served_copy_only_if_it_lists_them_and_their_cluster_is
 fn a_restore_that_has_not_served_yields_to_its_live_source_and_remembers_that() {
     for replaces in [false, true] {
         let mut me = restored(13, replaces);
-        says(&me, action(&me, &[], &[1, 2], Duration::from_secs(9)), "no answer: gate-1:1");
+        waits(&me, action(&me, &[], &[1, 2], Duration::from_secs(9)), "no response from gate-1:1");
         assert_eq!(action(&me, &[], &[1, 2], LATE), Action::Resume);
         let starting = [1, 2].map(|node| info(&stopped(node, OLD, THREE)));
-        says(&me, action(&me, &starting, &[], LATE), "if it elects a leader");
+        waits(&me, action(&me, &starting, &[], LATE), "if it elects a leader");
         assert_eq!(action(&me, &starting[..1], &[2], LATE), Action::Resume);
         let loading = PeerInfo { is_loading: true, initialized: false, ..starting[0].clone() };
-        says(&me, action(&me, &[loading], &[2], LATE), "to read its data directory");
-        says(&me, action(&running(me.clone()), &[old(1)], &[2], LATE), "takes precedence");
+        waits(&me, action(&me, &[loading], &[2], LATE), "to read its data directory");
+        waits(&me, action(&running(me.clone()), &[old(1)], &[2], LATE), "takes precedence");
         let continues = action(&running(served(me.clone())), &[old(1)], &[2], LATE);
         assert!(matches!(continues, Action::Continue(_)));
 
         me.notes.fence = stored(action(&me, &[old(1)], &[2], LATE));
         let emptied = [info(&empty(11)), info(&empty(12))];
         for (peers, absent) in [(&[][..], &[1, 2][..]), (&[], &[]), (&emptied[..1], &[])] {
-            says(&me, action(&me, peers, absent, LATE), "fenced");
+            waits(&me, action(&me, peers, absent, LATE), "fenced");
         }
         assert_eq!(action(&me, &emptied, &[], LATE), Action::Resume);
     }
@@ -89,7 +89,7 @@ fn a_restore_that_has_not_served_yields_to_its_live_source_and_remembers_that() 
 fn a_copy_ignores_a_source_that_only_has_a_stale_address_for_it() {
     let caller = [PeerInfo { contact: Contact::Called, ..old(1) }];
     assert_eq!(action(&restored(17, false), &caller, &[], LATE), Action::Resume);
-    // With a member's name, it was restored in that member's place.
+    // A restore with a member's name was meant to replace that member.
     assert!(stored(action(&restored(13, false), &caller, &[], LATE)).is_some());
 }
 
@@ -98,7 +98,7 @@ fn of_two_recovered_disks_the_longer_log_continues() {
     let (short, mut long) = (restored(11, true), restored(12, true));
     change_log(&mut long, |log| log.last_index += 1);
     let third = info(&empty(13));
-    says(&short, action(&short, &[info(&long), third.clone()], &[], LATE), "takes precedence");
+    waits(&short, action(&short, &[info(&long), third.clone()], &[], LATE), "takes precedence");
     assert_eq!(action(&long, &[info(&short), third], &[], LATE), Action::Resume);
 }
 
@@ -111,7 +111,7 @@ fn gateways_with_peer_ports_are_ranked_only_when_their_lists_have_changed() {
         state
     };
     let (small, large) = (gateway(1, 1, 77), gateway(2, 5, 77));
-    says(&small, action(&small, &[info(&large)], &[], LATE), "takes precedence");
+    waits(&small, action(&small, &[info(&large)], &[], LATE), "takes precedence");
     assert_eq!(action(&large, &[info(&small)], &[], LATE), Action::Resume);
     assert_eq!(action(&small, &[old(2)], &[], LATE), Action::Resume);
     let unchanged = gateway(1, 1, small.options.join_hash());
@@ -146,21 +146,21 @@ fn an_empty_replica_joins_only_the_cluster_it_was_configured_for() {
         label.clone_into(&mut me.options.label);
         assert_eq!(action(&me, &peers, absent, LATE) == Action::Join(OTHER), joins, "row {row}");
     }
-    says(&empty(13), action(&empty(13), &[old(1), cluster(2)], &[], LATE), "different clusters");
+    waits(&empty(13), action(&empty(13), &[old(1), cluster(2)], &[], LATE), "different clusters");
 }
 
 #[test]
 fn a_replica_that_would_form_a_cluster_alone_waits_for_calls() {
     let mut me = empty(11);
     me.options.expect = 1;
-    says(&me, action(&me, &[], &[], Duration::from_secs(2)), "for calls");
+    waits(&me, action(&me, &[], &[], Duration::from_secs(2)), "for calls");
     assert!(matches!(action(&me, &[], &[], LATE), Action::Form(members) if members.len() == 1));
     let caller = |peer| [PeerInfo { contact: Contact::Called, ..peer }];
     assert_eq!(action(&me, &caller(old(2)), &[], LATE), Action::Join(OLD));
     me.notes.fence = stored(action(&me, &caller(info(&stopped(2, OLD, THREE))), &[], LATE));
-    says(&me, action(&me, &[], &[], LATE), "counts this replica as a member");
+    waits(&me, action(&me, &[], &[], LATE), "counts this replica as a member");
 
-    // The calls came too late, but no client has used the new cluster.
+    // The existing cluster called too late, but no client has used the new one.
     let mut formed = stopped(11, OTHER, &[11]);
     formed.notes.lineage.unserved = true;
     assert_eq!(action(&formed, &caller(old(2)), &[], LATE), Action::Reset(Reset::Unused));

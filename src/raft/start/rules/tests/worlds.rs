@@ -1,4 +1,4 @@
-//! Every combination of disks that three replicas can be started with, and a copy of one beside them.
+//! Tests every combination of disks for three replicas, with and without a copy of one disk.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -11,11 +11,11 @@ const STEP: Duration = Duration::from_secs(1);
 const STEPS: u32 = 16;
 const FORMED: [u8; 16] = [77; 16];
 
-/// What a replica is started with.
+/// The kind of disk that a replica starts with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Start {
     Empty,
-    /// The disk of a standalone gateway with so many groups.
+    /// The disk of a standalone gateway with this many groups.
     Standalone(u64),
     Member,
     /// A member's disk from before the last entries.
@@ -53,15 +53,15 @@ fn state_of(node: u64, start: Start) -> NodeState {
     }
 }
 
-/// Replicas that all list each other, each with what it reports.
+/// Replicas that all list each other, each with its state and description.
 struct World {
-    gates: Vec<(NodeState, PeerInfo)>,
+    replicas: Vec<(NodeState, PeerInfo)>,
     steps: u32,
 }
 
 impl fmt::Display for World {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.gates.iter().try_for_each(|(state, info)| {
+        self.replicas.iter().try_for_each(|(state, info)| {
             write!(f, "\nnode {} of {}: {}", info.node, info.cluster[0], state.waits_for())
         })
     }
@@ -75,14 +75,14 @@ impl World {
             "copy:1".clone_into(&mut copy.options.address);
             states.push(copy);
         }
-        World { gates: states.into_iter().map(|it| (it.clone(), info(&it))).collect(), steps: 0 }
+        World { replicas: states.into_iter().map(|it| (it.clone(), info(&it))).collect(), steps: 0 }
     }
 
     fn running(&self) -> impl Iterator<Item = &PeerInfo> + Clone {
-        self.gates.iter().map(|(_, info)| info).filter(|info| info.is_running())
+        self.replicas.iter().map(|(_, info)| info).filter(|info| info.is_running())
     }
 
-    /// The clusters of which a majority runs.
+    /// The clusters with a running majority.
     fn led(&self) -> BTreeSet<[u8; 16]> {
         let has_quorum = |info: &&PeerInfo| {
             let voters = || info.membership.voter_ids();
@@ -93,17 +93,17 @@ impl World {
     }
 
     fn step(&mut self, number: usize) {
-        let (mut state, led) = (self.gates[number].0.clone(), self.led());
+        let (mut state, led) = (self.replicas[number].0.clone(), self.led());
         let empty_nodes =
-            self.gates.iter().filter(|(_, it)| !it.initialized).map(|(_, it)| it.node);
+            self.replicas.iter().filter(|(_, it)| !it.initialized).map(|(_, it)| it.node);
         let sees: BTreeSet<u64> = empty_nodes.collect();
-        let answer = |(other, info): &(NodeState, PeerInfo)| PeerInfo {
+        let response = |(other, info): &(NodeState, PeerInfo)| PeerInfo {
             known_index: other.known_index(state.identity.node),
             has_leader: info.is_running() && led.contains(&info.cluster),
             sees: sees.clone(),
             ..info.clone()
         };
-        let peers: Vec<PeerInfo> = self.gates.iter().map(answer).collect();
+        let peers: Vec<PeerInfo> = self.replicas.iter().map(response).collect();
         let elapsed = STEP * self.steps;
         match action(&state, &peers, &[], elapsed) {
             Action::Hold | Action::Continue(_) => return,
@@ -133,13 +133,13 @@ impl World {
                 return self.admit(number, cluster, &others.chain([me]).collect::<Vec<_>>());
             }
         }
-        self.gates[number] = (state.clone(), info(&state));
+        self.replicas[number] = (state.clone(), info(&state));
     }
 
-    /// Makes a replica a running member, and tells the other running members.
+    /// Makes a replica a running member, and updates the other running members.
     fn admit(&mut self, number: usize, cluster: [u8; 16], voters: &[u64]) {
         let lineage = self.running().find(|it| it.cluster == cluster).map(|it| it.lineage.clone());
-        for (other, (state, reported)) in self.gates.iter_mut().enumerate() {
+        for (other, (state, reported)) in self.replicas.iter_mut().enumerate() {
             if other == number {
                 (state.identity.cluster, state.disk) = (cluster, Disk::Intact(Arc::default()));
                 state.notes =
@@ -155,12 +155,12 @@ impl World {
         }
     }
 
-    /// At no step do two clusters have a leader, or two copies of a disk run.
+    /// Runs all steps. Asserts that no two clusters have a leader and no two copies of a disk run.
     fn settle(&mut self, starts: &[Start], order: [usize; 4]) {
         for step in 0..STEPS {
             self.steps = step;
             for number in order {
-                if number < self.gates.len() {
+                if number < self.replicas.len() {
                     self.step(number);
                 }
                 assert!(self.led().len() <= 1, "{starts:?}: two clusters at step {step}: {self}");
@@ -179,15 +179,18 @@ fn settled(starts: &[Start], copies_the_first: bool, order: [usize; 4]) -> World
 
 fn check(starts: &[Start], world: &World) {
     let count = |wanted: &[Start]| starts.iter().filter(|start| wanted.contains(start)).count();
-    for (state, _) in world.gates.iter().filter(|(_, info)| !info.is_running()) {
+    for (state, _) in world.replicas.iter().filter(|(_, info)| !info.is_running()) {
         let steps = ["quorumgate", "move ", "start its other members", "stop one", "--cluster."];
-        let said = state.waits_for();
-        assert!(steps.iter().any(|step| said.contains(step)), "{starts:?}: no remedy in {said:?}");
+        let message = state.waits_for();
+        assert!(
+            steps.iter().any(|step| message.contains(step)),
+            "{starts:?}: no remedy in {message:?}"
+        );
     }
     let has_standalone = starts.iter().any(|start| matches!(start, Start::Standalone(_)));
     let must_serve = count(&[Start::Recovered, Start::Restored]) > 0
         || count(&[Start::Member]) >= 2
-        || count(&[Start::Empty]) == 3 && world.gates.len() == 3
+        || count(&[Start::Empty]) == 3 && world.replicas.len() == 3
         || has_standalone && count(&[Start::Member, Start::OldCopy]) == 0;
     assert!(!must_serve || world.led().len() == 1, "{starts:?}: no cluster serves: {world}");
     // No push is lost that a majority still has.
@@ -197,7 +200,7 @@ fn check(starts: &[Start], world: &World) {
 }
 
 #[test]
-fn one_cluster_continues_or_each_replica_says_what_to_do() {
+fn one_cluster_serves_or_each_replica_reports_a_remedy() {
     for (a, b) in STARTS.into_iter().flat_map(|a| STARTS.map(|b| (a, b))) {
         for starts in STARTS.map(|c| [a, b, c]) {
             for order in [[0, 1, 2, 3], [2, 1, 0, 3], [3, 1, 2, 0]] {
@@ -208,7 +211,7 @@ fn one_cluster_continues_or_each_replica_says_what_to_do() {
     }
 }
 
-/// By groups, then by name; and the winner is not ranked again when others start later.
+/// The most groups win, then the lowest name. A running winner is not ranked again.
 #[test]
 fn of_standalone_gateways_the_fullest_continues() {
     let order = [2, 1, 0, 3];
@@ -222,13 +225,13 @@ fn of_standalone_gateways_the_fullest_continues() {
     // A disk that is left over from an earlier cluster does not stop the one that serves.
     let mut world = settled(&[Start::Empty; 3], false, order);
     let leftover = state_of(3, Start::Member);
-    world.gates[2] = (leftover.clone(), info(&leftover));
+    world.replicas[2] = (leftover.clone(), info(&leftover));
     world.settle(&[Start::Empty, Start::Empty, Start::Member], order);
     assert_eq!(world.led(), [FORMED].into(), "{world}");
 
     let starts = [Start::Standalone(1), Start::Empty, Start::Standalone(5)];
     let mut world = settled(&starts[..1], false, order);
-    world.gates.extend(World::new(&starts, false).gates.split_off(1));
+    world.replicas.extend(World::new(&starts, false).replicas.split_off(1));
     world.settle(&starts, order);
     assert_eq!(world.led(), [[11; 16]].into());
 }
