@@ -1,4 +1,4 @@
-//! One client of one member, whichever program that is.
+//! A client of one cluster member, either quorumgate or etcd.
 
 use std::net::SocketAddr;
 
@@ -9,16 +9,16 @@ use crate::etcd;
 use crate::http::{self, Connection};
 use crate::servers::request::put;
 
-/// Why a push has no success.
+/// Why a push failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Failure {
-    /// The connection could not be made or ended without an answer.
-    Broken,
-    /// The answer says no.
-    Refused(String),
+    /// The connection failed or closed without a response.
+    NoResponse,
+    /// The server returned an error.
+    Rejected(String),
 }
 
-/// What is pushed over and over; two versions, so that no push repeats the one before.
+/// A repeated push. It alternates between two bodies, so that consecutive pushes differ.
 #[derive(Debug, Clone)]
 pub(crate) struct Push {
     key: Bytes,
@@ -41,74 +41,77 @@ impl Push {
     }
 }
 
-/// A client.
 #[derive(Debug)]
 pub(crate) enum Client {
-    /// HTTP/1.1; connected when first needed, and again after a failure.
-    Gate(SocketAddr, Option<Connection>),
+    /// An HTTP/1.1 client that connects lazily and reconnects after a failure.
+    Quorumgate(SocketAddr, Option<Connection>),
     Etcd(etcd::Client),
 }
 
 impl Client {
-    pub(crate) fn open(gate: bool, addr: SocketAddr) -> Client {
-        if gate { Client::Gate(addr, None) } else { Client::on(&channel(addr)) }
+    pub(crate) fn open(is_quorumgate: bool, addr: SocketAddr) -> Client {
+        if is_quorumgate {
+            Client::Quorumgate(addr, None)
+        } else {
+            Client::from_channel(&channel(addr))
+        }
     }
 
-    /// A client of etcd that shares its connection.
-    pub(crate) fn on(channel: &Channel) -> Client {
+    /// An etcd client on a shared connection.
+    pub(crate) fn from_channel(channel: &Channel) -> Client {
         Client::Etcd(etcd::Client::new(channel.clone()))
     }
 
-    /// A client of quorumgate: status and body.
+    /// Sends a request to quorumgate. Returns the status and the length of the body.
     async fn exchange(
         addr: SocketAddr,
-        kept: &mut Option<Connection>,
+        cached: &mut Option<Connection>,
         request: &[u8],
     ) -> std::io::Result<(u16, usize)> {
-        let mut connection = match kept.take() {
+        let mut connection = match cached.take() {
             Some(connection) => connection,
             None => Connection::open(addr).await?,
         };
         let status = connection.exchange(request).await?;
         let bytes = connection.body().len();
-        *kept = Some(connection);
+        *cached = Some(connection);
         Ok((status, bytes))
     }
 
     pub(crate) async fn push(&mut self, push: &mut Push) -> Result<(), Failure> {
         let turn = push.next();
         match self {
-            Client::Gate(addr, kept) => {
-                let exchanged = Client::exchange(*addr, kept, &push.requests[turn]).await;
-                match exchanged.map_err(|_| Failure::Broken)? {
+            Client::Quorumgate(addr, cached) => {
+                let exchanged = Client::exchange(*addr, cached, &push.requests[turn]).await;
+                match exchanged.map_err(|_| Failure::NoResponse)? {
                     (200 | 202, _) => Ok(()),
                     (status, _) => {
-                        let body = kept.as_ref().map_or(&[][..], Connection::body);
+                        let body = cached.as_ref().map_or(&[][..], Connection::body);
                         let text = String::from_utf8_lossy(body);
-                        Err(Failure::Refused(format!("{status} {}", text.trim())))
+                        Err(Failure::Rejected(format!("{status} {}", text.trim())))
                     }
                 }
             }
             Client::Etcd(client) => {
                 let put = client.put(push.key.clone(), push.values[turn].clone()).await;
                 put.map_err(|status| {
-                    // With a cause it was made up here, else the member sent it.
+                    // A status with a source is a transport error; any other came from the server.
                     match std::error::Error::source(&status) {
-                        Some(_) => Failure::Broken,
-                        None => Failure::Refused(status.to_string()),
+                        Some(_) => Failure::NoResponse,
+                        None => Failure::Rejected(status.to_string()),
                     }
                 })
             }
         }
     }
 
-    /// Reads everything that was pushed, linearizable; the number of bytes.
+    /// Reads all pushed data with a linearizable read, and returns the number of bytes.
     pub(crate) async fn read_all(&mut self) -> usize {
         match self {
-            Client::Gate(addr, kept) => {
+            Client::Quorumgate(addr, cached) => {
                 let request = http::get("/metrics");
-                let (status, bytes) = Client::exchange(*addr, kept, &request).await.unwrap();
-                assert_eq!(status, 200, "a scrape was refused");
+                let (status, bytes) = Client::exchange(*addr, cached, &request).await.unwrap();
+                assert_eq!(status, 200, "a scrape failed");
                 bytes
             }
             Client::Etcd(client) => {
@@ -118,32 +121,32 @@ impl Client {
         }
     }
 
-    /// Whether the member, which is called `at`, leads, and its term; `None`: it is not ready.
-    pub(crate) async fn leads(mut self, at: usize) -> Option<(bool, u64)> {
+    /// Whether the member named `index` is the leader, and its term. `None` if it is not ready.
+    pub(crate) async fn leader_status(mut self, index: usize) -> Option<(bool, u64)> {
         match &mut self {
-            Client::Etcd(client) => client.leads().await,
-            Client::Gate(addr, _) => {
+            Client::Etcd(client) => client.leader_status().await,
+            Client::Quorumgate(addr, _) => {
                 let mut connection = Connection::open(*addr).await.ok()?;
                 if connection.exchange(&http::get("/-/ready")).await.ok()? != 200 {
                     return None;
                 }
                 connection.exchange(&http::get("/api/v1/cluster")).await.ok()?;
-                let answer: serde_json::Value = serde_json::from_slice(connection.body()).ok()?;
-                let cluster = &answer["data"];
+                let response: serde_json::Value = serde_json::from_slice(connection.body()).ok()?;
+                let cluster = &response["data"];
                 let leader = cluster["leader"].as_str().filter(|name| !name.is_empty())?;
-                Some((leader == at.to_string(), cluster["term"].as_u64()?))
+                Some((leader == index.to_string(), cluster["term"].as_u64()?))
             }
         }
     }
 }
 
-/// A connection to a member of etcd.
+/// A lazily connected channel to an etcd member.
 pub(crate) fn channel(addr: SocketAddr) -> Channel {
     let endpoint = Endpoint::from_shared(format!("http://{addr}")).unwrap();
     endpoint.tcp_nodelay(true).connect_lazy()
 }
 
-/// A body of that many bytes: as many samples as fit, and the rest as help.
+/// A push body of exactly `bytes` bytes: as many samples as fit, padded with help text.
 fn body(bytes: usize, version: usize) -> Vec<u8> {
     const HELP: &str = "# HELP batch_rows Rows handled";
     let mut samples = "\n# TYPE batch_rows gauge\n".to_owned();

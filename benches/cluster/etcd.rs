@@ -1,4 +1,4 @@
-//! As much of etcd's gRPC API as is measured; what is not needed of its messages is left out.
+//! The part of etcd's gRPC API that the benchmark uses. Unused message fields are omitted.
 
 use bytes::Bytes;
 use http::uri::PathAndQuery;
@@ -22,14 +22,14 @@ struct PutResponse {}
 struct RangeRequest {
     #[prost(bytes = "bytes", tag = "1")]
     key: Bytes,
-    /// Beyond the last key.
+    /// The exclusive end of the range.
     #[prost(bytes = "bytes", tag = "2")]
     range_end: Bytes,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct RangeResponse {
-    /// Messages, as bytes: nobody looks inside.
+    /// The key-value messages, left undecoded.
     #[prost(bytes = "bytes", repeated, tag = "2")]
     kvs: Vec<Bytes>,
 }
@@ -53,7 +53,7 @@ struct Header {
     raft_term: u64,
 }
 
-/// One client. Channels can be shared by several, as their calls are multiplexed.
+/// An etcd client. Several can share a channel, which multiplexes their calls.
 #[derive(Debug, Clone)]
 pub(crate) struct Client(Grpc<Channel>);
 
@@ -67,8 +67,8 @@ impl Client {
         Q: prost::Message + Send + Sync + 'static,
         A: prost::Message + Default + Send + Sync + 'static,
     {
-        let lost = |err: tonic::transport::Error| Status::from_error(Box::new(err));
-        self.0.ready().await.map_err(lost)?;
+        let to_status = |err: tonic::transport::Error| Status::from_error(Box::new(err));
+        self.0.ready().await.map_err(to_status)?;
         let codec = ProstCodec::<Q, A>::default();
         let path = PathAndQuery::from_static(path);
         self.0
@@ -83,18 +83,18 @@ impl Client {
         put.map(drop)
     }
 
-    /// Everything from `key` to before `range_end`, linearizable; the number of bytes.
+    /// Reads `key..range_end` with a linearizable read, and returns the number of bytes.
     pub(crate) async fn range(&mut self, key: Bytes, range_end: Bytes) -> Result<usize, Status> {
         let request = RangeRequest { key, range_end };
-        let answer = self.call::<_, RangeResponse>("/etcdserverpb.KV/Range", request).await?;
-        Ok(answer.kvs.iter().map(Bytes::len).sum())
+        let response = self.call::<_, RangeResponse>("/etcdserverpb.KV/Range", request).await?;
+        Ok(response.kvs.iter().map(Bytes::len).sum())
     }
 
-    /// Whether the member leads, and its term; `None`: it knows no leader.
-    pub(crate) async fn leads(&mut self) -> Option<(bool, u64)> {
+    /// Whether the member is the leader, and its term. `None` if it knows no leader.
+    pub(crate) async fn leader_status(&mut self) -> Option<(bool, u64)> {
         let path = "/etcdserverpb.Maintenance/Status";
-        let answer = self.call::<_, StatusResponse>(path, StatusRequest {}).await.ok()?;
-        let header = answer.header?;
-        (answer.leader != 0).then_some((answer.leader == header.member_id, header.raft_term))
+        let response = self.call::<_, StatusResponse>(path, StatusRequest {}).await.ok()?;
+        let header = response.header?;
+        (response.leader != 0).then_some((response.leader == header.member_id, header.raft_term))
     }
 }

@@ -1,7 +1,7 @@
-//! How long nothing succeeds when the leader goes away.
+//! Measures how long writes are unavailable when the leader fails.
 //!
-//! A push begins every few milliseconds at each survivor, and some at the leader itself, whether or
-//! not those before have ended. The gap is the longest time without a success at a survivor.
+//! The load is open-loop: a push starts every few milliseconds at each survivor, and less often at the
+//! leader. The gap is the longest interval without a successful push at a survivor.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -16,19 +16,19 @@ use crate::common::{Effort, values};
 use crate::progress;
 use crate::trio::Trio;
 
-/// Between two pushes at the same survivor.
+/// Interval between pushes at one survivor.
 const PERIOD: Duration = Duration::from_millis(5);
-/// Of as many pushes at each survivor, one more is begun at the leader.
-const LEADERS_SHARE: u32 = 2;
-/// After this time at the leader, a push is tried at a survivor.
-const PATIENCE: Duration = Duration::from_secs(1);
-/// After this time at a survivor, a push has failed.
-const LIMIT: Duration = Duration::from_secs(15);
-/// Load before the leader goes.
-const BEFORE: Duration = Duration::from_millis(500);
+/// The interval between pushes at the leader, as a multiple of `PERIOD`.
+const LEADER_PERIOD_FACTOR: u32 = 2;
+/// Timeout of a push at the leader, after which it is retried at a survivor.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
+/// Timeout of a push at a survivor.
+const SURVIVOR_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long the load runs before the fault.
+const WARM_UP: Duration = Duration::from_millis(500);
 const BYTES: usize = 1024;
 
-/// What happens to the leader.
+/// The fault injected into the leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fault {
     Kill,
@@ -48,8 +48,8 @@ impl Fault {
         }
     }
 
-    /// How long to push on: until every election is over, and a stopped member is gone.
-    fn aftermath(self) -> Duration {
+    /// How long the load continues: until all elections are over and a stopping member has exited.
+    fn load_duration(self) -> Duration {
         match self {
             Fault::Kill | Fault::Freeze => Duration::from_secs(4),
             Fault::Stop => Duration::from_secs(5),
@@ -57,39 +57,39 @@ impl Fault {
     }
 }
 
-/// How the pushes of one round ended.
+/// The outcomes of the pushes in one round.
 #[derive(Debug, Default)]
 struct Tally {
-    /// When one succeeded at a survivor.
+    /// The times of successful pushes at a survivor.
     successes: Vec<Instant>,
     pushes: usize,
-    /// With an answer that says no, or none in time.
+    /// Attempts that were rejected, or that got no response from a survivor.
     failed: usize,
-    /// Lost on the way to the leader that went, and tried again at a survivor.
+    /// Attempts that got no response from the failed leader and were retried at a survivor.
     lost: usize,
-    /// Why some failed.
+    /// The first error.
     detail: Option<String>,
 }
 
 pub(crate) async fn measure(pair: &mut [Trio; 2], effort: Effort, rows: &[String]) -> Table {
     let mut table = Table::new(
-        "Longest time without a success at the two others when the leader goes (ms), and pushes that failed",
+        "Failover: longest gap without a successful push at the survivors (ms), and failed pushes",
         &[
-            "less",
+            "gain",
             "median",
             "max",
             "etcd",
             "max (etcd)",
             "failed",
             "lost",
-            "of",
+            "total",
             "failed (etcd)",
             "lost (etcd)",
-            "of (etcd)",
+            "total (etcd)",
         ],
     );
-    let asked = values("rounds").pop().map(|rounds| rounds.parse().unwrap());
-    let rounds: usize = asked.unwrap_or_else(|| effort.pick(3, 20));
+    let requested = values("rounds").pop().map(|rounds| rounds.parse().unwrap());
+    let rounds: usize = requested.unwrap_or_else(|| effort.pick(3, 20));
     for (fault, name) in Fault::ALL {
         if !rows.is_empty() && !rows.iter().any(|row| name.contains(row)) {
             continue;
@@ -120,35 +120,40 @@ pub(crate) async fn measure(pair: &mut [Trio; 2], effort: Effort, rows: &[String
     table
 }
 
-/// One round: the gap in milliseconds, and how the pushes ended.
+/// Runs one round. Returns the gap in milliseconds and the outcomes of the pushes.
 async fn run(trio: &mut Trio, fault: Fault) -> (f64, Tally) {
-    let agreed = trio.agreed().await;
+    let leadership = trio.wait_for_leader().await;
     let tally = Arc::new(Mutex::new(Tally::default()));
-    let survivors = agreed.followers();
+    let survivors = leadership.followers();
     let mut streams = JoinSet::new();
-    let end = Instant::now() + BEFORE + fault.aftermath();
+    let end = Instant::now() + WARM_UP + fault.load_duration();
     for (survivor, other) in [(0, 1), (1, 0)] {
-        let tries = [survivors[survivor], survivors[other]].map(|at| Pool::new(trio, at));
-        streams.spawn(begin_all(Course { tries, leader: None }, PERIOD, end, Arc::clone(&tally)));
+        let fallbacks = [survivors[survivor], survivors[other]].map(|at| Pool::new(trio, at));
+        streams.spawn(generate_load(
+            Targets { fallbacks, leader: None },
+            PERIOD,
+            end,
+            Arc::clone(&tally),
+        ));
     }
-    let tries = [survivors[0], survivors[1]].map(|at| Pool::new(trio, at));
-    let leader = Some((Pool::new(trio, agreed.leader), Arc::default()));
-    let course = Course { leader, tries };
-    streams.spawn(begin_all(course, PERIOD * LEADERS_SHARE, end, Arc::clone(&tally)));
+    let fallbacks = [survivors[0], survivors[1]].map(|at| Pool::new(trio, at));
+    let leader = Some((Pool::new(trio, leadership.leader), Arc::default()));
+    let targets = Targets { leader, fallbacks };
+    streams.spawn(generate_load(targets, PERIOD * LEADER_PERIOD_FACTOR, end, Arc::clone(&tally)));
 
-    tokio::time::sleep(BEFORE).await;
+    tokio::time::sleep(WARM_UP).await;
     let at = Instant::now();
-    trio.signal(agreed.leader, fault.signal());
+    trio.signal(leadership.leader, fault.signal());
     streams.join_all().await;
     match fault {
-        Fault::Freeze => trio.signal(agreed.leader, "CONT"),
-        Fault::Kill | Fault::Stop => trio.restart(agreed.leader).await,
+        Fault::Freeze => trio.signal(leadership.leader, "CONT"),
+        Fault::Kill | Fault::Stop => trio.restart(leadership.leader).await,
     }
     let tally = std::mem::take(&mut *tally.lock().unwrap());
     (gap(tally.successes.clone(), at, end).as_secs_f64() * 1e3, tally)
 }
 
-/// The longest time without a success that ends after `fault`.
+/// The longest interval without a success that ends after `fault`.
 fn gap(mut successes: Vec<Instant>, fault: Instant, end: Instant) -> Duration {
     successes.retain(|at| *at < end);
     successes.push(end);
@@ -157,7 +162,7 @@ fn gap(mut successes: Vec<Instant>, fault: Instant, end: Instant) -> Duration {
     pairs.map(|pair| pair[1] - pair[0]).max().unwrap()
 }
 
-/// Clients of one member that are not in use.
+/// A pool of idle clients of one member.
 #[derive(Clone)]
 struct Pool {
     idle: Arc<Mutex<Vec<(Client, Push)>>>,
@@ -167,11 +172,11 @@ struct Pool {
 impl Pool {
     fn new(trio: &Trio, at: usize) -> Pool {
         let addr = trio.addr(at);
-        let make: Arc<dyn Fn() -> Client + Send + Sync> = if trio.is_gate() {
+        let make: Arc<dyn Fn() -> Client + Send + Sync> = if trio.is_quorumgate() {
             Arc::new(move || Client::open(true, addr))
         } else {
             let channel = channel(addr);
-            Arc::new(move || Client::on(&channel))
+            Arc::new(move || Client::from_channel(&channel))
         };
         Pool { idle: Arc::default(), make }
     }
@@ -181,7 +186,7 @@ impl Pool {
         let (mut client, mut push) =
             idle.unwrap_or_else(|| ((self.make)(), Push::new("failover", BYTES)));
         let pushed = tokio::time::timeout(limit, client.push(&mut push)).await;
-        let pushed = pushed.unwrap_or(Err(Failure::Broken));
+        let pushed = pushed.unwrap_or(Err(Failure::NoResponse));
         if pushed.is_ok() {
             self.idle.lock().unwrap().push((client, push));
         }
@@ -189,54 +194,56 @@ impl Pool {
     }
 }
 
-/// Where a push is tried, in this order.
+/// The members at which a push is tried, in order.
 #[derive(Clone)]
-struct Course {
-    /// The leader, and whether it is known to be gone.
+struct Targets {
+    /// The leader, and whether it is known to be down.
     leader: Option<(Pool, Arc<AtomicBool>)>,
-    tries: [Pool; 2],
+    fallbacks: [Pool; 2],
 }
 
-async fn begin_all(course: Course, period: Duration, end: Instant, tally: Arc<Mutex<Tally>>) {
+/// Starts a push every `period` until `end`, without waiting for earlier ones.
+async fn generate_load(targets: Targets, period: Duration, end: Instant, tally: Arc<Mutex<Tally>>) {
     let mut ticks = tokio::time::interval(period);
-    let mut under_way = JoinSet::new();
+    let mut in_flight = JoinSet::new();
     while Instant::now() < end {
         ticks.tick().await;
-        let (course, tally) = (course.clone(), Arc::clone(&tally));
-        under_way.spawn(async move { follow(course, &tally).await });
-        while under_way.try_join_next().is_some() {}
+        let (targets, tally) = (targets.clone(), Arc::clone(&tally));
+        in_flight.spawn(async move { push_with_retries(targets, &tally).await });
+        while in_flight.try_join_next().is_some() {}
     }
-    under_way.join_all().await;
+    in_flight.join_all().await;
 }
 
-/// One push, until it succeeds somewhere.
-async fn follow(course: Course, tally: &Mutex<Tally>) {
+/// Tries one push at each target until it succeeds.
+async fn push_with_retries(targets: Targets, tally: &Mutex<Tally>) {
     tally.lock().unwrap().pushes += 1;
-    if let Some((leader, gone)) = course.leader.as_ref().filter(|it| !it.1.load(Ordering::Relaxed))
+    if let Some((leader, is_down)) =
+        targets.leader.as_ref().filter(|it| !it.1.load(Ordering::Relaxed))
     {
-        match leader.push(PATIENCE).await {
+        match leader.push(LEADER_TIMEOUT).await {
             Ok(()) => return,
-            Err(Failure::Broken) => {
-                gone.store(true, Ordering::Relaxed);
+            Err(Failure::NoResponse) => {
+                is_down.store(true, Ordering::Relaxed);
                 tally.lock().unwrap().lost += 1;
             }
-            Err(Failure::Refused(why)) => fail(tally, why),
+            Err(Failure::Rejected(why)) => record_failure(tally, why),
         }
     }
-    for survivor in &course.tries {
-        match survivor.push(LIMIT).await {
+    for survivor in &targets.fallbacks {
+        match survivor.push(SURVIVOR_TIMEOUT).await {
             Ok(()) => {
                 tally.lock().unwrap().successes.push(Instant::now());
                 return;
             }
-            Err(Failure::Broken) => fail(tally, "no answer".to_owned()),
-            Err(Failure::Refused(why)) => fail(tally, why),
+            Err(Failure::NoResponse) => record_failure(tally, "no response".to_owned()),
+            Err(Failure::Rejected(why)) => record_failure(tally, why),
         }
     }
 }
 
-/// Attempts are counted: a client that does not try again would have lost its push.
-fn fail(tally: &Mutex<Tally>, why: String) {
+/// Counts a failed attempt: a client without retries would have lost this push.
+fn record_failure(tally: &Mutex<Tally>, why: String) {
     let mut tally = tally.lock().unwrap();
     tally.failed += 1;
     tally.detail.get_or_insert(why);

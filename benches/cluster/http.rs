@@ -1,4 +1,4 @@
-//! An HTTP/1 client that does as little as possible, and whose server may go away at any time.
+//! A minimal HTTP/1 client that tolerates a server that fails at any time.
 
 use std::io::{Error, ErrorKind, Result};
 use std::net::SocketAddr;
@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// A kept-alive connection.
+/// A keep-alive connection.
 #[derive(Debug)]
 pub(crate) struct Connection {
     stream: TcpStream,
@@ -20,7 +20,7 @@ impl Connection {
         Ok(Connection { stream, buffer: Vec::with_capacity(4096) })
     }
 
-    /// Sends a request; the status of its answer. The body is behind [`Self::body`] then.
+    /// Sends a request and returns the response status. [`Self::body`] then returns the body.
     pub(crate) async fn exchange(&mut self, request: &[u8]) -> Result<u16> {
         self.stream.write_all(request).await?;
         self.buffer.clear();
@@ -28,11 +28,11 @@ impl Connection {
             if let Some(end) = memchr::memmem::find(&self.buffer, b"\r\n\r\n") {
                 break end + 4;
             }
-            self.more().await?;
+            self.read_more().await?;
         };
         let text = std::str::from_utf8(&self.buffer[..head]).map_err(Error::other)?;
         let status = text.split(' ').nth(1).and_then(|status| status.parse().ok());
-        let status = status.ok_or_else(|| Error::other(format!("an answer like {text:?}")))?;
+        let status = status.ok_or_else(|| Error::other(format!("malformed response: {text:?}")))?;
         let length = text
             .lines()
             .filter_map(|line| line.split_once(": "))
@@ -40,18 +40,18 @@ impl Connection {
             .and_then(|(_, value)| value.parse::<usize>().ok())
             .ok_or_else(|| Error::other(format!("no length in {text:?}")))?;
         while self.buffer.len() < head + length {
-            self.more().await?;
+            self.read_more().await?;
         }
         self.buffer.drain(..head);
         Ok(status)
     }
 
-    /// The body of the last answer.
+    /// The body of the last response.
     pub(crate) fn body(&self) -> &[u8] {
         &self.buffer
     }
 
-    async fn more(&mut self) -> Result<()> {
+    async fn read_more(&mut self) -> Result<()> {
         match self.stream.read_buf(&mut self.buffer).await? {
             0 => Err(Error::from(ErrorKind::UnexpectedEof)),
             _ => Ok(()),

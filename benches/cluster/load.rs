@@ -1,4 +1,4 @@
-//! How many pushes a cluster takes, and what they cost.
+//! Generates push load on a cluster, and measures throughput, latency and CPU time.
 
 use std::time::{Duration, Instant};
 
@@ -6,79 +6,79 @@ use tokio::task::JoinSet;
 
 use crate::client::{Client, Push, channel};
 use crate::servers::usage::Cpu;
-use crate::trio::{Agreed, Trio};
+use crate::trio::{Leadership, Trio};
 
-/// Clients that share a connection to etcd, where calls are multiplexed. It takes more puts from
-/// fewer connections, so it is not measured with one each.
-const CLIENTS_A_CHANNEL: usize = 16;
+/// Clients per connection to etcd. Its throughput is higher with fewer, multiplexed connections, so
+/// one connection per client would be unfair.
+const CLIENTS_PER_CHANNEL: usize = 16;
 
-/// Whom clients push to.
+/// The members that clients push to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Through {
+pub(crate) enum Target {
     Leader,
     Followers,
 }
 
-impl Through {
-    fn members(self, agreed: Agreed) -> Vec<usize> {
+impl Target {
+    fn members(self, leadership: Leadership) -> Vec<usize> {
         match self {
-            Through::Leader => vec![agreed.leader],
-            Through::Followers => agreed.followers(),
+            Target::Leader => vec![leadership.leader],
+            Target::Followers => leadership.followers(),
         }
     }
 
     pub(crate) fn name(self) -> &'static str {
         match self {
-            Through::Leader => "leader",
-            Through::Followers => "followers",
+            Target::Leader => "leader",
+            Target::Followers => "followers",
         }
     }
 }
 
-/// Clients that push one after the other, each what its next is as soon as the last is acknowledged.
+/// A closed-loop load: each client sends its next push as soon as the previous one is acknowledged.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Load {
-    pub(crate) through: Through,
+    pub(crate) target: Target,
     pub(crate) clients: usize,
     pub(crate) bytes: usize,
     pub(crate) duration: Duration,
 }
 
-/// What it measured.
+/// The measurements of one run of a [`Load`].
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Pushed {
+pub(crate) struct LoadResult {
     pub(crate) per_second: f64,
     pub(crate) p50_ms: f64,
     pub(crate) p99_ms: f64,
-    /// CPU seconds of the three members for each push.
+    /// CPU seconds per push, summed over the three members.
     pub(crate) cpu: f64,
-    /// CPU seconds of this process for each push.
+    /// CPU seconds per push in the benchmark process.
     pub(crate) client_cpu: f64,
     pub(crate) failed: usize,
 }
 
 impl Load {
-    pub(crate) async fn run(self, trio: &Trio) -> Pushed {
-        let agreed = trio.agreed().await;
-        let clients = clients(trio, &self.through.members(agreed), self.clients);
-        let me = std::process::id();
-        let (used, client_used) = (trio.cpu(), Cpu::of(me));
-        let (begun, end) = (Instant::now(), Instant::now() + self.duration);
+    pub(crate) async fn run(self, trio: &Trio) -> LoadResult {
+        let leadership = trio.wait_for_leader().await;
+        let clients = clients(trio, &self.target.members(leadership), self.clients);
+        let own_pid = std::process::id();
+        let (used, client_used) = (trio.cpu(), Cpu::read(own_pid));
+        let (started, end) = (Instant::now(), Instant::now() + self.duration);
         let mut pushers = JoinSet::new();
         for (at, client) in clients.into_iter().enumerate() {
             let push = Push::new(&at.to_string(), self.bytes);
             pushers.spawn(push_until(client, push, end));
         }
         let all = pushers.join_all().await;
-        let seconds = begun.elapsed().as_secs_f64();
-        let client_cpu = Cpu::of(me).since(client_used);
-        // What is written behind belongs to the pushes, too.
+        let seconds = started.elapsed().as_secs_f64();
+        let client_cpu = Cpu::read(own_pid).since(client_used);
+        // Include the cost of background writes.
         tokio::time::sleep(Duration::from_millis(50)).await;
         let cpu = trio.cpu_since(&used);
         let failed = all.iter().map(|(_, failed)| failed).sum();
         let latencies = all.into_iter().flat_map(|(latencies, _)| latencies).collect();
         let [p50_ms, p99_ms, count] = quantiles(latencies);
-        Pushed {
+        LoadResult {
             per_second: count / seconds,
             p50_ms,
             p99_ms,
@@ -89,27 +89,27 @@ impl Load {
     }
 }
 
-/// As many clients, spread over the members.
+/// Creates `count` clients, distributed round-robin over `members`.
 pub(crate) fn clients(trio: &Trio, members: &[usize], count: usize) -> Vec<Client> {
     let mut channels = Vec::new();
     (0..count)
         .map(|at| {
             let addr = trio.addr(members[at % members.len()]);
-            if trio.is_gate() {
+            if trio.is_quorumgate() {
                 return Client::open(true, addr);
             }
-            // Neighbours go to different members, so each has its own share of the channels.
+            // Consecutive clients use different members, so each member has its own channels.
             let shared =
-                at % members.len() + at / CLIENTS_A_CHANNEL / members.len() * members.len();
+                at % members.len() + at / CLIENTS_PER_CHANNEL / members.len() * members.len();
             while channels.len() <= shared {
                 channels.push(channel(trio.addr(members[channels.len() % members.len()])));
             }
-            Client::on(&channels[shared])
+            Client::from_channel(&channels[shared])
         })
         .collect()
 }
 
-/// The latency in seconds of each push, and how many failed.
+/// Pushes until `end`. Returns each push's latency in seconds, and the number of failures.
 async fn push_until(mut client: Client, mut push: Push, end: Instant) -> (Vec<f64>, usize) {
     let (mut latencies, mut failed) = (Vec::new(), 0);
     while Instant::now() < end {
@@ -118,16 +118,16 @@ async fn push_until(mut client: Client, mut push: Push, end: Instant) -> (Vec<f6
             latencies.push(sent.elapsed().as_secs_f64());
         } else {
             failed += 1;
-            // An election, on a machine that does not keep up.
+            // Back off: an overloaded machine can cause an election.
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
     (latencies, failed)
 }
 
-/// p50 and p99 in milliseconds, and how many there are.
+/// Returns p50 and p99 in milliseconds, and the number of samples.
 pub(crate) fn quantiles(mut latencies: Vec<f64>) -> [f64; 3] {
-    assert!(!latencies.is_empty(), "nothing succeeded");
+    assert!(!latencies.is_empty(), "no request succeeded");
     latencies.sort_by(f64::total_cmp);
     let quantile = |share: f64| latencies[((latencies.len() - 1) as f64 * share).round() as usize];
     [quantile(0.5) * 1e3, quantile(0.99) * 1e3, latencies.len() as f64]

@@ -1,14 +1,13 @@
-//! Three replicas of quorumgate beside three members of etcd: whole processes, in one run, in turns.
+//! Compares three quorumgate replicas with three etcd members, as real processes in alternating runs.
 //!
-//! Both are durable, on the same disk and over loopback, with the timing that they have by default.
-//! Clients run in this process and share the processors. See `docs/performance.md`.
+//! Both are durable, on the same disk and over loopback, with their default timeouts. The clients run
+//! in this process and share the CPUs. See `docs/performance.md`.
 //!
-//! Without `--bench`, which `cargo bench` passes, it does nothing; `--quick` only shows that it
-//! works. To try something: `--only=reads,pushes,steady,failover,tls`; `--rows=TEXT` for the pushes and
-//! faults whose row has this in its name; `--rounds=50` goes through each fault so many times;
-//! `--gate=FLAG` is a flag for our replicas, as
-//! `--gate=--cluster.election-timeout=400ms`; `--beside=PATH` measures another quorumgate in etcd's
-//! place, with the flags given by `--beside-gate=FLAG`; `QUORUMGATE_BIN` names another one in ours.
+//! Does nothing without `--bench`, which `cargo bench` passes; `--quick` is a smoke test. Options:
+//! - `--only=reads,pushes,steady,failover,tls` selects parts, and `--rows=TEXT` rows of pushes and faults.
+//! - `--rounds=50` sets the rounds per fault.
+//! - `--gate=FLAG` passes a flag to the replicas, and `QUORUMGATE_BIN` selects their binary.
+//! - `--beside=PATH` compares with another quorumgate instead of etcd; `--beside-gate=FLAG` is its flag.
 
 #![expect(
     clippy::unwrap_used,
@@ -18,7 +17,7 @@
     clippy::cast_precision_loss,
     clippy::cast_sign_loss,
     clippy::cast_possible_truncation,
-    reason = "a benchmark stops at the first thing that is wrong, prints, and divides counts"
+    reason = "a benchmark panics on any error, prints its results and converts counts to floats"
 )]
 
 mod client;
@@ -32,11 +31,11 @@ mod reads;
 mod steady;
 mod trio;
 
-#[expect(dead_code, reason = "bodies are made to a size here")]
+#[expect(dead_code, reason = "this benchmark builds bodies of an exact size")]
 #[path = "../common/mod.rs"]
 mod common;
 
-#[expect(dead_code, reason = "replicas are never idle")]
+#[expect(dead_code, reason = "replicas never become idle")]
 #[path = "../servers/mod.rs"]
 mod servers;
 
@@ -46,7 +45,7 @@ mod support;
 
 use common::figure::Figure;
 use common::table::{Cell, Table, write_json};
-use common::{Effort, bench_folder, values};
+use common::{Effort, bench_dir, values};
 use servers::machine;
 use support::{deps, process};
 use trio::{Program, Trio};
@@ -59,29 +58,29 @@ fn main() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let path = process::program();
     let flags = values("gate");
-    let peer = (values("only") != ["tls"]).then(beside);
-    let about = machine::describe(effort, peer.as_ref().map_or("itself", |(_, name)| name));
+    let baseline = (values("only") != ["tls"]).then(baseline_program);
+    let about = machine::describe(effort, baseline.as_ref().map_or("itself", |(_, name)| name));
     println!("{}", machine::summary(&about));
     let mut tables = Vec::new();
-    if let Some((peer, _)) = peer {
-        let gate = Program::Gate { path: path.clone(), flags: flags.clone() };
-        tables = runtime.block_on(measure([gate, peer], effort));
+    if let Some((baseline, _)) = baseline {
+        let gate = Program::Quorumgate { path: path.clone(), flags: flags.clone() };
+        tables = runtime.block_on(measure([gate, baseline], effort));
     }
-    if wanted("tls") {
+    if is_selected("tls") {
         progress("mutual TLS");
         tables.push(runtime.block_on(mutual_tls::measure(&path, &flags, effort)));
     }
     println!();
     tables.iter().for_each(Table::print);
-    write_json(&bench_folder().join("cluster.json"), &about, &tables);
+    write_json(&bench_dir().join("cluster.json"), &about, &tables);
 }
 
-/// What is measured beside us, and how it is called.
-fn beside() -> (Program, String) {
+/// The program to compare with, and its name.
+fn baseline_program() -> (Program, String) {
     if let Some(path) = values("beside").pop() {
         let flags = values("beside-gate");
         let name = format!("{path} {}", flags.join(" "));
-        return (Program::Gate { path: path.into(), flags }, name);
+        return (Program::Quorumgate { path: path.into(), flags }, name);
     }
     let path = deps().join("etcd/usr/bin/etcd");
     assert!(path.exists(), "etcd is missing: run `make test-deps` first");
@@ -89,43 +88,43 @@ fn beside() -> (Program, String) {
     (Program::Etcd { path }, format!("etcd {version}"))
 }
 
-fn wanted(part: &str) -> bool {
+fn is_selected(part: &str) -> bool {
     let only = values("only").join(",");
-    only.is_empty() || only.split(',').any(|wanted| wanted == part)
+    only.is_empty() || only.split(',').any(|name| name == part)
 }
 
 async fn measure(programs: [Program; 2], effort: Effort) -> Vec<Table> {
     let [ours, theirs] = programs;
     let mut pair = [Trio::start(ours, "gate"), Trio::start(theirs, "beside")];
     let mut tables = Vec::new();
-    // First, while nothing else is stored.
-    if wanted("reads") {
+    // Reads run first, while nothing else is stored.
+    if is_selected("reads") {
         progress("linearizable reads");
         tables.push(reads::measure(&pair, effort).await);
     }
-    if wanted("pushes") {
+    if is_selected("pushes") {
         progress("pushes");
         tables.push(pushes::measure(&pair, effort, &values("rows")).await);
     }
-    if wanted("steady") {
+    if is_selected("steady") {
         progress("steady load");
         tables.push(steady::measure(&pair, effort).await);
     }
-    if wanted("failover") {
+    if is_selected("failover") {
         progress("failover");
         tables.push(failover::measure(&mut pair, effort, &values("rows")).await);
     }
     tables
 }
 
-/// Which way a figure is better.
+/// Whether a lower or a higher value is better.
 #[derive(Debug, Clone, Copy)]
 enum Better {
     Lower,
     Higher,
 }
 
-/// How many times better ours is, and the two figures.
+/// Three cells: the factor by which quorumgate is better, and the two values.
 fn compared(pair: [Figure; 2], better: Better) -> Vec<Cell> {
     let [ours, theirs] = pair.each_ref().map(Figure::median);
     let ratio = match better {
@@ -136,7 +135,7 @@ fn compared(pair: [Figure; 2], better: Better) -> Vec<Cell> {
     vec![Cell::Ratio(ratio), ours, theirs]
 }
 
-/// Says what is going on: a full run takes half an hour.
+/// Prints progress; a full run takes half an hour.
 fn progress(what: &str) {
     println!("... {what}");
 }

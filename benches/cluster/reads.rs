@@ -1,4 +1,4 @@
-//! Linearizable reads of everything at followers, alone and while the leader takes pushes.
+//! Measures linearizable reads of all data at followers, with and without concurrent pushes.
 
 use std::time::{Duration, Instant};
 
@@ -8,17 +8,17 @@ use crate::client::{Client, Push};
 use crate::common::Effort;
 use crate::common::figure::Figure;
 use crate::common::table::{Cell, Table};
-use crate::load::{Load, Through, clients, quantiles};
+use crate::load::{Load, Target, clients, quantiles};
 use crate::trio::Trio;
 use crate::{Better, compared, progress};
 
-/// Groups, or keys, that are stored, of 1 KiB each.
+/// The number of stored groups or etcd keys, 1 KiB each.
 const STORED: usize = 64;
 const BYTES: usize = 1024;
 const READERS: usize = 8;
 const PUSHERS: usize = 16;
 
-/// What one repetition measured.
+/// The result of one repetition.
 #[derive(Debug, Clone, Copy)]
 struct Measured {
     reads_per_second: f64,
@@ -29,18 +29,18 @@ struct Measured {
 
 pub(crate) async fn measure(pair: &[Trio; 2], effort: Effort) -> Table {
     let mut table = Table::new(
-        "Linearizable reads at followers of what is stored (64 pushes or values of 1 KiB), 8 readers",
+        "Linearizable reads of all data (64 groups or values of 1 KiB) at followers, 8 readers",
         &[
-            "more",
+            "gain",
             "reads/s",
             "etcd",
-            "less p50",
+            "p50 gain",
             "p50 ms",
             "p50 (etcd)",
-            "less p99",
+            "p99 gain",
             "p99 ms",
             "p99 (etcd)",
-            "pushes/s meanwhile",
+            "concurrent pushes/s",
             "puts/s (etcd)",
         ],
     );
@@ -57,9 +57,10 @@ pub(crate) async fn measure(pair: &[Trio; 2], effort: Effort) -> Table {
         let mut measured = [Vec::new(), Vec::new()];
         for repetition in 0..=effort.pick(1, 3) {
             for (trio, measured) in std::iter::zip(pair, &mut measured) {
-                let one = run(trio, pushers, Duration::from_secs_f64(effort.pick(0.5, 2.0))).await;
+                let result =
+                    run(trio, pushers, Duration::from_secs_f64(effort.pick(0.5, 2.0))).await;
                 if repetition > 0 {
-                    measured.push(one);
+                    measured.push(result);
                 }
             }
         }
@@ -79,20 +80,20 @@ fn row(measured: &[Vec<Measured>; 2]) -> Vec<Cell> {
     cells
 }
 
-/// Nothing has been stored before, and what is pushed later has the same names.
+/// Fills an empty cluster. Later pushes overwrite the same groups, so the size stays constant.
 async fn store(trio: &Trio) {
-    let agreed = trio.agreed().await;
-    let mut client = Client::open(trio.is_gate(), trio.addr(agreed.leader));
+    let leadership = trio.wait_for_leader().await;
+    let mut client = Client::open(trio.is_quorumgate(), trio.addr(leadership.leader));
     for at in 0..STORED {
         client.push(&mut Push::new(&at.to_string(), BYTES)).await.unwrap();
     }
 }
 
 async fn run(trio: &Trio, pushers: usize, duration: Duration) -> Measured {
-    let agreed = trio.agreed().await;
+    let leadership = trio.wait_for_leader().await;
     let end = Instant::now() + duration;
     let mut readers = JoinSet::new();
-    for mut client in clients(trio, &agreed.followers(), READERS) {
+    for mut client in clients(trio, &leadership.followers(), READERS) {
         readers.spawn(async move {
             let mut latencies = Vec::new();
             while Instant::now() < end {
@@ -104,7 +105,7 @@ async fn run(trio: &Trio, pushers: usize, duration: Duration) -> Measured {
             latencies
         });
     }
-    let load = Load { through: Through::Leader, clients: pushers, bytes: BYTES, duration };
+    let load = Load { target: Target::Leader, clients: pushers, bytes: BYTES, duration };
     let pushes_per_second = if pushers > 0 { load.run(trio).await.per_second } else { 0.0 };
     let [p50_ms, p99_ms, count] = quantiles(readers.join_all().await.concat());
     let reads_per_second = count / duration.as_secs_f64();

@@ -1,11 +1,11 @@
-//! Whether the members keep their leader under load on this machine, and what they hold in memory.
+//! Measures leader stability and memory use under sustained load.
 
 use std::time::Duration;
 
 use crate::common::Effort;
 use crate::common::figure::Figure;
 use crate::common::table::{Cell, Table};
-use crate::load::{Load, Through};
+use crate::load::{Load, Target};
 use crate::progress;
 use crate::trio::Trio;
 
@@ -14,16 +14,16 @@ const MIB: f64 = 1024.0 * 1024.0;
 
 pub(crate) async fn measure(pair: &[Trio; 2], effort: Effort) -> Table {
     let mut table = Table::new(
-        "Under 64 clients that push 1 KiB through the leader, for a minute",
+        "Sustained load: 64 clients push 1 KiB to the leader for one minute",
         &["elections", "failed pushes", "pushes/s", "p99 ms", "MiB before", "MiB after"],
     );
-    for (trio, name) in std::iter::zip(pair, ["quorumgate", "beside it"]) {
+    for (trio, name) in std::iter::zip(pair, ["quorumgate", "baseline"]) {
         progress(&format!("  {name}"));
-        let (before, resident) = (trio.agreed().await, trio.resident());
+        let (before, resident) = (trio.wait_for_leader().await, trio.resident());
         let duration = Duration::from_secs(effort.pick(5, 60));
-        let load = Load { through: Through::Leader, clients: CLIENTS, bytes: 1024, duration };
+        let load = Load { target: Target::Leader, clients: CLIENTS, bytes: 1024, duration };
         let pushed = load.run(trio).await;
-        let elections = trio.agreed().await.term - before.term;
+        let elections = trio.wait_for_leader().await.term - before.term;
         let cells = [
             elections as f64,
             pushed.failed as f64,

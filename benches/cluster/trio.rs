@@ -1,4 +1,4 @@
-//! Three members of one program, as real processes, each in a folder of its own on a real disk.
+//! A three-member cluster of quorumgate or etcd processes, with their data on a real disk.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -6,22 +6,21 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use crate::client::Client;
-use crate::servers::place::Folder;
+use crate::servers::data_dir::DataDir;
 use crate::servers::usage::{Cpu, resident};
 use crate::support::process::Run;
 use crate::support::replica::{member_flags, replica_command};
 use crate::support::server::free_port;
 
-/// Members of a cluster.
 pub(crate) const MEMBERS: usize = 3;
-/// How long a cluster may take to be healthy.
-const PATIENCE: Duration = Duration::from_mins(1);
+/// How long a cluster may take to become healthy, or a member to exit.
+const TIMEOUT: Duration = Duration::from_mins(1);
 
-/// What the members run.
+/// The binary that the members run.
 #[derive(Debug, Clone)]
 pub(crate) enum Program {
-    /// quorumgate, with flags beyond those that it needs.
-    Gate {
+    /// quorumgate, with additional flags.
+    Quorumgate {
         path: PathBuf,
         flags: Vec<String>,
     },
@@ -33,59 +32,59 @@ pub(crate) enum Program {
 /// A running cluster; killed on drop.
 pub(crate) struct Trio {
     program: Program,
-    /// For clients, and for each other.
+    /// The client address and the peer address of each member.
     addresses: [(SocketAddr, SocketAddr); MEMBERS],
     members: [Option<Run>; MEMBERS],
     /// Declared last, so that it is deleted after the members are killed.
-    folder: Folder,
+    dir: DataDir,
 }
 
-/// What all members agree on.
+/// The leader and term that all members agree on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Agreed {
+pub(crate) struct Leadership {
     pub(crate) leader: usize,
     pub(crate) term: u64,
 }
 
-impl Agreed {
+impl Leadership {
     pub(crate) fn followers(self) -> Vec<usize> {
-        (0..MEMBERS).filter(|at| *at != self.leader).collect()
+        (0..MEMBERS).filter(|index| *index != self.leader).collect()
     }
 }
 
 impl Trio {
     pub(crate) fn start(program: Program, name: &str) -> Trio {
-        let folder = Folder::new(name);
+        let dir = DataDir::new(name);
         let addresses = [(); MEMBERS].map(|()| (free_port(), free_port()));
-        let mut trio = Trio { program, folder, addresses, members: [const { None }; MEMBERS] };
-        (0..MEMBERS).for_each(|at| trio.start_member(at));
+        let mut trio = Trio { program, dir, addresses, members: [const { None }; MEMBERS] };
+        (0..MEMBERS).for_each(|index| trio.start_member(index));
         trio
     }
 
-    pub(crate) fn start_member(&mut self, at: usize) {
+    pub(crate) fn start_member(&mut self, index: usize) {
         let command = match &self.program {
-            Program::Gate { path, flags } => self.gate(at, path, flags),
-            Program::Etcd { path } => self.etcd(at, path),
+            Program::Quorumgate { path, flags } => self.quorumgate_command(index, path, flags),
+            Program::Etcd { path } => self.etcd_command(index, path),
         };
-        self.members[at] = Some(Run::start(command));
+        self.members[index] = Some(Run::start(command));
     }
 
-    fn gate(&self, at: usize, path: &PathBuf, flags: &[String]) -> Command {
+    fn quorumgate_command(&self, index: usize, path: &PathBuf, flags: &[String]) -> Command {
         let peers = self.addresses.map(|(_, peer)| peer);
-        let (client, peer) = self.addresses[at];
-        let data = self.folder.path().join(at.to_string());
+        let (client, peer) = self.addresses[index];
+        let data = self.dir.path().join(index.to_string());
         let mut command = replica_command(Command::new(path), client, &data);
-        command.args(member_flags(at, peer, peer, &peers, MEMBERS)).args(flags);
+        command.args(member_flags(index, peer, peer, &peers, MEMBERS)).args(flags);
         command
     }
 
-    fn etcd(&self, at: usize, path: &PathBuf) -> Command {
-        let named = |at: usize| format!("{at}=http://{}", self.addresses[at].1);
-        let (client, peer) = self.addresses[at];
+    fn etcd_command(&self, index: usize, path: &PathBuf) -> Command {
+        let named = |index: usize| format!("{index}=http://{}", self.addresses[index].1);
+        let (client, peer) = self.addresses[index];
         let mut command = Command::new(path);
         command
-            .arg(format!("--name={at}"))
-            .arg(format!("--data-dir={}", self.folder.path().join(at.to_string()).display()))
+            .arg(format!("--name={index}"))
+            .arg(format!("--data-dir={}", self.dir.path().join(index.to_string()).display()))
             .arg(format!("--listen-client-urls=http://{client}"))
             .arg(format!("--advertise-client-urls=http://{client}"))
             .arg(format!("--listen-peer-urls=http://{peer}"))
@@ -94,48 +93,49 @@ impl Trio {
                 "--initial-cluster={}",
                 (0..MEMBERS).map(named).collect::<Vec<_>>().join(",")
             ))
-            // The default of 2 GiB would end the run.
+            // The run would exceed the default quota of 2 GiB.
             .arg("--quota-backend-bytes=8589934592")
             .args(["--logger=zap", "--log-level=warn"]);
         command
     }
 
-    pub(crate) fn is_gate(&self) -> bool {
-        matches!(self.program, Program::Gate { .. })
+    pub(crate) fn is_quorumgate(&self) -> bool {
+        matches!(self.program, Program::Quorumgate { .. })
     }
 
-    pub(crate) fn addr(&self, at: usize) -> SocketAddr {
-        self.addresses[at].0
+    pub(crate) fn addr(&self, index: usize) -> SocketAddr {
+        self.addresses[index].0
     }
 
-    /// Waits until all members are ready and follow the same leader, for a moment at least.
-    pub(crate) async fn agreed(&self) -> Agreed {
-        let begun = Instant::now();
+    /// Waits until all members are ready and report the same leader in two consecutive polls.
+    pub(crate) async fn wait_for_leader(&self) -> Leadership {
+        let started = Instant::now();
         let mut before = None;
         loop {
-            let now = self.look().await;
+            let now = self.poll_leader().await;
             if let (Some(now), true) = (now, now == before) {
                 return now;
             }
             before = now;
-            assert!(begun.elapsed() < PATIENCE, "no healthy cluster in {:?}", self.folder);
+            assert!(started.elapsed() < TIMEOUT, "no healthy cluster in {:?}", self.dir);
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }
 
-    async fn look(&self) -> Option<Agreed> {
-        let mut agreed = None;
+    async fn poll_leader(&self) -> Option<Leadership> {
+        let mut leadership = None;
         let mut terms = Vec::new();
-        for at in 0..MEMBERS {
-            let leads = Client::open(self.is_gate(), self.addr(at)).leads(at);
-            let (leads, term) =
-                tokio::time::timeout(Duration::from_secs(2), leads).await.ok()??;
+        for index in 0..MEMBERS {
+            let is_leader =
+                Client::open(self.is_quorumgate(), self.addr(index)).leader_status(index);
+            let (is_leader, term) =
+                tokio::time::timeout(Duration::from_secs(2), is_leader).await.ok()??;
             terms.push(term);
-            if leads {
-                agreed = Some(Agreed { leader: at, term });
+            if is_leader {
+                leadership = Some(Leadership { leader: index, term });
             }
         }
-        agreed.filter(|agreed| terms.iter().all(|term| *term == agreed.term))
+        leadership.filter(|leadership| terms.iter().all(|term| *term == leadership.term))
     }
 
     fn pids(&self) -> impl Iterator<Item = u32> {
@@ -144,10 +144,10 @@ impl Trio {
 
     /// CPU time of all members so far.
     pub(crate) fn cpu(&self) -> Vec<Cpu> {
-        self.pids().map(Cpu::of).collect()
+        self.pids().map(Cpu::read).collect()
     }
 
-    /// Seconds used by all members since then.
+    /// CPU seconds that all members have used since `earlier`.
     pub(crate) fn cpu_since(&self, earlier: &[Cpu]) -> f64 {
         std::iter::zip(self.cpu(), earlier).map(|(now, earlier)| now.since(*earlier)).sum()
     }
@@ -157,18 +157,18 @@ impl Trio {
         self.pids().map(resident).sum()
     }
 
-    pub(crate) fn signal(&self, at: usize, signal: &str) {
-        self.members[at].as_ref().unwrap().signal(signal);
+    pub(crate) fn signal(&self, index: usize, signal: &str) {
+        self.members[index].as_ref().unwrap().signal(signal);
     }
 
-    /// Waits until a member that was told to stop has, and starts it again.
-    pub(crate) async fn restart(&mut self, at: usize) {
-        let mut member = self.members[at].take().unwrap();
-        let begun = Instant::now();
+    /// Waits for a signalled member to exit, and starts it again.
+    pub(crate) async fn restart(&mut self, index: usize) {
+        let mut member = self.members[index].take().unwrap();
+        let started = Instant::now();
         while !member.has_stopped() {
-            assert!(begun.elapsed() < PATIENCE, "the process does not stop");
+            assert!(started.elapsed() < TIMEOUT, "timed out waiting for the member to exit");
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        self.start_member(at);
+        self.start_member(index);
     }
 }

@@ -2,19 +2,17 @@
 
 use serde_json::{Value, json};
 
-/// What the repetitions measured.
+/// The values of one quantity, one per repetition.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Figure {
     repetitions: Vec<f64>,
 }
 
 impl Figure {
-    /// Adds one repetition.
     pub(crate) fn add(&mut self, value: f64) {
         self.repetitions.push(value);
     }
 
-    /// The middle repetition, or the mean of the two in the middle.
     pub(crate) fn median(&self) -> f64 {
         let mut sorted = self.repetitions.clone();
         sorted.sort_by(f64::total_cmp);

@@ -1,4 +1,4 @@
-//! What the benchmarks share: how long to measure, what to push, how to report.
+//! Shared by all benchmarks: command-line options, payloads and reporting.
 
 pub(crate) mod figure;
 pub(crate) mod payload;
@@ -6,22 +6,22 @@ pub(crate) mod table;
 
 use std::path::PathBuf;
 
-/// Where data folders and reports are kept: below the target folder, on a real disk.
-pub(crate) fn bench_folder() -> PathBuf {
+/// The directory for data and reports. It is in the target directory, so on a real disk.
+pub(crate) fn bench_dir() -> PathBuf {
     let target = std::env::var_os("CARGO_TARGET_DIR")
         .map_or_else(|| PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("target"), PathBuf::from);
-    let folder = target.join("bench");
-    std::fs::create_dir_all(&folder).unwrap();
-    folder
+    let dir = target.join("bench");
+    std::fs::create_dir_all(&dir).unwrap();
+    dir
 }
 
-/// What follows `--name=` on the command line, each time.
+/// The values of all `--name=VALUE` arguments.
 pub(crate) fn values(name: &str) -> Vec<String> {
     let prefix = format!("--{name}=");
     std::env::args().filter_map(|arg| arg.strip_prefix(&prefix).map(str::to_owned)).collect()
 }
 
-/// How much time to spend. `--quick` shows that everything works; its figures mean little.
+/// How long to measure. `--quick` is a smoke test, and its results mean little.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Effort {
     Quick,
@@ -29,8 +29,8 @@ pub(crate) enum Effort {
 }
 
 impl Effort {
-    /// What the command line asks for; nothing unless `cargo bench` is at the other end, so that
-    /// `cargo test --all-targets` does not measure.
+    /// Parses the command line. Returns `None` without `--bench` or `--quick`, so that
+    /// `cargo test --all-targets` does not run the benchmarks.
     pub(crate) fn from_args() -> Option<Effort> {
         let args: Vec<String> = std::env::args().skip(1).collect();
         let has = |flag: &str| args.iter().any(|arg| arg == flag);
@@ -41,7 +41,7 @@ impl Effort {
         }
     }
 
-    /// One of two settings.
+    /// Selects the value for this effort.
     pub(crate) fn pick<T>(self, quick: T, full: T) -> T {
         match self {
             Effort::Quick => quick,

@@ -1,13 +1,13 @@
-//! What is pushed: groups of series that look like those of a batch job.
+//! Push bodies that resemble those of a batch job.
 
 use std::fmt::Write;
 
-/// Families of a push.
+/// Metric families per push.
 pub(crate) const FAMILIES: usize = 10;
-/// Series of a usual push.
+/// Series in a typical push.
 pub(crate) const GROUP_SERIES: usize = 100;
 
-/// The text of a push of `series` series in [`FAMILIES`] families. Another version has other values.
+/// A text body with `series` series in [`FAMILIES`] families. `version` varies the values.
 pub(crate) fn text(series: usize, version: usize) -> Vec<u8> {
     let mut out = String::new();
     for family in 0..FAMILIES.min(series) {
@@ -29,7 +29,7 @@ pub(crate) fn text(series: usize, version: usize) -> Vec<u8> {
     out.into_bytes()
 }
 
-/// The job of the stored groups; each has another `instance`.
+/// The job of all stored groups, which differ in `instance`.
 pub(crate) const JOB: &str = "nightly";
 
 /// The `instance` of a stored group.

@@ -1,4 +1,4 @@
-//! Aligned tables for people, and the same as JSON for programs.
+//! Result tables, printed as Markdown and saved as JSON.
 
 use std::path::Path;
 
@@ -6,12 +6,12 @@ use serde_json::{Value, json};
 
 use super::figure::Figure;
 
-/// What stands in one column of a row.
+/// One cell of a table.
 #[derive(Debug, Clone)]
 pub(crate) enum Cell {
-    /// Something measured, in the unit of its column.
+    /// A measurement, in the unit of its column.
     Measured(Figure),
-    /// How many times better we are than the peer.
+    /// A ratio of two measurements, printed as `1.25x`.
     Ratio(f64),
 }
 
@@ -31,7 +31,7 @@ impl Cell {
     }
 }
 
-/// Rows under a title.
+/// A titled table of results.
 #[derive(Debug)]
 pub(crate) struct Table {
     title: &'static str,
@@ -40,7 +40,7 @@ pub(crate) struct Table {
 }
 
 impl Table {
-    /// `columns` are the names of all but the first column, which has the names of the rows.
+    /// `columns` excludes the first column, which holds the row names.
     pub(crate) fn new(title: &'static str, columns: &[&'static str]) -> Table {
         Table { title, columns: columns.to_vec(), rows: Vec::new() }
     }
@@ -50,7 +50,7 @@ impl Table {
         self.rows.push((name.into(), cells));
     }
 
-    /// Prints the table in a form that Markdown understands too.
+    /// Prints the table as aligned Markdown.
     pub(crate) fn print(&self) {
         let mut lines: Vec<Vec<String>> = vec![vec![String::new()]];
         lines[0].extend(self.columns.iter().map(|c| (*c).to_owned()));
@@ -103,7 +103,7 @@ fn number(value: f64) -> String {
     }
 }
 
-/// Writes all tables and what they were measured on to `path`.
+/// Writes the tables and a description of the environment (`about`) to `path`.
 pub(crate) fn write_json(path: &Path, about: &Value, tables: &[Table]) {
     let tables: Vec<Value> = tables.iter().map(Table::to_json).collect();
     let report = json!({ "about": about, "tables": tables });

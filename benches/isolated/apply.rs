@@ -1,4 +1,4 @@
-//! What a push costs the state machine at different sizes of the state.
+//! Measures applying a push to the state machine at different state sizes.
 
 use crate::common::Effort;
 use crate::common::payload::GROUP_SERIES;
@@ -6,24 +6,24 @@ use crate::common::table::{Cell, Table};
 use crate::state::{State, push};
 use crate::timing::{measure as repeat, timed};
 
-/// Versions of the pushed group, so that no push repeats the one before.
+/// Versions of the pushed group, so that consecutive pushes differ.
 const VERSIONS: usize = 8;
 
 pub(crate) fn measure(effort: Effort) -> Table {
-    let columns = ["us", "ns/series", "times the empty store's"];
+    let columns = ["us", "ns/series", "vs empty store"];
     let mut table = Table::new("Applying a push of 100 series that replaces its group", &columns);
     let mut empty = None;
     for groups in [0, 10, 100, 1000] {
         let mut state = State::with_groups(groups);
-        state.forget_dirty();
-        // A group among the others, or the only one.
+        state.discard_dirty();
+        // Replace a group in the middle, or the only one.
         let changes: Vec<_> = (0..VERSIONS).map(|version| push(groups / 2, version)).collect();
         let mut next = changes.iter().cycle();
         let seconds = repeat(effort, || {
             let batch = state.batch(next.next().unwrap().clone());
-            let taken = timed(|| state.apply(&batch));
-            state.forget_dirty();
-            taken
+            let elapsed = timed(|| state.apply(&batch));
+            state.discard_dirty();
+            elapsed
         });
         let empty = *empty.get_or_insert_with(|| seconds.median());
         let ratio = seconds.median() / empty;

@@ -1,4 +1,4 @@
-//! What deadlines cost the state machine, however many groups have one.
+//! Measures expiry and selector entries in a state machine in which every group has a TTL.
 
 use std::time::Duration;
 
@@ -18,14 +18,14 @@ fn push(group: usize) -> Change {
 
 fn apply(state: &mut State, change: Change) -> Duration {
     let batch = state.batch(change);
-    let taken = timed(|| state.apply(&batch));
-    state.forget_dirty();
-    taken
+    let elapsed = timed(|| state.apply(&batch));
+    state.discard_dirty();
+    elapsed
 }
 
 pub(crate) fn measure(effort: Effort) -> Table {
-    let columns = ["none is due, us", "one expires, us", "times the first's", "a selector, ms"];
-    let mut table = Table::new("Entries among groups that all have a deadline", &columns);
+    let columns = ["none due, us", "one expires, us", "vs first row", "selector, ms"];
+    let mut table = Table::new("Applying an entry when every group has a TTL", &columns);
     let (mut state, mut fresh, mut first) = (State::with_groups(0), 0.., None);
     let expire = |until| Change::Expire { until: UnixNanos(until), most: 1 };
     let selectors = Selector::parse_all(&[r#"{instance=~".*nobody.*"}"#]).unwrap();

@@ -1,15 +1,15 @@
-//! The pure parts by themselves: parsing, preparing and applying pushes, rendering scrapes.
+//! Microbenchmarks of parsing, preparing and applying pushes, and of rendering scrapes.
 //!
-//! One thread, no disk, no network. Every figure is the median of a few repetitions. Without
-//! `--bench`, which `cargo bench` passes, it does nothing; `--quick` only shows that it works, and
-//! `--only="text, gzip"` renders scrapes of this encoding alone, `--only=deadlines` measures those.
+//! One thread, no disk, no network. Each result is the median of a few repetitions. Does nothing without
+//! `--bench`, which `cargo bench` passes; `--quick` is a smoke test. `--only="text, gzip"` renders only
+//! this encoding, and `--only=deadlines` measures only expiry.
 
 #![expect(
     clippy::unwrap_used,
     clippy::indexing_slicing,
     clippy::print_stdout,
     clippy::cast_precision_loss,
-    reason = "a benchmark stops at the first thing that is wrong, prints, and divides counts"
+    reason = "a benchmark panics on any error, prints its results and converts counts to floats"
 )]
 
 mod apply;
@@ -23,9 +23,9 @@ mod timing;
 mod common;
 
 use common::table::{Table, write_json};
-use common::{Effort, bench_folder};
+use common::{Effort, bench_dir};
 
-// As in the program, so that allocations cost here what they cost there.
+// The binary's allocator, so that allocations cost the same here.
 #[cfg(feature = "jemalloc")]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
@@ -49,5 +49,5 @@ fn main() {
     ];
     tables.iter().for_each(Table::print);
     let about = serde_json::json!({ "effort": format!("{effort:?}").to_lowercase() });
-    write_json(&bench_folder().join("isolated.json"), &about, &tables);
+    write_json(&bench_dir().join("isolated.json"), &about, &tables);
 }

@@ -1,4 +1,4 @@
-//! From the bytes of a push to a log entry and back.
+//! Measures parsing and validating a push, and encoding and decoding its log entry.
 
 use prost::Message;
 use quorumgate::exposition::{parse_protobuf, parse_text};
@@ -13,14 +13,14 @@ use crate::timing::{measure as repeat, timed};
 
 const MIB: f64 = 1024.0 * 1024.0;
 
-/// Series of a large push.
-const MANY: usize = 10_000;
+/// Series in a large push.
+const LARGE_PUSH_SERIES: usize = 10_000;
 
 pub(crate) fn measure(effort: Effort) -> Table {
     let columns = ["us", "ns/series", "MiB/s"];
     let mut table = Table::new("From the body of a push to a log entry", &columns);
     let rules = parse_rules();
-    for series in [GROUP_SERIES, MANY] {
+    for series in [GROUP_SERIES, LARGE_PUSH_SERIES] {
         let body = text(series, 0);
         let parse = repeat(effort, || timed(|| parse_text(&body, &rules).unwrap()));
         table.row(format!("parse text, {series} series"), row(&parse, series, body.len()));

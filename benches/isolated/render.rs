@@ -1,4 +1,4 @@
-//! What a scrape costs after more or less has changed.
+//! Measures rendering a scrape, depending on how many groups have changed.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use crate::timing::{measure as repeat, timed};
 
 const MIB: f64 = 1024.0 * 1024.0;
 
-/// What a scraper asks for.
+/// Row name, `Accept` header, and whether to compress with gzip.
 const ENCODINGS: [(&str, &str, bool); 3] = [
     ("text", "text/plain;version=0.0.4", false),
     ("text, gzip", "text/plain;version=0.0.4", true),
@@ -25,7 +25,7 @@ const ENCODINGS: [(&str, &str, bool); 3] = [
 ];
 
 pub(crate) fn measure(effort: Effort) -> Table {
-    let columns = ["ms", "ns/series", "MiB", "less than full"];
+    let columns = ["ms", "ns/series", "MiB", "gain vs full"];
     let mut table = Table::new(
         "Rendering a scrape of 1000 groups of 100 series (--quick: 100 groups)",
         &columns,
@@ -36,38 +36,38 @@ pub(crate) fn measure(effort: Effort) -> Table {
         if !only.is_empty() && !only.iter().any(|wanted| wanted == name) {
             continue;
         }
-        let mut scene = Scene::new(groups, negotiate(accept), gzip);
+        let mut fixture = Fixture::new(groups, negotiate(accept), gzip);
         let changes = [("full", groups), ("1 % of groups changed", groups / 100), ("unchanged", 0)];
         let mut full: Option<f64> = None;
         for (what, changed) in changes {
-            let seconds = repeat(effort, || scene.render_after(changed));
+            let seconds = repeat(effort, || fixture.render_after(changed));
             let full = *full.get_or_insert_with(|| seconds.median());
-            table.row(format!("{name}, {what}"), scene.cells(&seconds, full));
+            table.row(format!("{name}, {what}"), fixture.cells(&seconds, full));
         }
-        let copied = repeat(effort, || scene.copy());
-        table.row(format!("{name}, copying the body"), scene.cells(&copied, full.unwrap()));
+        let copied = repeat(effort, || fixture.copy());
+        table.row(format!("{name}, copying the body"), fixture.cells(&copied, full.unwrap()));
     }
     table
 }
 
-/// A state that is scraped again and again in the same format.
-struct Scene {
+/// A state that is scraped repeatedly in one format.
+struct Fixture {
     state: State,
     format: Format,
     gzip: bool,
     version: usize,
-    /// Of the last scrape.
+    /// The size of the last scrape.
     bytes: usize,
 }
 
-impl Scene {
-    fn new(groups: usize, format: Format, gzip: bool) -> Scene {
+impl Fixture {
+    fn new(groups: usize, format: Format, gzip: bool) -> Fixture {
         let mut state = State::with_groups(groups);
-        state.forget_dirty();
-        Scene { state, format, gzip, version: 0, bytes: 0 }
+        state.discard_dirty();
+        Fixture { state, format, gzip, version: 0, bytes: 0 }
     }
 
-    /// How long a scrape takes after pushes to that many groups, evenly spread.
+    /// Pushes to `changed` evenly spread groups, then times a scrape.
     fn render_after(&mut self, changed: usize) -> Duration {
         self.version += 1;
         let groups = usize::try_from(self.state.view().group_count()).unwrap();
@@ -76,18 +76,18 @@ impl Scene {
             let batch = self.state.batch(push(group, self.version));
             self.state.apply(&batch);
         }
-        self.state.forget_dirty();
+        self.state.discard_dirty();
         let mut bytes = 0;
-        let taken = timed(|| {
+        let elapsed = timed(|| {
             let exposition = self.state.view().exposition(&[], self.format, self.gzip);
             bytes = exposition.len;
             exposition
         });
         self.bytes = bytes;
-        taken
+        elapsed
     }
 
-    /// How long it takes to copy the last body once, which no scrape that sends it can do without.
+    /// Times one copy of the body, a lower bound for sending it.
     fn copy(&self) -> Duration {
         let exposition = self.state.view().exposition(&[], self.format, self.gzip);
         timed(|| exposition.to_vec())

@@ -1,4 +1,4 @@
-//! A state machine with groups in it, without a log around it.
+//! A populated state machine, without a Raft log.
 
 use std::hint::black_box;
 
@@ -12,7 +12,7 @@ use quorumgate::time::clock::UnixNanos;
 
 use crate::common::payload::{GROUP_SERIES, JOB, instance, text};
 
-/// A store, and the last view of it: a replica always holds one.
+/// A store and its latest view, which a replica also always holds.
 #[derive(Debug)]
 pub(crate) struct State {
     store: GroupStore,
@@ -33,14 +33,14 @@ pub(crate) fn key(group: usize) -> GroupingKey {
     GroupingKey::new(labels.map(|(name, value)| (name.to_owned(), value)))
 }
 
-/// The push of a group with the values of a version.
+/// A push to `group`, whose values depend on `version`.
 pub(crate) fn push(group: usize, version: usize) -> Change {
     let families = parse_text(&text(GROUP_SERIES, version), &parse_rules()).unwrap();
     prepare_push(key(group), PushMode::Replace, families, &push_rules())
 }
 
 impl State {
-    /// With that many groups of [`GROUP_SERIES`] series.
+    /// A state with `groups` groups of [`GROUP_SERIES`] series each.
     pub(crate) fn with_groups(groups: usize) -> State {
         let store = GroupStore::new([7; 16]);
         let view = store.view();
@@ -52,7 +52,7 @@ impl State {
         state
     }
 
-    /// The next log entry, with this change in it alone.
+    /// The next log entry, containing only `change`.
     pub(crate) fn batch(&mut self, change: Change) -> Batch {
         self.index += 1;
         let mut id = [0; 16];
@@ -62,15 +62,15 @@ impl State {
         Batch::new(at, StateLimits::default(), mutations)
     }
 
-    /// Applies the batch made last and shows the result to readers.
+    /// Applies the most recently created batch and publishes a new view.
     pub(crate) fn apply(&mut self, batch: &Batch) {
         let outcomes = self.store.apply(self.index, batch);
         assert_eq!(outcomes, [Outcome::Applied]);
         self.view = self.store.view();
     }
 
-    /// Lets go of what would be written to the state database, as a writer does at its leisure.
-    pub(crate) fn forget_dirty(&mut self) {
+    /// Discards the changes that a replica would write to the state database in the background.
+    pub(crate) fn discard_dirty(&mut self) {
         black_box(self.store.take_dirty());
     }
 

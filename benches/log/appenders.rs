@@ -1,4 +1,4 @@
-//! Appenders that each wait for one entry to be durable before they append the next.
+//! Concurrent appenders, each of which waits for its entry to be durable before it appends the next.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,16 +12,16 @@ use tokio::task::JoinSet;
 
 use crate::ENTRY_BYTES;
 
-/// One repetition with some number of appenders.
+/// The result of one repetition.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Load {
     pub(crate) per_second: f64,
     pub(crate) p50_ms: f64,
-    /// Entries that one sync confirmed, on average.
+    /// Mean number of entries per sync.
     pub(crate) group: f64,
 }
 
-/// Lets that many appenders append to a new log for that long.
+/// Runs `appenders` appenders against a new log for `duration`.
 pub(crate) fn run(path: &Path, appenders: usize, duration: Duration) -> Load {
     let syncs = Arc::new(AtomicUsize::new(0));
     let count = syncs.clone();
@@ -31,15 +31,15 @@ pub(crate) fn run(path: &Path, appenders: usize, duration: Duration) -> Load {
     let log = Arc::new(Log::create(path, Box::new(on_sync)).unwrap());
     syncs.store(0, Ordering::Relaxed);
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    let begun = Instant::now();
+    let started = Instant::now();
     let mut latencies = runtime.block_on(async {
         let mut tasks = JoinSet::new();
         for _ in 0..appenders {
-            tasks.spawn(append_until(log.clone(), begun + duration));
+            tasks.spawn(append_until(log.clone(), started + duration));
         }
         tasks.join_all().await.concat()
     });
-    let seconds = begun.elapsed().as_secs_f64();
+    let seconds = started.elapsed().as_secs_f64();
     drop(runtime);
     drop(log);
     std::fs::remove_dir_all(path).unwrap();
@@ -51,14 +51,14 @@ pub(crate) fn run(path: &Path, appenders: usize, duration: Duration) -> Load {
     }
 }
 
-/// The latency in seconds of each entry.
+/// Appends until `end`, and returns each entry's latency in seconds.
 async fn append_until(log: Arc<Log>, end: Instant) -> Vec<f64> {
     let entry = Bytes::from(vec![b'x'; ENTRY_BYTES]);
     let mut latencies = Vec::new();
     loop {
         let sent = Instant::now();
-        let (told, durable) = oneshot::channel();
-        log.append(entry.clone(), Box::new(|result| told.send(result).unwrap()));
+        let (sender, durable) = oneshot::channel();
+        log.append(entry.clone(), Box::new(|result| sender.send(result).unwrap()));
         durable.await.unwrap().unwrap();
         latencies.push(sent.elapsed().as_secs_f64());
         if Instant::now() >= end {

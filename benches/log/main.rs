@@ -1,25 +1,23 @@
-//! The log by itself: entries that are durable when they are confirmed, beside the least that a
-//! disk asks for.
+//! Compares durable appends to the Raft log with a bare loop of append and fdatasync.
 //!
-//! Each appender waits until its entry is durable before it appends the next, as a push does. The
-//! bare loop writes the same bytes to a file of the same file system, one record or one group of
-//! records a sync, and takes turns with the log at every repetition. Every figure is the median of
-//! a few repetitions, and so is every ratio. Without `--bench`, which `cargo bench` passes, it does nothing; `--quick` only
-//! shows that it works.
+//! Each appender waits until its entry is durable before it appends the next, as a push does. The bare
+//! loop writes the same bytes to the same file system, one record or one batch per sync, and alternates
+//! with the log in every repetition. Each result and ratio is the median of a few repetitions.
+//! Does nothing without `--bench`, which `cargo bench` passes; `--quick` is a smoke test.
 
 #![expect(
     clippy::unwrap_used,
     clippy::indexing_slicing,
     clippy::print_stdout,
     clippy::cast_precision_loss,
-    reason = "a benchmark stops at the first thing that is wrong, prints, and divides counts"
+    reason = "a benchmark panics on any error, prints its results and converts counts to floats"
 )]
 
 mod appenders;
 #[path = "../common/bare.rs"]
 mod bare;
 
-#[expect(dead_code, reason = "here is nothing to push")]
+#[expect(dead_code, reason = "this benchmark pushes nothing")]
 #[path = "../common/mod.rs"]
 mod common;
 
@@ -27,17 +25,17 @@ use std::time::Duration;
 
 use common::figure::Figure;
 use common::table::{Cell, Table, write_json};
-use common::{Effort, bench_folder};
+use common::{Effort, bench_dir};
 
-// As in the program, so that allocations cost here what they cost there.
+// The binary's allocator, so that allocations cost the same here.
 #[cfg(feature = "jemalloc")]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 const APPENDERS: [usize; 4] = [1, 16, 64, 256];
-/// Bytes of an entry, and of a record of the bare loop.
+/// Size of a log entry, and of a record in the bare loop.
 const ENTRY_BYTES: usize = 1024;
-/// Repetitions of each measurement; one more before them is not counted.
+/// Repetitions of each measurement, not counting one warm-up.
 const REPETITIONS: usize = 9;
 
 fn main() {
@@ -48,37 +46,37 @@ fn main() {
     let table = measure(effort);
     table.print();
     let about = serde_json::json!({ "effort": format!("{effort:?}").to_lowercase() });
-    write_json(&bench_folder().join("log.json"), &about, &[table]);
+    write_json(&bench_dir().join("log.json"), &about, &[table]);
 }
 
 fn measure(effort: Effort) -> Table {
     let mut table = Table::new(
-        "Durable entries of 1 KiB in the log, beside a bare loop of append and fdatasync",
+        "Durable entries of 1 KiB in the log, compared with a bare loop of append and fdatasync",
         &[
             "entries/s",
             "p50 ms",
-            "entries a sync",
-            "bare, 1 a sync",
-            "of bare",
+            "entries/sync",
+            "bare, 1/sync",
+            "vs bare",
             "bare, grouped",
-            "of grouped",
+            "vs grouped",
         ],
     );
     let duration = Duration::from_secs_f64(effort.pick(0.05, 0.4));
-    let folder = bench_folder().join("data").join(format!("log-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).unwrap();
+    let dir = bench_dir().join("data").join(format!("log-{}", std::process::id()));
+    std::fs::create_dir_all(&dir).unwrap();
     for appenders in APPENDERS {
         let mut figures: [Figure; 5] = Default::default();
         let mut ratios: [Figure; 2] = Default::default();
         for repetition in 0..=REPETITIONS {
-            let ours = appenders::run(&folder.join("log"), appenders, duration);
-            let single = bare::run(&folder.join("bare"), ENTRY_BYTES, 1, duration);
-            let grouped = bare::run(&folder.join("bare"), ENTRY_BYTES, appenders, duration);
-            // The first time is for the file system and the heap to settle.
+            let ours = appenders::run(&dir.join("log"), appenders, duration);
+            let single = bare::run(&dir.join("bare"), ENTRY_BYTES, 1, duration);
+            let grouped = bare::run(&dir.join("bare"), ENTRY_BYTES, appenders, duration);
+            // The first repetition is a warm-up.
             if repetition > 0 {
                 let values = [ours.per_second, ours.p50_ms, ours.group, single, grouped];
                 std::iter::zip(&mut figures, values).for_each(|(figure, value)| figure.add(value));
-                // Of neighbours in time: a disk that others use, too, has better and worse moments.
+                // Compare adjacent runs, because the speed of a shared disk varies over time.
                 ratios[0].add(ours.per_second / single);
                 ratios[1].add(ours.per_second / grouped);
             }
@@ -91,6 +89,6 @@ fn measure(effort: Effort) -> Table {
             vec![per_second, p50_ms, group, single, of_single, grouped, of_grouped],
         );
     }
-    std::fs::remove_dir_all(&folder).unwrap();
+    std::fs::remove_dir_all(&dir).unwrap();
     table
 }

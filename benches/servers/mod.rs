@@ -1,6 +1,6 @@
-//! What the benchmarks of whole processes share: where they are, what they use, on what machine.
+//! Shared by the benchmarks that run servers: data directories, requests, resource usage, machine info.
 
+pub(crate) mod data_dir;
 pub(crate) mod machine;
-pub(crate) mod place;
 pub(crate) mod request;
 pub(crate) mod usage;

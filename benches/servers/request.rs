@@ -1,6 +1,6 @@
-//! What clients send.
+//! Raw HTTP requests.
 
-/// A push of text.
+/// A PUT request with a body in the text format.
 pub(crate) fn put(path: &str, body: &[u8]) -> Vec<u8> {
     let head = format!(
         "PUT {path} HTTP/1.1\r\nHost: bench\r\n\

@@ -1,29 +1,29 @@
-//! An HTTP/1 client that does as little as possible, so that the server is what is measured: the
-//! request is bytes made beforehand, the answer's body is passed on in the pieces it comes in.
+//! A minimal HTTP/1 client, so that the server dominates the measurement. Requests are prebuilt
+//! bytes, and response bodies are streamed to a callback.
 
 use std::net::SocketAddr;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// What is read at once; a scrape has many MiB.
+/// Read buffer size for scrapes, which have many MiB.
 const READ_BYTES: usize = 256 * 1024;
 
-/// Plain, or with TLS.
+/// A TCP or TLS stream.
 pub(crate) type Stream =
     tokio_util::either::Either<TcpStream, Box<tokio_rustls::client::TlsStream<TcpStream>>>;
 
-/// A kept-alive connection.
+/// A keep-alive connection.
 #[derive(Debug)]
 pub(crate) struct Connection {
     stream: Stream,
     buffer: Vec<u8>,
-    /// The part of the buffer that has not been looked at.
+    /// `start..end` is the unread part of the buffer.
     start: usize,
     end: usize,
 }
 
-/// How the end of a body is known.
+/// How the end of a body is determined.
 #[derive(Debug, Clone, Copy)]
 enum Framing {
     Length(usize),
@@ -34,16 +34,15 @@ impl Connection {
     pub(crate) async fn open(addr: SocketAddr, read_bytes: ReadBytes) -> Connection {
         let stream = TcpStream::connect(addr).await.unwrap();
         stream.set_nodelay(true).unwrap();
-        Connection::over(Stream::Left(stream), read_bytes)
+        Connection::from_stream(Stream::Left(stream), read_bytes)
     }
 
-    pub(crate) fn over(stream: Stream, read_bytes: ReadBytes) -> Connection {
+    pub(crate) fn from_stream(stream: Stream, read_bytes: ReadBytes) -> Connection {
         let buffer = vec![0; read_bytes.0];
         Connection { stream, buffer, start: 0, end: 0 }
     }
 
-    /// Sends a request that must succeed and hands its answer's body to `sink`. Returns the number
-    /// of bytes of the body.
+    /// Sends a request, asserts success and streams the response body to `sink`. Returns its length.
     pub(crate) async fn exchange(&mut self, request: &[u8], mut sink: impl FnMut(&[u8])) -> usize {
         self.stream.write_all(request).await.unwrap();
         self.stream.flush().await.unwrap();
@@ -51,13 +50,13 @@ impl Connection {
         let mut bytes = 0;
         match framing {
             Framing::Length(length) => {
-                self.pass(length, &mut sink).await;
+                self.read_body(length, &mut sink).await;
                 bytes += length;
             }
             Framing::Chunked => loop {
                 let size = usize::from_str_radix(self.line().await.trim(), 16).unwrap();
-                self.pass(size, &mut sink).await;
-                assert_eq!(self.line().await, "", "a chunk ends with its length");
+                self.read_body(size, &mut sink).await;
+                assert_eq!(self.line().await, "", "a chunk is longer than its declared size");
                 bytes += size;
                 if size == 0 {
                     break;
@@ -67,14 +66,14 @@ impl Connection {
         bytes
     }
 
-    /// As [`Self::exchange`], for an answer of which only the success matters.
+    /// Like [`Self::exchange`], but discards the body.
     pub(crate) async fn send(&mut self, request: &[u8]) {
         self.exchange(request, |_| ()).await;
     }
 
     async fn head(&mut self) -> Framing {
         let status = self.line().await;
-        assert!(status.contains(" 200 ") || status.contains(" 202 "), "refused: {status}");
+        assert!(status.contains(" 200 ") || status.contains(" 202 "), "request failed: {status}");
         let mut framing = Framing::Length(0);
         loop {
             let line = self.line().await.to_ascii_lowercase();
@@ -104,19 +103,19 @@ impl Connection {
         }
     }
 
-    async fn pass(&mut self, mut length: usize, sink: &mut impl FnMut(&[u8])) {
+    async fn read_body(&mut self, mut length: usize, sink: &mut impl FnMut(&[u8])) {
         while length > 0 {
             if self.start == self.end {
                 self.fill().await;
             }
-            let taken = length.min(self.end - self.start);
-            sink(&self.buffer[self.start..self.start + taken]);
-            self.start += taken;
-            length -= taken;
+            let count = length.min(self.end - self.start);
+            sink(&self.buffer[self.start..self.start + count]);
+            self.start += count;
+            length -= count;
         }
     }
 
-    /// Reads more into the buffer, of which everything has been looked at.
+    /// Refills the buffer, which must be fully consumed.
     async fn fill(&mut self) {
         self.start = 0;
         self.end = self.stream.read(&mut self.buffer).await.unwrap();
@@ -124,18 +123,18 @@ impl Connection {
     }
 }
 
-/// How much a connection reads at once.
+/// The read buffer size of a connection.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ReadBytes(usize);
 
 impl ReadBytes {
-    /// For answers of a few lines, where there may be hundreds of connections.
+    /// For short responses, with up to hundreds of connections.
     pub(crate) const SMALL: ReadBytes = ReadBytes(4 * 1024);
     /// For scrapes.
     pub(crate) const LARGE: ReadBytes = ReadBytes(READ_BYTES);
 }
 
-/// How a scrape is to be encoded.
+/// The content encoding of a scrape.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Encoding {
     Plain,

@@ -1,4 +1,4 @@
-//! Pushes that are on disk when they are acknowledged, beside the least that a disk asks for.
+//! Compares durable pushes with a bare loop of append and fdatasync, and with the Pushgateway.
 
 use std::time::{Duration, Instant};
 
@@ -10,15 +10,15 @@ use crate::common::Effort;
 use crate::common::figure::Figure;
 use crate::common::table::{Cell, Table};
 use crate::process::{Checks, Server, start_pushgateway, start_quorumgate};
-use crate::servers::place::Folder;
+use crate::servers::data_dir::DataDir;
 use crate::servers::request::put;
 use crate::{REPETITIONS, progress};
 
 const CLIENTS: [usize; 4] = [1, 16, 64, 256];
-/// Bytes of a push's body, and of a record of the bare loop.
+/// Size of a push body, and of a record in the bare loop.
 const BODY_BYTES: usize = 1024;
 
-/// One repetition with some number of clients.
+/// The result of one repetition.
 #[derive(Debug, Clone, Copy)]
 struct Load {
     per_second: f64,
@@ -26,38 +26,37 @@ struct Load {
     p99_ms: f64,
 }
 
-/// The bare loop and the pushes.
 pub(crate) async fn measure(effort: Effort) -> Vec<Table> {
     let mut table = Table::new(
-        "Durable pushes of 1 KiB, beside a bare loop of append and fdatasync on the same disk",
+        "Durable pushes of 1 KiB, compared with a bare loop of append and fdatasync on the same disk",
         &[
             "pushes/s",
             "p50 ms",
             "p99 ms",
-            "bare, 1 a sync",
-            "of bare",
+            "bare, 1/sync",
+            "vs bare",
             "bare, grouped",
-            "of grouped",
-            "original, in memory",
-            "p50 ms (orig.)",
-            "p99 ms (orig.)",
+            "vs grouped",
+            "Pushgateway, in memory",
+            "p50 ms (Pushgateway)",
+            "p99 ms (Pushgateway)",
         ],
     );
-    let folder = Folder::new("durable");
-    let gate = start_quorumgate(folder.path(), &[]);
-    let original = start_pushgateway(folder.path(), Checks::On);
+    let dir = DataDir::new("durable");
+    let quorumgate = start_quorumgate(dir.path(), &[]);
+    let pushgateway = start_pushgateway(dir.path(), Checks::On);
     let seconds = Duration::from_secs_f64(effort.pick(0.1, 1.0));
     for clients in CLIENTS {
         progress(&format!("  {clients} clients"));
         let mut loads: [Vec<Load>; 2] = [Vec::new(), Vec::new()];
-        let bare_path = folder.path().join("bare");
+        let bare_path = dir.path().join("bare");
         let [mut single, mut grouped] = [Figure::default(), Figure::default()];
         for repetition in 0..=REPETITIONS {
-            let ours = load(&gate, clients, seconds).await;
+            let ours = load(&quorumgate, clients, seconds).await;
             let one = bare::run(&bare_path, BODY_BYTES, 1, seconds / 2);
             let many = bare::run(&bare_path, BODY_BYTES, clients, seconds / 2);
-            let theirs = load(&original, clients, seconds).await;
-            // The first time is for files, caches and heaps to grow.
+            let theirs = load(&pushgateway, clients, seconds).await;
+            // The first repetition is a warm-up.
             if repetition > 0 {
                 loads[0].push(ours);
                 loads[1].push(theirs);
@@ -89,7 +88,7 @@ fn row(loads: &[Vec<Load>; 2], single: Figure, grouped: Figure) -> Vec<Cell> {
     ]
 }
 
-/// Lets that many clients push for that long, each to a group of its own.
+/// Runs `clients` clients for `duration`, each pushing to its own group.
 async fn load(server: &Server, clients: usize, duration: Duration) -> Load {
     let mut pushers = JoinSet::new();
     let addr = server.addr();
@@ -99,9 +98,9 @@ async fn load(server: &Server, clients: usize, duration: Duration) -> Load {
         let connection = Connection::open(addr, ReadBytes::SMALL).await;
         pushers.spawn(push_until(connection, requests, Instant::now() + duration));
     }
-    let begun = Instant::now();
+    let started = Instant::now();
     let mut latencies = pushers.join_all().await.concat();
-    let seconds = begun.elapsed().as_secs_f64();
+    let seconds = started.elapsed().as_secs_f64();
     latencies.sort_by(f64::total_cmp);
     Load {
         per_second: latencies.len() as f64 / seconds,
@@ -110,7 +109,7 @@ async fn load(server: &Server, clients: usize, duration: Duration) -> Load {
     }
 }
 
-/// The latency in seconds of each push.
+/// Pushes until `end`, and returns each push's latency in seconds.
 async fn push_until(mut connection: Connection, requests: [Vec<u8>; 2], end: Instant) -> Vec<f64> {
     let mut latencies = Vec::new();
     loop {
@@ -123,7 +122,7 @@ async fn push_until(mut connection: Connection, requests: [Vec<u8>; 2], end: Ins
     }
 }
 
-/// A body of [`BODY_BYTES`]: as many samples as fit, and the rest as help.
+/// A body of [`BODY_BYTES`]: as many samples as fit, padded with help text.
 fn body(version: usize) -> Vec<u8> {
     const HELP: &str = "# HELP batch_rows Rows handled";
     let mut samples = "\n# TYPE batch_rows gauge\n".to_owned();
@@ -138,7 +137,6 @@ fn body(version: usize) -> Vec<u8> {
     format!("{HELP}{filler}{samples}").into_bytes()
 }
 
-/// The value below which the given share of the values lies.
 fn quantile(sorted: &[f64], share: f64) -> f64 {
     sorted[((sorted.len() - 1) as f64 * share).round() as usize]
 }

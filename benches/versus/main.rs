@@ -1,13 +1,12 @@
-//! quorumgate beside the original Pushgateway: whole processes, in one run, in turns.
+//! Compares quorumgate with the Pushgateway, as real processes.
 //!
-//! Every figure is the median of a few repetitions, and the two programs take turns at them, so that
-//! whatever else the machine does meets both. CPU time is that of the server alone, taken from the
-//! kernel, background work included; the client's is not counted. The original acknowledges a push
-//! before anything is on disk; quorumgate always after. See `docs/performance.md`.
+//! Each result is the median of a few repetitions. The two servers alternate, so that background load
+//! affects both. CPU time is the server's alone, including background work. The Pushgateway acknowledges
+//! a push before it is on disk, quorumgate only afterwards. See `docs/performance.md`.
 //!
-//! Without `--bench`, which `cargo bench` passes, it does nothing; `--quick` only shows that it works.
-//! To try something: `--only=100k` measures with this much stored alone, `--only=tls` the cost of TLS,
-//! `--only=manners` that of bad clients; `QUORUMGATE_BIN` names another build.
+//! Does nothing without `--bench`, which `cargo bench` passes; `--quick` is a smoke test. `--only=100k`
+//! selects one store size, `--only=tls` the cost of TLS, and `--only=manners` that of misbehaving
+//! clients. `QUORUMGATE_BIN` selects another binary.
 
 #![expect(
     clippy::unwrap_used,
@@ -17,13 +16,13 @@
     clippy::cast_precision_loss,
     clippy::cast_sign_loss,
     clippy::cast_possible_truncation,
-    reason = "a benchmark stops at the first thing that is wrong, prints, and divides counts"
+    reason = "a benchmark panics on any error, prints its results and converts counts to floats"
 )]
 
 mod client;
 mod durable;
-mod manners;
 mod memory;
+mod misbehaving_clients;
 mod process;
 mod pushes;
 mod scrapes;
@@ -44,10 +43,10 @@ mod servers;
 mod support;
 
 use common::table::{Cell, Table, write_json};
-use common::{Effort, bench_folder, values};
+use common::{Effort, bench_dir, values};
 use process::{Checks, find_pushgateway, start_pushgateway, start_quorumgate};
+use servers::data_dir::DataDir;
 use servers::machine;
-use servers::place::Folder;
 use store::{LAYOUTS, Layout};
 
 /// Repetitions of each measurement.
@@ -64,7 +63,7 @@ fn main() {
     let tables = runtime.block_on(measure(effort));
     println!();
     tables.iter().for_each(Table::print);
-    write_json(&bench_folder().join("versus.json"), &about, &tables);
+    write_json(&bench_dir().join("versus.json"), &about, &tables);
 }
 
 async fn measure(effort: Effort) -> Vec<Table> {
@@ -91,8 +90,8 @@ async fn measure(effort: Effort) -> Vec<Table> {
         tables.push(tls::measure(effort).await);
     }
     if is_wanted("manners") {
-        progress("bad clients");
-        tables.push(manners::measure(effort).await);
+        progress("misbehaving clients");
+        tables.push(misbehaving_clients::measure(effort).await);
     }
     tables
 }
@@ -101,25 +100,25 @@ async fn measure_layout(layout: &Layout, effort: Effort, tables: [&mut Table; 3]
     let [pushes, scrapes, memory] = tables;
     progress("  memory");
     memory::measure(memory, layout).await;
-    let folder = Folder::new("stored");
-    let gate = start_quorumgate(folder.path(), &[]);
-    let unchecked = start_pushgateway(folder.path(), Checks::Off);
-    for server in [&gate, &unchecked] {
-        store::answers(server).await;
+    let dir = DataDir::new("stored");
+    let quorumgate = start_quorumgate(dir.path(), &[]);
+    let unchecked = start_pushgateway(dir.path(), Checks::Off);
+    for server in [&quorumgate, &unchecked] {
+        store::check_scrape(server).await;
         layout.load(server).await;
     }
     progress("  scrapes");
-    scrapes::measure(scrapes, layout, effort, [&gate, &unchecked]).await;
+    scrapes::measure(scrapes, layout, effort, [&quorumgate, &unchecked]).await;
 
-    // To load the original with its checks on takes minutes. Its state file is read unchecked.
+    // Loading the Pushgateway with checks on takes minutes, but it reads its state file unchecked.
     process::stop(unchecked);
-    let checked = start_pushgateway(folder.path(), Checks::On);
+    let checked = start_pushgateway(dir.path(), Checks::On);
     layout.verify(&checked).await;
     progress("  pushes");
-    pushes::measure(pushes, layout, effort, [&gate, &checked]).await;
+    pushes::measure(pushes, layout, effort, [&quorumgate, &checked]).await;
 }
 
-/// Two figures for the same thing and how many times better ours is.
+/// Three cells: the two values, and the factor by which quorumgate is better.
 fn compared(pair: [common::figure::Figure; 2], better: Better) -> Vec<Cell> {
     let [ours, theirs] = pair.each_ref().map(common::figure::Figure::median);
     let ratio = match better {
@@ -130,14 +129,14 @@ fn compared(pair: [common::figure::Figure; 2], better: Better) -> Vec<Cell> {
     vec![Cell::Measured(ours), Cell::Measured(theirs), Cell::Ratio(ratio)]
 }
 
-/// Which way a figure is better.
+/// Whether a lower or a higher value is better.
 #[derive(Debug, Clone, Copy)]
 enum Better {
     Lower,
     Higher,
 }
 
-/// Says what is going on: a full run takes minutes.
+/// Prints progress; a full run takes minutes.
 fn progress(what: &str) {
     println!("... {what}");
 }

@@ -1,4 +1,4 @@
-//! Resident memory for each stored series, in what a gateway goes through.
+//! Measures resident memory per stored series after successive workloads.
 
 use std::time::Duration;
 
@@ -6,17 +6,16 @@ use crate::client::{Connection, Encoding, ReadBytes, scrape};
 use crate::common::figure::Figure;
 use crate::common::table::Table;
 use crate::process::{Checks, Server, start_pushgateway, start_quorumgate};
-use crate::servers::place::Folder;
-use crate::servers::usage::{resident, settle};
+use crate::servers::data_dir::DataDir;
+use crate::servers::usage::{resident, wait_until_idle};
 use crate::store::{self, Layout};
 use crate::{Better, REPETITIONS, compared};
 
-/// Longer than either process puts off what it does behind the last request: writing the state
-/// down, collecting garbage, giving memory back.
-const CALM: Duration = Duration::from_secs(5);
-/// Times that groups are pushed again and scraped.
+/// Longer than either server defers background work: persisting, garbage collection, releasing memory.
+const IDLE_DELAY: Duration = Duration::from_secs(5);
+/// Rounds of pushes and scrapes per stage.
 const ROUNDS: usize = 10;
-/// What a process goes through, one after the other.
+/// The workloads, in order.
 const STAGES: [&str; 4] = [
     "after the first pushes",
     "then 1 % of the groups pushed ten times, gzip scrapes",
@@ -26,32 +25,32 @@ const STAGES: [&str; 4] = [
 
 pub(crate) fn table() -> Table {
     Table::new(
-        "Resident bytes for each stored series, above those of the empty process",
-        &["quorumgate", "original", "less"],
+        "Resident bytes per stored series, excluding those of the empty process",
+        &["quorumgate", "Pushgateway", "gain"],
     )
 }
 
-/// Adds the rows of a layout with enough series for the difference to mean something.
+/// Adds the rows of a layout, unless it has too few series for a meaningful result.
 pub(crate) async fn measure(table: &mut Table, layout: &Layout) {
     if layout.series() < 10_000 {
         return;
     }
     let mut stages = [(); STAGES.len()].map(|()| [Figure::default(), Figure::default()]);
     for _ in 0..REPETITIONS {
-        // Fresh processes each time: a heap remembers what it once had to hold.
-        let folder = Folder::new("memory");
+        // Use new processes each time, because a heap does not fully shrink.
+        let dir = DataDir::new("memory");
         let servers =
-            [start_quorumgate(folder.path(), &[]), start_pushgateway(folder.path(), Checks::Off)];
+            [start_quorumgate(dir.path(), &[]), start_pushgateway(dir.path(), Checks::Off)];
         for server in &servers {
-            store::answers(server).await;
-            settle(server.pid());
+            store::check_scrape(server).await;
+            wait_until_idle(server.pid());
         }
         let empty = servers.each_ref().map(|server| resident(server.pid()));
         for (stage, figures) in stages.iter_mut().enumerate() {
             for server in &servers {
-                go_through(stage, server, layout).await;
+                run_stage(stage, server, layout).await;
             }
-            note(figures, layout, &servers, empty);
+            record(figures, layout, &servers, empty);
         }
     }
     for (name, figures) in STAGES.iter().zip(stages) {
@@ -59,17 +58,17 @@ pub(crate) async fn measure(table: &mut Table, layout: &Layout) {
     }
 }
 
-async fn go_through(stage: usize, server: &Server, layout: &Layout) {
+async fn run_stage(stage: usize, server: &Server, layout: &Layout) {
     match stage {
         0 => layout.load(server).await,
-        1 => serve(server, layout, layout.groups.div_ceil(100), Encoding::Gzip).await,
-        2 => serve(server, layout, layout.groups, Encoding::Gzip).await,
-        _ => serve(server, layout, 0, Encoding::Plain).await,
+        1 => push_and_scrape(server, layout, layout.groups.div_ceil(100), Encoding::Gzip).await,
+        2 => push_and_scrape(server, layout, layout.groups, Encoding::Gzip).await,
+        _ => push_and_scrape(server, layout, 0, Encoding::Plain).await,
     }
 }
 
-/// Jobs that push again, and scrapes.
-async fn serve(server: &Server, layout: &Layout, groups: usize, encoding: Encoding) {
+/// Alternates between pushing to `groups` groups and scraping.
+async fn push_and_scrape(server: &Server, layout: &Layout, groups: usize, encoding: Encoding) {
     let mut connection = Connection::open(server.addr(), ReadBytes::LARGE).await;
     for version in 1..=ROUNDS {
         if groups > 0 {
@@ -79,11 +78,11 @@ async fn serve(server: &Server, layout: &Layout, groups: usize, encoding: Encodi
     }
 }
 
-/// Adds what each series takes once both processes have calmed down.
-fn note(figures: &mut [Figure; 2], layout: &Layout, servers: &[Server; 2], empty: [f64; 2]) {
-    std::thread::sleep(CALM);
+/// Records the bytes per series once both servers are idle.
+fn record(figures: &mut [Figure; 2], layout: &Layout, servers: &[Server; 2], empty: [f64; 2]) {
+    std::thread::sleep(IDLE_DELAY);
     for (at, figure) in figures.iter_mut().enumerate() {
-        settle(servers[at].pid());
+        wait_until_idle(servers[at].pid());
         let used = resident(servers[at].pid()) - empty[at];
         figure.add(used / layout.series() as f64);
     }

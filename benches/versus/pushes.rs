@@ -1,4 +1,4 @@
-//! What a push costs at different numbers of stored series.
+//! Measures the cost of a push at different numbers of stored series.
 
 use std::time::Instant;
 
@@ -9,17 +9,17 @@ use crate::common::payload;
 use crate::common::table::Table;
 use crate::process::Server;
 use crate::servers::request::put;
-use crate::servers::usage::{Cpu, settle};
+use crate::servers::usage::{Cpu, wait_until_idle};
 use crate::store::Layout;
 use crate::{Better, REPETITIONS, compared};
 
-/// Bodies that follow each other, so that no push repeats the one before.
+/// Versions of the body, so that consecutive pushes differ.
 const VERSIONS: usize = 8;
 
 pub(crate) fn table() -> Table {
     Table::new(
-        "Pushes from one kept-alive client, checks on (quorumgate: durable; original: in memory)",
-        &["pushes/s", "original", "more", "CPU us/push", "original us", "less"],
+        "Pushes from one keep-alive client, checks on (quorumgate: durable; Pushgateway: in memory)",
+        &["pushes/s", "Pushgateway", "gain", "CPU us/push", "Pushgateway us", "CPU gain"],
     )
 }
 
@@ -31,7 +31,7 @@ pub(crate) async fn measure(
     servers: [&Server; 2],
 ) {
     for (name, path, body) in [
-        ("100 series", "/metrics/job/pusher", hundred as fn(usize) -> Vec<u8>),
+        ("100 series", "/metrics/job/pusher", hundred_series as fn(usize) -> Vec<u8>),
         ("1 sample", "/metrics/job/single", one_sample),
     ] {
         let requests: Vec<Vec<u8>> = (0..VERSIONS).map(|v| put(path, &body(v))).collect();
@@ -40,7 +40,7 @@ pub(crate) async fn measure(
         for repetition in 0..=REPETITIONS {
             for (at, server) in servers.iter().enumerate() {
                 let (rate, cost) = run(server, &requests, effort).await;
-                // The first time is for caches to fill and heaps to grow.
+                // The first repetition is a warm-up.
                 if repetition > 0 {
                     rates[at].add(rate);
                     costs[at].add(cost);
@@ -54,7 +54,7 @@ pub(crate) async fn measure(
     }
 }
 
-fn hundred(version: usize) -> Vec<u8> {
+fn hundred_series(version: usize) -> Vec<u8> {
     payload::text(payload::GROUP_SERIES, version)
 }
 
@@ -66,15 +66,15 @@ fn one_sample(version: usize) -> Vec<u8> {
 async fn run(server: &Server, requests: &[Vec<u8>], effort: Effort) -> (f64, f64) {
     let seconds = effort.pick(0.1, 0.7);
     let mut connection = Connection::open(server.addr(), ReadBytes::SMALL).await;
-    settle(server.pid());
-    let used = Cpu::of(server.pid());
-    let begun = Instant::now();
+    wait_until_idle(server.pid());
+    let used = Cpu::read(server.pid());
+    let started = Instant::now();
     let mut count = 0;
-    while begun.elapsed().as_secs_f64() < seconds || count < 2 * VERSIONS {
+    while started.elapsed().as_secs_f64() < seconds || count < 2 * VERSIONS {
         connection.send(&requests[count % VERSIONS]).await;
         count += 1;
     }
-    let rate = count as f64 / begun.elapsed().as_secs_f64();
-    settle(server.pid());
-    (rate, Cpu::of(server.pid()).since(used) / count as f64)
+    let rate = count as f64 / started.elapsed().as_secs_f64();
+    wait_until_idle(server.pid());
+    (rate, Cpu::read(server.pid()).since(used) / count as f64)
 }

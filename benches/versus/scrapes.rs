@@ -1,4 +1,4 @@
-//! What a scrape costs at different numbers of stored series.
+//! Measures the cost of a scrape at different numbers of stored series.
 
 use std::time::Instant;
 
@@ -7,13 +7,13 @@ use crate::common::Effort;
 use crate::common::figure::Figure;
 use crate::common::table::{Cell, Table};
 use crate::process::Server;
-use crate::servers::usage::{Cpu, settle};
+use crate::servers::usage::{Cpu, wait_until_idle};
 use crate::store::Layout;
 use crate::{Better, REPETITIONS, compared};
 
 const MIB: f64 = 1024.0 * 1024.0;
 
-/// What is pushed between two scrapes.
+/// The groups that are pushed between two scrapes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Changed {
     Nothing,
@@ -38,9 +38,8 @@ impl Changed {
         }
     }
 
-    /// Whether it says anything about such a layout. Everything is pushed anew only at the largest
-    /// size, where it is compared with little.
-    fn fits(self, layout: &Layout) -> bool {
+    /// Whether this case is measured for `layout`: a change needs enough groups to be meaningful.
+    fn applies_to(self, layout: &Layout) -> bool {
         match self {
             Changed::Nothing => true,
             Changed::OnePercent => layout.groups >= 100,
@@ -49,7 +48,7 @@ impl Changed {
     }
 }
 
-/// What one repetition measured, for each scrape.
+/// The per-scrape result of one repetition.
 #[derive(Debug, Clone, Copy)]
 struct Cost {
     seconds: f64,
@@ -59,8 +58,17 @@ struct Cost {
 
 pub(crate) fn table() -> Table {
     Table::new(
-        "Scrapes in the text format (latency to the last byte, CPU with background work after it)",
-        &["ms", "original", "less", "CPU ms", "original ms", "less CPU", "MiB", "original MiB"],
+        "Scrapes in the text format (latency to the last byte; CPU includes background work)",
+        &[
+            "ms",
+            "Pushgateway",
+            "gain",
+            "CPU ms",
+            "Pushgateway ms",
+            "CPU gain",
+            "MiB",
+            "Pushgateway MiB",
+        ],
     )
 }
 
@@ -74,15 +82,15 @@ pub(crate) async fn measure(
     let mut version = 0;
     for encoding in [Encoding::Plain, Encoding::Gzip] {
         for changed in [Changed::Nothing, Changed::OnePercent, Changed::Everything] {
-            if !changed.fits(layout) {
+            if !changed.applies_to(layout) {
                 continue;
             }
             let mut costs: [Vec<Cost>; 2] = [Vec::new(), Vec::new()];
             for repetition in 0..=REPETITIONS {
                 for (at, server) in servers.iter().enumerate() {
-                    let run = Run { server, layout, encoding, changed, effort };
+                    let run = Repetition { server, layout, encoding, changed, effort };
                     let cost = run.measure(&mut version).await;
-                    // The first time is for caches to fill and heaps to grow.
+                    // The first repetition is a warm-up.
                     if repetition > 0 {
                         costs[at].push(cost);
                     }
@@ -102,8 +110,7 @@ pub(crate) async fn measure(
     }
 }
 
-/// One repetition.
-struct Run<'a> {
+struct Repetition<'a> {
     server: &'a Server,
     layout: &'a Layout,
     encoding: Encoding,
@@ -111,7 +118,7 @@ struct Run<'a> {
     effort: Effort,
 }
 
-impl Run<'_> {
+impl Repetition<'_> {
     async fn measure(&self, version: &mut usize) -> Cost {
         let seconds_max = self.effort.pick(0.1, 0.5);
         let scrapes_max = match self.changed {
@@ -123,30 +130,30 @@ impl Run<'_> {
         let request = scrape(self.encoding);
         let mut connection = Connection::open(self.server.addr(), ReadBytes::LARGE).await;
         let (mut latencies, mut cpu_seconds, mut bytes) = (Figure::default(), 0.0, 0);
-        let begun = Instant::now();
-        settle(pid);
-        let mut used = Cpu::of(pid);
+        let started = Instant::now();
+        wait_until_idle(pid);
+        let mut used = Cpu::read(pid);
         let mut count = 0;
-        while count < scrapes_max && (count < 3 || begun.elapsed().as_secs_f64() < seconds_max) {
+        while count < scrapes_max && (count < 3 || started.elapsed().as_secs_f64() < seconds_max) {
             let groups = self.changed.groups(self.layout);
             if groups > 0 {
                 *version += 1;
                 self.layout.push_groups(self.server, groups, *version).await;
-                settle(pid);
-                used = Cpu::of(pid);
+                wait_until_idle(pid);
+                used = Cpu::read(pid);
             }
             let sent = Instant::now();
             bytes = connection.exchange(&request, |_| ()).await;
             latencies.add(sent.elapsed().as_secs_f64());
             count += 1;
             if groups > 0 {
-                settle(pid);
-                cpu_seconds += Cpu::of(pid).since(used);
+                wait_until_idle(pid);
+                cpu_seconds += Cpu::read(pid).since(used);
             }
         }
         if self.changed == Changed::Nothing {
-            settle(pid);
-            cpu_seconds = Cpu::of(pid).since(used);
+            wait_until_idle(pid);
+            cpu_seconds = Cpu::read(pid).since(used);
         }
         Cost { seconds: latencies.median(), cpu_seconds: cpu_seconds / f64::from(count), bytes }
     }

@@ -1,4 +1,4 @@
-//! What is stored while something is measured.
+//! Fills a server with the series that are stored during a measurement.
 
 use std::io::Read;
 use std::time::{Duration, Instant};
@@ -9,7 +9,7 @@ use crate::client::{Connection, Encoding, ReadBytes, scrape};
 use crate::common::payload;
 use crate::process::Server;
 use crate::servers::request::put;
-use crate::servers::usage::settle;
+use crate::servers::usage::wait_until_idle;
 
 /// How many series are stored, and in how many groups.
 #[derive(Debug)]
@@ -19,7 +19,7 @@ pub(crate) struct Layout {
     group_series: usize,
 }
 
-/// All that is measured. The last is the worst that one client can do to the original.
+/// The measured layouts. The last is the worst case that one client can create for the Pushgateway.
 pub(crate) const LAYOUTS: &[Layout] = &[
     Layout { name: "0", groups: 0, group_series: payload::GROUP_SERIES },
     Layout { name: "1k", groups: 10, group_series: payload::GROUP_SERIES },
@@ -28,9 +28,9 @@ pub(crate) const LAYOUTS: &[Layout] = &[
     Layout { name: "100k in 1 group", groups: 1, group_series: 100_000 },
 ];
 
-/// How long it may take until what was pushed is there.
-const PATIENCE: Duration = Duration::from_secs(20);
-/// Clients that load at once; how it is loaded is not measured.
+/// How long pushed series may take to appear in a scrape.
+const VISIBILITY_TIMEOUT: Duration = Duration::from_secs(20);
+/// Concurrent clients that fill the store. Filling is not measured.
 const LOADERS: usize = 16;
 
 impl Layout {
@@ -38,7 +38,7 @@ impl Layout {
         self.groups * self.group_series
     }
 
-    /// Stores everything and checks that it is there.
+    /// Pushes all groups and verifies that they are stored.
     pub(crate) async fn load(&self, server: &Server) {
         self.push_groups(server, self.groups, 0).await;
         self.verify(server).await;
@@ -62,27 +62,31 @@ impl Layout {
         loaders.join_all().await;
     }
 
-    /// Checks that a scrape has all series, so that nothing is measured that did not happen. The
-    /// original without checks acknowledges a push before it has stored it, so this may take a while.
+    /// Waits until a scrape has all series. Without checks, the Pushgateway acknowledges a push before
+    /// storing it, so this may take a while.
     pub(crate) async fn verify(&self, server: &Server) {
-        let begun = Instant::now();
+        let started = Instant::now();
         loop {
             let series = scraped_series(server).await;
             if series == self.series() {
                 return;
             }
-            assert!(begun.elapsed() < PATIENCE, "{series} series instead of {} stored", self.name);
-            settle(server.pid());
+            assert!(
+                started.elapsed() < VISIBILITY_TIMEOUT,
+                "{series} series instead of {} stored",
+                self.name
+            );
+            wait_until_idle(server.pid());
         }
     }
 }
 
-/// Waits until a server answers scrapes.
-pub(crate) async fn answers(server: &Server) {
+/// Checks that a server responds to a scrape.
+pub(crate) async fn check_scrape(server: &Server) {
     scraped_series(server).await;
 }
 
-/// Scrapes as Prometheus does.
+/// Scrapes with gzip, as Prometheus does, and counts the benchmark's series.
 async fn scraped_series(server: &Server) -> usize {
     let (mut body, mut text) = (Vec::new(), Vec::new());
     let mut connection = Connection::open(server.addr(), ReadBytes::LARGE).await;

@@ -1,4 +1,4 @@
-//! What TLS and a password cost, beside the same program without them.
+//! Measures the cost of TLS and basic auth, compared with plain HTTP.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -16,60 +16,62 @@ use crate::common::figure::Figure;
 use crate::common::table::{Cell, Table};
 use crate::common::{Effort, payload};
 use crate::process::{Server, start_quorumgate};
-use crate::servers::place::Folder;
+use crate::servers::data_dir::DataDir;
 use crate::servers::request::put;
-use crate::servers::usage::{Cpu, settle};
+use crate::servers::usage::{Cpu, wait_until_idle};
 
 const PASSWORD: &str = "bench";
 
-/// quorumgate with 10,000 series.
-pub(crate) struct Gate {
+/// A running quorumgate that stores 10,000 series.
+pub(crate) struct Fixture {
     pub(crate) server: Server,
-    pub(crate) way: Way,
-    _folder: Folder,
+    pub(crate) endpoint: Endpoint,
+    _dir: DataDir,
 }
 
-/// How clients get to it.
+/// The address and TLS settings with which clients connect.
 #[derive(Clone)]
-pub(crate) struct Way {
+pub(crate) struct Endpoint {
     pub(crate) addr: SocketAddr,
     tls: Option<TlsConnector>,
 }
 
-impl Gate {
-    pub(crate) async fn start(guarded: bool) -> Gate {
-        let folder = Folder::new(if guarded { "guarded" } else { "plain" });
-        let (flag, tls) = guarded.then(|| configure(&folder)).unzip();
-        let server = start_quorumgate(folder.path(), flag.as_slice());
-        let way = Way { addr: server.addr(), tls };
-        let mut connection = way.open(ReadBytes::SMALL).await;
+impl Fixture {
+    pub(crate) async fn start(with_tls: bool) -> Fixture {
+        let dir = DataDir::new(if with_tls { "tls" } else { "plain" });
+        let (flag, tls) = with_tls.then(|| configure(&dir)).unzip();
+        let server = start_quorumgate(dir.path(), flag.as_slice());
+        let endpoint = Endpoint { addr: server.addr(), tls };
+        let mut connection = endpoint.open(ReadBytes::SMALL).await;
         for group in 0..100 {
-            connection.send(&way.signed(&push(group, 0))).await;
+            connection.send(&endpoint.authenticated(&push(group, 0))).await;
         }
-        Gate { server, way, _folder: folder }
+        Fixture { server, endpoint, _dir: dir }
     }
 }
 
-/// The flag for a key on P-256 and a hash of cost 10, and a client that never resumes, as new processes.
-#[expect(deprecated, reason = "the one provider that is built")]
-fn configure(folder: &Folder) -> (String, TlsConnector) {
+/// Writes a web configuration with a P-256 key and a bcrypt hash of cost 10. Returns its flag, and a
+/// client that never resumes a TLS session, like a new process.
+#[expect(deprecated, reason = "only one crypto provider is compiled in")]
+fn configure(dir: &DataDir) -> (String, TlsConnector) {
     let signing_key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let params = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
-    let made = rcgen::CertifiedKey { cert: params.self_signed(&signing_key).unwrap(), signing_key };
+    let certified =
+        rcgen::CertifiedKey { cert: params.self_signed(&signing_key).unwrap(), signing_key };
     let file = serde_json::json!({
-        "tls_server_config": { "cert": made.cert.pem(), "key": made.signing_key.serialize_pem() },
+        "tls_server_config": { "cert": certified.cert.pem(), "key": certified.signing_key.serialize_pem() },
         "basic_auth_users": { "a": bcrypt::hash(PASSWORD, 10).unwrap() },
     });
-    let path = folder.path().join("web.yml");
+    let path = dir.path().join("web.yml");
     std::fs::write(&path, file.to_string()).unwrap();
     let mut roots = RootCertStore::empty();
-    roots.add(made.cert.der().clone()).unwrap();
+    roots.add(certified.cert.der().clone()).unwrap();
     let mut client = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
     client.resumption = Resumption::disabled();
     (format!("--web.config.file={}", path.display()), Arc::new(client).into())
 }
 
-impl Way {
+impl Endpoint {
     pub(crate) async fn connect(&self) -> std::io::Result<Stream> {
         let socket = TcpStream::connect(self.addr).await?;
         socket.set_nodelay(true)?;
@@ -80,11 +82,11 @@ impl Way {
     }
 
     async fn open(&self, read_bytes: ReadBytes) -> Connection {
-        Connection::over(self.connect().await.unwrap(), read_bytes)
+        Connection::from_stream(self.connect().await.unwrap(), read_bytes)
     }
 
-    /// With the password, if one is asked for.
-    pub(crate) fn signed(&self, request: &[u8]) -> Vec<u8> {
+    /// Adds credentials to a request if the server requires them.
+    pub(crate) fn authenticated(&self, request: &[u8]) -> Vec<u8> {
         if self.tls.is_some() { with_password(request, PASSWORD) } else { request.to_vec() }
     }
 }
@@ -101,21 +103,22 @@ pub(crate) fn push(group: usize, version: usize) -> Vec<u8> {
 
 pub(crate) async fn measure(effort: Effort) -> Table {
     let mut table = Table::new(
-        "TLS 1.3 and a password beside plain HTTP: one client, 10k series stored",
-        &["TLS /s", "plain /s", "of plain", "TLS CPU us", "plain CPU us", "CPU of plain"],
+        "TLS 1.3 and basic auth compared with plain HTTP: one client, 10k series stored",
+        &["TLS /s", "plain /s", "vs plain", "TLS CPU us", "plain CPU us", "CPU vs plain"],
     );
-    let gates = [Gate::start(true).await, Gate::start(false).await];
+    let fixtures = [Fixture::start(true).await, Fixture::start(false).await];
     for (name, requests, read_bytes) in [
         ("push of 100 series", vec![push(0, 1), push(0, 2)], ReadBytes::SMALL),
         ("scrape", vec![scrape(Encoding::Plain)], ReadBytes::LARGE),
         ("scrape with gzip", vec![scrape(Encoding::Gzip)], ReadBytes::LARGE),
     ] {
-        for (kind, is_kept) in [("kept", true), ("new", false)] {
+        for (kind, keep_alive) in [("reused", true), ("new", false)] {
             let mut figures: [[Figure; 2]; 2] = Default::default();
             for repetition in 0..=REPETITIONS {
-                for (at, gate) in gates.iter().enumerate() {
-                    let [rate, cost] = run(gate, &requests, is_kept, read_bytes, effort).await;
-                    // The first time is for caches to fill.
+                for (at, fixture) in fixtures.iter().enumerate() {
+                    let [rate, cost] =
+                        run(fixture, &requests, keep_alive, read_bytes, effort).await;
+                    // The first repetition is a warm-up.
                     if repetition > 0 {
                         figures[0][at].add(rate);
                         figures[1][at].add(cost);
@@ -132,25 +135,26 @@ pub(crate) async fn measure(effort: Effort) -> Table {
     table
 }
 
-/// Requests in a second, and microseconds of the server's CPU for each.
+/// Returns requests per second and server CPU microseconds per request.
 async fn run(
-    gate: &Gate,
+    fixture: &Fixture,
     requests: &[Vec<u8>],
-    is_kept: bool,
+    keep_alive: bool,
     read_bytes: ReadBytes,
     effort: Effort,
 ) -> [f64; 2] {
-    let requests: Vec<_> = requests.iter().map(|request| gate.way.signed(request)).collect();
-    let (mut connection, pid) = (gate.way.open(read_bytes).await, gate.server.pid());
-    let (used, begun, mut count) = (Cpu::of(pid), Instant::now(), 0);
-    while begun.elapsed().as_secs_f64() < effort.pick(0.1, 0.7) {
-        if !is_kept {
-            connection = gate.way.open(read_bytes).await;
+    let requests: Vec<_> =
+        requests.iter().map(|request| fixture.endpoint.authenticated(request)).collect();
+    let (mut connection, pid) = (fixture.endpoint.open(read_bytes).await, fixture.server.pid());
+    let (used, started, mut count) = (Cpu::read(pid), Instant::now(), 0);
+    while started.elapsed().as_secs_f64() < effort.pick(0.1, 0.7) {
+        if !keep_alive {
+            connection = fixture.endpoint.open(read_bytes).await;
         }
         connection.send(&requests[count % requests.len()]).await;
         count += 1;
     }
-    let seconds = begun.elapsed().as_secs_f64();
-    settle(pid);
-    [count as f64 / seconds, Cpu::of(pid).since(used) * 1e6 / count as f64]
+    let seconds = started.elapsed().as_secs_f64();
+    wait_until_idle(pid);
+    [count as f64 / seconds, Cpu::read(pid).since(used) * 1e6 / count as f64]
 }

@@ -1,14 +1,14 @@
-//! Certificates for tests. A suite that needs them includes this file as its module `certs`.
+//! Test certificates. A suite that needs them includes this file as its module `certs`.
 
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa,
     KeyPair, KeyUsagePurpose, SanType, date_time_ymd,
 };
 
-/// A certificate authority, valid until 2100 begins.
+/// A certificate authority, valid until January 1, 2100.
 pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);
 
-/// A certificate for servers and clients, and its key, in PEM.
+/// A PEM certificate for server and client authentication, with its private key.
 pub(crate) struct Identity {
     pub(crate) cert: String,
     pub(crate) key: String,
@@ -32,12 +32,12 @@ impl Authority {
         self.0.pem()
     }
 
-    /// Valid until 2090 begins. Each name is an IP address, URI, e-mail address or DNS name, by its looks.
+    /// Issues a certificate valid until 2090. Each name's syntax decides its SAN type: IP, URI, e-mail or DNS.
     pub(crate) fn issue(&self, names: &[&str]) -> Identity {
         self.issue_until(names, 2090)
     }
 
-    /// Valid from 1975 until a year begins.
+    /// Issues a certificate valid from 1975 until January 1 of `year`.
     pub(crate) fn issue_until(&self, names: &[&str], year: i32) -> Identity {
         let mut params = params("common-name", year);
         params.subject_alt_names = names.iter().copied().map(alternative_name).collect();

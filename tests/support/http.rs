@@ -1,11 +1,11 @@
-//! An HTTP/1 client that sends exactly the bytes it is given: odd paths, malformed requests, bodies
-//! of any kind. One connection per request, and a limit to all of it.
+//! An HTTP/1 client that sends exactly the bytes it is given, including malformed requests. It opens
+//! one connection per request, and one timeout covers the entire exchange.
 
 use std::io::{self, BufRead as _, BufReader, Read, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
-/// One answer, as it came over the wire.
+/// An HTTP response. The body is not decompressed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Response {
     pub(crate) status: u16,
@@ -14,17 +14,16 @@ pub(crate) struct Response {
 }
 
 impl Response {
-    /// The value of a header, its name in any case.
+    /// The value of a header. The name is case-insensitive.
     pub(crate) fn header(&self, name: &str) -> Option<&str> {
         self.headers.iter().find(|(n, _)| n.eq_ignore_ascii_case(name)).map(|(_, v)| v.as_str())
     }
 
-    /// The body as text.
     pub(crate) fn text(&self) -> String {
         String::from_utf8_lossy(&self.body).into_owned()
     }
 
-    /// A metric in a scrape: the sum over its series, if there are any.
+    /// The sum over all series of a metric in a scrape, or `None` if it has no series.
     pub(crate) fn metric(&self, name: &str) -> Option<f64> {
         let text = self.text();
         let values = text.lines().filter_map(|line| {
@@ -37,24 +36,24 @@ impl Response {
     }
 }
 
-/// Why there is no answer.
+/// Why a request got no response.
 #[derive(Debug)]
 pub(crate) enum Lost {
-    /// No byte was sent, for there was no connection.
+    /// The connection failed, so nothing was sent.
     NotSent(io::Error),
-    /// The server may have got all of it. It closed the connection, took too long, or said something
-    /// that is not HTTP.
+    /// The server may have received the request, but it closed the connection, timed out or sent
+    /// invalid HTTP.
     Sent(io::Error),
 }
 
 impl From<Lost> for io::Error {
-    fn from(lost: Lost) -> io::Error {
-        let (Lost::NotSent(err) | Lost::Sent(err)) = lost;
+    fn from(err: Lost) -> io::Error {
+        let (Lost::NotSent(err) | Lost::Sent(err)) = err;
         err
     }
 }
 
-/// A request in parts, where nothing odd is needed.
+/// Encodes a well-formed request.
 pub(crate) fn request(
     method: &str,
     target: &str,
@@ -73,48 +72,48 @@ pub(crate) fn request(
     [head.join("\r\n").as_bytes(), b"\r\n\r\n", body].concat()
 }
 
-/// Sends a plain request; what is wrong if there is no answer.
+/// Sends a request without extra headers. The error names the request and the cause.
 pub(crate) fn ask(
     to: SocketAddr,
     method: &str,
     target: &str,
     body: &[u8],
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Response, String> {
-    exchange(to, &request(method, target, &[], body), patience)
-        .map_err(|lost| format!("{method} {target} at {to}: {}", io::Error::from(lost)))
+    exchange(to, &request(method, target, &[], body), timeout)
+        .map_err(|err| format!("{method} {target} at {to}: {}", io::Error::from(err)))
 }
 
-/// Sends raw bytes and reads one answer.
+/// Sends raw bytes and reads one response.
 pub(crate) fn exchange(
     to: SocketAddr,
     request: &[u8],
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Response, Lost> {
-    let deadline = Instant::now() + patience;
-    let mut stream = TcpStream::connect_timeout(&to, patience).map_err(Lost::NotSent)?;
-    let ready = stream.set_nodelay(true).and_then(|()| stream.set_write_timeout(Some(patience)));
-    // A server may answer and close before it has read everything; then its answer still counts.
+    let deadline = Instant::now() + timeout;
+    let mut stream = TcpStream::connect_timeout(&to, timeout).map_err(Lost::NotSent)?;
+    let ready = stream.set_nodelay(true).and_then(|()| stream.set_write_timeout(Some(timeout)));
+    // A server may respond and close before it has read the request; that response still counts.
     let sent = ready.and_then(|()| stream.write_all(request));
     Answer::on(&mut stream, deadline)
         .whole(request.starts_with(b"HEAD "))
         .map_err(|err| Lost::Sent(sent.err().unwrap_or(err)))
 }
 
-/// An answer that comes over an open connection.
-pub(crate) struct Answer<'a>(BufReader<Until<'a>>);
+/// Reads responses from an open connection.
+pub(crate) struct Answer<'a>(BufReader<DeadlineStream<'a>>);
 
-/// A stream that is read up to a deadline.
-struct Until<'a> {
+/// A stream whose reads fail after a deadline.
+struct DeadlineStream<'a> {
     stream: &'a mut TcpStream,
     deadline: Instant,
 }
 
-impl Read for Until<'_> {
+impl Read for DeadlineStream<'_> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         let left = self.deadline.saturating_duration_since(Instant::now());
         if left.is_zero() {
-            return Err(io::Error::new(io::ErrorKind::TimedOut, "no answer in time"));
+            return Err(io::Error::new(io::ErrorKind::TimedOut, "timed out reading the response"));
         }
         self.stream.set_read_timeout(Some(left))?;
         self.stream.read(into)
@@ -127,10 +126,10 @@ fn malformed(what: &str) -> io::Error {
 
 impl Answer<'_> {
     pub(crate) fn on(stream: &mut TcpStream, deadline: Instant) -> Answer<'_> {
-        Answer(BufReader::new(Until { stream, deadline }))
+        Answer(BufReader::new(DeadlineStream { stream, deadline }))
     }
 
-    /// Reads all of it, passing over interim (1xx) ones. To a HEAD request there is no body.
+    /// Reads a complete response, skipping interim (1xx) ones. Set `head_only` after a HEAD request.
     pub(crate) fn whole(&mut self, head_only: bool) -> io::Result<Response> {
         loop {
             let mut response = self.head()?;
@@ -144,7 +143,7 @@ impl Answer<'_> {
         }
     }
 
-    /// Reads the head, and leaves the body where it is.
+    /// Reads the status line and headers, and leaves the body unread.
     pub(crate) fn head(&mut self) -> io::Result<Response> {
         let start = self.line()?;
         let mut words = start.split(' ');
@@ -174,9 +173,9 @@ impl Answer<'_> {
     }
 
     fn take(&mut self, n: usize) -> io::Result<Vec<u8>> {
-        let mut taken = vec![0; n];
-        self.0.read_exact(&mut taken)?;
-        Ok(taken)
+        let mut bytes = vec![0; n];
+        self.0.read_exact(&mut bytes)?;
+        Ok(bytes)
     }
 
     fn body(&mut self, response: &Response) -> io::Result<Vec<u8>> {

@@ -17,8 +17,8 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-/// How long `eventually` waits between two looks.
-const PAUSE: Duration = Duration::from_millis(10);
+/// Polling interval of `eventually`.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The root of the repository.
 pub(crate) fn root() -> PathBuf {
@@ -41,18 +41,17 @@ pub(crate) fn say(line: &str) {
     drop(std::io::stderr().write_all(format!("{line}\n").as_bytes()));
 }
 
-/// All files in a folder and in those below it, sorted; none where there is no such folder.
-pub(crate) fn files_below(folder: &Path) -> Vec<PathBuf> {
+/// All files below `dir`, recursively and sorted. Empty if `dir` does not exist.
+pub(crate) fn files_below(dir: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    for path in std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
-    {
+    for path in std::fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path()) {
         if path.is_dir() { found.extend(files_below(&path)) } else { found.push(path) }
     }
     found.sort();
     found
 }
 
-/// Looks until `probe` yields something, at most for `limit`.
+/// Polls until `probe` returns `Some`. Returns `None` after `limit`.
 pub(crate) fn eventually<T>(limit: Duration, mut probe: impl FnMut() -> Option<T>) -> Option<T> {
     let deadline = Instant::now() + limit;
     loop {
@@ -60,7 +59,7 @@ pub(crate) fn eventually<T>(limit: Duration, mut probe: impl FnMut() -> Option<T
         if found.is_some() || Instant::now() >= deadline {
             return found;
         }
-        std::thread::sleep(PAUSE);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }
 

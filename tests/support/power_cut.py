@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Cuts the power of mounted ext4 file systems, of all at once: what was not synced is lost.
+"""Simulates a simultaneous power loss on mounted ext4 file systems: unsynced data is lost.
 
 Usage: power_cut.py MOUNT_POINT...
 
-The shutdown ioctl with the flag NOLOGFLUSH aborts the journal without writing it, which is what the
-disk would hold after a power failure, given a disk that keeps what it was told to flush.
+The shutdown ioctl with NOLOGFLUSH aborts the journal without writing it. That leaves what a disk that
+honors flushes would hold after a power failure.
 """
 import fcntl
 import os

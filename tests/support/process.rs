@@ -1,4 +1,4 @@
-//! Processes beside the test: quorumgate above all.
+//! Child processes: spawning, log capture, signals and cleanup.
 
 use std::fs::File;
 use std::net::SocketAddr;
@@ -11,7 +11,7 @@ use super::{eventually, tools, wait_for};
 /// How long a test waits for a process to start or stop, or for a condition to hold.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
 
-/// The quorumgate under test: the one that `QUORUMGATE_BIN` names, or else the one just built.
+/// The quorumgate binary under test: `QUORUMGATE_BIN` if set, otherwise the one Cargo just built.
 pub(crate) fn program() -> PathBuf {
     std::env::var_os("QUORUMGATE_BIN")
         .unwrap_or_else(|| env!("CARGO_BIN_EXE_quorumgate").into())
@@ -25,11 +25,11 @@ pub(crate) fn version(program: &Path) -> String {
     text.split_whitespace().nth(2).unwrap_or_default().to_owned()
 }
 
-/// A process that does not outlive the test.
+/// A child process that is killed on drop.
 pub(crate) struct Process(pub(crate) Child);
 
 impl Process {
-    /// Starts it. What it says on standard error goes to the end of `log`.
+    /// Spawns `command` with its stderr appended to `log`.
     pub(crate) fn start(command: &mut Command, log: &File) -> std::io::Result<Process> {
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log.try_clone()?);
         command.spawn().map(Process)
@@ -39,19 +39,19 @@ impl Process {
         self.0.id()
     }
 
-    /// How it has ended, if it has.
+    /// The exit status, or `None` if the process is still running.
     pub(crate) fn ended(&mut self) -> Option<ExitStatus> {
         self.0.try_wait().unwrap()
     }
 
-    /// Waits until it ends by itself; `None`: it does not.
+    /// Waits for the process to exit. Returns `None` after `limit`.
     pub(crate) fn wait(&mut self, limit: Duration) -> Option<ExitStatus> {
         eventually(limit, || self.ended())
     }
 
-    /// Ends it the hard way, as a crash would, unless it has ended; how it did.
+    /// Sends SIGKILL unless the process has already exited, and returns its exit status.
     pub(crate) fn kill(&mut self) -> ExitStatus {
-        // Fails only if it has already ended.
+        // Fails only if it has already exited.
         drop(self.0.kill());
         self.0.wait().unwrap()
     }
@@ -63,39 +63,39 @@ impl Drop for Process {
     }
 }
 
-/// A process, and what it says on standard error.
+/// A child process whose stderr is captured in a temporary file. It is killed on drop.
 pub(crate) struct Run {
     process: Process,
-    said: File,
+    log: File,
 }
 
 impl Run {
     pub(crate) fn start(mut command: Command) -> Run {
-        let said = tempfile::tempfile().unwrap();
-        let process = Process::start(&mut command, &said);
+        let log = tempfile::tempfile().unwrap();
+        let process = Process::start(&mut command, &log);
         let process = process.unwrap_or_else(|e| panic!("cannot start {command:?}: {e}"));
-        Run { process, said }
+        Run { process, log }
     }
 
     pub(crate) fn pid(&self) -> u32 {
         self.process.pid()
     }
 
-    /// Everything said on standard error so far.
+    /// Everything written to stderr so far.
     pub(crate) fn stderr(&self) -> String {
-        said(&self.said)
+        said(&self.log)
     }
 
-    /// Waits for this to be said on standard error; everything said so far.
+    /// Waits until stderr contains `part`, and returns all of stderr.
     pub(crate) fn until_said(&self, part: &str) -> String {
-        wait_for(PATIENCE, part, || Some(self.stderr()).filter(|said| said.contains(part)))
+        wait_for(PATIENCE, part, || Some(self.stderr()).filter(|log| log.contains(part)))
     }
 
-    /// Where quorumgate listens, once it has said so: `msg="listening" ... address=127.0.0.1:PORT`.
+    /// quorumgate's web address, once it has logged `msg="listening" ... address=127.0.0.1:PORT`.
     pub(crate) fn listening(&self) -> Option<SocketAddr> {
-        let said = self.stderr();
-        // Its last line may still be on its way.
-        let mut lines = said.rsplit_once('\n')?.0.lines();
+        let log = self.stderr();
+        // Ignore the last line, which may be incomplete.
+        let mut lines = log.rsplit_once('\n')?.0.lines();
         let line =
             lines.find(|l| l.contains("msg=\"listening\"") || l.contains("msg=listening"))?;
         line.split(" address=").nth(1)?.split(' ').next()?.trim_matches('"').parse().ok()
@@ -103,25 +103,24 @@ impl Run {
 
     /// Sends a signal by its name, such as `TERM`.
     pub(crate) fn signal(&self, name: &str) {
-        assert!(signal(name, &[self.pid()]), "the process is gone");
+        assert!(signal(name, &[self.pid()]), "the process has already exited");
     }
 
-    /// How the process has ended, if it has.
+    /// The exit status, or `None` if the process is still running.
     pub(crate) fn ended(&mut self) -> Option<ExitStatus> {
         self.process.ended()
     }
 
-    /// Whether the process has ended by itself.
     pub(crate) fn has_stopped(&mut self) -> bool {
         self.ended().is_some()
     }
 
-    /// Waits for the process to end by itself.
+    /// Waits for the process to exit, and panics on timeout.
     pub(crate) fn wait(&mut self) -> ExitStatus {
-        self.process.wait(PATIENCE).expect("the process does not stop")
+        self.process.wait(PATIENCE).expect("timed out waiting for the process to exit")
     }
 
-    /// Ends the process the hard way, as a crash would.
+    /// Sends SIGKILL, which simulates a crash.
     pub(crate) fn kill(&mut self) {
         self.process.kill();
     }
@@ -134,18 +133,18 @@ pub(crate) fn memory(pid: u32, field: &str) -> u64 {
     line.unwrap().split_whitespace().next().unwrap().parse::<u64>().unwrap() << 10
 }
 
-/// All that processes have said into this file, also one that has no name any more.
+/// Reads a log file from the start, even if it is unlinked, without moving its write offset.
 pub(crate) fn said(log: &File) -> String {
     use std::os::fd::AsRawFd as _;
     let bytes = std::fs::read(format!("/proc/self/fd/{}", log.as_raw_fd())).unwrap();
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// Sends a signal by its name to processes by their ids, or to groups by `-` and theirs, in one go;
-/// whether all of them were there.
-pub(crate) fn signal(name: &str, whom: &[impl ToString]) -> bool {
-    let whom: Vec<String> = whom.iter().map(ToString::to_string).collect();
+/// Sends a named signal with one `kill` command. A target is a process id, or `-` and a process
+/// group id. Returns whether all targets existed.
+pub(crate) fn signal(name: &str, targets: &[impl ToString]) -> bool {
+    let targets: Vec<String> = targets.iter().map(ToString::to_string).collect();
     // BusyBox does not accept `--` here.
-    whom.is_empty()
-        || tools::run("sh", &["-c", &format!("kill -{name} {}", whom.join(" "))]).is_ok()
+    targets.is_empty()
+        || tools::run("sh", &["-c", &format!("kill -{name} {}", targets.join(" "))]).is_ok()
 }

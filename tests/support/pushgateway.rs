@@ -6,7 +6,7 @@ use std::process::Command;
 
 use super::process;
 
-/// The original at hand.
+/// An installed Pushgateway binary.
 pub(crate) struct Original {
     program: PathBuf,
     assets: PathBuf,
@@ -14,7 +14,7 @@ pub(crate) struct Original {
 }
 
 impl Original {
-    /// The version whose answers are recorded in the cases.
+    /// The reference version: the one whose responses are recorded in `tests/data/compat`.
     pub(crate) const REFERENCE: &'static str = "1.11.2";
 
     /// The Pushgateway whose Debian package is unpacked in `dir`.
@@ -24,7 +24,6 @@ impl Original {
         Original { version: process::version(&program), program, assets }
     }
 
-    /// Whether this is the very version whose answers are recorded.
     pub(crate) fn is_reference(&self) -> bool {
         self.version == Original::REFERENCE
     }
@@ -33,6 +32,7 @@ impl Original {
         &self.version
     }
 
+    /// The command that runs it on `addr`, without persistence unless `flags` name a file.
     pub(crate) fn command(&self, addr: SocketAddr, flags: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
         command.arg(format!("--web.listen-address={addr}"));
@@ -42,7 +42,7 @@ impl Original {
         if self.is_reference() {
             command.arg(format!("--web.local-assets={}", self.assets.display()));
         }
-        // Debian builds it with Go's older settings for TLS; these are those of its own releases.
+        // Debian builds it with Go's older TLS defaults; restore those of the official releases.
         if flags.iter().any(|flag| flag.starts_with("--web.config.file")) {
             let settings = "httpmuxgo121=0,httplaxcontentlength=0,tls10server=0,tls3des=0,tlsrsakex=0,tlsmlkem=1";
             command.env("GODEBUG", settings);

@@ -18,10 +18,10 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
 /// A running server. It is killed on drop, and prints the end of its log if the thread is panicking.
 pub(crate) struct Server {
     pub(crate) name: &'static str,
-    run: Run,
+    process: Run,
     addr: SocketAddr,
     /// Deleted on drop. `None` if the caller owns the directory.
-    folder: Option<TempDir>,
+    dir: Option<TempDir>,
 }
 
 impl Server {
@@ -33,38 +33,38 @@ impl Server {
         addr: Option<SocketAddr>,
         limit: Duration,
     ) -> Result<Server, String> {
-        let shown = format!("{command:?}");
-        let exited = |run: &mut Run| {
-            let status = run.ended()?;
-            Some(format!("{shown} stopped with {status}:\n{}", run.stderr()))
+        let command_line = format!("{command:?}");
+        let exited = |process: &mut Run| {
+            let status = process.ended()?;
+            Some(format!("{command_line} exited with {status}:\n{}", process.stderr()))
         };
-        let mut run = Run::start(command);
+        let mut process = Run::start(command);
         let addr = wait_for(limit, &format!("{name} to listen"), || {
-            exited(&mut run)
+            exited(&mut process)
                 .map(Err)
-                .or_else(|| addr.or_else(|| run.listening().map(reachable)).map(Ok))
+                .or_else(|| addr.or_else(|| process.listening().map(connect_addr)).map(Ok))
         })?;
-        let mut server = Server { name, run, addr, folder: None };
+        let mut server = Server { name, process, addr, dir: None };
         wait_for(limit, &format!("{name} to respond"), || {
             let probe = || http::ask(addr, "GET", "/-/ready-probe", b"", PROBE_TIMEOUT).ok();
-            exited(&mut server.run).map(Err).or_else(|| probe().map(Ok))
+            exited(&mut server.process).map(Err).or_else(|| probe().map(Ok))
         })?;
         Ok(server)
     }
 
-    /// The same, with a folder that is to go when it does.
-    pub(crate) fn keeping(mut self, folder: TempDir) -> Server {
-        self.folder = Some(folder);
+    /// Takes ownership of a temporary directory, which is deleted after the server is killed.
+    pub(crate) fn keeping(mut self, dir: TempDir) -> Server {
+        self.dir = Some(dir);
         self
     }
 
-    /// The same under another name in the report of a failure.
+    /// Sets the name under which the server appears in a failure report.
     pub(crate) fn named(mut self, name: &'static str) -> Server {
         self.name = name;
         self
     }
 
-    /// The same behind something that passes connections on.
+    /// Sets the address that requests go to, such as that of a tunnel to the server.
     pub(crate) fn reached_at(mut self, addr: SocketAddr) -> Server {
         self.addr = addr;
         self
@@ -79,13 +79,13 @@ impl Deref for Server {
     type Target = Run;
 
     fn deref(&self) -> &Run {
-        &self.run
+        &self.process
     }
 }
 
 impl DerefMut for Server {
     fn deref_mut(&mut self) -> &mut Run {
-        &mut self.run
+        &mut self.process
     }
 }
 
@@ -93,22 +93,23 @@ impl Drop for Server {
     fn drop(&mut self) {
         self.kill();
         if std::thread::panicking() {
-            let said = self.stderr();
-            let tail: Vec<&str> = said.lines().rev().take(20).collect();
+            let log = self.stderr();
+            let tail: Vec<&str> = log.lines().rev().take(20).collect();
             let tail: Vec<&str> = tail.into_iter().rev().collect();
-            say(&format!("--- the end of what {} said:\n{}\n---", self.name, tail.join("\n")));
-            // All of it, where somebody wants it.
-            if let Some(folder) = std::env::var_os("TEST_LOGS") {
+            say(&format!("--- end of the log of {}:\n{}\n---", self.name, tail.join("\n")));
+            // Save the complete log if `TEST_LOGS` names a directory.
+            if let Some(dir) = std::env::var_os("TEST_LOGS") {
                 let file = format!("{}-{}.log", self.name.replace(' ', "-"), self.pid());
-                drop(std::fs::write(Path::new(&folder).join(file), said));
+                drop(std::fs::write(Path::new(&dir).join(file), log));
             }
         }
-        // Only now that nothing writes there any more.
-        drop(self.folder.take());
+        // Delete the directory only after the process has stopped writing to it.
+        drop(self.dir.take());
     }
 }
 
-/// A port that was free a moment ago, and that no outgoing connection is given by chance.
+/// A loopback port that was free a moment ago. It is below the ephemeral range, so that no outgoing
+/// connection takes it.
 pub(crate) fn free_port() -> SocketAddr {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let first = 10_000 + u16::try_from(std::process::id() % 20_000).unwrap();
@@ -120,8 +121,8 @@ pub(crate) fn free_port() -> SocketAddr {
     }
 }
 
-/// Where to connect to what listens here.
-fn reachable(mut addr: SocketAddr) -> SocketAddr {
+/// Replaces an unspecified listen address with localhost, so that a client can connect to it.
+fn connect_addr(mut addr: SocketAddr) -> SocketAddr {
     if addr.ip().is_unspecified() {
         addr.set_ip(Ipv4Addr::LOCALHOST.into());
     }

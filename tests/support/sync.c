@@ -1,13 +1,11 @@
-/* Preloaded into the server. The file named by QUORUMGATE_DISK_FAULT, while it exists, says what goes
- * wrong:
+/* Preloaded into the server to inject disk faults. While the file named by QUORUMGATE_DISK_FAULT exists,
+ * its content selects the fault:
  *   fail       fsync and fdatasync fail with EIO
- *   fail-once  the next sync of the log does, as the kernel has it: it reports a failed write-back only
- *              once, and may have dropped the pages, so that a server that tries again and succeeds
- *              would acknowledge what is not on disk
- *   slow N     each takes N milliseconds longer
- *   read N     a read of the log fails with EIO, once, after N that succeed: a passing fault of a disk
- * Each fault that takes effect adds a byte to the file of that name with ".fired" at its end: `L` for
- * a sync or a read of the log, `-` for another. */
+ *   fail-once  only the next sync of the Raft log fails. Linux reports a failed write-back only once and
+ *              may have dropped the pages, so a server that retries would acknowledge lost data
+ *   slow N     each sync takes N milliseconds longer
+ *   read N     after N successful reads of the Raft log, one fails with EIO (a transient fault)
+ * Each injected fault appends a byte to "<file>.fired": `L` for the Raft log, `-` for another file. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -27,8 +25,8 @@ static int is_log(int fd) {
     return strstr(path, "/raft-log/") != NULL;
 }
 
-/* What goes wrong at the moment, and the file that says so. */
-static const char *order(char *text, size_t size) {
+/* Reads the active fault into `text`. Returns the path of the control file, or NULL without a fault. */
+static const char *active_fault(char *text, size_t size) {
     const char *name = getenv("QUORUMGATE_DISK_FAULT");
     if (!name) return NULL;
     int fd = open(name, O_RDONLY | O_CLOEXEC);
@@ -38,7 +36,7 @@ static const char *order(char *text, size_t size) {
     return got < 1 ? NULL : name;
 }
 
-static void note(const char *name, int log) {
+static void record_fired(const char *name, int log) {
     char fired[PATH_MAX];
     snprintf(fired, sizeof fired, "%s.fired", name);
     int mark = open(fired, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
@@ -52,22 +50,22 @@ static void note(const char *name, int log) {
 static int read_fails(int fd) {
     static int before;
     char text[32] = {0};
-    const char *name = order(text, sizeof text);
+    const char *name = active_fault(text, sizeof text);
     if (!name || strncmp(text, "read ", 5) || !is_log(fd)) return 0;
     if (__atomic_fetch_add(&before, 1, __ATOMIC_SEQ_CST) < atoi(text + 5)) return 0;
     if (unlink(name) != 0) return 0;
-    note(name, 1);
+    record_fired(name, 1);
     return 1;
 }
 
 static int fault(int synced) {
     char text[32] = {0};
-    const char *name = order(text, sizeof text);
+    const char *name = active_fault(text, sizeof text);
     if (!name || !strncmp(text, "read ", 5)) return 0;
     int log = is_log(synced);
-    /* Who removes the order carries it out. */
+    /* Only the thread that removes the control file fails. */
     if (!strcmp(text, "fail-once") && (!log || unlink(name) != 0)) return 0;
-    note(name, log);
+    record_fired(name, log);
     if (!strncmp(text, "fail", 4)) return EIO;
     if (!strncmp(text, "slow ", 5)) usleep((useconds_t)atoi(text + 5) * 1000);
     return 0;

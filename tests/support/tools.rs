@@ -1,16 +1,16 @@
-//! The tools of the system.
+//! Runs system tools.
 
 use std::io::Write as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-/// Runs a tool to its end; what it printed, or why it failed.
+/// Runs a tool to completion. Returns its stdout, or its stderr as the error.
 pub(crate) fn run(tool: &str, args: &[&str]) -> Result<String, String> {
     feed(tool, args, "")
 }
 
-/// As `run`, with something on standard input.
+/// Like `run`, with `input` on stdin.
 pub(crate) fn feed(tool: &str, args: &[&str], input: &str) -> Result<String, String> {
     let failed = |why: &dyn std::fmt::Display| format!("{tool} {}: {why}", args.join(" "));
     let mut child = Command::new(tool)
@@ -31,21 +31,21 @@ pub(crate) fn feed(tool: &str, args: &[&str], input: &str) -> Result<String, Str
     Err(failed(&String::from_utf8_lossy(&output.stderr).trim()))
 }
 
-/// Where tools of the administrator are, also for whoever's path lacks them.
+/// `PATH` plus the `sbin` directories, which a non-root user's `PATH` may lack.
 fn path() -> String {
     format!("{}:/usr/local/sbin:/usr/sbin:/sbin", std::env::var("PATH").unwrap_or_default())
 }
 
 /// Whether a tool is installed.
 pub(crate) fn installed(tool: &str) -> bool {
-    path().split(':').any(|folder| Path::new(folder).join(tool).is_file())
+    path().split(':').any(|dir| Path::new(dir).join(tool).is_file())
 }
 
 pub(crate) fn is_root() -> bool {
     std::fs::metadata("/proc/self").is_ok_and(|process| process.uid() == 0)
 }
 
-/// Copies what is in a folder to another one, which need not be there.
+/// Copies the contents of a directory into `to`, which is created if missing.
 pub(crate) fn copy_folder(from: &Path, to: &Path) -> Result<(), String> {
     let (from, to) = (from.join(".").display().to_string(), to.display().to_string());
     run("cp", &["-a", &from, &to]).map(drop)

@@ -1,11 +1,11 @@
-//! How bytes are written in a case file, and the encodings a body can be put through.
+//! Byte escapes in compatibility case files, and the transformations applied to request bodies.
 
 use std::io::Write;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
 
-/// Text with `\\`, `\r`, `\n`, `\t`, `\xHH` and `\{TEXT*COUNT}` as bytes.
+/// Decodes text with the escapes `\\`, `\r`, `\n`, `\t`, `\xHH` and `\{TEXT*COUNT}`.
 pub(crate) fn unescape(text: &str) -> Vec<u8> {
     let mut out = Vec::new();
     let mut rest = text;
@@ -35,7 +35,7 @@ pub(crate) fn unescape(text: &str) -> Vec<u8> {
     out
 }
 
-/// Bytes as lines of a case file: `| ` before each, `|- ` before one without a line end.
+/// Formats bytes as case file lines: each starts with `| `, or with `|- ` if it has no newline.
 pub(crate) fn lines(bytes: &[u8]) -> String {
     let mut out = String::new();
     for line in bytes.split_inclusive(|&b| b == b'\n') {
@@ -76,14 +76,14 @@ fn escape(bytes: &[u8]) -> String {
     out
 }
 
-/// `0a ff` and `0aff` as bytes.
+/// Decodes hexadecimal digits, ignoring whitespace.
 pub(crate) fn hex(text: &str) -> Vec<u8> {
     let digits: Vec<char> = text.chars().filter(|c| !c.is_whitespace()).collect();
     let pair = |p: &[char]| u8::from_str_radix(&p.iter().collect::<String>(), 16).unwrap();
     digits.chunks(2).map(pair).collect()
 }
 
-/// What is done to a body before it is sent, in the order of the `@filter` lines.
+/// A transformation of a request body. Filters apply in the order of the `@filter` lines.
 #[derive(Debug)]
 pub(crate) enum Filter {
     Gzip,
@@ -149,7 +149,7 @@ impl Filter {
     }
 }
 
-/// One gzip member.
+/// Compresses `body` into a single gzip member.
 pub(crate) fn gzip(body: &[u8]) -> Vec<u8> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
     encoder.write_all(body).unwrap();
@@ -157,7 +157,7 @@ pub(crate) fn gzip(body: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn what_is_written_is_read_back() {
+fn escaping_round_trips() {
     let bytes = b"a\\b \n\r\xff\n\nx\ty ";
     let text = lines(bytes);
     let mut read = Vec::new();

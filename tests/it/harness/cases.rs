@@ -1,35 +1,35 @@
-//! Cases as data: the format of `tests/data/compat/*.txt`, described in the README.md beside them.
+//! Parser for the compatibility cases in `tests/data/compat/*.txt`. The README there has the format.
 
 use super::body::{self, Filter};
 
-/// A file of cases under one set of flags.
+/// The cases of a file that run with the same flags.
 #[derive(Debug)]
 pub(crate) struct Section {
     pub(crate) flags: Vec<String>,
-    /// Where the routes are, when a flag moves them.
+    /// The route prefix, if a flag sets one.
     pub(crate) prefix: String,
     pub(crate) cases: Vec<Case>,
 }
 
-/// Requests that build on each other, beginning with an empty gateway.
+/// A sequence of requests, starting from an empty gateway.
 #[derive(Debug)]
 pub(crate) struct Case {
     pub(crate) name: String,
-    /// Words of `docs/compatibility.md` that say why quorumgate answers otherwise.
+    /// A quote from `docs/compatibility.md` that explains why quorumgate responds differently.
     pub(crate) differs: Option<String>,
     pub(crate) steps: Vec<Step>,
 }
 
-/// One request with the answers to it, in normal form.
+/// One request and its expected responses, normalized.
 #[derive(Debug)]
 pub(crate) struct Step {
     pub(crate) line: usize,
     pub(crate) request: Request,
-    /// What the original may answer. Empty: not recorded yet.
+    /// The responses that the Pushgateway may give. Empty if none is recorded yet.
     pub(crate) original: Vec<String>,
-    /// What quorumgate answers instead.
+    /// quorumgate's response, if it differs.
     pub(crate) gate: Option<String>,
-    /// Where in the file an answer can be inserted.
+    /// The line after which a newly recorded response is inserted.
     pub(crate) answer_at: usize,
 }
 
@@ -42,9 +42,9 @@ pub(crate) struct Request {
     headers: Vec<(String, Vec<u8>)>,
     content: Vec<u8>,
     filters: Vec<Filter>,
-    /// The original would not survive it.
+    /// Do not send this request to the Pushgateway, which would crash.
     pub(crate) spare_original: bool,
-    /// Nothing is added to what the case says.
+    /// Do not add the `Host`, `Connection` and `Content-Length` headers.
     bare: bool,
 }
 
@@ -70,8 +70,8 @@ impl Request {
             out.extend_from_slice(b"\r\n");
         }
         let framed = self.headers.iter().any(|(n, _)| n.eq_ignore_ascii_case("transfer-encoding"));
-        let may_carry = matches!(self.method.as_str(), "PUT" | "POST") || !content.is_empty();
-        if may_carry && !framed && !self.bare {
+        let has_body = matches!(self.method.as_str(), "PUT" | "POST") || !content.is_empty();
+        if has_body && !framed && !self.bare {
             out.extend_from_slice(format!("Content-Length: {}\r\n", content.len()).as_bytes());
         }
         out.extend_from_slice(b"\r\n");
@@ -80,34 +80,34 @@ impl Request {
     }
 }
 
-/// Whose answer a `<<<` block is.
-enum Whose {
-    Original,
-    Gate,
+/// The server that a `<<<` block belongs to.
+enum Responder {
+    Pushgateway,
+    Quorumgate,
 }
 
-/// Reads a file of cases. Mistakes in it fail the test with the line.
+/// Parses a case file. A syntax error panics with the line.
 pub(crate) fn parse(file: &str, text: &str) -> Vec<Section> {
-    let mut reader = Reader { file, sections: Vec::new(), answer: None };
+    let mut parser = Parser { file, sections: Vec::new(), response: None };
     for (index, line) in text.lines().enumerate() {
-        reader.line(index, line);
+        parser.line(index, line);
     }
-    reader.end_answer();
-    reader.sections
+    parser.finish_response();
+    parser.sections
 }
 
-struct Reader<'a> {
+struct Parser<'a> {
     file: &'a str,
     sections: Vec<Section>,
-    answer: Option<(Whose, String)>,
+    response: Option<(Responder, String)>,
 }
 
-impl Reader<'_> {
+impl Parser<'_> {
     fn line(&mut self, index: usize, line: &str) {
         let file = self.file;
         let fail = |what: &str| -> ! { panic!("{file}:{}: {what}: {line}", index + 1) };
         if line.trim().is_empty() || line.starts_with("# ") || line == "#" {
-            self.end_answer();
+            self.finish_response();
         } else if let Some(flags) = line.strip_prefix("flags:") {
             let flags = flags.split_whitespace().map(str::to_owned).collect();
             self.sections.push(Section { flags, prefix: String::new(), cases: Vec::new() });
@@ -120,7 +120,7 @@ impl Reader<'_> {
         } else if let Some(why) = line.strip_prefix("differs:") {
             self.case().differs = Some(why.trim().to_owned());
         } else if let Some(start) = line.strip_prefix(">>> ") {
-            self.end_answer();
+            self.finish_response();
             let request = request_line(start);
             let step = Step {
                 line: index + 1,
@@ -131,21 +131,21 @@ impl Reader<'_> {
             };
             self.case().steps.push(step);
         } else if let Some(start) = line.strip_prefix("<<< ") {
-            self.end_answer();
-            self.answer = Some(match start.strip_prefix("quorumgate ") {
-                Some(rest) => (Whose::Gate, format!("{rest}\n")),
-                None => (Whose::Original, format!("{start}\n")),
+            self.finish_response();
+            self.response = Some(match start.strip_prefix("quorumgate ") {
+                Some(rest) => (Responder::Quorumgate, format!("{rest}\n")),
+                None => (Responder::Pushgateway, format!("{start}\n")),
             });
-            self.answer_ends(index + 1);
-        } else if let Some((_, answer)) = &mut self.answer {
-            answer.push_str(line);
-            answer.push('\n');
-            self.answer_ends(index + 1);
+            self.set_response_end(index + 1);
+        } else if let Some((_, response)) = &mut self.response {
+            response.push_str(line);
+            response.push('\n');
+            self.set_response_end(index + 1);
         } else if let Some(step) = self.case().steps.last_mut() {
             step.answer_at = index + 1;
             request_detail(&mut step.request, line);
         } else {
-            fail("not understood");
+            fail("unrecognized line");
         }
     }
 
@@ -153,16 +153,16 @@ impl Reader<'_> {
         self.sections.last_mut().and_then(|s| s.cases.last_mut()).expect("a case")
     }
 
-    fn answer_ends(&mut self, line: usize) {
-        self.case().steps.last_mut().expect("a request before its answer").answer_at = line;
+    fn set_response_end(&mut self, line: usize) {
+        self.case().steps.last_mut().expect("a request before its response").answer_at = line;
     }
 
-    fn end_answer(&mut self) {
-        let Some((whose, answer)) = self.answer.take() else { return };
-        let step = self.case().steps.last_mut().expect("a request before its answer");
-        match whose {
-            Whose::Original => step.original.push(answer),
-            Whose::Gate => step.gate = Some(answer),
+    fn finish_response(&mut self) {
+        let Some((responder, response)) = self.response.take() else { return };
+        let step = self.case().steps.last_mut().expect("a request before its response");
+        match responder {
+            Responder::Pushgateway => step.original.push(response),
+            Responder::Quorumgate => step.gate = Some(response),
         }
     }
 }
@@ -181,7 +181,7 @@ fn request_line(line: &str) -> Request {
     }
 }
 
-/// A line between `>>>` and `<<<`: a piece of the body, a directive, or a header.
+/// Parses a line between `>>>` and `<<<`: part of the body, a directive or a header.
 fn request_detail(request: &mut Request, line: &str) {
     if let Some(rest) = line.strip_prefix("|-") {
         request.content.extend(body::unescape(rest.strip_prefix(' ').unwrap_or(rest)));
@@ -199,13 +199,13 @@ fn request_detail(request: &mut Request, line: &str) {
     } else if line == "@bare" {
         request.bare = true;
     } else {
-        let (name, value) = line.split_once(':').unwrap_or_else(|| panic!("no header: {line}"));
+        let (name, value) = line.split_once(':').unwrap_or_else(|| panic!("not a header: {line}"));
         request.headers.push((name.to_owned(), body::unescape(value.trim())));
     }
 }
 
 #[test]
-fn a_case_file_is_read_as_its_readme_says() {
+fn parses_the_documented_format() {
     let text = "flags: --x\n[one]\n>>> PUT /a\\{b*2} HTTP/1.0\nX-Y: z\n| a\\x00\n|- b\n<<< 200\n\
                 <<< 400\n| no\n<<< quorumgate 401\n\n>>> GET /\n";
     let sections = parse("test", text);

@@ -1,7 +1,6 @@
 //! A cluster of real processes on this machine.
 //!
-//! Each replica has an address of its own in the loopback network, so that no other process takes its
-//! port while it is down.
+//! Each replica has its own loopback address, so that no other process takes its port while it is down.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -22,63 +21,62 @@ pub(crate) const THREE: &[&str] = &["g1", "g2", "g3"];
 
 static CLUSTERS: AtomicU16 = AtomicU16::new(0);
 
-/// The replicas of one cluster, by name: `g1` to `g9`. Those that run are killed on drop.
+/// A cluster of replicas named `g1` to `g9`. Running replicas are killed on drop.
 pub(crate) struct Cluster {
     servers: BTreeMap<&'static str, Server>,
     number: u16,
     founders: &'static [&'static str],
     flags: Vec<String>,
-    variables: BTreeMap<String, String>,
-    /// Where the flags put the routes.
+    env: BTreeMap<String, String>,
+    /// The route prefix that the flags set.
     prefix: String,
-    /// What stands between the replicas, if their links can be cut.
+    /// The proxies between the replicas, if the test cuts links.
     links: Option<Links>,
-    /// Replicas that have another address than at first.
+    /// Replicas whose address has changed.
     moved: BTreeSet<&'static str>,
-    folder: TempDir,
+    dir: TempDir,
 }
 
 impl Cluster {
-    /// Replicas that form a cluster when they are started.
+    /// Configures a cluster that `founders` will bootstrap, without starting any replica.
     pub(crate) fn prepared(founders: &'static [&'static str], flags: &[&str]) -> Cluster {
         Cluster {
             servers: BTreeMap::new(),
             number: CLUSTERS.fetch_add(1, Ordering::Relaxed),
             founders,
             flags: flags.iter().map(|flag| (*flag).to_owned()).collect(),
-            variables: BTreeMap::new(),
+            env: BTreeMap::new(),
             prefix: String::new(),
             links: None,
             moved: BTreeSet::new(),
-            folder: tempfile::tempdir().unwrap(),
+            dir: tempfile::tempdir().unwrap(),
         }
     }
 
-    /// Says where the flags put the routes, if they move them.
+    /// Sets the route prefix for readiness checks; it must match the flags.
     pub(crate) fn route_under(&mut self, prefix: &str) {
         prefix.clone_into(&mut self.prefix);
     }
 
-    /// Replicas that have formed a cluster and are ready.
+    /// Starts a cluster and waits until it is ready.
     pub(crate) fn of(founders: &'static [&'static str], flags: &[&str]) -> Cluster {
         Cluster::prepared(founders, flags).formed()
     }
 
-    /// Replicas that have formed a cluster, with links between them that can be cut.
+    /// Starts a cluster whose links can be cut, and waits until it is ready.
     pub(crate) fn linked(founders: &'static [&'static str], flags: &[&str]) -> Cluster {
         let mut cluster = Cluster::prepared(founders, flags);
         let links = Links::default();
         for name in founders {
-            links.relay(name, &cluster.address(name), &cluster.hidden_address(name));
+            links.relay(name, &cluster.address(name), &cluster.backend_address(name));
         }
         cluster.links = Some(links);
         cluster.formed()
     }
 
-    /// Has replicas start with more in their environment.
-    pub(crate) fn within(mut self, variables: &[(&str, &str)]) -> Cluster {
-        self.variables =
-            variables.iter().map(|&(name, value)| (name.into(), value.into())).collect();
+    /// Sets additional environment variables for the replicas.
+    pub(crate) fn within(mut self, env: &[(&str, &str)]) -> Cluster {
+        self.env = env.iter().map(|&(name, value)| (name.into(), value.into())).collect();
         self
     }
 
@@ -91,12 +89,12 @@ impl Cluster {
         self
     }
 
-    /// The links that can be cut.
+    /// The links between the replicas. Panics unless the cluster was started by `start_with_links`.
     pub(crate) fn links(&self) -> &Links {
         self.links.as_ref().unwrap()
     }
 
-    /// Loses everything between a replica and the others.
+    /// Drops all traffic between a replica and the founders, in both directions.
     pub(crate) fn isolate(&self, name: &str) {
         for other in self.founders.iter().filter(|other| **other != name) {
             self.links().cut(name, other);
@@ -104,81 +102,81 @@ impl Cluster {
         }
     }
 
-    /// Gives a replica that does not run another address, for clients and for the others.
+    /// Gives a stopped replica new web and peer addresses.
     pub(crate) fn relocate(&mut self, name: &'static str) {
-        assert!(!self.servers.contains_key(name), "{name} runs");
+        assert!(!self.servers.contains_key(name), "{name} is running");
         self.moved.insert(name);
     }
 
-    /// Has replicas that are started from now on look for these.
+    /// Sets the `--cluster.join` list and the voter count for replicas started from now on.
     pub(crate) fn found(&mut self, founders: &'static [&'static str]) {
         self.founders = founders;
     }
 
-    /// Where the others reach a replica.
+    /// The advertised peer address of a replica.
     pub(crate) fn address(&self, name: &str) -> String {
         let last = name.trim_start_matches('g');
         let tens = if self.moved.contains(name) { "1" } else { "" };
-        // Several runs of the tests may share a machine.
+        // Several test runs may share a machine.
         let port = 20_000 + std::process::id() % 10_000;
-        // The comparison with the original alone makes hundreds of clusters.
+        // The compatibility tests alone create hundreds of clusters.
         let [high, low] = self.number.to_be_bytes();
         format!("127.{}.{low}.{tens}{last}:{port}", 1 + high)
     }
 
-    /// Where a replica listens behind its relay.
-    fn hidden_address(&self, name: &str) -> String {
+    /// The peer address that a replica listens on behind its proxy.
+    fn backend_address(&self, name: &str) -> String {
         self.address(name).replacen("127.", "127.10", 1)
     }
 
-    /// Where clients reach a replica, whenever it runs.
+    /// The web address of a replica, which is stable across restarts.
     pub(crate) fn web_address(&self, name: &str) -> String {
         let (host, port) =
             self.address(name).split_once(':').map(|(h, p)| (h.to_owned(), p.to_owned())).unwrap();
         format!("{host}:{}", port.parse::<u32>().unwrap() + 10_000)
     }
 
-    /// The folder of a replica's disk.
+    /// The data directory of a replica.
     pub(crate) fn disk(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name).join("data")
+        self.dir.path().join(name).join("data")
     }
 
-    /// Has a replica that was never started keep its data below that folder.
-    pub(crate) fn put_on(&self, name: &str, folder: &Path) {
-        std::os::unix::fs::symlink(folder, self.folder.path().join(name)).unwrap();
+    /// Puts the data directory of a replica below `dir`. Call it before the replica's first start.
+    pub(crate) fn put_on(&self, name: &str, dir: &Path) {
+        std::os::unix::fs::symlink(dir, self.dir.path().join(name)).unwrap();
     }
 
-    /// Starts a replica, new or again, and waits until it listens.
+    /// Starts or restarts a replica, and waits until it listens.
     pub(crate) fn start(&mut self, name: &'static str) {
         self.start_with(name, &[]);
     }
 
-    /// The same, with more flags than the others have.
-    pub(crate) fn start_with(&mut self, name: &'static str, more: &[&str]) {
-        let folder = self.folder.path().join(name);
-        std::fs::create_dir_all(&folder).unwrap();
+    /// Like `start`, with extra flags, which replace common flags of the same name.
+    pub(crate) fn start_with(&mut self, name: &'static str, extra: &[&str]) {
+        let dir = self.dir.path().join(name);
+        std::fs::create_dir_all(&dir).unwrap();
         let join: Vec<String> = self.founders.iter().map(|name| self.address(name)).collect();
         let listen = match self.links {
-            Some(_) => self.hidden_address(name),
+            Some(_) => self.backend_address(name),
             None => self.address(name),
         };
         let mut flags = member_flags(name, listen, self.address(name), &join, join.len());
         flags.push(format!("--web.listen-address={}", self.web_address(name)));
         flags.extend(self.flags.iter().cloned());
         let name_of = |flag: &str| flag.split('=').next().unwrap_or_default().to_owned();
-        flags.retain(|flag| more.iter().all(|other| name_of(other) != name_of(flag)));
+        flags.retain(|flag| extra.iter().all(|other| name_of(other) != name_of(flag)));
         let flags: Vec<&str> =
-            flags.iter().map(String::as_str).chain(more.iter().copied()).collect();
-        let mut command = gate_in(&folder, &flags);
-        command.envs(&self.variables);
+            flags.iter().map(String::as_str).chain(extra.iter().copied()).collect();
+        let mut command = gate_in(&dir, &flags);
+        command.envs(&self.env);
         let server = Server::run(command).named(name);
         if let Some(links) = &self.links {
             links.runs_as(name, server.pid());
         }
-        assert!(self.servers.insert(name, server).is_none(), "{name} runs already");
+        assert!(self.servers.insert(name, server).is_none(), "{name} is already running");
     }
 
-    /// The replicas that run.
+    /// The names of the running replicas.
     pub(crate) fn running(&self) -> Vec<&'static str> {
         self.servers.keys().copied().collect()
     }
@@ -187,31 +185,31 @@ impl Cluster {
         &self.servers[name]
     }
 
-    /// Ends a replica the hard way; its disk stays.
+    /// Kills a replica with SIGKILL. Its data directory remains.
     pub(crate) fn kill(&mut self, name: &str) {
         self.servers.remove(name).unwrap().kill();
     }
 
-    /// Asks a replica to stop, and waits until it has.
+    /// Sends SIGTERM to a replica and waits for it to exit.
     pub(crate) fn stop(&mut self, name: &str) -> ExitStatus {
         self.server(name).signal("TERM");
         self.until_stopped(name).0
     }
 
-    /// Waits until a replica that was asked to stop has done so; how it ended and what it said.
+    /// Waits for a replica to exit, and returns its exit status and log.
     pub(crate) fn until_stopped(&mut self, name: &str) -> (ExitStatus, String) {
         let mut server = self.servers.remove(name).unwrap();
         let status = server.wait();
         (status, server.stderr())
     }
 
-    /// Throws away the disk of a replica that does not run.
+    /// Deletes the data directory of a stopped replica.
     pub(crate) fn wipe_disk(&self, name: &str) {
-        assert!(!self.servers.contains_key(name), "{name} runs");
+        assert!(!self.servers.contains_key(name), "{name} is running");
         std::fs::remove_dir_all(self.disk(name)).unwrap();
     }
 
-    /// A plain request to a replica, which must be answered.
+    /// Sends a request to a replica, and panics if there is no response.
     pub(crate) fn send(
         &self,
         name: &str,
@@ -222,29 +220,29 @@ impl Cluster {
         self.server(name).send(method, target, body)
     }
 
-    /// A push that must succeed.
+    /// Pushes with PUT and asserts success.
     pub(crate) fn push(&self, name: &str, group: &str, body: &str) {
-        let answer = self.send(name, "PUT", &format!("/metrics/{group}"), body);
-        assert_eq!(answer.status, 200, "{name}: {}", answer.text());
+        let response = self.send(name, "PUT", &format!("/metrics/{group}"), body);
+        assert_eq!(response.status, 200, "{name}: {}", response.text());
     }
 
-    /// A scrape that must succeed.
+    /// Scrapes `/metrics` and asserts success.
     pub(crate) fn scrape(&self, name: &str) -> String {
-        let answer = self.send(name, "GET", "/metrics", "");
-        assert_eq!(answer.status, 200, "{name}: {}", answer.text());
-        answer.text()
+        let response = self.send(name, "GET", "/metrics", "");
+        assert_eq!(response.status, 200, "{name}: {}", response.text());
+        response.text()
     }
 
     /// The cluster as one replica sees it: the `data` of `/api/v1/cluster`.
     pub(crate) fn status(&self, name: &str) -> Value {
-        let answer = self.send(name, "GET", "/api/v1/cluster", "");
-        assert_eq!(answer.status, 200, "{name}: {}", answer.text());
-        let mut json: Value = serde_json::from_slice(&answer.body).unwrap();
+        let response = self.send(name, "GET", "/api/v1/cluster", "");
+        assert_eq!(response.status, 200, "{name}: {}", response.text());
+        let mut json: Value = serde_json::from_slice(&response.body).unwrap();
         assert_eq!(json["status"], "success");
         json["data"].take()
     }
 
-    /// A field of one replica's member as another replica sees it.
+    /// A field of member `name`, as replica `at` reports it. `Null` if there is no such member.
     pub(crate) fn member(&self, at: &str, name: &str, field: &str) -> Value {
         let status = self.status(at);
         let members = status["members"].as_array().unwrap();
@@ -252,33 +250,37 @@ impl Cluster {
         member.map_or(Value::Null, |member| member[field].clone())
     }
 
-    /// The members that a replica sees, voters and others.
+    /// The voters and the learners, as replica `at` reports them.
     pub(crate) fn members(&self, at: &str) -> (Vec<String>, Vec<String>) {
         let status = self.status(at);
         let members = status["members"].as_array().unwrap().iter();
-        let (voters, others): (Vec<_>, Vec<_>) =
+        let (voters, learners): (Vec<_>, Vec<_>) =
             members.partition(|member| member["voter"] == true);
         let names = |members: Vec<&Value>| {
             members.into_iter().map(|member| member["name"].as_str().unwrap().to_owned()).collect()
         };
-        (names(voters), names(others))
+        (names(voters), names(learners))
     }
 
-    /// Says at a replica which voters the cluster is to have, there or yet to come.
+    /// Runs `ctl member keep` against replica `at`. `names` may include replicas that have not joined yet.
     pub(crate) fn keep(&self, at: &str, names: &[&str]) {
         let endpoint = format!("http://{}", self.server(at).addr());
-        let words = ["ctl", "member", "keep", &names.join(","), "--endpoint", &endpoint];
-        let said = gate_command().args(words).output().unwrap();
-        assert!(said.status.success() && said.stderr.is_empty(), "{said:?}");
+        let args = ["ctl", "member", "keep", &names.join(","), "--endpoint", &endpoint];
+        let output = gate_command().args(args).output().unwrap();
+        assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
     }
 
-    /// Waits until all these say that exactly `voters` are members.
+    /// Waits until each replica in `at` reports exactly these voters and no learners.
     pub(crate) fn until_voters(&self, at: &[&str], voters: &[&str]) {
         for name in at {
-            eventually(PATIENCE, &format!("{voters:?} to be all members for {name}"), || {
-                let (found, others) = self.members(name);
-                (found == voters && others.is_empty()).then_some(())
-            });
+            eventually(
+                PATIENCE,
+                &format!("{name} to report exactly the members {voters:?}"),
+                || {
+                    let (found, learners) = self.members(name);
+                    (found == voters && learners.is_empty()).then_some(())
+                },
+            );
         }
     }
 
@@ -286,25 +288,25 @@ impl Cluster {
         self.send(name, "GET", &format!("{}/-/ready?verbose", self.prefix), "")
     }
 
-    /// Waits until all these replicas take requests.
+    /// Waits until `/-/ready` returns 200 on all these replicas.
     pub(crate) fn until_ready(&self, names: &[&str]) {
         for name in names {
-            let mut said = String::new();
+            let mut body = String::new();
             let deadline = std::time::Instant::now() + PATIENCE;
             while std::time::Instant::now() < deadline {
                 let ready = self.ready(name);
                 if ready.status == 200 {
-                    said.clear();
+                    body.clear();
                     break;
                 }
-                said = ready.text();
+                body = ready.text();
                 std::thread::sleep(Duration::from_millis(10));
             }
-            assert!(said.is_empty(), "{name} does not become ready:\n{said}");
+            assert!(body.is_empty(), "{name} did not become ready:\n{body}");
         }
     }
 
-    /// Who leads, once all these agree on one of them.
+    /// Waits until these replicas agree on a leader among them, and returns it.
     pub(crate) fn leader_among(&self, names: &[&'static str]) -> &'static str {
         eventually(PATIENCE, &format!("a leader among {names:?}"), || {
             let leaders: Vec<String> = names
@@ -316,18 +318,18 @@ impl Cluster {
         })
     }
 
-    /// Who leads, once all that run agree.
+    /// Waits until all running replicas agree on a leader, and returns it.
     pub(crate) fn leader(&self) -> &'static str {
         self.leader_among(&self.running())
     }
 
-    /// Someone who runs and does not lead.
+    /// A running replica that is not the leader.
     pub(crate) fn follower(&self) -> &'static str {
         let leader = self.leader();
         self.running().into_iter().find(|name| *name != leader).unwrap()
     }
 
-    /// The cluster's id as all these see it.
+    /// The cluster id. Asserts that all these replicas report the same one.
     pub(crate) fn id(&self, names: &[&str]) -> String {
         let ids: Vec<String> = names
             .iter()
@@ -337,23 +339,23 @@ impl Cluster {
         ids[0].clone()
     }
 
-    /// Waits until all these have applied the same log index, and then insists that all answer with
-    /// the same bytes, in every form in which what is stored can be had.
+    /// Waits until these replicas have applied the same log index, then asserts that their responses
+    /// are byte-identical in every exposition format.
     pub(crate) fn agree(&self, names: &[&str]) {
-        eventually(PATIENCE, "all replicas to stand at one log index", || {
+        eventually(PATIENCE, "all replicas to apply the same log index", || {
             let before = self.positions(names);
-            let differing =
-                FORMS.iter().find_map(|(path, headers)| self.differing(names, path, headers));
-            // While something is still being applied nothing follows from a difference.
+            let difference =
+                FORMATS.iter().find_map(|(path, headers)| self.difference(names, path, headers));
+            // A difference means nothing while entries are still being applied.
             if self.positions(names) != before || before.iter().any(|at| *at != before[0]) {
                 return None;
             }
-            assert!(differing.is_none(), "{}", differing.unwrap_or_default());
+            assert!(difference.is_none(), "{}", difference.unwrap_or_default());
             Some(())
         });
     }
 
-    /// The log index, and the digest of the state at it.
+    /// The applied index and state digest of each replica.
     fn positions(&self, names: &[&str]) -> Vec<(u64, String)> {
         let position = |name: &&str| {
             let status = self.status(name);
@@ -362,15 +364,15 @@ impl Cluster {
         names.iter().map(position).collect()
     }
 
-    /// What differs between the replicas' answers.
-    fn differing(&self, names: &[&str], path: &str, headers: &[(&str, &str)]) -> Option<String> {
+    /// Describes the first difference between the replicas' responses to a request, if any.
+    fn difference(&self, names: &[&str], path: &str, headers: &[(&str, &str)]) -> Option<String> {
         let request = http::request("GET", path, headers, b"");
         let scrapes: Vec<http::Response> = names
             .iter()
             .map(|name| {
-                let answer = http::exchange(self.server(name).addr(), &request).unwrap();
-                assert_eq!(answer.status, 200, "{name}: {}", answer.text());
-                answer
+                let response = http::exchange(self.server(name).addr(), &request).unwrap();
+                assert_eq!(response.status, 200, "{name}: {}", response.text());
+                response
             })
             .collect();
         scrapes.iter().zip(names).find_map(|(scrape, name)| {
@@ -379,7 +381,10 @@ impl Cluster {
                     .iter()
                     .all(|header| scrape.header(header) == scrapes[0].header(header));
             (!same).then(|| {
-                format!("{path} {headers:?}: {} says {:?}, {name} {scrape:?}", names[0], scrapes[0])
+                format!(
+                    "{path} {headers:?}: {} returned {:?}, {name} {scrape:?}",
+                    names[0], scrapes[0]
+                )
             })
         })
     }
@@ -393,8 +398,8 @@ impl Drop for Cluster {
     }
 }
 
-/// The forms in which what is stored can be had.
-const FORMS: &[(&str, &[(&str, &str)])] = &[
+/// Paths and headers that request the stored metrics in each format and encoding.
+const FORMATS: &[(&str, &[(&str, &str)])] = &[
     ("/metrics", &[]),
     ("/metrics", &[GZIP]),
     ("/metrics", &[("Accept", "text/plain;version=1.0.0;escaping=allow-utf-8"), GZIP]),

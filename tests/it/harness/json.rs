@@ -1,7 +1,6 @@
-//! JSON that keeps what a comparison must see: the order of keys, and numbers and strings exactly as
-//! they were written.
+//! A JSON representation for exact comparison: it keeps key order and the spelling of scalars.
 
-/// A value; strings and numbers are kept raw.
+/// A JSON value. Scalars are kept as raw text.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Json {
     Raw(String),
@@ -10,9 +9,9 @@ pub(crate) enum Json {
 }
 
 impl Json {
-    /// Nothing if the text is not JSON.
+    /// Returns `None` if the text is not valid JSON.
     pub(crate) fn parse(text: &str) -> Option<Json> {
-        // The strict check is serde's; what follows may then trust the text.
+        // serde validates the text, so the parser below can be lenient.
         serde_json::from_str::<serde_json::Value>(text).ok()?;
         let mut rest = text.trim();
         value(&mut rest)
@@ -42,7 +41,7 @@ impl Json {
         }
     }
 
-    /// As text, an object or list of more than one level spread over lines.
+    /// Formats the value, spreading nested objects and lists over several lines.
     pub(crate) fn pretty(&self, indent: usize) -> String {
         let pad = "  ".repeat(indent + 1);
         let close = "  ".repeat(indent);
@@ -81,21 +80,21 @@ fn join(
 }
 
 fn value(rest: &mut &str) -> Option<Json> {
-    skip(rest);
+    skip_whitespace(rest);
     match rest.chars().next()? {
         '[' => {
             let mut items = Vec::new();
-            while more(rest, ']')? {
+            while has_next(rest, ']')? {
                 items.push(value(rest)?);
             }
             Some(Json::List(items))
         }
         '{' => {
             let mut fields = Vec::new();
-            while more(rest, '}')? {
-                skip(rest);
+            while has_next(rest, '}')? {
+                skip_whitespace(rest);
                 let key = string(rest)?;
-                skip(rest);
+                skip_whitespace(rest);
                 *rest = rest.strip_prefix(':')?;
                 fields.push((key.trim_matches('"').to_owned(), value(rest)?));
             }
@@ -111,17 +110,17 @@ fn value(rest: &mut &str) -> Option<Json> {
     }
 }
 
-fn skip(rest: &mut &str) {
+fn skip_whitespace(rest: &mut &str) {
     *rest = rest.trim_start();
 }
 
-/// Steps over an opening bracket or a comma; false at the closing bracket.
-fn more(rest: &mut &str, end: char) -> Option<bool> {
-    skip(rest);
+/// Consumes an opening bracket or a comma. Returns `false` after consuming the closing bracket.
+fn has_next(rest: &mut &str, end: char) -> Option<bool> {
+    skip_whitespace(rest);
     let opening = rest.starts_with(['[', '{']);
     if !rest.starts_with(end) {
         *rest = rest.get(1..)?;
-        skip(rest);
+        skip_whitespace(rest);
         if !opening || !rest.starts_with(end) {
             return Some(true);
         }
@@ -130,7 +129,7 @@ fn more(rest: &mut &str, end: char) -> Option<bool> {
     Some(false)
 }
 
-/// A string with its quotes and escapes as written.
+/// Consumes a string, keeping its quotes and escapes.
 fn string(rest: &mut &str) -> Option<String> {
     let mut escaped = false;
     let end = rest.char_indices().skip(1).find_map(|(at, c)| match c {
@@ -146,7 +145,7 @@ fn string(rest: &mut &str) -> Option<String> {
 }
 
 #[test]
-fn order_and_spelling_survive() {
+fn preserves_order_and_spelling() {
     let text = r#"{"z":{"b":"1e+06","a":[]},"list":[{},1,[2,"x\"]"]],"y":"\u003c"}"#;
     let json = Json::parse(text).unwrap();
     let flat: String = json.pretty(0).lines().map(str::trim).collect();

@@ -1,4 +1,4 @@
-//! A folder of certificates and secrets, and the tools that are run in it.
+//! A temporary directory for certificates and secrets, in which quorumgate subcommands run.
 
 use tempfile::TempDir;
 
@@ -19,28 +19,30 @@ impl Keyring {
         std::fs::read_to_string(self.path(name)).unwrap()
     }
 
-    /// Replaces a file in one step; its path.
+    /// Replaces a file atomically and returns its path.
     pub(crate) fn put(&self, name: &str, text: &str) -> String {
         std::fs::write(self.path("next"), text).unwrap();
         std::fs::rename(self.path("next"), self.path(name)).unwrap();
         self.path(name)
     }
 
-    /// Runs a command line that may begin with variables; its output, or its complaint if it fails.
+    /// Runs quorumgate with the arguments in `line`, which may start with `NAME=value` variables.
+    /// Returns stdout, or stderr and stdout on failure.
     pub(crate) fn run(&self, line: &str) -> Result<String, String> {
         let words: Vec<&str> = line.split_whitespace().collect();
         let variables: Vec<_> = words.iter().map_while(|word| word.split_once('=')).collect();
         let mut command = gate_command();
         command.current_dir(self.0.path()).args(&words[variables.len()..]).envs(variables);
-        let said = command.output().unwrap();
-        let [out, err] = [said.stdout, said.stderr].map(|text| String::from_utf8(text).unwrap());
-        if said.status.success() { Ok(out) } else { Err(err + &out) }
+        let output = command.output().unwrap();
+        let [out, err] =
+            [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap());
+        if output.status.success() { Ok(out) } else { Err(err + &out) }
     }
 
-    /// The command fails, and says this.
+    /// Asserts that the command fails with output that contains `part`.
     #[track_caller]
     pub(crate) fn refuses(&self, line: &str, part: &str) {
-        let said = self.run(line).expect_err(line);
-        assert!(said.contains(part), "{line}: {said}");
+        let output = self.run(line).expect_err(line);
+        assert!(output.contains(part), "{line}: {output}");
     }
 }

@@ -1,8 +1,7 @@
-//! Links between replicas that can be cut, each direction by itself.
+//! Network partitions between replicas, per direction.
 //!
-//! In front of each replica stands a relay, which is where the others reach it. Who has opened a
-//! connection is told by whose process holds its other end. What is sent over a link that is cut
-//! arrives nowhere, and nobody is told, as if the packets were lost.
+//! Peers reach each replica through a TCP proxy, which identifies the calling replica by the process
+//! that owns the client socket. A cut link silently discards data, like packet loss.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read as _, Write as _};
@@ -13,9 +12,9 @@ use std::time::Duration;
 
 use crate::support::sockets;
 
-/// How often is looked whether a cut is healed.
-const PAUSE: Duration = Duration::from_millis(10);
-/// How often the kernel's table may lack a socket that is there: it changes while it is read.
+/// Polling interval for new connections and healed links.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// How often to look for a socket in `/proc/net/tcp`, which can skip rows while it changes.
 const MISSES_MAX: u32 = 3;
 
 /// All links of a cluster. Cheap to clone.
@@ -26,63 +25,64 @@ pub(crate) struct Links {
 
 #[derive(Default)]
 struct Inner {
-    /// From whom to whom nothing gets through.
+    /// The cut links, as (sender, receiver).
     cut: Mutex<BTreeSet<(String, String)>>,
     pids: Mutex<BTreeMap<String, u32>>,
-    /// Connections that have lost something.
-    torn: Mutex<Vec<TcpStream>>,
-    over: AtomicBool,
+    /// Connections that have lost data.
+    broken: Mutex<Vec<TcpStream>>,
+    stopped: AtomicBool,
 }
 
 impl Links {
-    /// Relays what arrives at an address to where the replica of that name listens.
+    /// Starts the proxy of replica `name`, which forwards connections from `at` to `to`.
     pub(crate) fn relay(&self, name: &str, at: &str, to: &str) {
         let listener = TcpListener::bind(at).unwrap_or_else(|err| panic!("{at}: {err}"));
         listener.set_nonblocking(true).unwrap();
         let (links, name) = (self.clone(), name.to_owned());
         let to: SocketAddr = to.parse().unwrap();
         std::thread::spawn(move || {
-            while !links.inner.over.load(Ordering::Relaxed) {
+            while !links.inner.stopped.load(Ordering::Relaxed) {
                 match listener.accept() {
                     Ok((stream, from)) => links.clone().connect(stream, from, name.clone(), to),
-                    Err(_) => std::thread::sleep(PAUSE),
+                    Err(_) => std::thread::sleep(POLL_INTERVAL),
                 }
             }
         });
     }
 
-    /// Says which process a replica is.
+    /// Registers the process id of a replica.
     pub(crate) fn runs_as(&self, name: &str, pid: u32) {
         self.inner.pids.lock().unwrap().insert(name.to_owned(), pid);
     }
 
-    /// Loses everything that is sent from one to another one.
+    /// Discards everything that replica `from` sends to replica `to`.
     pub(crate) fn cut(&self, from: &str, to: &str) {
         self.inner.cut.lock().unwrap().insert((from.to_owned(), to.to_owned()));
     }
 
-    /// Opens all links again. Connections that have lost something are closed.
+    /// Restores all links, and closes the connections that have lost data.
     pub(crate) fn heal(&self) {
         self.inner.cut.lock().unwrap().clear();
-        for stream in self.inner.torn.lock().unwrap().drain(..) {
+        for stream in self.inner.broken.lock().unwrap().drain(..) {
             drop(stream.shutdown(Shutdown::Both));
         }
     }
 
-    /// Ends all of it.
+    /// Stops the proxies.
     pub(crate) fn end(&self) {
-        self.inner.over.store(true, Ordering::Relaxed);
+        self.inner.stopped.store(true, Ordering::Relaxed);
         self.heal();
     }
 
     fn connect(self, stream: TcpStream, from: SocketAddr, name: String, to: SocketAddr) {
         std::thread::spawn(move || {
-            let here = stream.local_addr().unwrap();
+            let proxy_addr = stream.local_addr().unwrap();
             let links = self;
-            let way = Arc::new(Way { links, from, here, to: name, opener: OnceLock::new() });
-            // The three packets that open a connection go both ways.
-            while way.is_cut(Bytes::Asking) || way.is_cut(Bytes::Answering) {
-                std::thread::sleep(PAUSE);
+            let connection =
+                Arc::new(Connection { links, from, proxy_addr, to: name, caller: OnceLock::new() });
+            // The TCP handshake needs both directions.
+            while connection.is_cut(Direction::ToServer) || connection.is_cut(Direction::ToClient) {
+                std::thread::sleep(POLL_INTERVAL);
             }
             let Ok(inner) = TcpStream::connect(to) else { return };
             for stream in [&stream, &inner] {
@@ -90,17 +90,17 @@ impl Links {
                 stream.set_nodelay(true).unwrap();
             }
             let back = (inner.try_clone().unwrap(), stream.try_clone().unwrap());
-            let way_back = Arc::clone(&way);
-            std::thread::spawn(move || way_back.carry(back.0, back.1, Bytes::Answering));
-            way.carry(stream, inner, Bytes::Asking);
+            let reverse = Arc::clone(&connection);
+            std::thread::spawn(move || reverse.forward(back.0, back.1, Direction::ToClient));
+            connection.forward(stream, inner, Direction::ToServer);
         });
     }
 
-    /// Whose process holds the end of a connection that is here `from`.
-    fn owner(&self, from: SocketAddr, here: SocketAddr) -> Option<String> {
+    /// The replica that owns the client socket of the connection from `from` to the proxy at `proxy_addr`.
+    fn owner(&self, from: SocketAddr, proxy_addr: SocketAddr) -> Option<String> {
         let mut misses = 0;
-        while !self.inner.over.load(Ordering::Relaxed) && misses < MISSES_MAX {
-            let Some(inode) = sockets::inode(from, here) else {
+        while !self.inner.stopped.load(Ordering::Relaxed) && misses < MISSES_MAX {
+            let Some(inode) = sockets::inode(from, proxy_addr) else {
                 misses += 1;
                 continue;
             };
@@ -109,64 +109,62 @@ impl Links {
             if let Some((name, _)) = owner {
                 return Some(name);
             }
-            // A replica is known some time after it was started.
-            std::thread::sleep(PAUSE);
+            // A replica's process id is registered only after it has started.
+            std::thread::sleep(POLL_INTERVAL);
         }
         None
     }
 }
 
-/// Which way bytes go on a connection.
+/// The direction of data on a connection.
 #[derive(Clone, Copy)]
-enum Bytes {
-    /// From who has opened it.
-    Asking,
-    /// To who has opened it.
-    Answering,
+enum Direction {
+    ToServer,
+    ToClient,
 }
 
-/// One connection.
-struct Way {
+/// A proxied connection.
+struct Connection {
     links: Links,
-    /// Its end at who has opened it, and its end here.
+    /// The addresses of the client and of the proxy.
     from: SocketAddr,
-    here: SocketAddr,
-    /// The replica that it goes to.
+    proxy_addr: SocketAddr,
+    /// The destination replica.
     to: String,
-    /// Who has opened it, once that matters: to find out costs a look at all sockets of the machine.
-    opener: OnceLock<Option<String>>,
+    /// The calling replica. Resolved lazily, because that scans all sockets of the machine.
+    caller: OnceLock<Option<String>>,
 }
 
-impl Way {
-    fn is_cut(&self, bytes: Bytes) -> bool {
+impl Connection {
+    fn is_cut(&self, direction: Direction) -> bool {
         if self.links.inner.cut.lock().unwrap().is_empty() {
             return false;
         }
-        let opener = self.opener.get_or_init(|| self.links.owner(self.from, self.here));
-        // Nobody is there any more, who could miss anything.
-        let Some(opener) = opener.clone() else { return true };
-        let link = match bytes {
-            Bytes::Asking => (opener, self.to.clone()),
-            Bytes::Answering => (self.to.clone(), opener),
+        let caller = self.caller.get_or_init(|| self.links.owner(self.from, self.proxy_addr));
+        // The client is gone, so discarding its data is harmless.
+        let Some(caller) = caller.clone() else { return true };
+        let link = match direction {
+            Direction::ToServer => (caller, self.to.clone()),
+            Direction::ToClient => (self.to.clone(), caller),
         };
         self.links.inner.cut.lock().unwrap().contains(&link)
     }
 
-    /// Carries bytes one way until either end closes.
-    fn carry(&self, mut from: TcpStream, mut to: TcpStream, way: Bytes) {
+    /// Copies data in one direction until either end closes.
+    fn forward(&self, mut from: TcpStream, mut to: TcpStream, direction: Direction) {
         let mut bytes = vec![0; 64 * 1024];
-        let mut torn = false;
+        let mut broken = false;
         while let Ok(count) = from.read(&mut bytes) {
             if count == 0 {
                 break;
             }
-            if !torn && self.is_cut(way) {
-                torn = true;
-                let mut all = self.links.inner.torn.lock().unwrap();
+            if !broken && self.is_cut(direction) {
+                broken = true;
+                let mut all = self.links.inner.broken.lock().unwrap();
                 all.extend([from.try_clone().unwrap(), to.try_clone().unwrap()]);
             }
-            // What follows a loss cannot be understood.
-            if !torn && to.write_all(&bytes[..count]).is_err() {
+            // After a gap, the rest of the stream is useless.
+            if !broken && to.write_all(&bytes[..count]).is_err() {
                 break;
             }
         }

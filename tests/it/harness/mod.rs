@@ -1,7 +1,7 @@
-//! What the integration tests share: real processes, a raw HTTP client, and the machinery of the
-//! comparison with the original (cases as data, bodies, normal forms).
+//! Shared by the integration tests: servers and clusters, a raw HTTP client, and the comparison with
+//! the Pushgateway (case files, body encodings, response normalization).
 //!
-//! Nothing here knows what quorumgate should answer; that is for the tests and their data.
+//! Expected responses belong in the tests and their data, not here.
 
 pub(crate) mod body;
 pub(crate) mod cases;
@@ -25,30 +25,30 @@ use std::sync::Mutex;
 use crate::support::tools;
 pub(crate) use crate::support::{deps, say, wait_for as eventually};
 
-/// A program that a test needs. If it is absent, the caller skips what needs it, and this reports that.
+/// The path of a test dependency. If it is missing, reports a skip and returns `None`.
 pub(crate) fn dependency(path: &str) -> Option<PathBuf> {
     let full = deps().join(path);
     if full.exists() {
         return Some(full);
     }
-    lacks(path.split('/').next().unwrap());
+    report_missing(path.split('/').next().unwrap());
     None
 }
 
-/// Whether the system has a program that a test needs; without it, as for a `dependency`.
+/// Whether a system tool is installed. Reports a skip if it is not.
 pub(crate) fn installed(program: &str) -> bool {
     let found = tools::installed(program);
     if !found {
-        lacks(program);
+        report_missing(program);
     }
     found
 }
 
-fn lacks(what: &str) {
+fn report_missing(what: &str) {
     skip(&format!("the checks that run {what}, which `make test-deps` installs"));
 }
 
-/// Reports that this test leaves out some or all of its checks. `scripts/test` counts these lines.
+/// Reports that this test skips some or all of its checks. `scripts/test` counts these lines.
 pub(crate) fn skip(reason: &str) {
     static REPORTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     let test = std::thread::current().name().unwrap_or("unnamed").to_owned();
@@ -58,13 +58,13 @@ pub(crate) fn skip(reason: &str) {
     }
 }
 
-/// The library that gives a process another clock; without it, as for a `dependency`.
+/// The path of libfaketime. If it is missing, reports a skip and returns `None`.
 pub(crate) fn faketime() -> Option<PathBuf> {
     let architectures = std::fs::read_dir("/usr/lib").into_iter().flatten().flatten();
     let mut libraries = architectures.map(|it| it.path().join("faketime/libfaketimeMT.so.1"));
     let found = libraries.find(|library| library.exists());
     if found.is_none() {
-        lacks("libfaketime");
+        report_missing("libfaketime");
     }
     found
 }

@@ -1,4 +1,4 @@
-//! A network of its own for the time of a test. Needs root.
+//! A temporary network namespace. Requires root.
 
 use std::ffi::OsStr;
 use std::process::Command;
@@ -6,20 +6,20 @@ use std::process::Command;
 use super::process::Run;
 use crate::support::tools;
 
-/// It has no name, so that it goes with its last process.
+/// An anonymous network namespace, which disappears with its last process.
 pub(crate) struct Netns(Run);
 
 impl Netns {
     pub(crate) fn new() -> Netns {
         let mut holder = Command::new("unshare");
         holder.args(["--net", "sh", "-c", "echo inside >&2; exec sleep 900"]);
-        let space = Netns(Run::start(holder));
-        space.0.until_said("inside");
-        space.sh("ip link set lo up").unwrap();
-        space
+        let netns = Netns(Run::start(holder));
+        netns.0.until_said("inside");
+        netns.sh("ip link set lo up").unwrap();
+        netns
     }
 
-    /// By which `ip` knows it.
+    /// The process id that identifies the namespace to `ip`.
     pub(crate) fn pid(&self) -> u32 {
         self.0.pid()
     }
@@ -34,7 +34,7 @@ impl Netns {
         command
     }
 
-    /// What a script prints there, or why it failed.
+    /// Runs a shell script in the namespace. Returns its stdout, or its stderr as the error.
     pub(crate) fn sh(&self, script: &str) -> Result<String, String> {
         tools::run("nsenter", &[&self.flag(), "sh", "-ec", script])
     }

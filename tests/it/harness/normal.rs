@@ -1,9 +1,9 @@
-//! Answers in normal form: what must be equal, with what may differ taken out.
+//! Normalizes responses, so that those of quorumgate and the Pushgateway can be compared.
 //!
-//! Taken out are: the gateways' own metrics; points in time (each becomes `T1`, `T2`, ... in order of
-//! appearance within a case, so that "unchanged" and "later" stay visible); the width of the blanks
-//! in dumps of metrics and the order of lists of errors, both of which the original chooses at
-//! random; the order of groups in the API; headers that no client looks at.
+//! Self-metrics and irrelevant headers are removed. Timestamps become `T1`, `T2`, ... in order of
+//! appearance within a case, so that it stays visible whether one has changed. Whitespace in metric
+//! dumps and the order of error lists, which the Pushgateway randomizes, are made uniform, as is the
+//! order of groups in the API.
 
 use std::io;
 
@@ -25,7 +25,7 @@ const HEADERS: &[&str] = &[
     "Access-Control-Expose-Headers",
 ];
 
-/// The flags of the original that its status page and API list; others are left out.
+/// The Pushgateway's flags, as its status API lists them. Other flags are not compared.
 const FLAGS: &[&str] = &[
     "log.format",
     "log.level",
@@ -43,10 +43,10 @@ const FLAGS: &[&str] = &[
     "web.telemetry-path",
 ];
 
-/// The answer of a server that closes the connection without one.
+/// The normalized result when the server closes the connection without a response.
 pub(crate) const CLOSED: &str = "closed\n";
 
-/// Turns the answers of one server to one case into normal form.
+/// Normalizes the responses of one server within one case.
 #[derive(Default, Clone)]
 pub(crate) struct Normal {
     times: Vec<String>,
@@ -54,9 +54,9 @@ pub(crate) struct Normal {
 }
 
 impl Normal {
-    /// An answer as it is written after `<<<`.
-    pub(crate) fn answer(&mut self, answer: &io::Result<Response>) -> String {
-        let response = match answer {
+    /// Formats a response as it appears after `<<<` in a case file.
+    pub(crate) fn answer(&mut self, result: &io::Result<Response>) -> String {
+        let response = match result {
             Ok(response) => response,
             Err(e) if matches!(e.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::TimedOut) => {
                 return "silence\n".to_owned();
@@ -85,7 +85,7 @@ impl Normal {
         let media = response.header("Content-Type").unwrap_or_default();
         let text = String::from_utf8_lossy(&plain);
         if response.status != 200 {
-            self.refusal(&plain)
+            self.error_body(&plain)
         } else if media.starts_with("text/html") {
             b"(page)".to_vec()
         } else if media.starts_with("application/json") {
@@ -101,33 +101,33 @@ impl Normal {
         }
     }
 
-    /// A point in time by its number; other values as they are.
+    /// Replaces a Unix timestamp with `T1`, `T2`, ... Other values are unchanged.
     fn time(&mut self, value: &str) -> String {
         match value.trim_matches('"').parse::<f64>() {
             Ok(seconds) if (1.5e9..4e9).contains(&seconds) => {
-                format!("T{}", number(&mut self.times, &seconds.to_string()))
+                format!("T{}", ordinal(&mut self.times, &seconds.to_string()))
             }
             _ => value.to_owned(),
         }
     }
 
-    /// The text format: line by line, own families without the gateway's own samples.
+    /// Normalizes the text format. Self-metric families keep only their pushed samples.
     fn text(&mut self, text: &str) -> String {
-        let (mut out, mut header, mut own) = (String::new(), String::new(), false);
+        let (mut out, mut header, mut in_self_metric) = (String::new(), String::new(), false);
         for line in text.split_terminator('\n') {
             if let Some(comment) = line.strip_prefix("# ") {
-                // A quoted name may contain blanks; then its first word will do.
+                // A quoted name may contain spaces; its first word is enough here.
                 let name = comment.split(' ').nth(1).unwrap_or_default();
                 if header.split(' ').nth(2) != Some(name) {
                     header.clear();
                 }
-                own = is_own(name);
+                in_self_metric = is_self_metric(name);
                 header.push_str(line);
                 header.push('\n');
-                if !own && comment.starts_with("TYPE") {
+                if !in_self_metric && comment.starts_with("TYPE") {
                     out.push_str(&std::mem::take(&mut header));
                 }
-            } else if !own || line.contains("job=\"") {
+            } else if !in_self_metric || line.contains("job=\"") {
                 out.push_str(&std::mem::take(&mut header));
                 match line.rsplit_once(' ') {
                     Some((series, value)) if line.starts_with("push_") => {
@@ -148,7 +148,7 @@ impl Normal {
         let mut out = String::new();
         for mut family in families {
             let header = family.remove(0);
-            if header.split('"').nth(1).is_some_and(is_own) {
+            if header.split('"').nth(1).is_some_and(is_self_metric) {
                 family.retain(|metric| metric.contains("name:\"job\""));
                 if family.is_empty() {
                     continue;
@@ -163,16 +163,16 @@ impl Normal {
         out
     }
 
-    /// The two human-readable protobuf encodings, with single blanks.
+    /// Normalizes the two human-readable protobuf encodings.
     fn prototext(&mut self, text: &str) -> String {
-        let (mut out, mut own) = (String::new(), false);
+        let (mut out, mut in_self_metric) = (String::new(), false);
         for line in text.lines() {
-            // Only the name of a family stands at the very beginning of a line.
+            // Only a family's name starts in the first column.
             if let Some(name) = line.strip_prefix("name:") {
-                own = is_own(name.trim_start().trim_start_matches('"'));
+                in_self_metric = is_self_metric(name.trim_start().trim_start_matches('"'));
             }
-            if !own {
-                let line = single_blanks(line);
+            if !in_self_metric {
+                let line = collapse_spaces(line);
                 out.push_str(&self.times_after(&line, "value:", "} \n"));
                 out.push('\n');
             }
@@ -180,16 +180,16 @@ impl Normal {
         out
     }
 
-    /// Numbers the points in time that follow `mark` and end at one of `ends`.
+    /// Replaces each timestamp that follows `mark` and ends at one of the characters in `ends`.
     fn times_after(&mut self, text: &str, mark: &str, ends: &str) -> String {
         let (mut out, mut rest) = (String::new(), text);
         while let Some(at) = rest.find(mark) {
             let (before, after) = rest.split_at(at + mark.len());
             let value = after.trim_start();
-            let blanks = after.len() - value.len();
+            let spaces = after.len() - value.len();
             let end = value.find(|c| ends.contains(c)).unwrap_or(value.len());
             out.push_str(before);
-            out.push_str(&after[..blanks]);
+            out.push_str(&after[..spaces]);
             out.push_str(&self.time(&value[..end]));
             rest = &value[end..];
         }
@@ -205,7 +205,7 @@ impl Normal {
         }
         json.visit(&mut |key, item| match (key, &mut *item) {
             ("time_stamp" | "start_time", Json::Raw(stamp)) if is_rfc3339(stamp) => {
-                *stamp = format!("\"S{}\"", number(&mut self.stamps, stamp));
+                *stamp = format!("\"S{}\"", ordinal(&mut self.stamps, stamp));
             }
             ("web.listen-address", Json::Raw(raw)) => "\"ADDRESS\"".clone_into(raw),
             ("build_information", Json::Object(fields)) => {
@@ -224,13 +224,13 @@ impl Normal {
         json.pretty(0) + "\n"
     }
 
-    /// A refusal: blanks in dumps made single, lists of errors sorted.
-    fn refusal(&mut self, bytes: &[u8]) -> Vec<u8> {
+    /// Normalizes an error body: collapses spaces in metric dumps and sorts lists of errors.
+    fn error_body(&mut self, bytes: &[u8]) -> Vec<u8> {
         let Ok(text) = std::str::from_utf8(bytes) else { return bytes.to_vec() };
         if !text.contains("collected") && !text.contains("proto:") {
             return bytes.to_vec();
         }
-        let text = self.times_after(&single_blanks(text), "value:", "} \n");
+        let text = self.times_after(&collapse_spaces(text), "value:", "} \n");
         match text.split_once("occurred:\n") {
             Some((head, list)) => {
                 let mut items: Vec<&str> = list.lines().collect();
@@ -242,13 +242,13 @@ impl Normal {
     }
 }
 
-/// Whether a family is one that a gateway exposes about itself.
-fn is_own(name: &str) -> bool {
-    ["go_", "process_", "pushgateway_", "quorumgate_"].iter().any(|own| name.starts_with(own))
+/// Whether a family is a self-metric of either gateway.
+fn is_self_metric(name: &str) -> bool {
+    ["go_", "process_", "pushgateway_", "quorumgate_"].iter().any(|prefix| name.starts_with(prefix))
 }
 
-/// Each run of blanks, also unbreakable ones, as one blank; none at either end of a line.
-fn single_blanks(text: &str) -> String {
+/// Trims each line and collapses runs of spaces, including non-breaking ones.
+fn collapse_spaces(text: &str) -> String {
     let lines = text.split('\n').map(|line| {
         let words: Vec<&str> =
             line.split([' ', '\u{a0}']).filter(|word| !word.is_empty()).collect();
@@ -262,10 +262,10 @@ fn is_rfc3339(raw: &str) -> bool {
     digits.len() > 19 && digits[4] == b'-' && digits[10] == b'T' && digits[19] != b'\\'
 }
 
-/// The number of a thing in order of first appearance.
-fn number(seen: &mut Vec<String>, thing: &str) -> usize {
-    let at = seen.iter().position(|s| s == thing).unwrap_or_else(|| {
-        seen.push(thing.to_owned());
+/// The 1-based position of `value` in `seen`, to which it is added if new.
+fn ordinal(seen: &mut Vec<String>, value: &str) -> usize {
+    let at = seen.iter().position(|s| s == value).unwrap_or_else(|| {
+        seen.push(value.to_owned());
         seen.len() - 1
     });
     at + 1
@@ -293,16 +293,16 @@ mod tests {
     }
 
     #[test]
-    fn own_metrics_go_and_times_are_numbered() {
+    fn removes_self_metrics_and_numbers_timestamps() {
         let scrape = "# HELP go_threads x\n# TYPE go_threads gauge\ngo_threads 3\n\
                       # TYPE m gauge\nm{job=\"j\"} 1.7e+09\n\
                       # HELP push_time_seconds x\n# TYPE push_time_seconds gauge\n\
                       push_time_seconds{job=\"a\"} 1.7e+09\npush_time_seconds{job=\"b\"} 0\n\
                       push_time_seconds{job=\"c\"} 1.70000000001e+09\n";
         let mut normal = Normal::default();
-        let answer = normal.answer(&Ok(response("text/plain; version=0.0.4", scrape)));
+        let normalized = normal.answer(&Ok(response("text/plain; version=0.0.4", scrape)));
         assert_eq!(
-            answer,
+            normalized,
             "200\nContent-Type: text/plain; version=0.0.4\n\
              | # TYPE m gauge\n| m{job=\"j\"} 1.7e+09\n\
              | # HELP push_time_seconds x\n| # TYPE push_time_seconds gauge\n\
@@ -310,25 +310,26 @@ mod tests {
              | push_time_seconds{job=\"c\"} T2\n"
         );
         let again = normal.answer(&Ok(response("text/plain; version=0.0.4", scrape)));
-        assert_eq!(again, answer);
+        assert_eq!(again, normalized);
     }
 
     #[test]
-    fn pushed_samples_of_own_families_stay() {
+    fn keeps_pushed_samples_of_self_metric_families() {
         let scrape = "# TYPE go_threads gauge\ngo_threads 3\ngo_threads{job=\"j\"} 5\n";
-        let answer = Normal::default().answer(&Ok(response("text/plain; version=0.0.4", scrape)));
+        let normalized =
+            Normal::default().answer(&Ok(response("text/plain; version=0.0.4", scrape)));
         assert!(
-            answer.ends_with("| # TYPE go_threads gauge\n| go_threads{job=\"j\"} 5\n"),
-            "{answer}"
+            normalized.ends_with("| # TYPE go_threads gauge\n| go_threads{job=\"j\"} 5\n"),
+            "{normalized}"
         );
     }
 
     #[test]
-    fn groups_of_the_api_are_sorted_and_the_rest_is_exact() {
+    fn sorts_api_groups_and_keeps_the_rest() {
         let json = r#"{"data":[{"labels":{"job":"b"}},{"labels":{"job":"a"},"m":{"time_stamp":"2026-11-21T01:57:52.6Z"}}]}"#;
-        let answer = Normal::default().answer(&Ok(response("application/json", json)));
+        let normalized = Normal::default().answer(&Ok(response("application/json", json)));
         let flat: String =
-            answer.lines().skip(2).map(|l| l.trim_start_matches("| ").trim()).collect();
+            normalized.lines().skip(2).map(|l| l.trim_start_matches("| ").trim()).collect();
         assert_eq!(
             flat,
             r#"{"data":[{"labels":{"job":"a"},"m":{"time_stamp":"S1"}},{"labels":{"job":"b"}}]}"#
@@ -336,18 +337,18 @@ mod tests {
     }
 
     #[test]
-    fn a_planted_difference_is_seen() {
+    fn preserves_real_differences() {
         let one = "# TYPE m gauge\nm{job=\"j\"} 1\n";
         let normal =
             |body: &str| Normal::default().answer(&Ok(response("text/plain; version=0.0.4", body)));
-        for planted in [
+        for changed in [
             "# TYPE m counter\nm{job=\"j\"} 1\n",
             "# TYPE m gauge\nm{job=\"j\"} 1.0\n",
             "# TYPE m gauge\nm{job=\"j\",x=\"\"} 1\n",
             "# TYPE m gauge\nm{job=\"j\"} 1",
             "",
         ] {
-            assert_ne!(normal(one), normal(planted), "{planted}");
+            assert_ne!(normal(one), normal(changed), "{changed}");
         }
     }
 }

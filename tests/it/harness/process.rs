@@ -10,61 +10,61 @@ pub(crate) use crate::support::pushgateway::Original;
 use crate::support::replica::replica_command;
 pub(crate) use crate::support::server::{Server, free_port};
 
-const ORIGINAL: &str = "the Pushgateway";
+const PUSHGATEWAY: &str = "the Pushgateway";
 
-/// quorumgate as a command.
+/// A command that runs quorumgate, without arguments.
 pub(crate) fn gate_command() -> Command {
     Command::new(process::program())
 }
 
-/// quorumgate as a command that serves on a free port, with its data in `folder`.
-pub(crate) fn gate_in(folder: &Path, flags: &[&str]) -> Command {
-    let mut command = replica_command(gate_command(), "127.0.0.1:0", &folder.join("data"));
-    command.args(flags).current_dir(folder);
+/// A command that runs quorumgate in `dir`, on a free port and with its data in `dir/data`.
+pub(crate) fn gate_in(dir: &Path, flags: &[&str]) -> Command {
+    let mut command = replica_command(gate_command(), "127.0.0.1:0", &dir.join("data"));
+    command.args(flags).current_dir(dir);
     command
 }
 
 impl Server {
-    /// quorumgate on a free port with a new folder.
+    /// Starts quorumgate on a free port, in a new temporary directory.
     pub(crate) fn gate(flags: &[&str]) -> Server {
-        let folder = tempfile::tempdir().unwrap();
-        Server::gate_in(folder.path(), flags).keeping(folder)
+        let dir = tempfile::tempdir().unwrap();
+        Server::gate_in(dir.path(), flags).keeping(dir)
     }
 
-    /// quorumgate on a free port with its data in `folder`.
-    pub(crate) fn gate_in(folder: &Path, flags: &[&str]) -> Server {
-        Server::run(gate_in(folder, flags))
+    /// Starts quorumgate on a free port, with its data in `dir/data`.
+    pub(crate) fn gate_in(dir: &Path, flags: &[&str]) -> Server {
+        Server::run(gate_in(dir, flags))
     }
 
-    /// As `gate_in`, with more in its environment.
-    pub(crate) fn gate_with(folder: &Path, flags: &[&str], environment: &[(&str, &str)]) -> Server {
-        let mut command = gate_in(folder, flags);
+    /// Like `start_in`, with additional environment variables.
+    pub(crate) fn gate_with(dir: &Path, flags: &[&str], environment: &[(&str, &str)]) -> Server {
+        let mut command = gate_in(dir, flags);
         command.envs(environment.iter().copied());
         Server::run(command)
     }
 
-    /// quorumgate started in `folder` with these flags alone.
-    pub(crate) fn gate_bare(folder: &Path, flags: &[&str]) -> Server {
+    /// Starts quorumgate in `dir` with only these flags.
+    pub(crate) fn gate_bare(dir: &Path, flags: &[&str]) -> Server {
         let mut command = gate_command();
-        command.args(flags).current_dir(folder);
+        command.args(flags).current_dir(dir);
         Server::run(command)
     }
 
-    /// quorumgate as a command that starts it.
+    /// Runs a command that starts quorumgate, and waits until it responds.
     pub(crate) fn run(command: Command) -> Server {
         Server::spawn("quorumgate", command, None, PATIENCE).unwrap_or_else(|err| panic!("{err}"))
     }
 
-    /// The original Pushgateway, or nothing where it is not installed or does not know the flags.
+    /// Starts the Pushgateway. Reports a skip and returns `None` if it is missing or too old for `flags`.
     pub(crate) fn original(flags: &[&str]) -> Option<Server> {
         let needs_reference = flags.iter().any(|flag| flag.contains("utf8"));
-        let original = if needs_reference { Original::reference() } else { Original::find() }?;
-        // Between choosing a free port and its use by the child another process may take it.
-        Some(eventually(PATIENCE, "the original to listen", || original.start(flags)))
+        let pushgateway = if needs_reference { Original::reference() } else { Original::find() }?;
+        // Retry, because another process may take the free port before the Pushgateway binds it.
+        Some(eventually(PATIENCE, "the Pushgateway to listen", || pushgateway.start(flags)))
     }
 
     pub(crate) fn is_original(&self) -> bool {
-        self.name == ORIGINAL
+        self.name == PUSHGATEWAY
     }
 
     /// Waits until `/-/ready` returns 200.
@@ -74,12 +74,12 @@ impl Server {
         });
     }
 
-    /// A plain request that must be answered.
+    /// Sends a request, and panics if there is no response.
     pub(crate) fn send(&self, method: &str, target: &str, body: &str) -> http::Response {
         http::send(self.addr(), method, target, body.as_bytes())
     }
 
-    /// The same with headers instead of a body.
+    /// Like `send`, with headers instead of a body.
     pub(crate) fn send_with(
         &self,
         method: &str,
@@ -87,28 +87,29 @@ impl Server {
         headers: &[(&str, &str)],
     ) -> http::Response {
         http::exchange(self.addr(), &http::request(method, target, headers, b""))
-            .unwrap_or_else(|e| panic!("{method} {target} got no answer: {e}"))
+            .unwrap_or_else(|e| panic!("{method} {target} got no response: {e}"))
     }
 
-    /// A figure that the kernel has of the process's memory, such as `VmHWM`, in bytes.
+    /// A memory field of `/proc/PID/status`, such as `VmHWM`, in bytes.
     pub(crate) fn memory(&self, field: &str) -> u64 {
         process::memory(self.pid(), field)
     }
 
-    /// One of the process's own metrics, if it is there.
+    /// The sum over the series of a self-metric, or `None` if it has none.
     pub(crate) fn metric(&self, name: &str) -> Option<f64> {
         self.send("GET", "/-/metrics", "").metric(name)
     }
 }
 
 impl Original {
+    /// The installed Pushgateway, preferring 1.5. Reports a skip if there is none.
     pub(crate) fn find() -> Option<Original> {
         let older = deps().join("pushgateway-1.5");
-        let folder = if older.exists() { older } else { dependency("pushgateway-1.11")? };
-        Some(Original::from_dir(&folder))
+        let dir = if older.exists() { older } else { dependency("pushgateway-1.11")? };
+        Some(Original::from_dir(&dir))
     }
 
-    /// The original, if it is the version whose answers are recorded; else the skip is reported.
+    /// The installed Pushgateway if it is the reference version. Otherwise reports a skip.
     pub(crate) fn reference() -> Option<Original> {
         let found = Original::find()?;
         if !found.is_reference() {
@@ -119,9 +120,9 @@ impl Original {
 
     fn start(&self, flags: &[&str]) -> Option<Server> {
         let addr = free_port();
-        let folder = tempfile::tempdir().unwrap();
+        let dir = tempfile::tempdir().unwrap();
         let mut command = self.command(addr, flags);
-        command.current_dir(folder.path());
-        Some(Server::spawn(ORIGINAL, command, Some(addr), PATIENCE).ok()?.keeping(folder))
+        command.current_dir(dir.path());
+        Some(Server::spawn(PUSHGATEWAY, command, Some(addr), PATIENCE).ok()?.keeping(dir))
     }
 }

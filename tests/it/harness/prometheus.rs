@@ -9,14 +9,14 @@ use serde_json::Value;
 use super::process::{Run, free_port};
 use super::{dependency, eventually, http};
 
-/// How long it may take to start, scrape once a second and show what it found.
-const SCRAPED: Duration = Duration::from_mins(1);
+/// How long Prometheus may take to start, scrape and return a query result.
+const QUERY_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// A Prometheus that scrapes one address every so many seconds.
+/// A Prometheus server that scrapes one address at a fixed interval.
 pub(crate) struct Prometheus {
     _process: Run,
     addr: SocketAddr,
-    _folder: tempfile::TempDir,
+    _dir: tempfile::TempDir,
 }
 
 impl Prometheus {
@@ -24,7 +24,7 @@ impl Prometheus {
         Prometheus::start_with(gateway, "", seconds, flags)
     }
 
-    /// The same with more keys of the job, each followed by a comma.
+    /// Like `start`, with more `keys` in the scrape config, each followed by a comma.
     pub(crate) fn start_with(
         gateway: SocketAddr,
         keys: &str,
@@ -32,8 +32,8 @@ impl Prometheus {
         flags: &[&str],
     ) -> Option<Prometheus> {
         let program = dependency("prometheus/usr/bin/prometheus")?;
-        let folder = tempfile::tempdir().unwrap();
-        let config = folder.path().join("prometheus.yml");
+        let dir = tempfile::tempdir().unwrap();
+        let config = dir.path().join("prometheus.yml");
         let text = format!(
             "global: {{scrape_interval: {seconds}s, scrape_timeout: {seconds}s}}\nscrape_configs:\n\
              - {{job_name: gateway, honor_labels: true, {keys} static_configs: [{{targets: ['{gateway}']}}]}}\n",
@@ -43,22 +43,21 @@ impl Prometheus {
         let mut command = Command::new(program);
         command
             .arg(format!("--config.file={}", config.display()))
-            .arg(format!("--storage.tsdb.path={}", folder.path().join("tsdb").display()))
+            .arg(format!("--storage.tsdb.path={}", dir.path().join("tsdb").display()))
             .arg(format!("--web.listen-address={addr}"))
             .args(flags)
-            .current_dir(folder.path());
-        Some(Prometheus { _process: Run::start(command), addr, _folder: folder })
+            .current_dir(dir.path());
+        Some(Prometheus { _process: Run::start(command), addr, _dir: dir })
     }
 
-    /// The label sets and values that a query answers with, once there are any.
+    /// Waits until a query has a result, and returns its label sets and values.
     pub(crate) fn query(&self, promql: &str) -> Vec<(Value, String)> {
         let text = |value: &Value| value[1].as_str().unwrap().to_owned();
         let found = self.result(promql);
         found.iter().map(|s| (s["metric"].clone(), text(&s["value"]))).collect()
     }
 
-    /// When the samples of the one series that a range selector finds were taken, in seconds, and
-    /// what they say.
+    /// The samples, as (Unix seconds, value), of the single series that a range selector matches.
     pub(crate) fn samples(&self, promql: &str) -> Vec<(f64, String)> {
         let found = self.result(promql);
         assert_eq!(found.len(), 1, "{promql}: {found:?}");
@@ -69,10 +68,10 @@ impl Prometheus {
     fn result(&self, promql: &str) -> Vec<Value> {
         let query: String = promql.bytes().map(|b| format!("%{b:02x}")).collect();
         let request = http::request("GET", &format!("/api/v1/query?query={query}"), &[], b"");
-        eventually(SCRAPED, promql, || {
-            let answer = http::exchange(self.addr, &request).ok()?;
-            let answer: Value = serde_json::from_slice(&answer.body).ok()?;
-            let found = answer["data"]["result"].as_array()?;
+        eventually(QUERY_TIMEOUT, promql, || {
+            let response = http::exchange(self.addr, &request).ok()?;
+            let response: Value = serde_json::from_slice(&response.body).ok()?;
+            let found = response["data"]["result"].as_array()?;
             (!found.is_empty()).then(|| found.clone())
         })
     }

@@ -1,8 +1,8 @@
-//! Protobuf metric families in a form that people can read and write, both ways:
+//! Converts protobuf metric families to and from a readable notation:
 //! `name:"g" type:GAUGE metric:{label:{name:"a" value:"b"} gauge:{value:1}}`.
 //!
-//! A field may also be given by its number, so that unknown ones can be sent. Nothing is checked:
-//! the point is to be able to say what no library would.
+//! A field may also be given by number, to send unknown fields. Nothing is validated, so that tests
+//! can build messages that no client library would.
 
 use super::body;
 
@@ -76,7 +76,7 @@ const SCHEMA: &[(&str, &str, u64, Kind)] = &[
 
 const TYPES: &[&str] = &["COUNTER", "GAUGE", "SUMMARY", "UNTYPED", "HISTOGRAM", "GAUGE_HISTOGRAM"];
 
-/// One family with its length before it, as in a body.
+/// Encodes one family with a length prefix, as in a push body.
 pub(crate) fn delimited(text: &str) -> Vec<u8> {
     let mut writer = Writer { rest: text };
     let message = writer.message("family");
@@ -113,13 +113,13 @@ impl<'a> Writer<'a> {
 
     fn field(&mut self, number: u64, kind: Kind) -> Vec<u8> {
         let (wire, payload) = match kind {
-            Text => (2, counted(self.quoted())),
+            Text => (2, length_prefixed(self.quoted())),
             Message(name) => {
                 assert!(self.rest.starts_with('{'), "no message at {}", self.rest);
                 self.rest = &self.rest[1..];
                 let inner = self.message(name);
                 self.rest = &self.rest[1..];
-                (2, counted(inner))
+                (2, length_prefixed(inner))
             }
             Double => {
                 let value: f64 = self.scalar().parse().unwrap();
@@ -164,7 +164,7 @@ impl<'a> Writer<'a> {
     }
 }
 
-fn counted(bytes: Vec<u8>) -> Vec<u8> {
+fn length_prefixed(bytes: Vec<u8>) -> Vec<u8> {
     let mut out = varint(bytes.len() as u64);
     out.extend(bytes);
     out
@@ -183,8 +183,8 @@ fn varint(mut value: u64) -> Vec<u8> {
     }
 }
 
-/// The families of a delimited body, each as its name and readable lines: the header first, then a
-/// line per metric. Nothing if the body is not well-formed.
+/// Decodes a length-delimited body. Each family becomes a header line followed by one line per
+/// metric. Returns `None` if the body is malformed.
 pub(crate) fn families(mut body: &[u8]) -> Option<Vec<Vec<String>>> {
     let mut out = Vec::new();
     while !body.is_empty() {
@@ -202,7 +202,7 @@ pub(crate) fn families(mut body: &[u8]) -> Option<Vec<Vec<String>>> {
     Some(out)
 }
 
-/// The fields of a message in the order of their numbers.
+/// Decodes the fields of a message, sorted by field number.
 fn fields(name: &str, mut bytes: &[u8]) -> Option<Vec<(u64, String)>> {
     let mut out = Vec::new();
     while !bytes.is_empty() {
@@ -264,7 +264,7 @@ fn read_varint(bytes: &mut &[u8]) -> Option<u64> {
 }
 
 #[test]
-fn what_is_written_can_be_read() {
+fn encoding_round_trips() {
     use prost::Message as _;
     let text = r#"name:"h" type:HISTOGRAM metric:{label:{name:"a" value:"b"} histogram:{sample_count:3 schema:-1}} metric:{gauge:{value:1.5}}"#;
     let bytes = delimited(text);

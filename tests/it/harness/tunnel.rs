@@ -1,4 +1,4 @@
-//! Lets tests that write plain HTTP to a socket meet a server with TLS and a password.
+//! A tunnel that lets tests written for plain HTTP run against a server with TLS and basic auth.
 
 use std::io;
 use std::net::SocketAddr;
@@ -14,58 +14,58 @@ use tokio_rustls::TlsConnector;
 use super::process::Server;
 use super::site::{PASSWORD, Site, TLS, basic, users};
 
-/// So little that a client who does not read is felt by the server.
+/// Small socket buffers, so that a client that stops reading exerts backpressure on the server.
 const BUFFER_BYTES: usize = 64 << 10;
 
-/// quorumgate with TLS and a user, behind a tunnel that lasts as long as the tests.
+/// Starts quorumgate with TLS and basic auth, behind a tunnel that runs until the tests exit.
 pub(crate) fn guarded(flags: &[&str]) -> Server {
     let site = Site::new(&format!("{TLS}{}", users(&["a"])));
     let server = site.gate(flags);
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     listener.set_nonblocking(true).unwrap();
-    let (entrance, to) = (listener.local_addr().unwrap(), server.addr());
+    let (tunnel_addr, to) = (listener.local_addr().unwrap(), server.addr());
     let connector = TlsConnector::from(trusting(&site));
-    // The server goes on with the files as they were, and would only say that they are gone.
+    // The server keeps the loaded configuration, and at most logs that the files are missing.
     drop(site);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build().unwrap();
     std::thread::spawn(move || {
         runtime.block_on(async {
             let listener = TcpListener::from_std(listener).unwrap();
             while let Ok((client, _)) = listener.accept().await {
-                tokio::spawn(carry(client, to, connector.clone()));
+                tokio::spawn(forward(client, to, connector.clone()));
             }
         });
     });
-    server.reached_at(entrance)
+    server.reached_at(tunnel_addr)
 }
 
-#[expect(deprecated, reason = "the one provider that is built")]
+#[expect(deprecated, reason = "only one crypto provider is compiled in")]
 pub(crate) fn trusting(site: &Site) -> Arc<ClientConfig> {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(site.ca.pem().as_bytes()).unwrap()).unwrap();
     Arc::new(ClientConfig::builder().with_root_certificates(roots).with_no_client_auth())
 }
 
-/// Connects from the client's address, and adds the password to its first request.
-async fn carry(client: TcpStream, to: SocketAddr, connector: TlsConnector) -> io::Result<()> {
+/// Connects to the server from the client's IP address, and adds credentials to the first request.
+async fn forward(client: TcpStream, to: SocketAddr, connector: TlsConnector) -> io::Result<()> {
     let socket = TcpSocket::new_v4()?;
     socket2::SockRef::from(&client).set_send_buffer_size(BUFFER_BYTES)?;
     socket2::SockRef::from(&socket).set_recv_buffer_size(BUFFER_BYTES)?;
     socket.bind((client.peer_addr()?.ip(), 0).into())?;
     let server = connector.connect(to.ip().into(), socket.connect(to).await?).await?;
-    let (mut answers, mut to_server) = tokio::io::split(server);
+    let (mut responses, mut to_server) = tokio::io::split(server);
     let (requests, mut to_client) = client.into_split();
     let up = async {
         let (mut requests, mut line) = (BufReader::new(requests), String::new());
         requests.read_line(&mut line).await?;
         line += &format!("Authorization: {}\r\n", basic("a", PASSWORD));
         to_server.write_all(line.as_bytes()).await?;
-        // The client is to get its answer also where the server takes no more.
+        // The client must still get its response if the server stops reading.
         if tokio::io::copy(&mut requests, &mut to_server).await.is_err() {
             tokio::io::copy(&mut requests, &mut tokio::io::sink()).await?;
         }
         to_server.shutdown().await
     };
-    let down = async move { tokio::io::copy(&mut answers, &mut to_client).await };
+    let down = async move { tokio::io::copy(&mut responses, &mut to_client).await };
     tokio::join!(up, down).0
 }
