@@ -2,9 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use axum::Extension;
-use axum::extract::Request;
-use axum::routing::any;
+use axum::extract::{Request, State};
 use http::header::{CONNECTION, HeaderValue};
 use http_body::Body as _;
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
@@ -13,7 +11,7 @@ use tower::ServiceExt as _;
 
 use super::answer::reply::{self, Reply};
 use super::connection::InProgress;
-use super::edge::Edge;
+use super::edge::{Call, Edge, EdgeState};
 use super::exchange::{Exchange, Shared};
 use super::handlers::unmatched::unmatched;
 use super::layers::Layers;
@@ -22,7 +20,7 @@ use super::options::Options;
 use super::places::{Addresses, Visit};
 use super::request::body::{Bodies, BodyReader};
 use super::routes;
-use super::routing::{self, Route, RouteSpec};
+use super::routing::{self, RouteSpec};
 use crate::raft::Replica;
 use crate::telemetry::Metrics;
 
@@ -113,13 +111,9 @@ fn router(state: &Arc<Edge>) -> axum::Router {
     let table = routes::table(route_prefix, telemetry_path, *enable_admin_api);
     let paths = Arc::new(routing::paths_of(route_prefix, &table));
     let layers = Layers::new(state, &paths);
-    let wrap = |Route { method, pattern, spec, handler }| Route {
-        method,
-        pattern,
-        spec,
-        handler: layers.wrap(handler, spec),
-    };
-    let unmatched = any(unmatched).layer(Extension(paths));
-    let table: Vec<_> = table.into_iter().map(wrap).collect();
-    routing::router(&table, &layers.wrap(unmatched, RouteSpec::UNMATCHED))
+    let unmatched = routing::erase(move |State(state): EdgeState, ctx: Call| {
+        std::future::ready(unmatched(&state, &paths, &ctx))
+    });
+    let unmatched = layers.wrap(&unmatched, RouteSpec::UNMATCHED);
+    routing::router(&table, |route| layers.wrap(&route.handler, route.spec), &unmatched)
 }

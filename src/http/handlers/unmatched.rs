@@ -1,22 +1,14 @@
 //! Responses to requests that match no route: redirects, OPTIONS, 404 and 405.
 
-use std::sync::Arc;
-
-use axum::Extension;
-use axum::extract::State;
 use http::header::ALLOW;
 use http::{Method, StatusCode};
 
 use crate::http::answer::reply::{self, Reply};
-use crate::http::edge::{Call, EdgeState};
+use crate::http::edge::{Call, Edge};
 use crate::http::request::doubts;
 use crate::http::routing::{Miss, Paths};
 
-pub(in crate::http) async fn unmatched(
-    State(state): EdgeState,
-    Extension(paths): Extension<Arc<Paths>>,
-    ctx: Call,
-) -> Reply {
+pub(in crate::http) fn unmatched(state: &Edge, paths: &Paths, ctx: &Call) -> Reply {
     let (method, uri) = (&ctx.head.method, &ctx.head.uri);
     let with_allow = |mut reply: Reply, allow: &str| {
         if !allow.is_empty() {

@@ -8,17 +8,21 @@ mod context;
 mod head;
 mod observe;
 
+use std::convert::Infallible;
 use std::sync::Arc;
 
+use axum::extract::Request;
 use axum::middleware::from_fn_with_state;
-use axum::routing::MethodRouter;
-use tower::ServiceBuilder;
+use axum::response::Response;
+use futures_util::FutureExt as _;
+use tower::{Service, ServiceBuilder};
 
 use self::context::RouteContext;
 use super::edge::Edge;
 use super::places::Places;
-use super::routing::{Paths, RouteSpec};
+use super::routing::{ErasedHandler, Paths, RouteSpec};
 
+/// Wraps handlers in the layers.
 pub(super) struct Layers {
     state: Arc<Edge>,
     paths: Arc<Paths>,
@@ -32,18 +36,26 @@ impl Layers {
     }
 
     /// Leaves out audit and authentication if they are not configured, so that they cost nothing.
-    pub(super) fn wrap(&self, handler: MethodRouter<Arc<Edge>>, spec: RouteSpec) -> MethodRouter {
+    pub(super) fn wrap(
+        &self,
+        handler: &ErasedHandler<Arc<Edge>>,
+        spec: RouteSpec,
+    ) -> impl Service<Request, Response = Response, Error = Infallible, Future: Send> + Clone + use<>
+    {
         let Layers { state, paths, slots } = self;
         let (paths, slots) = (Arc::clone(paths), Arc::clone(slots));
         let route = Arc::new(RouteContext { state: Arc::clone(state), spec, paths, slots });
         let route = || Arc::clone(&route);
         let audited = crate::telemetry::audit::is_on();
         let guard = state.options.guard.clone();
-        let layers = ServiceBuilder::new()
+        let (handler, state) = (Arc::clone(handler), Arc::clone(state));
+        ServiceBuilder::new()
             .layer(from_fn_with_state(route(), observe::observe))
             .option_layer(audited.then(|| from_fn_with_state(route(), audit::audit)))
             .option_layer(guard.map(|guard| from_fn_with_state((route(), guard), auth::authorize)))
-            .layer(from_fn_with_state(route(), admission::admit));
-        handler.layer(layers).with_state(Arc::clone(state))
+            .layer(from_fn_with_state(route(), admission::admit))
+            .service_fn(move |request| {
+                handler(request, Arc::clone(&state)).map(Ok::<_, Infallible>)
+            })
     }
 }

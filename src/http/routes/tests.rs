@@ -1,11 +1,10 @@
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::IntoResponse as _;
-use axum::routing::any;
 use axum::{Extension, Router};
 use futures_util::FutureExt as _;
 use http::{StatusCode, Uri};
-use tower::ServiceExt as _;
+use tower::{ServiceExt as _, service_fn};
 
 use super::*;
 use crate::http::routing::{self, GroupPath, Miss, Paths};
@@ -34,12 +33,13 @@ impl Table {
     fn new(prefix: &'static str, telemetry_path: &str, admin_api: bool) -> Table {
         let routes = table(prefix, telemetry_path, admin_api);
         let paths = routing::paths_of(prefix, &routes);
-        let echo = |Route { method, pattern, spec, .. }| {
-            let found = (Extension(method.clone()), Extension(pattern.clone()), ());
-            Route::new(method, pattern, async move || found.into_response(), spec)
+        let echo = |route: Option<&Route<_>>| {
+            let found =
+                route.map(|it| (Extension(it.method.clone()), Extension(it.pattern.clone())));
+            service_fn(move |_| std::future::ready(Ok((found.clone(), ()).into_response())))
         };
-        let routes: Vec<_> = routes.into_iter().map(echo).collect();
-        Table { router: routing::router(&routes, &any(async || ())), paths, prefix }
+        let router = routing::router(&routes, |route| echo(Some(route)), &echo(None));
+        Table { router, paths, prefix }
     }
 
     fn route(&self, method: &str, target: &str) -> Routed {
@@ -102,6 +102,13 @@ fn only_reads_are_public_and_admin_routes_need_admin() {
         assert!(!pattern.root().contains("/admin/") || spec.permission == Admin, "{pattern:?}");
         assert_eq!(spec.has_group(), matches!(pattern, Group(_)), "{pattern:?}");
     }
+}
+
+#[test]
+fn a_telemetry_path_can_also_name_a_group() {
+    let cases =
+        [("GET", "/metrics/job/j", at("/metrics/job/j")), ("PUT", "/metrics/job/j", put("j", ""))];
+    check(&Table::new("", "/metrics/job/j", false), &cases);
 }
 
 #[test]

@@ -6,33 +6,47 @@ mod spec;
 pub(crate) mod url;
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::Arc;
 
 use axum::Router;
+use axum::extract::Request;
 use axum::handler::Handler;
-use axum::routing::{MethodFilter, MethodRouter, any, any_service, on_service};
+use axum::response::Response;
+use axum::routing::{MethodFilter, any_service};
+use futures_util::future::BoxFuture;
 use http::Method;
+use tower::Service;
 
 pub(super) use self::paths::{GroupPath, Miss, Paths, normalized};
 pub(super) use self::pattern::Pattern;
 pub(super) use self::spec::{Permission, RouteSpec, Slot};
 
-/// One line of the route table. `S` is the state that the handler extracts.
+/// An axum handler with its type erased. `S` is the state that it extracts.
+pub(super) type ErasedHandler<S> =
+    Arc<dyn Fn(Request, S) -> BoxFuture<'static, Response> + Send + Sync>;
+
+pub(super) fn erase<T, S>(handler: impl Handler<T, S>) -> ErasedHandler<S> {
+    Arc::new(move |request, state| Box::pin(handler.clone().call(request, state)))
+}
+
+/// One line of the route table.
 pub(super) struct Route<S> {
     pub(super) method: Method,
     pub(super) pattern: Pattern,
     pub(super) spec: RouteSpec,
-    pub(super) handler: MethodRouter<S>,
+    pub(super) handler: ErasedHandler<S>,
 }
 
-impl<S: Clone + Send + Sync + 'static> Route<S> {
+impl<S> Route<S> {
     /// A `RouteSpec` cannot be made without a permission, so neither can a route.
-    pub(super) fn new<T: 'static>(
+    pub(super) fn new<T>(
         method: Method,
         pattern: Pattern,
         handler: impl Handler<T, S>,
         spec: RouteSpec,
     ) -> Route<S> {
-        Route { method, pattern, spec, handler: any(handler) }
+        Route { method, pattern, spec, handler: erase(handler) }
     }
 }
 
@@ -42,15 +56,23 @@ pub(super) fn paths_of<S>(route_prefix: &str, routes: &[Route<S>]) -> Paths {
     Paths::new(route_prefix, routes.collect())
 }
 
-/// A router for these routes, whose state must be set. `unmatched` gets all other requests.
+/// A router that sends each route's requests to `service(route)`, and all others to `unmatched`.
 ///
 /// Of two routes for the same method and path, the first wins.
-pub(super) fn router(routes: &[Route<()>], unmatched: &MethodRouter) -> Router {
-    let mut by_path = BTreeMap::<String, Vec<&Route<()>>>::new();
+pub(super) fn router<S, T>(
+    routes: &[Route<S>],
+    service: impl Fn(&Route<S>) -> T,
+    unmatched: &T,
+) -> Router
+where
+    T: Service<Request, Response = Response, Error = Infallible> + Clone + Send + Sync + 'static,
+    T::Future: Send,
+{
+    let mut by_path = BTreeMap::<String, Vec<&Route<S>>>::new();
     for own in routes {
         // axum picks the path first and then the method, so a path also needs the wildcards above it.
-        let covers = |other: &&Route<()>| {
-            let is_wildcard = matches!(other.pattern, Pattern::Below(_));
+        let covers = |other: &&Route<S>| {
+            let is_wildcard = !matches!(other.pattern, Pattern::Exact(_));
             other.pattern == own.pattern
                 || (is_wildcard && other.pattern.matches(own.pattern.root().as_bytes()))
         };
@@ -58,20 +80,20 @@ pub(super) fn router(routes: &[Route<()>], unmatched: &MethodRouter) -> Router {
             by_path.entry(path).or_default().extend(routes.iter().filter(covers));
         }
     }
-    let mut app = Router::new().fallback_service(unmatched.clone());
+    let mut router = Router::new().fallback_service(unmatched.clone());
     for (path, routes) in by_path {
-        // Without a HEAD route, axum would use the GET route. The Pushgateway responds with 405.
-        let handlers = routes.iter().map(|route| (route.method.clone(), &route.handler));
+        let services = routes.iter().map(|route| (route.method.clone(), service(route)));
         let (mut methods, mut taken) = (any_service(unmatched.clone()), Vec::new());
-        for (method, handler) in handlers.chain([(Method::HEAD, unmatched)]) {
+        // Without a HEAD route, axum would use the GET route. The Pushgateway responds with 405.
+        for (method, service) in services.chain([(Method::HEAD, unmatched.clone())]) {
             if let Ok(filter) = MethodFilter::try_from(method)
                 && !taken.contains(&filter)
             {
-                methods = methods.merge(on_service(filter, handler.clone()));
+                methods = methods.on_service(filter, service);
                 taken.push(filter);
             }
         }
-        app = app.route(&path, methods);
+        router = router.route(&path, methods);
     }
-    app
+    router
 }

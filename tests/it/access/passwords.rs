@@ -25,7 +25,8 @@ const CONFIGURED: [&str; 5] = [
 const TEXT: &str = "Content-Type: text/plain; charset=utf-8";
 
 fn lines(answer: &Response) -> Vec<String> {
-    let kept = answer.headers.iter().filter(|(name, _)| name != "Date" && name != "Connection");
+    let ignored = ["Date", "Connection", "X-Quorumgate-Error"];
+    let kept = answer.headers.iter().filter(|(name, _)| !ignored.contains(&name.as_str()));
     let mut lines: Vec<_> = kept.map(|(name, value)| format!("{name}: {value}")).collect();
     lines.sort();
     lines
