@@ -39,9 +39,12 @@ test-deps: ## fetch what test-all and the other suites need; as root it installs
 test: ## run the core tests: a few minutes, no root, no network, nothing installed
 	@scripts/test core
 
-.PHONY: test-all
-test-all: test-deps ## run the tests that `make test` leaves out, with an optimised binary
+.PHONY: build-optimised
+build-optimised:
 	$(CARGO) test --quiet $(UNDER_LOAD) --test jepsen-like --no-run
+
+.PHONY: test-all
+test-all: test-deps build-optimised ## run the tests that `make test` leaves out, with an optimised binary
 	@QUORUMGATE_BIN="$(or $(QUORUMGATE_BIN),$(QUICK_BIN))" scripts/test rest
 
 .PHONY: package-test
@@ -153,7 +156,7 @@ bench-cluster: test-deps ## measure three replicas beside etcd (BENCH_ARGS=--qui
 bench-traces: ## count with valgrind what traces cost a push, beside the program BASE
 	$(if $(BASE),,$(error name the program to compare with: BASE=path))
 	$(if $(PROGRAM),,$(CARGO) build $(RELEASE))
-	tests/cost/run $(or $(PROGRAM),target/release/quorumgate) $(BASE) $(BENCH_ARGS)
+	PYTHONPATH=tests/support python3 -B tests/cost/run $(or $(PROGRAM),target/release/quorumgate) $(BASE) $(BENCH_ARGS)
 
 .PHONY: bench-entries
 bench-entries: test-deps ## apply the most expensive log entries to 100,000 groups under a memory limit
