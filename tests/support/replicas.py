@@ -1,4 +1,4 @@
-"""Three real replicas and the programs around them, for the suites that are written in Python."""
+"""Starts replicas and other processes for the Python test suites."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from pathlib import Path
 
@@ -18,7 +18,7 @@ ROOT = Path(__file__).resolve().parents[2]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 DEPS = TARGET / "test-deps"
 PROGRAM = Path(os.environ.get("QUORUMGATE_BIN") or TARGET / "debug/quorumgate").resolve()
-# Seconds for anything, on however busy a machine.
+# Timeout in seconds for every wait; generous enough for a busy machine.
 PATIENCE = 120
 
 
@@ -27,8 +27,8 @@ def request(
 ) -> tuple[int, str]:
     with closing(http.client.HTTPConnection(address, timeout=PATIENCE)) as connection:
         connection.request(method, path, body and body.encode(), headers or {})
-        answer = connection.getresponse()
-        return answer.status, answer.read().decode()
+        response = connection.getresponse()
+        return response.status, response.read().decode()
 
 
 def get(address: str, path: str) -> str:
@@ -37,9 +37,9 @@ def get(address: str, path: str) -> str:
     return text
 
 
-def eventually(check: Callable[[], object]) -> None:
-    """Repeats a check until it raises nothing."""
-    deadline = time.monotonic() + PATIENCE
+def eventually(check: Callable[[], object], seconds: float = PATIENCE) -> None:
+    """Retries a check until it passes, and raises its last error on timeout."""
+    deadline = time.monotonic() + seconds
     while True:
         try:
             check()
@@ -51,12 +51,12 @@ def eventually(check: Callable[[], object]) -> None:
             return
 
 
-def await_ready(address: str) -> None:
-    eventually(lambda: get(address, "/-/ready"))
+def await_ready(address: str, seconds: float = PATIENCE) -> None:
+    eventually(lambda: get(address, "/-/ready"), seconds)
 
 
 def run(*command: str | Path) -> str:
-    """What a program prints, which must succeed."""
+    """Runs a command, asserts success and returns its stdout."""
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 0, f"{command}: {done.stdout}{done.stderr}"
     return done.stdout
@@ -66,18 +66,24 @@ def conda_tool(package: str, program: str) -> str:
     return run(ROOT / "scripts/conda-tool", package, program).strip()
 
 
+def member_flags(name: str, peer: str, peers: list[str]) -> list[str]:
+    """The flags of a replica that listens on `peer` and bootstraps a cluster of all `peers`."""
+    join = [f"--cluster.join={','.join(peers)}", f"--cluster.bootstrap-expect={len(peers)}"]
+    return [f"--cluster.name={name}", f"--cluster.listen-address={peer}", *join]
+
+
 class Site:
-    """A folder, an address and the processes that use them."""
+    """A temporary directory, a loopback address and the processes that use them."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.processes: dict[str, subprocess.Popen[str]] = {}
-        # A loopback address of its own, so that no other test takes a port between its choice and its use.
+        # A random loopback address, so that no other test takes a port between choosing and binding it.
         self.host = "127.{}.{}.{}".format(*random.sample(range(1, 255), 3))
         self.ports: set[int] = set()
 
     def address(self) -> str:
-        """One that is free."""
+        """Returns a free host:port."""
         while True:
             with socket.create_server((self.host, 0)) as probe:
                 port = probe.getsockname()[1]
@@ -102,23 +108,18 @@ class Site:
         self.processes[name].kill()
         self.processes[name].wait()
 
+    def replica(
+        self, name: str, web: str, *flags: str, launcher: Sequence[str | Path] = (PROGRAM,), **variables: str
+    ) -> subprocess.Popen[str]:
+        """Starts a replica with the data directory `name`. `launcher` is the binary, after an optional wrapper."""
+        return self.start(name, *launcher, f"--storage.path={name}", f"--web.listen-address={web}", *flags, **variables)
+
     def cluster(self, *flags: str) -> list[str]:
-        """Starts gate-0, gate-1 and gate-2, and tells their addresses for clients once they are ready."""
+        """Starts gate-0, gate-1 and gate-2, and returns their web addresses once they are ready."""
         webs, peers = ([self.address() for _ in range(3)] for _ in range(2))
+        timing = "--cluster.heartbeat-interval=250ms", "--cluster.election-timeout=2s"
         for n, (web, peer) in enumerate(zip(webs, peers, strict=True)):
-            self.start(
-                f"gate-{n}",
-                PROGRAM,
-                f"--storage.path=gate-{n}",
-                f"--web.listen-address={web}",
-                f"--cluster.name=gate-{n}",
-                f"--cluster.listen-address={peer}",
-                f"--cluster.join={','.join(peers)}",
-                "--cluster.bootstrap-expect=3",
-                "--cluster.heartbeat-interval=250ms",
-                "--cluster.election-timeout=2s",
-                *flags,
-            )
+            self.replica(f"gate-{n}", web, *member_flags(f"gate-{n}", peer, peers), *timing, *flags)
         for web in webs:
             await_ready(web)
         return webs
@@ -126,7 +127,7 @@ class Site:
 
 @contextmanager
 def new_site() -> Iterator[Site]:
-    """Leaves nothing behind, and shows the ends of the logs after a failure."""
+    """Kills all processes and deletes the directory on exit. Prints the end of each log after a failure."""
     with tempfile.TemporaryDirectory() as folder:
         site = Site(Path(folder))
         try:
