@@ -1,23 +1,24 @@
-//! Splits the command line into flags and their values, by the rules of the upstream program's flag
-//! library: they differ from those of Rust's usual ones in almost every corner.
+//! Splits the command line into flags and values by the rules of kingpin, the Pushgateway's flag
+//! library, which differ from those of Rust's usual parsers in most edge cases.
 //!
 //! A flag has two dashes and takes `=value` or the next argument; a switch takes neither, and has a
-//! `--no-` form. `--` ends the flags. `@file` stands for the lines of that file. The first thing that
-//! is wrong is the error; whether a *value* is right is looked at only when all of this is.
+//! `--no-` form. `--` ends the flags. `@file` expands to the lines of that file. The first syntax
+//! error is reported; values are validated only after the entire command line has been split.
 
 use std::collections::VecDeque;
 
-use super::flags::{FLAGS, Flag, Settings};
+use super::flags::{FLAGS, Flag};
+use super::settings::Settings;
 
-/// One flag as given.
-pub(super) enum Given {
+/// One flag from the command line.
+pub(super) enum ParsedFlag {
     /// `-h`, `--help`, `--help-long`.
     Help,
     /// `--help-man`.
     ManPage,
     /// `--version`.
     Version,
-    /// Any other, with its value; `true` or `false` for a switch.
+    /// Any other flag, with its value; `true` or `false` for a switch.
     Flag(&'static Flag, String),
 }
 
@@ -39,12 +40,12 @@ impl Token {
     }
 }
 
-/// Files that `@file` may pull in, so that one that names itself comes to an end.
+/// Maximum number of `@file` expansions, so that a file that includes itself cannot loop.
 const FILES_MAX: usize = 16;
 
 struct Tokens {
     args: VecDeque<String>,
-    /// What followed the `=` of the flag before.
+    /// The text after the `=` of the previous flag.
     attached: Option<String>,
     args_only: bool,
     files_seen: usize,
@@ -90,7 +91,7 @@ impl Tokens {
         }
     }
 
-    /// Puts the lines of a file in front of the remaining arguments.
+    /// Prepends the lines of a file to the remaining arguments, skipping blank lines and comments.
     fn expand(&mut self, path: &str) -> Result<(), String> {
         self.files_seen += 1;
         if self.files_seen > FILES_MAX {
@@ -98,36 +99,37 @@ impl Tokens {
         }
         let text = std::fs::read_to_string(path)
             .map_err(|why| format!("failed to open arguments file {path:?}: {why}"))?;
-        let wanted = |line: &&str| !line.is_empty() && !line.starts_with('#');
-        for line in text.lines().filter(wanted).rev() {
+        let is_argument = |line: &&str| !line.is_empty() && !line.starts_with('#');
+        for line in text.lines().filter(is_argument).rev() {
             self.args.push_front(line.to_owned());
         }
         Ok(())
     }
 }
 
-/// Reads the whole command line, without the program's name.
-pub(super) fn split(args: VecDeque<String>) -> Result<Vec<Given>, String> {
+/// Splits the command line, without the program name, into flags.
+pub(super) fn split(args: VecDeque<String>) -> Result<Vec<ParsedFlag>, String> {
     let mut tokens = Tokens { args, attached: None, args_only: false, files_seen: 0 };
-    let mut given = Vec::new();
+    let mut parsed = Vec::new();
     loop {
         let token = tokens.next()?;
         match &token {
-            Token::End => return Ok(given),
+            Token::End => return Ok(parsed),
             Token::Arg(text) => return Err(format!("unexpected {text}")),
-            Token::Short(name) if name == "h" => given.push(Given::Help),
+            Token::Short(name) if name == "h" => parsed.push(ParsedFlag::Help),
             Token::Short(_) => return Err(format!("unknown short flag '{}'", token.show())),
-            Token::Long(name) => given.push(match name.as_str() {
-                "help" | "help-long" => Given::Help,
-                "help-man" => Given::ManPage,
-                "version" => Given::Version,
-                name => flag(name, &token, &mut tokens)?,
+            Token::Long(name) => parsed.push(match name.as_str() {
+                "help" | "help-long" => ParsedFlag::Help,
+                "help-man" => ParsedFlag::ManPage,
+                "version" => ParsedFlag::Version,
+                name => parse_flag(name, &token, &mut tokens)?,
             }),
         }
     }
 }
 
-fn flag(name: &str, token: &Token, tokens: &mut Tokens) -> Result<Given, String> {
+/// Looks up a long flag by name and consumes its value, if it takes one.
+fn parse_flag(name: &str, token: &Token, tokens: &mut Tokens) -> Result<ParsedFlag, String> {
     let unknown = || format!("unknown long flag '{}'", token.show());
     let find = |name: &str| FLAGS.iter().find(|flag| flag.name == name);
     let (flag, negated) = match find(name) {
@@ -135,13 +137,13 @@ fn flag(name: &str, token: &Token, tokens: &mut Tokens) -> Result<Given, String>
         None => (name.strip_prefix("no-").and_then(find).ok_or_else(unknown)?, true),
     };
     if (flag.slot)(&mut Settings::defaults()).is_switch() {
-        return Ok(Given::Flag(flag, (!negated).to_string()));
+        return Ok(ParsedFlag::Flag(flag, (!negated).to_string()));
     }
     if negated {
         return Err(unknown());
     }
     match tokens.next()? {
-        Token::Arg(value) => Ok(Given::Flag(flag, value)),
+        Token::Arg(value) => Ok(ParsedFlag::Flag(flag, value)),
         _ => Err(format!("expected argument for flag '{}'", token.show())),
     }
 }

@@ -1,8 +1,9 @@
-//! Help, manual page and reference, all derived from the table of flags.
+//! Renders `--help`, the man page and the Markdown reference from the table of flags.
 
 use std::fmt::Write as _;
 
-use super::flags::{FLAGS, Flag, Settings};
+use super::flags::{FLAGS, Flag};
+use super::settings::Settings;
 use super::value::Slot;
 
 const ABOUT: &str = "A Prometheus Pushgateway with a quorum: durable and drop-in.";
@@ -12,25 +13,25 @@ const BUILT_IN: [(&str, &str); 3] = [
     ("    --version", "Show the version."),
 ];
 
-/// Where the explanations begin, and where lines end.
+/// The column at which descriptions start, and the line width.
 const COLUMN: usize = 29;
 const WIDTH: usize = 80;
 
 /// The text of `--help`.
 pub(super) fn help() -> String {
     let mut text = format!("usage: quorumgate [<flags>]\n\n{ABOUT}\n\n\nFlags:\n");
-    for (form, help) in BUILT_IN {
-        push_entry(&mut text, form, help);
+    for (synopsis, help) in BUILT_IN {
+        push_entry(&mut text, synopsis, help);
     }
     for flag in FLAGS {
-        push_entry(&mut text, &format!("    {}", form(flag)), flag.help);
+        push_entry(&mut text, &format!("    {}", synopsis(flag)), flag.help);
     }
     text.push_str(
-        "\nTools, each with a --help of its own:\n\
-         \x20 quorumgate ctl <command>     Look at a cluster, change it, back it up.\n\
-         \x20 quorumgate recover           Go on after the quorum was lost for good.\n\
-         \x20 quorumgate drill             Rehearse a failover, and see what clients notice.\n\
-         \x20 quorumgate completion SHELL  Have a shell complete commands and flags.\n",
+        "\nTools, each with its own --help:\n\
+         \x20 quorumgate ctl <command>     Inspect, manage and back up a cluster.\n\
+         \x20 quorumgate recover           Recover from a permanent loss of quorum.\n\
+         \x20 quorumgate drill             Run a failover and measure the client impact.\n\
+         \x20 quorumgate completion SHELL  Print a shell completion script.\n",
     );
     text
 }
@@ -41,11 +42,14 @@ pub(super) fn man_page() -> String {
         ".TH quorumgate 1 \"\" \"quorumgate {}\" \"\"\n.SH NAME\nquorumgate \\- {}\n\
          .SH SYNOPSIS\n.B quorumgate\n[<flags>]\n.SH OPTIONS\n",
         env!("CARGO_PKG_VERSION"),
-        roff(ABOUT.trim_end_matches('.')),
+        escape_roff(ABOUT.trim_end_matches('.')),
     );
-    let built_in = BUILT_IN.iter().map(|(form, help)| (form.trim().to_owned(), *help));
-    for (form, help) in built_in.chain(FLAGS.iter().map(|flag| (form(flag), flag.help))) {
-        push(&mut text, format_args!(".TP\n\\fB{}\\fR\n{}\n", roff(&form), roff(help)));
+    let built_in = BUILT_IN.iter().map(|(synopsis, help)| (synopsis.trim().to_owned(), *help));
+    for (synopsis, help) in built_in.chain(FLAGS.iter().map(|flag| (synopsis(flag), flag.help))) {
+        push(
+            &mut text,
+            format_args!(".TP\n\\fB{}\\fR\n{}\n", escape_roff(&synopsis), escape_roff(help)),
+        );
     }
     text
 }
@@ -54,7 +58,7 @@ pub(super) fn man_page() -> String {
 pub(super) fn markdown() -> String {
     let mut text = "| flag | default | meaning |\n|---|---|---|\n".to_owned();
     for flag in FLAGS {
-        let default = default_of(flag);
+        let default = default_value(flag);
         let default = if default.is_empty() { String::new() } else { format!("`{default}`") };
         let name = if is_switch(flag) { "[no-]" } else { "" };
         push(&mut text, format_args!("| `--{name}{}` | {default} | {} |\n", flag.name, flag.help));
@@ -62,15 +66,15 @@ pub(super) fn markdown() -> String {
     text
 }
 
-/// A flag with its dashes and default, as in `--log.level=info` and `--[no-]web.enable-lifecycle`.
-fn form(flag: &Flag) -> String {
+/// Formats a flag with its default, as in `--log.level=info` and `--[no-]web.enable-lifecycle`.
+fn synopsis(flag: &Flag) -> String {
     let mut settings = Settings::defaults();
     let slot = (flag.slot)(&mut settings);
     match slot {
         Slot::Bool(_) => format!("--[no-]{}", flag.name),
         Slot::Text(_) => format!("--{}={:?}", flag.name, slot.show()),
         Slot::Texts(_) => format!("--{}={} ...", flag.name, slot.show()),
-        _ => format!("--{}={}", flag.name, default_of(flag)),
+        _ => format!("--{}={}", flag.name, default_value(flag)),
     }
 }
 
@@ -78,7 +82,7 @@ pub(super) fn is_switch(flag: &Flag) -> bool {
     (flag.slot)(&mut Settings::defaults()).is_switch()
 }
 
-fn default_of(flag: &Flag) -> String {
+fn default_value(flag: &Flag) -> String {
     let mut settings = Settings::defaults();
     let slot = (flag.slot)(&mut settings);
     let shown = slot.show();
@@ -96,8 +100,9 @@ fn default_of(flag: &Flag) -> String {
     }
 }
 
-fn push_entry(text: &mut String, form: &str, help: &str) {
-    let mut line = format!("  {form}");
+/// Appends one flag to the help, with its description wrapped to [`WIDTH`].
+fn push_entry(text: &mut String, synopsis: &str, help: &str) {
+    let mut line = format!("  {synopsis}");
     if line.len() + 2 > COLUMN {
         push(text, format_args!("{line}\n"));
         line.clear();
@@ -122,6 +127,7 @@ fn push(text: &mut String, what: std::fmt::Arguments<'_>) {
     text.write_fmt(what).unwrap_or_default();
 }
 
-fn roff(text: &str) -> String {
+/// Escapes text for a man page.
+fn escape_roff(text: &str) -> String {
     text.replace('\\', "\\e").replace('-', "\\-")
 }

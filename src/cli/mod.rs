@@ -1,13 +1,13 @@
-//! The command line: the upstream Pushgateway's flags by their names and rules, and ours beside them.
+//! The command line: the Pushgateway's flags, with its names and parsing rules, and our own.
 //!
-//! Promises: what is accepted means what it means upstream; what this version cannot do is refused,
-//! never ignored; an error is one line that says which flag and why. Must never do: print or exit by
-//! itself, or look at the environment.
+//! An accepted flag means what it means to the Pushgateway; an unsupported one is rejected, never
+//! ignored. An error is one line that names the flag and the reason. This module never prints,
+//! exits or reads the environment.
 
 mod args;
 mod flags;
 mod help;
-mod peer_flags;
+mod settings;
 #[cfg(test)]
 mod tests;
 mod value;
@@ -17,8 +17,9 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use args::Given;
-use flags::{FLAGS, PERSISTENCE_INTERVAL, Settings};
+use args::ParsedFlag;
+use flags::FLAGS;
+use settings::{PERSISTENCE_INTERVAL, Settings};
 
 use crate::config::{
     ClusterConfig, Config, PushConfig, ReadConfig, StorageConfig, WebConfig, check_path,
@@ -26,21 +27,21 @@ use crate::config::{
 };
 use crate::telemetry::{AuditConfig, BuildInfo};
 
-/// What the command line asks for.
+/// The action that the command line requests.
 #[derive(Debug)]
 pub enum Command {
-    /// Serve.
+    /// Run the server with this configuration.
     Run(Box<Config>),
     /// Write this to standard output and exit with success.
     Print(String),
 }
 
-/// Why the command line cannot be followed. Its `Display` is the whole line for standard error.
+/// An invalid command line. Its `Display` is the complete line for standard error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("quorumgate: error: {}, try --help", one_line(.0))]
 pub struct UsageError(String);
 
-/// Reads the command line, without the program's name.
+/// Parses the command line, without the program name.
 pub fn parse(args: impl Iterator<Item = OsString>) -> Result<Command, UsageError> {
     let args = args
         .map(|arg| {
@@ -49,37 +50,37 @@ pub fn parse(args: impl Iterator<Item = OsString>) -> Result<Command, UsageError
         })
         .collect::<Result<_, _>>()
         .map_err(UsageError)?;
-    command(args).map_err(UsageError)
+    parse_command(args).map_err(UsageError)
 }
 
-/// Reads how long something may take, as flags of that kind are read.
+/// Parses the value of a timeout flag: a Go duration above zero and up to 24 hours.
 pub(crate) fn timeout(text: &str) -> Result<Duration, String> {
     value::parse_timeout(text)
 }
 
-/// The reference of all flags as a Markdown table, for the documentation.
+/// Returns the reference of all flags as a Markdown table, for the documentation.
 pub fn reference() -> String {
     help::markdown()
 }
 
-/// Each flag's name and help, and whether it does without a value.
+/// Returns each flag's name, its help text, and whether it is a switch.
 pub(crate) fn all_flags() -> impl Iterator<Item = (&'static str, &'static str, bool)> {
     FLAGS.iter().map(|flag| (flag.name, flag.help, help::is_switch(flag)))
 }
 
-fn command(args: std::collections::VecDeque<String>) -> Result<Command, String> {
-    // Upstream answers a leading --version before anything else is looked at.
+fn parse_command(args: std::collections::VecDeque<String>) -> Result<Command, String> {
+    // The Pushgateway handles a leading --version before it parses anything else.
     if args.front().is_some_and(|first| first == "--version") {
         return Ok(Command::Print(BuildInfo::current().version_text()));
     }
-    let given = args::split(args)?;
-    if given.iter().any(|given| matches!(given, Given::Help)) {
+    let parsed = args::split(args)?;
+    if parsed.iter().any(|arg| matches!(arg, ParsedFlag::Help)) {
         return Ok(Command::Print(help::help()));
     }
     let mut settings = Settings::defaults();
     let mut seen = BTreeSet::new();
-    for given in &given {
-        if let Given::Flag(flag, value) = given {
+    for arg in &parsed {
+        if let ParsedFlag::Flag(flag, value) = arg {
             let first = seen.insert(flag.name);
             let mut slot = (flag.slot)(&mut settings);
             if !first && !slot.repeats() {
@@ -88,22 +89,22 @@ fn command(args: std::collections::VecDeque<String>) -> Result<Command, String> 
             slot.set(flag.name, value, first)?;
         }
     }
-    for given in &given {
-        match given {
-            Given::ManPage => return Ok(Command::Print(help::man_page())),
-            Given::Version => return Ok(Command::Print(BuildInfo::current().version_text())),
-            Given::Help | Given::Flag(..) => {}
+    for arg in &parsed {
+        match arg {
+            ParsedFlag::ManPage => return Ok(Command::Print(help::man_page())),
+            ParsedFlag::Version => return Ok(Command::Print(BuildInfo::current().version_text())),
+            ParsedFlag::Help | ParsedFlag::Flag(..) => {}
         }
     }
     let storage_path_given = seen.contains("storage.path");
-    Ok(Command::Run(Box::new(check(settings, storage_path_given)?)))
+    Ok(Command::Run(Box::new(build_config(settings, storage_path_given)?)))
 }
 
-/// Makes the configuration, if the settings fit together and this version can follow them.
-fn check(mut settings: Settings, storage_path_given: bool) -> Result<Config, String> {
-    refuse_unsupported(&settings)?;
+/// Validates the settings against each other and builds the configuration.
+fn build_config(mut settings: Settings, storage_path_given: bool) -> Result<Config, String> {
+    reject_unsupported(&settings)?;
     check_listen_addresses(&settings)?;
-    // The URL was parsed when it was read, so that its path is to be had.
+    // This cannot fail: the URL was validated when the flag was parsed.
     let external_path = url_path(&settings.external_url)?;
     let prefix = route_prefix(&settings.route_prefix, &external_path);
     if !prefix.is_empty() {
@@ -114,14 +115,14 @@ fn check(mut settings: Settings, storage_path_given: bool) -> Result<Config, Str
         return Err("invalid value \"\" for --storage.path: must not be empty".to_owned());
     }
 
-    let cluster = cluster(&settings)?;
-    // Of several replicas with a state of their own, only one could keep it.
+    let cluster = cluster_config(&settings)?;
+    // A joining replica skips the import: a cluster can keep the initial state of only one replica.
     let joins = cluster
         .as_ref()
         .is_some_and(|cluster| cluster.join.iter().any(|peer| *peer != cluster.advertise_address));
     let notes = persistence_notes(&settings, storage_path_given, joins);
-    let persistence_file = file(&settings.persistence_file).filter(|_| !joins);
-    // Upstream shows the prefix that it computed, not the one that was asked for.
+    let persistence_file = optional_path(&settings.persistence_file).filter(|_| !joins);
+    // Like the Pushgateway, show the computed prefix, not the flag's value.
     prefix.clone_into(&mut settings.route_prefix);
     let storage_path = storage_path(&settings, storage_path_given);
     storage_path.display().to_string().clone_into(&mut settings.storage_path);
@@ -135,8 +136,8 @@ fn check(mut settings: Settings, storage_path_given: bool) -> Result<Config, Str
             listen_addresses: settings.listen_addresses,
             systemd_socket: settings.systemd_socket,
             internal_listen_address: Some(settings.internal_address).filter(|at| !at.is_empty()),
-            config_file: file(&settings.web_config_file),
-            auth_file: file(&settings.auth_config_file),
+            config_file: optional_path(&settings.web_config_file),
+            auth_file: optional_path(&settings.auth_config_file),
             telemetry_path,
             external_url: Some(settings.external_url).filter(|url| !url.is_empty()),
             route_prefix: prefix,
@@ -191,8 +192,8 @@ fn check_listen_addresses(settings: &Settings) -> Result<(), String> {
     Ok(())
 }
 
-/// The part of the settings that is about other replicas, if there are to be any.
-fn cluster(settings: &Settings) -> Result<Option<ClusterConfig>, String> {
+/// Validates the `--cluster.*` flags. Returns `None` for a standalone replica.
+fn cluster_config(settings: &Settings) -> Result<Option<ClusterConfig>, String> {
     let join: Vec<String> = settings
         .cluster_join
         .iter()
@@ -238,8 +239,8 @@ fn cluster(settings: &Settings) -> Result<Option<ClusterConfig>, String> {
         expect => expect,
     };
     if bootstrap_expect > 1 && join.is_empty() {
-        return Err("--cluster.bootstrap-expect needs --cluster.join, which says where the other \
-                    replicas are"
+        return Err("--cluster.bootstrap-expect needs --cluster.join, with the addresses of the \
+                    other replicas"
             .to_owned());
     }
     Ok(Some(ClusterConfig {
@@ -260,11 +261,11 @@ fn cluster(settings: &Settings) -> Result<Option<ClusterConfig>, String> {
     }))
 }
 
-fn file(path: &str) -> Option<PathBuf> {
+fn optional_path(path: &str) -> Option<PathBuf> {
     (!path.is_empty()).then(|| path.into())
 }
 
-fn refuse_unsupported(settings: &Settings) -> Result<(), String> {
+fn reject_unsupported(settings: &Settings) -> Result<(), String> {
     match settings.listen_addresses.iter().find(|address| address.starts_with("vsock:")) {
         Some(address) => Err(format!(
             "this version does not support vsock, as in --web.listen-address={address}"
@@ -273,61 +274,61 @@ fn refuse_unsupported(settings: &Settings) -> Result<(), String> {
     }
 }
 
-/// Routes that a scrape must not hide.
+/// Routes that the telemetry path must not shadow.
 const FIXED_ROUTES: [&str; 6] =
     ["/status", "/-/healthy", "/-/ready", "/-/quit", "/-/metrics", "/api/v1"];
-/// Folders in which other routes answer GET.
-const FIXED_FOLDERS: [&str; 2] = ["/api/v1/", "/static/"];
+/// Path prefixes under which other routes handle GET.
+const FIXED_PREFIXES: [&str; 2] = ["/api/v1/", "/static/"];
 
-/// The path of the scrape, without the trailing slash that upstream drops, too.
-fn telemetry_path(asked: &str) -> Result<String, String> {
-    let refuse = |why: &str| format!("invalid value {asked:?} for --web.telemetry-path: {why}");
-    let path = asked.strip_suffix('/').filter(|path| !path.is_empty()).unwrap_or(asked);
-    check_path(path).map_err(refuse)?;
-    let taken =
-        FIXED_ROUTES.contains(&path) || FIXED_FOLDERS.iter().any(|folder| path.starts_with(folder));
-    if taken { Err(refuse("another route has this path")) } else { Ok(path.to_owned()) }
+/// Validates the telemetry path and, like the Pushgateway, drops its trailing slash.
+fn telemetry_path(value: &str) -> Result<String, String> {
+    let invalid = |why: &str| format!("invalid value {value:?} for --web.telemetry-path: {why}");
+    let path = value.strip_suffix('/').filter(|path| !path.is_empty()).unwrap_or(value);
+    check_path(path).map_err(invalid)?;
+    let taken = FIXED_ROUTES.contains(&path)
+        || FIXED_PREFIXES.iter().any(|prefix| path.starts_with(prefix));
+    if taken { Err(invalid("another route has this path")) } else { Ok(path.to_owned()) }
 }
 
-/// The data's folder: the one that was asked for, else one beside the persistence file.
-///
-/// A folder of its own keeps a foreign file's neighbours apart from what is ours.
+/// Returns the data directory: `--storage.path` if given, else `quorumgate/` next to the
+/// persistence file. The subdirectory keeps our files apart from whatever else is stored there.
 fn storage_path(settings: &Settings, given: bool) -> PathBuf {
     match Path::new(&settings.persistence_file).parent() {
-        Some(folder) if !given => folder.join("quorumgate"),
+        Some(dir) if !given => dir.join("quorumgate"),
         _ => PathBuf::from(&settings.storage_path),
     }
 }
 
+/// Returns the start-up log messages that explain how the `--persistence.*` flags are treated.
 fn persistence_notes(settings: &Settings, storage_path_given: bool, joins: bool) -> Vec<String> {
     let mut notes = Vec::new();
     if !settings.persistence_file.is_empty() {
-        let folder = storage_path(settings, storage_path_given);
+        let dir = storage_path(settings, storage_path_given);
         let read = if joins {
-            "not read by replicas that join others: see `quorumgate ctl snapshot restore`"
+            "not read by a replica that joins a cluster: see `quorumgate ctl snapshot restore`"
         } else {
-            "only read, and only when that folder is new"
+            "never written, and is imported only into a new data directory"
         };
-        let folder = folder.display();
+        let dir = dir.display();
         notes.push(if storage_path_given {
-            format!("every push is durable in {folder}; --persistence.file is {read}")
+            format!("every push is durable in {dir}; --persistence.file is {read}")
         } else {
             format!(
-                "every push is durable in {folder}; --persistence.file says where that is, so the flag \
-                 must stay, or --storage.path={folder} take its place; the file itself is {read}"
+                "every push is durable in {dir}; this path is derived from --persistence.file, so \
+                 keep that flag or replace it with --storage.path={dir}; the file itself is {read}"
             )
         });
     }
     if settings.persistence_interval != PERSISTENCE_INTERVAL {
         notes.push(
-            "--persistence.interval has no effect: every push is on disk before it is answered"
+            "--persistence.interval has no effect: every push is on disk before it is acknowledged"
                 .to_owned(),
         );
     }
     notes
 }
 
-/// Keeps an error on one line whatever the user typed.
+/// Escapes control characters, so that an error stays on one line whatever the user typed.
 fn one_line(text: &str) -> String {
     text.chars()
         .flat_map(|c| {

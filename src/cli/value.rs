@@ -1,4 +1,4 @@
-//! The kinds of flag values: how each is read and shown.
+//! The types of flag values, and how each is parsed and formatted.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -8,55 +8,55 @@ use crate::telemetry::{LogFormat, LogLevel};
 use crate::time::go_duration::{GoDuration, parse_duration, show_duration};
 use crate::time::period;
 
-/// A borrowed setting, with the kind that says how to read and show it.
+/// A mutable reference to one setting. The variant determines how it is parsed and formatted.
 pub(super) enum Slot<'a> {
     Bool(&'a mut bool),
     Text(&'a mut String),
-    /// Each use of the flag adds one; the first replaces the default.
+    /// A repeatable flag: each use adds a value, and the first replaces the default.
     Texts(&'a mut Vec<String>),
     Url(&'a mut String),
-    /// Any duration, also negative.
+    /// Any Go duration, including negative ones.
     GoDuration(&'a mut GoDuration),
-    /// A time that something may take.
+    /// A duration above zero and up to 24 hours.
     Timeout(&'a mut Duration),
-    /// A time that something may take, or none at all.
+    /// A duration from zero to 24 hours.
     Delay(&'a mut Duration),
-    /// A time for which people may be away, or none at all.
+    /// A duration from zero to one year.
     Period(&'a mut Duration),
-    /// A time that may be days, or `never`.
+    /// A Prometheus duration such as `7d`, or `never`.
     Ttl(&'a mut Duration),
     Count(Number<'a>, RangeInclusive<u64>),
     Bytes(Number<'a>, RangeInclusive<u64>),
     Level(&'a mut LogLevel),
     Format(&'a mut LogFormat),
     SelfMetrics(&'a mut SelfMetrics),
-    /// Whether reads may be older than what was acknowledged before they began.
+    /// The read consistency: true for `stale`, false for `linearizable`.
     Stale(&'a mut bool),
 }
 
-/// An unsigned setting of either width.
+/// A mutable reference to a `usize` or `u64` setting.
 pub(super) enum Number<'a> {
-    Size(&'a mut usize),
-    Wide(&'a mut u64),
+    Usize(&'a mut usize),
+    U64(&'a mut u64),
 }
 
 impl<'a> From<&'a mut usize> for Number<'a> {
     fn from(target: &'a mut usize) -> Self {
-        Number::Size(target)
+        Number::Usize(target)
     }
 }
 
 impl<'a> From<&'a mut u64> for Number<'a> {
     fn from(target: &'a mut u64) -> Self {
-        Number::Wide(target)
+        Number::U64(target)
     }
 }
 
 impl Number<'_> {
     fn get(&self) -> u64 {
         match self {
-            Number::Size(target) => **target as u64,
-            Number::Wide(target) => **target,
+            Number::Usize(target) => **target as u64,
+            Number::U64(target) => **target,
         }
     }
 
@@ -66,19 +66,19 @@ impl Number<'_> {
             return Err(out_of_range());
         }
         match self {
-            Number::Size(target) => {
+            Number::Usize(target) => {
                 **target = usize::try_from(value).map_err(|_| out_of_range())?;
             }
-            Number::Wide(target) => **target = value,
+            Number::U64(target) => **target = value,
         }
         Ok(())
     }
 }
 
-/// The longest timeout: more would be a mistake, and far more would overflow the runtime's clock.
+/// The maximum timeout: more would be a mistake, and far more would overflow the runtime's clock.
 const TIMEOUT_MAX: Duration = Duration::from_hours(24);
 
-/// The longest period: a year.
+/// The maximum of a [`Slot::Period`]: one year.
 const PERIOD_MAX: Duration = Duration::from_hours(365 * 24);
 
 impl Slot<'_> {
@@ -92,9 +92,9 @@ impl Slot<'_> {
         matches!(self, Slot::Texts(_))
     }
 
-    /// Reads `value`, or says why not. `first` is false when the flag was given before.
+    /// Parses `value` into the setting. `first` is false if the flag has occurred before.
     pub(super) fn set(&mut self, flag: &str, value: &str, first: bool) -> Result<(), String> {
-        let named = |why: String| format!("invalid value {value:?} for --{flag}: {why}");
+        let invalid = |why: String| format!("invalid value {value:?} for --{flag}: {why}");
         match self {
             Slot::Bool(target) => **target = value == "true",
             Slot::Text(target) => value.clone_into(target),
@@ -113,24 +113,24 @@ impl Slot<'_> {
                 **target = Duration::ZERO;
             }
             Slot::Timeout(target) | Slot::Delay(target) => {
-                **target = parse_timeout(value).map_err(named)?;
+                **target = parse_timeout(value).map_err(invalid)?;
             }
-            Slot::Period(target) => **target = parse_up_to(value, PERIOD_MAX).map_err(named)?,
-            Slot::Ttl(target) => **target = period::parse_or_never(value).map_err(named)?,
+            Slot::Period(target) => **target = parse_up_to(value, PERIOD_MAX).map_err(invalid)?,
+            Slot::Ttl(target) => **target = period::parse_or_never(value).map_err(invalid)?,
             Slot::Stale(target) => {
                 **target = match value {
                     "linearizable" => false,
                     "stale" => true,
-                    _ => return Err(named("expected linearizable or stale".to_owned())),
+                    _ => return Err(invalid("expected linearizable or stale".to_owned())),
                 };
             }
             Slot::Count(target, range) => {
-                let number = value.parse().map_err(|_| named("expected a number".to_owned()))?;
-                target.set(number, range).map_err(named)?;
+                let number = value.parse().map_err(|_| invalid("expected a number".to_owned()))?;
+                target.set(number, range).map_err(invalid)?;
             }
             Slot::Bytes(target, range) => {
-                let bytes = parse_bytes(value).map_err(named)?;
-                target.set(bytes, range).map_err(named)?;
+                let bytes = parse_bytes(value).map_err(invalid)?;
+                target.set(bytes, range).map_err(invalid)?;
             }
             Slot::Level(target) => {
                 **target = LogLevel::from_name(&value.to_ascii_lowercase())
@@ -144,14 +144,14 @@ impl Slot<'_> {
                 **target = match value {
                     "separate" => SelfMetrics::Separate,
                     "inline" => SelfMetrics::Inline,
-                    _ => return Err(named("expected separate or inline".to_owned())),
+                    _ => return Err(invalid("expected separate or inline".to_owned())),
                 };
             }
         }
         Ok(())
     }
 
-    /// The value as the status page shows it.
+    /// Formats the value for the status page.
     pub(super) fn show(&self) -> String {
         match self {
             Slot::Bool(target) => target.to_string(),
@@ -166,7 +166,7 @@ impl Slot<'_> {
                 show_duration(GoDuration(i64::try_from(target.as_nanos()).unwrap_or(i64::MAX)))
             }
             Slot::Count(target, _) => target.get().to_string(),
-            Slot::Bytes(target, _) => show_bytes(target.get()),
+            Slot::Bytes(target, _) => format_bytes(target.get()),
             Slot::Level(target) => target.name().to_owned(),
             Slot::Format(target) => target.name().to_owned(),
             Slot::SelfMetrics(SelfMetrics::Separate) => "separate".to_owned(),
@@ -200,7 +200,7 @@ fn parse_bytes(value: &str) -> Result<u64, String> {
     number.checked_mul(unit).ok_or_else(|| "is too large".to_owned())
 }
 
-fn show_bytes(bytes: u64) -> String {
+fn format_bytes(bytes: u64) -> String {
     match BYTE_UNITS.iter().find(|(_, unit)| bytes >= *unit && bytes.is_multiple_of(*unit)) {
         Some((name, unit)) => format!("{}{name}", bytes / unit),
         None => bytes.to_string(),

@@ -1,7 +1,7 @@
-//! Wall-clock time: the only place that reads it.
+//! Wall-clock time. No other module reads the system clock.
 //!
-//! Time enters the replicated state at the proposal, as a value in the log entry; applying an entry
-//! never asks a clock. Timers and deadlines use the monotonic clock of the runtime instead.
+//! Time enters the replicated state as a value in the proposed log entry; applying an entry never
+//! reads a clock. Timers and timeouts use the runtime's monotonic clock instead.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -18,40 +18,40 @@ impl UnixNanos {
         self.0 as f64 / 1e9
     }
 
-    /// So much later.
+    /// Adds a duration, saturating.
     #[must_use]
     pub fn plus(self, time: Duration) -> UnixNanos {
         UnixNanos(self.0.saturating_add(i64::try_from(time.as_nanos()).unwrap_or(i64::MAX)))
     }
 
-    /// So much earlier.
+    /// Subtracts a duration, saturating.
     #[must_use]
     pub fn minus(self, time: Duration) -> UnixNanos {
         UnixNanos(self.0.saturating_sub(UnixNanos(0).plus(time).0))
     }
 
-    /// The time from `earlier` to this; none if the clock went backwards in between.
+    /// Returns the time elapsed since `earlier`, or zero if `earlier` is later.
     pub fn since(self, earlier: UnixNanos) -> Duration {
         Duration::from_nanos(u64::try_from(self.0.saturating_sub(earlier.0)).unwrap_or(0))
     }
 }
 
-/// A time in RFC 3339 with up to nine digits after the point, in UTC.
+/// Formats a time as RFC 3339 in UTC, with up to nine fractional digits.
 pub(crate) fn rfc3339(at: UnixNanos) -> String {
     jiff::Timestamp::from_nanosecond(i128::from(at.0)).unwrap_or_default().to_string()
 }
 
-/// Tells the wall-clock time.
+/// A source of wall-clock time.
 #[derive(Debug, Clone)]
 pub enum Clock {
     /// The machine's clock.
     System,
-    /// A clock that tests set by hand.
+    /// A clock that tests set, in nanoseconds since the Unix epoch.
     Manual(Arc<AtomicI64>),
 }
 
 impl Clock {
-    /// The time now.
+    /// Returns the current time.
     #[expect(clippy::disallowed_methods, reason = "this is the one reader of wall-clock time")]
     pub fn now(&self) -> UnixNanos {
         match self {
@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cuts_zeros_from_times() {
+    fn rfc3339_trims_trailing_zeros() {
         for (nanos, expected) in [
             (0, "1970-01-01T00:00:00Z"),
             (1_700_000_000_120_000_000, "2023-11-14T22:13:20.12Z"),

@@ -1,9 +1,9 @@
-//! Durations in Go's syntax, with its texts and errors: the first flags that had them belong to a Go
-//! program, and its users read them back on the status page.
+//! Durations with Go's syntax, formatting and error texts, for compatibility with the Pushgateway's
+//! flags and status page.
 
 use std::fmt::Write as _;
 
-/// A duration as Go has it: signed nanoseconds.
+/// Go's `time.Duration`: signed nanoseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct GoDuration(pub(crate) i64);
 
@@ -18,7 +18,7 @@ const DURATION_UNITS: [(&str, u64); 8] = [
     ("h", 3_600_000_000_000),
 ];
 
-/// Reads a duration by Go's rules: a sequence of decimal numbers, each with a unit up to hours.
+/// Parses a duration as Go does: a sequence of decimal numbers, each with a unit up to hours.
 pub(crate) fn parse_duration(text: &str) -> Result<GoDuration, String> {
     let invalid = || format!("time: invalid duration {}", go_quote(text));
     let (negative, mut rest) = match text.as_bytes().first() {
@@ -34,15 +34,15 @@ pub(crate) fn parse_duration(text: &str) -> Result<GoDuration, String> {
     }
     let mut total = 0_u64;
     while !rest.is_empty() {
-        let (whole, after) = split_at_end_of(rest, |c| c.is_ascii_digit());
+        let (whole, after) = split_while(rest, |c| c.is_ascii_digit());
         let (fraction, after) = match after.strip_prefix('.') {
-            Some(after) => split_at_end_of(after, |c| c.is_ascii_digit()),
+            Some(after) => split_while(after, |c| c.is_ascii_digit()),
             None => ("", after),
         };
         if whole.is_empty() && fraction.is_empty() {
             return Err(invalid());
         }
-        let (name, after) = split_at_end_of(after, |c| c != '.' && !c.is_ascii_digit());
+        let (name, after) = split_while(after, |c| c != '.' && !c.is_ascii_digit());
         if name.is_empty() {
             return Err(format!("time: missing unit in duration {}", go_quote(text)));
         }
@@ -64,9 +64,9 @@ pub(crate) fn parse_duration(text: &str) -> Result<GoDuration, String> {
     nanos.map(GoDuration).ok_or_else(invalid)
 }
 
-/// The decimal fraction of a unit, truncated to whole nanoseconds.
+/// Returns `0.digits` × `unit`, truncated to nanoseconds.
 fn fraction_of(digits: &str, unit: u64) -> u64 {
-    // Eighteen digits name less than a nanosecond of an hour; more add nothing.
+    // 18 digits resolve less than a nanosecond of an hour, so further ones are ignored.
     let (mut value, mut scale) = (0_u128, 1_u128);
     for digit in digits.bytes().take(18) {
         value = value * 10 + u128::from(digit - b'0');
@@ -75,7 +75,7 @@ fn fraction_of(digits: &str, unit: u64) -> u64 {
     u64::try_from(u128::from(unit) * value / scale).unwrap_or(0)
 }
 
-fn split_at_end_of(text: &str, belongs: impl Fn(char) -> bool) -> (&str, &str) {
+fn split_while(text: &str, belongs: impl Fn(char) -> bool) -> (&str, &str) {
     let end = text.find(|c| !belongs(c)).unwrap_or(text.len());
     text.split_at_checked(end).unwrap_or((text, ""))
 }
@@ -94,11 +94,11 @@ fn go_quote(text: &str) -> String {
     quoted
 }
 
-/// Shows a duration as Go does: `1h0m0s`, `1.5s`, `250ms`.
+/// Formats a duration as Go does: `1h0m0s`, `1.5s`, `250ms`.
 pub(crate) fn show_duration(GoDuration(nanos): GoDuration) -> String {
     let sign = if nanos < 0 { "-" } else { "" };
     let nanos = nanos.unsigned_abs();
-    let small = |unit: u64, name: &str| format!("{sign}{}{name}", show_decimal(nanos, unit));
+    let small = |unit: u64, name: &str| format!("{sign}{}{name}", format_decimal(nanos, unit));
     match nanos {
         0 => "0s".to_owned(),
         1..1_000 => small(1, "ns"),
@@ -106,7 +106,7 @@ pub(crate) fn show_duration(GoDuration(nanos): GoDuration) -> String {
         1_000_000..1_000_000_000 => small(1_000_000, "ms"),
         _ => {
             const MINUTE: u64 = 60_000_000_000;
-            let seconds = show_decimal(nanos % MINUTE, 1_000_000_000);
+            let seconds = format_decimal(nanos % MINUTE, 1_000_000_000);
             let minutes = nanos / MINUTE;
             match (minutes / 60, minutes % 60) {
                 (0, 0) => format!("{sign}{seconds}s"),
@@ -117,8 +117,8 @@ pub(crate) fn show_duration(GoDuration(nanos): GoDuration) -> String {
     }
 }
 
-/// `nanos` in `unit`s, without trailing zeros.
-fn show_decimal(nanos: u64, unit: u64) -> String {
+/// Formats `nanos / unit` as a decimal without trailing zeros.
+fn format_decimal(nanos: u64, unit: u64) -> String {
     let fraction = nanos % unit;
     if fraction == 0 {
         return (nanos / unit).to_string();
@@ -126,4 +126,66 @@ fn show_decimal(nanos: u64, unit: u64) -> String {
     let places = unit.ilog10() as usize;
     let digits = format!("{fraction:0places$}");
     format!("{}.{}", nanos / unit, digits.trim_end_matches('0'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parses_and_formats_like_go() {
+        let table = [
+            ("0", "0s"),
+            ("-0", "0s"),
+            ("0s", "0s"),
+            ("5m", "5m0s"),
+            ("1h", "1h0m0s"),
+            ("1h30m", "1h30m0s"),
+            ("90s", "1m30s"),
+            ("1.5h", "1h30m0s"),
+            (".5m", "30s"),
+            ("1.m", "1m0s"),
+            ("+1s", "1s"),
+            ("-1.5s", "-1.5s"),
+            ("1h1ms", "1h0m0.001s"),
+            ("100ms", "100ms"),
+            ("1us", "1\u{b5}s"),
+            ("1\u{b5}s", "1\u{b5}s"),
+            ("1\u{3bc}s", "1\u{b5}s"),
+            ("1500ns", "1.5\u{b5}s"),
+            ("0.3333333333333333333h", "19m59.999999999s"),
+            ("9223372036854775807ns", "2562047h47m16.854775807s"),
+            ("-9223372036854775808ns", "-2562047h47m16.854775808s"),
+        ];
+        for (text, expect) in table {
+            assert_eq!(parse_duration(text).map(show_duration).as_deref(), Ok(expect), "{text}");
+        }
+        let table = [
+            ("", "invalid duration \"\""),
+            ("-", "invalid duration \"-\""),
+            ("x", "invalid duration \"x\""),
+            (".s", "invalid duration \".s\""),
+            ("\"", "invalid duration \"\\\"\""),
+            ("5", "missing unit in duration \"5\""),
+            ("-5", "missing unit in duration \"-5\""),
+            ("1.5", "missing unit in duration \"1.5\""),
+            ("1h x", "unknown unit \"h x\" in duration \"1h x\""),
+            ("1d", "unknown unit \"d\" in duration \"1d\""),
+            ("1\u{e9}", "unknown unit \"\\xc3\\xa9\" in duration \"1\\xc3\\xa9\""),
+            ("9223372036854775808ns", "invalid duration \"9223372036854775808ns\""),
+            ("99999999999999999999s", "invalid duration \"99999999999999999999s\""),
+            ("9999999999h", "invalid duration \"9999999999h\""),
+        ];
+        for (text, expect) in table {
+            assert_eq!(parse_duration(text), Err(format!("time: {expect}")), "{text}");
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn any_duration_round_trips(nanos: i64) {
+            let duration = GoDuration(nanos);
+            proptest::prop_assert_eq!(parse_duration(&show_duration(duration)), Ok(duration));
+        }
+    }
 }

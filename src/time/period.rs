@@ -1,4 +1,4 @@
-//! Lengths of time as Prometheus writes them: `90s`, `1h30m`, `7d`. Go's `1.5h` is read as well.
+//! Durations in Prometheus's syntax: `90s`, `1h30m`, `7d`. Go's `1.5h` is accepted too.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::limits::PERIOD_YEARS_MAX;
 
 const DAY: u64 = 86_400_000;
-/// In milliseconds. Weeks and years are read, and shown as days.
+/// Units in milliseconds. Weeks and years are parsed, but formatted as days.
 const UNITS: [(&str, u64); 7] = [
     ("y", 365 * DAY),
     ("w", 7 * DAY),
@@ -17,19 +17,19 @@ const UNITS: [(&str, u64); 7] = [
     ("ms", 1),
 ];
 
-/// Reads whole milliseconds. A number needs its unit: who means days must not get seconds.
+/// Parses a duration to milliseconds. A unit is required, so that days are never read as seconds.
 pub(crate) fn parse(text: &str) -> Result<Duration, String> {
-    let wrong = || "must be a time with its unit, such as 90s, 1h30m or 7d".to_owned();
+    let invalid = || "must be a duration with its unit, such as 90s, 1h30m or 7d".to_owned();
     let (mut rest, mut total) = (text.trim(), 0_u128);
     if rest == "0" {
         return Ok(Duration::ZERO);
     }
     let is_numeric = |c: char| c.is_ascii_digit() || c == '.';
     loop {
-        let (number, after) = rest.split_at(rest.find(|c| !is_numeric(c)).ok_or_else(wrong)?);
+        let (number, after) = rest.split_at(rest.find(|c| !is_numeric(c)).ok_or_else(invalid)?);
         let (name, after) = after.split_at(after.find(is_numeric).unwrap_or(after.len()));
-        let (_, unit) = UNITS.iter().find(|(known, _)| *known == name).ok_or_else(wrong)?;
-        total = total.saturating_add(millis(number, *unit).ok_or_else(wrong)?);
+        let (_, unit) = UNITS.iter().find(|(known, _)| *known == name).ok_or_else(invalid)?;
+        total = total.saturating_add(millis(number, *unit).ok_or_else(invalid)?);
         rest = after;
         if rest.is_empty() {
             break;
@@ -39,7 +39,7 @@ pub(crate) fn parse(text: &str) -> Result<Duration, String> {
     total.map(Duration::from_millis).ok_or_else(|| format!("must be {PERIOD_YEARS_MAX}y at most"))
 }
 
-/// The same where no time stands for never, and may be spelt so.
+/// Like [`parse`], but also accepts `never`, which is returned as zero.
 pub(crate) fn parse_or_never(text: &str) -> Result<Duration, String> {
     if text.trim().eq_ignore_ascii_case("never") {
         return Ok(Duration::ZERO);
@@ -47,7 +47,7 @@ pub(crate) fn parse_or_never(text: &str) -> Result<Duration, String> {
     parse(text).map_err(|why| format!("{why}, or `never`"))
 }
 
-/// Rounded up, so that a short time does not become never.
+/// Returns `number` × `unit` in milliseconds, rounded up so that a short TTL does not mean never.
 fn millis(number: &str, unit: u64) -> Option<u128> {
     let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
     let digits: u128 = format!("{whole}{fraction}").parse().ok()?;
@@ -55,7 +55,7 @@ fn millis(number: &str, unit: u64) -> Option<u128> {
     Some(digits.checked_mul(unit.into())?.div_ceil(scale))
 }
 
-/// What [`parse`] reads.
+/// Formats a duration in the syntax that [`parse`] accepts.
 pub(crate) fn show(period: Duration) -> String {
     let (mut text, mut rest) = (String::new(), period.as_millis());
     for (name, unit) in UNITS.into_iter().filter(|(_, unit)| *unit <= DAY) {
@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_what_prometheus_and_go_write() {
+    fn parses_prometheus_and_go_syntax() {
         for (text, shown) in [
             ("0", "0s"),
             ("Never", "0s"),
