@@ -1,28 +1,27 @@
-//! What the compiler is given besides the source: the protobuf messages, the build information, and
-//! the allocator's settings.
+//! Generates the protobuf code, records build information and links the allocator's settings.
 
 #[path = "build/revision.rs"]
 mod revision;
 
 use std::error::Error;
 
-/// Set by who packages the program, and by this script where nobody did.
+/// The environment variable with the source revision: set by the packager, or else by this script.
 const REVISION: &str = "QUORUMGATE_REVISION";
 
 fn main() -> Result<(), Box<dyn Error>> {
-    protobuf()?;
-    compiler()?;
-    // Not while developing: each commit would compile the crate anew.
+    compile_protos()?;
+    record_rustc_version()?;
+    // Release builds only: otherwise every commit would recompile the crate.
     if std::env::var("PROFILE")? == "release" {
-        revision()?;
+        record_revision()?;
     }
     #[cfg(feature = "jemalloc")]
-    allocator();
+    link_allocator_settings();
     Ok(())
 }
 
-/// With protox, so that no `protoc` is needed.
-fn protobuf() -> Result<(), Box<dyn Error>> {
+/// Compiles the `.proto` files with protox, so that `protoc` is not needed.
+fn compile_protos() -> Result<(), Box<dyn Error>> {
     println!("cargo:rerun-if-changed=proto");
     let files = protox::compile(
         [
@@ -37,20 +36,20 @@ fn protobuf() -> Result<(), Box<dyn Error>> {
     messages
         .btree_map(["."])
         .bytes([".quorumgate.v1"])
-        // Rare and large: kept apart, a metric takes a quarter of the memory while it is parsed.
+        // Boxing these rare, large fields cuts the memory of a parsed metric to a quarter.
         .boxed(".io.prometheus.client.Metric.histogram")
         .boxed(".io.prometheus.client.Metric.summary")
         .boxed(".io.prometheus.client.Counter.exemplar")
         .boxed(".io.prometheus.client.Bucket.exemplar");
-    // Without `build_transport`, since the connections are of our own making.
+    // No generated `connect`: we create the connections ourselves.
     tonic_prost_build::configure()
         .build_transport(false)
         .compile_fds_with_config(files, messages)?;
     Ok(())
 }
 
-/// The compiler is part of the build information.
-fn compiler() -> Result<(), Box<dyn Error>> {
+/// Records the rustc version for the build information.
+fn record_rustc_version() -> Result<(), Box<dyn Error>> {
     let rustc = std::env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
     let version = std::process::Command::new(rustc).arg("--version").output()?.stdout;
     let version = String::from_utf8(version)?;
@@ -59,7 +58,7 @@ fn compiler() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-fn revision() -> Result<(), Box<dyn Error>> {
+fn record_revision() -> Result<(), Box<dyn Error>> {
     println!("cargo:rerun-if-env-changed={REVISION}");
     if std::env::var_os(REVISION).is_some_and(|given| !given.is_empty()) {
         return Ok(());
@@ -74,9 +73,9 @@ fn revision() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Given to the linker as it is, since it would leave out what nothing refers to.
+/// Links the jemalloc settings as an object file: the linker would drop them from a library.
 #[cfg(feature = "jemalloc")]
-fn allocator() {
+fn link_allocator_settings() {
     const SETTINGS: &str = "build/allocator.c";
     println!("cargo:rerun-if-changed={SETTINGS}");
     for object in cc::Build::new().file(SETTINGS).compile_intermediates() {

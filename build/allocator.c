@@ -1,9 +1,9 @@
 /*
- * How jemalloc is set up (docs/decisions/0006-jemalloc.md). In C, because it reads this before the
- * program's first line, and a static variable of that name in Rust is unsafe code.
- * - tcache_max: a thread keeps freed pieces of up to 2 KiB at hand. Larger ones would stay with each
- *   thread for ever when it falls silent after a burst.
- * - dirty_decay_ms, muzzy_decay_ms: what a burst has freed is given back after 200 ms, and not 10 s.
- * - thp: a page of 2 MiB would be resident as a whole for the one object that still lives in it.
+ * jemalloc settings (docs/decisions/0006-jemalloc.md). In C, because jemalloc reads them before main,
+ * and exporting a static with this name from Rust needs unsafe code.
+ * - tcache_max: each thread caches freed allocations of up to 2 KiB. Larger ones would stay cached
+ *   forever in a thread that goes idle after a burst.
+ * - dirty_decay_ms, muzzy_decay_ms: freed memory returns to the OS after 200 ms instead of 10 s.
+ * - thp: one live object would keep an entire 2 MiB huge page resident.
  */
 const char *_rjem_malloc_conf = "tcache_max:2048,dirty_decay_ms:200,muzzy_decay_ms:0,thp:never";

@@ -1,36 +1,36 @@
-//! Which revision of the source is here, read from files: the git program need not be there.
+//! Finds the git revision of the source by reading files, so that git need not be installed.
 
 use std::path::{Path, PathBuf};
 
-/// A revision, and what changes on disk when another one takes its place.
+/// A commit hash, and the paths that change when another commit is checked out.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Revision {
     pub(crate) hash: String,
     pub(crate) told_by: Vec<PathBuf>,
 }
 
-/// The revision of the source in a folder: a packaged crate or a checkout of its own.
+/// Returns the revision of the source in a packaged crate or at the root of a git checkout.
 pub(crate) fn of(source: &Path) -> Option<Revision> {
-    packaged(source).or_else(|| checked_out(source))
+    from_package(source).or_else(|| from_checkout(source))
 }
 
-/// What `cargo package` has noted.
-fn packaged(source: &Path) -> Option<Revision> {
-    let note = source.join(".cargo_vcs_info.json");
-    let text = read(&note)?;
+/// Reads the revision that `cargo package` recorded.
+fn from_package(source: &Path) -> Option<Revision> {
+    let vcs_info = source.join(".cargo_vcs_info.json");
+    let text = read(&vcs_info)?;
     let (_, value) = text.split_once("\"sha1\"")?;
     let hash = hash(value.split('"').nth(1)?)?;
-    Some(Revision { hash, told_by: vec![note] })
+    Some(Revision { hash, told_by: vec![vcs_info] })
 }
 
-fn checked_out(source: &Path) -> Option<Revision> {
-    let git = git_folder(source)?;
+fn from_checkout(source: &Path) -> Option<Revision> {
+    let git = git_dir(source)?;
     let head = git.join("HEAD");
     let text = read(&head)?;
     let Some(name) = text.strip_prefix("ref: ") else {
         return Some(Revision { hash: hash(&text)?, told_by: vec![head] });
     };
-    // Of several worktrees, each has its own HEAD; the branches are common to all.
+    // Each worktree has its own HEAD, but all share the branches.
     let common = read(&git.join("commondir")).map_or_else(|| git.clone(), |path| git.join(path));
     let branch = common.join(name);
     if let Some(hash) = read(&branch).as_deref().and_then(hash) {
@@ -38,16 +38,16 @@ fn checked_out(source: &Path) -> Option<Revision> {
     }
     let packed = common.join("packed-refs");
     let hash = read(&packed)?.lines().find_map(|line| {
-        let (value, of) = line.split_once(' ')?;
-        (of == name).then(|| hash(value)).flatten()
+        let (value, ref_name) = line.split_once(' ')?;
+        (ref_name == name).then(|| hash(value)).flatten()
     })?;
-    // The next commit makes a file of the branch, in a folder that may not be there yet.
-    let folder = branch.ancestors().skip(1).find(|folder| folder.is_dir())?.to_owned();
-    Some(Revision { hash, told_by: vec![head, packed, folder] })
+    // The next commit creates a loose ref file, in a directory that may not exist yet.
+    let dir = branch.ancestors().skip(1).find(|dir| dir.is_dir())?.to_owned();
+    Some(Revision { hash, told_by: vec![head, packed, dir] })
 }
 
-/// Not that of a folder above, which would be somebody else's who has copied the source there.
-fn git_folder(source: &Path) -> Option<PathBuf> {
+/// Returns the git directory. Parents are not searched: they may belong to another project.
+fn git_dir(source: &Path) -> Option<PathBuf> {
     let git = source.join(".git");
     if git.is_dir() {
         return Some(git);

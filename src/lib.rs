@@ -1,8 +1,8 @@
 //! quorumgate: a Prometheus Pushgateway with a quorum.
 //!
-//! Read in this order: [`limits`] for what bounds what, [`exposition`] and [`group`] for the pure
-//! centre, then `storage`, `raft` and `http` around it, and [`server`] for how they come together.
-//! `ARCHITECTURE.md` has the picture.
+//! Suggested reading order: [`limits`] for the resource limits, [`exposition`] and [`group`] for the
+//! I/O-free core, then `storage`, `raft` and `http` around it, and [`server`], which wires them
+//! together. `ARCHITECTURE.md` has an overview.
 
 #![cfg_attr(not(any(test, fuzzing)), forbid(unsafe_code))]
 
@@ -53,8 +53,8 @@ pub use os::{service_manager, signals, terminal};
 #[deprecated(note = "use `time::clock`")]
 pub use time::clock;
 
-/// Whether a panic at this moment is expected and answered: while a possibly damaged state database
-/// is being opened.
+/// Whether a panic would currently be caught and handled. True while a possibly corrupt state
+/// database is being opened.
 pub fn storage_tolerates_panics() -> bool {
     storage::tolerating_panics()
 }

@@ -1,4 +1,4 @@
-//! The `quorumgate` program: flags, logging, server or tool, signals, exit code.
+//! The `quorumgate` binary: runs the server or a tool, handles signals and sets the exit code.
 
 #![forbid(unsafe_code)]
 
@@ -23,150 +23,151 @@ use tokio::signal::unix::{SignalKind, signal};
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
-    let code = begin();
+    let code = dispatch();
     telemetry::flush_audit_log();
     telemetry::flush_traces();
-    // The last lines say why it ends.
+    // Flush the log last: its final lines explain why the process exits.
     telemetry::settle();
     code
 }
 
-fn begin() -> ExitCode {
+fn dispatch() -> ExitCode {
     let mut args = std::env::args_os().skip(1).peekable();
     if args.peek().is_some_and(|first| ctl::is_command(first)) {
-        // Not there or not readable: then this is no container that it could tell about.
-        let first_process = std::fs::read("/proc/1/cmdline").unwrap_or_default();
-        return tool(|out| {
-            if let Err(err) = end_by_signal() {
-                tracing::warn!(err = %err, "signals do not end this command in order");
+        // PID 1's command line lets `ctl` find the server's flags in a container. It is optional.
+        let pid1_cmdline = std::fs::read("/proc/1/cmdline").unwrap_or_default();
+        return run_tool(|out| {
+            if let Err(err) = exit_on_signal() {
+                tracing::warn!(err = %err, "cannot install signal handlers; an interrupt may leave temporary files");
             }
-            ctl::run(args, &first_process, &std::env::vars_os().collect(), out)
+            ctl::run(args, &pid1_cmdline, &std::env::vars_os().collect(), out)
         });
     }
     if args.peek().is_some_and(|first| drill::is_command(first)) {
-        return tool(|_| drill::run(args, &std::env::vars_os().collect()));
+        return run_tool(|_| drill::run(args, &std::env::vars_os().collect()));
     }
     if args.peek().is_some_and(|first| completion::is_command(first)) {
-        return tool(|_| completion::run(args));
+        return run_tool(|_| completion::run(args));
     }
     let config = match cli::parse(args) {
         Ok(Command::Run(config)) => *config,
         Ok(Command::Print(out)) => {
-            return tell(&mut std::io::stdout(), &Answer { out, ..Answer::default() });
+            return print_output(&mut std::io::stdout(), &Answer { out, ..Answer::default() });
         }
         Err(err) => {
-            complain(&format!("{err}\n"));
+            print_error(&format!("{err}\n"));
             return ExitCode::FAILURE;
         }
     };
     server::start_telemetry(&config.log);
     telemetry::install_panic_hook(quorumgate::storage_tolerates_panics);
     telemetry::mute_libraries_while(quorumgate::storage_is_gone);
-    let begun = quorumgate::instrument::fault_injection::begin().map_err(|unknown| {
+    let injection = quorumgate::instrument::fault_injection::begin().map_err(|unknown| {
         tracing::error!(err = unknown, "quorumgate cannot start");
     });
-    let Ok(warning) = begun else { return ExitCode::FAILURE };
+    let Ok(warning) = injection else { return ExitCode::FAILURE };
     if let Some(warning) = warning {
         tracing::warn!("{warning}");
     }
     match run(config) {
         Ok(()) => ExitCode::SUCCESS,
         Err(err) => {
-            tracing::error!(err = %err, "quorumgate cannot go on");
+            tracing::error!(err = %err, "quorumgate is exiting after a fatal error");
             ExitCode::FAILURE
         }
     }
 }
 
-/// Runs one of the operators' tools.
-fn tool(run: impl FnOnce(&mut dyn Write) -> Answer) -> ExitCode {
+/// Runs a command-line tool (`ctl`, `drill`, `completion`) and prints its output.
+fn run_tool(run: impl FnOnce(&mut dyn Write) -> Answer) -> ExitCode {
     telemetry::init(&LogConfig { level: LogLevel::Warn, format: LogFormat::Logfmt });
     telemetry::install_panic_hook(quorumgate::storage_tolerates_panics);
     let mut stdout = terminal::open(std::io::stdout());
-    let answer = run(&mut *stdout);
+    let output = run(&mut *stdout);
     telemetry::settle();
-    tell(&mut *stdout, &answer)
+    print_output(&mut *stdout, &output)
 }
 
-/// Says what there is to say; how the process ends.
-fn tell(stdout: &mut dyn Write, answer: &Answer) -> ExitCode {
-    let Answer { out, err, code } = answer;
+/// Prints a command's output and returns the exit code.
+fn print_output(stdout: &mut dyn Write, output: &Answer) -> ExitCode {
+    let Answer { out, err, code } = output;
     let written = stdout.write_all(out.as_bytes()).and_then(|()| stdout.flush());
-    complain(err);
+    print_error(err);
     match written {
-        // Whoever has read enough closes the pipe.
+        // A broken pipe only means that the reader has read enough.
         Err(err) if err.kind() != ErrorKind::BrokenPipe => {
-            // Else somebody would repeat it.
-            let done = if *code == 0 { "done, but its answer cannot be written to " } else { "" };
-            complain(&format!("quorumgate: error: {done}standard output: {err}\n"));
+            // Say that the command succeeded, so that the user does not run it again.
+            let prefix =
+                if *code == 0 { "the command succeeded, but cannot write to " } else { "" };
+            print_error(&format!("quorumgate: error: {prefix}standard output: {err}\n"));
             ExitCode::FAILURE
         }
         _ => ExitCode::from(*code),
     }
 }
 
-/// Writes to standard error. Where that cannot be written, nobody is left to be told.
-fn complain(text: &str) {
+/// Writes to standard error. A failure is ignored, since there is nowhere to report it.
+fn print_error(text: &str) {
     std::io::stderr().write_all(text.as_bytes()).unwrap_or(());
 }
 
-/// Has signals end the process, whatever it waits for, with nothing unfinished left behind.
-#[expect(clippy::exit, reason = "it may be waiting for a disk or a pipe, which nothing else ends")]
-fn end_by_signal() -> std::io::Result<()> {
+/// Spawns a thread that, on a termination signal, removes unfinished files and exits the process.
+#[expect(clippy::exit, reason = "the main thread may be blocked on a disk or a pipe")]
+fn exit_on_signal() -> std::io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let ending = {
+    let signaled = {
         let _entered = runtime.enter();
         signals::ending()?
     };
-    let end = move || {
-        let code = runtime.block_on(ending);
+    let wait_and_exit = move || {
+        let code = runtime.block_on(signaled);
         ctl::drop_unfinished();
         std::process::exit(code.into());
     };
-    std::thread::Builder::new().name("signals".to_owned()).spawn(end).map(drop)
+    std::thread::Builder::new().name("signals".to_owned()).spawn(wait_and_exit).map(drop)
 }
 
-/// How long tasks on the disk may go on after everything else has stopped.
+/// How long blocking disk tasks may continue after everything else has stopped.
 const RUNTIME_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
 fn run(config: Config) -> Result<(), Error> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
-        // A single worker would let one long computation hold up everything else.
+        // With a single worker, one long computation would block everything else.
         .worker_threads(std::thread::available_parallelism().map_or(2, usize::from).max(2))
         .enable_all()
         .build()
         .map_err(|source| Error::Replica(Box::new(source)))?;
     let result = runtime.block_on(async {
-        // From here on a signal stops the server in order, also while it is still starting.
+        // From here on a signal causes a graceful shutdown, even during start-up.
         let stop = stop_signal().map_err(|source| Error::Replica(Box::new(source)))?;
         tokio::pin!(stop);
-        // A task of its own: what it holds is let go of where that may wait for the disk.
+        // A separate task, so that on abort its state is dropped on a worker, which may block on disk.
         let mut binding = tokio::spawn(Server::bind(config));
         let server = tokio::select! {
-            bound = &mut binding => bound.map_err(|ended| Error::Replica(Box::new(ended)))??,
+            bound = &mut binding => bound.map_err(|err| Error::Replica(Box::new(err)))??,
             () = &mut stop => {
                 binding.abort();
                 return Ok(());
             }
         };
-        tell_manager(READY);
+        notify_manager(READY);
         server
             .run(async {
                 stop.await;
-                tell_manager(STOPPING);
+                notify_manager(STOPPING);
             })
             .await
     });
-    // What still runs is either done with the disk or stuck on it.
+    // Remaining tasks have either finished their disk I/O or are stuck in it.
     runtime.shutdown_timeout(RUNTIME_STOP_TIMEOUT);
     result
 }
 
-/// Tells the service manager, if one wants to know.
-fn tell_manager(message: &str) {
+/// Notifies the service manager, if `NOTIFY_SOCKET` is set.
+fn notify_manager(message: &str) {
     let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else { return };
     if let Err(err) = service_manager::notify(&socket, message) {
-        tracing::warn!(err = %err, "cannot tell the service manager: {message}");
+        tracing::warn!(err = %err, state = message, "cannot notify the service manager");
     }
 }
 

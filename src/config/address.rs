@@ -1,6 +1,6 @@
 //! Parsing and validation of the addresses, paths and URLs in flags.
 
-/// Splits `host:port`; the host is empty for all interfaces, and an IPv6 host comes without brackets.
+/// Splits `host:port`. An empty host means all interfaces; an IPv6 host is returned without brackets.
 pub fn split_host_port(address: &str) -> Result<(&str, u16), String> {
     let (host, port) = address.rsplit_once(':').ok_or("missing port in address")?;
     let host = match host.strip_prefix('[') {
@@ -21,11 +21,11 @@ pub fn split_host_port(address: &str) -> Result<(&str, u16), String> {
     }
 }
 
-/// The prefix of all routes: what was asked for, else the path of the external URL.
+/// Returns the prefix of all routes: `configured` if set, else the path of the external URL.
 ///
 /// The result is empty, or begins with `/`; one trailing `/` is dropped.
-pub(crate) fn route_prefix(asked: &str, external_path: &str) -> String {
-    let prefix = if asked.is_empty() { external_path } else { asked };
+pub(crate) fn route_prefix(configured: &str, external_path: &str) -> String {
+    let prefix = if configured.is_empty() { external_path } else { configured };
     if prefix.is_empty() || prefix == "/" {
         return String::new();
     }
@@ -37,8 +37,8 @@ pub(crate) fn route_prefix(asked: &str, external_path: &str) -> String {
     absolute
 }
 
-/// Why a path cannot be served, if so: requests are cleaned before they are routed, so that an unclean
-/// path would never be found; and routes have characters with a meaning of their own.
+/// Checks that a path can be a route. Request paths are normalized before routing, so a path that is
+/// not normalized would never match; and some characters are special in routes.
 pub(crate) fn check_path(path: &str) -> Result<(), &'static str> {
     let Some(rest) = path.strip_prefix('/') else {
         return Err("must begin with \"/\"");
@@ -52,16 +52,16 @@ pub(crate) fn check_path(path: &str) -> Result<(), &'static str> {
     Ok(())
 }
 
-/// The decoded path of a URL, or why it is not a URL.
+/// Returns the decoded path of a URL, or an error in the wording of Go's `net/url`.
 pub(crate) fn url_path(url: &str) -> Result<String, String> {
-    let refuse = |why: &str| Err(format!("parse {url:?}: {why}"));
+    let invalid = |why: &str| Err(format!("parse {url:?}: {why}"));
     if url.contains(|c: char| c.is_ascii_control()) {
-        return refuse("net/url: invalid control character in URL");
+        return invalid("net/url: invalid control character in URL");
     }
     let without_fragment = url.split_once('#').map_or(url, |(before, _)| before);
-    let rest = match split_scheme(without_fragment) {
+    let rest = match strip_scheme(without_fragment) {
         Ok(rest) => rest,
-        Err(why) => return refuse(why),
+        Err(why) => return invalid(why),
     };
     let rest = rest.split_once('?').map_or(rest, |(before, _)| before);
     let path = match rest.strip_prefix("//") {
@@ -69,7 +69,7 @@ pub(crate) fn url_path(url: &str) -> Result<String, String> {
             let end = with_host.find('/').unwrap_or(with_host.len());
             let (host, path) = with_host.split_at_checked(end).unwrap_or((with_host, ""));
             if let Err(why) = check_host(host) {
-                return refuse(&why);
+                return invalid(&why);
             }
             path
         }
@@ -77,12 +77,12 @@ pub(crate) fn url_path(url: &str) -> Result<String, String> {
     };
     match percent_decode(path) {
         Ok(path) => Ok(path),
-        Err(why) => refuse(&why),
+        Err(why) => invalid(&why),
     }
 }
 
-/// What follows the scheme and its colon; all of it when there is no scheme.
-fn split_scheme(url: &str) -> Result<&str, &'static str> {
+/// Returns the URL without its scheme and colon, if it has them.
+fn strip_scheme(url: &str) -> Result<&str, &'static str> {
     let Some(end) = url.find(|c: char| !c.is_ascii_alphanumeric() && !"+-.".contains(c)) else {
         return Ok(url);
     };
@@ -162,13 +162,13 @@ mod tests {
             ("/foo/", "", "/foo"),
             ("foo/", "", "/foo"),
         ];
-        for (asked, external, expect) in table {
-            assert_eq!(route_prefix(asked, external), expect, "{asked:?} {external:?}");
+        for (configured, external, expect) in table {
+            assert_eq!(route_prefix(configured, external), expect, "{configured:?} {external:?}");
         }
     }
 
     #[test]
-    fn takes_the_path_of_a_url() {
+    fn extracts_the_path_of_a_url() {
         let table = [
             ("http://x.example/ext/", "/ext/"),
             ("http://x.example", ""),
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_paths_that_no_request_could_reach() {
+    fn rejects_unroutable_paths() {
         for good in ["/metrics", "/a/b.c/d-e", "/ä"] {
             assert_eq!(check_path(good), Ok(()), "{good}");
         }

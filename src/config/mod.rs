@@ -1,8 +1,8 @@
-//! What the process was told to do, checked and complete.
+//! The validated configuration of the server.
 //!
-//! Promises: a `Config` is only made from settings that fit together, and every default is already in
-//! it, so that nobody downstream invents one. There is no `Default`: who adds a setting decides its
-//! value everywhere. Must never do: read a file, the environment or a clock.
+//! A `Config` is built only from consistent settings and contains every default, so that no other
+//! module needs one. It has no `Default`, so a new setting must be given a value at every
+//! construction site. This module never reads a file, the environment or a clock.
 
 mod address;
 
@@ -15,30 +15,30 @@ pub(crate) use self::address::{check_path, route_prefix, url_path};
 use crate::limits::Limits;
 use crate::telemetry::{AuditConfig, LogConfig};
 
-/// Everything that can be set, one part per subsystem.
+/// All settings, grouped by subsystem.
 #[derive(Debug, Clone)]
 pub struct Config {
     /// Listening and routing.
     pub web: WebConfig,
-    /// What is accepted in a push.
+    /// Push validation and expiry.
     pub push: PushConfig,
-    /// Where and how the data is kept.
+    /// The data directory and snapshots.
     pub storage: StorageConfig,
-    /// The other replicas; not set: there are none, unless the disk knows of some.
+    /// Cluster settings. `None`: standalone, unless the data directory lists other members.
     pub cluster: Option<ClusterConfig>,
-    /// How this replica is called; not set: as the machine, or as at its first start.
+    /// This replica's name. `None`: the stored name, or the host name at the first start.
     pub name: Option<String>,
-    /// What a read promises that does not say what it wants.
+    /// Defaults for reads.
     pub read: ReadConfig,
-    /// Every bound that can be moved.
+    /// The configurable limits.
     pub limits: Limits,
-    /// What is logged, and how.
+    /// Log level and format.
     pub log: LogConfig,
-    /// Where changes are recorded.
+    /// The audit log.
     pub audit: AuditConfig,
     /// Flag name to value, as `/api/v1/status` and the status page show them.
     pub flags: BTreeMap<String, String>,
-    /// Remarks about the flags that the operator should find in the log.
+    /// Messages about the flags, to be logged at start-up.
     pub notes: Vec<String>,
 }
 
@@ -47,105 +47,105 @@ pub struct Config {
 pub struct WebConfig {
     /// `host:port`, `:port` or `[v6]:port`, at least one; port 0 lets the system choose.
     pub listen_addresses: Vec<String>,
-    /// Whether the sockets that systemd hands over take the place of those addresses.
+    /// Whether to use systemd socket activation instead of `listen_addresses`.
     pub systemd_socket: bool,
-    /// Where probes and the own metrics are served without TLS and password, if anywhere.
+    /// The address that serves probes and self-metrics without TLS or authentication, if any.
     pub internal_listen_address: Option<String>,
     /// The file with TLS, passwords, headers and rate limit.
     pub config_file: Option<PathBuf>,
-    /// The file that says who may do what.
+    /// The authorization file.
     pub auth_file: Option<PathBuf>,
-    /// The path of the scrape, without the route prefix; begins with `/`, ends without.
+    /// The scrape path, without the route prefix. It has a leading `/` and no trailing one.
     pub telemetry_path: String,
     /// The URL under which clients reach this process, if it was given.
     pub external_url: Option<String>,
-    /// In front of every route: empty, or begins with `/` and ends without.
+    /// The prefix of every route: empty, or with a leading `/` and no trailing one.
     pub route_prefix: String,
     /// Whether `PUT /-/quit` stops the process.
     pub enable_lifecycle: bool,
-    /// Whether `PUT /api/v1/admin/wipe` exists.
+    /// Whether the routes under `/api/v1/admin/` are enabled.
     pub enable_admin_api: bool,
-    /// Where the process's own metrics appear.
+    /// Where self-metrics are exposed.
     pub self_metrics: SelfMetrics,
 }
 
-/// Where the process's own metrics appear.
+/// Where self-metrics are exposed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SelfMetrics {
     /// At `/-/metrics` only, so that `/metrics` is the same on all replicas.
     Separate,
-    /// At `/-/metrics` and among the pushed metrics, as the upstream Pushgateway does.
+    /// At `/-/metrics` and among the pushed metrics, as in the Pushgateway.
     Inline,
 }
 
-/// What is accepted in a push.
+/// Push validation and expiry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PushConfig {
-    /// Whether a push that contradicts what is stored is refused.
+    /// Whether the client gets an error for a push that is inconsistent with the stored metrics.
     pub check_consistency: bool,
     /// Whether metric and label names may be any UTF-8.
     pub utf8_names: bool,
-    /// How long a group outlives a push that neither says nor has a rule; no time: for ever.
+    /// The TTL of a group if neither the push nor a rule sets one. Zero: never expire.
     pub ttl_default: Duration,
-    /// The file of those rules.
+    /// The file with TTL rules by job.
     pub ttl_file: Option<PathBuf>,
 }
 
-/// Where and how the data is kept.
+/// The data directory and snapshots.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StorageConfig {
-    /// The folder that holds log, state, snapshots and identity.
+    /// The data directory, which holds the log, state, snapshots and identity.
     pub path: PathBuf,
-    /// Log entries after which a snapshot is taken and the log purged.
+    /// Number of log entries that triggers a snapshot and log compaction.
     pub snapshot_entries: u64,
-    /// Bytes of log after which a snapshot is taken and the log purged.
+    /// Log size in bytes that triggers a snapshot and log compaction.
     pub snapshot_bytes: u64,
-    /// For how long after an upgrade the version before can be gone back to.
+    /// How long after an upgrade a rollback to the previous version remains possible.
     pub downgrade_window: Duration,
-    /// Where a Pushgateway has stored what a new folder is to begin with.
+    /// A Pushgateway persistence file to import into a new data directory.
     pub persistence_file: Option<PathBuf>,
 }
 
-/// The other replicas, and how this one meets them.
+/// Peer discovery, membership and Raft timing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterConfig {
     /// `host:port` to listen on for other replicas.
     pub listen_address: String,
-    /// `host:port` under which they reach this one; empty: made from the listen address.
+    /// The `host:port` at which peers reach this replica. Empty: derived from the listen address.
     pub advertise_address: String,
     /// `host:port`s of peers.
     pub join: Vec<String>,
-    /// How many replicas form a new cluster; 0: never form one.
+    /// How many replicas bootstrap a new cluster together. 0: never bootstrap.
     pub bootstrap_expect: usize,
-    /// How many voters the cluster is to have, where it does not know yet; 0: whoever joins votes.
+    /// The target voter count, if the cluster has none yet. 0: every replica that joins votes.
     pub voters_expect: usize,
-    /// After what time a voter that is gone gives its place to a replica of another name; zero: never.
+    /// How long a voter must be down before a replica with another name replaces it. Zero: never.
     pub replace_after: Duration,
-    /// How often the leader shows that it is there.
+    /// How often the leader sends heartbeats.
     pub heartbeat_interval: Duration,
-    /// How long followers wait for that.
+    /// The base time that a follower waits for a heartbeat before it starts an election.
     pub election_timeout: Duration,
-    /// After what time a member that is gone is removed; zero: never.
+    /// How long a member must be down before it is removed. Zero: never.
     pub dead_member_timeout: Duration,
-    /// Voters that are left by that in any case.
+    /// The minimum number of voters that `dead_member_timeout` leaves.
     pub voters_min: usize,
-    /// Whether a replica that was removed joins anew when it is started again.
+    /// Whether a removed replica rejoins as a new member when it is restarted.
     pub rejoin: bool,
-    /// Replicas of another one are strangers.
+    /// The cluster label. Replicas with different non-empty labels reject each other.
     pub label: String,
-    /// How replicas prove that they belong together; `None`: they do not.
+    /// Mutual TLS between replicas. `None`: plaintext, without authentication.
     pub(crate) tls: Option<crate::tls::peers::PeerSettings>,
-    /// How long requests are still taken after the load balancer was told to go elsewhere.
+    /// How long to keep serving at shutdown after readiness has started to fail.
     pub shutdown_delay: Duration,
 }
 
-/// What a read promises that does not say what it wants.
+/// Defaults for reads that do not specify their own consistency.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReadConfig {
-    /// Whether it may be older than what was acknowledged before it began.
+    /// Whether a read may miss changes that were acknowledged before it started.
     pub stale: bool,
-    /// How old it may be at most, then.
+    /// The maximum age of the state for a stale read.
     pub max_staleness: Duration,
-    /// When it must have begun; then 503.
+    /// How long a scrape may wait for its response to start before it fails with 503.
     pub timeout: Duration,
 }

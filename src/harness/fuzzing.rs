@@ -1,9 +1,8 @@
-//! What the fuzz targets in `fuzz/` call, and what the tests replay the corpora through.
+//! The bodies of the fuzz targets in `fuzz/`. Unit tests replay the corpora through them.
 //!
-//! Each function takes any bytes, and panics only where the program breaks a promise: that parsers
-//! are total, that they take no more memory than follows from what was sent, that what a push was
-//! accepted for can be scraped in every format, that renderings agree with each other, and that a
-//! state survives being persisted.
+//! Each function accepts any bytes, and panics only if an invariant is violated: parsers never panic,
+//! their memory is proportional to the input, an accepted push can be scraped in every format, all
+//! formats agree, and the state survives being persisted and restored.
 
 use std::collections::BTreeSet;
 use std::io::Read as _;
@@ -24,8 +23,8 @@ use crate::time::clock::UnixNanos;
 const HASH_KEY: [u8; 16] = *b"sixteen byte key";
 const AT: UnixNanos = UnixNanos(1_700_000_000_500_000_000);
 
-/// Small, so that the limits are met by small inputs, too.
-const PUSHED: ParseRules = ParseRules {
+/// Small limits, so that small inputs reach them.
+const PARSE_RULES: ParseRules = ParseRules {
     utf8_names: true,
     series_max: 200,
     buckets_max: 100,
@@ -33,39 +32,46 @@ const PUSHED: ParseRules = ParseRules {
     name_bytes_max: 100,
     value_bytes_max: 1000,
 };
-const STORED: PushRules<'_> =
+const PUSH_RULES: PushRules<'_> =
     PushRules { labels_max: 20, own: &[("own_seconds", MetricType::Histogram)] };
 
-/// Memory that parsing takes for each byte of a body, without any limit. An empty metric is two bytes
-/// there and a structure of 136, which is there three times while its list doubles: that makes 204.
+/// Maximum parser memory per body byte, without limits. An empty metric is 2 bytes on the wire and
+/// 136 in memory, and is held three times while its vector doubles: 204 per byte.
 const PARSED_PER_BYTE: usize = 256;
-/// For what the shortest body needs, too.
-const PARSED_LEAST: usize = 4 << 10;
-/// What docs/expiry.md promises.
+/// The constant parser memory that even the shortest body may use.
+const PARSED_BASE: usize = 4 << 10;
+/// The memory limit for selectors that docs/expiry.md promises.
 const SELECTORS_MAX: usize = 32 << 20;
 
-/// Parses a body in the text format and follows it to the scrape.
+/// Parses a text body, then pushes and scrapes it.
 pub fn text(data: &[u8]) {
-    weigh(BodyFormat::Text, data);
-    read_as_sent(data);
-    if let Ok(families) = parse_text(data, &PUSHED) {
+    check_memory(BodyFormat::Text, data);
+    check_lenient_parsing(data);
+    if let Ok(families) = parse_text(data, &PARSE_RULES) {
         push_and_scrape(&families);
     }
 }
 
-/// Checks that tidying takes all that is taken without it, and leaves a text that needs no more.
-fn read_as_sent(data: &[u8]) {
-    let read = crate::exposition::understand(BodyFormat::Text, data, &PUSHED, &mut |_| true);
+/// Checks that lenient parsing accepts all that strict parsing does, and that its output is strict.
+fn check_lenient_parsing(data: &[u8]) {
+    let read = crate::exposition::understand(BodyFormat::Text, data, &PARSE_RULES, &mut |_| true);
     match read {
-        Ok(read) => assert!(parse_text(&read.clean, &PUSHED).is_ok(), "what is tidied is clean"),
-        Err(error) => assert!(parse_text(data, &PUSHED).is_err(), "only tidying refuses: {error}"),
+        Ok(read) => {
+            assert!(parse_text(&read.clean, &PARSE_RULES).is_ok(), "normalized text must parse");
+        }
+        Err(error) => {
+            assert!(
+                parse_text(data, &PARSE_RULES).is_err(),
+                "only lenient parsing failed: {error}"
+            );
+        }
     }
 }
 
-/// Parses a body of delimited protobuf and follows it to the scrape.
+/// Parses a delimited protobuf body, then pushes and scrapes it.
 pub fn protobuf(data: &[u8]) {
-    weigh(BodyFormat::Protobuf, data);
-    if let Ok(families) = parse_protobuf(data, &PUSHED) {
+    check_memory(BodyFormat::Protobuf, data);
+    if let Ok(families) = parse_protobuf(data, &PARSE_RULES) {
         push_and_scrape(&families);
     }
 }
@@ -80,45 +86,44 @@ pub fn body(data: &[u8]) {
     crate::http::fuzzing::body(data);
 }
 
-/// Reads a selector, and deletes by it from a store with groups, as every replica does from the log.
-#[expect(clippy::missing_panics_doc, reason = "the module says when")]
+/// Parses a selector and applies a deletion with it to a populated store.
 pub fn selector(data: &[u8]) {
     let text = String::from_utf8_lossy(data);
     let (parsed, memory) = measured(|| Selector::parse_all(&[&text]));
-    assert!(memory.most <= SELECTORS_MAX, "a selector takes {memory:?}");
+    assert!(memory.most <= SELECTORS_MAX, "parsing the selector used {memory:?}");
     let Ok(selectors) = parsed else { return };
     let mut store = populated(HASH_KEY);
-    // Every label that it names has a value somewhere, so that each of its expressions is matched.
+    // Give every label in the selector a value, so that each of its expressions is evaluated.
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let names: BTreeSet<_> =
         words.filter(|it| it.starts_with(char::is_alphabetic)).take(8).collect();
     let pushes = ["a", "web-0042.example.com:9100", "\u{e9}\n"].map(|value| {
         let labels: Vec<_> = names.iter().chain(&["job"]).map(|name| (*name, value)).collect();
-        prepare_push(key(&labels), PushMode::Replace, Vec::new(), &STORED)
+        prepare_push(key(&labels), PushMode::Replace, Vec::new(), &PUSH_RULES)
     });
     apply(&mut store, (1..).zip(pushes));
     let (before, selection) = (store.view(), Selection { selectors, before: None });
     let kept: Vec<_> = before.groups().filter(|it| !selection.has(it)).map(Group::key).collect();
     let change = Change::DeleteGroups(Deletion::new(selection, &before).into());
     let (_, memory) = measured(|| apply(&mut store, [(9, change)]));
-    assert!(memory.most <= SELECTORS_MAX, "matching takes {memory:?}");
-    assert!(store.view().groups().map(Group::key).eq(kept), "what is listed is what is deleted");
+    assert!(memory.most <= SELECTORS_MAX, "matching used {memory:?}");
+    assert!(store.view().groups().map(Group::key).eq(kept), "deleted other groups than listed");
 }
 
-/// Checks what a body takes while it is parsed, and until it is committed.
-fn weigh(format: BodyFormat, body: &[u8]) {
+/// Checks the memory that a body uses while it is parsed and until it is committed.
+fn check_memory(format: BodyFormat, body: &[u8]) {
     let (_, memory) = measured(|| parse_body(format, body, &ParseRules::UNLIMITED));
-    let (most, bytes) = (memory.most, body.len());
-    let max = PARSED_LEAST + PARSED_PER_BYTE * bytes;
-    assert!(most <= max, "parsing {bytes} bytes takes {most}, not {max}");
+    let (peak, bytes) = (memory.most, body.len());
+    let max = PARSED_BASE + PARSED_PER_BYTE * bytes;
+    assert!(peak <= max, "parsing {bytes} bytes used {peak}; the limit is {max}");
     crate::http::fuzzing::weigh(format, body);
 }
 
-/// Pushes families to two groups of a store that has data, looks at the state in every way there is, and deletes it.
+/// Pushes the families to two groups of a populated store, checks every rendering, and deletes all.
 fn push_and_scrape(families: &[MetricFamily]) {
     let keys = [key(&[("job", "a")]), key(&[("job", "b"), ("instance", "i")])];
     let push =
-        |key: &GroupingKey, mode| prepare_push(key.clone(), mode, families.to_vec(), &STORED);
+        |key: &GroupingKey, mode| prepare_push(key.clone(), mode, families.to_vec(), &PUSH_RULES);
     let [first, second] = &keys;
     let mut store = populated(HASH_KEY);
     let outcomes = apply(
@@ -130,13 +135,13 @@ fn push_and_scrape(families: &[MetricFamily]) {
             (1, push(first, PushMode::Replace)),
         ],
     );
-    // A repetition is told what is remembered, which of a long refusal is the beginning.
+    // A retry gets the remembered outcome, whose reason may be truncated: compare only the variant.
     let kind = std::mem::discriminant::<Outcome>;
     let same = matches!(
         &*outcomes,
         [first, _, again, known] if first == again && kind(first) == kind(known)
     );
-    assert!(same, "the same push has the same outcome: {outcomes:?}");
+    assert!(same, "a repeated push had another outcome: {outcomes:?}");
     check_view(&store.view());
     apply(
         &mut store,
@@ -151,7 +156,7 @@ fn key(labels: &[(&str, &str)]) -> GroupingKey {
     GroupingKey::new(labels.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())))
 }
 
-/// Applies changes as one log entry, by way of its bytes.
+/// Applies changes as one log entry, after checking that the entry survives encoding.
 fn apply(
     store: &mut GroupStore,
     changes: impl IntoIterator<Item = (usize, Change)>,
@@ -164,32 +169,32 @@ fn apply(
     let batch = Batch::new(AT, StateLimits::default(), mutations);
     let bytes = batch.encode();
     let decoded = Batch::decode(bytes);
-    assert_eq!(decoded.as_ref(), Ok(&batch), "an entry is what was proposed");
+    assert_eq!(decoded.as_ref(), Ok(&batch), "the entry changed in encoding");
     store.apply(store.view().applied_index() + 1, &batch)
 }
 
 const UTF8_TEXT: Format = Format { encoding: Encoding::Text, escaping: Escaping::AllowUtf8 };
 
-/// Checks that all renderings of a state tell the same, and that it survives being persisted.
+/// Checks that all renderings of a state agree, and that it survives being persisted.
 fn check_view(view: &View) {
     let restored = restore(view);
-    assert_eq!(restored.digest(), view.digest(), "the state is what was persisted");
+    assert_eq!(restored.digest(), view.digest(), "the restored state differs");
 
     let text = view.exposition(&[], UTF8_TEXT, false).to_vec();
     let zipped = restored.exposition(&[], UTF8_TEXT, true).to_vec();
-    assert!(gunzip(&zipped) == text, "the compressed scrape is the plain one");
+    assert!(gunzip(&zipped) == text, "compressed and plain scrapes differ");
     let delimited = Format { encoding: Encoding::ProtoDelimited, ..UTF8_TEXT };
     let families = view.exposition(&[], delimited, false).to_vec();
     let families =
-        parse_protobuf(&families, &ParseRules::UNLIMITED).expect("our own protobuf is protobuf");
+        parse_protobuf(&families, &ParseRules::UNLIMITED).expect("the scrape is valid protobuf");
     let series = series_of(&families);
     let metrics: usize = families.iter().map(|family| family.metric.len()).sum();
-    assert_eq!(metrics, series.len(), "no series is there twice");
-    assert_eq!(metrics as u64, view.series_count(), "no series is missing");
-    if !shares_lines(&families) {
+    assert_eq!(metrics, series.len(), "duplicate series");
+    assert_eq!(metrics as u64, view.series_count(), "missing series");
+    if !has_name_collision(&families) {
         match parse_text(&text, &ParseRules::UNLIMITED) {
-            Ok(families) => assert_eq!(series_of(&families), series, "all formats tell the same"),
-            // Protobuf can carry what text can show, and our text parser refuses as upstream's does.
+            Ok(families) => assert_eq!(series_of(&families), series, "text and protobuf differ"),
+            // Protobuf allows negative counts, which our text parser rejects, as the Pushgateway's does.
             Err(error) => assert!(error.to_string().contains(": negative "), "{error}"),
         }
     }
@@ -200,22 +205,25 @@ fn check_view(view: &View) {
         let format = Format { encoding, escaping: Escaping::Underscores };
         let escaped = view.exposition(&[], format, false);
         assert_eq!(escaped.to_vec().len(), escaped.len);
-        assert!(restored.exposition(&[], format, false) == escaped, "a state has one rendering");
+        assert!(
+            restored.exposition(&[], format, false) == escaped,
+            "the restored state renders differently"
+        );
     }
     crate::http::fuzzing::show(view);
 }
 
-/// Checks what Prometheus insists on, lest it refuse the whole scrape.
+/// Checks the naming rules whose violation makes Prometheus reject the entire scrape.
 fn check_names(delimited: &[u8]) {
     let families =
-        parse_protobuf(delimited, &ParseRules::UNLIMITED).expect("our own protobuf is protobuf");
+        parse_protobuf(delimited, &ParseRules::UNLIMITED).expect("the scrape is valid protobuf");
     for family in &families {
-        assert!(!family.name().contains('\0'), "a name can be read");
+        assert!(!family.name().contains('\0'), "NUL in a metric name");
         for metric in &family.metric {
             let mut names = BTreeSet::from(["__name__"]);
             let mut labels = metric.label.iter().map(LabelPair::name);
             let fit = labels.all(|name| !name.contains('\0') && names.insert(name));
-            assert!(fit, "a scraper can tell the labels of {metric:?} apart");
+            assert!(fit, "duplicate or invalid label name in {metric:?}");
         }
     }
 }
@@ -223,7 +231,7 @@ fn check_names(delimited: &[u8]) {
 fn restore(view: &View) -> View {
     let mut restore = Restore::new(HASH_KEY);
     for item in view.items() {
-        restore.push_encoded(&item.encode()).expect("an item is what was persisted");
+        restore.push_encoded(&item.encode()).expect("a persisted item can be restored");
     }
     restore.finish().expect("the items are complete").view()
 }
@@ -231,13 +239,13 @@ fn restore(view: &View) -> View {
 fn gunzip(zipped: &[u8]) -> Vec<u8> {
     let mut plain = Vec::new();
     let read = flate2::bufread::GzDecoder::new(zipped).read_to_end(&mut plain);
-    assert!(read.is_ok(), "our own gzip is gzip: {read:?}");
+    assert!(read.is_ok(), "invalid gzip: {read:?}");
     plain
 }
 
-/// Whether text shows parts of a gauge histogram with the name of another family, which upstream
-/// accepts.
-fn shares_lines(families: &[MetricFamily]) -> bool {
+/// Whether, in the text format, a series of a gauge histogram has the name of another family. The
+/// Pushgateway accepts such pushes.
+fn has_name_collision(families: &[MetricFamily]) -> bool {
     let names: BTreeSet<&str> = families.iter().map(MetricFamily::name).collect();
     let gauge_histograms = families.iter().filter(|f| f.r#type() == MetricType::GaugeHistogram);
     let mut lines = gauge_histograms.flat_map(|family| {
@@ -246,13 +254,13 @@ fn shares_lines(families: &[MetricFamily]) -> bool {
     lines.any(|name| names.contains(&*name))
 }
 
-/// Name, type and labels of a series, and what all formats tell of its value.
+/// The name, type and labels of a series, and the part of its value that all formats carry.
 type Series<'a> = (&'a str, MetricType, Vec<(&'a str, &'a str)>, [u64; 2]);
 
 fn series_of(families: &[MetricFamily]) -> BTreeSet<Series<'_>> {
     let mut all = BTreeSet::new();
     for family in families {
-        // Text has no word for gauge histograms.
+        // The text format has no gauge histogram type.
         let kind = match family.r#type() {
             MetricType::GaugeHistogram => MetricType::Histogram,
             kind => kind,
@@ -265,8 +273,8 @@ fn series_of(families: &[MetricFamily]) -> BTreeSet<Series<'_>> {
     all
 }
 
-/// The number, or sum and count.
-#[expect(clippy::cast_precision_loss, reason = "text knows only doubles")]
+/// Returns a metric's value, or its sum and count.
+#[expect(clippy::cast_precision_loss, reason = "the text format has only doubles")]
 fn value_of(metric: &Metric, kind: MetricType) -> [f64; 2] {
     let histogram_count = |histogram: &Histogram| match histogram.sample_count_float() {
         0.0 => histogram.sample_count() as f64,
@@ -286,7 +294,7 @@ fn value_of(metric: &Metric, kind: MetricType) -> [f64; 2] {
     value.expect("a metric has a value of its family's type")
 }
 
-/// Text has one NaN and one zero.
+/// Returns the bits of a value with NaN and zero normalized, since text has only one of each.
 fn comparable(value: f64) -> u64 {
     if value.is_nan() { f64::NAN.to_bits() } else { (value + 0.0).to_bits() }
 }
@@ -299,16 +307,16 @@ mod tests {
 
     /// Runs a target on every file of its corpus.
     fn replay(target: &str, run: fn(&[u8])) {
-        let folder = format!("{}/fuzz/corpus/{target}", env!("CARGO_MANIFEST_DIR"));
-        let files = std::fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path());
+        let dir = format!("{}/fuzz/corpus/{target}", env!("CARGO_MANIFEST_DIR"));
+        let files = std::fs::read_dir(&dir).unwrap().map(|entry| entry.unwrap().path());
         let files: Vec<_> = files.collect();
-        assert!(files.len() >= 15, "{folder} has only {} inputs", files.len());
+        assert!(files.len() >= 15, "{dir} has only {} inputs", files.len());
         let breaks = |path: &PathBuf| {
             let input = std::fs::read(path).unwrap();
             std::panic::catch_unwind(|| run(&input)).is_err()
         };
         let broken: Vec<_> = files.into_iter().filter(breaks).collect();
-        assert!(broken.is_empty(), "these inputs break promises: {broken:#?}");
+        assert!(broken.is_empty(), "these inputs violate an invariant: {broken:#?}");
     }
 
     #[test]
@@ -343,11 +351,11 @@ mod tests {
         [field, message.to_vec()].concat()
     }
 
-    /// One more than lists have room for that have just doubled.
+    /// One more than a power of two, so that vectors have just doubled their capacity.
     const MANY: usize = 2049;
 
     #[test]
-    fn texts_that_unfold_most_stay_in_proportion() {
+    fn worst_case_text_uses_proportional_memory() {
         let lines = |begin: &str, line: fn(usize) -> String| {
             format!("{begin}{}", (0..MANY).map(line).collect::<String>())
         };
@@ -362,12 +370,12 @@ mod tests {
             lines("# TYPE a summary\n", |n| format!("a{{quantile=\"{n}\"}} 1\n")),
             format!("a{{{}}} 1\n", lines("", |n| format!("a{n:x}=\"\","))),
         ] {
-            weigh(BodyFormat::Text, body.as_bytes());
+            check_memory(BodyFormat::Text, body.as_bytes());
         }
     }
 
     #[test]
-    fn messages_that_unfold_most_stay_in_proportion() {
+    fn worst_case_protobuf_uses_proportional_memory() {
         let histogram = |parts: &[u8]| field(7, parts);
         let (bucket, span, exemplar) = (field(3, &[]), field(12, &[]), field(16, &field(1, &[])));
         let (delta, count) = (vec![13 << 3, 0], [&[14 << 3 | 1][..], &[0; 8]].concat());
@@ -381,15 +389,15 @@ mod tests {
         for metric in metrics {
             let count = if metric.len() < 20 { MANY } else { 1 };
             let family = [field(1, b"a"), field(4, &metric).repeat(count)].concat();
-            // A length stands before a family, and no key.
-            weigh(BodyFormat::Protobuf, &field(0, &family)[1..]);
+            // A family has a length prefix but no field tag.
+            check_memory(BodyFormat::Protobuf, &field(0, &family)[1..]);
         }
         for metrics in [vec![], field(4, &[])] {
             let family = |n: usize| {
                 field(0, &[field(1, n.to_string().as_bytes()), metrics.clone()].concat())
             };
             let families: Vec<u8> = (0..MANY).flat_map(|n| family(n).split_off(1)).collect();
-            weigh(BodyFormat::Protobuf, &families);
+            check_memory(BodyFormat::Protobuf, &families);
         }
     }
 }

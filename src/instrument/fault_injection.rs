@@ -1,13 +1,12 @@
-//! Deliberate mistakes, and places to fail at, for the tests that must notice them.
+//! Injected bugs and fail points, to prove that the test suites detect them.
 //!
-//! Only a build with the feature `trials` has any of it; in all others `bug` is false and `at` is
-//! nothing, and the compiler leaves both out. One mistake is chosen by the environment,
-//! `QUORUMGATE_BUG=local-read`. Places are chosen as the crate `fail` has it,
-//! `FAILPOINTS='log-fsync-before=1%panic;purge-before=sleep(50)'`: `panic` ends the process at once,
-//! as every panic does, `sleep` holds up the thread, `return` makes the operation fail. raft-engine
-//! has places of its own, such as `log_fd::sync::err`.
+//! They exist only with the cargo feature `trials`; otherwise `bug` is false, `at` does nothing, and
+//! both compile away. The environment selects one bug: `QUORUMGATE_BUG=local-read`. Fail points use
+//! the syntax of the `fail` crate, `FAILPOINTS='log-fsync-before=1%panic;purge-before=sleep(50)'`:
+//! `panic` aborts the process, as every panic does, `sleep` blocks the thread, and `return` fails the
+//! operation. raft-engine has its own fail points, such as `log_fd::sync::err`.
 //!
-//! Never: a build with this feature is not for any data that anybody wants to keep.
+//! Never use a build with this feature for real data.
 
 use std::io;
 
@@ -21,10 +20,10 @@ macro_rules! named {
 
         #[cfg(any(feature = "trials", test))]
         impl $type {
-            /// All of them, each with what the environment calls it.
+            /// Every variant, with its name in the environment variable.
             pub(crate) const ALL: &[($type, &str)] = &[$(($type::$variant, $name)),+];
 
-            /// What the environment calls it.
+            /// The variant's name in the environment variable.
             pub(crate) fn name(self) -> &'static str {
                 match self {
                     $($type::$variant => $name,)+
@@ -35,61 +34,57 @@ macro_rules! named {
 }
 
 named! {
-    /// A mistake that a suite of tests has to notice, and what it takes for it to bite.
+    /// An injected bug that a test suite must detect. Each variant states the fault that exposes it.
     Bug:
-    /// A scrape shows what this replica has, without asking for a read index. Takes one that lags.
+    /// A scrape serves the local state without a read index. Needs a lagging replica.
     LocalRead = "local-read",
-    /// The log says that entries are durable before it writes them. Takes a quorum that ends at that
-    /// moment.
+    /// The log acknowledges entries before it writes them. Needs a quorum to crash at that moment.
     AckBeforeFsync = "ack-before-fsync",
-    /// What is flushed is flushed as sled does it: handed to the system, not to the disk. That goes
-    /// for the log and its mark as well, since here the log and not sled holds what was acknowledged:
-    /// the state database alone would be rebuilt. Takes a power cut of a quorum.
+    /// Flushes reach the OS but not the disk, as sled's do. This includes the log and its high-water
+    /// mark, because the state database alone would be rebuilt from the log. Needs a quorum to lose
+    /// power.
     BareSledFlush = "bare-sled-flush",
-    /// The vote is kept in memory only. Takes a restart between two candidates of a term.
+    /// The vote is kept in memory only. Needs a restart between two candidates of one term.
     VoteNotStored = "vote-not-stored",
-    /// A repeated request takes effect again. Takes a lost answer, and another client's push in
-    /// between.
+    /// A retried request is applied again. Needs a lost response and an intervening push.
     NoDedupe = "no-dedupe",
-    /// Applying an entry stamps it with this replica's clock. Takes two replicas.
+    /// Applying an entry uses the local clock for its timestamp. Needs two replicas.
     ApplyLocalTime = "apply-local-time",
-    /// A scrape shows the groups of a family in an order that differs from process to process. Takes
-    /// two replicas and two groups.
+    /// A scrape orders a family's groups differently in each process. Needs two replicas and groups.
     HashOrder = "hash-order",
-    /// A snapshot leaves out the failure times and the remembered requests. Takes one that is
-    /// installed or restored.
+    /// Snapshots omit failure times and the deduplication window. Needs an install or a restore.
     SnapshotForgets = "snapshot-forgets",
-    /// A leader tells how far a read must see without asking a quorum whether it still leads. Takes one
-    /// that is paused or cut off.
+    /// The leader returns a read index without confirming its leadership with a quorum. Needs a
+    /// paused or partitioned leader.
     LeaseRead = "lease-read",
-    /// The node id follows from the name, so that a new disk is taken for the old one, and nobody is
-    /// asked what the disk should hold. Takes a wiped disk while another voter is away.
+    /// The node id is derived from the name and the peer check is skipped, so an empty disk passes
+    /// for the old one. Needs a wiped disk while another voter is down.
     WipedNodeVotes = "wiped-node-votes",
-    /// A failed fsync of the log is taken for a successful one. Takes a failing disk, then a power cut.
+    /// A failed fsync of the log counts as a success. Needs a failing disk, then a power loss.
     FsyncErrorIgnored = "fsync-error-ignored",
-    /// The log is purged up to a snapshot that is on its way to the disk, as is the state database,
-    /// which would make good for it. Takes a power cut of a quorum.
+    /// The log is purged before the snapshot and the state database are durable. Needs a quorum to
+    /// lose power.
     PurgeBeforeSnapshot = "purge-before-snapshot",
-    /// A replica goes on, whatever other cluster it sees. Takes a `recover` while the others run.
+    /// A replica skips split-brain protection. Needs a `recover` while the other replicas run.
     RivalsIgnored = "rivals-ignored",
-    /// The metrics and the status name no trouble, whatever is wrong. Takes a quorum that is gone.
+    /// Metrics and status report no health issues. Needs a lost quorum.
     SilentSigns = "silent-signs",
 }
 
 named! {
-    /// A place at which a test can have the process end, wait or fail.
+    /// A point in the code at which a test can inject a crash, a delay or an error.
     Place:
-    /// Raft appends entries; nothing of it has happened yet.
+    /// Raft is about to append entries.
     LogAppendBefore = "log-append-before",
     /// Entries are readable and wait for the log's thread.
     LogAppendAfter = "log-append-after",
     /// The log's thread is about to write and sync a batch.
     LogFsyncBefore = "log-fsync-before",
-    /// A batch is durable, and nobody knows yet.
+    /// A batch is durable but not yet acknowledged.
     LogFsyncAfter = "log-fsync-after",
     /// Raft is about to save a vote.
     VoteSaveBefore = "vote-save-before",
-    /// A vote is durable, and nobody knows yet.
+    /// A vote is durable but not yet acknowledged.
     VoteSaveAfter = "vote-save-after",
     /// A committed entry is about to be applied.
     ApplyBefore = "apply-before",
@@ -97,17 +92,17 @@ named! {
     ApplyAfter = "apply-after",
     /// A membership is about to be applied.
     MembershipApply = "membership-apply",
-    /// The outcome of an applied entry is about to be told to whoever waits for it.
+    /// The outcome of an applied entry is about to be sent to the waiting request.
     Respond = "respond",
     /// Changes are about to be sent to the leader.
     ForwardBefore = "forward-before",
-    /// The leader has answered what was sent to it.
+    /// The leader has responded to forwarded changes.
     ForwardAfter = "forward-after",
     /// A snapshot is about to be written.
     SnapshotBuild = "snapshot-build",
-    /// A snapshot is complete and has no name yet.
+    /// A snapshot is fully written but not yet renamed into place.
     SnapshotRenameBefore = "snapshot-rename-before",
-    /// A snapshot has its name, which is not durable yet.
+    /// A snapshot has been renamed, but the rename is not yet durable.
     SnapshotRenameAfter = "snapshot-rename-after",
     /// A received snapshot is durable and about to replace the state.
     SnapshotInstallBefore = "snapshot-install-before",
@@ -115,44 +110,43 @@ named! {
     SnapshotInstallAfter = "snapshot-install-after",
     /// The log is about to be purged.
     PurgeBefore = "purge-before",
-    /// The log is purged, and its space is about to be given back.
+    /// The log is purged, and its disk space is about to be reclaimed.
     PurgeAfter = "purge-after",
-    /// A new folder is about to get its identity.
+    /// The identity of a new data directory is about to be written.
     IdentityWriteBefore = "identity-write-before",
-    /// A new folder has its identity.
+    /// The identity of a new data directory has been written.
     IdentityWriteAfter = "identity-write-after",
-    /// A cluster is about to be begun.
+    /// A cluster is about to be initialized.
     InitializeBefore = "initialize-before",
-    /// A cluster has been begun.
+    /// A cluster has been initialized.
     InitializeAfter = "initialize-after",
 }
 
-/// Whether this mistake is to be made.
+/// Whether this bug is enabled: never, without the feature `trials`.
 #[cfg(not(feature = "trials"))]
 #[inline]
 pub(crate) const fn bug(_bug: Bug) -> bool {
     false
 }
 
-/// A place to fail at.
+/// Evaluates a fail point: a no-op without the feature `trials`.
 #[cfg(not(feature = "trials"))]
-#[expect(clippy::unnecessary_wraps, reason = "with the feature it fails")]
+#[expect(clippy::unnecessary_wraps, reason = "it can fail with the feature `trials`")]
 #[inline]
-pub(crate) const fn at(_place: Place) -> io::Result<()> {
+pub(crate) const fn at(_point: Place) -> io::Result<()> {
     Ok(())
 }
 
-/// The items in the order in which they are to be shown; with the mistake, an order of this process.
+/// Shuffles the items if the bug is enabled: never, without the feature `trials`.
 #[cfg(not(feature = "trials"))]
 #[inline]
-pub(crate) fn ordered<T, I: Iterator<Item = T>>(_: Bug, items: I, _mark: impl Fn(&T) -> u64) -> I {
+pub(crate) fn ordered<T, I: Iterator<Item = T>>(_: Bug, items: I, _key: impl Fn(&T) -> u64) -> I {
     items
 }
 
-/// Reads what the environment asks for; an error if there is no such thing. What is to be said of it
-/// in the log.
+/// Sets up fault injection and returns a warning to log: a no-op without the feature `trials`.
 #[cfg(not(feature = "trials"))]
-#[expect(clippy::unnecessary_wraps, reason = "with the feature it fails")]
+#[expect(clippy::unnecessary_wraps, reason = "it can fail with the feature `trials`")]
 pub fn begin() -> Result<Option<String>, String> {
     Ok(None)
 }
@@ -169,70 +163,73 @@ mod active {
 
     use super::{Bug, Place, io};
 
-    static CHOSEN: OnceLock<Option<String>> = OnceLock::new();
+    static ENABLED_BUG: OnceLock<Option<String>> = OnceLock::new();
     static ORDER: OnceLock<RandomState> = OnceLock::new();
 
     const BUG: &str = "QUORUMGATE_BUG";
-    const PLACES: &str = "FAILPOINTS";
+    const FAIL_POINTS: &str = "FAILPOINTS";
 
-    /// Whether this mistake is to be made.
+    /// Whether this bug is enabled.
     pub(crate) fn bug(bug: Bug) -> bool {
-        let chosen = CHOSEN.get_or_init(|| std::env::var(BUG).ok());
-        chosen.as_deref() == Some(bug.name())
+        let enabled = ENABLED_BUG.get_or_init(|| std::env::var(BUG).ok());
+        enabled.as_deref() == Some(bug.name())
     }
 
-    /// A place to fail at.
-    pub(crate) fn at(place: Place) -> io::Result<()> {
-        fail::fail_point!(place.name(), |text: Option<String>| {
-            let text = text.unwrap_or_else(|| format!("asked to fail at {}", place.name()));
+    /// Evaluates a fail point, which may panic, sleep or return an error.
+    pub(crate) fn at(point: Place) -> io::Result<()> {
+        fail::fail_point!(point.name(), |text: Option<String>| {
+            let text = text.unwrap_or_else(|| format!("injected failure at {}", point.name()));
             Err(io::Error::other(text))
         });
         Ok(())
     }
 
-    /// The items in the order in which they are to be shown; with the mistake, an order of this
-    /// process.
+    /// If `injected` is enabled, sorts the items by a per-process hash of `key`.
     pub(crate) fn ordered<T>(
-        mistake: Bug,
+        injected: Bug,
         items: impl Iterator<Item = T>,
-        mark: impl Fn(&T) -> u64,
+        key: impl Fn(&T) -> u64,
     ) -> impl Iterator<Item = T> {
         let mut items: Vec<T> = items.collect();
-        if bug(mistake) {
+        if bug(injected) {
             let order = ORDER.get_or_init(RandomState::new);
-            items.sort_by_cached_key(|item| order.hash_one(mark(item)));
+            items.sort_by_cached_key(|item| order.hash_one(key(item)));
         }
         items.into_iter()
     }
 
-    /// Reads what the environment asks for; an error if there is no such thing. What is to be said
-    /// of it in the log.
+    /// Sets up fault injection from the environment and returns a warning to log. Fails on an
+    /// unknown bug or fail point.
     pub fn begin() -> Result<Option<String>, String> {
-        let bug = std::env::var(BUG).ok().filter(|asked| !asked.is_empty());
-        let places = std::env::var(PLACES).ok().filter(|asked| !asked.is_empty());
-        check(bug.as_deref(), places.as_deref())?;
-        // What it hands out ends all of it when dropped.
+        let bug = std::env::var(BUG).ok().filter(|setting| !setting.is_empty());
+        let points = std::env::var(FAIL_POINTS).ok().filter(|setting| !setting.is_empty());
+        check(bug.as_deref(), points.as_deref())?;
+        // Dropping the scenario would disable the fail points.
         std::mem::forget(fail::FailScenario::setup());
-        let asked = [(BUG, bug), (PLACES, places)];
-        let asked =
-            asked.into_iter().filter_map(|(name, value)| Some(format!("{name}={}", value?)));
-        let asked: Vec<String> = asked.collect();
-        Ok(Some(format!("this build is for tests only, it loses data when asked to: {asked:?}")))
+        let setting = [(BUG, bug), (FAIL_POINTS, points)];
+        let setting =
+            setting.into_iter().filter_map(|(name, value)| Some(format!("{name}={}", value?)));
+        let setting: Vec<String> = setting.collect();
+        Ok(Some(format!(
+            "this build is for tests only: injected faults can lose data: {setting:?}"
+        )))
     }
 
-    /// A misspelt name would make a test prove nothing.
-    pub(super) fn check(bug: Option<&str>, places: Option<&str>) -> Result<(), String> {
+    /// Rejects unknown names: a misspelled one would make a test prove nothing.
+    pub(super) fn check(bug: Option<&str>, points: Option<&str>) -> Result<(), String> {
         if let Some(bug) = bug.filter(|bug| !Bug::ALL.iter().any(|(_, name)| name == bug)) {
             let names: Vec<&str> = Bug::ALL.iter().map(|(_, name)| *name).collect();
-            return Err(format!("{BUG}={bug}: there is no such bug; there are {names:?}"));
+            return Err(format!("{BUG}={bug}: no such bug; expected one of {names:?}"));
         }
-        for place in places.unwrap_or_default().split(';').filter(|place| !place.trim().is_empty())
+        for point in points.unwrap_or_default().split(';').filter(|point| !point.trim().is_empty())
         {
-            let name = place.split('=').next().unwrap_or_default().trim();
-            // raft-engine's own have two colons.
+            let name = point.split('=').next().unwrap_or_default().trim();
+            // The names of raft-engine's fail points contain `::`.
             if !name.contains("::") && !Place::ALL.iter().any(|(_, known)| *known == name) {
                 let names: Vec<&str> = Place::ALL.iter().map(|(_, name)| *name).collect();
-                return Err(format!("{PLACES}: there is no place {name:?}; there are {names:?}"));
+                return Err(format!(
+                    "{FAIL_POINTS}: no such fail point {name:?}; expected one of {names:?}"
+                ));
             }
         }
         Ok(())
@@ -246,17 +243,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_unique_and_found_again() {
+    fn names_are_unique() {
         let bugs: Vec<&str> = Bug::ALL.iter().map(|(bug, _)| bug.name()).collect();
-        let places: Vec<&str> = Place::ALL.iter().map(|(place, _)| place.name()).collect();
+        let points: Vec<&str> = Place::ALL.iter().map(|(point, _)| point.name()).collect();
         assert_eq!(bugs.len(), 14);
-        assert_eq!(bugs.iter().chain(&places).collect::<BTreeSet<_>>().len(), 14 + places.len());
+        assert_eq!(bugs.iter().chain(&points).collect::<BTreeSet<_>>().len(), 14 + points.len());
         assert!(Bug::ALL.iter().all(|(bug, name)| bug.name() == *name));
     }
 
     #[cfg(not(feature = "trials"))]
     #[test]
-    fn an_ordinary_build_has_none_of_it() {
+    fn a_normal_build_injects_nothing() {
         const { assert!(!bug(Bug::LocalRead)) };
         assert!(at(Place::Respond).is_ok());
         assert_eq!(begin(), Ok(None));
@@ -264,7 +261,7 @@ mod tests {
 
     #[cfg(feature = "trials")]
     #[test]
-    fn what_does_not_exist_is_refused() {
+    fn unknown_names_are_rejected() {
         use super::active::check;
         for (_, name) in Bug::ALL {
             assert_eq!(check(Some(name), None), Ok(()));

@@ -1,33 +1,33 @@
-//! How much memory a piece of work takes at most. The allocator of tests and fuzz targets counts, for
-//! each thread by itself, since others allocate meanwhile.
+//! Measures the peak memory of a closure. The global allocator of tests and fuzz targets counts per
+//! thread, because other threads allocate concurrently.
 
-#![expect(unsafe_code, reason = "there is no other way to be an allocator")]
+#![expect(unsafe_code, reason = "`GlobalAlloc` is an unsafe trait")]
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 
 thread_local! {
-    /// Less than nothing where a thread frees what others have allocated.
-    static HELD: Cell<isize> = const { Cell::new(0) };
-    static MOST: Cell<isize> = const { Cell::new(0) };
+    /// Bytes currently allocated. Negative if this thread frees other threads' allocations.
+    static ALLOCATED: Cell<isize> = const { Cell::new(0) };
+    static PEAK: Cell<isize> = const { Cell::new(0) };
 }
 
-struct Counting;
+struct CountingAllocator;
 
 #[global_allocator]
-static ALLOCATOR: Counting = Counting;
+static ALLOCATOR: CountingAllocator = CountingAllocator;
 
 fn count(bytes: isize) {
-    let held = HELD.get() + bytes;
-    HELD.set(held);
-    MOST.set(MOST.get().max(held));
+    let allocated = ALLOCATED.get() + bytes;
+    ALLOCATED.set(allocated);
+    PEAK.set(PEAK.get().max(allocated));
 }
 
-// SAFETY: every call goes to the system's allocator as it came.
-unsafe impl GlobalAlloc for Counting {
+// SAFETY: every call is forwarded unchanged to the system allocator.
+unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count(layout.size().cast_signed());
-        // SAFETY: what the caller promises holds here, too; so it does below.
+        // SAFETY: the caller upholds the contract of `GlobalAlloc`.
         unsafe { System.alloc(layout) }
     }
 
@@ -37,37 +37,37 @@ unsafe impl GlobalAlloc for Counting {
         unsafe { System.alloc_zeroed(layout) }
     }
 
-    unsafe fn realloc(&self, place: *mut u8, layout: Layout, bytes: usize) -> *mut u8 {
-        // While it is moved, it is there twice.
+    unsafe fn realloc(&self, ptr: *mut u8, layout: Layout, bytes: usize) -> *mut u8 {
+        // Count both the old and the new allocation while the data is copied.
         count(bytes.cast_signed());
         count(-layout.size().cast_signed());
         // SAFETY: as above.
-        unsafe { System.realloc(place, layout, bytes) }
+        unsafe { System.realloc(ptr, layout, bytes) }
     }
 
-    unsafe fn dealloc(&self, place: *mut u8, layout: Layout) {
+    unsafe fn dealloc(&self, ptr: *mut u8, layout: Layout) {
         count(-layout.size().cast_signed());
         // SAFETY: as above.
-        unsafe { System.dealloc(place, layout) }
+        unsafe { System.dealloc(ptr, layout) }
     }
 }
 
-/// Bytes that a piece of work has taken.
+/// The memory usage of a closure, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Memory {
-    /// At once.
+    /// The peak while it ran.
     pub(crate) most: usize,
-    /// Beyond its end, by what came of it.
+    /// What was still allocated when it returned, including its result.
     pub(crate) kept: usize,
 }
 
-/// Does some work; what came of it, and what that took in this thread.
+/// Runs `work`, and returns its result and its memory usage on this thread.
 pub(crate) fn measured<T>(work: impl FnOnce() -> T) -> (T, Memory) {
-    let before = HELD.get();
-    MOST.set(before);
-    let done = work();
-    let more = |bytes: isize| usize::try_from(bytes - before).unwrap_or(0);
-    (done, Memory { most: more(MOST.get()), kept: more(HELD.get()) })
+    let before = ALLOCATED.get();
+    PEAK.set(before);
+    let result = work();
+    let growth = |bytes: isize| usize::try_from(bytes - before).unwrap_or(0);
+    (result, Memory { most: growth(PEAK.get()), kept: growth(ALLOCATED.get()) })
 }
 
 #[cfg(test)]
@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_held_at_once_counts() {
+    fn measures_peak_and_retained_bytes() {
         let (kept, memory) = measured(|| {
             drop(vec![1_u8; 2500]);
             let mut kept = vec![1_u8; 1000];

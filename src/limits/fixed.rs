@@ -4,227 +4,225 @@ use std::time::Duration;
 
 use super::{KIB, MIB};
 
-/// Pushes waiting to be proposed; a push that finds the queue full waits its turn until its deadline.
+/// Pushes waiting to be proposed. If the queue is full, a push waits until its timeout.
 pub const PROPOSE_QUEUE_LEN: usize = 4096;
-/// Bytes after which a file of the log is closed. Space comes back in whole files.
+/// Size at which a Raft log file is rotated. Disk space is reclaimed one file at a time.
 pub const LOG_FILE_BYTES: u64 = 32 << 20;
 /// Mutations in one log entry.
 pub const BATCH_MUTATIONS_MAX: usize = 512;
-/// Bytes of encoded mutations after which a log entry is closed; a larger single push stands alone.
+/// Bytes of encoded mutations that fill a log entry. A larger single push gets its own entry.
 pub const BATCH_BYTES_MAX: usize = MIB;
-/// Log entries of one proposer under way at once.
+/// Log entries that one proposer has in flight.
 pub const BATCHES_IN_FLIGHT: usize = 4;
-/// Reads waiting for a read index; one that finds the queue full waits its turn until its deadline.
+/// Reads waiting for a read index. If the queue is full, a read waits until its timeout.
 pub const READ_QUEUE_LEN: usize = 4096;
-/// Connections to other replicas that are kept: three to each member, and some to those that join.
+/// Cached outgoing peer connections: three per member, and some for joining replicas.
 pub const PEER_CONNECTIONS_MAX: usize = 64;
-/// Set-aside directories that may hold the only copy of a push. With so many, a replica whose log has
-/// diverged waits for the operator instead of adding one.
+/// `set-aside-N` directories that may hold the only copy of a push. At this limit, a replica whose
+/// log has diverged waits for the operator instead of adding one.
 pub const SET_ASIDE_KEPT_MAX: usize = 3;
-/// Connections that others have to the port between replicas; one more is closed at once. The largest
-/// cluster needs a sixth of it, and operators' tools a few.
+/// Incoming connections on the peer port; further ones are closed immediately. The largest cluster
+/// needs a sixth of this, and `ctl` a few.
 pub const PEER_CONNECTIONS_ACCEPTED_MAX: usize = 256;
-/// How long such a connection may take to begin as one of a replica does; then it is closed.
+/// Time for an incoming peer connection to complete its handshake, and to send the HTTP/2 preface.
 pub const PEER_GREETING_TIMEOUT: Duration = Duration::from_secs(10);
 /// Bytes of a snapshot in one message to another replica.
 pub const SNAPSHOT_CHUNK_BYTES: usize = 256 * KIB;
-/// How long a snapshot may take to be sent, received, checked and installed, however small it is.
+/// The base timeout for sending, receiving, verifying and installing a snapshot.
 pub const SNAPSHOT_TIMEOUT: Duration = Duration::from_mins(1);
-/// A larger one may take longer, as long as it gets on at this rate.
+/// The minimum transfer rate, by which [`SNAPSHOT_TIMEOUT`] is extended for large snapshots.
 pub const SNAPSHOT_BYTES_PER_SECOND_MIN: u64 = MIB as u64;
-/// Bytes of one message between replicas: a log entry with the largest push, and what shares it.
+/// Bytes of one message between replicas: the largest push, and the entries sent with it.
 pub const PEER_MESSAGE_BYTES_MAX: usize = 1024 * MIB;
-/// Bytes of the largest push as it stands in the log; a larger one is 413, since no other replica could be
-/// sent it. The rest of a message is for the entries that share it.
+/// Bytes of one push as encoded in the log. A larger one gets 413, since it could not be replicated.
+/// The rest of a peer message is reserved for other entries.
 pub const ENTRY_BYTES_MAX: usize = PEER_MESSAGE_BYTES_MAX - 16 * MIB;
-/// How long another replica's name may take to be looked up: a busy name service answers late, or at
-/// the second try.
+/// Timeout for resolving a peer's name. A busy DNS server responds late, or only to a retry.
 pub const PEER_LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a connection to another replica may take to be made, once its address is known.
+/// Timeout for connecting to a peer, after its address is resolved.
 pub const PEER_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long its TLS handshake may take after that.
+/// Timeout for the TLS handshake with a peer, after connecting.
 pub const PEER_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long an open connection between replicas is trusted before its certificate is checked again.
 pub const PEER_TRUSTED_FOR: Duration = Duration::from_secs(2);
-/// Bytes of a password or a token that a tool reads.
+/// Bytes of a password or token that a command-line tool reads.
 pub const SECRET_BYTES_MAX: u64 = 16 << 10;
-/// A replica that is silent this long is asked for a sign of life.
+/// Idle time after which a peer connection is pinged.
 pub const PEER_PING_INTERVAL: Duration = Duration::from_secs(1);
-/// How long it may take to give one where only small calls travel; then the connection is made anew.
+/// Ping timeout on peer connections that carry only small calls; then the client reconnects.
 pub const PEER_PING_TIMEOUT: Duration = Duration::from_secs(2);
-/// The same where the question may wait behind [`PEER_WINDOW_BYTES`] of entries or of a snapshot.
+/// Ping timeout where a ping may queue behind [`PEER_WINDOW_BYTES`] of entries or snapshot data.
 pub const PEER_BULK_PING_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long TCP may repeat what is not acknowledged. That tells a cut link from a slow one, which a late
-/// sign of life does not; and its pauses double, so that it would be late to notice the link's return.
+/// How long TCP may retransmit unacknowledged data. Unlike a ping, this distinguishes a broken link
+/// from a slow one. It also caps TCP's backoff, which would be slow to notice a restored link.
 pub const PEER_UNACKNOWLEDGED_TIMEOUT: Duration = Duration::from_secs(5);
-/// Calls at once on one connection of another replica.
+/// Concurrent calls on one peer connection.
 pub const PEER_STREAMS_MAX: u32 = 256;
-/// Bytes on their way to another replica that it has not made room for yet.
+/// The HTTP/2 flow control window between replicas.
 pub const PEER_WINDOW_BYTES: u32 = 4 << 20;
 /// Replicas of one cluster, learners included.
 pub const MEMBERS_MAX: usize = 15;
-/// The longest time to live, time between pushes, or age in a selection.
+/// The longest TTL, expected push interval or age filter, in years.
 pub const PERIOD_YEARS_MAX: u64 = 100;
-/// Groups that one log entry lets expire or marks as overdue, so that pushes come in between.
+/// Groups that one log entry expires or marks as overdue, so that pushes can interleave.
 pub const EXPIRED_AT_ONCE: u32 = 1000;
-/// Jobs whose expired groups are counted by name; the rest share an empty one.
+/// Jobs whose expired groups are counted by job name; the others share an empty name.
 pub const EXPIRED_JOBS_MAX: usize = 1000;
 /// Bytes of all selectors of a request.
 pub const SELECTION_BYTES_MAX: usize = 8192;
-/// Regular expressions in them.
+/// Regular expressions in all selectors of a request.
 pub const SELECTION_EXPRESSIONS_MAX: usize = 32;
-/// Of these, those that are larger than [`EXPRESSION_SMALL_BYTES`].
+/// Regular expressions larger than [`EXPRESSION_SMALL_BYTES`] in one request.
 pub const SELECTION_LARGE_MAX: usize = 4;
-/// Classes of characters in them that need Unicode's tables.
+/// Character classes that need Unicode tables, in all selectors of a request.
 pub const SELECTION_CLASSES_MAX: usize = 128;
-/// Their lengths, with repetitions written out, times those of one group's values.
+/// Matching cost per group: expression length, with repetitions expanded, times value length.
 pub const SELECTION_STEPS_MAX: usize = 10_000_000;
-/// How long it may take to find what they match: every replica does so again, while pushes wait.
+/// Time for the trial run of a selection. Every replica repeats the matching while pushes wait.
 pub const SELECTION_TIME_MAX: Duration = Duration::from_secs(3);
-/// Steps at worst for the groups that are created between that trial and the deletion.
+/// Worst-case matching cost for the groups created between the trial run and the deletion.
 pub const SELECTION_UNTRIED_STEPS_MAX: usize = 100_000_000;
-/// Bytes of the names of jobs that a deletion in log format 3 leaves out, counted once for each selector.
+/// Bytes of job names that a deletion in log format 3 exempts, counted once per selector.
 pub const SELECTION_EXCEPTED_BYTES_MAX: usize = 128 * KIB;
-/// Bytes of the states that a regular expression remembers while it matches.
+/// Bytes of the state cache that a regular expression uses while it matches.
 pub const EXPRESSION_CACHE_BYTES: usize = 2 * MIB;
 /// Bytes of one regular expression when it is compiled.
 pub const EXPRESSION_BYTES_MAX: usize = 2 * MIB;
-/// The same of an ordinary one.
+/// Compiled size up to which a regular expression does not count as large.
 pub const EXPRESSION_SMALL_BYTES: usize = MIB / 4;
-/// How deep its parts are nested when it is spelt out.
+/// Nesting depth of a regular expression after expansion.
 pub const EXPRESSION_DEPTH_MAX: u32 = 64;
-/// Deletions by selector of which a replica remembers what went.
+/// Deletions by selector for which a replica remembers the deleted groups.
 pub const DELETIONS_KEPT: usize = 1024;
-/// Groups in all of them but the last.
+/// Group keys remembered for all those deletions, not counting the newest deletion.
 pub const DELETED_KEYS_KEPT: usize = 100_000;
 /// Request ids remembered for deduplication, however old.
 pub const RECENT_REQUESTS_MIN: usize = 65_536;
-/// How long more of them are remembered, oldest forgotten first: long enough for a retry until its
-/// deadline, through a change of leaders, and for a client's own retry after that.
+/// How long request ids beyond [`RECENT_REQUESTS_MIN`] are remembered: long enough for internal
+/// retries across a leader change, and for the client's own retry after that.
 pub const RECENT_SPAN: Duration = Duration::from_secs(30);
 /// Request ids remembered at most: 15 s of 25,000 pushes a second.
 pub const RECENT_REQUESTS_MAX: usize = 6 * 65_536;
-/// How far a leader's clock may be behind its predecessor's: so long the times of pushes stand still.
-/// If it is further behind, the other one was wrong, and time goes on from the new one.
+/// How far a leader's clock may lag the last log entry; push times stand still until it catches up.
+/// With a larger lag, the previous clock is assumed to be wrong and the new one is used.
 pub const CLOCK_BEHIND_MAX: Duration = Duration::from_mins(1);
-/// Bytes of log lines that wait for who reads standard error; more are dropped and counted.
+/// Bytes of log lines queued for standard error; further lines are dropped and counted.
 pub const LOG_QUEUE_BYTES_MAX: usize = MIB;
-/// Bytes of the audit log that wait for its disk, some 14,000 lines; more are dropped and counted.
+/// Bytes queued for the audit log, about 14,000 lines; further lines are dropped and counted.
 pub const AUDIT_QUEUE_BYTES_MAX: usize = 4 * MIB;
-/// Bytes of one text in a line of it; the rest is cut off.
+/// Bytes of one string in an audit line; the rest is truncated.
 pub const AUDIT_TEXT_BYTES_MAX: usize = KIB;
-/// Bytes of labels or parameters after which a line of it takes no further one.
+/// Bytes of labels or parameters in an audit line after which further ones are omitted.
 pub const AUDIT_PAIRS_BYTES_MAX: usize = 4 * KIB;
-/// How long the end of the process waits for its last lines.
+/// How long the process waits at exit for the audit log to be flushed.
 pub const AUDIT_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
-/// Spans that may wait for the collector, whatever `OTEL_BSP_MAX_QUEUE_SIZE` asks for.
+/// Spans queued for the collector; caps `OTEL_BSP_MAX_QUEUE_SIZE`.
 pub const SPANS_QUEUED_MAX: usize = 1 << 20;
-/// How long the end of the process waits for the collector.
+/// How long the process waits at exit for spans to be exported.
 pub const SPANS_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
-/// Bytes of a text in a span; the rest is cut off.
+/// Bytes of one string in a span; the rest is truncated.
 pub const SPAN_TEXT_BYTES_MAX: usize = KIB;
-/// Bytes of a client's `tracestate`, which each span of its trace repeats; a longer one is left out.
+/// Bytes of a client's `tracestate`, which each span of its trace repeats; a longer one is dropped.
 pub const TRACESTATE_BYTES_MAX: usize = 512;
-/// Log entries whose trace is remembered, the newest of those that have one.
+/// The most recent traced log entries whose trace context is remembered.
 pub const TRACED_ENTRIES_MAX: usize = 1024;
-/// Reasons listed in one refusal; the rest is counted.
+/// Reasons listed in one rejection; further ones are only counted.
 pub const REFUSAL_REASONS_MAX: usize = 100;
-/// Bytes that a group keeps of why its last push failed: less than an empty group counts as.
+/// Bytes of the last failure reason that a group stores: less than an empty group's accounted size.
 pub const FAILURE_REASON_BYTES_MAX: usize = 512;
-/// Bytes of a job's name in the replica's own metrics.
+/// Bytes of a job name in self-metrics.
 pub const USAGE_NAME_BYTES_MAX: usize = 256;
-/// Bytes of a file of settings, certificates or keys.
+/// Bytes of a configuration, certificate or key file.
 pub const CONFIG_FILE_BYTES_MAX: usize = 4 * MIB;
-/// How often such files are looked at; a change counts when two looks find the same.
+/// How often configuration files are polled. A change counts once two polls read the same content.
 pub const RELOAD_INTERVAL: Duration = Duration::from_millis(200);
-/// How long one must stay as it is if it could be the first half of another.
+/// How long a file that may be partially written must stay unchanged before it is loaded.
 pub const RELOAD_DOUBT: Duration = Duration::from_secs(10);
 
-// Of the HTTP edge. No operator has a reason to move these, so they are not flags.
+// HTTP server limits. Operators have no reason to change these, so they are not flags.
 
-/// Connections that may wait to be accepted: a full minute's cron jobs all come in one moment, and
-/// whoever finds no room tries again after a second. Linux has the same limit by default.
+/// The listen backlog, equal to Linux's default maximum. Cron jobs all connect at the start of a
+/// minute, and a client that finds the backlog full retries only after a second.
 pub const ACCEPT_QUEUE_LEN: i32 = 4096;
-/// Connections to the internal listener; for one more the oldest is closed.
+/// Connections to the internal listener; at the limit, the oldest is closed.
 pub const INTERNAL_CONNECTIONS_MAX: usize = 64;
-/// Bytes of a header block there.
+/// Bytes of a request's headers on the internal listener.
 pub const INTERNAL_HEADER_BYTES_MAX: usize = 16 * KIB;
-/// Open files that are not left to clients: the log has one for each 32 MiB, the other replicas have
-/// several connections each way. Where this is more than half of all, half has to do.
+/// File descriptors reserved for the log (one per 32 MiB) and for peer connections. At most half of
+/// the process's limit is reserved.
 pub const FILES_RESERVED: u64 = 1024;
-/// How long a connection may rest when only one place in [`CONNECTIONS_PER_SPARE`] is free, or fewer: those that
-/// rest must not shut out those that ask. Not a round number, at which many push again.
+/// The idle timeout when at most one connection slot in [`CONNECTIONS_PER_SPARE`] is free, so that
+/// idle connections cannot lock out new clients. Chosen to differ from common push intervals.
 pub const CONNECTION_IDLE_CROWDED: Duration = Duration::from_secs(12);
-/// Of so many places for connections, one is not for those that rest.
+/// One in this many connection slots is kept free of long-idle connections.
 pub const CONNECTIONS_PER_SPARE: usize = 8;
-/// A sender of a body that falls `body_timeout` behind this pace does not get to finish. Whoever is
-/// ahead of it saves up no more than that, or a fast start would buy hours of standing still.
+/// The minimum upload rate. A client that falls `body_timeout` behind it is cut off. Credit for being
+/// ahead is capped at `body_timeout` too, or a fast start would allow hours of stalling.
 pub const BODY_BYTES_PER_SECOND_MIN: u32 = 1024;
-/// The pace of a body that has a place while others wait for one. It may fall a quarter of
-/// `request_timeout` behind, so that they get theirs in time.
+/// The minimum upload rate while other requests wait for a concurrency slot. An upload may fall a
+/// quarter of `request_timeout` behind it, so that the waiting requests get a slot in time.
 pub const BODY_BYTES_PER_SECOND_CROWDED: u32 = 64 * 1024;
-/// Pieces that a body may come in, however short they are.
+/// Frames that a request body may always have, however short they are.
 pub const BODY_FRAMES_FREE: usize = 16 * KIB;
-/// It may have one more for so many bytes: a chunk for each line is fine.
+/// A body may have one more frame per this many bytes, which allows one chunk per line.
 pub const BODY_FRAME_BYTES_MIN: usize = 8;
-/// A body that is no longer when decoded is parsed at once.
+/// Decoded size up to which a body is parsed immediately, without queueing.
 pub const BODY_BYTES_SMALL: usize = 16 * KIB;
-/// One that is no longer than this does not wait behind longer ones.
+/// Size up to which a body does not queue behind larger ones for parsing.
 pub const BODY_BYTES_MEDIUM: usize = 2 * MIB;
-/// Of so many bytes of `inflight_bytes`, several large pushes leave one to the others.
+/// Concurrent large pushes leave one in this many bytes of `inflight_bytes` to other requests.
 pub const INFLIGHT_BYTES_PER_SPARE: usize = 16;
-/// Bytes of a refusal that are logged; its client gets all of it.
+/// Bytes of a rejection message that are logged; the client gets the full text.
 pub const REFUSAL_BYTES_LOGGED: usize = KIB;
-/// Bytes of each body, and of what is made of it, that do not count against `inflight_bytes`: pushes
-/// of a hundred series must be possible when others have used up the budget.
+/// Bytes of each body and its parsed form that do not count against `inflight_bytes`, so that a push
+/// of a hundred series succeeds even when the budget is exhausted.
 pub const BODY_BYTES_FREE: usize = 64 * KIB;
-/// A reader of an answer that is slower on average, `body_timeout` aside, does not get the rest.
+/// The minimum average download rate, after a grace of `body_timeout`. A slower client is cut off.
 pub const ANSWER_BYTES_PER_SECOND_MIN: u32 = 32 * 1024;
-/// Bytes of each answer that do not count against `answer_bytes`: a plain scrape of what is kept
-/// anyway takes little more, and must be possible when others have used up the budget.
+/// Bytes of each response that do not count against `answer_bytes`. A plain scrape from the cache
+/// needs little memory of its own, and must succeed even when the budget is exhausted.
 pub const ANSWER_BYTES_FREE: usize = 256 * KIB;
-/// Bytes of an answer that the kernel takes ahead of what it can send. Were it more, a slow reader
-/// would free room for the next bytes so rarely that it looked like one that stands still.
+/// Unsent response bytes that the kernel may buffer. With more, the socket of a slow reader would
+/// become writable so rarely that the reader would look stalled.
 pub const ANSWER_BYTES_UNSENT_MAX: u32 = 128 * 1024;
-/// How long the rest of a body is read and thrown away after its answer: many clients send all of
-/// a body before they look at the answer, and would find a closed connection instead.
+/// How long the rest of a request body is read and discarded after the response. Many clients send
+/// the entire body before they read the response, and would otherwise find the connection closed.
 pub const BODY_LINGER: Duration = Duration::from_secs(5);
-/// A kind of scrape that was not asked for within this time is answered without keeping what was
-/// rendered for it: who comes by once leaves no cache behind. Longer than any scrape interval in
-/// use.
+/// A scrape variant is cached only if it was also requested within this time, so that a one-off
+/// scrape leaves no cache behind. Longer than any usual scrape interval.
 pub const SCRAPER_RETURNS: Duration = Duration::from_mins(10);
-/// The cost of a bcrypt hash; each step doubles the time, and this one takes seconds.
+/// The highest accepted bcrypt cost. Each step doubles the time, and this cost takes seconds.
 pub const PASSWORD_COST_MAX: u32 = 16;
-/// Passwords that are compared at once, on half of the processors at most.
+/// Concurrent bcrypt verifications; they also use at most half of the CPUs.
 pub const PASSWORD_CHECKS_MAX: usize = 4;
-/// Queues that addresses are spread over to wait for that, and as many for their users.
+/// Lock shards on which password checks queue by client address, and as many by user.
 pub const PASSWORD_LANES: u64 = 1024;
-/// Right passwords that are remembered, and as many wrong ones.
+/// Cached correct passwords, and as many incorrect ones.
 pub const PASSWORDS_REMEMBERED_MAX: usize = 16 * KIB;
-/// Failed handshakes of clients that are logged at once; all are counted.
+/// The burst of failed client TLS handshakes that is logged; all are counted.
 pub const HANDSHAKE_WARNINGS_MAX: u32 = 20;
-/// After so long, one more is.
+/// After that burst, one failed client handshake is logged per this interval.
 pub const HANDSHAKE_WARNING_INTERVAL: Duration = Duration::from_secs(3);
-/// Groups or jobs on one status page; the rest is on the next.
+/// Groups or jobs per page of the web UI.
 pub const PAGE_ROWS_MAX: usize = 50;
-/// Words of a search on the page, each of which is held against every group.
+/// Words in a web UI search, each of which is matched against every group.
 pub const PAGE_SEARCH_WORDS_MAX: usize = 32;
-/// Bytes of a search, which every link of the page repeats.
+/// Bytes of a web UI search, which every link on the page repeats.
 pub const PAGE_SEARCH_BYTES_MAX: usize = 8 * KIB;
-/// How long the page waits for a quorum: it is needed most when there is none.
+/// How long the web UI waits for a quorum. Short, because it is needed most when there is none.
 pub const PAGE_QUORUM_WAIT: Duration = Duration::from_secs(1);
-/// Series on one status page; the rest is counted.
+/// Series on one page of the web UI; further ones are only counted.
 pub const PAGE_SERIES_MAX: usize = 5000;
-/// Bytes of texts on one status page, and about what one more group may add; what is beyond is counted.
+/// Bytes of text on one page of the web UI, and roughly what its last group may add beyond that.
 pub const PAGE_BYTES_MAX: usize = 8 * MIB;
-/// Bytes of a help text or a label of a series that the page shows.
+/// Bytes of a help text or series label that the web UI shows.
 pub const PAGE_TEXT_BYTES_MAX: usize = KIB;
-/// Buckets or quantiles of one series that the page shows.
+/// Buckets or quantiles of one series that the web UI shows.
 pub const PAGE_BUCKETS_MAX: usize = 500;
-/// Buckets or quantiles of one series that the API shows: all that a push may bring by default.
+/// Buckets or quantiles of one series that the API returns: all that a push may have by default.
 pub const API_BUCKETS_MAX: usize = 10_000;
 
-// The rest is for the log.
+// The other reserved file descriptors are for the log.
 const _: () =
     assert!(FILES_RESERVED >= 2 * (PEER_CONNECTIONS_MAX + PEER_CONNECTIONS_ACCEPTED_MAX) as u64);
 const _: () = assert!(PEER_CONNECTIONS_ACCEPTED_MAX >= 2 * 3 * MEMBERS_MAX);

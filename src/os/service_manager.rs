@@ -1,4 +1,4 @@
-//! Tells a service manager such as systemd how far the process is, in the way of `sd_notify`.
+//! Reports the process's state to a service manager such as systemd, as `sd_notify` does.
 
 use std::ffi::OsStr;
 use std::io;
@@ -7,15 +7,15 @@ use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 
-/// Requests are taken from now on.
+/// The server is accepting requests.
 pub const READY: &str = "READY=1";
-/// The process ends by itself once it has finished what it accepted.
+/// The server is shutting down, and exits once in-flight requests have finished.
 pub const STOPPING: &str = "STOPPING=1";
 
 /// Sends one message to the socket that the manager names in `NOTIFY_SOCKET`.
 pub fn notify(socket: &OsStr, message: &str) -> io::Result<()> {
     let address = match socket.as_bytes().split_first() {
-        // An abstract name, which is no file.
+        // A name in Linux's abstract socket namespace.
         #[cfg(target_os = "linux")]
         Some((b'@', name)) => SocketAddr::from_abstract_name(name)?,
         _ => SocketAddr::from_pathname(socket)?,
@@ -28,16 +28,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_and_an_abstract_name_are_told() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("socket");
+    fn notifies_path_and_abstract_sockets() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("socket");
         let name = format!("quorumgate-test-{}", std::process::id());
         let address = SocketAddr::from_abstract_name(&name).unwrap();
-        for (manager, told) in [
+        for (manager, socket) in [
             (UnixDatagram::bind(&path).unwrap(), path.into_os_string()),
             (UnixDatagram::bind_addr(&address).unwrap(), format!("@{name}").into()),
         ] {
-            notify(&told, READY).unwrap();
+            notify(&socket, READY).unwrap();
             let mut message = [0; 64];
             let length = manager.recv(&mut message).unwrap();
             assert_eq!(&message[..length], READY.as_bytes());

@@ -1,17 +1,17 @@
-//! The signals that end a program, for tools that must clear up before they go, or that are the first
-//! process of a container: for that one the kernel does nothing by itself.
+//! Termination signals, for tools that must clean up before they exit or that run as PID 1 of a
+//! container, where the kernel applies no default signal action.
 
 use std::future::Future;
 use std::io;
 
 use tokio::signal::unix::{SignalKind, signal};
 
-/// Completes when somebody wants the process to end, with the exit code that shells have for that. The
-/// end of its terminal is among the reasons. Within a tokio runtime only.
+/// Returns a future that resolves on SIGTERM, SIGINT or SIGHUP to the shell's exit code for that
+/// signal (128 + its number). Must be called within a tokio runtime.
 pub fn ending() -> io::Result<impl Future<Output = u8> + Send> {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mut kinds = vec![SignalKind::terminate(), SignalKind::interrupt()];
-    // Whoever listens for a signal does not ignore it any more.
+    // Installing a handler would override `nohup`.
     if !ignores_hangup(&status) {
         kinds.push(SignalKind::hangup());
     }
@@ -28,7 +28,7 @@ pub fn ending() -> io::Result<impl Future<Output = u8> + Send> {
     })
 }
 
-/// Whether a process ignores SIGHUP, as `nohup` has it, by its status in /proc.
+/// Whether `status`, the content of `/proc/self/status`, shows SIGHUP as ignored, as under `nohup`.
 fn ignores_hangup(status: &str) -> bool {
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let ignored = ignored.and_then(|set| u64::from_str_radix(set.trim(), 16).ok());
@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_hangup_is_ignored_where_nohup_says_so() {
+    fn detects_an_ignored_sighup() {
         for (status, ignored) in [
             ("Name:\tx\nSigIgn:\t0000000000001001\nSigCgt:\t0000000000000000\n", true),
             ("Name:\tx\nSigIgn:\t0000000000001000\nSigCgt:\t0000000000000001\n", false),

@@ -1,27 +1,29 @@
-//! Standard output, which may be a terminal: it would obey what somebody has put into a name or a text.
+//! Escapes control characters on a terminal, so that pushed names cannot inject escape sequences.
 
 use std::io::{self, IsTerminal, Write};
 
-/// The stream as it is, or on a terminal with its control characters shown instead of sent.
+/// Wraps `stream` so that control characters are escaped, if it is a terminal.
 pub fn open(stream: impl Write + IsTerminal + 'static) -> Box<dyn Write> {
-    if stream.is_terminal() { Box::new(Shown::on(stream)) } else { Box::new(stream) }
+    if stream.is_terminal() { Box::new(EscapingWriter::new(stream)) } else { Box::new(stream) }
 }
 
-struct Shown<W> {
+/// A writer that replaces control characters, except newline and tab, with visible text.
+struct EscapingWriter<W> {
     stream: W,
-    /// The byte that begins the control characters beyond ASCII, and others, is held back.
+    /// Whether a [`C1_LEAD_BYTE`] is held back until the next byte shows what it encodes.
     held: bool,
 }
 
-const BEFORE_CONTROL: u8 = 0xC2;
+/// The first UTF-8 byte of the C1 control characters, and of some printable ones.
+const C1_LEAD_BYTE: u8 = 0xC2;
 
-impl<W> Shown<W> {
-    fn on(stream: W) -> Shown<W> {
-        Shown { stream, held: false }
+impl<W> EscapingWriter<W> {
+    fn new(stream: W) -> EscapingWriter<W> {
+        EscapingWriter { stream, held: false }
     }
 }
 
-impl<W: Write> Write for Shown<W> {
+impl<W: Write> Write for EscapingWriter<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let mut text = Vec::with_capacity(bytes.len());
         for &byte in bytes {
@@ -31,14 +33,14 @@ impl<W: Write> Write for Shown<W> {
                     text.extend(format!("<{byte:02X}>").bytes());
                     continue;
                 }
-                _ if held => text.push(BEFORE_CONTROL),
+                _ if held => text.push(C1_LEAD_BYTE),
                 _ => {}
             }
             match byte {
                 b'\n' | b'\t' => text.push(byte),
                 0x00..=0x1F => text.extend([b'^', byte + b'@']),
                 0x7F => text.extend(b"^?"),
-                BEFORE_CONTROL => self.held = true,
+                C1_LEAD_BYTE => self.held = true,
                 _ => text.push(byte),
             }
         }
@@ -48,7 +50,7 @@ impl<W: Write> Write for Shown<W> {
 
     fn flush(&mut self) -> io::Result<()> {
         if std::mem::take(&mut self.held) {
-            self.stream.write_all(&[BEFORE_CONTROL])?;
+            self.stream.write_all(&[C1_LEAD_BYTE])?;
         }
         self.stream.flush()
     }
@@ -59,19 +61,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn control_characters_are_shown() {
-        for (given, expected) in [
+    fn control_characters_are_escaped() {
+        for (input, expected) in [
             ("a\tb\n", "a\tb\n"),
             ("\u{1b}[2J\r\u{7f}\0", "^[[2J^M^?^@"),
             ("\u{9b}2J \u{a3} é 日本", "<9B>2J \u{a3} é 日本"),
         ] {
-            let mut whole = Shown::on(Vec::new());
-            whole.write_all(given.as_bytes()).unwrap();
-            let mut pieces = Shown::on(Vec::new());
-            given.bytes().for_each(|byte| pieces.write_all(&[byte]).unwrap());
-            for mut shown in [whole, pieces] {
-                shown.flush().unwrap();
-                assert_eq!(String::from_utf8(shown.stream).unwrap(), expected);
+            let mut at_once = EscapingWriter::new(Vec::new());
+            at_once.write_all(input.as_bytes()).unwrap();
+            let mut bytewise = EscapingWriter::new(Vec::new());
+            input.bytes().for_each(|byte| bytewise.write_all(&[byte]).unwrap());
+            for mut writer in [at_once, bytewise] {
+                writer.flush().unwrap();
+                assert_eq!(String::from_utf8(writer.stream).unwrap(), expected);
             }
         }
     }

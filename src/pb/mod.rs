@@ -14,7 +14,7 @@ pub mod client {
     include!(concat!(env!("OUT_DIR"), "/io.prometheus.client.rs"));
 }
 
-/// `quorumgate.v1`: what is written to disk.
+/// `quorumgate.v1`: the disk formats and the protocol between replicas.
 pub mod v1 {
     include!(concat!(env!("OUT_DIR"), "/quorumgate.v1.rs"));
 }

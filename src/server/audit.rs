@@ -5,7 +5,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use super::Error;
 use crate::telemetry::{AuditConfig, audit};
 
-/// Opens it if one is asked for, and again at each SIGHUP, which otherwise ends the process.
+/// Opens the audit log, if configured, and reopens it on SIGHUP, which otherwise kills the process.
 pub(super) fn start(config: &AuditConfig, replica: String) -> Result<(), Error> {
     if config.log.is_empty() {
         return Ok(());
@@ -16,7 +16,7 @@ pub(super) fn start(config: &AuditConfig, replica: String) -> Result<(), Error> 
     drop(tokio::spawn(async move {
         while hangups.recv().await.is_some() {
             audit::reopen();
-            tracing::info!("received SIGHUP: opening the audit log anew");
+            tracing::info!("received SIGHUP: reopening the audit log");
         }
     }));
     Ok(())

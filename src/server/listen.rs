@@ -1,4 +1,4 @@
-//! Opens the ports.
+//! Binds the listening sockets.
 
 use std::net::SocketAddr;
 
@@ -10,7 +10,7 @@ use crate::config::WebConfig;
 use crate::http::Listener;
 use crate::limits::ACCEPT_QUEUE_LEN;
 
-/// Where HTTP is spoken.
+/// The HTTP listeners.
 pub(super) struct Listeners {
     pub(super) clients: Vec<Listener>,
     pub(super) internal: Option<Listener>,
@@ -33,7 +33,7 @@ impl Listeners {
         Ok(Listeners { clients, internal })
     }
 
-    /// The ports for clients.
+    /// The TCP addresses of the client listeners.
     pub(super) fn addresses(&self) -> Vec<SocketAddr> {
         let address = |listener: &Listener| match listener {
             Listener::Tcp(_, address) => Some(*address),
@@ -44,12 +44,12 @@ impl Listeners {
 }
 
 async fn listen(address: &str, flag: &'static str) -> Result<Listener, Error> {
-    let (listener, address) = bind(&in_ipv4(address).await, flag).await?;
+    let (listener, address) = bind(&prefer_ipv4(address).await, flag).await?;
     Ok(Listener::Tcp(listener, address))
 }
 
-/// The first IPv4 address of a name that has one, which is where the original listens.
-async fn in_ipv4(address: &str) -> String {
+/// Resolves a host name to its first IPv4 address, if it has one, as the Pushgateway does.
+async fn prefer_ipv4(address: &str) -> String {
     if !address.starts_with(':')
         && let Ok(mut found) = tokio::net::lookup_host(address).await
         && let Some(first) = found.find(SocketAddr::is_ipv4)
@@ -73,7 +73,7 @@ pub(super) async fn bind(
         None => TcpListener::bind(address).await,
     };
     let listener = bound.map_err(failed)?;
-    // Who listens already only changes how many may wait to be accepted.
+    // Calling `listen` again only changes the backlog.
     SockRef::from(&listener).listen(ACCEPT_QUEUE_LEN).map_err(failed)?;
     let local = listener.local_addr().map_err(failed)?;
     Ok((listener, local))

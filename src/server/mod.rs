@@ -1,4 +1,4 @@
-//! The composition root: binds the listeners, starts the replica, serves, and stops in order.
+//! The composition root: binds the listeners, starts the replica, serves, and shuts down gracefully.
 
 mod audit;
 mod inherited;
@@ -33,7 +33,7 @@ use crate::raft::{self, Replica};
 use crate::telemetry::{BuildInfo, Metrics, trace};
 use crate::time::clock::{Clock, UnixNanos};
 
-/// The socket for operators' tools, in the storage folder.
+/// The name of the Unix socket for `ctl`, in the data directory.
 const SOCKET: &str = "ctl.sock";
 
 /// Why the server could not start, or had to stop.
@@ -42,37 +42,37 @@ pub enum Error {
     /// A listen address cannot be used.
     #[error("cannot listen on {address}: {source} ({flag})")]
     Listen {
-        /// The address as given.
+        /// The configured address.
         address: String,
-        /// The flag that gave it.
+        /// The flag that set the address.
         flag: &'static str,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
-    /// The sockets that systemd was to hand over cannot be used.
+    /// The sockets from systemd socket activation are missing or unusable.
     #[error("{0} (--web.systemd-socket)")]
     Inherited(String),
-    /// The rules for expiry cannot be read.
+    /// The TTL rules cannot be loaded.
     #[error("{0} (--ttl.config.file)")]
     TtlRules(String),
-    /// A file that says who gets in cannot be followed.
+    /// The web configuration or the authorization file cannot be loaded.
     #[error("{0}")]
     Access(String),
-    /// A file has the name that the storage folder would get.
+    /// The data directory's path, next to the persistence file, is an existing file.
     #[error(
-        "the data would be kept in a folder {} beside --persistence.file, but a file has that name, \
-         perhaps this program: name another folder with --storage.path", .0.display()
+        "cannot create the data directory {} next to --persistence.file: a file with that name \
+         exists, perhaps this program; choose another directory with --storage.path", .0.display()
     )]
     FolderIsFile(PathBuf),
     /// The audit log cannot be opened.
     #[error("cannot open the audit log {path}: {source} (--audit.log)")]
     Audit {
-        /// As given.
+        /// The configured path.
         path: String,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
-    /// The files of TLS between replicas cannot be used.
+    /// The certificate, key, CA or secret file for TLS between replicas cannot be loaded.
     #[error("TLS between replicas: {0}")]
     PeerTls(String),
     /// The replica cannot start or has failed.
@@ -96,16 +96,16 @@ pub struct Server {
     shutdown_delay: Duration,
 }
 
-/// What answers the other replicas and operators' tools.
+/// The gRPC server for other replicas and `ctl`.
 struct PeerServer {
     serving: JoinHandle<()>,
     stop: CancellationToken,
-    /// Stays when the process ends: to remove it may take for ever on a disk that does not answer.
+    /// The Unix socket's path. Not removed at exit, since that could block forever on a hung disk.
     socket: Option<PathBuf>,
 }
 
 impl PeerServer {
-    fn at_port(
+    fn serve_tcp(
         (listener, address): (TcpListener, SocketAddr),
         security: grpc::Security,
         service: raft::Service,
@@ -116,11 +116,11 @@ impl PeerServer {
         PeerServer { serving, stop, socket: None }
     }
 
-    /// A replica without others is reached by its own machine only. It can do without, as on a file
-    /// system that has no sockets.
-    fn at_socket(folder: &Path, service: raft::Service) -> Option<Self> {
-        let path = std::path::absolute(folder).ok()?.join(SOCKET);
-        // Of the process before: the folder is locked, so nobody else listens there.
+    /// Serves on a Unix socket, for a standalone replica. Returns `None` with a warning if the socket
+    /// cannot be created, as on a file system without sockets.
+    fn serve_unix(data_dir: &Path, service: raft::Service) -> Option<Self> {
+        let path = std::path::absolute(data_dir).ok()?.join(SOCKET);
+        // Remove a stale socket. The directory is locked, so no other process listens on it.
         let _absent = std::fs::remove_file(&path);
         let private = |listener| {
             std::fs::set_permissions(&path, Permissions::from_mode(0o600)).map(|()| listener)
@@ -133,7 +133,7 @@ impl PeerServer {
             }
             Err(err) => {
                 let path = path.display();
-                tracing::warn!(%path, err = %err, "no socket for `ctl`: it needs the admin API");
+                tracing::warn!(%path, err = %err, "cannot create the socket for `ctl`; it will need --web.enable-admin-api");
                 None
             }
         }
@@ -141,19 +141,19 @@ impl PeerServer {
 
     async fn stop(self) {
         self.stop.cancel();
-        // It ends within a bound; a panic of it has already been reported.
+        // The task stops within a bounded time, and the panic hook has already logged any panic.
         let _ended = self.serving.await;
     }
 }
 
 impl Server {
-    /// Binds every listener and recovers the state from disk. A gateway without other replicas can
-    /// be served when this returns; one with others says that it is not ready until they are there.
+    /// Binds every listener and recovers the state from disk. A standalone replica is ready when
+    /// this returns; a clustered one reports not ready until it has reached its peers.
     pub async fn bind(config: Config) -> Result<Server, Error> {
         Server::bind_boxed(config).await
     }
 
-    /// See [`Server::serve`].
+    /// Boxed for the same reason as [`Server::serve`].
     #[inline(never)]
     fn bind_boxed(config: Config) -> BoxFuture<'static, Result<Server, Error>> {
         Box::pin(Server::assemble(config))
@@ -176,7 +176,7 @@ impl Server {
         for note in notes {
             tracing::info!("{note}");
         }
-        limits.connections = connections_within(open_files_max(), limits.connections);
+        limits.connections = cap_connections(raise_open_file_limit(), limits.connections);
         let metrics = Metrics::new();
         let guard = http::Guard::open(web.config_file.clone(), web.auth_file.clone(), &metrics)
             .map_err(Error::Access)?;
@@ -190,27 +190,27 @@ impl Server {
         http.ttl = http::TtlRules::open(push.ttl_default, push.ttl_file.as_deref(), &metrics)
             .map_err(Error::TtlRules)?;
         http.guard = guard;
-        let folder = storage.path.clone();
+        let data_dir = storage.path.clone();
         let shutdown_delay = cluster.as_ref().map_or(Duration::ZERO, |c| c.shutdown_delay);
-        let asked_name = name.clone();
+        let configured_name = name.clone();
         let name = name.unwrap_or_else(host_name);
         let tls = cluster.as_ref().and_then(|cluster| cluster.tls.as_ref());
         let security = grpc::Security::of_replica(tls, &metrics).map_err(Error::PeerTls)?;
-        take_over(&storage, &name)?;
+        import_pushgateway_file(&storage, &name)?;
         let cluster = cluster.map(|cluster| {
             let port = peer_listener.as_ref().map_or(0, |(_, address)| address.port());
-            (advertised(&cluster, port), cluster)
+            (advertised_address(&cluster, port), cluster)
         });
         let (replica, resume) =
             Replica::prepare(replica_options(storage, cluster, name, limits, &metrics, &security))
                 .await?;
-        tell_name(&replica, asked_name, &folder);
+        warn_on_name_mismatch(&replica, configured_name, &data_dir);
         trace::name_replica(replica.name());
         audit::start(&audit, replica.name())?;
         let service = raft::Service::new(replica.clone());
         let peers = match peer_listener {
-            Some(listener) => Some(PeerServer::at_port(listener, security, service)),
-            None => PeerServer::at_socket(&folder, service),
+            Some(listener) => Some(PeerServer::serve_tcp(listener, security, service)),
+            None => PeerServer::serve_unix(&data_dir, service),
         };
         http.socket = peers.as_ref().and_then(|peers| peers.socket.clone());
         resume.await?;
@@ -222,30 +222,29 @@ impl Server {
         self.listeners.addresses()
     }
 
-    /// Serves until `shutdown` completes, a client asks for it, or the replica fails; then finishes
-    /// what was accepted and brings everything to the disk.
+    /// Serves until `shutdown` completes, a client requests a shutdown, or the replica fails. Then
+    /// finishes in-flight requests and flushes everything to disk.
     pub async fn run(self, shutdown: impl Future<Output = ()>) -> Result<(), Error> {
-        let asked = CancellationToken::new();
-        let mut serving = self.serve(asked.clone());
+        let quit = CancellationToken::new();
+        let mut serving = self.serve(quit.clone());
         tokio::select! {
             result = &mut serving => return result,
-            () = shutdown => asked.cancel(),
+            () = shutdown => quit.cancel(),
         }
         serving.await
     }
 
-    /// Boxed and not generic, so that the HTTP stack is compiled with the library, and not after it with the
-    /// caller.
+    /// Boxed and not generic, so that the HTTP stack is compiled in the library, not in its caller.
     #[inline(never)]
-    fn serve(self, asked: CancellationToken) -> BoxFuture<'static, Result<(), Error>> {
-        Box::pin(self.serve_until(asked))
+    fn serve(self, quit: CancellationToken) -> BoxFuture<'static, Result<(), Error>> {
+        Box::pin(self.serve_until(quit))
     }
 
-    async fn serve_until(self, asked: CancellationToken) -> Result<(), Error> {
+    async fn serve_until(self, quit: CancellationToken) -> Result<(), Error> {
         let Server { listeners, replica, peers, http: options, metrics, shutdown_delay } = self;
         let stop = CancellationToken::new();
         let limits = options.limits.clone();
-        let app = http::App::new(options, replica.clone(), metrics, asked.clone());
+        let app = http::App::new(options, replica.clone(), metrics, quit.clone());
 
         let mut serving = JoinSet::new();
         if let Some(listener) = listeners.internal {
@@ -258,13 +257,13 @@ impl Server {
             serving.spawn(async move { http::serve(listener, app, &limits, stop).await });
         }
         let failure = tokio::select! {
-            () = asked.cancelled() => None,
+            () = quit.cancelled() => None,
             err = replica.failed() => Some(err),
         };
         if failure.is_none() {
             retire(&replica, shutdown_delay).await;
         }
-        tracing::info!("stopping: finishing what was accepted");
+        tracing::info!("stopping: finishing in-flight requests");
         stop.cancel();
         while serving.join_next().await.is_some() {}
         if let Some(peers) = peers {
@@ -278,78 +277,80 @@ impl Server {
     }
 }
 
-/// How many files this process may open, once it has raised the soft limit as far as it can. That is
-/// mostly 1024 for the sake of programs that are not made for more.
-fn open_files_max() -> u64 {
+/// Raises the soft limit on open files to the hard limit, and returns the resulting limit. The soft
+/// limit usually defaults to 1024, for programs that cannot handle more.
+fn raise_open_file_limit() -> u64 {
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
     if let Err(err) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
-        tracing::debug!(err = %err, "cannot raise the limit of open files");
+        tracing::debug!(err = %err, "cannot raise the open file limit");
     }
     getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
 }
 
-/// How many of the wanted connections clients can have. They must leave files to the log, which stops
-/// the process when it cannot begin a new one.
-fn connections_within(open_files: u64, wanted: usize) -> usize {
+/// Lowers the connection limit to fit the open file limit. Descriptors must remain for the Raft log,
+/// which stops the process if it cannot create a file.
+fn cap_connections(open_files: u64, wanted: usize) -> usize {
     let left = open_files - FILES_RESERVED.min(open_files / 2);
     let fit = usize::try_from(left).unwrap_or(usize::MAX);
     if fit < wanted {
         tracing::warn!(
             connections = fit,
             open_files,
-            "fewer clients can be connected than --limits.connections says: let the process open more \
-             files (ulimit -n, or LimitNOFILE= of systemd), or lower the flag"
+            "the open file limit is too low for --limits.connections, so fewer connections are \
+             accepted: raise it (ulimit -n, or LimitNOFILE= in systemd), or lower the flag"
         );
     }
     wanted.min(fit)
 }
 
-/// Warns where the folder has another name than the flag gives.
-fn tell_name(replica: &Replica, asked: Option<String>, folder: &Path) {
-    let kept = replica.name();
-    if let Some(asked) = asked.filter(|asked| *asked != kept) {
+/// Warns if the name stored in the data directory differs from `--cluster.name`.
+fn warn_on_name_mismatch(replica: &Replica, configured: Option<String>, data_dir: &Path) {
+    let stored = replica.name();
+    if let Some(configured) = configured.filter(|configured| *configured != stored) {
         tracing::warn!(
-            path = %folder.display(),
-            "--cluster.name is {asked}, but the storage folder is that of {kept}, and the name {kept} \
-             holds: volumes may be swapped, or the folder was first started or restored without that flag"
+            path = %data_dir.display(),
+            %configured,
+            %stored,
+            "ignoring --cluster.name: the data directory stores another name; volumes may be swapped, \
+             or the directory was created or restored without the flag"
         );
     }
 }
 
-/// Takes what a Pushgateway has left, if this is the first start in its place.
-fn take_over(storage: &StorageConfig, name: &str) -> Result<(), Error> {
+/// Imports the Pushgateway's persistence file, if one is configured and the data directory is new.
+fn import_pushgateway_file(storage: &StorageConfig, name: &str) -> Result<(), Error> {
     let Some(file) = &storage.persistence_file else { return Ok(()) };
     if storage.path.is_file() && storage.path.parent() == file.parent() {
         return Err(Error::FolderIsFile(storage.path.clone()));
     }
-    let inherit = || raft::offline::inherit(file, &storage.path, name);
-    let made = tokio::task::block_in_place(inherit);
-    if let Some(made) = made.map_err(|err| Error::Replica(Box::new(err)))? {
-        let (groups, series) = (made.facts.groups, made.facts.series);
+    let import = || raft::offline::inherit(file, &storage.path, name);
+    let imported = tokio::task::block_in_place(import);
+    if let Some(imported) = imported.map_err(|err| Error::Replica(Box::new(err)))? {
+        let (groups, series) = (imported.facts.groups, imported.facts.series);
         tracing::info!(
             file = %file.display(),
             groups,
             series,
-            "took over what the Pushgateway had stored; its file can go, the flag still says where the \
-             data is unless --storage.path does"
+            "imported the Pushgateway's persistence file; the file can be deleted, but keep \
+             --persistence.file unless --storage.path is set: it locates the data directory"
         );
     }
     Ok(())
 }
 
-/// Hands over the lead, and gives the load balancer time to send its requests elsewhere.
+/// Transfers leadership, and waits `delay` for the load balancer to stop sending requests.
 async fn retire(replica: &Replica, delay: Duration) {
     if replica.retire().await && !delay.is_zero() {
         tracing::info!(
             seconds = delay.as_secs_f64(),
-            "not ready any more: waiting for the load balancer"
+            "no longer ready: waiting for the load balancer to stop sending requests"
         );
         tokio::time::sleep(delay).await;
     }
 }
 
-/// Where the other replicas reach this one.
-fn advertised(cluster: &ClusterConfig, port: u16) -> String {
+/// Returns the address at which other replicas reach this one.
+fn advertised_address(cluster: &ClusterConfig, port: u16) -> String {
     if !cluster.advertise_address.is_empty() {
         return cluster.advertise_address.clone();
     }
@@ -360,8 +361,8 @@ fn advertised(cluster: &ClusterConfig, port: u16) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
-/// How fast a replica without others elects itself, should its disk know of some.
-const TIMING_ALONE: raft::Timing =
+/// Raft timing without cluster flags. It matters only if the data directory lists other members.
+const STANDALONE_TIMING: raft::Timing =
     raft::Timing { heartbeat: Duration::from_millis(100), election: Duration::from_millis(800) };
 
 fn replica_options(
@@ -373,7 +374,7 @@ fn replica_options(
     security: &grpc::Security,
 ) -> raft::Options {
     let StorageConfig { path, snapshot_entries, snapshot_bytes, downgrade_window, .. } = storage;
-    let timing = cluster.as_ref().map_or(TIMING_ALONE, |(_, cluster)| raft::Timing {
+    let timing = cluster.as_ref().map_or(STANDALONE_TIMING, |(_, cluster)| raft::Timing {
         heartbeat: cluster.heartbeat_interval,
         election: cluster.election_timeout,
     });
@@ -414,7 +415,7 @@ fn replica_options(
     }
 }
 
-/// What this machine calls itself; names the replica at its first start.
+/// Returns the host name, which is the replica's default name at its first start.
 fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
 }

@@ -1,9 +1,9 @@
-//! Starts the log and the traces of a server.
+//! Starts logging and tracing for the server.
 
 use crate::telemetry::{self, LogConfig};
 use crate::tls::client::{ClientFlags, ClientTls};
 
-/// Starts logging, and traces if the `OTEL_*` variables ask for them.
+/// Starts logging, and tracing if the `OTEL_*` variables enable it.
 pub fn start_telemetry(log: &LogConfig) {
     telemetry::init_with_traces(log, |files| {
         let flags = ClientFlags {
