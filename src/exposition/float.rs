@@ -1,16 +1,16 @@
-//! Floating-point numbers as the exposition formats write and read them.
+//! Formats and parses floating-point numbers for the exposition formats.
 
-/// The values whose leading digit has one of [`PLAIN_EXPONENTS`].
+/// The magnitudes that are written without an exponent; see [`PLAIN_EXPONENTS`].
 const PLAIN_RANGE: std::ops::Range<f64> = 1e-4..PLAIN_BELOW;
-/// Integers below this are written digit by digit; from here on the scientific form begins.
+/// Magnitudes from this value up are written in scientific notation.
 const PLAIN_BELOW: f64 = 1e6;
 /// The decimal exponents of the leading digit that are written without an exponent.
 const PLAIN_EXPONENTS: std::ops::Range<i32> = -4..6;
 /// Decimal digits of the longest u64, and more than the shortest form of any double needs.
 const DIGITS_MAX: usize = 20;
 
-/// Writes a value as a text exposition shows it: the fewest digits that read back as the same
-/// value, `NaN`, `+Inf` or `-Inf`, and `0` for both zeros.
+/// Writes a value for the text format: the shortest digits that round-trip, `NaN`, `+Inf` or
+/// `-Inf`, and `0` for both zeros.
 pub fn write_float(out: &mut Vec<u8>, value: f64) {
     if value == 0.0 {
         out.push(b'0');
@@ -19,7 +19,7 @@ pub fn write_float(out: &mut Vec<u8>, value: f64) {
     }
 }
 
-/// Writes a value as JSON and protobuf text show it: like [`write_float`], but `-0` keeps its sign.
+/// Writes a value for JSON and protobuf text. Unlike in [`write_float`], `-0` keeps its sign.
 pub fn write_float_signed_zero(out: &mut Vec<u8>, value: f64) {
     if value.is_nan() {
         out.extend_from_slice(b"NaN");
@@ -38,10 +38,10 @@ pub fn write_float_signed_zero(out: &mut Vec<u8>, value: f64) {
         clippy::cast_sign_loss,
         reason = "not negative and below 10^6; a fraction fails the comparison that follows"
     )]
-    let whole = if magnitude < PLAIN_BELOW { magnitude as u32 } else { 0 };
-    #[expect(clippy::float_cmp, reason = "exactness is the question")]
-    if f64::from(whole) == magnitude {
-        write_integer(out, u64::from(whole));
+    let integer = if magnitude < PLAIN_BELOW { magnitude as u32 } else { 0 };
+    #[expect(clippy::float_cmp, reason = "an exact comparison is intended")]
+    if f64::from(integer) == magnitude {
+        write_integer(out, u64::from(integer));
     } else {
         write_shortest(out, magnitude);
     }
@@ -80,7 +80,7 @@ const fn digit(value: u64) -> u8 {
 fn write_shortest(out: &mut Vec<u8>, magnitude: f64) {
     let mut buffer = zmij::Buffer::new();
     let shortest = buffer.format_finite(magnitude).as_bytes();
-    // Nearly all values are written as the algorithm prints them.
+    // Fast path: `zmij` already prints nearly all values in the required form.
     if PLAIN_RANGE.contains(&magnitude) && memchr::memchr(b'e', shortest).is_none() {
         out.extend_from_slice(shortest.strip_suffix(b".0").unwrap_or(shortest));
         return;
@@ -94,10 +94,10 @@ fn write_shortest(out: &mut Vec<u8>, magnitude: f64) {
         out.extend(std::iter::repeat_n(b'0', exponent.unsigned_abs() as usize - 1));
         out.extend_from_slice(digits);
     } else {
-        let whole_length = exponent.unsigned_abs() as usize + 1;
-        let (whole, fraction) = digits.split_at(whole_length.min(digits.len()));
-        out.extend_from_slice(whole);
-        out.extend(std::iter::repeat_n(b'0', whole_length - whole.len()));
+        let integer_length = exponent.unsigned_abs() as usize + 1;
+        let (integer, fraction) = digits.split_at(integer_length.min(digits.len()));
+        out.extend_from_slice(integer);
+        out.extend(std::iter::repeat_n(b'0', integer_length - integer.len()));
         if !fraction.is_empty() {
             out.push(b'.');
             out.extend_from_slice(fraction);
@@ -130,12 +130,12 @@ struct Decimal {
 }
 
 impl Decimal {
-    /// Takes apart what the shortest-digits algorithm printed: `12.5`, `0.001` or `1.5e-7`.
+    /// Parses the output of `zmij`: `12.5`, `0.001` or `1.5e-7`.
     fn from_shortest(text: &[u8]) -> Decimal {
         let split = text.iter().position(|byte| *byte == b'e').unwrap_or(text.len());
         let (mantissa, scale) = text.split_at(split);
         let mut decimal =
-            Decimal { digits: [0; DIGITS_MAX], length: 0, exponent: parse_scale(scale) - 1 };
+            Decimal { digits: [0; DIGITS_MAX], length: 0, exponent: parse_exponent(scale) - 1 };
         let mut seen_point = false;
         let mut zeros_pending = 0;
         for byte in mantissa {
@@ -169,8 +169,8 @@ impl Decimal {
     }
 }
 
-/// Reads `e-7`, `e+20`, `e16` or nothing.
-fn parse_scale(text: &[u8]) -> i32 {
+/// Parses an exponent such as `e-7`, `e+20` or `e16`; an empty one is 0.
+fn parse_exponent(text: &[u8]) -> i32 {
     let negative = text.contains(&b'-');
     let magnitude = text
         .iter()
@@ -179,16 +179,15 @@ fn parse_scale(text: &[u8]) -> i32 {
     if negative { -magnitude } else { magnitude }
 }
 
-/// Reads a value of a text exposition: decimal, or `NaN`, `Inf`, `Infinity` in any case.
+/// Parses a value of the text format: a decimal, or `NaN`, `Inf`, `Infinity` (case-insensitive).
 ///
-/// Refused: hexadecimal numbers, digit separators, a signed `NaN`, and what is out of range (too
-/// small counts as zero).
+/// Rejects hexadecimal numbers, digit separators, a signed `NaN` and overflow. Underflow gives 0.
 pub fn parse_float(text: &str) -> Option<f64> {
     let value: f64 = text.parse().ok()?;
     let spelled_out = || text.bytes().any(|byte| byte.eq_ignore_ascii_case(&b'n'));
-    let refused =
+    let is_invalid =
         value.is_nan() && text.starts_with(['+', '-']) || value.is_infinite() && !spelled_out();
-    (!refused).then_some(value)
+    (!is_invalid).then_some(value)
 }
 
 #[cfg(test)]
@@ -209,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn written_floats() {
+    fn writes_floats() {
         for (input, output) in [
             ("100000", "100000"),
             ("1000000", "1e+06"),
@@ -269,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn read_floats() {
+    fn parses_floats() {
         for (input, value) in [
             ("+1", 1.0),
             (".5", 0.5),
@@ -318,14 +317,14 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_written_reads_back(bits: u64) {
+        fn round_trip(bits: u64) {
             let value = f64::from_bits(bits);
             let read = parse_float(&json(value)).unwrap();
             prop_assert!(read.to_bits() == value.to_bits() || value.is_nan() && read.is_nan());
         }
 
         #[test]
-        fn no_form_is_longer_than_needed(value in -1e7..1e7) {
+        fn output_length_is_bounded(value in -1e7..1e7) {
             // 17 digits, a sign, a point and an exponent.
             prop_assert!(json(value).len() <= 24);
         }

@@ -1,14 +1,13 @@
-//! Quoted bytes in refusals, as the `%q` and `%c` verbs of Go print them.
+//! Quotes bytes for error messages, like Go's `%q` verb.
 //!
-//! Clients and their tests know the texts of upstream's refusals byte for byte, so the quoting has
-//! to agree for every input.
+//! Clients and their tests match the Pushgateway's error texts, so the output must be identical.
 
 use std::fmt::Write as _;
 
-/// Longer input is cut when quoted, so that a refusal is never much larger than what it refuses.
+/// Longer input is truncated, so that an error message is never much larger than the request.
 const QUOTED_BYTES_MAX: usize = 4096;
 
-/// Quotes bytes that may not be text: `"a\xff\n"`.
+/// Quotes bytes that need not be valid UTF-8: `"a\xff\n"`.
 pub fn quote(bytes: &[u8]) -> String {
     let quoted = bytes.get(..QUOTED_BYTES_MAX).unwrap_or(bytes);
     let mut out = String::with_capacity(quoted.len() + 2);
@@ -70,13 +69,13 @@ fn push_code_point(out: &mut String, code: u32) {
     };
 }
 
-/// Letters, marks, numbers, punctuation, symbols and the blank.
+/// Whether Go prints the character unescaped: letters, marks, numbers, punctuation, symbols, space.
 fn is_printable(character: char) -> bool {
     if character.is_ascii() {
         return matches!(character, ' '..='~');
     }
-    // The standard library has the table, but shows it only through this. The letter in front keeps
-    // combining marks, which are printable, from being escaped as a first character is.
+    // The standard library exposes its table only through `escape_debug`. The leading letter is
+    // needed because a combining mark, though printable, is escaped at the start of a string.
     let mut probe = String::from("a");
     probe.push(character);
     probe.escape_debug().count() == 2
@@ -111,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn long_input_is_cut() {
+    fn long_input_is_truncated() {
         let quoted = quote(&[b'x'; 2 * QUOTED_BYTES_MAX]);
         assert_eq!(quoted.len(), QUOTED_BYTES_MAX + 5);
         assert!(quoted.ends_with("x\"..."));

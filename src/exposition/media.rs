@@ -1,10 +1,10 @@
-//! Which format a pushed body has.
+//! Detects the format of a pushed body from its `Content-Type`.
 
 use std::borrow::Cow;
 
 /// The media type of protobuf bodies and scrapes.
 pub(crate) const PROTOBUF_TYPE: &str = "application/vnd.google.protobuf";
-/// The message that they carry.
+/// The `proto` parameter of that media type: the name of the protobuf message.
 pub(crate) const PROTOBUF_MESSAGE: &str = "io.prometheus.client.MetricFamily";
 
 /// The format of a pushed body.
@@ -12,29 +12,29 @@ pub(crate) const PROTOBUF_MESSAGE: &str = "io.prometheus.client.MetricFamily";
 pub enum BodyFormat {
     /// The text format 0.0.4.
     Text,
-    /// Metric families as protobuf messages, each behind its length.
+    /// Length-delimited `MetricFamily` protobuf messages.
     Protobuf,
 }
 
-/// Tells the format from a `Content-Type`. Whatever is not clearly protobuf is text: many clients
-/// send text under an unrelated type, or none.
+/// Returns the format for a `Content-Type`. Anything that is not clearly protobuf is text, because
+/// many clients send text with an unrelated content type, or none.
 pub fn body_format(content_type: Option<&str>) -> BodyFormat {
-    let is_protobuf = content_type.and_then(parameters_of_protobuf).is_some_and(|parameters| {
+    let is_protobuf = content_type.and_then(protobuf_parameters).is_some_and(|parameters| {
         parameters.encoding.as_deref() == Some("delimited")
             && parameters.proto.as_deref() == Some(PROTOBUF_MESSAGE)
     });
     if is_protobuf { BodyFormat::Protobuf } else { BodyFormat::Text }
 }
 
-/// The parameters that matter.
+/// The media type parameters that select delimited protobuf.
 #[derive(Default)]
 struct Parameters<'a> {
     encoding: Option<Cow<'a, str>>,
     proto: Option<Cow<'a, str>>,
 }
 
-/// Reads a media type; `None` if it is not that of protobuf or is malformed anywhere.
-fn parameters_of_protobuf(content_type: &str) -> Option<Parameters<'_>> {
+/// Parses a content type; `None` if it is not the protobuf media type or is malformed.
+fn protobuf_parameters(content_type: &str) -> Option<Parameters<'_>> {
     let type_end = content_type.find(';').unwrap_or(content_type.len());
     let (media_type, mut rest) = content_type.split_at_checked(type_end)?;
     if !media_type.trim().eq_ignore_ascii_case(PROTOBUF_TYPE) {
@@ -51,12 +51,12 @@ fn parameters_of_protobuf(content_type: &str) -> Option<Parameters<'_>> {
         if name.is_empty() {
             return None;
         }
-        let known = match name.to_ascii_lowercase().as_str() {
+        let previous = match name.to_ascii_lowercase().as_str() {
             "encoding" => parameters.encoding.replace(value.clone()),
             "proto" => parameters.proto.replace(value.clone()),
             _ => None,
         };
-        if known.is_some_and(|known| known != value) {
+        if previous.is_some_and(|previous| previous != value) {
             return None;
         }
         rest = after;
@@ -72,8 +72,8 @@ fn is_special(character: char) -> bool {
 
 /// Splits off a token, which may be empty.
 fn split_token(text: &str) -> (&str, &str) {
-    let is_foreign = |character: char| !character.is_ascii_graphic() || is_special(character);
-    let end = text.find(is_foreign).unwrap_or(text.len());
+    let ends_token = |character: char| !character.is_ascii_graphic() || is_special(character);
+    let end = text.find(ends_token).unwrap_or(text.len());
     text.split_at_checked(end).unwrap_or((text, ""))
 }
 
@@ -90,7 +90,7 @@ fn split_value(text: &str) -> Option<(Cow<'_, str>, &str)> {
             '"' => return Some((Cow::Owned(value), characters.as_str())),
             '\r' | '\n' => return None,
             '\\' => {
-                // A backslash in front of anything else is just that.
+                // A backslash before any other character is literal.
                 let next = characters.clone().next().filter(|next| is_special(*next));
                 value.push(next.unwrap_or('\\'));
                 if next.is_some() {

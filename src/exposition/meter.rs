@@ -1,39 +1,40 @@
-//! Counts the memory that a body unfolds to while it is parsed.
+//! Accounts for the memory that parsing a body allocates.
 
 use crate::exposition::ParseError;
 use crate::pb::client::{Bucket, Histogram, LabelPair};
 
-/// Says whether parsing may take so many bytes in all, beside the body.
+/// Callback that reserves memory for parsing. It receives the total bytes needed so far, excluding
+/// the body, and returns whether they are available.
 pub type Room<'a> = &'a mut dyn FnMut(usize) -> bool;
 
-/// What is taken between two questions, so that most pushes never ask.
+/// Bytes charged between two reservations, so that most pushes never need one.
 const STEP_BYTES: usize = 64 << 10;
-/// A label without its texts: its place in a list, and what an allocator adds to two short texts.
+/// Overhead of a label: its list element, and allocator overhead for two short strings.
 pub(super) const LABEL_BYTES: usize = size_of::<LabelPair>() + 32;
-/// A bucket or a quantile.
+/// Size of one bucket or quantile.
 pub(super) const PART_BYTES: usize = size_of::<Bucket>();
-/// What a metric has beside its parts, if it can have any.
+/// Size of a summary or histogram, excluding its buckets or quantiles.
 pub(super) const FOLDED_BYTES: usize = size_of::<Histogram>();
 
-/// About how much one parser holds.
+/// Tracks the approximate memory use of one parser, and reserves it in steps.
 pub(super) struct Meter<'a> {
-    room: Room<'a>,
-    taken: usize,
-    granted: usize,
+    reserve: Room<'a>,
+    used: usize,
+    reserved: usize,
 }
 
 impl<'a> Meter<'a> {
-    pub(super) fn new(room: Room<'a>) -> Meter<'a> {
-        Meter { room, taken: 0, granted: 0 }
+    pub(super) fn new(reserve: Room<'a>) -> Meter<'a> {
+        Meter { reserve, used: 0, reserved: 0 }
     }
 
-    /// Counts so many bytes more.
+    /// Adds `bytes` to the total. Fails if the memory cannot be reserved.
     pub(super) fn take(&mut self, bytes: usize) -> Result<(), ParseError> {
-        self.taken = self.taken.saturating_add(bytes);
-        if self.taken - self.granted < STEP_BYTES {
+        self.used = self.used.saturating_add(bytes);
+        if self.used - self.reserved < STEP_BYTES {
             return Ok(());
         }
-        self.granted = self.taken;
-        if (self.room)(self.taken) { Ok(()) } else { Err(ParseError::NoRoom) }
+        self.reserved = self.used;
+        if (self.reserve)(self.used) { Ok(()) } else { Err(ParseError::NoRoom) }
     }
 }

@@ -1,15 +1,13 @@
-//! The exposition formats: bytes that clients send or fetch, and the metric families they mean.
+//! The Prometheus exposition formats: converts between bytes and metric families.
 //!
-//! What it is: parsers for pushed bodies (text and delimited protobuf), renderers for scrapes (text
-//! and three protobuf encodings), content negotiation, and the borrowing reader over the compact
-//! stored form of a family.
+//! Contains the parsers for pushes (text and delimited protobuf), the renderers for scrapes (text
+//! and three protobuf encodings), content negotiation, and a zero-copy reader for stored families.
 //!
-//! What it promises: parsing is total, on any bytes, and its memory is bounded by the body and the
-//! limits; the same families always render to the same bytes; refusals carry the texts that clients
-//! of the upstream Pushgateway know.
+//! Parsing never panics, and its memory is bounded by the body size and the limits. The same
+//! families always render to the same bytes. Parse errors have the Pushgateway's texts.
 //!
-//! What it must never do: read a clock, a file, a random number or the environment, spawn, log, or
-//! let the order of a hash map reach its output.
+//! This module is pure: it must not read a clock, a file, a random number or the environment, spawn
+//! or log, and its output must not depend on the order of a hash map.
 
 pub mod float;
 pub mod goquote;
@@ -34,7 +32,7 @@ pub use text::parse::parse_text;
 use crate::pb::client::MetricFamily;
 use media::BodyFormat;
 
-/// Parses a body that keeps to its format.
+/// Parses a body strictly. [`parse_lenient`] also accepts common deviations.
 pub fn parse_body(
     format: BodyFormat,
     body: &[u8],

@@ -1,12 +1,12 @@
-//! Names of metrics and labels: the legacy alphabets, and the schemes that force any name into them.
+//! Validation and escaping of metric and label names.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
-/// Starts a name that [`Escaping::Values`] has escaped.
+/// The prefix of a name escaped with [`Escaping::Values`].
 const VALUES_PREFIX: &str = "U__";
-/// The most hexadecimal digits of an escaped code point that upstream decodes. So the characters from
-/// U+100000 on, which need one more, stay escaped.
+/// The Pushgateway decodes escaped code points of at most this many hex digits, so characters from
+/// U+100000 up stay escaped.
 const CODE_POINT_DIGITS_MAX: usize = 5;
 
 const fn is_legacy_byte(byte: u8) -> bool {
@@ -30,27 +30,27 @@ pub fn is_legacy_label_name(name: &str) -> bool {
     is_legacy_metric_name(name) && !name.as_bytes().contains(&b':')
 }
 
-/// Whether a metric may have this name; with `utf8_names` any text but the empty one will do.
+/// Whether this is a valid metric name. With `utf8_names`, any non-empty name is.
 pub fn is_metric_name(name: &str, utf8_names: bool) -> bool {
     if utf8_names { !name.is_empty() } else { is_legacy_metric_name(name) }
 }
 
-/// Whether a label may have this name; with `utf8_names` any text but the empty one will do.
+/// Whether this is a valid label name. With `utf8_names`, any non-empty name is.
 pub fn is_label_name(name: &str, utf8_names: bool) -> bool {
     if utf8_names { !name.is_empty() } else { is_legacy_label_name(name) }
 }
 
-/// How a scrape shows names outside the legacy alphabet.
+/// How a scrape escapes names outside the legacy character set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub enum Escaping {
-    /// As they are, quoted in text.
+    /// No escaping; the text format quotes such names.
     AllowUtf8,
-    /// Each foreign character becomes an underscore.
+    /// Each invalid character becomes an underscore.
     #[default]
     Underscores,
-    /// Dots become `_dot_`, underscores are doubled, other foreign characters become `__`.
+    /// Dots become `_dot_`, underscores are doubled, other invalid characters become `__`.
     Dots,
-    /// `U__`, then each foreign character as its code point between underscores.
+    /// Prefix `U__`; each invalid character becomes its hex code point between underscores.
     Values,
 }
 
@@ -65,7 +65,7 @@ impl Escaping {
         }
     }
 
-    /// The scheme that an `escaping` parameter names.
+    /// Parses the `escaping` parameter of a media type.
     pub fn from_parameter(value: &str) -> Option<Escaping> {
         match value {
             "allow-utf-8" => Some(Escaping::AllowUtf8),
@@ -76,7 +76,7 @@ impl Escaping {
         }
     }
 
-    /// The metric name as this scheme shows it; legacy names are never touched.
+    /// Escapes a metric name. Legacy names are returned unchanged.
     pub fn escape(self, name: &str) -> Cow<'_, str> {
         if self == Escaping::AllowUtf8 || name.is_empty() || is_legacy_metric_name(name) {
             return Cow::Borrowed(name);
@@ -89,8 +89,8 @@ impl Escaping {
         self != Escaping::AllowUtf8 && !name.is_empty() && !is_legacy_label_name(name)
     }
 
-    /// The label name as this scheme shows it; legacy names are never touched. Unlike in the name of
-    /// a metric, a colon is foreign: Prometheus refuses a scrape with one in the name of a label.
+    /// Escapes a label name. Legacy names are returned unchanged. Unlike in a metric name, a colon
+    /// is escaped: Prometheus rejects a scrape with a colon in a label name.
     pub fn escape_label(self, name: &str) -> Cow<'_, str> {
         if !self.changes_label(name) {
             return Cow::Borrowed(name);
@@ -127,19 +127,19 @@ fn push_code_point(out: &mut String, character: char) {
 
 /// Decodes a label name of a push path that [`Escaping::Values`] may have escaped.
 ///
-/// A name that is not escaped, or in which anything is malformed, stays as it is.
+/// A name that is not escaped, or is malformed, is returned unchanged.
 pub fn unescape_label_name(name: &str) -> Cow<'_, str> {
     let decoded = name.strip_prefix(VALUES_PREFIX).and_then(unescape_values);
     decoded.map_or(Cow::Borrowed(name), Cow::Owned)
 }
 
-/// The name of a label as a push path has it: what [`unescape_label_name`] turns back into the name.
-/// So a name that only looks escaped is escaped, too.
+/// Encodes a label name for a push path: the inverse of [`unescape_label_name`]. A name that only
+/// looks escaped is therefore escaped too.
 ///
-/// Names with characters that escaping cannot hold stay as they are, and have to be percent-encoded.
+/// Names with characters from U+100000 up are returned unchanged and must be percent-encoded.
 pub fn path_label_name(name: &str) -> Cow<'_, str> {
-    let has_no_escape = name.chars().any(|c| u32::from(c) >> (4 * CODE_POINT_DIGITS_MAX) > 0);
-    if has_no_escape || is_legacy_label_name(name) && unescape_label_name(name) == name {
+    let is_unescapable = name.chars().any(|c| u32::from(c) >> (4 * CODE_POINT_DIGITS_MAX) > 0);
+    if is_unescapable || is_legacy_label_name(name) && unescape_label_name(name) == name {
         return Cow::Borrowed(name);
     }
     Cow::Owned(Escaping::Values.escape_all_but(name, |byte| is_legacy_byte(byte) && byte != b':'))
@@ -169,7 +169,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn alphabets() {
+    fn character_sets() {
         for (name, metric, label) in [
             ("a", true, true),
             ("_a9", true, true),
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn colons_are_foreign_to_labels() {
+    fn colons_are_escaped_in_label_names() {
         for (name, underscores, dots, values) in [
             ("a:b", "a_b", "a__b", "U__a_3a_b"),
             (":", "_", "__", "U___3a_"),
@@ -249,7 +249,7 @@ mod tests {
             ("U__", ""),
             ("U__job", "job"),
             ("U______name____", "__name__"),
-            // Malformed in one place: the whole name stays.
+            // One malformed escape leaves the entire name unchanged.
             ("U__in_xxx_valid", "U__in_xxx_valid"),
             ("U__a_2e_b_D800_", "U__a_2e_b_D800_"),
             ("U__a_10ffff_", "U__a_10ffff_"),

@@ -1,13 +1,13 @@
-//! What a scrape is answered with: format, escaping of names, and compression.
+//! Content negotiation for scrapes: format, name escaping and compression.
 //!
-//! The headers come from anyone, so the work is bounded whatever they hold, and nothing in them is
-//! an error: what is not understood is passed over, and text is the answer when nothing is left.
+//! The headers are untrusted, so the work is bounded. Negotiation never fails: invalid clauses are
+//! ignored, and the fallback is the text format.
 
 use crate::exposition::float::parse_float;
 use crate::exposition::media::{PROTOBUF_MESSAGE, PROTOBUF_TYPE};
 use crate::exposition::name::Escaping;
 
-/// Clauses of an `Accept` header that are looked at. Clients send about five.
+/// Further clauses of an `Accept` header are ignored. Clients send about five.
 const CLAUSES_MAX: usize = 64;
 
 /// How the families of a scrape are encoded.
@@ -15,7 +15,7 @@ const CLAUSES_MAX: usize = 64;
 pub enum Encoding {
     /// The text format 0.0.4.
     Text,
-    /// Protobuf messages, each behind its length.
+    /// Length-delimited protobuf messages.
     ProtoDelimited,
     /// Protobuf text, one field per line.
     ProtoText,
@@ -23,17 +23,17 @@ pub enum Encoding {
     ProtoCompact,
 }
 
-/// What a client gets.
+/// The negotiated format of a scrape.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Format {
     /// How the families are encoded.
     pub encoding: Encoding,
-    /// How names outside the legacy alphabet are shown.
+    /// How names outside the legacy character set are escaped.
     pub escaping: Escaping,
 }
 
 impl Format {
-    /// The `Content-Type` of the answer.
+    /// The `Content-Type` of the response.
     pub fn content_type(self) -> String {
         let encoding = match self.encoding {
             Encoding::Text => {
@@ -51,11 +51,11 @@ impl Format {
     }
 }
 
-/// Chooses the format by the `Accept` header, of which several lines are joined with `, `.
+/// Chooses the format from the `Accept` header. The caller joins repeated headers with `, `.
 ///
-/// The clauses are looked at in the order of their weights; the first that can be served decides.
-/// The escaping is the last valid one named on the way there, which is how a Prometheus that would
-/// rather have `OpenMetrics` still gets its names unescaped.
+/// Clauses are tried by descending weight, and the first supported one wins. The escaping is the
+/// last valid one up to and including that clause, so a Prometheus that prefers `OpenMetrics` still
+/// gets unescaped names.
 pub fn negotiate(accept: &str) -> Format {
     let mut escaping = Escaping::default();
     for clause in sorted_clauses(accept) {
@@ -67,7 +67,7 @@ pub fn negotiate(accept: &str) -> Format {
     Format { encoding: Encoding::Text, escaping }
 }
 
-/// One alternative of an `Accept` header, with the parameters that matter.
+/// One media range of an `Accept` header, with the parameters that affect negotiation.
 #[derive(Debug)]
 struct Clause<'a> {
     media_type: &'a str,
@@ -81,8 +81,8 @@ struct Clause<'a> {
 
 impl<'a> Clause<'a> {
     fn parse(text: &'a str) -> Option<Clause<'a>> {
-        let (range, parameters) = cut(text.trim_matches(' '), ';');
-        let (media_type, subtype) = cut(range, '/');
+        let (range, parameters) = split_first(text.trim_matches(' '), ';');
+        let (media_type, subtype) = split_first(range, '/');
         let media_type = media_type.trim_matches(' ');
         let subtype = match (media_type, subtype) {
             ("*", "") => "*",
@@ -105,16 +105,16 @@ impl<'a> Clause<'a> {
         Some(clause)
     }
 
-    /// Takes in a parameter. The last of several wins; one without a value, or with a further `=` in
-    /// it, is passed over.
+    /// Applies one `name=value` parameter; the last duplicate wins. A parameter without a value, or
+    /// with a second `=`, is ignored.
     fn set(&mut self, parameter: &'a str) {
-        let (name, value) = cut(parameter, '=');
+        let (name, value) = split_first(parameter, '=');
         let value = value.strip_suffix('=').unwrap_or(value);
         if value.is_empty() || value.contains('=') {
             return;
         }
         match name.trim_matches(' ') {
-            // A weight that is no number puts the clause last.
+            // An invalid weight counts as 0.
             "q" => self.weight = parse_float(value).unwrap_or_default(),
             "version" => self.version = value.trim_matches(' '),
             "proto" => self.proto = value.trim_matches(' '),
@@ -124,8 +124,8 @@ impl<'a> Clause<'a> {
         }
     }
 
-    /// Whether this clause is looked at before another that stands in front of it.
-    fn overtakes(&self, other: &Clause<'_>) -> bool {
+    /// Whether this clause takes precedence over an earlier one.
+    fn precedes(&self, other: &Clause<'_>) -> bool {
         self.weight > other.weight
             || self.media_type != "*" && other.media_type == "*"
             || self.subtype != "*" && other.subtype == "*"
@@ -147,44 +147,44 @@ impl<'a> Clause<'a> {
     }
 }
 
-/// The clauses in the order in which they are looked at.
+/// The clauses in order of precedence.
 ///
-/// That one overtakes another is no proper order (a wildcard and a light clause overtake each
-/// other), so this sorts by insertion, whose result upstream's clients see, and not with a sort that
-/// demands one. The cap on the clauses bounds its work.
+/// Precedence is not a total order (a wildcard and a low-weight clause each precede the other), which
+/// the standard sorts require. Insertion sort gives the Pushgateway's result, and [`CLAUSES_MAX`]
+/// bounds its cost.
 fn sorted_clauses(accept: &str) -> Vec<Clause<'_>> {
     let mut sorted: Vec<Clause<'_>> = Vec::new();
     for clause in accept.split(',').filter_map(Clause::parse).take(CLAUSES_MAX) {
-        let behind = sorted.iter().rposition(|other| !clause.overtakes(other));
-        sorted.insert(behind.map_or(0, |index| index + 1), clause);
+        let after = sorted.iter().rposition(|other| !clause.precedes(other));
+        sorted.insert(after.map_or(0, |index| index + 1), clause);
     }
     sorted
 }
 
 /// Splits at the first separator; without one the second part is empty.
-fn cut(text: &str, separator: char) -> (&str, &str) {
+fn split_first(text: &str, separator: char) -> (&str, &str) {
     text.split_once(separator).unwrap_or((text, ""))
 }
 
-/// Whether the scrape shall be compressed with gzip, by the `Accept-Encoding` header, of which
-/// several lines are joined with `, `.
+/// Whether to gzip the scrape, given the `Accept-Encoding` header. The caller joins repeated
+/// headers with `, `.
 ///
-/// The higher weight wins and plain bytes win a tie, also that of a `*`. If nothing is acceptable
-/// the bytes are plain all the same.
+/// The higher weight wins. `identity` wins a tie, including one caused by `*`, and is also the
+/// fallback if no coding is acceptable.
 pub fn accepts_gzip(accept_encoding: &str) -> bool {
-    let (mut plain, mut gzip) = (None, None);
+    let (mut identity, mut gzip) = (None, None);
     let mut rest = accept_encoding.trim_start_matches([' ', '\t']);
-    // What cannot be read ends the reading; what was read before it counts.
+    // Stop at the first malformed entry; earlier entries still count.
     while let Some((coding, weight, after)) = read_coding(rest) {
         let best = |weights: &mut Option<f64>| {
-            *weights = Some(weights.map_or(weight, |known| known.max(weight)));
+            *weights = Some(weights.map_or(weight, |previous| previous.max(weight)));
         };
         match coding {
             "*" => {
-                best(&mut plain);
+                best(&mut identity);
                 best(&mut gzip);
             }
-            "identity" => best(&mut plain),
+            "identity" => best(&mut identity),
             "gzip" => best(&mut gzip),
             _ => {}
         }
@@ -193,14 +193,14 @@ pub fn accepts_gzip(accept_encoding: &str) -> bool {
             None => break,
         }
     }
-    gzip.is_some_and(|gzip| gzip > 0.0 && plain.is_none_or(|plain| gzip > plain))
+    gzip.is_some_and(|gzip| gzip > 0.0 && identity.is_none_or(|identity| gzip > identity))
 }
 
-/// Reads `gzip` or `gzip;q=0.5`.
+/// Parses `gzip` or `gzip;q=0.5`. Returns the coding, its weight and the remaining text.
 fn read_coding(text: &str) -> Option<(&str, f64, &str)> {
-    let is_foreign =
+    let ends_token =
         |character: char| !character.is_ascii_graphic() || "()<>@,;:\\\"[]?={}".contains(character);
-    let end = text.find(is_foreign).unwrap_or(text.len());
+    let end = text.find(ends_token).unwrap_or(text.len());
     let (coding, rest) = text.split_at_checked(end).filter(|(coding, _)| !coding.is_empty())?;
     let Some(parameter) = rest.trim_start_matches([' ', '\t']).strip_prefix(';') else {
         return Some((coding, 1.0, rest));
@@ -211,8 +211,8 @@ fn read_coding(text: &str) -> Option<(&str, f64, &str)> {
         .unwrap_or(weight.len());
     let (number, rest) = weight.split_at_checked(digits_end)?;
     // Weights begin with 0 or 1.
-    let whole = number.split('.').next()?;
-    let value = matches!(whole, "0" | "1").then(|| parse_float(number)).flatten()?;
+    let integer = number.split('.').next()?;
+    let value = matches!(integer, "0" | "1").then(|| parse_float(number)).flatten()?;
     Some((coding, value, rest))
 }
 
@@ -319,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn many_clauses_are_cut_off() {
+    fn excess_clauses_are_ignored() {
         let accept = "a/b,".repeat(CLAUSES_MAX) + DELIMITED;
         check(&accept, Encoding::Text, Escaping::Underscores);
         let accept = "a/b;q=0.1,".repeat(CLAUSES_MAX - 1) + DELIMITED;

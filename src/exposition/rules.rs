@@ -1,15 +1,15 @@
-//! What a pushed body may contain, and how a refusal reads.
+//! Limits on a pushed body, and parse errors.
 
 use crate::exposition::goquote::quote;
 use crate::limits::Limits;
 
-/// Buckets, quantiles, spans and exemplars that one push may carry per series of its limit.
+/// A push may have this many buckets, quantiles, spans and exemplars per series of its limit.
 ///
-/// They cost memory like series do, a few bytes of body each, so they need a bound, too. Sixteen on
-/// average is more than a body of the default size can carry in earnest.
+/// Like series, they cost memory for only a few bytes of body each, so they need a bound. No
+/// realistic body of the default maximum size reaches it.
 const PARTS_PER_SERIES: usize = 16;
 
-/// The rules that a body is held against while it is parsed.
+/// The limits and name rules that the parsers enforce.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ParseRules {
     /// `--push.enable-utf8-names`: names may be any text.
@@ -27,7 +27,7 @@ pub struct ParseRules {
 }
 
 impl ParseRules {
-    /// For what was accepted before: any names, of any length and in any number.
+    /// No limits, for data that has already been accepted.
     pub const UNLIMITED: ParseRules = ParseRules {
         utf8_names: true,
         series_max: usize::MAX,
@@ -37,7 +37,7 @@ impl ParseRules {
         value_bytes_max: usize::MAX,
     };
 
-    /// The rules that the operator has set.
+    /// Creates the rules from the configured limits.
     pub fn new(limits: &Limits, utf8_names: bool) -> ParseRules {
         ParseRules {
             utf8_names,
@@ -49,7 +49,7 @@ impl ParseRules {
         }
     }
 
-    /// Refuses one series too many.
+    /// Fails if a push has too many series.
     pub(crate) fn check_series(&self, series: usize) -> Result<(), ParseError> {
         if series <= self.series_max {
             return Ok(());
@@ -58,7 +58,7 @@ impl ParseRules {
         Err(ParseError::TooLarge(text + " (--limits.series-per-push)"))
     }
 
-    /// Refuses a metric with one bucket, quantile, span or exemplar too many.
+    /// Fails if one series has too many buckets, quantiles, spans or exemplars.
     pub(crate) fn check_buckets(&self, buckets: usize) -> Result<(), ParseError> {
         if buckets <= self.buckets_max {
             return Ok(());
@@ -67,7 +67,7 @@ impl ParseRules {
         Err(ParseError::TooLarge(text + " (--limits.buckets-per-series)"))
     }
 
-    /// Refuses one bucket, quantile, span or exemplar too many in all.
+    /// Fails if a push has too many buckets, quantiles, spans or exemplars in total.
     pub(crate) fn check_parts(&self, parts: usize) -> Result<(), ParseError> {
         let parts_max = self.series_max.saturating_mul(PARTS_PER_SERIES);
         if parts <= parts_max {
@@ -77,51 +77,51 @@ impl ParseRules {
         Err(ParseError::TooLarge(text + " (16 times --limits.series-per-push)"))
     }
 
-    /// Says why a metric or label name is too long, if it is. `what` is `metric` or `label`.
+    /// Returns an error message if a name is too long. `what` is `metric` or `label`.
     pub(crate) fn name_refusal(&self, what: &str, name_bytes: usize) -> Option<String> {
         (name_bytes > self.name_bytes_max).then(|| {
-            let most = self.name_bytes_max;
-            format!("{what} name of {name_bytes} bytes, {most} are allowed (--limits.name-bytes)")
+            let max = self.name_bytes_max;
+            format!("{what} name of {name_bytes} bytes, {max} are allowed (--limits.name-bytes)")
         })
     }
 
-    /// Says why a label value is too long, if it is.
+    /// Returns an error message if a label value is too long.
     pub(crate) fn value_refusal(&self, label: &str, value_bytes: usize) -> Option<String> {
         (value_bytes > self.value_bytes_max).then(|| {
-            let most = self.value_bytes_max;
+            let max = self.value_bytes_max;
             format!(
-                "value of label {} of {value_bytes} bytes, {most} are allowed \
+                "value of label {} of {value_bytes} bytes, {max} are allowed \
                  (--limits.label-value-bytes)",
                 quote(label.as_bytes())
             )
         })
     }
 
-    /// Says why a metric has too many labels, if it does.
+    /// Returns an error message if a metric has too many labels.
     pub(crate) fn labels_refusal(&self, labels: usize) -> Option<String> {
         (labels > self.labels_max).then(|| {
-            let most = self.labels_max;
-            format!("more than {most} labels on one metric (--limits.labels-per-series)")
+            let max = self.labels_max;
+            format!("more than {max} labels on one metric (--limits.labels-per-series)")
         })
     }
 }
 
-/// Why a body is refused. The text is the body of the answer.
+/// Why a body is rejected. The message is the response body.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ParseError {
-    /// The body is not what its format demands, or a part of it is too long: 400.
+    /// The body is malformed, or exceeds a limit on names or labels: 400.
     #[error("{0}")]
     Syntax(String),
-    /// The body has too many parts: 413.
+    /// The body has too many series or buckets: 413.
     #[error("{0}")]
     TooLarge(String),
-    /// The memory that it unfolds to was not granted: 503.
+    /// The memory to parse the body could not be reserved: 503.
     #[error("no memory is left to parse the body")]
     NoRoom,
 }
 
 impl ParseError {
-    /// Adds the cause of a syntax error, if one is found, in a line of its own: upstream's stays whole.
+    /// Appends a `cause:` line to a syntax error if a cause is found. The first line is unchanged.
     pub(super) fn because(self, cause: impl FnOnce() -> Option<String>) -> ParseError {
         let ParseError::Syntax(text) = &self else { return self };
         cause().map(|cause| ParseError::Syntax(format!("{text}\ncause: {cause}"))).unwrap_or(self)

@@ -1,4 +1,4 @@
-//! Builders and generators of families for the tests of this layer.
+//! Test helpers: builders and proptest generators for metric families.
 
 use proptest::collection::vec;
 use proptest::option;
@@ -127,7 +127,7 @@ prop_compose! {
 }
 
 prop_compose! {
-    /// Any metric that protobuf can carry, sensible or not.
+    /// Any metric that protobuf can encode, valid or not.
     pub(crate) fn arb_metric()(
         label in vec(arb_label(), 0..4),
         number in option::of((0..3_i32, arb_float())),
@@ -151,11 +151,11 @@ prop_compose! {
 }
 
 fn arb_bound() -> impl Strategy<Value = f64> {
-    arb_float().prop_filter("a bound that is no number has no bucket", |bound| !bound.is_nan())
+    arb_float().prop_filter("a NaN bound has no bucket", |bound| !bound.is_nan())
 }
 
 prop_compose! {
-    /// Labels that a text push can carry: sound names, each once.
+    /// Labels that a text push can carry: valid, unique names.
     fn arb_pushable_labels()(
         pairs in proptest::collection::btree_map("[a-ce-k]{1,4}|[.é\"\\\\]{1,3}", arb_text(), 0..4),
     ) -> Vec<LabelPair> {
@@ -163,8 +163,8 @@ prop_compose! {
     }
 }
 
-fn plain_nan(value: f64) -> f64 {
-    // Text has one NaN and one zero.
+fn canonical_float(value: f64) -> f64 {
+    // The text format has only one NaN and one zero.
     if value.is_nan() { f64::NAN } else { value + 0.0 }
 }
 
@@ -177,13 +177,13 @@ fn arb_pushable_value(kind: MetricType) -> BoxedStrategy<Metric> {
                 let quantile = quantiles
                     .into_iter()
                     .map(|(quantile, value)| Quantile {
-                        quantile: Some(plain_nan(quantile)),
-                        value: Some(plain_nan(value)),
+                        quantile: Some(canonical_float(quantile)),
+                        value: Some(canonical_float(value)),
                     })
                     .collect();
                 *metric.summary.get_or_insert_default() = Summary {
                     sample_count: Some(count),
-                    sample_sum: Some(plain_nan(sum)),
+                    sample_sum: Some(canonical_float(sum)),
                     quantile,
                     ..Summary::default()
                 }
@@ -195,19 +195,19 @@ fn arb_pushable_value(kind: MetricType) -> BoxedStrategy<Metric> {
             (0..1_u64 << 53, arb_float(), vec((arb_bound(), 0..1_u64 << 53), 0..4))
                 .prop_map(|(count, sum, buckets)| {
                     let mut metric = Metric::default();
-                    // Rendering adds the infinite bucket, so it is there from the start.
+                    // Rendering adds the `+Inf` bucket, so include it for the round trip.
                     let bucket = buckets
                         .into_iter()
                         .chain([(f64::INFINITY, count)])
                         .map(|(bound, count)| Bucket {
-                            upper_bound: Some(plain_nan(bound)),
+                            upper_bound: Some(canonical_float(bound)),
                             cumulative_count: Some(count),
                             ..Bucket::default()
                         })
                         .collect();
                     *metric.histogram.get_or_insert_default() = Histogram {
                         sample_count: Some(count),
-                        sample_sum: Some(plain_nan(sum)),
+                        sample_sum: Some(canonical_float(sum)),
                         bucket,
                         ..Histogram::default()
                     }
@@ -219,14 +219,14 @@ fn arb_pushable_value(kind: MetricType) -> BoxedStrategy<Metric> {
         _ => arb_float()
             .prop_map(move |value| {
                 let mut metric = Metric::default();
-                set_number(&mut metric, kind, plain_nan(value));
+                set_number(&mut metric, kind, canonical_float(value));
                 metric
             })
             .boxed(),
     }
 }
 
-/// A family, but for its name, that survives being rendered as text and parsed again.
+/// A family with an empty name that survives a round trip through the text format.
 pub(crate) fn arb_pushable_family() -> impl Strategy<Value = MetricFamily> {
     let kinds = [
         MetricType::Counter,
@@ -235,7 +235,7 @@ pub(crate) fn arb_pushable_family() -> impl Strategy<Value = MetricFamily> {
         MetricType::Summary,
         MetricType::Histogram,
     ];
-    // HELP loses leading blanks.
+    // HELP loses leading whitespace.
     let help =
         arb_text().prop_filter("text", |help| !help.is_empty() && !help.starts_with([' ', '\t']));
     (proptest::sample::select(kinds.to_vec()), option::of(help)).prop_flat_map(|(kind, help)| {

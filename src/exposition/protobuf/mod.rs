@@ -1,8 +1,7 @@
-//! Delimited protobuf: a stream of `MetricFamily` messages, each behind its length as a varint.
+//! Delimited protobuf: a stream of `MetricFamily` messages, each prefixed with a varint length.
 //!
-//! Scrapes need no encoder of their own: a family's header is written here, and its stored metrics
-//! (see [`crate::exposition::wire`]) follow as they are. Only where a name has to be escaped are the
-//! metrics written anew.
+//! A scrape writes each family's header and then copies its stored metrics (see
+//! [`crate::exposition::wire`]). Metrics are re-encoded only if a label name needs escaping.
 
 mod parse;
 
@@ -38,8 +37,8 @@ pub fn write_delimited(
     out.extend_from_slice(&metrics);
 }
 
-/// Writes everything of a delimited family that stands in front of its metrics: the caller appends
-/// stored metrics of `metrics_bytes` bytes in total, escaped where they need it.
+/// Writes the length prefix and header of a delimited family. The caller then appends
+/// `metrics_bytes` bytes of stored metrics, already escaped.
 pub fn write_delimited_header(
     out: &mut Vec<u8>,
     header: FamilyHeader<'_>,
@@ -71,8 +70,8 @@ fn write_text_field(out: &mut Vec<u8>, key: u8, text: &str) {
     out.extend_from_slice(text.as_bytes());
 }
 
-/// Whether the family or one of its labels has a name outside the legacy alphabet. If not, every
-/// escaping leaves the family as it is, and its stored bytes can be copied.
+/// Whether the family or one of its labels has a name outside the legacy character set. If not, the
+/// stored bytes can be copied under every escaping scheme.
 pub fn needs_escaping(name: &str, metrics: &[u8]) -> bool {
     !is_legacy_metric_name(name)
         || MetricsIter::new(metrics)
@@ -96,7 +95,7 @@ pub fn escape_metrics(metrics: &[u8], escaping: Escaping) -> Cow<'_, [u8]> {
     Cow::Owned(out)
 }
 
-/// Copies the fields of an encoded metric, but for the names of its labels.
+/// Copies the fields of an encoded metric, escaping its label names.
 fn escape_metric(out: &mut Vec<u8>, metric: &[u8], escaping: Escaping) {
     let mut labels = LabelsIter::new(metric);
     let mut fields = Fields::new(metric);

@@ -1,7 +1,7 @@
 //! Parses a body of delimited protobuf.
 //!
-//! No length is trusted: a message is a slice of the body, and what it unfolds to is counted before
-//! it is decoded, since an empty message of two bytes becomes a structure of dozens.
+//! Lengths are untrusted. Each message is a slice of the body, and its elements are counted before
+//! it is decoded, since an empty two-byte message decodes to a struct of dozens of bytes.
 
 use std::collections::BTreeMap;
 use std::str::from_utf8;
@@ -14,28 +14,28 @@ use crate::exposition::wire::{Fields, VARINT_BYTES_MAX, Wire};
 use crate::exposition::{ParseError, ParseRules};
 use crate::pb::client::{Metric, MetricFamily, MetricType};
 
-/// Parses a body. The families are in order of first appearance; of several with the same name the
-/// last is taken, with nothing of those before.
+/// Parses a delimited protobuf body. Families are in order of first appearance; a later family
+/// with the same name replaces the earlier one entirely.
 pub fn parse_protobuf(body: &[u8], rules: &ParseRules) -> Result<Vec<MetricFamily>, ParseError> {
     parse_protobuf_within(body, rules, &mut |_| true)
 }
 
-/// As [`parse_protobuf`], as long as there is `room`.
+/// Like [`parse_protobuf`], but fails when `reserve` denies the memory that parsing needs.
 pub(in crate::exposition) fn parse_protobuf_within(
     body: &[u8],
     rules: &ParseRules,
-    room: Room<'_>,
+    reserve: Room<'_>,
 ) -> Result<Vec<MetricFamily>, ParseError> {
-    let mut parser = Parser { rules, meter: Meter::new(room), series: 0, parts: 0 };
+    let mut parser = Parser { rules, meter: Meter::new(reserve), series: 0, parts: 0 };
     let mut families: Vec<MetricFamily> = Vec::new();
     let mut by_name: BTreeMap<String, usize> = BTreeMap::new();
     let mut stream = Fields::new(body);
     while !stream.is_at_end() {
-        let message = take_message(&mut stream)?;
+        let message = next_message(&mut stream)?;
         let family = parser.family(message)?;
-        let known = by_name.get(family.name()).copied();
-        if let Some(place) = known.and_then(|index| families.get_mut(index)) {
-            *place = family;
+        let existing = by_name.get(family.name()).copied();
+        if let Some(slot) = existing.and_then(|index| families.get_mut(index)) {
+            *slot = family;
         } else {
             // Families cost memory even without metrics, so they are bounded as series are.
             rules.check_series(families.len() + 1)?;
@@ -46,13 +46,13 @@ pub(in crate::exposition) fn parse_protobuf_within(
     Ok(families)
 }
 
-fn take_message<'a>(stream: &mut Fields<'a>) -> Result<&'a [u8], ParseError> {
-    let cut_off = || ParseError::Syntax("unexpected EOF".to_owned());
+fn next_message<'a>(stream: &mut Fields<'a>) -> Result<&'a [u8], ParseError> {
+    let truncated = || ParseError::Syntax("unexpected EOF".to_owned());
     let Some(length) = stream.varint() else {
         let overflow = || ParseError::Syntax("proto: variable length integer overflow".to_owned());
-        return Err(if stream.rest().len() < VARINT_BYTES_MAX { cut_off() } else { overflow() });
+        return Err(if stream.rest().len() < VARINT_BYTES_MAX { truncated() } else { overflow() });
     };
-    stream.take(length).ok_or_else(cut_off)
+    stream.take(length).ok_or_else(truncated)
 }
 
 fn malformed() -> ParseError {
@@ -68,9 +68,9 @@ struct Parser<'r> {
 
 impl Parser<'_> {
     fn family(&mut self, message: &[u8]) -> Result<MetricFamily, ParseError> {
-        // The name is in every refusal, and may come last.
+        // Find the name first: every error message contains it, and it may be the last field.
         let name = family_name(message, self.rules)?;
-        // Its texts are no longer than the message, and a list begins with room for four.
+        // The strings are no longer than the message, and a `Vec` starts with a capacity of four.
         self.meter.take(size_of::<MetricFamily>() + message.len() + 3 * size_of::<Metric>())?;
         let mut family = MetricFamily {
             // A family without a type is a counter, whose number is 0.
@@ -79,18 +79,18 @@ impl Parser<'_> {
         };
         for (number, value) in Fields::new(message) {
             match (number, value) {
-                // Upstream accepts any bytes as help, but an exposition has to be text.
+                // The Pushgateway accepts any bytes as help, but an exposition must be UTF-8.
                 (2, Wire::Bytes(help)) => {
                     family.help = Some(String::from_utf8_lossy(help).into_owned());
                 }
                 (3, Wire::Varint(kind)) => family.r#type = Some(parse_kind(kind, &name)?.into()),
                 (4, Wire::Bytes(metric)) => family.metric.push(self.metric(metric, &name)?),
-                // Of another wire type they are unknown fields.
+                // A known field number with another wire type is an unknown field.
                 _ => {}
             }
         }
         if name.is_empty() {
-            // A scrape could not show it, and upstream's then shows nothing at all.
+            // A scrape cannot render it; the Pushgateway's scrape then returns nothing at all.
             return Err(ParseError::Syntax("metric family without a name".to_owned()));
         }
         family.name = Some(name);
@@ -105,31 +105,31 @@ impl Parser<'_> {
         self.parts = self.parts.saturating_add(parts);
         self.rules.check_parts(self.parts)?;
         let labels = Fields::new(message).filter(|(number, _)| *number == 1).count();
-        let refuse = |text: String| {
+        let reject = |text: String| {
             ParseError::Syntax(format!("metric family {}: {text}", quote(family.as_bytes())))
         };
         if let Some(text) = self.rules.labels_refusal(labels) {
-            return Err(refuse(text));
+            return Err(reject(text));
         }
-        let metric = Metric::decode(message).map_err(|_| match foreign_label(message) {
-            Some(text) => refuse(text),
+        let metric = Metric::decode(message).map_err(|_| match invalid_utf8_label(message) {
+            Some(text) => reject(text),
             None => malformed(),
         })?;
         self.meter
             .take(size_of::<Metric>() + labels * LABEL_BYTES + parts_bytes(&metric, parts))?;
         for label in &metric.label {
-            let refusal = self.rules.name_refusal("label", label.name().len());
-            let refusal =
-                refusal.or_else(|| self.rules.value_refusal(label.name(), label.value().len()));
-            if let Some(text) = refusal {
-                return Err(refuse(text));
+            let error = self.rules.name_refusal("label", label.name().len());
+            let error =
+                error.or_else(|| self.rules.value_refusal(label.name(), label.value().len()));
+            if let Some(text) = error {
+                return Err(reject(text));
             }
         }
         Ok(metric)
     }
 }
 
-/// About what so many parts of a metric take; native buckets are bare numbers.
+/// Approximate memory of a metric's `parts` (see [`count_parts`]). Native buckets are bare numbers.
 fn parts_bytes(metric: &Metric, parts: usize) -> usize {
     let Some(histogram) = &metric.histogram else { return parts * PART_BYTES };
     let deltas = histogram.negative_delta.len() + histogram.positive_delta.len();
@@ -137,7 +137,7 @@ fn parts_bytes(metric: &Metric, parts: usize) -> usize {
     FOLDED_BYTES + native * size_of::<f64>() + parts.saturating_sub(native) * PART_BYTES
 }
 
-/// The name, which may be empty, of a family whose fields can all be read.
+/// Returns the family's name, which may be empty. Fails if the name or any field is malformed.
 fn family_name(message: &[u8], rules: &ParseRules) -> Result<String, ParseError> {
     let mut name: &[u8] = b"";
     let mut fields = Fields::new(message);
@@ -149,12 +149,12 @@ fn family_name(message: &[u8], rules: &ParseRules) -> Result<String, ParseError>
     if !fields.is_at_end() {
         return Err(malformed());
     }
-    let refuse = |text: String| Err(ParseError::Syntax(text));
+    let reject = |text: String| Err(ParseError::Syntax(text));
     if let Some(text) = rules.name_refusal("metric", name.len()) {
-        return refuse(text);
+        return reject(text);
     }
     match from_utf8(name) {
-        Err(_) => refuse(format!("metric family name {} is not valid UTF-8", quote(name))),
+        Err(_) => reject(format!("metric family name {} is not valid UTF-8", quote(name))),
         Ok(name) => Ok(name.to_owned()),
     }
 }
@@ -167,8 +167,8 @@ fn parse_kind(number: u64, family: &str) -> Result<MetricType, ParseError> {
     })
 }
 
-/// Counts what a metric unfolds to, beyond its labels: quantiles, buckets, spans, exemplars and their
-/// labels, and the numbers of native buckets.
+/// Counts the parts of an encoded metric: quantiles, buckets, spans, exemplars and their labels,
+/// and native buckets.
 fn count_parts(metric: &[u8]) -> usize {
     let count = |message: &[u8], per_field: fn(u32, &[u8]) -> usize| -> usize {
         let parts = Fields::new(message)
@@ -190,7 +190,7 @@ fn count_in_histogram((number, value): (u32, Wire<'_>)) -> usize {
     match (number, value) {
         (3, Wire::Bytes(part)) => 1 + fields_in(part) + inner_fields_in(part),
         (16, Wire::Bytes(part)) => 1 + fields_in(part),
-        // Lists of numbers, each of which ends with a byte that has no high bit.
+        // Packed varints: each ends with a byte whose high bit is clear.
         (10 | 13, Wire::Bytes(deltas)) => deltas.iter().filter(|byte| **byte < 0x80).count(),
         (11 | 14, Wire::Bytes(counts)) => counts.len() / size_of::<f64>(),
         (9..=14, _) => 1,
@@ -198,18 +198,18 @@ fn count_in_histogram((number, value): (u32, Wire<'_>)) -> usize {
     }
 }
 
-/// The messages and texts directly in a message.
+/// Counts the length-delimited fields (messages and strings) directly in a message.
 fn fields_in(message: &[u8]) -> usize {
     Fields::new(message).filter(|(_, value)| value.bytes().is_some()).count()
 }
 
-/// The messages and texts one level further down.
+/// Counts the length-delimited fields in the submessages of a message.
 fn inner_fields_in(message: &[u8]) -> usize {
     Fields::new(message).filter_map(|(_, value)| value.bytes()).map(fields_in).sum()
 }
 
-/// Says which label of a metric is not text, if one is not.
-fn foreign_label(metric: &[u8]) -> Option<String> {
+/// Returns an error message for the first label of a metric that is not valid UTF-8.
+fn invalid_utf8_label(metric: &[u8]) -> Option<String> {
     let pairs = Fields::new(metric).filter(|(number, _)| *number == 1);
     pairs.filter_map(|(_, value)| value.bytes()).find_map(|pair| {
         let (mut name, mut label_value): (&[u8], &[u8]) = (b"", b"");

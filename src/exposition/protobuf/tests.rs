@@ -26,7 +26,7 @@ fn gauge(name: &str, value: f64) -> MetricFamily {
     family_of(name, Some("h"), MetricType::Gauge, vec![metric])
 }
 
-fn refusal(body: &[u8]) -> String {
+fn error_text(body: &[u8]) -> String {
     match parse_protobuf(body, &rules()) {
         Err(ParseError::Syntax(text)) => text,
         other => panic!("{other:?}"),
@@ -38,7 +38,7 @@ fn streams() {
     assert_eq!(parse_protobuf(b"", &rules()), Ok(vec![]));
     let families = [gauge("b", 1.0), gauge("a", 2.0)];
     assert_eq!(parse_protobuf(&delimited(&families), &rules()), Ok(families.to_vec()));
-    // The last of a name wins entirely, in the place of the first.
+    // The last family of a name replaces the first, at the first one's position.
     let body = delimited(&[gauge("b", 1.0), gauge("a", 2.0), gauge("b", 3.0)]);
     let expected = vec![gauge("b", 3.0), gauge("a", 2.0)];
     assert_eq!(parse_protobuf(&body, &rules()), Ok(expected));
@@ -49,24 +49,24 @@ fn missing_and_unknown_fields() {
     // Only a name: a counter without metrics.
     let expected = family_of("a", None, MetricType::Counter, vec![]);
     assert_eq!(parse_protobuf(b"\x03\x0a\x01a", &rules()), Ok(vec![expected.clone()]));
-    // Unit is field 5 and lost, as is a field 100.
+    // The unit (field 5) and an unknown field 100 are dropped.
     let body = b"\x0a\x0a\x01a\x2a\x01u\xa0\x06\x96\x01";
     assert_eq!(parse_protobuf(body, &rules()), Ok(vec![expected]));
-    // A known field of another wire type is an unknown one, as is a group.
+    // A known field with another wire type is ignored, as is a group.
     let body = b"\x14\x0a\x01a\x08\x01\x10\x01\x1a\x01\x00\x20\x01\x0b\x08\x01\x0c\x23\x24\x2b\x2c";
     let expected = family_of("a", None, MetricType::Counter, vec![]);
     assert_eq!(parse_protobuf(body, &rules()), Ok(vec![expected]));
-    // Names are not held against any alphabet, and help may hold anything.
+    // Names are not checked against a character set, and help may contain any bytes.
     let body = b"\x08\x0a\x03g x\x12\x01\xff";
     let family = &parse_protobuf(body, &rules()).unwrap()[0];
     assert_eq!((family.name(), family.help()), ("g x", "\u{fffd}"));
 }
 
 #[test]
-fn refused_streams() {
+fn rejected_streams() {
     let body = delimited(&[gauge("a", 1.0)]);
     for cut in 1..body.len() {
-        assert_eq!(refusal(&body[..cut]), "unexpected EOF", "{cut}");
+        assert_eq!(error_text(&body[..cut]), "unexpected EOF", "{cut}");
     }
     for (body, text) in [
         (&b"\xff\xff\xff\xff\x7f"[..], "unexpected EOF"),
@@ -74,7 +74,7 @@ fn refused_streams() {
         (&[0xff; 9], "unexpected EOF"),
         (&[0xff; 11], "proto: variable length integer overflow"),
         (&[0xff; 10], "proto: variable length integer overflow"),
-        // What cannot be read comes before what is not there.
+        // A malformed field is reported before a missing name.
         (b"\x01\x0a", "proto: cannot parse invalid wire-format data"),
         (b"\x02\xff\xff", "proto: cannot parse invalid wire-format data"),
         (b"\x02\x0f\x01", "proto: cannot parse invalid wire-format data"),
@@ -82,7 +82,7 @@ fn refused_streams() {
         (b"\x03\x0a\x7fa", "proto: cannot parse invalid wire-format data"),
         (b"\x03\x22\x01\x0a", "proto: cannot parse invalid wire-format data"),
         (b"\x04\x0a\x01a\x0a", "proto: cannot parse invalid wire-format data"),
-        // Whatever is in a metric keeps its wire type.
+        // Inside a metric, a wrong wire type is an error.
         (b"\x07\x0a\x01a\x22\x02\x10\x01", "proto: cannot parse invalid wire-format data"),
         (b"\x02\x08\x01", "metric family without a name"),
         (b"\x02\x0b\x0c", "metric family without a name"),
@@ -96,15 +96,15 @@ fn refused_streams() {
             "metric family \"a\" has the unknown type -1",
         ),
     ] {
-        assert_eq!(refusal(body), text, "{}", body.escape_ascii());
+        assert_eq!(error_text(body), text, "{}", body.escape_ascii());
     }
-    // Whatever was read before an error is gone with it.
+    // An error also discards the families before it.
     let body = [delimited(&[gauge("a", 1.0)]), b"\x05".to_vec()].concat();
-    assert_eq!(refusal(&body), "unexpected EOF");
+    assert_eq!(error_text(&body), "unexpected EOF");
 }
 
 #[test]
-fn labels_that_are_not_text() {
+fn labels_that_are_not_utf8() {
     for (from, to, text) in [
         (b'v', 0xff, r#"metric family "a": a label named "k" whose value is not utf8: "\xff""#),
         (b'k', 0xfe, r#"metric family "a": a label name is not utf8: "\xfe""#),
@@ -112,7 +112,7 @@ fn labels_that_are_not_text() {
         let mut body = delimited(&[gauge("a", 1.0)]);
         let at = body.iter().position(|byte| *byte == from).unwrap();
         body[at] = to;
-        assert_eq!(refusal(&body), text);
+        assert_eq!(error_text(&body), text);
     }
 }
 
@@ -159,7 +159,7 @@ fn limits() {
 }
 
 #[test]
-fn empty_messages_are_counted_before_they_unfold() {
+fn empty_messages_are_counted_before_decoding() {
     let rules = ParseRules { series_max: 2, ..rules() };
     let histogram = |parts: usize| {
         let mut metric = Metric::default();
@@ -210,10 +210,10 @@ fn native_buckets_are_counted() {
         ),
     ] {
         assert!(parse_protobuf(&delimited(&[native(few)]), &rules).is_ok());
-        let refusal =
+        let error_text =
             "more than 4 buckets or quantiles in one series (--limits.buckets-per-series)";
         let parsed = parse_protobuf(&delimited(&[native(many)]), &rules);
-        assert_eq!(parsed, Err(ParseError::TooLarge(refusal.to_owned())));
+        assert_eq!(parsed, Err(ParseError::TooLarge(error_text.to_owned())));
     }
     // Not packed: a key and a byte for each.
     let unpacked = [&[0x68, 0x00][..]; 5].concat();
@@ -275,7 +275,7 @@ proptest! {
         let body = delimited(std::slice::from_ref(&family));
         let parsed = parse_protobuf(&body, &rules()).unwrap();
         prop_assert_eq!(delimited(&parsed), body);
-        // Escaping touches names only, and the same ones again have nothing left to escape.
+        // Escaping changes only names, and is idempotent.
         let metrics = encode_metrics(&family.metric);
         let escaped = escape_metrics(&metrics, Escaping::Values);
         let again = escape_metrics(&escaped, Escaping::Values);

@@ -1,7 +1,7 @@
-//! Protobuf text: metrics as the text encodings of a scrape and the texts of refusals show them.
+//! The protobuf text format, used for two scrape encodings and for metrics in error messages.
 //!
-//! Go varies the blanks of this form from build to build, so that nobody relies on them. Ours are
-//! fixed: one blank in scrapes, two between the fields in refusals.
+//! Go randomizes the whitespace of this format per build, so that clients cannot rely on it. Here
+//! it is fixed: fields are separated by one space in scrapes and by two in error messages.
 
 use prost_types::Timestamp;
 
@@ -16,25 +16,24 @@ use crate::pb::client::{
 pub enum Layout {
     /// One line per field.
     Multiline,
-    /// One line per family, a blank between the fields.
+    /// One line per family, one space between fields.
     Compact,
-    /// One line, two blanks between the fields: what upstream's refusals look like.
+    /// One line, two spaces between fields, as in the Pushgateway's error messages.
     Wide,
 }
 
-/// What is said of a family besides its metrics.
+/// The metadata of a metric family.
 #[derive(Debug, Clone, Copy)]
 pub struct FamilyHeader<'a> {
     /// The family's name, not escaped.
     pub name: &'a str,
-    /// Its help; empty means none.
+    /// The help text; empty means none.
     pub help: &'a str,
-    /// Its kind.
+    /// The metric type.
     pub kind: MetricType,
 }
 
-/// Writes what comes before the metrics of a family. The caller writes these, and the line break
-/// that ends the family.
+/// Writes the header of a family. The caller then writes the metrics and the final newline.
 pub fn write_header(
     out: &mut Vec<u8>,
     layout: Layout,
@@ -55,9 +54,9 @@ pub fn write_metric(out: &mut Vec<u8>, layout: Layout, metric: &Metric, escaping
     writer.message("metric", |writer| writer.metric(metric));
 }
 
-/// Shows a metric in a refusal: `{ label:{name:"job"  value:"j"}  untyped:{value:2}}`. Of a longer text
-/// the first `bytes_max` bytes are right, and little comes after them: a small push can mean a metric
-/// whose whole text is larger than the memory.
+/// Formats a metric for an error message: `{ label:{name:"job"  value:"j"}  untyped:{value:2}}`.
+/// Output stops shortly after `bytes_max` bytes, and only that prefix is exact: the full text of a
+/// metric from a small push can exceed the available memory.
 pub fn dump(metric: &Metric, bytes_max: usize) -> String {
     let mut out = b"{ ".to_vec();
     let writer = Writer::new(&mut out, Layout::Wide, Escaping::AllowUtf8);
@@ -73,7 +72,7 @@ struct Writer<'a> {
     depth: usize,
     /// Whether no field of the current message has been written.
     is_first: bool,
-    /// Once `out` has as many bytes, nothing more of a list or a text is written.
+    /// Once `out` reaches this length, lists and strings are truncated.
     bytes_max: usize,
 }
 
@@ -83,13 +82,13 @@ impl<'a> Writer<'a> {
     }
 
     /// Bytes that may still be written.
-    fn room(&self) -> usize {
+    fn remaining(&self) -> usize {
         self.bytes_max.saturating_sub(self.out.len())
     }
 
     fn each<T>(&mut self, parts: &[T], mut write: impl FnMut(&mut Writer<'a>, &T)) {
         for part in parts {
-            if self.room() == 0 {
+            if self.remaining() == 0 {
                 return;
             }
             write(self, part);
@@ -151,9 +150,9 @@ impl<'a> Writer<'a> {
 
     fn text(&mut self, field: &str, text: &str) {
         self.begin(field);
-        // No character is shorter when it is escaped.
-        let shown = text.floor_char_boundary(self.room().min(text.len()));
-        write_string(self.out, text.get(..shown).unwrap_or_default());
+        // Escaping never shortens a character, so truncating first is safe.
+        let end = text.floor_char_boundary(self.remaining().min(text.len()));
+        write_string(self.out, text.get(..end).unwrap_or_default());
         self.end();
     }
 
@@ -184,7 +183,7 @@ impl<'a> Writer<'a> {
         self.end();
     }
 
-    // The fields of each message stand in the order of the upstream definition, as Go prints them.
+    // Fields are written in the order of the `.proto` definition, as Go prints them.
 
     fn metric(&mut self, metric: &Metric) {
         let escaping = self.escaping;
@@ -296,7 +295,7 @@ impl<'a> Writer<'a> {
     fn time(&mut self, field: &str, time: Option<&Timestamp>) {
         let Some(time) = time else { return };
         self.message(field, |writer| {
-            // Zero is the same as absent in these two.
+            // Both are proto3 fields, so zero is omitted.
             writer.signed("seconds", Some(time.seconds).filter(|seconds| *seconds != 0));
             writer.signed("nanos", Some(i64::from(time.nanos)).filter(|nanos| *nanos != 0));
         });

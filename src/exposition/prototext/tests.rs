@@ -1,4 +1,4 @@
-//! Layouts, quoting, and texts that stop.
+//! Layouts, quoting and truncation.
 
 use super::*;
 use crate::exposition::testing::{label, metric_of};
@@ -15,7 +15,7 @@ fn family(layout: Layout, header: FamilyHeader<'_>, metrics: &[Metric]) -> Strin
 }
 
 #[test]
-fn a_metric_in_a_refusal() {
+fn metric_in_an_error_message() {
     let pairs = [("instance", ""), ("job", "j")];
     assert_eq!(
         dump(&metric_of(MetricType::Untyped, &pairs, 2.0), usize::MAX),
@@ -97,24 +97,24 @@ fn histograms_in_the_order_of_the_definition() {
         ..Histogram::default()
     }
     .into();
-    let shown = r#"exemplar:{label:{name:"t.i" value:"v"} value:inf timestamp:{seconds:5}}"#;
+    let exemplar_text =
+        r#"exemplar:{label:{name:"t.i" value:"v"} value:inf timestamp:{seconds:5}}"#;
     let header = FamilyHeader { name: "h", help: "", kind: MetricType::Histogram };
     assert_eq!(
         family(Layout::Compact, header, &[metric]),
         format!(
             "name:\"h\" type:HISTOGRAM metric:{{histogram:{{sample_count:7 sample_sum:-inf \
-                 bucket:{{cumulative_count:3 upper_bound:1 {shown}}} created_timestamp:{{nanos:7}} \
+                 bucket:{{cumulative_count:3 upper_bound:1 {exemplar_text}}} created_timestamp:{{nanos:7}} \
                  schema:-4 zero_count:2 negative_span:{{offset:-1 length:2}} negative_delta:1 \
                  negative_delta:-1 positive_count:0.5 exemplars:{}}}}}\n",
-            shown.trim_start_matches("exemplar:")
+            exemplar_text.trim_start_matches("exemplar:")
         )
     );
 }
 
-/// Whatever a metric is made of, the beginning of its text is that of the whole, and the rest of it is
-/// not written.
+/// For every kind of list, the truncated text is a prefix of the full text and has a bounded size.
 #[test]
-fn a_text_stops_where_it_is_cut() {
+fn dump_is_truncated() {
     let many = |histogram: Histogram| Metric {
         histogram: Some(histogram.into()),
         ..metric_of(MetricType::Gauge, &[("job", "j")], 1.0)
@@ -132,12 +132,12 @@ fn a_text_stops_where_it_is_cut() {
         many(Histogram { negative_count: vec![0.5; 30_000], ..none() }),
         many(Histogram { exemplars: vec![exemplar], ..none() }),
     ] {
-        let whole = dump(&metric, usize::MAX);
+        let full = dump(&metric, usize::MAX);
         for bytes_max in [100, 10_000] {
-            let cut = dump(&metric, bytes_max);
-            // What is escaped takes more.
-            assert!(cut.len() < 3 * bytes_max, "{}", cut.len());
-            assert_eq!(cut.as_bytes()[..bytes_max], whole.as_bytes()[..bytes_max]);
+            let truncated = dump(&metric, bytes_max);
+            // Escaping makes the text longer.
+            assert!(truncated.len() < 3 * bytes_max, "{}", truncated.len());
+            assert_eq!(truncated.as_bytes()[..bytes_max], full.as_bytes()[..bytes_max]);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Why a body was refused, in the words of who sent it. Nothing of the body is repeated here.
+//! Diagnoses why a body failed to parse, for the `cause:` line. A cause never quotes the body.
 
 use std::str::from_utf8;
 
@@ -8,7 +8,7 @@ use crate::exposition::media::{PROTOBUF_MESSAGE, PROTOBUF_TYPE};
 use crate::exposition::wire::{Fields, Wire};
 use crate::exposition::{ParseRules, parse_text};
 
-/// How compressed files begin. The first is found only within a body that was decoded already.
+/// Magic bytes of compressed formats. gzip matches only a body that was already decompressed once.
 const COMPRESSIONS: &[(&[u8], &str)] = &[
     (b"\x1f\x8b\x08", "gzip a second time"),
     (b"\x28\xb5\x2f\xfd", "zstd"),
@@ -23,19 +23,19 @@ const COMPRESSIONS: &[(&[u8], &str)] = &[
 ];
 const DECODED: &str = "gzip and snappy are decoded";
 const SEND_TEXT: &str = "send the Prometheus text format as it is: curl --data-binary @FILE";
-/// How much of a body tells its kind.
+/// Bytes at the start of a body that are inspected to detect its type.
 const HEAD_BYTES: usize = 256;
-/// A longer line is not parsed again on trial.
-const TRIED_BYTES_MAX: usize = 64 << 10;
+/// Longer lines are not reparsed for diagnosis.
+const REPARSE_BYTES_MAX: usize = 64 << 10;
 
-/// For a body that was announced as protobuf.
+/// Diagnoses a body whose `Content-Type` is protobuf.
 pub(super) fn of_protobuf(body: &[u8]) -> Option<String> {
     let is_text = body.starts_with(b"# HELP ") || body.starts_with(b"# TYPE ");
     let as_text = || "the body is text, but its Content-Type says protobuf".to_owned();
     compression(body).or_else(|| is_text.then(as_text))
 }
 
-/// For a body that was taken for text, and is something else altogether.
+/// Diagnoses a body that was parsed as text but has another format, such as JSON or zstd.
 pub(super) fn of_foreign(body: &[u8]) -> Option<String> {
     if is_protobuf(body) {
         return Some(format!(
@@ -43,28 +43,28 @@ pub(super) fn of_foreign(body: &[u8]) -> Option<String> {
              proto={PROTOBUF_MESSAGE}; encoding=delimited"
         ));
     }
-    let kind = document(head(body).trim_ascii_start());
+    let kind = document_kind(head(body).trim_ascii_start());
     compression(body).or_else(|| Some(format!("the body is {}; {SEND_TEXT}", kind?)))
 }
 
-/// For a tidied text that was refused in the line with this number.
+/// Diagnoses a syntax error in line `number` (from 1) of a normalized text.
 pub(super) fn of_text(text: &[u8], number: usize, rules: &ParseRules) -> Option<String> {
-    let whole = text.split_inclusive(|byte| *byte == b'\n').nth(number.checked_sub(1)?)?;
-    let line = whole.strip_suffix(b"\n").unwrap_or(whole);
-    let is_open = line.len() == whole.len();
+    let raw = text.split_inclusive(|byte| *byte == b'\n').nth(number.checked_sub(1)?)?;
+    let line = raw.strip_suffix(b"\n").unwrap_or(raw);
+    let is_unterminated = line.len() == raw.len();
     encoding(line, number).or_else(|| {
         let line = from_utf8(line).ok()?;
         let is_comment = line.trim_start().starts_with('#');
         if unquoted(line).any(|(_, character)| character == '\r') {
             return Some("line ends are CR; save with LF".to_owned());
         }
-        if is_comment && is_open {
-            return Some(without_newline(number));
+        if is_comment && is_unterminated {
+            return Some(missing_newline(number));
         }
-        odd_character(line, number)
+        confusable_character(line, number)
             .or_else(|| utf8_name(line, rules))
-            .or_else(|| habit(line).filter(|_| !is_comment).map(str::to_owned))
-            .or_else(|| is_open.then(|| without_newline(number)))
+            .or_else(|| common_mistake(line).filter(|_| !is_comment).map(str::to_owned))
+            .or_else(|| is_unterminated.then(|| missing_newline(number)))
     })
 }
 
@@ -77,7 +77,7 @@ fn compression(body: &[u8]) -> Option<String> {
     Some(format!("the body is compressed with {name}; {DECODED}"))
 }
 
-/// Whether it begins with a whole message that has a name first, and then a type.
+/// Whether the body starts with a complete delimited message that has a name and then a type.
 fn is_protobuf(body: &[u8]) -> bool {
     let mut stream = Fields::new(body);
     let message = stream.varint().and_then(|length| Fields::take(&mut stream, length));
@@ -86,13 +86,14 @@ fn is_protobuf(body: &[u8]) -> bool {
         && fields.any(|field| matches!(field, (3, Wire::Varint(0..=5))))
 }
 
-fn document(head: &[u8]) -> Option<&'static str> {
+/// Names the kind of document that `head` starts, if it is a common mistake.
+fn document_kind(head: &[u8]) -> Option<&'static str> {
     let has = |part: &str| memmem::find(head, part.as_bytes()).is_some();
     let is_word = !head.iter().any(u8::is_ascii_whitespace);
     match head {
         [b'-', b'-', ..] if has("form-data") => Some("a form"),
         [b'<', ..] => Some("HTML or XML"),
-        [b'H', b'T', b'T', b'P', b'/', ..] => Some("an HTTP answer with its headers"),
+        [b'H', b'T', b'T', b'P', b'/', ..] => Some("an HTTP response with its headers"),
         [b'[', rest @ ..] if matches!(rest.trim_ascii_start(), [b'{' | b'"' | b']', ..]) => {
             Some("JSON")
         }
@@ -110,6 +111,7 @@ fn document(head: &[u8]) -> Option<&'static str> {
     }
 }
 
+/// Diagnoses a line that is not UTF-8.
 fn encoding(line: &[u8], number: usize) -> Option<String> {
     if matches!(
         line,
@@ -137,8 +139,8 @@ fn unquoted(line: &str) -> impl Iterator<Item = (usize, char)> {
     })
 }
 
-/// Names the first character that cannot be seen, or that looks like another.
-fn odd_character(line: &str, number: usize) -> Option<String> {
+/// Describes the first character outside quotes that is invisible or looks like another.
+fn confusable_character(line: &str, number: usize) -> Option<String> {
     unquoted(line).find_map(|(column, character)| {
         let name = match character {
             ' ' | '\t' => return None,
@@ -162,38 +164,39 @@ fn odd_character(line: &str, number: usize) -> Option<String> {
     })
 }
 
+/// Diagnoses a name that needs `--push.enable-utf8-names`, quotes, or both.
 fn utf8_name(line: &str, rules: &ParseRules) -> Option<String> {
     const FLAG: &str = "--push.enable-utf8-names allows it";
-    const FOREIGN: &str = "a name has other characters than a-z, A-Z, 0-9 and _";
+    const NOT_LEGACY: &str = "a name has characters other than a-z, A-Z, 0-9 and _";
     const QUOTES: &str = "in quotes: {\"my.metric\",\"my.label\"=\"value\"} 1";
-    if line.len() > TRIED_BYTES_MAX {
+    if line.len() > REPARSE_BYTES_MAX {
         return None;
     }
-    let ended = format!("{line}\n");
-    let passes = |utf8_names| {
-        parse_text(ended.as_bytes(), &ParseRules { utf8_names, ..rules.clone() }).is_ok()
+    let terminated = format!("{line}\n");
+    let parses = |utf8_names| {
+        parse_text(terminated.as_bytes(), &ParseRules { utf8_names, ..rules.clone() }).is_ok()
     };
-    if passes(rules.utf8_names) {
+    if parses(rules.utf8_names) {
         return None;
     }
-    if passes(true) {
-        return Some(format!("{FOREIGN}; {FLAG}"));
+    if parses(true) {
+        return Some(format!("{NOT_LEGACY}; {FLAG}"));
     }
     let bare: String = unquoted(line).map(|(_, character)| character).collect();
     let names = match bare.strip_prefix("# HELP ").or_else(|| bare.strip_prefix("# TYPE ")) {
         Some(rest) => rest.split_whitespace().next()?,
         None => bare.split_once('}').or_else(|| bare.trim_start().split_once([' ', '\t']))?.0,
     };
-    let is_foreign = |c: char| matches!(c, '.' | '-') || !c.is_ascii();
+    let needs_quotes = |c: char| matches!(c, '.' | '-') || !c.is_ascii();
     let mut names = names.split(['{', ',']).filter_map(|pair| pair.split('=').next());
-    names.any(|name| name.contains(is_foreign)).then(|| match rules {
-        ParseRules { utf8_names: true, .. } => format!("{FOREIGN}; it goes {QUOTES}"),
-        _ => format!("{FOREIGN}; {FLAG}, {QUOTES}"),
+    names.any(|name| name.contains(needs_quotes)).then(|| match rules {
+        ParseRules { utf8_names: true, .. } => format!("{NOT_LEGACY}; put it {QUOTES}"),
+        _ => format!("{NOT_LEGACY}; {FLAG}, {QUOTES}"),
     })
 }
 
-/// What other formats, shells and locales put into the line of a sample.
-fn habit(line: &str) -> Option<&'static str> {
+/// Diagnoses a sample line with an exemplar, a literal `\n`, or a decimal comma.
+fn common_mistake(line: &str) -> Option<&'static str> {
     let value = line.rsplit([' ', '\t']).next()?;
     let is_number = |c: char| c.is_ascii_digit() || matches!(c, ',' | '.' | '-');
     if line.contains(" # {") {
@@ -207,11 +210,11 @@ fn habit(line: &str) -> Option<&'static str> {
     }
 }
 
-fn without_newline(number: usize) -> String {
+fn missing_newline(number: usize) -> String {
     let what = if number == 1 {
         "the body has no newline, and curl -d joins all lines into one"
     } else {
-        "the last line has no newline, so the body may be cut"
+        "the last line has no newline, so the body may be truncated"
     };
     format!("{what}; end each line with one, and use --data-binary")
 }

@@ -1,19 +1,19 @@
-//! Takes out of a text what editors and shells add to it. Each line keeps its number.
+//! Normalizes a text body by removing what editors and shells add. Line numbers are preserved.
 
 use memchr::{memchr, memrchr};
 
-/// At the start of any line, since files are put together with `cat`.
-const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
+/// The UTF-8 byte-order mark. It can start any line, since files are concatenated with `cat`.
+const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
 
-/// The most that [`tidied`] holds, and a newline more.
+/// Upper bound on the size of the result of [`normalize`], plus one newline.
 pub(super) fn bytes_needed(body: &[u8]) -> usize {
     let is_wide = matches!(body, [0xff | 0xfe | 0, ..]);
     // Two bytes of UTF-16 are up to three of UTF-8.
     body.len() + if is_wide { body.len() / 2 } else { 0 } + 1
 }
 
-/// The text in UTF-8 without byte-order marks, and without CR, blanks and tabs at the ends of its lines.
-/// Fails with the cause if it is not what its mark says.
+/// Converts the body to UTF-8, and removes byte-order marks and each line's trailing CR, spaces and
+/// tabs. Fails with a cause if the body is not valid in the encoding of its byte-order mark.
 pub(super) fn tidied(body: &[u8]) -> Result<Vec<u8>, String> {
     let mut text = Vec::with_capacity(bytes_needed(body));
     match body {
@@ -27,7 +27,7 @@ pub(super) fn tidied(body: &[u8]) -> Result<Vec<u8>, String> {
     Ok(text)
 }
 
-/// Whether the last line lacks its newline and is no comment.
+/// Whether the last line lacks its newline and is not a comment.
 pub(super) fn ends_within_sample(text: &[u8]) -> bool {
     let start = memrchr(b'\n', text).map_or(0, |at| at + 1);
     !matches!(text.get(start..).unwrap_or_default().trim_ascii_start(), [] | [b'#', ..])
@@ -54,7 +54,7 @@ fn write(
     for character in characters {
         let Some(character) = character else {
             return Err(format!(
-                "the body begins as {encoding} and is cut or damaged in line {line}; save it as \
+                "the body begins as {encoding} and is truncated or corrupt in line {line}; save it as \
                  UTF-8, and with curl use --data-binary"
             ));
         };
@@ -64,14 +64,14 @@ fn write(
     Ok(())
 }
 
-/// In place, so that there is one copy of the body and not two.
+/// Trims each line in place, to avoid a second copy of the body.
 fn trim_lines(text: &mut Vec<u8>) {
     let (mut read, mut written) = (0, 0);
     while let Some(rest) = text.get(read..) {
         let len = memchr(b'\n', rest).unwrap_or(rest.len());
         let has_newline = len < rest.len();
         let mut line = rest.get(..len).unwrap_or_default();
-        while let Some(unmarked) = line.strip_prefix(UTF8_MARK) {
+        while let Some(unmarked) = line.strip_prefix(UTF8_BOM) {
             line = unmarked;
         }
         let start = read + len - line.len();

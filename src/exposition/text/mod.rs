@@ -1,4 +1,4 @@
-//! The text format 0.0.4, both ways.
+//! Parser and renderer for the text format 0.0.4.
 
 pub mod parse;
 pub mod render;

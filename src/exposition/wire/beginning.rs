@@ -1,7 +1,6 @@
-//! The beginning of a metric, for texts that show no more of it.
+//! Decodes a truncated copy of a metric, for error messages that show only its start.
 //!
-//! Ten million buckets are ten megabytes as they are stored and eighty once they are decoded, of which
-//! a refusal shows the first few.
+//! Ten million native buckets take 10 MB stored and 80 MB decoded, yet an error shows only a few.
 
 use prost::Message as _;
 use prost::encoding::encode_varint;
@@ -9,7 +8,7 @@ use prost::encoding::encode_varint;
 use super::{Fields, MetricRef, Wire};
 use crate::pb::client::Metric;
 
-/// What the value of a field is, as far as it can be shortened.
+/// The protobuf type of a field, which determines how the field is truncated.
 #[derive(Debug, Clone, Copy)]
 enum Shape {
     Metric,
@@ -18,15 +17,15 @@ enum Shape {
     Histogram,
     Bucket,
     Exemplar,
-    /// A list of numbers of any length each, or of eight bytes each.
+    /// Packed lists of varints and of doubles.
     Varints,
     Doubles,
-    /// It stays whole.
+    /// Never truncated.
     Other,
 }
 
 impl Shape {
-    fn of_field(self, number: u32) -> Shape {
+    fn field_shape(self, number: u32) -> Shape {
         match (self, number) {
             (Shape::Metric, 3) => Shape::Counter,
             (Shape::Metric, 4) => Shape::Summary,
@@ -41,37 +40,37 @@ impl Shape {
 }
 
 impl MetricRef<'_> {
-    /// The metric, decoded, but of each list in it only what its first `bytes_max` bytes hold, and a
-    /// little more.
+    /// Decodes the metric, keeping only about the first `bytes_max` encoded bytes of each list.
     pub(crate) fn decode_beginning(&self, bytes_max: usize) -> Option<Metric> {
         if self.body.len() <= bytes_max {
             return self.decode();
         }
-        Metric::decode(&*beginning(Shape::Metric, self.body, bytes_max)).ok()
+        Metric::decode(&*truncate(Shape::Metric, self.body, bytes_max)).ok()
     }
 }
 
-fn beginning(shape: Shape, message: &[u8], bytes_max: usize) -> Vec<u8> {
+/// Re-encodes a message with each of its lists truncated to about `bytes_max` bytes.
+fn truncate(shape: Shape, message: &[u8], bytes_max: usize) -> Vec<u8> {
     let mut out = Vec::new();
-    // By field number; the lists of all messages have lower ones.
-    let mut taken = [0_usize; 32];
+    // Bytes kept per field number. All list fields have numbers below 32.
+    let mut kept = [0_usize; 32];
     let mut fields = Fields::new(message);
     loop {
         let before = fields.rest();
         let Some((number, value)) = fields.next() else { return out };
         let field = before.get(..before.len() - fields.rest().len()).unwrap_or_default();
-        let slot = usize::try_from(number).ok().and_then(|number| taken.get_mut(number));
-        let Some(taken) = slot.filter(|taken| **taken < bytes_max) else { continue };
-        *taken += field.len();
-        match (value, shape.of_field(number)) {
+        let slot = usize::try_from(number).ok().and_then(|number| kept.get_mut(number));
+        let Some(kept) = slot.filter(|kept| **kept < bytes_max) else { continue };
+        *kept += field.len();
+        match (value, shape.field_shape(number)) {
             (Wire::Bytes(bytes), inner) if bytes.len() > bytes_max => {
                 let short = match inner {
                     Shape::Other => bytes.to_vec(),
-                    Shape::Varints => varints(bytes, bytes_max).to_vec(),
+                    Shape::Varints => varint_prefix(bytes, bytes_max).to_vec(),
                     Shape::Doubles => {
                         bytes.get(..bytes_max.next_multiple_of(8)).unwrap_or(bytes).to_vec()
                     }
-                    inner => beginning(inner, bytes, bytes_max),
+                    inner => truncate(inner, bytes, bytes_max),
                 };
                 encode_varint(u64::from(number) << 3 | 2, &mut out);
                 encode_varint(short.len() as u64, &mut out);
@@ -82,8 +81,8 @@ fn beginning(shape: Shape, message: &[u8], bytes_max: usize) -> Vec<u8> {
     }
 }
 
-/// At least so many bytes, up to the end of a number.
-fn varints(bytes: &[u8], bytes_min: usize) -> &[u8] {
+/// The first `bytes_min` bytes of packed varints, extended to the end of a varint.
+fn varint_prefix(bytes: &[u8], bytes_min: usize) -> &[u8] {
     let rest = bytes.get(bytes_min..).unwrap_or_default();
     let more = rest.iter().position(|byte| byte & 0x80 == 0).map_or(rest.len(), |last| last + 1);
     bytes.get(..bytes_min + more).unwrap_or(bytes)
@@ -99,9 +98,9 @@ mod tests {
         Bucket, BucketSpan, Counter, Exemplar, Histogram, LabelPair, Quantile, Summary,
     };
 
-    /// What is shown is the same, however little is decoded.
+    /// The truncated metric gives the same error text as the full one.
     #[test]
-    fn the_beginning_of_the_text_is_that_of_the_whole_metric() {
+    fn truncated_metric_has_the_same_text_prefix() {
         const BYTES: usize = 1000;
         let exemplar =
             || Exemplar { label: vec![LabelPair::default(); 30_000], ..Exemplar::default() };
@@ -109,19 +108,22 @@ mod tests {
         let summary = Summary { quantile: vec![Quantile::default(); 30_000], ..Summary::default() };
         let bucket = Bucket { exemplar: Some(exemplar().into()), ..Bucket::default() };
         let none = Histogram::default;
-        let of = |histogram: Histogram| Metric {
+        let with_histogram = |histogram: Histogram| Metric {
             histogram: Some(histogram.into()),
             ..Metric::default()
         };
         for metric in [
             Metric { counter: Some(counter), ..Metric::default() },
             Metric { summary: Some(summary.into()), ..Metric::default() },
-            of(Histogram { bucket: vec![Bucket::default(); 30_000], ..none() }),
-            of(Histogram { bucket: vec![bucket], ..none() }),
-            of(Histogram { exemplars: vec![exemplar()], ..none() }),
-            of(Histogram { negative_span: vec![BucketSpan::default(); 30_000], ..none() }),
-            of(Histogram { positive_delta: vec![i64::MAX; 30_000], ..none() }),
-            of(Histogram { negative_count: vec![0.5; 30_000], ..none() }),
+            with_histogram(Histogram { bucket: vec![Bucket::default(); 30_000], ..none() }),
+            with_histogram(Histogram { bucket: vec![bucket], ..none() }),
+            with_histogram(Histogram { exemplars: vec![exemplar()], ..none() }),
+            with_histogram(Histogram {
+                negative_span: vec![BucketSpan::default(); 30_000],
+                ..none()
+            }),
+            with_histogram(Histogram { positive_delta: vec![i64::MAX; 30_000], ..none() }),
+            with_histogram(Histogram { negative_count: vec![0.5; 30_000], ..none() }),
             Metric { label: vec![label("a", "b"); 30_000], ..Metric::default() },
         ] {
             let metric = Metric { timestamp_ms: Some(7), ..metric };
@@ -135,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn short_metrics_stay_as_they_are() {
+    fn short_metrics_are_unchanged() {
         let metric = Metric { label: labels(&[("job", "j")]), ..Metric::default() };
         let stored = encode_metrics(std::slice::from_ref(&metric));
         let stored = MetricsIter::new(&stored).next().unwrap();

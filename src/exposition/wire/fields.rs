@@ -1,6 +1,6 @@
-//! The fields of an encoded protobuf message, borrowed from it.
+//! A zero-copy reader for the fields of an encoded protobuf message.
 //!
-//! Groups, which nothing in the data model uses, are read over.
+//! Protobuf groups, which the data model does not use, are skipped.
 
 /// Bits of a protobuf field key below the field number.
 const WIRE_TYPE_BITS: u32 = 3;
@@ -9,19 +9,19 @@ const START_GROUP: u64 = 3;
 const END_GROUP: u64 = 4;
 /// The largest field number.
 const FIELD_NUMBER_MAX: u32 = (1 << 29) - 1;
-/// Groups within groups that are read over; the decoder of the data model reads over as many.
+/// Maximum nesting of skipped groups; the same as prost's recursion limit.
 const GROUP_DEPTH_MAX: usize = 100;
 /// Bytes of the longest varint.
 pub(crate) const VARINT_BYTES_MAX: usize = 10;
 
-/// What a protobuf field holds, by wire type.
+/// The value of a protobuf field, by wire type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Wire<'a> {
     Varint(u64),
     Fixed64(u64),
     Fixed32(u32),
     Bytes(&'a [u8]),
-    /// A group, whatever is in it.
+    /// A group, whose content is skipped.
     Group,
 }
 
@@ -43,7 +43,7 @@ impl<'a> Wire<'a> {
     }
 }
 
-/// Reads the fields of one encoded message, in their order.
+/// Iterates over the field numbers and values of one encoded message.
 #[derive(Debug, Clone)]
 pub(crate) struct Fields<'a> {
     rest: &'a [u8],
@@ -54,17 +54,17 @@ impl<'a> Fields<'a> {
         Fields { rest: message }
     }
 
-    /// Whether all bytes were read. Still false after the iteration: the message is malformed.
+    /// Whether all bytes were read. False after the iteration means that the message is malformed.
     pub(crate) fn is_at_end(&self) -> bool {
         self.rest.is_empty()
     }
 
-    /// What has not been read yet.
+    /// The unread bytes.
     pub(crate) fn rest(&self) -> &'a [u8] {
         self.rest
     }
 
-    /// Reads a varint and moves behind it; `None` leaves the position where it was.
+    /// Consumes a varint. On `None` the position is unchanged.
     #[inline]
     pub(crate) fn varint(&mut self) -> Option<u64> {
         // Nearly all keys, lengths and counts fit in one byte.
@@ -92,7 +92,7 @@ impl<'a> Fields<'a> {
         None
     }
 
-    /// Takes the next bytes, if there are as many.
+    /// Consumes `length` bytes; `None` if fewer remain.
     pub(crate) fn take(&mut self, length: u64) -> Option<&'a [u8]> {
         let (bytes, rest) = self.rest.split_at_checked(usize::try_from(length).ok()?)?;
         self.rest = rest;
@@ -146,7 +146,7 @@ impl<'a> Fields<'a> {
         })
     }
 
-    /// Moves behind the end of a group whose start has been read.
+    /// Skips to the end of a group whose start key has been read.
     #[cold]
     fn skip_group(&mut self, number: u32) -> Option<()> {
         let mut open = vec![number];
@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn groups_are_read_over() {
+    fn groups_are_skipped() {
         let deep = |depth: usize| [vec![0x0b; depth], vec![0x0c; depth]].concat();
         for (message, read) in [
             (&b"\x0b\x0c"[..], true),
@@ -179,7 +179,7 @@ mod tests {
             (b"\x0b\x0f\x0c", false),
             (b"\x0b\x12\x05\x0c", false),
         ] {
-            // What follows is found again.
+            // The field after the group is still read.
             let message = [message, b"\x10\x05"].concat();
             let expected = vec![(1, Wire::Group), (2, Wire::Varint(5))];
             let mut fields = Fields::new(&message);

@@ -1,10 +1,10 @@
-//! The compact stored form of a family's metrics, and a reader that borrows from it.
+//! The compact stored form of a family's metrics, and a zero-copy reader for it.
 //!
-//! The form: the encoded `metric` fields of an `io.prometheus.client.MetricFamily`, one after the
-//! other. So a protobuf scrape copies it as it is, and text is rendered from it without allocating.
+//! The stored form is the concatenated `metric` fields of an encoded `MetricFamily`. A protobuf
+//! scrape copies it unchanged, and text is rendered from it without allocating.
 //!
-//! Bytes are checked before they are stored. Where the reader nevertheless meets bytes that are not
-//! well-formed it ends the iteration: it never panics and never reads outside its slice.
+//! Bytes are validated before they are stored. On malformed bytes the reader stops iterating; it
+//! never panics or reads outside its slice.
 
 mod beginning;
 mod fields;
@@ -54,7 +54,7 @@ impl<'a> MetricsIter<'a> {
         MetricsIter { fields: Fields::new(metrics) }
     }
 
-    /// Whether every byte has been read; false after the last metric means damaged bytes.
+    /// Whether every byte has been read. False after the last metric means corrupt bytes.
     pub fn is_at_end(&self) -> bool {
         self.fields.is_at_end()
     }
@@ -94,8 +94,7 @@ impl<'a> MetricRef<'a> {
         self.body
     }
 
-    /// The metric as it stands in the stored form: key, length and message. Stored forms are made of
-    /// these by concatenation.
+    /// The metric's bytes in the stored form: key, length and message.
     pub fn encoded(&self) -> &'a [u8] {
         self.encoded
     }
@@ -110,12 +109,12 @@ impl<'a> MetricRef<'a> {
         self.value_and_timestamp(kind).0
     }
 
-    /// The time stamp in milliseconds, if the metric has one.
+    /// The timestamp in milliseconds, if the metric has one.
     pub fn timestamp_ms(&self) -> Option<i64> {
         last_field(self.body, METRIC_TIMESTAMP)?.unsigned().map(u64::cast_signed)
     }
 
-    /// Both in one go, for what shows every metric.
+    /// Reads the value and the timestamp in one pass, for rendering.
     pub(crate) fn value_and_timestamp(
         &self,
         kind: MetricType,
@@ -147,13 +146,13 @@ impl<'a> MetricRef<'a> {
         (value, timestamp.map(u64::cast_signed))
     }
 
-    /// The whole metric, decoded.
+    /// Decodes the full metric; `None` if it is malformed.
     pub fn decode(&self) -> Option<Metric> {
         Metric::decode(self.body).ok()
     }
 }
 
-/// As in every protobuf decoder the last of several wins.
+/// The last occurrence of a field, which is the one that protobuf decoders use.
 #[inline]
 fn last_field(message: &[u8], wanted: u32) -> Option<Wire<'_>> {
     let mut found = None;
@@ -207,34 +206,34 @@ impl<'a> Iterator for LabelsIter<'a> {
 /// The value of a metric.
 #[derive(Debug, Clone, Copy)]
 pub enum ValueRef<'a> {
-    /// Of a counter, gauge or untyped metric; a missing number counts as 0.
+    /// A counter, gauge or untyped value; 0 if missing.
     Number(f64),
-    /// Of a summary.
+    /// A summary.
     Summary(SummaryRef<'a>),
-    /// Of a histogram or gauge histogram.
+    /// A histogram or gauge histogram.
     Histogram(HistogramRef<'a>),
 }
 
-/// A count of observations: an integer, but in float histograms.
+/// A count of observations: an integer, except in float histograms.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Count {
-    /// A whole number.
+    /// An integer count.
     Integer(u64),
-    /// What a float histogram holds.
+    /// The count of a float histogram.
     Float(f64),
 }
 
 impl Count {
-    /// A float that is set replaces the integer; zero says nothing, since both may be there.
-    fn of(integer: Option<u64>, float: Option<f64>) -> Count {
+    /// A non-zero float overrides the integer. A zero float is ignored, since both may be set.
+    fn new(integer: Option<u64>, float: Option<f64>) -> Count {
         match float {
             Some(float) if float != 0.0 => Count::Float(float),
             _ => Count::Integer(integer.unwrap_or_default()),
         }
     }
 
-    /// The count as the double that the text exposition shows.
-    #[expect(clippy::cast_precision_loss, reason = "the exposition knows only doubles")]
+    /// The count as a double, as the text format renders it.
+    #[expect(clippy::cast_precision_loss, reason = "the text format has only doubles")]
     pub fn as_f64(self) -> f64 {
         match self {
             Count::Integer(count) => count as f64,
@@ -276,7 +275,7 @@ impl<'a> SummaryRef<'a> {
     }
 }
 
-/// A stored histogram: its classic part. Native buckets take [`MetricRef::decode`].
+/// The classic part of a stored histogram. Use [`MetricRef::decode`] for native buckets.
 #[derive(Debug, Clone, Copy)]
 pub struct HistogramRef<'a> {
     message: &'a [u8],
@@ -286,7 +285,7 @@ impl<'a> HistogramRef<'a> {
     /// Number of observations.
     pub fn count(&self) -> Count {
         let integer = last_field(self.message, 1).and_then(Wire::unsigned);
-        Count::of(integer, double_field(self.message, 4))
+        Count::new(integer, double_field(self.message, 4))
     }
 
     /// Sum of the observations.
@@ -306,7 +305,7 @@ impl<'a> HistogramRef<'a> {
                     _ => {}
                 }
             }
-            Some((bound, Count::of(integer, float)))
+            Some((bound, Count::new(integer, float)))
         })
     }
 

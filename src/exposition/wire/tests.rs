@@ -23,7 +23,7 @@ fn the_stored_form_is_the_tail_of_an_encoded_family() {
 }
 
 #[test]
-fn labels_values_and_time_stamps() {
+fn labels_values_and_timestamps() {
     let mut metric = metric_of(MetricType::Counter, &[("job", "j"), ("instance", "")], 3.0);
     metric.timestamp_ms = Some(-5);
     let stored = encode_metrics(&[metric.clone()]);
@@ -97,7 +97,7 @@ fn histograms() {
 }
 
 #[test]
-fn damaged_bytes_end_the_iteration() {
+fn corrupt_bytes_end_the_iteration() {
     let stored = encode_metrics(&[
         metric_of(MetricType::Gauge, &[("a", "b")], 1.0),
         metric_of(MetricType::Gauge, &[("a", "c")], 2.0),
@@ -119,7 +119,7 @@ fn damaged_bytes_end_the_iteration() {
 }
 
 #[test]
-fn labels_that_are_not_text_end_the_iteration() {
+fn non_utf8_labels_end_the_iteration() {
     let mut metric = Metric { label: labels(&[("a", "b")]), ..Metric::default() };
     metric.label.push(LabelPair::default());
     let mut stored = encode_metrics(&[metric]);

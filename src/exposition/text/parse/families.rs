@@ -1,7 +1,7 @@
-//! The families of a body while it is read, and how sample lines become metrics.
+//! Builds metric families from sample lines.
 //!
-//! Most lines are a metric each. The lines of a summary or histogram are folded: those with the same
-//! labels, apart from `quantile` or `le`, form one metric, wherever they stand in the body.
+//! Most lines are one metric each. The lines of a summary or histogram are folded: those with the
+//! same labels, apart from `quantile` or `le`, form one metric, wherever they are in the body.
 
 use std::borrow::Cow;
 use std::hash::BuildHasher;
@@ -17,14 +17,14 @@ use crate::pb::client::{LabelPair, Metric, MetricFamily, MetricType};
 /// The labels of a sample, in the order of the line.
 pub(super) type Labels<'a> = [(Cow<'a, str>, Cow<'a, str>)];
 
-/// A family and a role in it: what a name on a line means.
+/// What a metric name resolves to: a family, and the role of the line's value in it.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Target {
     family: usize,
     role: Role,
 }
 
-/// One sample line, read as far as its value.
+/// One sample line, without its timestamp.
 #[derive(Debug)]
 pub(super) struct Sample<'s, 'a> {
     pub(super) target: Target,
@@ -34,7 +34,7 @@ pub(super) struct Sample<'s, 'a> {
     pub(super) value: f64,
 }
 
-/// A metric that is in its place.
+/// The indexes of a metric: of its family, and within that family.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Position {
     family: usize,
@@ -47,16 +47,16 @@ struct Family {
     help: Option<String>,
     kind: Option<MetricType>,
     metrics: Vec<Metric>,
-    /// The metrics by hash of their labels; only summaries and histograms are looked up.
+    /// Indexes into `metrics` by label hash; used only for summaries and histograms.
     by_labels: HashTable<usize>,
 }
 
-/// The families that have been named so far, in order of appearance.
+/// The families seen so far, in order of appearance.
 pub(super) struct Families<'r> {
     meter: Meter<'r>,
     rules: &'r ParseRules,
     list: Vec<Family>,
-    /// The families by hash of their names. Its order never matters.
+    /// Indexes into `list` by name hash. Never iterated.
     by_name: HashTable<usize>,
     hasher: DefaultHashBuilder,
     series: usize,
@@ -76,9 +76,8 @@ impl<'r> Families<'r> {
         }
     }
 
-    /// Finds what a name means, making it a new family if it is none yet. `_sum`, `_count` and
-    /// `_bucket` belong to the summary or histogram in front of them only while no family has that
-    /// very name.
+    /// Resolves a metric name, creating its family if needed. A `_sum`, `_count` or `_bucket` name
+    /// belongs to an already declared summary or histogram, unless a family has that exact name.
     pub(super) fn resolve(&mut self, name: &str) -> Step<Target> {
         if let Some(family) = self.find(name) {
             return Ok(Target { family, role: Role::Value });
@@ -116,8 +115,8 @@ impl<'r> Families<'r> {
     }
 
     fn find(&self, name: &str) -> Option<usize> {
-        let is_it = |index: &usize| self.list.get(*index).is_some_and(|f| f.name == name);
-        self.by_name.find(self.hasher.hash_one(name), is_it).copied()
+        let is_match = |index: &usize| self.list.get(*index).is_some_and(|f| f.name == name);
+        self.by_name.find(self.hasher.hash_one(name), is_match).copied()
     }
 
     fn get(&self, target: Target) -> Option<&Family> {
@@ -132,7 +131,7 @@ impl<'r> Families<'r> {
         self.get(target)?.kind
     }
 
-    /// A family whose type has not been told by its first sample is untyped for good.
+    /// Makes the family untyped if no TYPE line preceded its first sample.
     pub(super) fn settle_kind(&mut self, target: Target) {
         if let Some(family) = self.list.get_mut(target.family) {
             family.kind.get_or_insert(MetricType::Untyped);
@@ -145,7 +144,7 @@ impl<'r> Families<'r> {
 
     pub(super) fn set_help(&mut self, target: Target, help: &[u8]) -> Step<()> {
         if let Some(family) = self.list.get_mut(target.family) {
-            // Upstream accepts any bytes here, but an exposition has to be text.
+            // The Pushgateway accepts any bytes here, but an exposition must be UTF-8.
             family.help = Some(String::from_utf8_lossy(help).into_owned());
         }
         Ok(self.meter.take(help.len())?)
@@ -173,16 +172,16 @@ impl<'r> Families<'r> {
         let kind = family.kind.unwrap_or(MetricType::Untyped);
         let is_folded =
             !matches!(kind, MetricType::Counter | MetricType::Gauge | MetricType::Untyped);
-        let known =
+        let existing =
             if is_folded { family.find_or_index(sample.labels, &self.hasher) } else { None };
-        let metric = known.unwrap_or(family.metrics.len());
-        if known.is_none() {
+        let metric = existing.unwrap_or(family.metrics.len());
+        if existing.is_none() {
             self.series += 1;
             self.rules.check_series(self.series)?;
-            let places = family.metrics.capacity();
-            let (label, bytes) = owned(sample.labels);
+            let capacity = family.metrics.capacity();
+            let (label, bytes) = to_owned_labels(sample.labels);
             family.metrics.push(Metric { label, ..Metric::default() });
-            let list = (family.metrics.capacity() - places) * size_of::<Metric>();
+            let list = (family.metrics.capacity() - capacity) * size_of::<Metric>();
             self.meter.take(list + bytes + if is_folded { FOLDED_BYTES } else { 0 })?;
         }
         if is_folded {
@@ -199,37 +198,37 @@ impl<'r> Families<'r> {
         Ok(Position { family: index, metric })
     }
 
-    /// The families that have samples.
+    /// Returns the families that have samples.
     pub(super) fn finish(self) -> Vec<MetricFamily> {
         let mut families: Vec<_> = self.list.into_iter().filter_map(Family::finish).collect();
-        // It has the place of the other list, and a body may name a million families without a sample.
+        // `collect` reuses the allocation of `list`, which may have held a million empty families.
         families.shrink_to_fit();
         families
     }
 }
 
 impl Family {
-    /// Finds the metric with these labels, in any order. If there is none, the metric that is added
-    /// next will be found under them.
+    /// Finds the metric with these labels, in any order. If there is none, indexes the labels for
+    /// the metric that the caller pushes next.
     fn find_or_index(&mut self, labels: &Labels<'_>, hasher: &DefaultHashBuilder) -> Option<usize> {
         let Family { metrics, by_labels, .. } = self;
-        // The lines of one metric usually stand together, with the labels in the same order.
+        // Fast path: the lines of one metric are usually adjacent, with labels in the same order.
         if metrics.last().is_some_and(|metric| same_order(&metric.label, labels)) {
             return Some(metrics.len() - 1);
         }
         let pairs = labels.iter().map(|(name, value)| (&**name, &**value));
-        let hash = hash_of(pairs, hasher);
-        let is_it = |index: &usize| {
+        let hash = hash_labels(pairs, hasher);
+        let is_match = |index: &usize| {
             metrics.get(*index).is_some_and(|metric| same_labels(&metric.label, labels))
         };
-        let known = by_labels.find(hash, is_it).copied();
-        if known.is_none() {
+        let existing = by_labels.find(hash, is_match).copied();
+        if existing.is_none() {
             by_labels.insert_unique(hash, metrics.len(), |index| {
                 let labels = metrics.get(*index).map_or(&[][..], |metric| &metric.label);
-                hash_of(labels.iter().map(|label| (label.name(), label.value())), hasher)
+                hash_labels(labels.iter().map(|label| (label.name(), label.value())), hasher)
             });
         }
-        known
+        existing
     }
 
     fn finish(mut self) -> Option<MetricFamily> {
@@ -256,31 +255,31 @@ fn count_buckets(metric: &Metric) -> usize {
 }
 
 /// A hash that does not depend on the order of the labels.
-fn hash_of<'l>(
+fn hash_labels<'l>(
     labels: impl Iterator<Item = (&'l str, &'l str)>,
     hasher: &DefaultHashBuilder,
 ) -> u64 {
     labels.fold(0, |hash: u64, label| hash.wrapping_add(hasher.hash_one(label)))
 }
 
-fn same_order(known: &[LabelPair], labels: &Labels<'_>) -> bool {
-    known.len() == labels.len()
-        && known.iter().zip(labels).all(|(known, label)| is_same(known, label))
+fn same_order(existing: &[LabelPair], labels: &Labels<'_>) -> bool {
+    existing.len() == labels.len()
+        && existing.iter().zip(labels).all(|(existing, label)| is_same(existing, label))
 }
 
 /// Whether both have the same labels. Neither has a name twice, so one direction is enough.
-fn same_labels(known: &[LabelPair], labels: &Labels<'_>) -> bool {
-    same_order(known, labels)
-        || known.len() == labels.len()
-            && labels.iter().all(|label| known.iter().any(|known| is_same(known, label)))
+fn same_labels(existing: &[LabelPair], labels: &Labels<'_>) -> bool {
+    same_order(existing, labels)
+        || existing.len() == labels.len()
+            && labels.iter().all(|label| existing.iter().any(|existing| is_same(existing, label)))
 }
 
-fn is_same(known: &LabelPair, (name, value): &(Cow<'_, str>, Cow<'_, str>)) -> bool {
-    known.name() == name && known.value() == value
+fn is_same(existing: &LabelPair, (name, value): &(Cow<'_, str>, Cow<'_, str>)) -> bool {
+    existing.name() == name && existing.value() == value
 }
 
-/// The labels for a metric to keep, and about what they take.
-fn owned(labels: &Labels<'_>) -> (Vec<LabelPair>, usize) {
+/// Copies the labels, and returns them with their approximate size in memory.
+fn to_owned_labels(labels: &Labels<'_>) -> (Vec<LabelPair>, usize) {
     let (mut pairs, mut bytes) = (Vec::with_capacity(labels.len()), 0);
     for (name, value) in labels {
         let (name, value): (&str, &str) = (name, value);

@@ -1,4 +1,4 @@
-//! The braces of a sample line: labels, and in the quoted syntax the metric name among them.
+//! Parses the braces of a sample line: labels and, in the quoted syntax, the metric name.
 
 use std::borrow::Cow;
 use std::str::from_utf8;
@@ -11,12 +11,12 @@ use crate::exposition::goquote::{quote, quote_byte};
 use crate::exposition::name::is_label_name;
 use crate::pb::client::MetricType;
 
-/// The label name that stands for the metric name.
+/// The reserved label name for the metric name.
 const METRIC_NAME_LABEL: &str = "__name__";
 
 impl<'a> Parser<'a, '_> {
-    /// Reads labels behind the opening brace, up to and with the closing one. Without a target the
-    /// braces must name the metric, too.
+    /// Parses from after the opening brace through the closing one. If `named_before` is `None`,
+    /// the braces must contain the metric name.
     pub(super) fn labels(&mut self, named_before: Option<Target>) -> Step<Target> {
         let mut target = named_before;
         loop {
@@ -35,7 +35,7 @@ impl<'a> Parser<'a, '_> {
             } else {
                 target = Some(self.name_in_braces(name, named_before.is_some(), target)?);
             }
-            // What is not a comma here is the closing brace.
+            // The next byte is a comma or the closing brace.
             if self.lexer.peek()? == b',' {
                 self.lexer.bump();
             }
@@ -43,12 +43,12 @@ impl<'a> Parser<'a, '_> {
         self.lexer.bump();
         let target = target.ok_or_else(|| "invalid metric name".to_owned())?;
         if named_before.is_none() {
-            self.find_bound(target)?;
+            self.extract_bound(target)?;
         }
         Ok(target)
     }
 
-    /// Makes a name without a value in braces the metric name, where that is allowed.
+    /// Handles a name in braces that has no value: it is the metric name, unless the line has one.
     fn name_in_braces(
         &mut self,
         name: Name<'a>,
@@ -71,7 +71,7 @@ impl<'a> Parser<'a, '_> {
         Ok(target)
     }
 
-    /// Reads a label behind its `=`, and onto the comma or brace that follows.
+    /// Parses a label from after its `=` up to the next comma or closing brace.
     fn label(&mut self, name: Name<'a>, target: Option<Target>) -> Step<()> {
         let name = self.label_name(name)?;
         let is_bound = target.is_some_and(|target| self.bound_label(target) == Some(&*name));
@@ -89,21 +89,21 @@ impl<'a> Parser<'a, '_> {
         }
         if !is_bound {
             self.labels.push((name, value));
-            if let Some(refusal) = self.rules.labels_refusal(self.labels.len()) {
-                return Err(refusal.into());
+            if let Some(error) = self.rules.labels_refusal(self.labels.len()) {
+                return Err(error.into());
             }
         }
         Ok(())
     }
 
     fn label_name(&self, name: Name<'a>) -> Step<Cow<'a, str>> {
-        if let Some(refusal) = self.rules.name_refusal("label", name.bytes.len()) {
-            return Err(refusal.into());
+        if let Some(error) = self.rules.name_refusal("label", name.bytes.len()) {
+            return Err(error.into());
         }
         if *name.bytes == *METRIC_NAME_LABEL.as_bytes() {
             return Err(format!("label name \"{METRIC_NAME_LABEL}\" is reserved").into());
         }
-        text_of(name.bytes)
+        into_utf8(name.bytes)
             .and_then(|text| {
                 let is_valid = name.is_plain || is_label_name(&text, self.rules.utf8_names);
                 if is_valid { Ok(text) } else { Err(text.into_owned().into_bytes()) }
@@ -119,15 +119,15 @@ impl<'a> Parser<'a, '_> {
             return Err(format!("expected '\"' at start of label value, found {found}").into());
         }
         self.lexer.bump();
-        let value = text_of(self.lexer.label_value()?)
+        let value = into_utf8(self.lexer.label_value()?)
             .map_err(|bytes| format!("invalid label value {}", quote(&bytes)))?;
         match self.rules.value_refusal(label, value.len()) {
-            Some(refusal) => Err(refusal.into()),
+            Some(error) => Err(error.into()),
             None => Ok(value),
         }
     }
 
-    /// The label that is no label in a family of this kind, but says which part the value belongs to.
+    /// The label that holds a bound in this family: `quantile` for summaries, `le` for histograms.
     fn bound_label(&self, target: Target) -> Option<&'static str> {
         match self.families.kind(target)? {
             MetricType::Summary => Some("quantile"),
@@ -136,8 +136,8 @@ impl<'a> Parser<'a, '_> {
         }
     }
 
-    /// Takes the bound out of labels that stood in front of the metric name.
-    fn find_bound(&mut self, target: Target) -> Step<()> {
+    /// Moves the bound out of the labels that were parsed before the metric name was known.
+    fn extract_bound(&mut self, target: Target) -> Step<()> {
         let Some(bound_label) = self.bound_label(target) else { return Ok(()) };
         if let Some(at) = self.labels.iter().position(|(name, _)| name == bound_label) {
             let (name, value) = self.labels.remove(at);
@@ -148,8 +148,8 @@ impl<'a> Parser<'a, '_> {
     }
 }
 
-/// Bytes as text, or as they are if they are none.
-fn text_of(bytes: Cow<'_, [u8]>) -> Result<Cow<'_, str>, Vec<u8>> {
+/// Converts bytes to a string, or returns them if they are not UTF-8.
+fn into_utf8(bytes: Cow<'_, [u8]>) -> Result<Cow<'_, str>, Vec<u8>> {
     match bytes {
         Cow::Borrowed(bytes) => from_utf8(bytes).map(Cow::Borrowed).map_err(|_| bytes.to_vec()),
         Cow::Owned(bytes) => {
@@ -158,7 +158,7 @@ fn text_of(bytes: Cow<'_, [u8]>) -> Result<Cow<'_, str>, Vec<u8>> {
     }
 }
 
-/// Reads a `quantile` or `le`. A `NaN` there is accepted, and the value of the line ignored.
+/// Parses a `quantile` or `le` value. `NaN` gives `None`, and the line's value is then ignored.
 fn parse_bound(label: &str, value: &str) -> Step<Option<f64>> {
     let Some(bound) = parse_float(value) else {
         let value = quote(value.as_bytes());

@@ -9,14 +9,14 @@ use memchr::{memchr, memchr2, memchr3};
 use crate::exposition::ParseError;
 use crate::exposition::goquote::quote;
 
-/// Why a line cannot be read.
+/// Why a line failed to parse.
 #[derive(Debug)]
 pub(super) enum Fault {
     /// The body ends within a line.
     End,
-    /// What is wrong with the line.
+    /// A syntax error, without the line number.
     Message(String),
-    /// A limit of the whole push.
+    /// The push as a whole exceeds a limit.
     Refused(ParseError),
 }
 
@@ -45,7 +45,7 @@ impl From<ParseError> for Fault {
 
 pub(super) type Step<T> = Result<T, Fault>;
 
-/// Which alphabet an unquoted name has; the two differ in the colon.
+/// The kind of a name. Unquoted, only a metric name may contain a colon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum NameOf {
     Metric,
@@ -60,7 +60,7 @@ impl NameOf {
         }
     }
 
-    /// The bits of [`CLASSES`] that such names consist of.
+    /// The bits of [`CLASSES`] that are valid in a name of this kind.
     fn class(self) -> u8 {
         match self {
             NameOf::Metric => WORD | COLON,
@@ -72,7 +72,7 @@ impl NameOf {
 const WORD: u8 = 1;
 const COLON: u8 = 2;
 
-/// For each byte the classes of names that it may be part of.
+/// The character class of each byte: `WORD`, `COLON` or 0.
 #[expect(clippy::indexing_slicing, reason = "evaluated by the compiler")]
 const CLASSES: [u8; 256] = {
     let mut classes = [0; 256];
@@ -94,15 +94,15 @@ fn class_of(byte: u8) -> u8 {
     CLASSES.get(usize::from(byte)).copied().unwrap_or_default()
 }
 
-/// A name as it was read.
+/// A metric or label name, with quotes and escapes resolved.
 #[derive(Debug)]
 pub(super) struct Name<'a> {
     pub(super) bytes: Cow<'a, [u8]>,
-    /// Whether it was written without quotes and so is within the legacy alphabet.
+    /// Whether the name was unquoted, and so is known to be in the legacy character set.
     pub(super) is_plain: bool,
 }
 
-/// Stands at a byte of the body.
+/// A cursor over the body.
 #[derive(Debug)]
 pub(super) struct Lexer<'a> {
     rest: &'a [u8],
@@ -118,7 +118,7 @@ impl<'a> Lexer<'a> {
         self.rest.first().copied()
     }
 
-    /// The byte under the cursor, where the body must not end.
+    /// The byte under the cursor; an error at the end of the body.
     pub(super) fn peek(&self) -> Step<u8> {
         self.peek_or_end().ok_or(Fault::End)
     }
@@ -133,7 +133,7 @@ impl<'a> Lexer<'a> {
         }
     }
 
-    /// Moves the cursor onto the byte that `found` says; none found means that the line has no end.
+    /// Consumes and returns the next `found` bytes. `None` means that the body ends mid-line.
     fn advance(&mut self, found: Option<usize>) -> Step<&'a [u8]> {
         let split = found.and_then(|at| self.rest.split_at_checked(at));
         let (token, rest) = split.ok_or(Fault::End)?;
@@ -141,21 +141,21 @@ impl<'a> Lexer<'a> {
         Ok(token)
     }
 
-    /// Everything up to a blank, tab or line break, on which the cursor then stands.
+    /// Consumes and returns everything before the next space, tab or newline.
     pub(super) fn until_whitespace(&mut self) -> Step<&'a [u8]> {
-        // Values are short: looking byte by byte beats a vectorised search.
+        // Values are short, so a byte loop is faster than a vectorized search.
         let is_space = |byte: &u8| matches!(byte, b' ' | b'\t' | b'\n');
         self.advance(self.rest.iter().position(is_space))
     }
 
-    /// Everything up to the line break, which is consumed.
+    /// Returns the rest of the line, and consumes its newline too.
     pub(super) fn rest_of_line(&mut self) -> Step<&'a [u8]> {
         let line = self.advance(memchr(b'\n', self.rest))?;
         self.bump();
         Ok(line)
     }
 
-    /// The rest of a line of `# HELP`, its escapes resolved.
+    /// Returns the rest of a `# HELP` line, unescaped.
     pub(super) fn help(&mut self) -> Step<Cow<'a, [u8]>> {
         let first = self.advance(memchr2(b'\\', b'\n', self.rest))?;
         let mut help = Cow::Borrowed(first);
@@ -190,7 +190,7 @@ impl<'a> Lexer<'a> {
         Ok(value)
     }
 
-    /// What the byte after a backslash stands for.
+    /// Consumes the byte after a backslash and returns the unescaped byte.
     fn escape(&mut self) -> Step<u8> {
         let byte = self.peek()?;
         self.bump();
@@ -201,24 +201,24 @@ impl<'a> Lexer<'a> {
         }
     }
 
-    /// A name, quoted or not; empty if the cursor stands on no byte that can begin one.
-    pub(super) fn name(&mut self, of: NameOf) -> Step<Name<'a>> {
-        let class = of.class();
+    /// Reads a quoted or unquoted name; empty if no name starts at the cursor.
+    pub(super) fn name(&mut self, kind: NameOf) -> Step<Name<'a>> {
+        let class = kind.class();
         let plain = self.rest.iter().take_while(|byte| class_of(**byte) & class != 0).count();
         let (token, rest) = self.rest.split_at_checked(plain).ok_or(Fault::End)?;
         if token.first().is_some_and(u8::is_ascii_digit) {
             return Ok(Name { bytes: Cow::Borrowed(&[]), is_plain: true });
         }
         if *rest.first().ok_or(Fault::End)? == b'"' {
-            return Ok(Name { bytes: self.name_with_quotes(of)?, is_plain: false });
+            return Ok(Name { bytes: self.name_with_quotes(kind)?, is_plain: false });
         }
         self.rest = rest;
         Ok(Name { bytes: Cow::Borrowed(token), is_plain: true })
     }
 
-    /// A name that contains quotes. As upstream does, this reads a quote anywhere in a name as the
-    /// beginning of a quoted part, which ends the name: `a"b c"` is the name `ab c`.
-    fn name_with_quotes(&mut self, of: NameOf) -> Step<Cow<'a, [u8]>> {
+    /// Reads a name that contains quotes. As in the Pushgateway, a quote anywhere starts a quoted
+    /// part, which ends the name: `a"b c"` is the name `ab c`.
+    fn name_with_quotes(&mut self, kind: NameOf) -> Step<Cow<'a, [u8]>> {
         let plain = self.advance(memchr(b'"', self.rest))?;
         self.bump();
         let quoted = self.advance(memchr3(b'"', b'\\', b'\n', self.rest))?;
@@ -227,7 +227,7 @@ impl<'a> Lexer<'a> {
         loop {
             match self.peek()? {
                 b'"' => break,
-                b'\n' => return Err(unescaped_newline(&format!("{} name", of.word()), &name)),
+                b'\n' => return Err(unescaped_newline(&format!("{} name", kind.word()), &name)),
                 _ => {}
             }
             self.bump();

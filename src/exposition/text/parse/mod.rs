@@ -1,8 +1,8 @@
 //! Parses a body in the text format 0.0.4.
 //!
-//! It reads line by line and byte by byte as upstream does, because clients see its refusals: the
-//! same input is refused with the same text and line number. Where upstream would crash or add a
-//! sample to an unrelated family (a line in braces that names no metric), the line is refused.
+//! The parser follows the Pushgateway's byte by byte, so that the same input gives the same error
+//! text and line number. A line in braces without a metric name, on which the Pushgateway crashes
+//! or adds the sample to an unrelated family, is rejected.
 
 mod families;
 mod labels;
@@ -23,25 +23,25 @@ use crate::pb::client::{MetricFamily, MetricType};
 
 /// Parses a body. The families are in order of first appearance; those without samples are left out.
 pub fn parse_text(body: &[u8], rules: &ParseRules) -> Result<Vec<MetricFamily>, ParseError> {
-    parse_text_within(body, rules, &mut |_| true).map_err(|stop| stop.error)
+    parse_text_within(body, rules, &mut |_| true).map_err(|failure| failure.error)
 }
 
-/// Where and why a body was refused.
+/// A parse error and the number of its line.
 pub(in crate::exposition) struct Stop {
     pub(in crate::exposition) line: usize,
     pub(in crate::exposition) error: ParseError,
 }
 
-/// As [`parse_text`], as long as there is `room`.
+/// Like [`parse_text`], but fails when `reserve` denies the memory that parsing needs.
 pub(in crate::exposition) fn parse_text_within(
     body: &[u8],
     rules: &ParseRules,
-    room: Room<'_>,
+    reserve: Room<'_>,
 ) -> Result<Vec<MetricFamily>, Stop> {
     let mut parser = Parser {
         lexer: Lexer::new(body),
         rules,
-        families: Families::new(rules, Meter::new(room)),
+        families: Families::new(rules, Meter::new(reserve)),
         labels: Vec::new(),
         bound: None,
         last_name: Cow::Borrowed(&[]),
@@ -58,19 +58,19 @@ struct Parser<'a, 'r> {
     lexer: Lexer<'a>,
     rules: &'r ParseRules,
     families: Families<'r>,
-    /// The labels of the current line, but for the bound; kept to reuse its memory.
+    /// The labels of the current line, except `quantile` or `le`. Reused between lines.
     labels: Vec<(Cow<'a, str>, Cow<'a, str>)>,
     /// The number in the `quantile` or `le` label of the current line.
     bound: Option<f64>,
-    /// The name that was resolved last: what a name means never changes, and the lines of a family
-    /// usually stand together.
+    /// The last resolved name, cached because the lines of a family are usually adjacent. A name
+    /// always resolves to the same target.
     last_name: Cow<'a, [u8]>,
-    /// What that name means. Refusals blame this family, even for a line that has not named its own.
+    /// The target of `last_name`. Errors name this family, even on a line that has no name yet.
     current: Option<Target>,
 }
 
 impl<'a> Parser<'a, '_> {
-    /// Reads one line; false at the end of the body.
+    /// Parses one line; returns false at the end of the body.
     fn line(&mut self) -> Step<bool> {
         self.labels.clear();
         self.bound = None;
@@ -92,7 +92,7 @@ impl<'a> Parser<'a, '_> {
         Ok(true)
     }
 
-    /// Reads a line behind its `#`.
+    /// Parses a HELP, TYPE or comment line after its `#`.
     fn comment(&mut self) -> Step<()> {
         self.lexer.skip_blanks();
         let keyword = self.lexer.until_whitespace()?;
@@ -164,13 +164,13 @@ impl<'a> Parser<'a, '_> {
         self.value(target)
     }
 
-    /// Finds out what a metric name means.
+    /// Validates a metric name and resolves it to its family.
     fn resolve(&mut self, name: Name<'a>) -> Step<Target> {
         if let Some(target) = self.current.filter(|_| self.last_name == name.bytes) {
             return Ok(target);
         }
-        if let Some(refusal) = self.rules.name_refusal("metric", name.bytes.len()) {
-            return Err(refusal.into());
+        if let Some(error) = self.rules.name_refusal("metric", name.bytes.len()) {
+            return Err(error.into());
         }
         let valid = from_utf8(&name.bytes)
             .ok()
@@ -184,7 +184,7 @@ impl<'a> Parser<'a, '_> {
         Ok(target)
     }
 
-    /// Reads the value, and the time stamp if there is one, to the end of the line.
+    /// Parses the value and the optional timestamp, through the end of the line.
     fn value(&mut self, target: Target) -> Step<()> {
         self.lexer.skip_blanks();
         let token = self.lexer.until_whitespace()?;
@@ -210,14 +210,14 @@ impl<'a> Parser<'a, '_> {
         Err(format!("spurious string after timestamp: {}", quote(&rest)).into())
     }
 
-    /// A refusal that names the family of this line, or of the line before if it is not known yet.
+    /// Builds an error that names this line's family, or the previous one if it is not known yet.
     fn blame(&self, what: &str) -> Fault {
         let name = self.current.map_or("", |target| self.families.name(target));
         format!("{what} {}", quote(name.as_bytes())).into()
     }
 }
 
-/// In places without escapes upstream drops backslashes, and clients may have come to rely on it.
+/// Drops backslashes, as the Pushgateway does where there are no escapes. Clients may rely on it.
 fn without_backslashes(bytes: &[u8]) -> Cow<'_, [u8]> {
     if memchr::memchr(b'\\', bytes).is_none() {
         return Cow::Borrowed(bytes);

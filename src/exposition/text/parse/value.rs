@@ -1,4 +1,4 @@
-//! How the number on a sample line enters its metric.
+//! Stores the value of a sample line in its metric.
 
 use super::lexer::Step;
 use crate::exposition::goquote::quote;
@@ -7,7 +7,7 @@ use crate::pb::client::{Bucket, Counter, Gauge, Histogram, Metric, MetricType, Q
 /// 2^64, the first double that is too large for a u64.
 const U64_END: f64 = 18_446_744_073_709_551_616.0;
 
-/// What the name of a sample line says about its number.
+/// The role of a sample's value, as given by the suffix of its name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Role {
     /// The value itself, a quantile or a bucket.
@@ -18,7 +18,7 @@ pub(super) enum Role {
     Sum,
 }
 
-/// The number on a sample line, and what it is.
+/// The value of a sample line, with its role and bound.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Number {
     pub(super) value: f64,
@@ -27,7 +27,7 @@ pub(super) struct Number {
     pub(super) bound: Option<f64>,
 }
 
-/// Enters a number into a metric of the family `name`.
+/// Stores a sample's value in `metric`. `name` is the family name for error messages.
 pub(super) fn set_value(
     metric: &mut Metric,
     kind: MetricType,
@@ -87,13 +87,13 @@ fn set_histogram(histogram: &mut Histogram, number: Number, name: &str) -> Step<
     Ok(())
 }
 
-/// The count of a summary. Fractions are cut off and negative counts wrap, as upstream has it. What
-/// upstream leaves to the processor is fixed here, so that all replicas agree: `NaN` is 0, and what
-/// is out of range becomes the nearest number within.
+/// Converts the count of a summary. As in the Pushgateway, fractions are truncated and negative
+/// counts wrap. Cases that are CPU-dependent in Go are defined here, so that all replicas agree:
+/// `NaN` is 0, and out-of-range values saturate.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
-    reason = "these casts saturate, which is what is wanted"
+    reason = "saturation is intended"
 )]
 fn summary_count(value: f64) -> u64 {
     if value < 0.0 { (value as i64).cast_unsigned() } else { value as u64 }
@@ -104,7 +104,7 @@ fn histogram_count(value: f64) -> Option<(Option<u64>, Option<f64>)> {
     if value < 0.0 {
         return None;
     }
-    #[expect(clippy::float_cmp, reason = "exactness is the question")]
+    #[expect(clippy::float_cmp, reason = "an exact comparison is intended")]
     let is_integer = value < U64_END && value.trunc() == value;
     #[expect(
         clippy::cast_possible_truncation,

@@ -1,6 +1,6 @@
 //! Renders stored families as text.
 //!
-//! One family is a header and its samples; the caller decides which families, and sorts.
+//! A family is a header and its samples. The caller selects and sorts the families.
 
 use std::ops::Range;
 
@@ -31,7 +31,7 @@ pub fn write_header(
     out.push(b'\n');
 }
 
-/// The word of a `# TYPE` line. Classic text has none for gauge histograms: they show as histograms.
+/// The type name for a `# TYPE` line. The format has no gauge histograms; they become histograms.
 pub fn kind_word(kind: MetricType) -> &'static str {
     match kind {
         MetricType::Counter => "counter",
@@ -78,12 +78,12 @@ pub fn write_samples(
 struct Lines<'a> {
     out: &'a mut Vec<u8>,
     name: &'a str,
-    /// Whether the name must stand in quotes inside the braces.
+    /// Whether the name must be quoted inside the braces.
     quoted: bool,
     metric: MetricRef<'a>,
     escaping: Escaping,
     timestamp_ms: Option<i64>,
-    /// Where in `out` the labels of this metric already stand, so that further lines copy them.
+    /// The range of `out` that holds this metric's rendered labels; later lines copy it.
     labels: Option<Range<usize>>,
 }
 
@@ -93,7 +93,7 @@ impl Lines<'_> {
             self.write("", Some(("quantile", quantile)), value);
         }
         self.write("_sum", None, summary.sum());
-        #[expect(clippy::cast_precision_loss, reason = "the exposition knows only doubles")]
+        #[expect(clippy::cast_precision_loss, reason = "the text format has only doubles")]
         self.write("_count", None, summary.count() as f64);
     }
 
@@ -111,7 +111,7 @@ impl Lines<'_> {
         self.write("_count", None, count);
     }
 
-    /// Writes one line; `bound` is the label that only this line has.
+    /// Writes one sample line; `bound` is its `quantile` or `le` label.
     fn write(&mut self, suffix: &str, bound: Option<(&str, f64)>, value: f64) {
         let mut separator = b'{';
         if self.quoted {
@@ -144,7 +144,7 @@ impl Lines<'_> {
         self.out.push(b'\n');
     }
 
-    /// Writes the metric's own labels behind a separator; tells whether there are any.
+    /// Writes `separator` and the metric's labels, if it has any; returns whether it has.
     fn write_labels(&mut self, separator: u8) -> bool {
         if let Some(labels) = self.labels.clone() {
             if labels.is_empty() {
@@ -169,14 +169,14 @@ impl Lines<'_> {
             self.out.push(b'"');
             next = b',';
         }
-        // The separator in front may be another one on the next line.
+        // Exclude the leading separator, which may differ on the next line.
         let end = self.out.len();
         self.labels = Some((start + 1).min(end)..end);
         end > start
     }
 }
 
-/// Writes the name of a family, in quotes if it is outside the legacy alphabet even when escaped.
+/// Writes a family name, quoted if it is outside the legacy character set after escaping.
 fn write_family_name(out: &mut Vec<u8>, name: &str, escaping: Escaping) {
     let name = escaping.escape(name);
     write_name(out, &name, is_legacy_metric_name(&name));

@@ -52,7 +52,7 @@ fn numbers() {
 }
 
 #[test]
-fn a_colon_is_foreign_to_labels_only() {
+fn colons_are_escaped_in_label_names_only() {
     let metric = metric_of(MetricType::Gauge, &[("x:y", "1"), (":", "2")], 1.0);
     let family = family_of("a:b", None, MetricType::Gauge, vec![metric]);
     for (escaping, labels) in [
@@ -75,7 +75,7 @@ fn escapes_in_help_and_label_values() {
 }
 
 #[test]
-fn time_stamps_are_shown() {
+fn timestamps_are_rendered() {
     let mut metric = metric_of(MetricType::Gauge, &[], 1.0);
     metric.timestamp_ms = Some(-12);
     check(&family_of("a", None, MetricType::Gauge, vec![metric]), "# TYPE a gauge\na 1 -12\n");
@@ -169,7 +169,7 @@ fn float_and_native_histograms() {
 }
 
 #[test]
-fn names_outside_the_alphabet() {
+fn non_legacy_names() {
     let metric = metric_of(MetricType::Gauge, &[("instance", ""), ("job", "j"), ("x.y", "z")], 1.0);
     let family = family_of("foo.bar", Some("h"), MetricType::Gauge, vec![metric]);
     for (escaping, text) in [
