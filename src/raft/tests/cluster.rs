@@ -1,4 +1,4 @@
-//! Several replicas in one process, for the stories beside.
+//! A test cluster of several replicas in one process.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use crate::raft::service::Service;
 use crate::raft::start::options::Options;
 use crate::storage::Folder;
 
-/// How long anything in these stories may take.
+/// Timeout for every wait in these tests.
 pub(super) const PATIENCE: Duration = Duration::from_secs(30);
 
 pub(super) struct Node {
@@ -32,35 +32,35 @@ pub(super) struct Node {
 
 pub(super) struct Cluster {
     pub(super) net: Net,
-    /// Who forms the cluster.
+    /// The replicas that bootstrap the cluster.
     founders: Vec<&'static str>,
     snapshot_entries: u64,
     timing: Timing,
-    /// After what time a voter that is gone is replaced by whoever is there.
+    /// How long a voter may be down before a learner replaces it.
     pub(super) replace_after: Option<Duration>,
-    /// For how long those that are started from now on can go back to the version before.
+    /// The downgrade window of replicas that are started from now on.
     pub(super) downgrade_window: Duration,
     pub(super) nodes: Vec<Node>,
 }
 
-pub(super) async fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+pub(super) async fn eventually<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + PATIENCE;
     loop {
-        if let Some(found) = look() {
+        if let Some(found) = poll() {
             return found;
         }
-        assert!(Instant::now() < deadline, "in vain: {what}");
+        assert!(Instant::now() < deadline, "timed out waiting for {what}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
 
 impl Cluster {
-    /// Replicas that have formed a cluster.
+    /// Starts the replicas and waits until all are ready.
     pub(super) async fn of(names: &[&'static str], snapshot_entries: u64) -> Cluster {
         Cluster::timed(names, snapshot_entries, TIMING).await
     }
 
-    /// The same with another pace.
+    /// Starts the replicas with the given Raft timing, and waits until all are ready.
     pub(super) async fn timed(
         names: &[&'static str],
         snapshot_entries: u64,
@@ -102,7 +102,7 @@ impl Cluster {
         self.start_at(name, &address(name)).await;
     }
 
-    /// Starts a replica where another one may have been.
+    /// Starts a replica at the given address.
     pub(super) async fn start_at(&mut self, name: &'static str, address: &str) {
         let join = self.founders.iter().map(|name| self::address(name)).collect();
         let expect = self.founders.len();
@@ -127,7 +127,7 @@ impl Cluster {
         self.node(name).replica = Some(replica);
     }
 
-    /// Stops a replica; its disk stays.
+    /// Stops a replica and keeps its data directory.
     pub(super) async fn stop(&mut self, name: &str) {
         self.net.leave(&address(name));
         let node = self.node(name);
@@ -135,10 +135,10 @@ impl Cluster {
         replica.shutdown().await.unwrap();
         drop(replica);
         let data = node.folder.path().join("data");
-        eventually("the folder to be let go", || Folder::lock(&data).ok()).await;
+        eventually("the data directory to be unlocked", || Folder::lock(&data).ok()).await;
     }
 
-    /// Takes half of a stopped replica's log away.
+    /// Truncates the newest log file of a stopped replica to half its size.
     pub(super) fn cut_log(&mut self, name: &str) {
         let log = self.node(name).folder.path().join("data/raft-log");
         let files = std::fs::read_dir(log).unwrap().map(|entry| entry.unwrap().path());
@@ -177,7 +177,7 @@ impl Cluster {
         self.replica(at).read(Consistency::Linearizable, soon()).await.unwrap()
     }
 
-    /// All say the same.
+    /// Asserts that the replicas have the same digest at the same log index.
     pub(super) async fn agree(&self, names: &[&str]) {
         for name in names {
             let deadline = Instant::now() + PATIENCE;
@@ -197,7 +197,7 @@ impl Cluster {
         members.into_iter().map(|m| (m.name, m.role, m.voter)).collect()
     }
 
-    /// Has the cluster want so many voters.
+    /// Sets the target voter count through the replica `at`.
     pub(super) async fn want(&self, at: &str, voters: u32) {
         let members = &self.replica(at).running().unwrap().members;
         members.change(Change::WantVoters(voters), soon()).await.unwrap();
@@ -208,8 +208,8 @@ impl Cluster {
             let members = self.members_of(at);
             let voters: BTreeSet<&str> =
                 members.iter().filter(|m| m.2).map(|m| m.0.as_str()).collect();
-            let whole = members.len() == names.len();
-            (whole && voters == names.iter().copied().collect()).then_some(())
+            let has_no_others = members.len() == names.len();
+            (has_no_others && voters == names.iter().copied().collect()).then_some(())
         })
         .await;
     }

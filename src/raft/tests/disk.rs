@@ -1,4 +1,4 @@
-//! Disks that fail a running replica, do not keep up with it, or are taken away from it.
+//! Disks that fail, are slow, or are removed under a running replica.
 
 use std::fs;
 use std::sync::Arc;
@@ -19,23 +19,23 @@ use crate::raft::log::store::LogStore;
 use crate::raft::types::{Entry, LeaderId, LogId};
 use crate::storage::{ByHand, Folder, Hands, Identity, Options, RaftLog, Record};
 
-/// A log whose disk does nothing until it is told to.
+/// Opens a log that writes only when the test drives the returned writer.
 fn slow_log(dir: &TempDir) -> (Arc<RaftLog>, ByHand, LogStore) {
     let identity = Identity { cluster: [7; 16], node: 1, name: "a".to_owned() };
     let folder = Arc::new(Folder::lock(dir.path()).unwrap());
     folder.initialise(&identity).unwrap();
-    let (handed, taken) = sync_channel(1);
-    let take_over = Box::new(move |by_hand| handed.send(by_hand).unwrap());
+    let (sender, receiver) = sync_channel(1);
+    let take_over = Box::new(move |by_hand| sender.send(by_hand).unwrap());
     let by_hand = Some(Hands { woken: Box::new(|| {}), take_over });
     let options = Options { by_hand, ..Options::default() };
     let (log, _) = RaftLog::open(&folder.raft_log(), &folder.high_water(), options).unwrap();
     let log = Arc::new(log);
     let store = LogStore::new(Arc::clone(&log), folder, identity);
-    (log, taken.recv().unwrap(), store)
+    (log, receiver.recv().unwrap(), store)
 }
 
-/// Lets the disk do what waits for it, until `done`.
-fn work(disk: &mut ByHand, done: impl Fn() -> bool) {
+/// Writes queued batches until `done` returns true.
+fn drain(disk: &mut ByHand, done: impl Fn() -> bool) {
     while !done() {
         if let Some(waiting) = disk.take(usize::MAX) {
             assert!(disk.work_off(waiting));
@@ -44,7 +44,7 @@ fn work(disk: &mut ByHand, done: impl Fn() -> bool) {
 }
 
 #[test]
-fn a_full_queue_holds_up_only_who_appends() {
+fn a_full_queue_blocks_only_the_appending_task() {
     let dir = tempfile::tempdir().unwrap();
     let (log, mut disk, mut store) = slow_log(&dir);
     while !log.is_full() {
@@ -52,43 +52,43 @@ fn a_full_queue_holds_up_only_who_appends() {
     }
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime.worker_threads(1).enable_all().build().unwrap();
-    let (told, others_run) = sync_channel(1);
+    let (sender, others_run) = sync_channel(1);
     let appending = runtime.spawn(async move {
-        // It has no other thread than this one.
-        tokio::spawn(async move { told.send(()).unwrap() });
+        // The runtime has one worker, so this task runs only if the append yields.
+        tokio::spawn(async move { sender.send(()).unwrap() });
         let log_id = LogId::new(LeaderId::new(1, 1).to_committed(), 0);
         store.blocking_append([Entry { log_id, payload: EntryPayload::Blank }]).await
     });
-    others_run.recv_timeout(PATIENCE).expect("another task waits for the disk");
-    work(&mut disk, || appending.is_finished());
+    others_run.recv_timeout(PATIENCE).expect("the append blocks other tasks");
+    drain(&mut disk, || appending.is_finished());
     runtime.block_on(appending).unwrap().unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_slow_disk_is_sent_no_more_than_it_can_take() {
+async fn a_slow_disk_applies_backpressure() {
     let dir = tempfile::tempdir().unwrap();
     let (log, mut disk, _store) = slow_log(&dir);
     let entries = AppendRequest { entries: vec![v1::Entry::default()], ..AppendRequest::default() };
-    let mut taken = 0;
-    // As many as openraft takes ahead of the disk.
+    let mut accepted = 0;
+    // openraft accepts up to 64 appends ahead of the disk.
     for index in 0..64 {
-        let room = pace::wait_for_room(&log, &entries);
-        if timeout(Duration::from_millis(50), room).await.is_err() {
+        let capacity = pace::wait_for_room(&log, &entries);
+        if timeout(Duration::from_millis(50), capacity).await.is_err() {
             break;
         }
         let bytes = vec![1; 4 << 20].into();
         log.append(vec![Record { index, bytes }], Box::new(|_| {}));
-        taken += 1;
+        accepted += 1;
     }
-    assert_eq!(taken, 4, "of 4 MiB each");
-    // The leader is heard all the same.
+    assert_eq!(accepted, 4, "of 4 MiB each");
+    // Heartbeats still get through.
     pace::wait_for_room(&log, &AppendRequest::default()).await;
-    work(&mut disk, || log.waiting_bytes() == 0);
+    drain(&mut disk, || log.waiting_bytes() == 0);
     pace::wait_for_room(&log, &entries).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_snapshot_that_cannot_be_written_ends_nothing() {
+async fn a_failed_snapshot_does_not_stop_the_replica() {
     let dir = tempfile::tempdir().unwrap();
     let replica = start(&dir, 5).await;
     let running = replica.running().unwrap();
@@ -96,7 +96,7 @@ async fn a_snapshot_that_cannot_be_written_ends_nothing() {
         replica.propose(id(n), push("j", 1.0), soon()).await.unwrap();
     }
     eventually("a snapshot", || running.snapshots.newest()).await;
-    // Nothing can be made in there any more.
+    // Replace the directory with a file, so that no snapshot can be created.
     let folder = dir.path().join("data/snapshots");
     fs::rename(&folder, dir.path().join("away")).unwrap();
     fs::write(&folder, "").unwrap();
@@ -109,14 +109,14 @@ async fn a_snapshot_that_cannot_be_written_ends_nothing() {
     replica.shutdown().await.unwrap();
 }
 
-/// What is written into a folder that was removed is gone with the process.
+/// Writes to a removed directory are lost when the process exits.
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_is_acknowledged_in_a_folder_that_is_gone() {
-    for takes_away in [
+async fn nothing_is_acknowledged_after_the_data_directory_is_removed() {
+    for remove in [
         |data: &std::path::Path| fs::remove_dir_all(data).unwrap(),
         |data: &std::path::Path| fs::rename(data, data.with_extension("away")).unwrap(),
         |data: &std::path::Path| {
-            // Another one stands in its place.
+            // The directory is replaced by a copy.
             let copy = data.with_extension("copy");
             crate::storage::testing::copy_dir(data, &copy);
             fs::remove_dir_all(data).unwrap();
@@ -126,20 +126,20 @@ async fn nothing_is_acknowledged_in_a_folder_that_is_gone() {
         let dir = tempfile::tempdir().unwrap();
         let replica = start(&dir, 1000).await;
         replica.propose(id(1), push("j", 1.0), soon()).await.unwrap();
-        takes_away(&dir.path().join("data"));
+        remove(&dir.path().join("data"));
         assert!(replica.propose(id(2), push("j", 2.0), soon()).await.is_err());
-        let why = timeout(PATIENCE, replica.failed()).await.expect("the replica to end");
-        assert!(why.to_string().contains("while this process worked there"), "{why}");
+        let why = timeout(PATIENCE, replica.failed()).await.expect("the replica to fail");
+        assert!(why.to_string().contains("while the replica was running"), "{why}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_whose_identity_is_gone_ends_by_itself() {
+async fn a_replica_fails_when_its_identity_file_is_removed() {
     let dir = tempfile::tempdir().unwrap();
     let replica = start(&dir, 1000).await;
     let identity = dir.path().join("data/IDENTITY");
     fs::remove_file(&identity).unwrap();
-    let why = timeout(PATIENCE, replica.failed()).await.expect("the replica to end").to_string();
-    let line = format!("the storage folder is gone: {}: it was removed", identity.display());
+    let why = timeout(PATIENCE, replica.failed()).await.expect("the replica to fail").to_string();
+    let line = format!("the data directory is missing: {}: it was removed", identity.display());
     assert!(why.starts_with(&line), "{why}");
 }

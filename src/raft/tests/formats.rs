@@ -1,4 +1,4 @@
-//! Which format of log entries is written while a cluster is upgraded.
+//! Which log entry format is written during a rolling upgrade.
 
 use std::time::Duration;
 
@@ -8,34 +8,35 @@ use crate::group::{BatchFormat, Change, Schedule, Selection};
 use crate::raft::error::Unavailable;
 
 /// The newest format that a replica has applied.
-fn written(cluster: &Cluster, name: &str) -> Option<BatchFormat> {
+fn applied_format(cluster: &Cluster, name: &str) -> Option<BatchFormat> {
     cluster.replica(name).running().unwrap().machine.newest_format()
 }
 
-/// Waits until a replica has heard which format others know.
-async fn hears(cluster: &Cluster, at: &str, others: &[&str], format: u32) {
+/// Waits until the replica `at` has learned that `format` is the newest format of `others`.
+async fn wait_for_peer_format(cluster: &Cluster, at: &str, others: &[&str], format: u32) {
     let running = cluster.replica(at).running().unwrap();
     let node = |name: &&str| cluster.replica(name).state().identity.node;
     let others: Vec<u64> = others.iter().filter(|other| **other != at).map(node).collect();
-    eventually("word of the others", || {
+    eventually("the peers' formats to be known", || {
         let known = |node: &u64| running.peer_table.batch_format_max(*node) == Some(format);
         others.iter().all(known).then_some(())
     })
     .await;
 }
 
-/// Why every replica refuses what needs the newest format; a push with no more than a rule is taken.
-async fn refuses_deadlines(cluster: &Cluster, why: &str) {
+/// Asserts that every replica rejects changes that need the newest format, with `why` in the error.
+/// A push whose TTL comes only from a rule is still accepted.
+async fn assert_new_format_rejected(cluster: &Cluster, why: &str) {
     let (hour, none) = (Duration::from_hours(1), Schedule::default());
     for (name, request) in THREE.iter().zip(100..) {
         let propose =
             async |change| cluster.replica(name).propose(id(request), change, soon()).await;
-        let asked = push("job", 3.0).scheduled(Schedule { ttl: Some(hour), ..none });
-        for change in [asked, Change::DeleteSelected(Selection::default())] {
-            let told = propose(change).await;
+        let with_ttl = push("job", 3.0).scheduled(Schedule { ttl: Some(hour), ..none });
+        for change in [with_ttl, Change::DeleteSelected(Selection::default())] {
+            let result = propose(change).await;
             assert!(
-                matches!(&told, Err(Unavailable::NotUpgraded(it)) if it.contains(why)),
-                "{told:?}"
+                matches!(&result, Err(Unavailable::NotUpgraded(it)) if it.contains(why)),
+                "{result:?}"
             );
         }
         propose(push("job", 3.0).scheduled(Schedule { ttl_by_rule: hour, ..none })).await.unwrap();
@@ -43,53 +44,53 @@ async fn refuses_deadlines(cluster: &Cluster, why: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_learner_of_the_version_before_holds_deadlines_back() {
+async fn a_learner_of_the_previous_version_blocks_ttls() {
     let mut cluster = Cluster::of(THREE, 20_000).await;
     cluster.net.pass_for_old(&address("d"), true);
     cluster.add("d").await;
     let leader = cluster.leader_among(THREE).await;
     eventually("the fourth to run", || cluster.replica("d").running().ok()).await;
-    hears(&cluster, leader, &["d"], 1).await;
+    wait_for_peer_format(&cluster, leader, &["d"], 1).await;
     assert!(cluster.replica(leader).status().members.iter().any(|it| it.name == "d" && !it.voter));
-    refuses_deadlines(&cluster, "the member d runs an older version").await;
+    assert_new_format_rejected(&cluster, "the member d runs an older version").await;
 }
 
-/// One of three is of the version before, which can read all that is written until it is upgraded.
+/// The replica with the previous version can read every entry until it is upgraded.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_format_is_written_once_all_members_know_it() {
     let cluster = Cluster::of(THREE, 20_000).await;
     let leader = cluster.leader_among(THREE).await;
     let old = *THREE.iter().find(|name| **name != leader).unwrap();
     cluster.net.pass_for_old(&address(old), true);
-    hears(&cluster, leader, &[old], 1).await;
-    refuses_deadlines(&cluster, &format!("the member {old} runs an older version")).await;
+    wait_for_peer_format(&cluster, leader, &[old], 1).await;
+    assert_new_format_rejected(&cluster, &format!("the member {old} runs an older version")).await;
     for request in 1..=3 {
         cluster.push(old, request, "job", 1.0).await;
     }
     cluster.agree(THREE).await;
     for name in THREE {
-        assert_eq!(written(&cluster, name), Some(BatchFormat::V1), "{name}");
+        assert_eq!(applied_format(&cluster, name), Some(BatchFormat::V1), "{name}");
         assert!(!cluster.replica(name).running().unwrap().machine.has_hash_key());
     }
     cluster.net.pass_for_old(&address(old), false);
-    hears(&cluster, leader, THREE, 4).await;
+    wait_for_peer_format(&cluster, leader, THREE, 4).await;
     cluster.push(old, 4, "job", 2.0).await;
     cluster.agree(THREE).await;
     for name in THREE {
-        assert_eq!(written(&cluster, name), Some(BatchFormat::NEWEST), "{name}");
+        assert_eq!(applied_format(&cluster, name), Some(BatchFormat::NEWEST), "{name}");
         assert!(cluster.replica(name).running().unwrap().machine.has_hash_key());
     }
 }
 
-/// All have been upgraded, and can still go back.
+/// All replicas are upgraded, but a rollback is still possible.
 #[tokio::test(flavor = "multi_thread")]
-async fn until_the_window_ends_the_format_before_is_written() {
+async fn the_previous_format_is_written_until_the_downgrade_window_ends() {
     let mut cluster = Cluster::of(THREE, 20_000).await;
     let leader = cluster.leader_among(THREE).await;
     for name in THREE {
         cluster.net.pass_for_old(&address(name), true);
     }
-    hears(&cluster, leader, THREE, 1).await;
+    wait_for_peer_format(&cluster, leader, THREE, 1).await;
     cluster.push(leader, 1, "job", 1.0).await;
     cluster.agree(THREE).await;
     cluster.downgrade_window = Duration::from_hours(1);
@@ -101,12 +102,12 @@ async fn until_the_window_ends_the_format_before_is_written() {
     }
     let leader = cluster.leader_among(THREE).await;
     for name in THREE {
-        hears(&cluster, name, THREE, 4).await;
+        wait_for_peer_format(&cluster, name, THREE, 4).await;
     }
-    refuses_deadlines(&cluster, "--storage.downgrade-window").await;
+    assert_new_format_rejected(&cluster, "--storage.downgrade-window").await;
     cluster.push(leader, 2, "job", 2.0).await;
     cluster.agree(THREE).await;
     for name in THREE {
-        assert_eq!(written(&cluster, name), Some(BatchFormat::V1), "{name}");
+        assert_eq!(applied_format(&cluster, name), Some(BatchFormat::V1), "{name}");
     }
 }

@@ -1,4 +1,4 @@
-//! Who leads, and what clients notice when that changes.
+//! Leader changes, and their effect on clients.
 
 use std::time::Duration;
 
@@ -10,13 +10,13 @@ use crate::raft::error::Unavailable;
 use crate::raft::replica::{Consistency, MemberChange};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_is_cut_off_is_replaced_and_says_so() {
+async fn an_isolated_leader_is_replaced_and_reports_no_quorum() {
     let cluster = Cluster::of(THREE, 20_000).await;
     cluster.push("a", 1, "before", 1.0).await;
     let old = cluster.leader_among(THREE).await;
     let others: Vec<&str> = THREE.iter().copied().filter(|name| *name != old).collect();
     cluster.net.isolate(&address(old));
-    // A push there cannot be committed, and is not claimed to be.
+    // A push to the isolated leader cannot commit, and is not acknowledged.
     let lost = cluster.replica(old).propose(
         id(2),
         push("lost", 1.0),
@@ -30,7 +30,7 @@ async fn a_leader_that_is_cut_off_is_replaced_and_says_so() {
         .replica(old)
         .read(Consistency::Linearizable, Instant::now() + Duration::from_millis(500));
     assert!(matches!(read.await, Err(Unavailable::NoQuorum(_))));
-    // It still answers whoever accepts an old state, and says how old it may be.
+    // The old leader still serves stale reads, and reports their maximum age.
     let stale = Consistency::Stale(PATIENCE);
     let stale = cluster.replica(old).read(stale, soon()).await.unwrap();
     assert!(stale.age.unwrap() > Duration::from_millis(300), "{:?}", stale.age);
@@ -45,7 +45,7 @@ async fn a_leader_that_is_cut_off_is_replaced_and_says_so() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_lead_is_handed_over_without_a_failed_push() {
+async fn leadership_is_transferred_without_a_failed_push() {
     let cluster = Cluster::of(THREE, 20_000).await;
     for round in 0..5_u64 {
         let leader = cluster.leader_among(THREE).await;
@@ -57,15 +57,16 @@ async fn the_lead_is_handed_over_without_a_failed_push() {
             }
         };
         let before = cluster.replica(leader).status().applied_index;
-        let hand_over = async {
+        let transfer = async {
             eventually("some pushes", || {
                 (cluster.replica(leader).status().applied_index > before + 3).then_some(())
             })
             .await;
-            let handed = cluster.replica(leader).change_members(MemberChange::Lead(None), soon());
-            handed.await.unwrap();
+            let transferred =
+                cluster.replica(leader).change_members(MemberChange::Lead(None), soon());
+            transferred.await.unwrap();
         };
-        tokio::join!(pushes, hand_over);
+        tokio::join!(pushes, transfer);
         eventually("another leader", || {
             let status = cluster.replica(leader).status();
             status.leader.filter(|now| now != leader)

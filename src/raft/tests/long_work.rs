@@ -1,4 +1,4 @@
-//! Expensive entries hold up neither readers nor, where that can be avoided, pushes.
+//! Expensive log entries do not block reads, and block pushes only where that is unavoidable.
 
 use std::sync::mpsc::sync_channel;
 
@@ -16,7 +16,7 @@ use crate::raft::types::{Command, Entry, LeaderId, LogId};
 use crate::telemetry::Metrics;
 use crate::time::clock::UnixNanos;
 
-/// More series than are rehashed in place.
+/// A push with too many series to be rehashed inline.
 fn large() -> Change {
     put("large", &(0..51_000).map(|n| format!("big{{n=\"{n}\"}} 1\n")).collect::<Vec<_>>().concat())
 }
@@ -39,17 +39,17 @@ fn readers_get_the_state_before_an_expensive_entry_until_it_is_applied() {
     let before = machine.digest();
     let mut wipe = batch(3, Change::Wipe);
     wipe.terms = Terms { hash_key: Some([8; 16]), ..wipe.terms };
-    let ((has_begun, begun), (release, released)) = (sync_channel(1), sync_channel::<()>(1));
+    let ((has_started, started), (release, released)) = (sync_channel(1), sync_channel::<()>(1));
     std::thread::scope(|scope| {
-        // The entry needs what this thread holds, so it lasts until the test releases it.
+        // This thread holds the rehash lock that the entry needs, until the test releases it.
         scope.spawn(move || {
             machine.rehash().prepare(|| {
-                has_begun.send(()).unwrap();
+                has_started.send(()).unwrap();
                 released.recv().unwrap_err();
                 machine.view()
             })
         });
-        begun.recv().unwrap();
+        started.recv().unwrap();
         scope.spawn(|| machine.apply(&entry(3, wipe.encode())).unwrap());
         while !machine.is_applying() {
             std::thread::yield_now();
@@ -64,10 +64,10 @@ fn readers_get_the_state_before_an_expensive_entry_until_it_is_applied() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_large_state_gets_its_hash_key_after_an_announcement_and_a_replay_agrees() {
-    let folder = tempfile::tempdir().unwrap();
-    let replica = start(&folder, 1000).await;
+    let dir = tempfile::tempdir().unwrap();
+    let replica = start(&dir, 1000).await;
     let running = replica.running().unwrap();
-    // Past the proposer, which would add a key while the state is small.
+    // Bypass the proposer, which would add a hash key while the state is still small.
     running.raft.client_write(Command::from(batch(1, large()).encode())).await.unwrap();
     let mut request = 2;
     while !running.machine.has_hash_key() {
@@ -90,5 +90,5 @@ async fn a_large_state_gets_its_hash_key_after_an_announcement_and_a_replay_agre
     assert_eq!(replayed.digest(), (last, digest));
     eventually("the announcement", || replayed.rehash().announced()).await;
     drop(running);
-    let_go(replica, &folder).await;
+    let_go(replica, &dir).await;
 }

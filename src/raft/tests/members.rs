@@ -1,4 +1,4 @@
-//! Changes of the membership at bad moments.
+//! Membership changes that race with failures.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::raft::node::engine::Timing;
 use crate::raft::peers::followers;
 use crate::raft::replica::{Consistency, MemberChange};
 
-/// A member as another replica sees it.
+/// The status of the member `name`, as reported by the replica `at`.
 fn member(cluster: &Cluster, at: &str, name: &str) -> Option<MemberStatus> {
     cluster.replica(at).status().members.into_iter().find(|member| member.name == name)
 }
@@ -34,7 +34,7 @@ async fn members_come_and_go() {
     cluster.until_ready(THREE).await;
     cluster.push("c", 2, "two", 1.0).await;
     cluster.agree(THREE).await;
-    // A disk that was lost: the same name comes back as somebody else, and takes its place.
+    // After losing its disk, b returns with a new node id and replaces its old member.
     cluster.stop("b").await;
     let before = cluster.replica("a").status();
     let data = cluster.node("b").folder.path().join("data");
@@ -48,7 +48,7 @@ async fn members_come_and_go() {
     };
     assert_ne!(id_of(&before, "b"), id_of(&after, "b"));
     cluster.agree(THREE).await;
-    // A member that is dead leaves no quorum to remove a living one.
+    // With c down, removing the live member b would leave no quorum.
     cluster.stop("c").await;
     let (b, c) = (id_of(&after, "b"), id_of(&after, "c"));
     let leader = cluster.leader_among(&["a", "b"]).await;
@@ -57,17 +57,14 @@ async fn members_come_and_go() {
         (!followers::alive(&metrics, c)).then_some(())
     })
     .await;
-    let refused = cluster.replica(leader).change_members(MemberChange::Remove(b), soon()).await;
-    assert!(
-        matches!(&refused, Err(Refused::Never(text)) if text.contains("needed")),
-        "{refused:?}"
-    );
+    let result = cluster.replica(leader).change_members(MemberChange::Remove(b), soon()).await;
+    assert!(matches!(&result, Err(Refused::Never(text)) if text.contains("needed")), "{result:?}");
     cluster.replica("b").change_members(MemberChange::Remove(c), soon()).await.unwrap();
     cluster.until_voters("b", &["a", "b"]).await;
     cluster.push("b", 3, "three", 1.0).await;
-    // It does not come back by itself, and says why.
+    // The removed replica does not rejoin automatically, and reports why.
     cluster.start("c").await;
-    eventually("c to say that it was removed", || {
+    eventually("c to report that it was removed", || {
         let ready = cluster.replica("c").health().ready;
         ready
             .iter()
@@ -78,27 +75,25 @@ async fn members_come_and_go() {
     assert_eq!(cluster.members_of("b").len(), 2);
 }
 
-/// The one that died is still held for alive when another one is to be removed: with it gone, the
-/// removal could never be committed, and no other change would be taken meanwhile.
+/// A member that has just died still counts as alive when another one is to be removed. That removal
+/// could never commit, and would block every other membership change.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_removal_counts_on_nobody_who_has_died_this_moment() {
+async fn a_removal_does_not_count_a_member_that_just_died() {
     let cluster = Cluster::of(THREE, 20_000).await;
     let leader = cluster.leader_among(THREE).await;
     let others: Vec<&str> = THREE.iter().copied().filter(|name| *name != leader).collect();
     let id_of = |name: &str| member(&cluster, leader, name).unwrap().id;
-    let (dies, goes) = (id_of(others[0]), id_of(others[1]));
+    let (dies, removed) = (id_of(others[0]), id_of(others[1]));
     let alive = || {
         let metrics = cluster.replica(leader).running().unwrap().metrics();
         followers::alive(&metrics, dies)
     };
     eventually("the leader to hear from it", || alive().then_some(())).await;
     cluster.net.isolate(&address(others[0]));
-    let refused = cluster.replica(leader).change_members(MemberChange::Remove(goes), soon()).await;
-    assert!(
-        matches!(&refused, Err(Refused::Never(text)) if text.contains("needed")),
-        "{refused:?}"
-    );
-    // The two that are left go on, and the third one is welcome.
+    let result =
+        cluster.replica(leader).change_members(MemberChange::Remove(removed), soon()).await;
+    assert!(matches!(&result, Err(Refused::Never(text)) if text.contains("needed")), "{result:?}");
+    // The other two stay available, and the third can return.
     cluster.push(leader, 1, "job", 1.0).await;
     cluster.push(others[1], 2, "job", 2.0).await;
     assert_eq!(cluster.members_of(leader).len(), THREE.len());
@@ -106,7 +101,7 @@ async fn a_removal_counts_on_nobody_who_has_died_this_moment() {
     cluster.agree(THREE).await;
 }
 
-/// It hears its leader, and has nothing of what it would have to vouch for as a voter.
+/// The learner receives heartbeats, but none of the log entries that a voter needs.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_becomes_a_voter_when_it_has_caught_up_for_a_while_and_not_before() {
     let mut cluster = Cluster::of(&["a"], 20_000).await;
@@ -128,10 +123,10 @@ async fn a_learner_becomes_a_voter_when_it_has_caught_up_for_a_while_and_not_bef
     assert_eq!((learner.role, learner.voter), (Role::Learner, false));
     assert!(learner.lag > Some(LAG_MAX), "{learner:?}");
     let shortly = Instant::now() + Duration::from_secs(1);
-    let refused = cluster.replica("a").change_members(MemberChange::Promote(id), shortly).await;
+    let result = cluster.replica("a").change_members(MemberChange::Promote(id), shortly).await;
     assert!(
-        matches!(&refused, Err(Refused::Now(text)) if text.contains("cannot vote yet: it lacks all")),
-        "{refused:?}"
+        matches!(&result, Err(Refused::Now(text)) if text.contains("cannot vote yet: it lacks all")),
+        "{result:?}"
     );
     cluster.push("a", 1000, "job", 2.0).await;
 
@@ -143,7 +138,7 @@ async fn a_learner_becomes_a_voter_when_it_has_caught_up_for_a_while_and_not_bef
     cluster.agree(&["a", "b"]).await;
 }
 
-/// Beside one voter, and beside two of three that are left: a quorum would need it.
+/// With one voter, or with two of three alive, the new quorum would need the unreachable learner.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_that_is_gone_is_not_made_a_voter() {
     for founders in [&["a"][..], THREE] {
@@ -161,22 +156,22 @@ async fn a_learner_that_is_gone_is_not_made_a_voter() {
         };
         replica.running().unwrap().members.change(Change::Join(gone), soon()).await.unwrap();
         let shortly = Instant::now() + Duration::from_secs(1);
-        let refused = replica.change_members(MemberChange::Promote(99), shortly).await;
+        let result = replica.change_members(MemberChange::Promote(99), shortly).await;
         assert!(
-            matches!(&refused, Err(Refused::Now(text)) if text.contains("it does not answer")),
-            "{refused:?}"
+            matches!(&result, Err(Refused::Now(text)) if text.contains("it does not respond")),
+            "{result:?}"
         );
         assert_eq!(member(&cluster, leader, "z").unwrap().role, Role::Learner);
         cluster.push(leader, 1, "job", 1.0).await;
     }
 }
 
-/// A leader without followers is there all the same: its state is fresh, and nobody takes its place.
+/// A leader without followers counts as alive: its state is fresh, and it cannot be replaced.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lone_leader_needs_no_answers() {
+async fn a_single_leader_needs_no_acknowledgements() {
     let cluster = Cluster::of(&["a"], 20_000).await;
     let me = member(&cluster, "a", "a").unwrap().id;
-    eventually("nobody to have answered it lately", || {
+    eventually("the leader to have no recent acknowledgement", || {
         let metrics = cluster.replica("a").running().unwrap().metrics();
         (!followers::alive(&metrics, me)).then_some(())
     })
@@ -190,17 +185,17 @@ async fn a_lone_leader_needs_no_answers() {
         ..v1::Member::default()
     };
     let members = &cluster.replica("a").running().unwrap().members;
-    let refused = members.change_as_leader(Change::Join(joins)).await;
+    let result = members.change_as_leader(Change::Join(joins)).await;
     assert!(
-        matches!(&refused, Err(Refused::Now(text)) if text.contains("is there and alive")),
-        "{refused:?}"
+        matches!(&result, Err(Refused::Now(text)) if text.contains("is already running")),
+        "{result:?}"
     );
     assert_eq!(cluster.members_of("a").len(), 1);
 }
 
-/// The same of one that has caught up and answered a moment ago.
+/// The learner has caught up and responded a moment ago, but is now unreachable.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_promotion_counts_on_nobody_who_has_died_this_moment() {
+async fn a_promotion_does_not_count_a_member_that_just_died() {
     let mut cluster = Cluster::of(&["a"], 20_000).await;
     cluster.want("a", 2).await;
     cluster.net.starve(&address("a"), &address("b"));
@@ -214,13 +209,13 @@ async fn a_promotion_counts_on_nobody_who_has_died_this_moment() {
     .await;
     cluster.net.isolate(&address("b"));
     if member(&cluster, "a", "b").unwrap().voter {
-        // The machine has stood still so long that there is nothing to be seen.
+        // The test was stalled for so long that b is a voter already; nothing is left to check.
         return;
     }
-    let refused = cluster.replica("a").change_members(MemberChange::Promote(id), soon()).await;
+    let result = cluster.replica("a").change_members(MemberChange::Promote(id), soon()).await;
     assert!(
-        matches!(&refused, Err(Refused::Never(text)) if text.contains("1 of 2 voters")),
-        "{refused:?}"
+        matches!(&result, Err(Refused::Never(text)) if text.contains("1 of 2 voters")),
+        "{result:?}"
     );
     cluster.push("a", 1, "job", 1.0).await;
     cluster.net.heal();
@@ -228,10 +223,10 @@ async fn a_promotion_counts_on_nobody_who_has_died_this_moment() {
     cluster.agree(&["a", "b"]).await;
 }
 
-/// It hears of no leader any more, and whatever it does about that, nobody follows.
+/// The removed member gets no heartbeats, and its election attempts must not affect the others.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_that_is_removed_and_runs_on_disturbs_nobody() {
-    // Slow, so that no other election comes of a busy machine.
+async fn a_removed_member_that_keeps_running_does_not_disrupt_the_cluster() {
+    // Long timeouts, so that a busy machine does not cause an election.
     let timing =
         Timing { heartbeat: Duration::from_millis(100), election: Duration::from_millis(1500) };
     let cluster = Cluster::timed(THREE, 20_000, timing).await;
@@ -239,11 +234,11 @@ async fn a_member_that_is_removed_and_runs_on_disturbs_nobody() {
     let removed = THREE.iter().copied().find(|name| *name != leader).unwrap();
     let left: Vec<&str> = THREE.iter().copied().filter(|name| *name != removed).collect();
     let id = member(&cluster, leader, removed).unwrap().id;
-    let led = |name: &str| {
+    let leadership = |name: &str| {
         let status = cluster.replica(name).status();
         (status.term, status.leader)
     };
-    let before = led(leader);
+    let before = leadership(leader);
     cluster.replica(leader).change_members(MemberChange::Remove(id), soon()).await.unwrap();
     cluster.until_voters(leader, &left).await;
     eventually("the removed one not to be ready", || {
@@ -253,17 +248,17 @@ async fn a_member_that_is_removed_and_runs_on_disturbs_nobody() {
     .await;
     tokio::time::sleep(5 * timing.election).await;
     for name in &left {
-        assert_eq!(led(name), before, "{name}");
+        assert_eq!(leadership(name), before, "{name}");
         cluster.push(name, 1, "job", 1.0).await;
     }
     assert!(cluster.replica(removed).health().ready.iter().any(|check| !check.ok));
     cluster.agree(&left).await;
 }
 
-/// One is dead, one has moved and lacks an entry: only the third one can lead, and knows the second one
-/// only where it was.
+/// One member is down; another has a new address and lacks an entry. Only the third can be elected,
+/// and it knows only the old address.
 #[tokio::test(flavor = "multi_thread")]
-async fn who_has_moved_is_found_by_the_only_one_that_can_lead() {
+async fn the_only_electable_member_finds_a_member_that_moved() {
     let mut cluster = Cluster::of(THREE, 20_000).await;
     let leader = cluster.leader_among(THREE).await;
     let others: Vec<&str> = THREE.iter().copied().filter(|name| *name != leader).collect();
@@ -284,9 +279,9 @@ async fn who_has_moved_is_found_by_the_only_one_that_can_lead() {
     cluster.agree(&[leader, moves]).await;
 }
 
-/// Each time it loses its disk before it becomes a voter.
+/// The learner loses its disk each time before it is promoted.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_learner_that_comes_again_and_again_takes_its_own_place() {
+async fn a_learner_that_rejoins_repeatedly_replaces_itself() {
     let cluster = Cluster::of(&["a"], 20_000).await;
     let members = &cluster.replica("a").running().unwrap().members;
     for node_id in 100..100 + 2 * MEMBERS_MAX as u64 {

@@ -1,8 +1,7 @@
-//! What replicas of released versions send is understood.
+//! Wire compatibility: peer messages of released versions still decode.
 //!
-//! Each line of `tests/data/released/messages-0.1.txt` is the name of a message and its bytes in
-//! hexadecimal, as version 0.1 sends it with all its fields. While a cluster is upgraded, replicas of both
-//! versions talk to each other.
+//! Each line of `tests/data/released/messages-0.1.txt` has a message name and its bytes in hex, as
+//! version 0.1 sends it with all fields set. Versions are mixed during a rolling upgrade.
 
 #![expect(clippy::unnecessary_wraps, reason = "messages in messages are optional")]
 
@@ -15,7 +14,7 @@ use prost::Message;
 use crate::pb::v1;
 use v1::append_response::Result as Appended;
 use v1::applied::Outcome;
-use v1::change_members_request::Change as Wish;
+use v1::change_members_request::Change as MemberChange;
 use v1::mutation::Change;
 use v1::proposed::Result as Proposal;
 
@@ -117,12 +116,16 @@ fn identity() -> v1::IdentifyResponse {
     }
 }
 
-/// Bytes that were stored, by the names of what they stand for.
+/// The recorded messages in hex, by name.
 struct Stored(BTreeMap<&'static str, &'static str>);
 
 impl Stored {
-    fn holds<M: Message + Default + PartialEq + Debug>(&mut self, name: &str, expected: &M) {
-        let hex = self.0.remove(name).unwrap_or_else(|| panic!("{name} is not there"));
+    fn assert_decodes<M: Message + Default + PartialEq + Debug>(
+        &mut self,
+        name: &str,
+        expected: &M,
+    ) {
+        let hex = self.0.remove(name).unwrap_or_else(|| panic!("{name} is missing"));
         let byte = |at| u8::from_str_radix(hex.get(at..at + 2).unwrap(), 16).unwrap();
         let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect();
         assert_eq!(M::decode(&*bytes).as_ref(), Ok(expected), "{name}");
@@ -130,20 +133,20 @@ impl Stored {
 }
 
 #[test]
-fn messages_of_the_first_version_are_understood() {
+fn messages_of_version_0_1_decode() {
     let mut stored = Stored(STORED.lines().map(|line| line.split_once(' ').unwrap()).collect());
     let sees = v1::IdentifyRequest { sees: vec![1, 300], ..v1::IdentifyRequest::default() };
-    stored.holds("identify", &sees);
-    stored.holds("identified", &identity());
+    stored.assert_decodes("identify", &sees);
+    stored.assert_decodes("identified", &identity());
     let request = v1::VoteRequest {
         vote: vote(),
         last_log_id: log_id(5),
         leadership_transfer: true,
         pre_vote: true,
     };
-    stored.holds("vote", &request);
+    stored.assert_decodes("vote", &request);
     let response = v1::VoteResponse { vote: vote(), granted: true, last_log_id: log_id(5) };
-    stored.holds("voted", &response);
+    stored.assert_decodes("voted", &response);
     let entry = |batch, membership| v1::Entry { log_id: log_id(6), batch, membership };
     let entries = vec![
         entry(None, None),
@@ -158,45 +161,45 @@ fn messages_of_the_first_version_are_understood() {
         quorum_age_ms: 7,
         traces: Vec::new(),
     };
-    stored.holds("append", &append);
-    stored.holds("batch", &batch());
+    stored.assert_decodes("append", &append);
+    stored.assert_decodes("batch", &batch());
     for (name, result) in [
         ("matched", Appended::Matched(v1::Matched { log_id: log_id(6) })),
         ("conflict", Appended::Conflict(log_id(6).unwrap())),
         ("higher-vote", Appended::HigherVote(vote().unwrap())),
     ] {
-        stored.holds(name, &v1::AppendResponse { result: Some(result) });
+        stored.assert_decodes(name, &v1::AppendResponse { result: Some(result) });
     }
     let header = Some(v1::SnapshotHeader { vote: vote(), bytes: 1000 });
     let data = Bytes::from_static(b"data");
-    stored.holds("chunk", &v1::SnapshotChunk { header, data, crc32: 77 });
-    stored.holds("installed", &v1::InstallSnapshotResponse { vote: vote() });
+    stored.assert_decodes("chunk", &v1::SnapshotChunk { header, data, crc32: 77 });
+    stored.assert_decodes("installed", &v1::InstallSnapshotResponse { vote: vote() });
     let transfer =
         v1::TransferLeaderRequest { from_leader: vote(), to_node_id: 2, last_log_id: log_id(6) };
-    stored.holds("transfer", &transfer);
+    stored.assert_decodes("transfer", &transfer);
     let refused = "behind".to_owned();
     let response = v1::TransferLeaderResponse { refused, vote: vote(), last_log_id: log_id(6) };
-    stored.holds("transferred", &response);
+    stored.assert_decodes("transferred", &response);
     let propose =
         v1::ProposeRequest { mutations: mutations(), timeout_ms: 900, traces: Vec::new() };
-    stored.holds("propose", &propose);
-    stored.holds("proposed", &v1::ProposeResponse { results: proposed() });
-    stored.holds("read-index", &v1::ReadIndexRequest { timeout_ms: 800 });
+    stored.assert_decodes("propose", &propose);
+    stored.assert_decodes("proposed", &v1::ProposeResponse { results: proposed() });
+    stored.assert_decodes("read-index", &v1::ReadIndexRequest { timeout_ms: 800 });
     let unavailable = "not the leader".to_owned();
     let read = v1::ReadIndexResponse { index: 9, term: 4, unavailable };
-    stored.holds("read-from", &read);
+    stored.assert_decodes("read-from", &read);
     let joins = membership().unwrap().members.remove(0);
-    for (name, wish) in [
-        ("join", Wish::Join(joins)),
-        ("promote", Wish::Promote(1)),
-        ("remove", Wish::Remove(2)),
-        ("lead", Wish::TransferLeader(3)),
+    for (name, change) in [
+        ("join", MemberChange::Join(joins)),
+        ("promote", MemberChange::Promote(1)),
+        ("remove", MemberChange::Remove(2)),
+        ("lead", MemberChange::TransferLeader(3)),
     ] {
-        let change = Some(wish);
+        let change = Some(change);
         let request = v1::ChangeMembersRequest { change, ..v1::ChangeMembersRequest::default() };
-        stored.holds(name, &request);
+        stored.assert_decodes(name, &request);
     }
     let response = v1::ChangeMembersResponse { refused: "no".to_owned(), retry: true };
-    stored.holds("changed", &response);
-    assert!(stored.0.is_empty(), "nothing is compared with {:?}", stored.0);
+    stored.assert_decodes("changed", &response);
+    assert!(stored.0.is_empty(), "unchecked messages: {:?}", stored.0);
 }

@@ -1,4 +1,4 @@
-//! Replicas within one process, alone and over links that are cut: stories of what may go wrong.
+//! Tests of replicas in one process, standalone and in clusters with network and disk faults.
 
 mod cluster;
 mod disagreement;
@@ -75,7 +75,7 @@ pub(super) async fn newest(replica: &Replica) -> Reading {
     replica.read(Consistency::Linearizable, soon()).await.unwrap()
 }
 
-/// Waits until the replica's tasks have let go of its folder, which a process's end would do.
+/// Shuts the replica down and waits until its tasks have unlocked the data directory.
 pub(super) async fn let_go(replica: Replica, folder: &TempDir) {
     replica.shutdown().await.unwrap();
     drop(replica);
@@ -84,6 +84,7 @@ pub(super) async fn let_go(replica: Replica, folder: &TempDir) {
     }
 }
 
+/// A deadline that no healthy request reaches.
 pub(super) fn soon() -> Instant {
     Instant::now() + Duration::from_secs(30)
 }

@@ -1,5 +1,5 @@
-//! A network inside the test's process. Its links can be cut, each direction by itself; every message
-//! goes through the real encoding.
+//! An in-process network whose links can be cut per direction. Every message is really encoded
+//! and decoded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::raft::transport::{
     Answer, Answers, Call, CallError, Lane, Peer, Requests, Route, Transport,
 };
 
-/// Who is where, and which ways are open. Cheap to clone.
+/// The replicas by address, and the state of the links between them. Cheap to clone.
 #[derive(Clone, Default)]
 pub(super) struct Net {
     inner: Arc<Mutex<Inner>>,
@@ -24,30 +24,30 @@ pub(super) struct Net {
 #[derive(Default)]
 struct Inner {
     services: BTreeMap<String, Service>,
-    /// Who answers in the place of a replica, and what.
-    strangers: BTreeMap<String, CallError>,
-    /// What names stand for when a connection is made.
+    /// Addresses of services that are not replicas, and the error that calls to them return.
+    non_replicas: BTreeMap<String, CallError>,
+    /// DNS: the address that each name resolves to at connect time.
     names: BTreeMap<String, String>,
-    /// Connections made so far, by where to.
+    /// The number of connections made, by target.
     connections: BTreeMap<String, usize>,
-    /// From whom to whom nothing gets through.
+    /// Links (from, to) that drop everything.
     cut: BTreeSet<(String, String)>,
-    /// From whom to whom no log entry and no snapshot gets through.
+    /// Links that drop only log entries and snapshots.
     starved: BTreeSet<(String, String)>,
-    /// From whom to whom answers to log entries wait to be let through, one by one.
+    /// Links on which each append response waits for a permit.
     held: BTreeMap<(String, String), Arc<Semaphore>>,
-    /// Messages and calls that did not get through, by link and lane.
+    /// The number of dropped messages, by link and lane.
     stopped: BTreeMap<(String, String, Lane), usize>,
-    /// Calls to where nobody is.
-    in_vain: usize,
-    /// Who says that it is of the first version, which knows the first format of log entries only.
+    /// The number of calls to addresses where nothing listens.
+    unreachable_calls: usize,
+    /// Replicas that report version 0.1, which supports only log format 1.
     old: BTreeSet<String>,
 }
 
 impl Net {
-    /// The network as the replica at `address` sees it.
+    /// The transport for the replica at `address`.
     pub(super) fn at(&self, address: &str) -> Arc<dyn Transport> {
-        Arc::new(Seat { net: self.clone(), address: address.to_owned() })
+        Arc::new(Endpoint { net: self.clone(), address: address.to_owned() })
     }
 
     pub(super) fn serve(&self, address: &str, service: Service) {
@@ -58,12 +58,12 @@ impl Net {
         self.inner.lock().services.remove(address);
     }
 
-    /// Has somebody answer at an address who is no replica.
-    pub(super) fn put_stranger(&self, address: &str, answer: CallError) {
-        self.inner.lock().strangers.insert(address.to_owned(), answer);
+    /// Puts a service that is not a replica at `address`. Every call to it returns `error`.
+    pub(super) fn put_stranger(&self, address: &str, error: CallError) {
+        self.inner.lock().non_replicas.insert(address.to_owned(), error);
     }
 
-    /// Has a replica pass for one of the first version, or no longer.
+    /// Sets whether a replica reports only log format 1, like version 0.1.
     pub(super) fn pass_for_old(&self, address: &str, is_old: bool) {
         let old = &mut self.inner.lock().old;
         if is_old {
@@ -78,23 +78,23 @@ impl Net {
         self.inner.lock().cut.insert((from.to_owned(), to.to_owned()));
     }
 
-    /// Cuts one direction for log entries and snapshots, so that all the rest still gets through.
+    /// Cuts one direction for log entries and snapshots only.
     pub(super) fn starve(&self, from: &str, to: &str) {
         self.inner.lock().starved.insert((from.to_owned(), to.to_owned()));
     }
 
-    /// Holds back the answers to log entries. They are on their way: cutting the link does not stop them.
+    /// Holds back append responses. They count as in flight, so cutting the link does not drop them.
     pub(super) fn hold(&self, from: &str, to: &str) {
         let link = (from.to_owned(), to.to_owned());
         self.inner.lock().held.insert(link, Arc::new(Semaphore::new(0)));
     }
 
-    /// Lets the next answer through.
+    /// Delivers the next held response.
     pub(super) fn release(&self, from: &str, to: &str) {
         self.inner.lock().held[&(from.to_owned(), to.to_owned())].add_permits(1);
     }
 
-    /// Has a name stand for an address, which is that of another replica than before perhaps.
+    /// Makes `name` resolve to `address` for new connections.
     pub(super) fn name(&self, name: &str, address: &str) {
         self.inner.lock().names.insert(name.to_owned(), address.to_owned());
     }
@@ -122,18 +122,18 @@ impl Net {
         }
     }
 
-    /// Calls so far to where nobody is.
+    /// The number of calls to addresses where nothing listens.
     pub(super) fn calls_in_vain(&self) -> usize {
-        self.inner.lock().in_vain
+        self.inner.lock().unreachable_calls
     }
 
-    /// How many messages and calls did not get through so far.
+    /// The number of messages dropped on a link and lane.
     pub(super) fn stopped(&self, from: &str, to: &str, lane: Lane) -> usize {
         let link = (from.to_owned(), to.to_owned(), lane);
         self.inner.lock().stopped.get(&link).copied().unwrap_or(0)
     }
 
-    fn way(&self, from: &str, to: &str, lane: Lane) -> Result<(), CallError> {
+    fn check_link(&self, from: &str, to: &str, lane: Lane) -> Result<(), CallError> {
         let (mut inner, link) = (self.inner.lock(), (from.to_owned(), to.to_owned()));
         let starved = lane != Lane::Control && inner.starved.contains(&link);
         if starved || inner.cut.contains(&link) {
@@ -145,12 +145,12 @@ impl Net {
     }
 }
 
-struct Seat {
+struct Endpoint {
     net: Net,
     address: String,
 }
 
-impl Transport for Seat {
+impl Transport for Endpoint {
     fn connect(&self, address: &str, lane: Lane) -> Arc<dyn Peer> {
         let mut inner = self.net.inner.lock();
         *inner.connections.entry(address.to_owned()).or_default() += 1;
@@ -167,74 +167,74 @@ struct Link {
     lane: Lane,
 }
 
-/// What arrives of a message that was sent.
-fn carried<T: Message + Default>(message: &T) -> T {
+/// Encodes and decodes a message, as the real transport does.
+fn round_trip<T: Message + Default>(message: &T) -> T {
     T::decode(message.encode_to_vec().as_slice()).unwrap()
 }
 
 impl Link {
-    fn there_is_a_way(&self) -> Result<(), CallError> {
-        self.net.way(&self.from, &self.to, self.lane)
+    fn check_outbound(&self) -> Result<(), CallError> {
+        self.net.check_link(&self.from, &self.to, self.lane)
     }
 
-    fn there_is_a_way_back(&self) -> Result<(), CallError> {
-        self.net.way(&self.to, &self.from, self.lane)
+    fn check_inbound(&self) -> Result<(), CallError> {
+        self.net.check_link(&self.to, &self.from, self.lane)
     }
 
-    /// Takes an answer to a log entry back to who asked.
-    async fn come_back(&self) -> Result<(), CallError> {
+    /// Carries an append response back to the caller, waiting while it is held.
+    async fn deliver_response(&self) -> Result<(), CallError> {
         let link = (self.to.clone(), self.from.clone());
         let gate = self.net.inner.lock().held.get(&link).cloned();
         let Some(gate) = gate.filter(|_| self.lane == Lane::Log) else {
-            return self.there_is_a_way_back();
+            return self.check_inbound();
         };
         let passed = gate.acquire().await.map_err(|_| CallError::Lost("held back".to_owned()))?;
         passed.forget();
         Ok(())
     }
 
-    fn there(&self) -> Result<Service, CallError> {
-        self.there_is_a_way()?;
+    fn target(&self) -> Result<Service, CallError> {
+        self.check_outbound()?;
         let mut inner = self.net.inner.lock();
-        if let Some(answer) = inner.strangers.get(&self.to) {
-            return Err(answer.clone());
+        if let Some(error) = inner.non_replicas.get(&self.to) {
+            return Err(error.clone());
         }
         let service = inner.services.get(&self.to).cloned();
-        inner.in_vain += usize::from(service.is_none());
-        service.ok_or_else(|| CallError::Unreachable("nobody is there".to_owned()))
+        inner.unreachable_calls += usize::from(service.is_none());
+        service.ok_or_else(|| CallError::Unreachable("connection refused".to_owned()))
     }
 
-    fn ask<Q, A, F>(
+    fn unary<Q, A, F>(
         &self,
         call: Call,
-        question: &Q,
-        answer: impl FnOnce(Service, Route, Q) -> F + Send + 'static,
+        request: &Q,
+        handler: impl FnOnce(Service, Route, Q) -> F + Send + 'static,
     ) -> Answer<A>
     where
         Q: Message + Default + 'static,
         A: Message + Default,
         F: Future<Output = Result<A, CallError>> + Send + 'static,
     {
-        let (link, question) = (self.clone(), carried(question));
+        let (link, request) = (self.clone(), round_trip(request));
         async move {
-            let answering = answer(link.there()?, call.route, question);
-            let answer = tokio::time::timeout(call.timeout, answering).await;
-            // What was done is done; but nobody hears of it.
-            link.there_is_a_way_back()?;
-            answer.unwrap_or(Err(CallError::Timeout)).map(|answer| carried(&answer))
+            let handling = handler(link.target()?, call.route, request);
+            let response = tokio::time::timeout(call.timeout, handling).await;
+            // The call has taken effect even if its response is lost.
+            link.check_inbound()?;
+            response.unwrap_or(Err(CallError::Timeout)).map(|response| round_trip(&response))
         }
         .boxed()
     }
 
-    /// The messages that get through; the first that does not ends the stream.
-    fn through<T: Message + Default + 'static>(
+    /// Passes messages through the link. The first dropped message becomes an error.
+    fn transmit<T: Message + Default + 'static>(
         &self,
         messages: Requests<T>,
     ) -> impl futures_util::Stream<Item = Result<T, CallError>> + Send + Unpin + 'static {
         let link = self.clone();
         messages.map(move |message| {
-            link.there_is_a_way()?;
-            Ok(carried(&message))
+            link.check_outbound()?;
+            Ok(round_trip(&message))
         })
     }
 }
@@ -242,17 +242,17 @@ impl Link {
 impl Peer for Link {
     fn identify(&self, call: Call, request: v1::IdentifyRequest) -> Answer<v1::IdentifyResponse> {
         let is_old = self.net.inner.lock().old.contains(&self.to);
-        self.ask(call, &request, move |service, route, request| async move {
-            let mut answer = service.identify(route, &request);
+        self.unary(call, &request, move |service, route, request| async move {
+            let mut response = service.identify(route, &request);
             if is_old {
-                answer.batch_format_max = 1;
+                response.batch_format_max = 1;
             }
-            Ok(answer)
+            Ok(response)
         })
     }
 
     fn vote(&self, call: Call, request: v1::VoteRequest) -> Answer<v1::VoteResponse> {
-        self.ask(call, &request, |service, route, request| async move {
+        self.unary(call, &request, |service, route, request| async move {
             service.vote(route, request).await
         })
     }
@@ -264,14 +264,14 @@ impl Peer for Link {
     ) -> Answer<Answers<v1::AppendResponse>> {
         let link = self.clone();
         async move {
-            let answers = link.there()?.append(call.route, link.through(requests))?;
+            let responses = link.target()?.append(call.route, link.transmit(requests))?;
             let back = link.clone();
-            Ok(answers
-                .then(move |answer| {
+            Ok(responses
+                .then(move |response| {
                     let back = back.clone();
                     async move {
-                        back.come_back().await?;
-                        Ok(carried(&answer?))
+                        back.deliver_response().await?;
+                        Ok(round_trip(&response?))
                     }
                 })
                 .boxed())
@@ -286,9 +286,10 @@ impl Peer for Link {
     ) -> Answer<v1::InstallSnapshotResponse> {
         let link = self.clone();
         async move {
-            let answer = link.there()?.install_snapshot(call.route, link.through(chunks)).await?;
-            link.there_is_a_way_back()?;
-            Ok(carried(&answer))
+            let response =
+                link.target()?.install_snapshot(call.route, link.transmit(chunks)).await?;
+            link.check_inbound()?;
+            Ok(round_trip(&response))
         }
         .boxed()
     }
@@ -298,13 +299,13 @@ impl Peer for Link {
         call: Call,
         request: v1::TransferLeaderRequest,
     ) -> Answer<v1::TransferLeaderResponse> {
-        self.ask(call, &request, |service, route, request| async move {
+        self.unary(call, &request, |service, route, request| async move {
             service.transfer_leader(route, request).await
         })
     }
 
     fn propose(&self, call: Call, request: v1::ProposeRequest) -> Answer<v1::ProposeResponse> {
-        self.ask(call, &request, |service, route, request| async move {
+        self.unary(call, &request, |service, route, request| async move {
             service.propose(route, request).await
         })
     }
@@ -314,7 +315,7 @@ impl Peer for Link {
         call: Call,
         request: v1::ReadIndexRequest,
     ) -> Answer<v1::ReadIndexResponse> {
-        self.ask(call, &request, |service, route, request| async move {
+        self.unary(call, &request, |service, route, request| async move {
             service.read_index(route, request).await
         })
     }
@@ -324,7 +325,7 @@ impl Peer for Link {
         call: Call,
         request: v1::ChangeMembersRequest,
     ) -> Answer<v1::ChangeMembersResponse> {
-        self.ask(call, &request, |service, route, request| async move {
+        self.unary(call, &request, |service, route, request| async move {
             service.change_members(route, request).await
         })
     }

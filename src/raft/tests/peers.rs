@@ -1,4 +1,4 @@
-//! Connections that lead to somebody else, and a snapshot for who lacks what is purged.
+//! Peer connections that reach the wrong server, and catching up by snapshot.
 
 use std::time::Duration;
 
@@ -19,47 +19,47 @@ async fn ask(peers: &Peers, node: u64) -> Result<v1::ReadIndexResponse, CallErro
     peers.ask(NAME, Lane::Control, |peer| peer.read_index(call, request)).await
 }
 
-/// The address behind a name has passed to another replica, which is well and refuses; only a new
-/// connection leads to whoever has the name now.
+/// The name's old address now belongs to another replica, which rejects the calls. Only a new
+/// connection resolves the name again.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_connection_to_who_refuses_is_made_anew_and_not_at_every_call() {
+async fn a_connection_to_the_wrong_replica_is_recreated_with_a_rate_limit() {
     let cluster = Cluster::of(THREE, 20_000).await;
     let status = cluster.replica("a").status();
-    let meant = status.members.iter().find(|member| member.name == "b").unwrap().id;
+    let target = status.members.iter().find(|member| member.name == "b").unwrap().id;
     let peers = Peers::new(
         cluster.net.at("127.0.0.9:1"),
         Route { cluster: status.cluster_id.unwrap(), from: 9, ..Route::default() },
     );
     cluster.net.name(NAME, &address("a"));
-    let begun = Instant::now();
+    let start = Instant::now();
     for _ in 0..200 {
-        let refused = ask(&peers, meant).await.unwrap_err();
-        assert!(matches!(&refused, CallError::Refused(text) if text.contains("is not here")));
+        let error = ask(&peers, target).await.unwrap_err();
+        assert!(matches!(&error, CallError::Refused(text) if text.contains("is not here")));
     }
     let made = cluster.net.connections_to(NAME);
-    let seconds = usize::try_from(begun.elapsed().as_secs()).unwrap();
+    let seconds = usize::try_from(start.elapsed().as_secs()).unwrap();
     assert!((1..=1 + seconds).contains(&made), "{made} connections in {seconds} s");
 
     cluster.net.name(NAME, &address("b"));
-    let answer = loop {
-        match ask(&peers, meant).await {
+    let result = loop {
+        match ask(&peers, target).await {
             Err(CallError::Refused(_)) => tokio::time::sleep(Duration::from_millis(10)).await,
-            answer => break answer,
+            result => break result,
         }
-        assert!(begun.elapsed() < PATIENCE, "it is never asked for where the name leads now");
+        assert!(start.elapsed() < PATIENCE, "the name is never resolved again");
     };
-    assert!(answer.is_ok(), "{answer:?}");
+    assert!(result.is_ok(), "{result:?}");
     assert_eq!(cluster.net.connections_to(NAME), made + 1);
 }
 
-/// A proxy answers in the place of a replica that restarts, or another service has its old address: their
-/// connections are sound, and would last for ever.
+/// A proxy responds for a restarting replica, or another service has its old address. Such a
+/// connection is healthy, and would otherwise never be replaced.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_connection_to_who_is_no_replica_is_made_anew() {
+async fn a_connection_to_a_non_replica_is_recreated() {
     let cluster = Cluster::of(THREE, 20_000).await;
     let status = cluster.replica("a").status();
-    let meant = status.members.iter().find(|member| member.name == "b").unwrap().id;
-    for (stranger, answer) in [
+    let target = status.members.iter().find(|member| member.name == "b").unwrap().id;
+    for (non_replica, result) in [
         ("127.0.0.9:2", CallError::Lost("503 Service Unavailable".to_owned())),
         ("127.0.0.9:3", CallError::Failed("unknown service".to_owned())),
     ] {
@@ -67,33 +67,33 @@ async fn a_connection_to_who_is_no_replica_is_made_anew() {
             cluster.net.at("127.0.0.9:1"),
             Route { cluster: status.cluster_id.unwrap(), from: 9, ..Route::default() },
         );
-        cluster.net.put_stranger(stranger, answer.clone());
-        cluster.net.name(NAME, stranger);
-        assert_eq!(ask(&peers, meant).await.unwrap_err(), answer);
+        cluster.net.put_stranger(non_replica, result.clone());
+        cluster.net.name(NAME, non_replica);
+        assert_eq!(ask(&peers, target).await.unwrap_err(), result);
         cluster.net.name(NAME, &address("b"));
-        let begun = Instant::now();
-        while let Err(err) = ask(&peers, meant).await {
-            assert_eq!(err, answer);
-            assert!(begun.elapsed() < PATIENCE, "it is never asked for where the name leads now");
+        let start = Instant::now();
+        while let Err(err) = ask(&peers, target).await {
+            assert_eq!(err, result);
+            assert!(start.elapsed() < PATIENCE, "the name is never resolved again");
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_connection_that_never_brings_an_answer_is_made_anew_in_time() {
+async fn a_connection_that_never_responds_is_recreated() {
     let net = Net::default();
     net.put_stranger(NAME, CallError::Timeout);
     let peers =
         Peers::new(net.at("127.0.0.9:1"), Route { cluster: [1; 16], from: 9, ..Route::default() });
-    let begun = Instant::now();
+    let start = Instant::now();
     while net.connections_to(NAME) < 2 {
         assert_eq!(ask(&peers, 5).await.unwrap_err(), CallError::Timeout);
         tokio::time::sleep(Duration::from_millis(100)).await;
-        assert!(begun.elapsed() < Duration::from_mins(1), "it is kept for good");
+        assert!(start.elapsed() < Duration::from_mins(1), "the connection is never replaced");
     }
-    // A slow name service must have had its time.
-    assert!(begun.elapsed() > PEER_LOOKUP_TIMEOUT + PEER_CONNECT_TIMEOUT);
+    // A slow DNS lookup must have had time to finish.
+    assert!(start.elapsed() > PEER_LOOKUP_TIMEOUT + PEER_CONNECT_TIMEOUT);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -105,13 +105,13 @@ async fn a_replica_that_was_away_too_long_catches_up_by_snapshot() {
         THREE.iter().copied().find(|name| *name != leader).unwrap()
     };
     cluster.stop(away).await;
-    let there: Vec<&str> = THREE.iter().copied().filter(|name| *name != away).collect();
+    let running: Vec<&str> = THREE.iter().copied().filter(|name| *name != away).collect();
     let mut request = 1;
-    // Until the log that it lacks is purged on both.
+    // Push until both have compacted the entries that the stopped replica lacks.
     let deadline = Instant::now() + PATIENCE;
-    while there.iter().any(|name| !purged_beyond(cluster.replica(name), 30)) {
+    while running.iter().any(|name| !purged_beyond(cluster.replica(name), 30)) {
         assert!(Instant::now() < deadline, "the log is not purged");
-        for at in &there {
+        for at in &running {
             cluster.push(at, request, &format!("job{}", request % 50), 1.0).await;
             request += 1;
         }
@@ -119,7 +119,7 @@ async fn a_replica_that_was_away_too_long_catches_up_by_snapshot() {
     cluster.start(away).await;
     cluster.until_ready(&[away]).await;
     cluster.agree(THREE).await;
-    // It is a full member again, on the disk too.
+    // The snapshot is durable: the replica is still a full member after a restart.
     cluster.stop(away).await;
     cluster.start(away).await;
     cluster.until_ready(&[away]).await;

@@ -1,4 +1,4 @@
-//! Changes and reads at any replica.
+//! Pushes and reads through any replica.
 
 use tokio::time::Instant;
 
@@ -10,8 +10,8 @@ use crate::raft::replica::Reading;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_pushes_share_log_entries() {
-    let folder = tempfile::tempdir().unwrap();
-    let replica = start(&folder, 20_000).await;
+    let dir = tempfile::tempdir().unwrap();
+    let replica = start(&dir, 20_000).await;
     let pushes = (0..500_u64).map(|n| {
         let replica = replica.clone();
         tokio::spawn(async move { replica.propose(id(n), push("j", 1.0), soon()).await.unwrap() })
@@ -26,12 +26,12 @@ async fn concurrent_pushes_share_log_entries() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn any_replica_takes_anything_and_all_say_the_same() {
+async fn every_replica_accepts_pushes_and_all_agree() {
     let cluster = Cluster::of(THREE, 20_000).await;
     for request in 0..60 {
         let at = THREE[usize::try_from(request).unwrap() % 3];
         cluster.push(at, request, &format!("job{}", request % 7), 1.0).await;
-        // What was acknowledged anywhere is seen everywhere at once.
+        // A push acknowledged by one replica is immediately visible on the others.
         let other = THREE[usize::try_from(request + 1).unwrap() % 3];
         assert_eq!(cluster.read(other).await.view.group_count(), (request + 1).min(7));
     }
@@ -45,15 +45,15 @@ async fn any_replica_takes_anything_and_all_say_the_same() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_push_whose_answer_is_lost_takes_effect_once() {
+async fn a_push_whose_response_is_lost_takes_effect_once() {
     let cluster = Cluster::of(THREE, 20_000).await;
     let leader = cluster.leader_among(THREE).await;
     let follower = THREE.iter().copied().find(|name| *name != leader).unwrap();
-    // The leader hears the follower; the follower does not hear the leader.
+    // Only the direction from the leader to the follower is cut.
     cluster.net.cut(&address(leader), &address(follower));
     let replica = cluster.replica(follower).clone();
     let first = tokio::spawn(async move { replica.propose(id(1), push("job", 1.0), soon()).await });
-    // It was committed all the same, and another client pushes over it.
+    // The push commits anyway, and another client overwrites it.
     let deadline = Instant::now() + PATIENCE;
     while cluster.read(leader).await.view.group_count() == 0 {
         assert!(Instant::now() < deadline, "the push was not forwarded");
@@ -62,7 +62,7 @@ async fn a_push_whose_answer_is_lost_takes_effect_once() {
     let digest = value_of(&cluster.read(leader).await);
     cluster.net.heal();
     assert_eq!(first.await.unwrap().unwrap().outcome, Outcome::Applied);
-    assert_eq!(value_of(&cluster.read(follower).await), digest, "the retry came too late to count");
+    assert_eq!(value_of(&cluster.read(follower).await), digest, "the retry was applied again");
 }
 
 /// The pushed value in the exposition of the one group.

@@ -1,4 +1,4 @@
-//! Calls that are not meant for who gets them.
+//! Calls that are addressed to another replica or cluster.
 
 use std::time::Duration;
 
@@ -9,11 +9,11 @@ use super::cluster::{Cluster, THREE, address};
 use crate::pb::v1;
 use crate::raft::transport::{Call, CallError, Lane, Peer, Route};
 
-/// Higher than any that comes about here.
+/// Higher than any term that these tests reach.
 const TERM: u64 = 1_000;
 
-/// What is said to every call that only a certain member of a certain cluster may answer.
-async fn answers(peer: &dyn Peer, call: Call) -> Vec<(&'static str, Option<CallError>)> {
+/// Makes every call that must be addressed to a specific member, and returns each call's error.
+async fn call_errors(peer: &dyn Peer, call: Call) -> Vec<(&'static str, Option<CallError>)> {
     let vote = v1::Vote { term: TERM, node_id: call.route.from, committed: false };
     let vote = v1::VoteRequest { vote: Some(vote), ..v1::VoteRequest::default() };
     let append = stream::iter([v1::AppendRequest::default()]).boxed();
@@ -30,37 +30,37 @@ async fn answers(peer: &dyn Peer, call: Call) -> Vec<(&'static str, Option<CallE
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_call_for_another_cluster_or_another_replica_is_refused() {
+async fn a_call_for_another_cluster_or_replica_is_rejected() {
     let cluster = Cluster::of(THREE, 20_000).await;
     let leader = cluster.leader_among(THREE).await;
     let before = cluster.replica(leader).status();
     let id_of = |name: &str| before.members.iter().find(|member| member.name == name).unwrap().id;
     let other = THREE.iter().copied().find(|name| *name != leader).unwrap();
     let peer = cluster.net.at("127.0.0.9:1").connect(&address(leader), Lane::Control);
-    // Somebody whom it knows is asking.
-    let meant = Route {
+    // The caller is a known member.
+    let valid = Route {
         cluster: before.cluster_id.unwrap(),
         from: id_of(other),
         to: id_of(leader),
         ..Route::default()
     };
     for (route, reason) in [
-        (Route { cluster: [1; 16], ..meant }, "belongs to another cluster"),
-        (Route { to: id_of(other), ..meant }, "is not here"),
+        (Route { cluster: [1; 16], ..valid }, "belongs to another cluster"),
+        (Route { to: id_of(other), ..valid }, "is not here"),
     ] {
         let call = Call { route, timeout: Duration::from_secs(10) };
-        for (name, answer) in answers(&*peer, call).await {
+        for (name, error) in call_errors(&*peer, call).await {
             assert!(
-                matches!(&answer, Some(CallError::Refused(text)) if text.contains(reason)),
-                "{name}: {answer:?} instead of {reason:?}"
+                matches!(&error, Some(CallError::Refused(text)) if text.contains(reason)),
+                "{name}: {error:?} instead of {reason:?}"
             );
         }
     }
     assert!(cluster.replica(leader).status().term < TERM, "a vote was counted");
 
-    let call = Call { route: meant, timeout: Duration::from_secs(10) };
-    for (name, answer) in answers(&*peer, call).await {
-        assert!(!matches!(answer, Some(CallError::Refused(_))), "{name}: {answer:?}");
+    let call = Call { route: valid, timeout: Duration::from_secs(10) };
+    for (name, error) in call_errors(&*peer, call).await {
+        assert!(!matches!(error, Some(CallError::Refused(_))), "{name}: {error:?}");
     }
     cluster.agree(THREE).await;
 }

@@ -1,4 +1,4 @@
-//! How old a state may be that is handed out without asking anybody.
+//! Staleness bounds for reads that are served without contacting the leader.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::raft::replica::Consistency;
 use crate::raft::state::last_applied::LastApplied;
 use crate::raft::transport::Lane;
 
-/// It is followed, but what it has not heard of may be committed until something of its own is.
+/// The leader has a quorum, but cannot know the commit index until it commits an entry of its term.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_leader_that_cannot_commit_does_not_claim_to_be_fresh() {
     let cluster = Cluster::of(THREE, 20_000).await;
@@ -29,32 +29,32 @@ async fn a_new_leader_that_cannot_commit_does_not_claim_to_be_fresh() {
         age.is_none_or(|age| age > Duration::from_millis(500)).then_some(())
     })
     .await;
-    let refused = cluster.replica(next).read(fresh, soon()).await.map(|reading| reading.age);
-    assert!(matches!(refused, Err(Unavailable::TooStale { .. })), "{refused:?}");
-    assert!(cluster.replica(next).status().healthy, "it is followed");
+    let result = cluster.replica(next).read(fresh, soon()).await.map(|reading| reading.age);
+    assert!(matches!(result, Err(Unavailable::TooStale { .. })), "{result:?}");
+    assert!(cluster.replica(next).status().healthy, "the leader has a quorum");
     cluster.net.heal();
     cluster.agree(THREE).await;
     assert!(cluster.replica(next).read(fresh, soon()).await.is_ok());
 }
 
-/// It is followed and has committed something of its own, but has not applied what the leader before it
-/// has acknowledged.
+/// The leader has a quorum and has committed an entry of its term, but has not applied what its
+/// predecessor acknowledged.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_leader_is_not_fresh_before_it_has_caught_up_with_its_log() {
     let cluster = Cluster::of(THREE, 20_000).await;
     let leader = cluster.leader_among(THREE).await;
     cluster.push(leader, 1, "job", 1.0).await;
     let running = cluster.replica(leader).running().unwrap();
-    eventually("a leader that is followed to be fresh", || running.staleness()).await;
+    eventually("the leader to be fresh", || running.staleness()).await;
     running.machine.replace(GroupStore::new([0; 16]), LastApplied::default());
     assert_eq!(running.staleness(), None);
 }
 
-/// Two followers have answered to an entry, and follow another leader by the time that their answers
-/// arrive. The first one commits the entry, of which the leader sends word to the second, whose answer
-/// is not one to that.
+/// Two followers acknowledge an entry, but follow a new leader when their responses arrive. The
+/// first response commits the entry, and the old leader sends the commit index to the second
+/// follower, whose late response must not be taken for a response to that.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_was_replaced_is_not_confirmed_by_late_answers() {
+async fn a_deposed_leader_is_not_confirmed_by_late_responses() {
     let cluster = Cluster::of(THREE, 20_000).await;
     let old = cluster.leader_among(THREE).await;
     let others: Vec<&str> = THREE.iter().copied().filter(|name| *name != old).collect();
@@ -78,27 +78,29 @@ async fn a_leader_that_was_replaced_is_not_confirmed_by_late_answers() {
     let replica = cluster.replica(old).clone();
     let read = tokio::spawn(async move { replica.read(Consistency::Linearizable, soon()).await });
     let stopped = |to: &str, lane| cluster.net.stopped(&address(old), &address(to), lane);
-    // The read asks for a heartbeat, and others follow.
+    // The read triggers a heartbeat, and more heartbeats follow.
     let heartbeats = stopped(others[0], Lane::Control);
-    eventually("the read to ask", || {
+    eventually("the read's heartbeats", || {
         (stopped(others[0], Lane::Control) > heartbeats + 2).then_some(())
     })
     .await;
-    let words = stopped(others[1], Lane::Log);
+    let appends = stopped(others[1], Lane::Log);
     cluster.net.release(&address(others[0]), &address(old));
-    eventually("word of the commit", || (stopped(others[1], Lane::Log) > words).then_some(()))
-        .await;
+    eventually("the commit index to be sent", || {
+        (stopped(others[1], Lane::Log) > appends).then_some(())
+    })
+    .await;
     cluster.net.release(&address(others[1]), &address(old));
     let id = cluster.replica(others[1]).state().identity.node;
-    eventually("the late answer to arrive", || {
+    eventually("the late response to arrive", || {
         let metrics = cluster.replica(old).running().unwrap().metrics();
         let matched = metrics.replication?.get(&id).copied().flatten();
         (matched.map(|id| id.index) > before).then_some(())
     })
     .await;
     let fresh = Consistency::Stale(Duration::from_millis(100));
-    let refused = cluster.replica(old).read(fresh, soon()).await.map(|reading| reading.age);
-    assert!(matches!(refused, Err(Unavailable::TooStale { .. })), "{refused:?}");
+    let result = cluster.replica(old).read(fresh, soon()).await.map(|reading| reading.age);
+    assert!(matches!(result, Err(Unavailable::TooStale { .. })), "{result:?}");
     cluster.net.heal();
     let groups = read.await.unwrap().unwrap().view.group_count();
     assert_eq!(groups, 3, "what was acknowledged before the read began is not in it");

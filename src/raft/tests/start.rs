@@ -1,4 +1,4 @@
-//! Replicas that come back: with their disk, an old copy of it, a damaged one, or none.
+//! Restarts with an intact, outdated, corrupt or empty disk.
 
 use super::cluster::{Cluster, Node, THREE, eventually};
 use super::{id, let_go, newest, push, soon, start};
@@ -24,7 +24,7 @@ async fn a_restart_keeps_the_state_and_remembers_requests() {
             let applied = replica.propose(id(number), push(&job, 1.0), soon()).await.unwrap();
             assert_eq!(applied.outcome, Outcome::Applied);
         }
-        // The same requests again change nothing, also those of the rounds before.
+        // Retries change nothing, including those of requests from before the restart.
         let before = newest(&replica).await.view;
         for number in 0..(round + 1) * 20 {
             let applied = replica.propose(id(number), push("other", 2.0), soon()).await.unwrap();
@@ -38,7 +38,7 @@ async fn a_restart_keeps_the_state_and_remembers_requests() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_old_copy_of_a_disk_does_not_vote_and_joins_anew() {
+async fn an_old_copy_of_a_disk_does_not_vote_and_rejoins() {
     let mut cluster = Cluster::of(THREE, 20_000).await;
     cluster.push("a", 1, "before", 1.0).await;
     cluster.stop("c").await;
@@ -52,7 +52,7 @@ async fn an_old_copy_of_a_disk_does_not_vote_and_joins_anew() {
     }
     cluster.agree(THREE).await;
     let old = cluster.replica("a").status().members.into_iter().find(|m| m.name == "c").unwrap();
-    // What the others know must survive them.
+    // The peers' record of c's durable index must survive their restart.
     for name in ["a", "b"] {
         eventually("the others to have seen what c has", || {
             let seen = cluster.replica(name).running().unwrap().known_index(old.id);
@@ -79,13 +79,13 @@ async fn an_old_copy_of_a_disk_does_not_vote_and_joins_anew() {
     cluster.until_ready(THREE).await;
     cluster.until_voters("a", THREE).await;
     let new = cluster.replica("a").status().members.into_iter().find(|m| m.name == "c").unwrap();
-    assert_ne!(old.id, new.id, "it went on as the member that had forgotten");
+    assert_ne!(old.id, new.id, "the outdated copy kept its node id");
     assert!(data.join("set-aside-1/IDENTITY").exists());
     cluster.agree(THREE).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_whose_log_is_damaged_joins_anew() {
+async fn a_member_with_a_corrupt_log_rejoins() {
     let mut cluster = Cluster::of(THREE, 20_000).await;
     for request in 0..30 {
         cluster.push("a", request, &format!("job{request}"), 1.0).await;
@@ -100,30 +100,30 @@ async fn a_member_whose_log_is_damaged_joins_anew() {
     cluster.agree(THREE).await;
 }
 
-/// The leader that is left still takes itself for one, and what is on this disk may be on no other.
+/// The remaining replica still considers itself leader, and the corrupt disk may hold the only copy.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_log_is_kept_while_no_quorum_does_without_it() {
+async fn a_corrupt_log_is_kept_until_the_others_have_a_quorum() {
     let mut cluster = Cluster::of(THREE, 20_000).await;
     for request in 0..30 {
         cluster.push("a", request, &format!("job{request}"), 1.0).await;
     }
     let leader = cluster.leader_among(THREE).await;
     let others: Vec<&str> = THREE.iter().copied().filter(|name| *name != leader).collect();
-    let (damaged, away) = (others[0], others[1]);
+    let (corrupt, away) = (others[0], others[1]);
     cluster.stop(away).await;
-    cluster.stop(damaged).await;
-    cluster.cut_log(damaged);
-    cluster.start(damaged).await;
+    cluster.stop(corrupt).await;
+    cluster.cut_log(corrupt);
+    cluster.start(corrupt).await;
     eventually("it to wait for a leader", || {
-        let waits_for = cluster.replica(damaged).state().waits_for();
+        let waits_for = cluster.replica(corrupt).state().waits_for();
         waits_for.contains("once its cluster has a leader").then_some(())
     })
     .await;
-    let aside = cluster.node(damaged).folder.path().join("data/set-aside-1");
-    assert!(!aside.exists());
+    let quarantine = cluster.node(corrupt).folder.path().join("data/set-aside-1");
+    assert!(!quarantine.exists());
     cluster.start(away).await;
     cluster.until_ready(THREE).await;
-    assert!(aside.exists());
+    assert!(quarantine.exists());
     cluster.agree(THREE).await;
 }
 
@@ -132,7 +132,7 @@ async fn a_replica_that_stopped_between_finding_and_joining_joins() {
     let mut cluster = Cluster::of(&["a"], 20_000).await;
     cluster.push("a", 1, "one", 1.0).await;
     cluster.want("a", 2).await;
-    // It knows its cluster and holds nothing of it.
+    // b has stored its cluster id, but no log entry yet.
     let folder = tempfile::tempdir().unwrap();
     let storage = folder::Options {
         path: folder.path().join("data"),
@@ -146,7 +146,7 @@ async fn a_replica_that_stopped_between_finding_and_joining_joins() {
     disk.identify(&identity).unwrap();
     let metrics = crate::telemetry::Metrics::new();
     Recovered::open(disk, identity, &storage, &metrics).unwrap().close();
-    eventually("the folder to be let go", || Folder::lock(&storage.path).ok()).await;
+    eventually("the data directory to be unlocked", || Folder::lock(&storage.path).ok()).await;
     cluster.nodes.push(Node { name: "b", folder, replica: None });
     cluster.start("b").await;
     cluster.until_ready(&["b"]).await;

@@ -1,4 +1,4 @@
-//! The log and the state on a disk, against openraft's own suite and ours.
+//! The log store and the state store, tested with openraft's suite and for recovery.
 
 use std::sync::Arc;
 
@@ -48,10 +48,9 @@ fn the_stores_pass_the_suite_of_openraft() {
     runtime.block_on(Suite::test_all(Stores)).unwrap();
 }
 
-/// A log that has been purged in the meantime has nothing to send, rather than entries that do not
-/// follow on what the peer has.
+/// If the requested entries have been compacted, the log returns none rather than later ones.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_follows_on_purged_entries_is_not_sent() {
+async fn entries_after_a_purged_range_are_not_sent() {
     let (_folder, mut log, _) = Stores.build().await.unwrap();
     let id = |index| LogId::new(LeaderId::new(1, 1).to_committed(), index);
     let blank = |index| Entry { log_id: id(index), payload: EntryPayload::Blank };
@@ -63,28 +62,28 @@ async fn what_follows_on_purged_entries_is_not_sent() {
     };
     assert_eq!(first(&mut log, 2).await, Some(2));
     log.purge(id(4)).await.unwrap();
-    // The log's thread has done it by the time it has done what came after it.
+    // The writer thread works in order, so the purge is done once this vote is saved.
     log.save_vote(&Vote::new(1, 1)).await.unwrap();
     assert_eq!([first(&mut log, 2).await, first(&mut log, 5).await], [None, Some(5)]);
 }
 
-/// openraft applies what stands in the log up to the hint: it counts only beside that very entry.
+/// openraft applies the log up to the commit hint, so the hint is valid only if that entry exists.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_hint_that_the_log_does_not_bear_out_is_ignored() {
+async fn a_commit_hint_that_does_not_match_the_log_is_ignored() {
     let (_folder, mut log, _) = Stores.build().await.unwrap();
     let id = |term, index| LogId::new(LeaderId::new(term, 1).to_committed(), index);
     let blank = |index| Entry { log_id: id(1, index), payload: EntryPayload::Blank };
     log.blocking_append((0..10).map(blank).collect::<Vec<Entry>>()).await.unwrap();
-    for (hint, borne_out) in [(id(1, 9), true), (id(1, 10), false), (id(2, 9), false)] {
+    for (hint, is_valid) in [(id(1, 9), true), (id(1, 10), false), (id(2, 9), false)] {
         log.save_committed(Some(hint)).await.unwrap();
-        assert_eq!(log.read_committed().await.unwrap(), borne_out.then_some(hint));
+        assert_eq!(log.read_committed().await.unwrap(), is_valid.then_some(hint));
     }
     log.save_committed(Some(id(1, 4))).await.unwrap();
     log.purge(id(1, 4)).await.unwrap();
     assert_eq!(log.read_committed().await.unwrap(), None);
 }
 
-/// Several pieces of a rewrite, and what is there when it ends before the last one.
+/// A rewrite takes several batches, and is ignored if it stops before the last one.
 #[test]
 fn a_rewritten_state_database_counts_only_once_it_is_finished() {
     let mut store = GroupStore::new([7; 16]);
@@ -100,8 +99,8 @@ fn a_rewritten_state_database_counts_only_once_it_is_finished() {
     let mut db = StateDb::rewrite(&folder).unwrap();
     write_all(&mut db, &view, &last_applied).unwrap();
     drop(db);
-    let (db, picture) = content::load_state(&folder, [7; 16]).unwrap();
-    assert_eq!(picture.unwrap().store.view().digest(), view.digest());
+    let (db, checkpoint) = content::load_state(&folder, [7; 16]).unwrap();
+    assert_eq!(checkpoint.unwrap().store.view().digest(), view.digest());
     drop(db);
 
     let mut db = StateDb::rewrite(&folder).unwrap();
@@ -109,8 +108,8 @@ fn a_rewritten_state_database_counts_only_once_it_is_finished() {
     db.write(all.collect()).unwrap();
     db.flush().unwrap();
     drop(db);
-    let (db, picture) = content::load_state(&folder, [7; 16]).unwrap();
-    assert!(db.is_none() && picture.is_none(), "without what is last applied it is written anew");
+    let (db, checkpoint) = content::load_state(&folder, [7; 16]).unwrap();
+    assert!(db.is_none() && checkpoint.is_none(), "without a last applied id it is rebuilt");
 }
 
 /// Entries are applied once a quorum has them, so after a crash the state may be ahead of the log, and
@@ -130,8 +129,8 @@ async fn a_log_that_lags_behind_the_state_follows_it() {
         db.flush().unwrap();
         drop(db);
 
-        // The second time there is nothing to do. Before the third the snapshot is lost that the log begins
-        // after, and who lacks what is purged could not be helped.
+        // Round 1 has nothing to repair. Round 2 must recreate the lost snapshot, without which a
+        // follower that lacks compacted entries could not catch up.
         for round in 0..3 {
             let identity = lock.identity().unwrap().unwrap();
             let storage = storage_in(&folder);

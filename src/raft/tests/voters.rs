@@ -1,4 +1,4 @@
-//! How many vote, and who: strangers do not, and whoever is wanted does.
+//! The target voter count, and which members become voters.
 
 use std::time::Duration;
 
@@ -19,22 +19,22 @@ use crate::raft::transport::Route;
 
 const FOUR: &[&str] = &["a", "b", "c", "d"];
 
-/// How many voters a replica knows to be wanted.
-fn wanted_at(cluster: &Cluster, at: &str) -> usize {
+/// The target voter count in a replica's membership.
+fn target_at(cluster: &Cluster, at: &str) -> usize {
     let metrics = cluster.replica(at).running().unwrap().metrics();
     wanted(metrics.membership_config.membership(), 0)
 }
 
-async fn until_wanted(cluster: &Cluster, at: &[&str], voters: usize) {
+async fn until_target(cluster: &Cluster, at: &[&str], voters: usize) {
     for name in at {
-        eventually(&format!("{name} to want {voters} voters"), || {
-            (wanted_at(cluster, name) == voters).then_some(())
+        eventually(&format!("{name} to have a target of {voters} voters"), || {
+            (target_at(cluster, name) == voters).then_some(())
         })
         .await;
     }
 }
 
-/// Why a member does not vote, as another one says.
+/// Why the member `name` is not a voter, as reported by the replica `at`.
 fn detail(cluster: &Cluster, at: &str, name: &str) -> Option<String> {
     let members = cluster.replica(at).status().members;
     let member = members.into_iter().find(|member| member.name == name && !member.voter)?;
@@ -54,18 +54,18 @@ async fn id_of(cluster: &Cluster, at: &str, name: &str) -> u64 {
     .await
 }
 
-/// Each replica of another cluster that joined by mistake was one more voter to miss.
+/// Regression: each replica that joined by mistake became a voter, and raised the quorum.
 #[tokio::test(flavor = "multi_thread")]
-async fn strangers_come_and_go_and_nobody_misses_them() {
+async fn accidental_members_do_not_become_voters() {
     let mut cluster = Cluster::of(&["a"], 20_000).await;
     cluster.push("a", 1, "job", 1.0).await;
     for name in ["b", "c"] {
         cluster.add(name).await;
-        // It serves at once, since there is nothing to wait for.
+        // The learner is ready immediately.
         cluster.until_ready(&[name]).await;
         for at in ["a", name] {
-            eventually(&format!("{at} to say why {name} does not vote"), || {
-                detail(&cluster, at, name)?.contains("as many voters as it wants").then_some(())
+            eventually(&format!("{at} to report why {name} does not vote"), || {
+                detail(&cluster, at, name)?.contains("reached its target voter count").then_some(())
             })
             .await;
         }
@@ -75,14 +75,14 @@ async fn strangers_come_and_go_and_nobody_misses_them() {
         cluster.stop(name).await;
     }
     cluster.push("a", 3, "job", 3.0).await;
-    assert_eq!(wanted_at(&cluster, "a"), 1);
+    assert_eq!(target_at(&cluster, "a"), 1);
 }
 
-/// The same number at all of them, and at whoever joins; and again after a version that drops it.
+/// All members, including new ones, have the same target, and it is restored if an old version drops it.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_wanted_number_is_the_clusters() {
+async fn the_target_voter_count_is_cluster_wide() {
     let mut cluster = Cluster::of(THREE, 20_000).await;
-    until_wanted(&cluster, THREE, 3).await;
+    until_target(&cluster, THREE, 3).await;
     let leader = cluster.leader_among(THREE).await;
     for refused in [0, 1000] {
         let members = &cluster.replica(leader).running().unwrap().members;
@@ -92,30 +92,30 @@ async fn the_wanted_number_is_the_clusters() {
     cluster.want("b", 4).await;
     cluster.add("d").await;
     cluster.until_voters("a", FOUR).await;
-    until_wanted(&cluster, FOUR, 4).await;
+    until_target(&cluster, FOUR, 4).await;
 
     let leader = cluster.leader_among(FOUR).await;
     let running = cluster.replica(leader).running().unwrap();
-    let unsaid = carried(running.metrics().membership_config.membership().nodes(), 0);
-    let unsay = || {
-        let unsaid = ChangeMembers::SetNodes(unsaid.clone());
-        running.raft.change_membership(unsaid, false)
+    let without_target = carried(running.metrics().membership_config.membership().nodes(), 0);
+    let drop_target = || {
+        let without_target = ChangeMembers::SetNodes(without_target.clone());
+        running.raft.change_membership(without_target, false)
     };
-    while unsay().await.is_err() {
+    while drop_target().await.is_err() {
         // The last change is not complete yet.
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    // As many as vote, although three are expected.
-    until_wanted(&cluster, FOUR, 4).await;
+    // The target becomes the current voter count, although `expect` is 3.
+    until_target(&cluster, FOUR, 4).await;
 }
 
-/// Asked for at a follower, as `ctl` may do, which the leader must not take for a replica's own wish.
+/// `ctl` may call a follower. The leader must not mistake the forwarded request for a replica's own.
 #[tokio::test(flavor = "multi_thread")]
-async fn who_is_taken_in_by_an_operator_has_a_place() {
+async fn a_member_added_by_an_operator_raises_the_target() {
     let cluster = Cluster::of(THREE, 20_000).await;
     let leader = cluster.leader_among(THREE).await;
     let follower = THREE.iter().copied().find(|name| *name != leader).unwrap();
-    let asked = |from, change| {
+    let request_change = |from, change| {
         let replica = cluster.replica(follower);
         let route =
             Route { cluster: replica.status().cluster_id.unwrap(), from, ..Route::default() };
@@ -123,16 +123,23 @@ async fn who_is_taken_in_by_an_operator_has_a_place() {
         let service = Service::new(replica.clone());
         async move { service.change_members(route, request).await.unwrap().refused }
     };
-    assert_eq!(asked(98, joins(98, "x")).await, "");
-    until_wanted(&cluster, THREE, 3).await;
-    assert_eq!(asked(0, joins(99, "y")).await, "");
-    until_wanted(&cluster, THREE, 4).await;
-    // Whoever asks again cannot know that the first time was enough.
-    assert_eq!(asked(0, joins(99, "y")).await, "");
-    assert_eq!(wanted_at(&cluster, leader), 4);
-    let by_hand = Wish::of_operator(joins(100, "z"));
-    cluster.replica(leader).running().unwrap().members.change(by_hand, soon()).await.unwrap();
-    until_wanted(&cluster, THREE, 5).await;
+    assert_eq!(request_change(98, joins(98, "x")).await, "");
+    until_target(&cluster, THREE, 3).await;
+    assert_eq!(request_change(0, joins(99, "y")).await, "");
+    until_target(&cluster, THREE, 4).await;
+    // A retry does not raise the target again.
+    assert_eq!(request_change(0, joins(99, "y")).await, "");
+    assert_eq!(target_at(&cluster, leader), 4);
+    let request_by_operator = Wish::of_operator(joins(100, "z"));
+    cluster
+        .replica(leader)
+        .running()
+        .unwrap()
+        .members
+        .change(request_by_operator, soon())
+        .await
+        .unwrap();
+    until_target(&cluster, THREE, 5).await;
 }
 
 /// The address of a fenced replica may lead to another one by the time the call arrives.
@@ -146,22 +153,28 @@ async fn an_unfence_for_another_node_is_rejected() {
         service.change_members(Route::default(), request)
     };
     assert_eq!(unfence("a").await.unwrap().refused, "this replica is not fenced");
-    assert!(unfence("b").await.unwrap_err().to_string().contains("another replica, a, is there"));
+    assert!(
+        unfence("b")
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("another replica, a, has this address")
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_is_promoted_by_an_operator_votes_at_once() {
+async fn a_member_promoted_by_an_operator_votes_immediately() {
     let mut cluster = Cluster::of(THREE, 20_000).await;
     cluster.add("d").await;
     let id = id_of(&cluster, "a", "d").await;
     cluster.replica("b").change_members(MemberChange::Promote(id), soon()).await.unwrap();
     cluster.until_voters("a", FOUR).await;
-    until_wanted(&cluster, FOUR, 4).await;
+    until_target(&cluster, FOUR, 4).await;
 }
 
-/// A container without a volume has another name each time.
+/// A container without a volume gets a new name at every start.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_voter_that_is_gone_for_long_gives_its_place_to_whoever_waits() {
+async fn a_learner_replaces_a_voter_that_is_down_for_long() {
     const AFTER: Duration = Duration::from_secs(4);
     let mut cluster = Cluster::of(THREE, 20_000).await;
     for name in THREE {
@@ -172,20 +185,20 @@ async fn a_voter_that_is_gone_for_long_gives_its_place_to_whoever_waits() {
         cluster.start(name).await;
     }
     cluster.until_ready(THREE).await;
-    let gone = Instant::now();
+    let stopped_at = Instant::now();
     cluster.stop("c").await;
     cluster.add("d").await;
-    eventually("d to say for what it waits", || {
-        detail(&cluster, "a", "d")?.contains("it takes the place of c once").then_some(())
+    eventually("d to report what it waits for", || {
+        detail(&cluster, "a", "d")?.contains("it replaces c once").then_some(())
     })
     .await;
-    eventually("d to vote in the place of c", || {
+    eventually("d to replace c", || {
         let members = cluster.members_of("a");
         let names: Vec<&str> = members.iter().filter(|m| m.2).map(|m| m.0.as_str()).collect();
         (names == ["a", "b", "d"]).then_some(())
     })
     .await;
-    assert!(gone.elapsed() > AFTER, "{:?}", gone.elapsed());
+    assert!(stopped_at.elapsed() > AFTER, "{:?}", stopped_at.elapsed());
     cluster.push("d", 1, "job", 1.0).await;
 }
 
@@ -196,7 +209,7 @@ async fn learners_that_are_gone_do_not_fill_the_cluster() {
     for node in 1..MEMBERS_MAX as u64 {
         members.change(joins(node, &format!("x{node}")), soon()).await.unwrap();
     }
-    // The status shows a change a moment after it is answered.
+    // The status shows a change shortly after its response.
     eventually("all to be shown", || (cluster.members_of("a").len() == MEMBERS_MAX).then_some(()))
         .await;
     let deadline = soon();

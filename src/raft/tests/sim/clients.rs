@@ -1,4 +1,4 @@
-//! Clients that push, scrape and retry, and what they were told.
+//! Simulated clients that push, scrape and retry, and the history of their responses.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,12 +15,12 @@ use crate::group::{Change, GroupingKey, Outcome, RequestId, Schedule, Selection,
 use crate::raft::replica::{Consistency, Replica};
 use crate::time::clock::UnixNanos;
 
-/// How long a client waits.
-const PATIENCE: Duration = Duration::from_millis(1500);
+/// The clients' request timeout.
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(1500);
 /// Groups that all clients push to.
 const HOT_GROUPS: u64 = 4;
 
-/// What a group shows.
+/// The observable state of a group.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Shown {
     pub(super) metrics: Option<Bytes>,
@@ -28,19 +28,19 @@ pub(super) struct Shown {
     pub(super) failed: Option<i64>,
     pub(super) ttl: Option<Duration>,
     pub(super) expires: Option<i64>,
-    /// How often a push is expected, by when, and whether it is overdue.
+    /// The expected push interval, when the next push is due, and whether it is overdue.
     pub(super) expected: Option<(Duration, i64, bool)>,
 }
 
 pub(super) type Groups = BTreeMap<String, Shown>;
 
-/// An answer: between which places of the order it was awaited, and for which log index it speaks.
+/// A completed request: the logical times of its start and end, and the log index of its response.
 #[derive(Debug, Clone)]
 pub(super) struct Told {
     pub(super) begun: u64,
     pub(super) ended: u64,
     pub(super) index: u64,
-    /// Whose; `None`: that changed meanwhile.
+    /// The cluster that responded; `None` if the replica changed clusters during the request.
     pub(super) cluster: Option<[u8; 16]>,
     pub(super) what: What,
 }
@@ -51,7 +51,7 @@ pub(super) enum What {
     Read { at: &'static str, groups: Groups, digest: u128 },
 }
 
-/// All answers.
+/// All completed requests, in order of completion.
 #[derive(Clone, Default)]
 pub(super) struct History(Arc<Mutex<Vec<Told>>>);
 
@@ -60,13 +60,13 @@ impl History {
         self.0.lock().clone()
     }
 
-    /// Those after the first so many.
+    /// The operations after the first `count`.
     pub(super) fn told_after(&self, count: usize) -> Vec<Told> {
         self.0.lock()[count..].to_vec()
     }
 
-    fn note(&self, told: Told) {
-        self.0.lock().push(told);
+    fn record(&self, operation: Told) {
+        self.0.lock().push(operation);
     }
 }
 
@@ -103,18 +103,18 @@ impl Client {
         Client { world, history, number, requests: 0, last: None }
     }
 
-    /// Works until the world says that it is over.
+    /// Sends random requests until the run ends.
     pub(super) async fn run(mut self) {
         while !self.world.is_over() {
             let at = self.world.random.index(NODES);
             let kind = self.world.random.below(10);
             if kind < 3 {
-                self.read(at, PATIENCE).await;
+                self.read(at, REQUEST_TIMEOUT).await;
             } else {
-                let again = self.last.clone().filter(|_| kind == 3);
-                let (id, change) = again.unwrap_or_else(|| self.change(kind));
+                let retry = self.last.clone().filter(|_| kind == 3);
+                let (id, change) = retry.unwrap_or_else(|| self.change(kind));
                 self.last = Some((id, change.clone()));
-                self.push(at, id, change, PATIENCE).await;
+                self.push(at, id, change, REQUEST_TIMEOUT).await;
             }
             let pause = self.world.random.millis(1, 60);
             tokio::time::sleep(pause).await;
@@ -126,7 +126,7 @@ impl Client {
         let number = self.number * 1_000_000 + self.requests;
         let hot = format!("hot{}", self.world.random.below(HOT_GROUPS));
         let key = |name: String| GroupingKey::new([("job".to_owned(), name)]);
-        #[expect(clippy::cast_precision_loss, reason = "far below the limit of whole doubles")]
+        #[expect(clippy::cast_precision_loss, reason = "far below 2^53")]
         let value = number as f64;
         let change = match kind {
             4 | 5 => push(&format!("own{number}"), value),
@@ -154,58 +154,58 @@ impl Client {
         Selection { selectors: Selector::parse_all(&[r#"job=~"[a-z0-9]*[12]""#]).unwrap(), before }
     }
 
-    /// Whether there was an answer.
-    async fn push(&self, at: usize, id: RequestId, change: Change, patience: Duration) -> bool {
-        let Some((replica, life)) = self.world.replica(at) else { return false };
+    /// Proposes a change and records the response. Returns whether there was one.
+    async fn push(&self, at: usize, id: RequestId, change: Change, timeout: Duration) -> bool {
+        let Some((replica, process)) = self.world.replica(at) else { return false };
         let before = cluster_of(&replica);
         let begun = self.world.next();
-        let pushed = replica.propose(id, change, Instant::now() + patience).await;
+        let pushed = replica.propose(id, change, Instant::now() + timeout).await;
         let ended = self.world.next();
         match pushed {
-            // What a process says after its end nobody hears.
-            Ok(applied) if life.goes_on() => {
+            // A response from a process that has crashed never reaches the client.
+            Ok(applied) if process.goes_on() => {
                 let what = What::Pushed { id, outcome: applied.outcome };
                 let cluster = before.filter(|_| before == cluster_of(&replica));
-                self.history.note(Told { begun, ended, index: applied.index, cluster, what });
+                self.history.record(Told { begun, ended, index: applied.index, cluster, what });
                 true
             }
             _ => false,
         }
     }
 
-    /// Whether there was an answer.
-    pub(super) async fn read(&self, at: usize, patience: Duration) -> bool {
-        let Some((replica, life)) = self.world.replica(at) else { return false };
+    /// Makes a linearizable read and records the response. Returns whether there was one.
+    pub(super) async fn read(&self, at: usize, timeout: Duration) -> bool {
+        let Some((replica, process)) = self.world.replica(at) else { return false };
         let name = self.world.nodes()[at].name;
         let before = cluster_of(&replica);
         let begun = self.world.next();
-        let read = replica.read(Consistency::Linearizable, Instant::now() + patience).await;
+        let read = replica.read(Consistency::Linearizable, Instant::now() + timeout).await;
         let ended = self.world.next();
         match read {
-            Ok(reading) if life.goes_on() => {
+            Ok(reading) if process.goes_on() => {
                 let (groups, digest) = (shown(&reading.view), reading.view.digest());
                 let what = What::Read { at: name, groups, digest };
                 let cluster = before.filter(|_| before == cluster_of(&replica));
-                self.history.note(Told { begun, ended, index: reading.index, cluster, what });
+                self.history.record(Told { begun, ended, index: reading.index, cluster, what });
                 true
             }
             _ => false,
         }
     }
 
-    /// A push of its own that nobody has made yet; whether there was an answer.
-    pub(super) async fn push_anew(&mut self, at: usize, patience: Duration) -> bool {
+    /// Pushes to a new group. Returns whether there was a response.
+    pub(super) async fn push_anew(&mut self, at: usize, timeout: Duration) -> bool {
         let (id, change) = self.change(4);
-        self.push(at, id, change, patience).await
+        self.push(at, id, change, timeout).await
     }
 }
 
-/// Where it runs now, if it does.
+/// The id of the cluster in which the replica runs Raft, if it does.
 pub(super) fn cluster_of(replica: &Replica) -> Option<[u8; 16]> {
     replica.running().ok().map(|running| running.identity.cluster)
 }
 
-/// Whether a replica takes part as it should.
+/// Whether a replica is healthy and ready.
 pub(super) fn is_ready(replica: &Replica) -> bool {
     let health = replica.health();
     health.healthy.is_ok() && health.ready.iter().all(|check| check.ok)

@@ -1,4 +1,4 @@
-//! One clock that is wrong, the leader's: groups go neither early nor late.
+//! A wrong clock on the leader makes groups expire neither early nor late.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -17,7 +17,7 @@ const MARGIN: Duration = Duration::from_millis(1500);
 const DAY: i64 = 86_400_000_000_000;
 
 #[test]
-fn a_leader_whose_clock_jumps_lets_groups_expire_in_their_time() {
+fn groups_expire_on_time_when_the_leaders_clock_jumps() {
     for jumps in [[0, DAY], [0, -DAY], [DAY, -DAY], [-DAY, DAY]] {
         for dies in [false, true] {
             if let Err(failure) = simulated(1, |world| around_a_push(world, jumps, dies)) {
@@ -28,7 +28,7 @@ fn a_leader_whose_clock_jumps_lets_groups_expire_in_their_time() {
 }
 
 async fn around_a_push(world: World, jumps: [i64; 2], dies: bool) -> Result<(), Vec<String>> {
-    // It makes the clocks go.
+    // The monitor advances the clocks.
     tokio::spawn(monitor::run(world.clone(), monitor::Shared::default(), monitor::INTERVAL));
     (0..NODES).for_each(|index| world.start(index));
     until(&world, FORMING, "to form a cluster", || is_whole(&world)).await;
@@ -45,14 +45,14 @@ async fn around_a_push(world: World, jumps: [i64; 2], dies: bool) -> Result<(), 
     }
     sleep(TTL.saturating_sub(MARGIN)).await;
     if other.view().group_count() != 1 {
-        world.broken("the group went early");
+        world.broken("the group expired early");
     }
-    until(&world, 2 * MARGIN, "for the group to go", || other.view().group_count() == 0).await;
+    until(&world, 2 * MARGIN, "for the group to expire", || other.view().group_count() == 0).await;
     if world.is_broken() { Err(world.all_broken()) } else { Ok(()) }
 }
 
 #[test]
-fn a_leader_that_has_just_started_does_not_go_by_its_own_clock() {
+fn a_leader_that_just_started_does_not_trust_its_own_clock() {
     for seed in 1..=4 {
         if let Err(failure) = simulated(seed, after_a_power_cut) {
             panic!("{}", failure.report());

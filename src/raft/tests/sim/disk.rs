@@ -1,4 +1,4 @@
-//! Disks that take their time: who does the work of the log's thread.
+//! Simulated disk latency: a task that stands in for the log's writer thread.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -15,7 +15,7 @@ use crate::storage::{ByHand, Hands, power};
 /// How long the high-water mark lags behind the log.
 const MARK_LAG: Duration = Duration::from_millis(100);
 
-/// One process, from its start to its end.
+/// One run of a replica's process, from start to crash.
 #[derive(Clone)]
 pub(crate) struct Life {
     disk: PathBuf,
@@ -27,7 +27,7 @@ impl Life {
         Life { disk, ended: Arc::default() }
     }
 
-    /// Whether it has not ended, by itself or in the middle of writing to its disk.
+    /// Whether the process is alive: neither killed nor stopped by a power cut during a write.
     pub(super) fn goes_on(&self) -> bool {
         !self.ended.load(Ordering::Relaxed) && !power::is_gone(&self.disk)
     }
@@ -37,7 +37,7 @@ impl Life {
     }
 }
 
-/// How long a disk takes to sync.
+/// The fsync latency of a simulated disk.
 pub(super) struct Pace {
     random: Arc<Random>,
     stall_micros: AtomicU64,
@@ -48,12 +48,12 @@ impl Pace {
         Pace { random, stall_micros: AtomicU64::new(0) }
     }
 
-    /// Every sync takes so much longer from now on.
+    /// Adds `time` to every sync from now on.
     pub(super) fn stall(&self, time: Duration) {
         self.stall_micros.store(u64::try_from(time.as_micros()).unwrap(), Ordering::Relaxed);
     }
 
-    /// How much fits into one batch. Now and then no more than one operation, as when bodies are large.
+    /// The size limit of the next batch. Half of the batches hold one operation, as with large bodies.
     fn batch_bytes(&self) -> usize {
         if self.random.permille(500) { 1 } else { usize::MAX }
     }
@@ -64,21 +64,21 @@ impl Pace {
     }
 }
 
-/// What opens a log for the simulator.
+/// Drives the writer of each log that one simulated process opens.
 #[derive(Clone)]
 pub(crate) struct HandsOn {
     life: Life,
     pace: Arc<Pace>,
-    /// Logs that are worked on.
+    /// The number of open logs.
     open: Arc<AtomicU64>,
 }
 
 impl HandsOn {
-    pub(super) fn new(life: Life, pace: Arc<Pace>) -> HandsOn {
-        HandsOn { life, pace, open: Arc::default() }
+    pub(super) fn new(process: Life, latency: Arc<Pace>) -> HandsOn {
+        HandsOn { life: process, pace: latency, open: Arc::default() }
     }
 
-    /// Waits until the log can be opened again, for which a thread would be joined.
+    /// Waits until the log can be reopened; the equivalent of joining the writer thread.
     pub(crate) async fn until_closed(&self) {
         while self.open.load(Ordering::Relaxed) > 0 && self.life.goes_on() {
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -86,15 +86,15 @@ impl HandsOn {
     }
 
     pub(crate) fn hands(&self) -> Hands {
-        let (woken, wakes) = (Arc::new(Notify::new()), self.clone());
+        let (woken, driver) = (Arc::new(Notify::new()), self.clone());
         let notify = Arc::clone(&woken);
         Hands {
             woken: Box::new(move || notify.notify_one()),
             take_over: Box::new(move |by_hand| {
-                wakes.open.fetch_add(1, Ordering::Relaxed);
+                driver.open.fetch_add(1, Ordering::Relaxed);
                 tokio::spawn(async move {
-                    work(by_hand, woken, wakes.life, wakes.pace).await;
-                    wakes.open.fetch_sub(1, Ordering::Relaxed);
+                    run_writer(by_hand, woken, driver.life, driver.pace).await;
+                    driver.open.fetch_sub(1, Ordering::Relaxed);
                 });
             }),
         }
@@ -103,20 +103,20 @@ impl HandsOn {
 
 impl fmt::Debug for HandsOn {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.debug_struct("HandsOn").finish_non_exhaustive()
+        out.debug_struct("LogDriver").finish_non_exhaustive()
     }
 }
 
-async fn work(mut log: ByHand, woken: Arc<Notify>, life: Life, pace: Arc<Pace>) {
+async fn run_writer(mut log: ByHand, woken: Arc<Notify>, process: Life, latency: Arc<Pace>) {
     let mut mark_due: Option<Instant> = None;
-    while life.goes_on() {
+    while process.goes_on() {
         if mark_due.is_some_and(|due| due <= Instant::now()) {
             log.sync_mark();
             mark_due = None;
         }
-        if let Some(taken) = log.take(pace.batch_bytes()) {
-            tokio::time::sleep(pace.sync_time()).await;
-            if !life.goes_on() || !log.work_off(taken) {
+        if let Some(batch) = log.take(latency.batch_bytes()) {
+            tokio::time::sleep(latency.sync_time()).await;
+            if !process.goes_on() || !log.work_off(batch) {
                 return;
             }
             mark_due.get_or_insert_with(|| Instant::now() + MARK_LAG);

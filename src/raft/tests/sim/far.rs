@@ -1,4 +1,4 @@
-//! Replicas that are far from each other, and lose their leader.
+//! Leader failover with high network latency.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,25 +10,24 @@ use super::world::{NODES, World};
 use super::{FORMING, is_whole, simulated, until};
 use crate::storage::power::Cut;
 
-/// What a message takes: with its answer up to the whole election timeout.
+/// One-way latency; a round trip takes up to the full election timeout.
 const FAR_MS: (u64, u64) = (40, 200);
-/// Until the leader is heard over these links as steadily as it can be.
+/// Time for the cluster to stabilize at this latency.
 const SETTLING: Duration = Duration::from_secs(2);
-/// An election takes two questions with their answers after a timeout and a half; then some more for
-/// those who stand at the same time.
+/// An election takes 1.5 election timeouts and two round trips, plus retries after split votes.
 const ELECTION_MAX: Duration = Duration::from_secs(4);
 const SEEDS: u64 = 40;
-/// How long a push may take: the way to the leader, a new stream to the followers, the way back.
+/// Timeout for a push: forwarding to the leader, opening streams to the followers, and the response.
 const PUSH_MAX: Duration = Duration::from_secs(3);
-/// Half as far, and how long nobody pushes then: the leader must stay, by its heartbeats alone.
+/// Half the latency, and the idle time for which heartbeats alone must keep the leader in office.
 const NEARER_MS: (u64, u64) = (20, 95);
-const SILENCE: Duration = Duration::from_secs(5);
+const IDLE_TIME: Duration = Duration::from_secs(5);
 
-/// Found by tests/jepsen-like: votes that took longer than half of the election timeout did not count;
-/// the new leader could not open a stream within less than a heartbeat interval, so that nothing was
-/// ever replicated; and since heartbeats were answered too late for it, it took itself for abandoned.
+/// Regression from tests/jepsen-like. Votes slower than half the election timeout were ignored; the
+/// new leader could not open a stream within a heartbeat interval, so it never replicated; and late
+/// heartbeat responses made it conclude that it had lost its quorum.
 #[test]
-fn replicas_that_are_far_from_each_other_soon_have_another_leader_that_stays() {
+fn distant_replicas_soon_elect_a_stable_leader() {
     for seed in 0..SEEDS {
         if let Err(failure) = simulated(seed, lose_leader) {
             panic!("{}", failure.report());
@@ -39,11 +38,13 @@ fn replicas_that_are_far_from_each_other_soon_have_another_leader_that_stays() {
 async fn lose_leader(world: World) -> Result<(), Vec<String>> {
     (0..NODES).for_each(|index| world.start(index));
     until(&world, FORMING, "to form a cluster", || is_whole(&world)).await;
-    let far = |way| world.net.set_weather(Weather { far: Some(way), ..Weather::default() });
+    let far = |latency| world.net.set_weather(Weather { far: Some(latency), ..Weather::default() });
     far(FAR_MS);
     tokio::time::sleep(SETTLING).await;
-    until(&world, ELECTION_MAX, "to agree on a leader from afar", || leader(&world).is_some())
-        .await;
+    until(&world, ELECTION_MAX, "to agree on a leader at high latency", || {
+        leader(&world).is_some()
+    })
+    .await;
     if let Some(leader) = (0..NODES).find(|index| leads(&world, *index)) {
         world.end_process(leader, Cut::Killed);
     }
@@ -57,14 +58,14 @@ async fn lose_leader(world: World) -> Result<(), Vec<String>> {
     far(NEARER_MS);
     until(&world, ELECTION_MAX, "to agree on a leader", || leader(&world).is_some()).await;
     let elected = leader(&world);
-    tokio::time::sleep(SILENCE).await;
+    tokio::time::sleep(IDLE_TIME).await;
     if leader(&world) != elected {
         world.broken("the leader changed while nothing happened");
     }
     if world.is_broken() { Err(world.all_broken()) } else { Ok(()) }
 }
 
-/// Who leads, if all that run say the same and it is one of them.
+/// The leader, if all running replicas agree on it and it is one of them.
 fn leader(world: &World) -> Option<u64> {
     let running: Vec<_> = (0..NODES).filter_map(|index| world.replica(index)).collect();
     let views = running.iter().map(|(replica, _)| {

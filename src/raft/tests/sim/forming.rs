@@ -1,4 +1,4 @@
-//! A cluster that is being formed while a disk is slow and its power fails.
+//! A power cut on a slow disk during bootstrap.
 
 use std::time::Duration;
 
@@ -6,16 +6,15 @@ use super::world::{NODES, World};
 use super::{FORMING, is_whole, simulated, until};
 use crate::storage::power::Cut;
 
-/// How much longer each sync of the slow disk takes: long enough for others to hear of what is not
-/// on it yet.
+/// Extra sync latency: long enough for peers to learn of an entry before it is durable.
 const STALL: Duration = Duration::from_millis(700);
-/// From when on the power may fail, how far apart it is tried, and until when: by then it has formed.
+/// The times of the power cut: first, step, and last, by when the cluster has formed.
 const MOMENTS_MS: (u64, usize, u64) = (50, 100, 2000);
 
-/// Found by chance: a founder said that its cluster exists while its first entry was on its way to a
-/// slow disk. Another replica joined, the power cut took the entry, and both waited for ever.
+/// Regression: a founder announced its cluster before its first entry was durable. Another replica
+/// joined, the power cut lost the entry, and both waited forever.
 #[test]
-fn a_power_cut_while_it_forms_leaves_one_that_forms_again() {
+fn bootstrap_recovers_from_a_power_cut() {
     let (from, step, to) = MOMENTS_MS;
     for slow in 0..NODES {
         for moment in (from..to).step_by(step) {

@@ -1,4 +1,4 @@
-//! A replica that joins by an entry which is lost before a quorum has it on disk.
+//! A replica joins through a membership entry that is lost before a quorum has persisted it.
 
 use std::time::Duration;
 
@@ -6,20 +6,19 @@ use super::world::{NODES, World};
 use super::{FORMING, is_whole, simulated, until};
 use crate::storage::power::Cut;
 
-/// How much longer each sync of the voters' disks takes: long enough for the one that joins to have
-/// the entry before them.
+/// Extra sync latency of the voters, so that the joining replica persists the entry first.
 const STALL: Duration = Duration::from_millis(700);
-/// When the power fails after it was started, how far apart that is tried, and until when.
+/// The times of the power cut after the joining replica starts: first, step and last.
 const MOMENTS_MS: (u64, usize, u64) = (50, 50, 1500);
-/// How long nobody takes the place of one with its name, which may be alive.
-const AWAY: Duration = Duration::from_millis(2500);
-/// Who loses its disk and joins anew.
-const JOINS: usize = 2;
+/// Downtime after which a new node may replace a member of the same name.
+const DOWNTIME: Duration = Duration::from_millis(2500);
+/// The index of the replica that loses its disk and rejoins.
+const JOINER: usize = 2;
 
-/// Found by chance: it took itself for a member, and waited for ever for a leader that did not know
-/// it any more.
+/// Regression: the replica considered itself a member, and waited forever for a leader that no
+/// longer knew it.
 #[test]
-fn who_joined_by_an_entry_that_was_lost_joins_again() {
+fn a_replica_whose_join_entry_is_lost_joins_again() {
     let (from, step, to) = MOMENTS_MS;
     for moment in (from..to).step_by(step) {
         let at = Duration::from_millis(moment);
@@ -32,15 +31,15 @@ fn who_joined_by_an_entry_that_was_lost_joins_again() {
 async fn lost_at(world: World, at: Duration) -> Result<(), Vec<String>> {
     (0..NODES).for_each(|index| world.start(index));
     until(&world, FORMING, "to form a cluster", || is_whole(&world)).await;
-    world.end_process(JOINS, Cut::Killed);
-    world.wipe(JOINS);
-    tokio::time::sleep(AWAY).await;
-    let voters = || (0..NODES).filter(|index| *index != JOINS);
+    world.end_process(JOINER, Cut::Killed);
+    world.wipe(JOINER);
+    tokio::time::sleep(DOWNTIME).await;
+    let voters = || (0..NODES).filter(|index| *index != JOINER);
     voters().for_each(|index| world.nodes()[index].pace.stall(STALL));
-    world.start(JOINS);
+    world.start(JOINER);
     tokio::time::sleep(at).await;
     voters().for_each(|index| world.end_process(index, Cut::LosesAll));
-    until(&world, FORMING, "to be whole after a power cut", || {
+    until(&world, FORMING, "to recover after a power cut", || {
         world.calm_down();
         is_whole(&world)
     })

@@ -1,14 +1,13 @@
-//! The simulator: three replicas in one thread, in a time of its own, through whatever chance has it.
+//! The deterministic simulator: three replicas on one thread, in virtual time, under random faults.
 //!
-//! A replica here is the replica, from its storage folder to its answers: start, bootstrap, openraft,
-//! log, high-water mark, snapshots, proposer, reader, members, what it answers its peers. In the place
-//! of gRPC is [`net`], in the place of the disk's fsync [`crate::storage::power`], in the place of the
-//! log's thread [`disk`]; the state database is left out, as after a start that set it aside, and so
-//! is HTTP.
+//! Each replica runs the real code, from the data directory to its responses: startup, bootstrap,
+//! openraft, log, high-water mark, snapshots, proposer, reader, membership and the peer service.
+//! [`net`] replaces gRPC, [`crate::storage::power`] replaces fsync, and [`disk`] replaces the log's
+//! writer thread. HTTP is left out, and so is the state database, as if it had been quarantined.
 //!
-//! A seed decides about everything, so it repeats: see `docs/testing.md`. What would break that is a
-//! `select!` that is not `biased`, tokio's own `watch`, or a thread that wakes a task. `SIM_SEEDS=n`
-//! runs n seeds from a random one, `SIM_SEED=s` one.
+//! The seed determines the entire run; see `docs/testing.md`. A `select!` that is not `biased`,
+//! tokio's own `watch`, or a thread that wakes a task would break that. `SIM_SEEDS=n` runs n seeds
+//! starting at a random one, and `SIM_SEED=s` runs the seed s.
 
 mod clients;
 mod clocks;
@@ -44,20 +43,20 @@ use world::{NODES, World};
 
 use crate::raft::replica::Replica;
 
-/// What a run without other wishes tries.
+/// The number of seeds to run by default.
 const SEEDS: u64 = 60;
-/// How many of them are run twice.
-const SEEDS_TWICE: u64 = 10;
+/// The number of seeds that the determinism test runs twice.
+const REPEATED_SEEDS: u64 = 10;
 const CLIENTS: u64 = 3;
-/// How long faults last, in milliseconds.
-const STORM: (u64, u64) = (1000, 3500);
+/// The range of durations of the fault phase, in milliseconds.
+const FAULT_PHASE_MS: (u64, u64) = (1000, 3500);
 /// How long a new cluster may take to form.
 const FORMING: Duration = Duration::from_secs(20);
-/// How long it may take until all is well again after the last fault.
+/// How long the cluster may take to recover after the last fault.
 const HEALING: Duration = Duration::from_secs(30);
 const LOOK: Duration = Duration::from_millis(50);
 
-/// What happened in a run, in figures.
+/// Statistics of one or more runs.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 struct Figures {
     schedules: u64,
@@ -70,7 +69,7 @@ struct Figures {
     simulated: Duration,
 }
 
-/// What is wrong, and what happened.
+/// A failed run: its seed, the violated invariants, and its log.
 struct Failure {
     seed: u64,
     broken: Vec<String>,
@@ -89,18 +88,17 @@ fn run(seed: u64) -> Result<Figures, Failure> {
     simulated(seed, live)
 }
 
-/// Runs something in a time of its own, with the chance that follows from a seed.
-fn simulated<T, F>(seed: u64, live: impl FnOnce(World) -> F) -> Result<T, Failure>
+/// Runs `scenario` in virtual time, with all randomness derived from `seed`.
+fn simulated<T, F>(seed: u64, scenario: impl FnOnce(World) -> F) -> Result<T, Failure>
 where
     F: Future<Output = Result<T, Vec<String>>>,
 {
-    let (result, story) = told(seed, live);
+    let (result, story) = with_log(seed, scenario);
     result.map_err(|broken| Failure { seed, broken, story })
 }
 
-/// The same with the account of what happened, however it went. Files are named in it as from the folder
-/// of the run.
-fn told<T, F>(seed: u64, live: impl FnOnce(World) -> F) -> (Result<T, Vec<String>>, String)
+/// Like [`simulated`], but always returns the run's log, with paths relative to the run's directory.
+fn with_log<T, F>(seed: u64, scenario: impl FnOnce(World) -> F) -> (Result<T, Vec<String>>, String)
 where
     F: Future<Output = Result<T, Vec<String>>>,
 {
@@ -110,22 +108,23 @@ where
         .start_paused(true)
         .build()
         .unwrap();
-    let account = Story::default();
-    let (result, folder) = runtime.block_on(async {
-        let _written = account.begin();
+    let run_log = Story::default();
+    let (result, dir) = runtime.block_on(async {
+        let _written = run_log.begin();
         let world = World::new(seed);
-        let result = live(world.clone()).await;
+        let result = scenario(world.clone()).await;
         world.close();
         (result, format!("{}/", world.folder().display()))
     });
     drop(runtime);
     random::end();
-    (result, account.lines().replace(&folder, ""))
+    (result, run_log.lines().replace(&dir, ""))
 }
 
+/// The default scenario: clients and random faults, then recovery, then a check of the history.
 async fn live(world: World) -> Result<Figures, Vec<String>> {
     let (record, history) = (monitor::Shared::default(), History::default());
-    let watching =
+    let monitoring =
         tokio::spawn(monitor::run(world.clone(), Arc::clone(&record), monitor::INTERVAL));
     let early = world.random.permille(200);
     for index in 0..NODES {
@@ -138,19 +137,19 @@ async fn live(world: World) -> Result<Figures, Vec<String>> {
         .map(|number| tokio::spawn(Client::new(world.clone(), history.clone(), number).run()))
         .collect();
     let nemesis = tokio::spawn(nemesis::Nemesis::new(world.clone()).run());
-    tokio::time::sleep(world.random.millis(STORM.0, STORM.1)).await;
+    tokio::time::sleep(world.random.millis(FAULT_PHASE_MS.0, FAULT_PHASE_MS.1)).await;
     world.end();
     for task in clients.into_iter().chain([nemesis]) {
         task.await.unwrap();
     }
     let healed_after = heal(&world, &history).await;
     monitor::look(&world, &record);
-    watching.abort();
+    monitoring.abort();
     let record = record.lock();
-    let told = history.told();
+    let operations = history.told();
     if !world.is_broken() {
-        for wrong in verdict::of(&record, &told) {
-            world.broken(wrong);
+        for violation in verdict::of(&record, &operations) {
+            world.broken(violation);
         }
     }
     let lives = world.nodes().iter().map(|node| node.lives).sum();
@@ -159,7 +158,7 @@ async fn live(world: World) -> Result<Figures, Vec<String>> {
     }
     Ok(Figures {
         schedules: 1,
-        answers: told.len() as u64,
+        answers: operations.len() as u64,
         entries: record.entries.len() as u64,
         leaders: record.leader_changes,
         lives,
@@ -169,29 +168,29 @@ async fn live(world: World) -> Result<Figures, Vec<String>> {
     })
 }
 
-/// Ends all faults; then all must be well soon, and serve.
+/// Ends all faults and checks that every replica serves again. Returns the recovery time.
 async fn heal(world: &World, history: &History) -> Duration {
     tell("no more faults");
-    let begun = tokio::time::Instant::now();
-    until(world, HEALING, "to be whole again", || {
+    let start = tokio::time::Instant::now();
+    until(world, HEALING, "to recover", || {
         world.calm_down();
         is_whole(world)
     })
     .await;
     let mut client = Client::new(world.clone(), history.clone(), CLIENTS + 1);
-    let patience = Duration::from_secs(10);
+    let timeout = Duration::from_secs(10);
     for index in 0..NODES {
         if world.is_broken() {
             break;
         }
-        if !client.push_anew(index, patience).await {
+        if !client.push_anew(index, timeout).await {
             world.broken(format!("a push to replica {index} fails after all faults"));
         }
-        if !client.read(index, patience).await {
+        if !client.read(index, timeout).await {
             world.broken(format!("a read at replica {index} fails after all faults"));
         }
     }
-    let healed_after = begun.elapsed();
+    let healed_after = start.elapsed();
     let mut clocks: Vec<_> =
         world.nodes().iter().map(|it| it.clock.load(Ordering::Relaxed)).collect();
     clocks.sort_unstable();
@@ -217,10 +216,11 @@ fn is_whole(world: &World) -> bool {
         })
 }
 
-async fn until(world: &World, patience: Duration, what: &str, is: impl Fn() -> bool) {
-    let begun = tokio::time::Instant::now();
-    while !is() && !world.is_broken() {
-        if begun.elapsed() > patience {
+/// Waits for `condition`, and records a violation if `timeout` passes first.
+async fn until(world: &World, timeout: Duration, what: &str, condition: impl Fn() -> bool) {
+    let start = tokio::time::Instant::now();
+    while !condition() && !world.is_broken() {
+        if start.elapsed() > timeout {
             let state = (0..world.count()).map(|index| state(world, index)).collect::<Vec<_>>();
             world.broken(format!("it took too long {what}:\n{}", state.join("\n")));
         }
@@ -234,7 +234,7 @@ fn state(world: &World, index: usize) -> String {
     format!("{index}: {:?}; {metrics:?}", replica.health())
 }
 
-/// Runs seeds on as many threads as there are processors, until one fails.
+/// Runs seeds on one thread per CPU, until one fails.
 fn run_all(
     run: fn(u64) -> Result<Figures, Failure>,
     seeds: impl Iterator<Item = u64> + Send,
@@ -273,50 +273,51 @@ fn add(total: &mut Figures, one: Figures) {
     total.simulated += one.simulated;
 }
 
-fn asked(variable: &str) -> Option<u64> {
+fn env_number(variable: &str) -> Option<u64> {
     std::env::var(variable).ok().map(|value| value.parse().unwrap())
 }
 
 #[test]
-fn whatever_chance_has_the_promises_hold() {
+fn invariants_hold_under_random_faults() {
     try_seeds(run, SEEDS);
 }
 
-/// Runs the seeds that are asked for, or so many, until one fails.
-#[expect(clippy::print_stderr, reason = "what was tried is a part of the result")]
-fn try_seeds(run: fn(u64) -> Result<Figures, Failure>, unasked: u64) {
-    let begun = Instant::now();
-    let seeds = match (asked("SIM_SEED"), asked("SIM_SEEDS")) {
+/// Runs the seeds from `SIM_SEED` or `SIM_SEEDS`, or else `default_count` seeds, until one fails.
+#[expect(clippy::print_stderr, reason = "the statistics are part of the result")]
+fn try_seeds(run: fn(u64) -> Result<Figures, Failure>, default_count: u64) {
+    let start = Instant::now();
+    let seeds = match (env_number("SIM_SEED"), env_number("SIM_SEEDS")) {
         (Some(seed), _) => seed..seed + 1,
         (None, Some(count)) => {
             let first: u64 = rand::random_range(0..1 << 40);
             first..first + count
         }
-        (None, None) => 0..unasked,
+        (None, None) => 0..default_count,
     };
     let (figures, failure) = run_all(run, seeds);
-    let took = begun.elapsed();
+    let took = start.elapsed();
     let count = figures.schedules;
     let rate = f64::from(u32::try_from(count).unwrap()) * 60.0 / took.as_secs_f64();
     eprintln!("{count} schedules in {took:?}, {rate:.0} per minute: {figures:?}");
     if let Some(failure) = failure {
         panic!("{}\nafter {count} schedules in {} ms", failure.report(), took.as_millis());
     }
-    assert!(figures.answers > 0 && figures.entries > 0, "nothing was tried");
+    assert!(figures.answers > 0 && figures.entries > 0, "no request completed");
 }
 
 #[test]
 fn a_seed_repeats() {
-    for seed in 0..SEEDS_TWICE {
+    for seed in 0..REPEATED_SEEDS {
         let (first, second) = std::thread::scope(|scope| {
-            let other = scope.spawn(|| told(seed, live));
-            (told(seed, live), other.join().unwrap())
+            let other = scope.spawn(|| with_log(seed, live));
+            (with_log(seed, live), other.join().unwrap())
         });
         let ((figures, story), (other_figures, other_story)) = (&first, &second);
-        let parting = std::iter::zip(story.lines(), other_story.lines()).find(|(a, b)| a != b);
+        let first_difference =
+            std::iter::zip(story.lines(), other_story.lines()).find(|(a, b)| a != b);
         assert!(
             first == second,
-            "seed {seed} does not repeat: {parting:?}\n{story}{figures:?}\n---\n{other_story}{other_figures:?}"
+            "seed {seed} does not repeat: {first_difference:?}\n{story}{figures:?}\n---\n{other_story}{other_figures:?}"
         );
     }
 }

@@ -1,4 +1,4 @@
-//! What must be true at every moment.
+//! Polls all replicas and checks the invariants that must hold at every moment.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,36 +12,36 @@ use super::world::World;
 use crate::raft::node::running::Running;
 use crate::raft::types::{Metrics, convert};
 
-/// How often it looks: a message takes longer on average.
+/// The polling interval, which is shorter than the average message latency.
 pub(super) const INTERVAL: Duration = Duration::from_millis(1);
 
-/// What was seen of one life.
+/// The last observed state of one incarnation of a replica.
 #[derive(Default)]
-struct Seen {
-    /// Its process and its node id. One with a damaged disk may rejoin without a restart.
-    life: (u64, u64),
+struct Observed {
+    /// The start count and the node id. A replica with a corrupt disk can rejoin without a restart.
+    incarnation: (u64, u64),
     applied: u64,
     /// One past the last committed entry that was compared.
     next: u64,
     vote: Promise,
 }
 
-/// What all replicas together have shown.
+/// The observations from all replicas.
 #[derive(Default)]
 pub(super) struct Record {
     /// The committed entries.
     pub(super) entries: BTreeMap<u64, Bytes>,
-    /// Which digests were seen at which applied index, and where.
+    /// Each observed (applied index, digest), and the replica that had it first.
     pub(super) digests: BTreeMap<(u64, u128), &'static str>,
     pub(super) leader_changes: u64,
     leader: Option<u64>,
     pub(super) cluster: [u8; 16],
-    seen: BTreeMap<usize, Seen>,
+    seen: BTreeMap<usize, Observed>,
 }
 
 pub(super) type Shared = Arc<Mutex<Record>>;
 
-/// Looks until the task is aborted.
+/// Checks the replicas and advances their clocks until the task is aborted.
 pub(super) async fn run(world: World, record: Shared, interval: Duration) {
     loop {
         world.collect_dead();
@@ -62,13 +62,13 @@ pub(super) fn look(world: &World, record: &Shared) {
     for index in 0..world.count() {
         let Some((replica, _)) = world.replica(index) else { continue };
         let Ok(running) = replica.running() else { continue };
-        let (name, life) = {
+        let (name, incarnation) = {
             let nodes = world.nodes();
             (nodes[index].name, (nodes[index].lives, running.identity.node))
         };
-        if record.seen.get(&index).is_none_or(|seen| seen.life != life) {
-            record.seen.insert(index, Seen { life, ..Seen::default() });
-            begins(world, index, &running);
+        if record.seen.get(&index).is_none_or(|seen| seen.incarnation != incarnation) {
+            record.seen.insert(index, Observed { incarnation, ..Observed::default() });
+            check_start(world, index, &running);
         }
         let node = running.identity.node;
         if world.nodes()[index].known_as != Some(node) && running.durable_index() > 0 {
@@ -76,30 +76,30 @@ pub(super) fn look(world: &World, record: &Shared) {
         }
         record.cluster = running.identity.cluster;
         let metrics = running.metrics();
-        applied(world, &mut record, index, name, &running);
-        committed(world, &mut record, index, name, (&running, &metrics));
-        voted(world, &mut record, index, name, &metrics);
+        check_applied(world, &mut record, index, name, &running);
+        check_committed(world, &mut record, index, name, (&running, &metrics));
+        check_vote(world, &mut record, index, name, &metrics);
     }
 }
 
-/// What a process begins with: the votes that its disk has told of, and its node id.
-fn begins(world: &World, index: usize, running: &Running) {
+/// Checks that a new incarnation has kept its granted votes and its node id.
+fn check_start(world: &World, index: usize, running: &Running) {
     let node = running.identity.node;
     let vote = running.log.vote().map(|bytes| convert::decode_vote(&bytes).unwrap());
     let vote = vote.map_or((0, 0), |vote| (vote.leader_id.term, vote.leader_id.node_id));
     if let Some(promised) = world.net.promised(node).filter(|promised| *promised > vote) {
-        world.broken(format!("node {node} told others that it voted {promised:?}, now {vote:?}"));
+        world.broken(format!("node {node} granted the vote {promised:?}, but has {vote:?}"));
     }
     let (name, known_as) = {
         let nodes = world.nodes();
         (nodes[index].name, nodes[index].known_as)
     };
     if known_as.is_some_and(|known| known != node) {
-        world.broken(format!("{name} began anew with a disk that is in order"));
+        world.broken(format!("{name} got a new node id although its disk is intact"));
     }
 }
 
-fn applied(
+fn check_applied(
     world: &World,
     record: &mut Record,
     index: usize,
@@ -112,13 +112,13 @@ fn applied(
     if at < before {
         world.broken(format!("{name} went back from entry {before} to {at}"));
     }
-    // An empty state has the digest of its cluster, of which the first may have come to nothing.
+    // An empty state's digest depends on the cluster id, and the first bootstrap may have failed.
     if at > 0 {
         record.digests.entry((at, view.digest())).or_insert(name);
     }
 }
 
-fn committed(
+fn check_committed(
     world: &World,
     record: &mut Record,
     index: usize,
@@ -141,13 +141,19 @@ fn committed(
     }
 }
 
-fn voted(world: &World, record: &mut Record, index: usize, name: &'static str, metrics: &Metrics) {
+fn check_vote(
+    world: &World,
+    record: &mut Record,
+    index: usize,
+    name: &'static str,
+    metrics: &Metrics,
+) {
     let vote = (metrics.vote.leader_id.term, metrics.vote.leader_id.node_id);
     let before = std::mem::replace(&mut record.seen.entry(index).or_default().vote, vote);
     if vote < before {
         world.broken(format!("the vote of {name} went back from {before:?} to {vote:?}"));
     }
-    // A leader that was replaced may not know yet.
+    // A deposed leader may still consider itself the leader.
     if metrics.current_leader == Some(metrics.id) && record.leader < Some(vote.0) {
         record.leader = Some(vote.0);
         record.leader_changes += 1;

@@ -1,7 +1,7 @@
-//! A network that delays, loses, repeats, reorders and holds back what replicas send each other.
+//! A simulated network that delays, drops, duplicates, reorders and holds back peer messages.
 //!
-//! Calls overtake each other. The messages of one stream do not, as over TCP: a stream that loses one
-//! ends. A copy of an append may come again later, on a stream of its own.
+//! Calls can be reordered. As over TCP, the messages of one stream cannot, and a lost message ends
+//! its stream. A duplicate of an append can arrive later on a new stream.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,19 +19,19 @@ use crate::raft::transport::{
     Answer, Answers, Call, CallError, Lane, Peer, Requests, Route, Transport,
 };
 
-/// How often what is held back looks whether the way is free.
+/// How often a held message checks whether its link has reopened.
 const HELD_PAUSE: Duration = Duration::from_millis(25);
 
-/// What happens to messages of a direction that is not open.
+/// What happens to messages on a closed link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Closed {
     /// They are lost.
     Cut,
-    /// They wait until it is open again.
+    /// They are delivered when the link reopens.
     Held,
 }
 
-/// How bad the network is, in thousandths.
+/// Network fault rates, in permille, and latency.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Weather {
     pub(super) lost: u64,
@@ -39,11 +39,11 @@ pub(super) struct Weather {
     /// Messages that take much longer than others.
     pub(super) late: u64,
     pub(super) spoiled: u64,
-    /// What every message takes beyond that, from and to, in milliseconds.
+    /// The range of extra latency for every message, in milliseconds.
     pub(super) far: Option<(u64, u64)>,
 }
 
-/// A vote by its order: term, then node.
+/// A vote as (term, node id), which is also its sort order.
 pub(super) type Promise = (u64, u64);
 
 #[derive(Clone)]
@@ -54,10 +54,10 @@ pub(super) struct SimNet {
 
 #[derive(Default)]
 struct Inner {
-    there: BTreeMap<String, (Service, Life)>,
+    services: BTreeMap<String, (Service, Life)>,
     closed: BTreeMap<(String, String), Closed>,
     weather: Weather,
-    /// The highest vote that each node has told anybody of.
+    /// The highest vote that each node has granted or acknowledged to a peer.
     promised: BTreeMap<u64, Promise>,
     calls: u64,
 }
@@ -67,16 +67,20 @@ impl SimNet {
         SimNet { random, inner: Arc::default() }
     }
 
-    pub(super) fn at(&self, address: &str, life: &Life) -> Arc<dyn Transport> {
-        Arc::new(Seat { net: self.clone(), address: address.to_owned(), life: life.clone() })
+    pub(super) fn at(&self, address: &str, process: &Life) -> Arc<dyn Transport> {
+        Arc::new(Endpoint {
+            net: self.clone(),
+            address: address.to_owned(),
+            process: process.clone(),
+        })
     }
 
-    pub(super) fn serve(&self, address: &str, service: Service, life: &Life) {
-        self.inner.lock().there.insert(address.to_owned(), (service, life.clone()));
+    pub(super) fn serve(&self, address: &str, service: Service, process: &Life) {
+        self.inner.lock().services.insert(address.to_owned(), (service, process.clone()));
     }
 
     pub(super) fn leave(&self, address: &str) {
-        self.inner.lock().there.remove(address);
+        self.inner.lock().services.remove(address);
     }
 
     pub(super) fn close(&self, from: &str, to: &str, how: Closed) {
@@ -95,7 +99,7 @@ impl SimNet {
         self.inner.lock().calls
     }
 
-    /// What a node has told others that it voted for.
+    /// The highest vote that the node has granted or acknowledged to a peer.
     pub(super) fn promised(&self, node: u64) -> Option<Promise> {
         self.inner.lock().promised.get(&node).copied()
     }
@@ -108,7 +112,7 @@ impl SimNet {
         *known = promise.max(*known);
     }
 
-    /// Whether everybody reaches everybody.
+    /// Whether all links are open.
     pub(super) fn is_open(&self) -> bool {
         self.inner.lock().closed.is_empty()
     }
@@ -117,20 +121,20 @@ impl SimNet {
         self.inner.lock().closed.get(&(from.to_owned(), to.to_owned())).copied()
     }
 
-    /// What a message takes since its end is far away.
-    fn way(&self) -> Duration {
+    /// A random extra latency for one message, if one is configured.
+    fn extra_latency(&self) -> Duration {
         let far = self.inner.lock().weather.far;
         far.map_or(Duration::ZERO, |(from, to)| self.random.millis(from, to))
     }
 
-    /// The way of one message.
+    /// Delays one message, and fails if it is lost.
     async fn pass(&self, from: &str, to: &str) -> Result<(), CallError> {
         let weather = self.inner.lock().weather;
         let late = self.random.permille(weather.late);
         let delay = if late { self.random.millis(10, 400) } else { self.random.micros(50, 3000) };
-        tokio::time::sleep(delay + self.way()).await;
+        tokio::time::sleep(delay + self.extra_latency()).await;
         if self.random.permille(weather.lost) {
-            return Err(CallError::Lost("lost on its way".to_owned()));
+            return Err(CallError::Lost("message lost".to_owned()));
         }
         loop {
             match self.closed(from, to) {
@@ -142,16 +146,16 @@ impl SimNet {
     }
 }
 
-struct Seat {
+struct Endpoint {
     net: SimNet,
     address: String,
-    life: Life,
+    process: Life,
 }
 
-impl Transport for Seat {
+impl Transport for Endpoint {
     fn connect(&self, address: &str, _lane: Lane) -> Arc<dyn Peer> {
         let (net, from, to) = (self.net.clone(), self.address.clone(), address.to_owned());
-        Arc::new(Link { net, from, to, life: self.life.clone() })
+        Arc::new(Link { net, from, to, process: self.process.clone() })
     }
 }
 
@@ -160,52 +164,52 @@ struct Link {
     net: SimNet,
     from: String,
     to: String,
-    /// Of the one who sends.
-    life: Life,
+    /// The sender's process.
+    process: Life,
 }
 
-fn carried<T: Message + Default>(message: &T) -> T {
+fn round_trip<T: Message + Default>(message: &T) -> T {
     T::decode(message.encode_to_vec().as_slice()).unwrap()
 }
 
-fn nobody() -> CallError {
-    CallError::Unreachable("nobody is there".to_owned())
+fn unreachable() -> CallError {
+    CallError::Unreachable("connection refused".to_owned())
 }
 
 impl Link {
-    fn there(&self) -> Result<(Service, Life), CallError> {
-        let there = self.net.inner.lock().there.get(&self.to).cloned();
-        there.filter(|(_, life)| life.goes_on()).ok_or_else(nobody)
+    fn target(&self) -> Result<(Service, Life), CallError> {
+        let target = self.net.inner.lock().services.get(&self.to).cloned();
+        target.filter(|(_, process)| process.goes_on()).ok_or_else(unreachable)
     }
 
-    /// Whether a message that is sent now comes again, and after what time. What a process goes on to
-    /// say after its end was never sent.
+    /// Decides whether to duplicate a message, and returns the delay of the duplicate. A crashed
+    /// process sends nothing.
     fn repeats(&self) -> Option<Duration> {
         let (random, weather) = (&self.net.random, self.net.inner.lock().weather);
-        let again = random.permille(weather.repeated) && self.life.goes_on();
+        let again = random.permille(weather.repeated) && self.process.goes_on();
         again.then(|| random.millis(1, 1500))
     }
 
-    /// Carries a question there, and its answer back unless who answers has ended meanwhile.
-    async fn carry<A, F>(self, answer: impl FnOnce(Service) -> F) -> Result<A, CallError>
+    /// Delivers a request and its response, unless the target crashes in between.
+    async fn deliver<A, F>(self, handler: impl FnOnce(Service) -> F) -> Result<A, CallError>
     where
         A: Message + Default,
         F: Future<Output = Result<A, CallError>>,
     {
-        if !self.life.goes_on() {
-            return Err(nobody());
+        if !self.process.goes_on() {
+            return Err(unreachable());
         }
         self.net.pass(&self.from, &self.to).await?;
-        let (service, life) = self.there()?;
-        let answer = answer(service).await;
-        if !life.goes_on() {
-            return Err(CallError::Lost("the peer is gone".to_owned()));
+        let (service, process) = self.target()?;
+        let response = handler(service).await;
+        if !process.goes_on() {
+            return Err(CallError::Lost("the peer crashed".to_owned()));
         }
         self.net.pass(&self.to, &self.from).await?;
-        answer.map(|answer| carried(&answer))
+        response.map(|response| round_trip(&response))
     }
 
-    fn ask<Q, A, F, H>(&self, call: Call, question: &Q, repeatable: bool, answer: H) -> Answer<A>
+    fn unary<Q, A, F, H>(&self, call: Call, request: &Q, repeatable: bool, handler: H) -> Answer<A>
     where
         Q: Message + Default + 'static,
         A: Message + Default + 'static,
@@ -215,47 +219,47 @@ impl Link {
         self.net.inner.lock().calls += 1;
         let route = call.route;
         if repeatable && let Some(after) = self.repeats() {
-            let (link, question, answer) = (self.clone(), carried(question), answer.clone());
+            let (link, request, handler) = (self.clone(), round_trip(request), handler.clone());
             tokio::spawn(async move {
                 tokio::time::sleep(after).await;
-                drop(link.carry(move |service| answer(service, route, question)).await);
+                drop(link.deliver(move |service| handler(service, route, request)).await);
             });
         }
-        let (link, question) = (self.clone(), carried(question));
-        // Who was asked goes on when nobody waits for the answer any more.
-        let asked = tokio::spawn(link.carry(move |service| answer(service, route, question)));
+        let (link, request) = (self.clone(), round_trip(request));
+        // Spawned, so that the target keeps handling the request after the caller times out.
+        let task = tokio::spawn(link.deliver(move |service| handler(service, route, request)));
         async move {
-            match tokio::time::timeout(call.timeout, asked).await {
-                Ok(answered) => answered.unwrap_or_else(|_| Err(nobody())),
+            match tokio::time::timeout(call.timeout, task).await {
+                Ok(result) => result.unwrap_or_else(|_| Err(unreachable())),
                 Err(_) => Err(CallError::Timeout),
             }
         }
         .boxed()
     }
 
-    /// The messages that get through; the first that does not ends the stream.
-    fn through<T: Message + Default + 'static>(
+    /// Passes messages through the link. The first lost message ends the stream.
+    fn transmit<T: Message + Default + 'static>(
         &self,
         messages: Requests<T>,
-        spoil: bool,
+        may_corrupt: bool,
     ) -> impl Stream<Item = Result<T, CallError>> + Send + Unpin + 'static + use<T> {
         let link = self.clone();
         let arrived = messages.then(move |message| {
             let link = link.clone();
             async move {
-                if !link.life.goes_on() {
-                    return Err(nobody());
+                if !link.process.goes_on() {
+                    return Err(unreachable());
                 }
                 link.net.pass(&link.from, &link.to).await?;
                 let spoiled = link.net.inner.lock().weather.spoiled;
-                if spoil && link.net.random.permille(spoiled) {
+                if may_corrupt && link.net.random.permille(spoiled) {
                     let mut bytes = message.encode_to_vec();
                     let at = link.net.random.index(bytes.len());
                     bytes[at] ^= 1;
                     return T::decode(bytes.as_slice())
-                        .map_err(|_| CallError::Lost("spoiled".to_owned()));
+                        .map_err(|_| CallError::Lost("corrupt message".to_owned()));
                 }
-                Ok(carried(&message))
+                Ok(round_trip(&message))
             }
         });
         until_error(arrived)
@@ -263,13 +267,13 @@ impl Link {
 
     fn repeat_append(&self, route: Route, request: &v1::AppendRequest) {
         let Some(after) = self.repeats() else { return };
-        let (link, request) = (self.clone(), carried(request));
+        let (link, request) = (self.clone(), round_trip(request));
         tokio::spawn(async move {
             tokio::time::sleep(after).await;
-            if let Ok((service, _)) = link.there()
-                && let Ok(answers) = service.append(route, stream::iter([Ok(request)]))
+            if let Ok((service, _)) = link.target()
+                && let Ok(responses) = service.append(route, stream::iter([Ok(request)]))
             {
-                answers.for_each(|_| std::future::ready(())).await;
+                responses.for_each(|_| std::future::ready(())).await;
             }
         });
     }
@@ -289,26 +293,31 @@ fn until_error<T: Send + 'static>(
 
 impl Peer for Link {
     fn identify(&self, call: Call, request: v1::IdentifyRequest) -> Answer<v1::IdentifyResponse> {
-        let answer = |service: Service, route, request: v1::IdentifyRequest| async move {
+        let handler = |service: Service, route, request: v1::IdentifyRequest| async move {
             Ok(service.identify(route, &request))
         };
-        self.ask(call, &request, false, answer)
+        self.unary(call, &request, false, handler)
     }
 
     fn vote(&self, call: Call, request: v1::VoteRequest) -> Answer<v1::VoteResponse> {
         let link = self.clone();
-        self.ask(call, &request, true, move |service: Service, route, request: v1::VoteRequest| {
-            let link = link.clone();
-            async move {
-                let (vote, pre_vote) = (request.vote, request.pre_vote);
-                let answer = service.vote(route, request).await?;
-                // Who has ended while it answered is not heard.
-                if answer.granted && !pre_vote && link.there().is_ok() {
-                    link.net.promise(route.to, vote.as_ref());
+        self.unary(
+            call,
+            &request,
+            true,
+            move |service: Service, route, request: v1::VoteRequest| {
+                let link = link.clone();
+                async move {
+                    let (vote, pre_vote) = (request.vote, request.pre_vote);
+                    let response = service.vote(route, request).await?;
+                    // A vote counts as granted only if the voter is still alive to respond.
+                    if response.granted && !pre_vote && link.target().is_ok() {
+                        link.net.promise(route.to, vote.as_ref());
+                    }
+                    Ok(response)
                 }
-                Ok(answer)
-            }
-        })
+            },
+        )
     }
 
     fn append(
@@ -318,40 +327,39 @@ impl Peer for Link {
     ) -> Answer<Answers<v1::AppendResponse>> {
         let link = self.clone();
         let timeout = call.timeout;
-        let begun = async move {
-            // As over HTTP/2, a stream is open once the other side has said so; what is sent on it goes
-            // ahead meanwhile.
-            if link.net.way() + link.net.way() > timeout {
+        let opening = async move {
+            // As in HTTP/2, opening a stream takes a round trip, but requests are sent without waiting.
+            if link.net.extra_latency() + link.net.extra_latency() > timeout {
                 tokio::time::sleep(timeout).await;
                 return Err(CallError::Timeout);
             }
-            let (service, life) = link.there()?;
+            let (service, process) = link.target()?;
             link.net.inner.lock().calls += 1;
             let (repeats, route) = (link.clone(), call.route);
             let vote = Arc::new(Mutex::new(None));
-            let asked = Arc::clone(&vote);
+            let last_vote = Arc::clone(&vote);
             let requests = requests.inspect(move |request: &v1::AppendRequest| {
-                *asked.lock() = request.vote;
+                *last_vote.lock() = request.vote;
                 repeats.repeat_append(route, request);
             });
-            let answers = service.append(call.route, link.through(requests.boxed(), false))?;
-            let answers = answers.then(move |answer| {
-                let (link, life, vote) = (link.clone(), life.clone(), Arc::clone(&vote));
+            let responses = service.append(call.route, link.transmit(requests.boxed(), false))?;
+            let responses = responses.then(move |response| {
+                let (link, process, vote) = (link.clone(), process.clone(), Arc::clone(&vote));
                 async move {
-                    let answer = answer?;
-                    if !life.goes_on() {
-                        return Err(CallError::Lost("the peer is gone".to_owned()));
+                    let response = response?;
+                    if !process.goes_on() {
+                        return Err(CallError::Lost("the peer crashed".to_owned()));
                     }
-                    if let Some(v1::append_response::Result::Matched(_)) = answer.result {
+                    if let Some(v1::append_response::Result::Matched(_)) = response.result {
                         link.net.promise(route.to, vote.lock().as_ref());
                     }
                     link.net.pass(&link.to, &link.from).await?;
-                    Ok(carried(&answer))
+                    Ok(round_trip(&response))
                 }
             });
-            Ok(until_error(answers).boxed())
+            Ok(until_error(responses).boxed())
         };
-        begun.boxed()
+        opening.boxed()
     }
 
     fn install_snapshot(
@@ -361,14 +369,14 @@ impl Peer for Link {
     ) -> Answer<v1::InstallSnapshotResponse> {
         let link = self.clone();
         let sent = async move {
-            let (service, life) = link.there()?;
-            let chunks = link.through(chunks, true);
-            let answer = service.install_snapshot(call.route, chunks).await?;
-            if !life.goes_on() {
-                return Err(CallError::Lost("the peer is gone".to_owned()));
+            let (service, process) = link.target()?;
+            let chunks = link.transmit(chunks, true);
+            let response = service.install_snapshot(call.route, chunks).await?;
+            if !process.goes_on() {
+                return Err(CallError::Lost("the peer crashed".to_owned()));
             }
             link.net.pass(&link.to, &link.from).await?;
-            Ok(carried(&answer))
+            Ok(round_trip(&response))
         };
         let timeout = call.timeout;
         async move { tokio::time::timeout(timeout, sent).await.unwrap_or(Err(CallError::Timeout)) }
@@ -380,13 +388,13 @@ impl Peer for Link {
         call: Call,
         request: v1::TransferLeaderRequest,
     ) -> Answer<v1::TransferLeaderResponse> {
-        self.ask(call, &request, false, |service: Service, route, request| async move {
+        self.unary(call, &request, false, |service: Service, route, request| async move {
             service.transfer_leader(route, request).await
         })
     }
 
     fn propose(&self, call: Call, request: v1::ProposeRequest) -> Answer<v1::ProposeResponse> {
-        self.ask(call, &request, true, |service: Service, route, request| async move {
+        self.unary(call, &request, true, |service: Service, route, request| async move {
             service.propose(route, request).await
         })
     }
@@ -396,7 +404,7 @@ impl Peer for Link {
         call: Call,
         request: v1::ReadIndexRequest,
     ) -> Answer<v1::ReadIndexResponse> {
-        self.ask(call, &request, true, |service: Service, route, request| async move {
+        self.unary(call, &request, true, |service: Service, route, request| async move {
             service.read_index(route, request).await
         })
     }
@@ -406,13 +414,13 @@ impl Peer for Link {
         call: Call,
         request: v1::ChangeMembersRequest,
     ) -> Answer<v1::ChangeMembersResponse> {
-        self.ask(call, &request, false, |service: Service, route, request| async move {
+        self.unary(call, &request, false, |service: Service, route, request| async move {
             service.change_members(route, request).await
         })
     }
 }
 
-/// The directions between two parts of the replicas.
+/// All links (from, to) from one set of addresses to another.
 pub(super) fn between(some: &BTreeSet<String>, others: &BTreeSet<String>) -> Vec<(String, String)> {
     let pairs = some.iter().flat_map(|a| others.iter().map(move |b| (a.clone(), b.clone())));
     pairs.filter(|(a, b)| a != b).collect()

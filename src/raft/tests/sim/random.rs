@@ -1,4 +1,4 @@
-//! Chance that follows from a seed.
+//! Seeded randomness for the simulator.
 
 use std::cell::Cell;
 use std::time::Duration;
@@ -10,28 +10,28 @@ use rand::rngs::SmallRng;
 use crate::storage::testing::Rng;
 
 thread_local! {
-    /// What the replicas of this thread draw by lot; none outside of the simulator.
-    static DRAWN: Cell<Option<u64>> = const { Cell::new(None) };
+    /// The generator state for the replicas on this thread; `None` outside the simulator.
+    static STATE: Cell<Option<u64>> = const { Cell::new(None) };
 }
 
-/// From now on what replicas draw on this thread follows from the seed.
+/// Seeds the randomness of the replicas on this thread.
 pub(super) fn begin(seed: u64) {
-    DRAWN.set(Some(seed));
+    STATE.set(Some(seed));
 }
 
 pub(super) fn end() {
-    DRAWN.set(None);
+    STATE.set(None);
 }
 
-/// The generator for the next thing that a replica draws, if a simulation goes on.
+/// A generator for a replica's next random value; `None` outside the simulator.
 pub(crate) fn seeded() -> Option<SmallRng> {
-    let mut state = Rng(DRAWN.get()?);
+    let mut state = Rng(STATE.get()?);
     let drawn = state.next();
-    DRAWN.set(Some(state.0));
+    STATE.set(Some(state.0));
     Some(SmallRng::seed_from_u64(drawn))
 }
 
-/// What decides about the world around the replicas.
+/// The generator for faults, latencies and client requests.
 pub(super) struct Random(Mutex<Rng>);
 
 impl Random {
@@ -47,7 +47,7 @@ impl Random {
         usize::try_from(self.below(len as u64)).unwrap()
     }
 
-    /// Whether something happens that happens in so many of a thousand cases.
+    /// Returns true with a probability of `permille` in 1000.
     pub(super) fn permille(&self, permille: u64) -> bool {
         self.below(1000) < permille
     }

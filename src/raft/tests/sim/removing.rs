@@ -1,4 +1,4 @@
-//! A replica that is removed from its cluster, and that nobody stops.
+//! A replica that is removed from its cluster but keeps running.
 
 use std::time::Duration;
 
@@ -9,11 +9,11 @@ use super::{FORMING, is_whole, simulated, until};
 use crate::raft::replica::MemberChange;
 
 const REMOVED: usize = 2;
-/// For how long it must leave it to others to stop it, and when it must be a member again.
-const BACK: (Duration, Duration) = (Duration::from_mins(4), Duration::from_mins(7));
+/// The earliest and latest time at which it rejoins. Before that, the operator can stop it.
+const REJOIN_WINDOW: (Duration, Duration) = (Duration::from_mins(4), Duration::from_mins(7));
 
 #[test]
-fn who_is_removed_and_runs_on_comes_back() {
+fn a_removed_replica_that_keeps_running_rejoins() {
     if let Err(failure) = simulated(1, removed) {
         panic!("{}", failure.report());
     }
@@ -28,12 +28,12 @@ async fn removed(world: World) -> Result<(), Vec<String>> {
     while remove().await.is_err() {
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
-    let begun = Instant::now();
+    let start = Instant::now();
     let is_back =
         || is_whole(&world) && world.replica(REMOVED).unwrap().0.state().identity.node != id;
-    until(&world, BACK.1, "to come back after a removal", is_back).await;
-    if begun.elapsed() < BACK.0 {
-        world.broken(format!("it came back after {:?} already", begun.elapsed()));
+    until(&world, REJOIN_WINDOW.1, "to come back after a removal", is_back).await;
+    if start.elapsed() < REJOIN_WINDOW.0 {
+        world.broken(format!("it came back after {:?} already", start.elapsed()));
     }
     if world.is_broken() { Err(world.all_broken()) } else { Ok(()) }
 }

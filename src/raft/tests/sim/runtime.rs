@@ -1,5 +1,4 @@
-//! tokio for openraft, with chance that follows from the seed while a simulation goes on, and watch
-//! channels that leave nothing to chance.
+//! A tokio runtime for openraft that is deterministic in the simulator.
 
 use std::future::Future;
 use std::time::Duration;
@@ -11,7 +10,7 @@ use rand::rngs::SmallRng;
 use super::random;
 use super::watch::InOrder;
 
-/// As [`TokioRuntime`] in all but these two things.
+/// [`TokioRuntime`] with seeded randomness and watch channels that wake in FIFO order.
 #[derive(Debug)]
 pub(crate) struct Runtime(TokioRuntime);
 

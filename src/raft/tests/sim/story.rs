@@ -1,4 +1,4 @@
-//! The account of a run: what was done to the replicas, and what they said of it.
+//! The log of a run: injected faults, interleaved with the replicas' log lines.
 
 use std::fmt;
 use std::io;
@@ -13,27 +13,27 @@ use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::FormatTime;
 use tracing_subscriber::layer::SubscriberExt as _;
 
-/// Notes what was done.
+/// Logs an event of the simulator.
 pub(super) fn tell(what: impl fmt::Display) {
     tracing::info!("## {what}");
 }
 
-/// The lines so far.
+/// The captured log lines.
 #[derive(Clone, Default)]
 pub(super) struct Story(Arc<Mutex<Vec<u8>>>);
 
 impl Story {
-    /// From now on what is logged on this thread is a part of it.
+    /// Captures this thread's log lines until the guard is dropped.
     pub(super) fn begin(&self) -> DefaultGuard {
-        let ours: FilterFn = filter_fn(|about| {
-            about.target().starts_with("quorumgate") && *about.level() <= tracing::Level::INFO
+        let ours: FilterFn = filter_fn(|metadata| {
+            metadata.target().starts_with("quorumgate") && *metadata.level() <= tracing::Level::INFO
         });
-        let (lines, begun) = (self.clone(), Instant::now());
+        let (lines, start) = (self.clone(), Instant::now());
         let layer = tracing_subscriber::fmt::layer()
             .with_ansi(false)
             .with_target(false)
             .with_level(false)
-            .with_timer(Elapsed(begun))
+            .with_timer(Elapsed(start))
             .with_writer(move || lines.clone())
             .with_filter(ours);
         tracing::subscriber::set_default(tracing_subscriber::registry().with(layer))

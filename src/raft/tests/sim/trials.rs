@@ -1,11 +1,11 @@
-//! Whether the simulator bites: with each deliberate bug that lives at its level it has to fail.
+//! Checks that the simulator detects each injected bug in the layers that it covers.
 
 use std::process::Command;
 
 use crate::instrument::fault_injection::Bug;
 
-const TEST: &str = "raft::tests::sim::whatever_chance_has_the_promises_hold";
-/// Schedules after which a bug counts as not noticed.
+const TEST: &str = "raft::tests::sim::invariants_hold_under_random_faults";
+/// A bug that survives this many schedules counts as undetected.
 const SCHEDULES_MAX: u64 = 3000;
 
 const BUGS: &[Bug] = &[
@@ -33,8 +33,8 @@ fn each_deliberate_bug_is_noticed() {
             .env("RUST_BACKTRACE", "0")
             .output()
             .unwrap();
-        let said = String::from_utf8_lossy(&run.stderr);
-        let lines = || said.lines();
+        let stderr = String::from_utf8_lossy(&run.stderr);
+        let lines = || stderr.lines();
         let when = lines().rev().find(|line| line.starts_with("after "));
         let why = lines().skip_while(|line| *line != "--- broken:").nth(1);
         match (when, why) {

@@ -1,5 +1,5 @@
-//! Whether what clients were told is true: the committed log is applied to a model that is as simple
-//! as can be, and to the store itself, and every answer is held against both.
+//! Checks the clients' history: replays the committed log on a minimal model and on the real store,
+//! and compares every response with both.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,15 +12,15 @@ use crate::group::{Batch, Change, GroupStore, Mutation, Outcome, RequestId, Sche
 use crate::raft::types::convert;
 use crate::time::clock::UnixNanos;
 
-/// A failure is later than the success that it follows by at least this.
+/// The minimum distance of a failure time from the preceding success time.
 const FAILURE_AFTER_SUCCESS_NANOS: i64 = 1_000;
 
-/// Clocks that are further apart are not both right.
+/// A stored time that is further in the future than this came from a wrong clock.
 const MINUTE: i64 = 60_000_000_000;
 
-/// A time that was noted earlier, unless the clock was wrong.
-fn as_read(noted: i64, now: i64) -> i64 {
-    if noted - now > MINUTE { now } else { noted }
+/// Returns `stored`, or `now` if `stored` is more than a minute in the future.
+fn clamp_future(stored: i64, now: i64) -> i64 {
+    if stored - now > MINUTE { now } else { stored }
 }
 
 impl Shown {
@@ -34,7 +34,7 @@ impl Shown {
         self.expires = (!ttl.is_zero()).then(|| from.plus(ttl).0);
     }
 
-    /// What was delivered lives as long as it would without the header of a refused push, or longer.
+    /// Renews the TTL for a rejected push, whose header must not shorten the life of stored metrics.
     fn renew_by_failure(&mut self, schedule: Schedule, now: UnixNanos) {
         self.renew(Schedule { ttl: None, ..schedule }, now);
         let shortens =
@@ -44,26 +44,26 @@ impl Shown {
         }
     }
 
-    /// Corrects what a wrong clock has set.
+    /// Resets times that a wrong clock has set in the future.
     fn correct(&mut self, now: i64) {
         for time in [&mut self.succeeded, &mut self.failed].into_iter().flatten() {
-            *time = as_read(*time, now);
+            *time = clamp_future(*time, now);
         }
     }
 }
 
-/// The model.
+/// A minimal reference implementation of the state machine.
 #[derive(Default)]
 struct Model {
     groups: Groups,
     last_at: i64,
-    /// At which entry each request took effect, and what became of it.
+    /// The log index at which each request took effect, and its outcome.
     done: BTreeMap<RequestId, (u64, Outcome)>,
 }
 
 impl Model {
     fn apply(&mut self, index: u64, batch: &Batch) {
-        self.last_at = batch.terms.at.0.max(as_read(self.last_at, batch.terms.at.0));
+        self.last_at = batch.terms.at.0.max(clamp_future(self.last_at, batch.terms.at.0));
         for Mutation { id, change } in &batch.mutations {
             if !self.done.contains_key(id) {
                 let outcome = self.change(change, batch.terms.agreed_at.unwrap_or(batch.terms.at));
@@ -106,7 +106,7 @@ impl Model {
                 });
                 Outcome::Applied
             }
-            // There are never more groups than one entry may take.
+            // The simulator never has more groups than one entry can expire.
             Change::Expire { until, .. } => {
                 self.groups.retain(|_, group| group.expires.is_none_or(|at| at > until.0));
                 for (_, by, overdue) in self.groups.values_mut().flat_map(|it| &mut it.expected) {
@@ -124,14 +124,15 @@ impl Model {
     }
 }
 
-/// What is wrong, if anything is.
-pub(super) fn of(record: &Record, told: &[Told]) -> Vec<String> {
-    let mut wrong = Vec::new();
-    in_real_time(told, &mut wrong);
+/// Returns all violations in the history.
+pub(super) fn of(record: &Record, history: &[Told]) -> Vec<String> {
+    let mut violations = Vec::new();
+    check_real_time_order(history, &mut violations);
     let last = record.entries.keys().next_back().copied().unwrap_or(0);
     let mut reads: BTreeMap<u64, Vec<&Told>> = BTreeMap::new();
-    for one in told.iter().filter(|one| matches!(one.what, What::Read { .. })) {
-        reads.entry(one.index).or_default().push(one);
+    for operation in history.iter().filter(|operation| matches!(operation.what, What::Read { .. }))
+    {
+        reads.entry(operation.index).or_default().push(operation);
     }
     let mut seen: BTreeMap<u64, Vec<(u128, &str)>> = BTreeMap::new();
     for ((index, digest), at) in &record.digests {
@@ -140,8 +141,8 @@ pub(super) fn of(record: &Record, told: &[Told]) -> Vec<String> {
     let (mut model, mut store) = (Model::default(), GroupStore::new(record.cluster));
     for index in 0..=last {
         let Some(bytes) = record.entries.get(&index) else {
-            wrong.push(format!("entry {index} was never seen: the run proves nothing"));
-            return wrong;
+            violations.push(format!("entry {index} was never seen: the run proves nothing"));
+            return violations;
         };
         let entry = convert::decode_entry(bytes.clone()).unwrap();
         if let EntryPayload::Normal(command) = entry.payload {
@@ -152,53 +153,56 @@ pub(super) fn of(record: &Record, told: &[Told]) -> Vec<String> {
         let digest = store.view().digest();
         for (found, at) in seen.remove(&index).unwrap_or_default() {
             if found != digest {
-                wrong.push(format!("{at} has another state at entry {index}"));
+                violations.push(format!("{at} has another state at entry {index}"));
             }
         }
         for read in reads.remove(&index).unwrap_or_default() {
-            check_read(read, &model.groups, digest, &mut wrong);
+            check_read(read, &model.groups, digest, &mut violations);
         }
     }
     if reads.keys().next().is_some() || seen.keys().next().is_some() {
-        wrong.push("something was seen beyond all that was committed".to_owned());
+        violations.push("a state beyond the committed log was observed".to_owned());
     }
-    differences(&model.groups, &shown(&store.view()), "the store, in the end,", &mut wrong);
-    for one in told {
-        check_push(one, &model.done, &mut wrong);
+    compare_groups(&model.groups, &shown(&store.view()), "the store, in the end,", &mut violations);
+    for operation in history {
+        check_push(operation, &model.done, &mut violations);
     }
-    wrong
+    violations
 }
 
-/// What ended before something else began speaks for no later entry.
-fn in_real_time(told: &[Told], wrong: &mut Vec<String>) {
-    let mut by_begin: Vec<&Told> = told.iter().collect();
-    by_begin.sort_by_key(|one| one.begun);
-    let mut by_end: Vec<&Told> = told.iter().collect();
-    by_end.sort_by_key(|one| one.ended);
+/// Checks real-time order: an operation's index is at least that of all that ended before it began.
+fn check_real_time_order(history: &[Told], violations: &mut Vec<String>) {
+    let mut by_begin: Vec<&Told> = history.iter().collect();
+    by_begin.sort_by_key(|operation| operation.begun);
+    let mut by_end: Vec<&Told> = history.iter().collect();
+    by_end.sort_by_key(|operation| operation.ended);
     let (mut ended, mut newest) = (by_end.into_iter().peekable(), 0);
-    for one in by_begin {
-        while let Some(before) = ended.next_if(|before| before.ended < one.begun) {
+    for operation in by_begin {
+        while let Some(before) = ended.next_if(|before| before.ended < operation.begun) {
             newest = newest.max(before.index);
         }
-        if one.index < newest {
-            let what = match &one.what {
+        if operation.index < newest {
+            let what = match &operation.what {
                 What::Read { at, .. } => format!("a read at {at}"),
                 What::Pushed { .. } => "a push".to_owned(),
             };
-            wrong.push(format!("{what} speaks for entry {}, after one for {newest}", one.index));
+            violations.push(format!(
+                "{what} returned index {}, after one with {newest}",
+                operation.index
+            ));
         }
     }
 }
 
-fn check_read(read: &Told, model: &Groups, digest: u128, wrong: &mut Vec<String>) {
+fn check_read(read: &Told, model: &Groups, digest: u128, violations: &mut Vec<String>) {
     let What::Read { at, groups, digest: found } = &read.what else { return };
-    differences(model, groups, &format!("a read at {at}, entry {},", read.index), wrong);
+    compare_groups(model, groups, &format!("a read at {at}, entry {},", read.index), violations);
     if *found != digest {
-        wrong.push(format!("a read at {at} has another digest at entry {}", read.index));
+        violations.push(format!("a read at {at} has another digest at entry {}", read.index));
     }
 }
 
-fn differences(expected: &Groups, found: &Groups, who: &str, wrong: &mut Vec<String>) {
+fn compare_groups(expected: &Groups, found: &Groups, source: &str, violations: &mut Vec<String>) {
     if expected == found {
         return;
     }
@@ -208,21 +212,29 @@ fn differences(expected: &Groups, found: &Groups, who: &str, wrong: &mut Vec<Str
         let (expected, found) =
             (expected.get(name).unwrap_or(&none), found.get(name).unwrap_or(&none));
         if expected != found {
-            wrong.push(format!("{who} shows {name} as {found:?}, it should be {expected:?}"));
+            violations
+                .push(format!("{source} shows {name} as {found:?}, it should be {expected:?}"));
             return;
         }
     }
 }
 
-fn check_push(told: &Told, done: &BTreeMap<RequestId, (u64, Outcome)>, wrong: &mut Vec<String>) {
-    let What::Pushed { id, outcome } = &told.what else { return };
+fn check_push(
+    operation: &Told,
+    done: &BTreeMap<RequestId, (u64, Outcome)>,
+    violations: &mut Vec<String>,
+) {
+    let What::Pushed { id, outcome } = &operation.what else { return };
     match done.get(id) {
-        None => wrong.push(format!("the push {:?} was acknowledged and is lost", &id.0[..8])),
-        Some((index, _)) if *index > told.index => {
-            wrong.push(format!("a push was acknowledged for entry {}, it is {index}", told.index));
+        None => violations.push(format!("the push {:?} was acknowledged and is lost", &id.0[..8])),
+        Some((index, _)) if *index > operation.index => {
+            violations.push(format!(
+                "a push was acknowledged for entry {}, it is {index}",
+                operation.index
+            ));
         }
         Some((_, expected)) if expected != outcome => {
-            wrong.push(format!("a push was told {outcome:?}, it was {expected:?}"));
+            violations.push(format!("a push returned {outcome:?}, expected {expected:?}"));
         }
         Some(_) => {}
     }

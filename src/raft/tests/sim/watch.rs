@@ -1,4 +1,4 @@
-//! A watch channel that wakes those who wait in the order in which they began to. tokio's draws it by lot.
+//! A watch channel that wakes waiters in FIFO order. tokio's wakes them in random order.
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -10,11 +10,11 @@ use openraft::async_runtime::watch::{RecvError, SendError, Watch, WatchReceiver,
 use parking_lot::{RwLock, RwLockReadGuard};
 use tokio::sync::Notify;
 
-/// For openraft. The methods of [`Sender`] and [`Receiver`] themselves are tokio's.
+/// The channel type for openraft. The methods of [`Sender`] and [`Receiver`] mirror tokio's.
 pub(crate) struct InOrder;
 
 struct Shared<T> {
-    /// How often it was changed, and what it is.
+    /// The version and the value.
     value: RwLock<(u64, T)>,
     senders: AtomicUsize,
     receivers: AtomicUsize,
@@ -26,13 +26,13 @@ impl<T> Shared<T> {
         Ref(self.value.read())
     }
 
-    /// Waits for another version than the one that was seen last. An error means that none will come.
+    /// Waits for a version other than `seen`. Fails once all senders are dropped.
     async fn changed(&self, seen: &mut u64) -> Result<(), RecvError> {
         loop {
             let mut changed = std::pin::pin!(self.changed.notified());
-            // Whatever happens after this call wakes it.
+            // Register first, so that no later notification is missed.
             changed.as_mut().enable();
-            // Asked first: the last sender may have sent something just before it went.
+            // Read before the version: the last sender may have sent just before it was dropped.
             let is_over = self.senders.load(Ordering::SeqCst) == 0;
             let version = self.value.read().0;
             if version != *seen {
@@ -47,7 +47,7 @@ impl<T> Shared<T> {
     }
 }
 
-/// The value, which cannot change meanwhile.
+/// A read guard for the value.
 pub(crate) struct Ref<'a, T>(RwLockReadGuard<'a, (u64, T)>);
 
 impl<T> Deref for Ref<'_, T> {
@@ -135,7 +135,7 @@ pub(crate) struct Receiver<T> {
 }
 
 impl<T> Receiver<T> {
-    /// Waits until the value is as wanted, which it may be already.
+    /// Waits until `is_wanted` accepts the value, starting with the current one.
     pub(crate) async fn wait_for(
         &mut self,
         mut is_wanted: impl FnMut(&T) -> bool,
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_waits_first_wakes_first() {
+    async fn waiters_wake_in_fifo_order() {
         const WAITING: usize = 50;
         let (sender, woken) = (Sender::new(0), Arc::new(Mutex::new(Vec::new())));
         let wait = |number| {
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_the_last_sender_sent_is_seen_before_its_end() {
+    async fn the_last_value_is_seen_before_the_channel_closes() {
         let (sender, mut receiver) = channel(0);
         let mut late = receiver.clone();
         assert!(receiver.changed().now_or_never().is_none());
@@ -266,7 +266,7 @@ mod tests {
         tokio::task::yield_now().await;
         sender.clone().send(1).unwrap();
         drop(sender);
-        assert!(!waiting.await.unwrap(), "nobody will send it");
+        assert!(!waiting.await.unwrap(), "no sender is left");
         assert!(late.changed().await.is_ok());
         assert!(late.changed().await.is_err());
     }

@@ -1,4 +1,4 @@
-//! Three replicas, their disks, and what happens to them.
+//! The simulated environment: replicas, their disks and clocks, and the recorded violations.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -29,15 +29,15 @@ use crate::telemetry::Metrics;
 use crate::time::clock::Clock;
 
 pub(super) const NODES: usize = 3;
-/// 2026-01-01, where all clocks begin.
-const BEGIN_NANOS: i64 = 1_767_225_600_000_000_000;
+/// 2026-01-01, the initial time of all clocks.
+const START_NANOS: i64 = 1_767_225_600_000_000_000;
 
 /// A replica, running or not.
 pub(super) struct Node {
     pub(super) name: &'static str,
-    /// What its disks are called: the name that it had at first.
-    home: &'static str,
-    /// Where others reach it.
+    /// The replica's initial name, used to name its data directories.
+    disk_prefix: &'static str,
+    /// Its peer address.
     pub(super) address: String,
     /// Its `--cluster.join`.
     pub(super) join: Vec<String>,
@@ -50,16 +50,16 @@ pub(super) struct Node {
     pub(super) clock: Arc<AtomicI64>,
     pub(super) pace: Arc<Pace>,
     pub(super) disk: PathBuf,
-    /// Whether its disk was damaged, so that it may give it up.
+    /// Whether its disk was wiped or corrupted, which permits the process to fail.
     pub(super) spoiled: bool,
-    /// Since when it does not run.
+    /// When the replica was stopped, if it is down.
     pub(super) down_since: Option<Instant>,
     /// Its node id, once its disk holds a part of a cluster's log that is committed.
     pub(super) known_as: Option<u64>,
 }
 
 impl Node {
-    /// One that has not been started yet, with the list and the number that all have at first.
+    /// A replica that has not been started yet, with the default cluster flags.
     pub(super) fn new(
         name: &'static str,
         address: String,
@@ -68,7 +68,7 @@ impl Node {
     ) -> Node {
         Node {
             name,
-            home: name,
+            disk_prefix: name,
             address,
             join: (0..NODES).map(self::address).collect(),
             expect: NODES,
@@ -76,7 +76,7 @@ impl Node {
             replica: None,
             life: Life::new(disk.clone()),
             lives: 0,
-            clock: Arc::new(AtomicI64::new(BEGIN_NANOS)),
+            clock: Arc::new(AtomicI64::new(START_NANOS)),
             pace: Arc::new(Pace::new(Arc::clone(random))),
             disk,
             spoiled: false,
@@ -86,7 +86,7 @@ impl Node {
     }
 }
 
-/// All of it. Cheap to clone.
+/// The shared state of one run. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct World {
     pub(super) random: Arc<Random>,
@@ -96,14 +96,14 @@ pub(super) struct World {
 
 struct Inner {
     base: TempDir,
-    begun: Instant,
+    started_at: Instant,
     nodes: Mutex<Vec<Node>>,
     broken: Mutex<Vec<String>>,
     order: AtomicU64,
     over: AtomicBool,
-    /// Whether somebody has put together disks that explain broken promises.
+    /// Whether the operator has changed disks in a way that can break the invariants.
     explained: AtomicBool,
-    /// Whether copies of a disk were seen to have gone apart.
+    /// Whether copies of a disk were seen with conflicting logs.
     forked: AtomicBool,
     metrics: Metrics,
     snapshot_entries: u64,
@@ -127,7 +127,7 @@ impl World {
             .collect();
         let inner = Inner {
             base,
-            begun: Instant::now(),
+            started_at: Instant::now(),
             nodes: Mutex::new(nodes),
             broken: Mutex::default(),
             order: AtomicU64::new(0),
@@ -149,7 +149,7 @@ impl World {
         self.nodes().len()
     }
 
-    /// From now on a promise may be broken by what somebody has done to the disks.
+    /// Records that the operator has changed disks, so that some invariants no longer apply.
     pub(super) fn explain(&self) {
         self.inner.explained.store(true, Ordering::Relaxed);
     }
@@ -166,12 +166,12 @@ impl World {
         self.inner.explained.load(Ordering::Relaxed)
     }
 
-    /// What all disks are in.
+    /// The directory that contains all data directories.
     pub(super) fn folder(&self) -> &Path {
         self.inner.base.path()
     }
 
-    /// A promise is broken.
+    /// Records the violation of an invariant.
     pub(super) fn broken(&self, what: impl Into<String>) {
         let what = what.into();
         tell(format!("BROKEN: {what}"));
@@ -182,12 +182,12 @@ impl World {
         !self.inner.broken.lock().is_empty()
     }
 
-    /// Which promises are broken.
+    /// The recorded violations.
     pub(super) fn all_broken(&self) -> Vec<String> {
         self.inner.broken.lock().clone()
     }
 
-    /// The next place in the order of all that clients see.
+    /// Advances the logical clock that orders client operations, and returns its previous value.
     pub(super) fn next(&self) -> u64 {
         self.inner.order.fetch_add(1, Ordering::Relaxed)
     }
@@ -201,7 +201,7 @@ impl World {
         self.inner.over.store(true, Ordering::Relaxed);
     }
 
-    /// A replica that runs, if it does, and its life.
+    /// The replica and its process, if it is running.
     pub(super) fn replica(&self, index: usize) -> Option<(Replica, Life)> {
         let nodes = self.nodes();
         let node = &nodes[index];
@@ -240,9 +240,9 @@ impl World {
         Options { storage, cluster: Some(cluster), run }
     }
 
-    /// Starts a process on the disk of a replica that does not run.
+    /// Starts a stopped replica on its disk.
     pub(super) fn start(&self, index: usize) {
-        let (options, life) = {
+        let (options, process) = {
             let mut nodes = self.nodes();
             let node = &mut nodes[index];
             node.lives += 1;
@@ -254,54 +254,55 @@ impl World {
             (self.options(node), node.life.clone())
         };
         let world = self.clone();
-        tokio::spawn(async move { world.run(index, options, life).await });
+        tokio::spawn(async move { world.run(index, options, process).await });
     }
 
-    async fn run(self, index: usize, options: Options, life: Life) {
+    async fn run(self, index: usize, options: Options, process: Life) {
         let (replica, rest) = match Replica::prepare(options).await {
             Ok(prepared) => prepared,
-            Err(err) => return self.gave_up(index, &life, &err.to_string()),
+            Err(err) => return self.on_failure(index, &process, &err.to_string()),
         };
-        if !life.goes_on() {
+        if !process.goes_on() {
             return;
         }
         let address = self.nodes()[index].address.clone();
-        self.net.serve(&address, Service::new(replica.clone()), &life);
+        self.net.serve(&address, Service::new(replica.clone()), &process);
         self.nodes()[index].replica = Some(replica.clone());
         if let Err(err) = rest.await {
-            return self.gave_up(index, &life, &err.to_string());
+            return self.on_failure(index, &process, &err.to_string());
         }
         let err = replica.failed().await;
-        self.gave_up(index, &life, &err.to_string());
+        self.on_failure(index, &process, &err.to_string());
     }
 
-    /// A process ends by itself, which only a damaged disk explains.
-    fn gave_up(&self, index: usize, life: &Life, why: &str) {
-        // One that was ended from outside may say anything.
-        if !life.goes_on() || self.inner.over.load(Ordering::Relaxed) && self.is_broken() {
+    /// Handles a process that failed by itself: a violation, unless its disk explains the failure.
+    fn on_failure(&self, index: usize, process: &Life, why: &str) {
+        // Ignore the errors of a process that was killed.
+        if !process.goes_on() || self.inner.over.load(Ordering::Relaxed) && self.is_broken() {
             return;
         }
         let (name, spoiled) = {
             let nodes = self.nodes();
             (nodes[index].name, nodes[index].spoiled)
         };
-        tell(format!("{name} gives up: {why}"));
-        if self.is_explained() && why.contains("started again, this replica joins anew") {
+        tell(format!("{name} failed: {why}"));
+        if self.is_explained() && why.contains("after a restart, this replica rejoins the cluster")
+        {
             return self.end_process(index, Cut::Killed);
         }
         if !spoiled {
-            self.broken(format!("{name} gave up with a disk that is in order: {why}"));
+            self.broken(format!("{name} failed although its disk is intact: {why}"));
         }
         self.end_process(index, Cut::Killed);
-        // An operator would move the folder away.
+        // An operator would move the data directory away.
         self.wipe(index);
     }
 
     fn next_disk(&self, node: &Node) -> PathBuf {
-        self.inner.base.path().join(format!("{}-{}", node.home, node.lives))
+        self.inner.base.path().join(format!("{}-{}", node.disk_prefix, node.lives))
     }
 
-    /// Ends a process; what is left of its disk is for the next one.
+    /// Crashes a process. The next one gets what survives of its disk.
     pub(super) fn end_process(&self, index: usize, cut: Cut) {
         let (replica, name, address) = {
             let mut nodes = self.nodes();
@@ -317,15 +318,15 @@ impl World {
             node.down_since = Some(Instant::now());
             (node.replica.take(), node.name, node.address.clone())
         };
-        tell(format!("{name} ends ({cut:?})"));
+        tell(format!("{name} crashes ({cut:?})"));
         self.net.leave(&address);
         if let Some(replica) = replica {
-            // Only so that it costs no more time.
+            // Shut down only to save CPU time.
             tokio::spawn(async move { replica.shutdown().await });
         }
     }
 
-    /// Lets go of the replicas, which hold each other through the network.
+    /// Drops the replicas, which reference each other through the network.
     pub(super) fn close(&self) {
         for node in self.nodes().iter_mut() {
             self.net.leave(&node.address);
@@ -333,18 +334,18 @@ impl World {
         }
     }
 
-    /// Has a process end in the middle of something that it does with its disk.
+    /// Schedules a crash after `operations` further disk operations.
     pub(super) fn arm(&self, index: usize, cut: Cut, operations: u64) {
         let nodes = self.nodes();
         let node = &nodes[index];
         if node.down_since.is_none() && node.life.goes_on() {
-            tell(format!("{} is to end after {operations} operations ({cut:?})", node.name));
+            tell(format!("{} will crash after {operations} operations ({cut:?})", node.name));
             let next = self.next_disk(node);
             power::arm(&node.disk, &next, cut, self.random.below(u64::MAX), operations);
         }
     }
 
-    /// Ends all faults, and starts what does not run.
+    /// Ends all faults and starts the stopped replicas.
     pub(super) fn calm_down(&self) {
         self.net.heal();
         self.net.set_weather(Weather::default());
@@ -361,7 +362,7 @@ impl World {
         }
     }
 
-    /// Ends the processes whose disk is gone.
+    /// Cleans up the processes whose scheduled crash has happened.
     pub(super) fn collect_dead(&self) {
         for index in 0..self.count() {
             let dead = {
@@ -374,7 +375,7 @@ impl World {
         }
     }
 
-    /// Gives a replica that does not run a new disk.
+    /// Gives a stopped replica an empty disk.
     pub(super) fn wipe(&self, index: usize) {
         let mut nodes = self.nodes();
         let node = &mut nodes[index];
@@ -384,7 +385,7 @@ impl World {
         node.known_as = None;
     }
 
-    /// Damages the disk of a replica that does not run.
+    /// Corrupts the disk of a stopped replica.
     pub(super) fn spoil(&self, index: usize) {
         let mut nodes = self.nodes();
         let node = &mut nodes[index];
@@ -394,8 +395,8 @@ impl World {
         node.known_as = None;
     }
 
-    /// How long it all took, as the replicas count time.
+    /// The virtual time since the start of the run.
     pub(super) fn elapsed(&self) -> Duration {
-        self.inner.begun.elapsed()
+        self.inner.started_at.elapsed()
     }
 }

@@ -1,4 +1,4 @@
-//! Which disks hold what, as far as was seen, and which pushes must therefore still be there.
+//! Tracks what each disk was seen to hold, and so which acknowledged pushes must survive.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::storage::NO_CLUSTER;
 
 type Cluster = [u8; 16];
 
-/// Until then a quorum that has an entry knows that it is committed.
+/// A quorum that has an entry learns within this time that it is committed.
 const KNOWN_WITHIN: Duration = Duration::from_millis(300);
 
 /// What a disk holds of a cluster's log.
@@ -21,7 +21,7 @@ const KNOWN_WITHIN: Duration = Duration::from_millis(300);
 pub(super) struct Held {
     pub(super) cluster: Cluster,
     pub(super) node: u64,
-    /// Up to where.
+    /// The last durable log index.
     pub(super) last: u64,
 }
 
@@ -32,10 +32,10 @@ struct Push {
     cluster: Cluster,
     index: u64,
     at: Instant,
-    /// Whether it was seen on so many disks that no majority can form without it.
-    solid: bool,
-    /// Whether one could form since.
-    excused: bool,
+    /// Whether the push was seen on so many disks that every majority contains it.
+    is_durable: bool,
+    /// Whether the push may legitimately be lost, because a majority without it became possible.
+    may_be_lost: bool,
 }
 
 #[derive(Clone)]
@@ -43,22 +43,21 @@ pub(super) struct Account {
     world: World,
     history: History,
     read: usize,
-    /// By replica.
+    /// The content of each replica's disk, by replica index.
     pub(super) held: BTreeMap<usize, Held>,
-    /// As of which entry, and who.
+    /// Each cluster's newest committed membership: its log index and its voters.
     voters: BTreeMap<Cluster, (u64, BTreeSet<u64>)>,
-    /// Up to where all copies of a node's disk have the same.
+    /// For each copied node, the index up to which all copies of its disk are identical.
     shared: BTreeMap<u64, u64>,
     /// The highest index that was seen on the disk of a node.
     newest: BTreeMap<u64, u64>,
-    /// From where on a cluster may have two entries at one index: a disk that lacks what another one of its
-    /// node had has taken part.
+    /// The index after which a cluster's log may have forked, because an outdated copy of a disk ran.
     forked: BTreeMap<Cluster, u64>,
-    /// From which cluster one was made, and up to which entry it certainly has what that had.
+    /// The cluster that each cluster was created from, and the last index that it surely inherited.
     parents: BTreeMap<Cluster, (Cluster, u64)>,
     replaces: BTreeMap<Cluster, BTreeSet<Cluster>>,
-    /// The clusters in which Raft ever ran.
-    begun: BTreeSet<Cluster>,
+    /// The clusters in which Raft has ever run.
+    started: BTreeSet<Cluster>,
     pushes: Vec<Push>,
 }
 
@@ -75,12 +74,12 @@ impl Account {
             forked: BTreeMap::new(),
             parents: BTreeMap::new(),
             replaces: BTreeMap::new(),
-            begun: BTreeSet::new(),
+            started: BTreeSet::new(),
             pushes: Vec::new(),
         }
     }
 
-    /// Notes what is where now.
+    /// Records the current disks, memberships and newly acknowledged pushes.
     pub(super) fn look(&mut self) {
         let (mut nodes, mut doubled) = (BTreeSet::new(), BTreeSet::new());
         for index in 0..self.world.count() {
@@ -92,7 +91,7 @@ impl Account {
                 continue;
             };
             let (cluster, node) = (running.identity.cluster, running.identity.node);
-            self.begun.insert(cluster);
+            self.started.insert(cluster);
             if !nodes.insert((cluster, node)) {
                 doubled.insert(cluster);
             }
@@ -112,32 +111,38 @@ impl Account {
                 *known = (at, config.membership().voter_ids().collect());
             }
         }
-        for told in self.history.told_after(self.read) {
+        for operation in self.history.told_after(self.read) {
             self.read += 1;
             if let (What::Pushed { id, outcome: Outcome::Applied }, Some(cluster)) =
-                (told.what, told.cluster)
+                (operation.what, operation.cluster)
             {
                 let number = u64::from_be_bytes(id.0[..8].try_into().unwrap());
-                let (index, at) = (told.index, Instant::now());
-                // Copies of one disk that do not see each other both count as the voter that it was.
+                let (index, at) = (operation.index, Instant::now());
+                // Copies of one disk that cannot reach each other both act as the same voter.
                 let is_forked = self.forked.get(&cluster).is_some_and(|fork| index > *fork);
-                let excused = is_forked || doubled.contains(&cluster);
-                self.pushes.push(Push { number, cluster, index, at, solid: false, excused });
+                let may_be_lost = is_forked || doubled.contains(&cluster);
+                self.pushes.push(Push {
+                    number,
+                    cluster,
+                    index,
+                    at,
+                    is_durable: false,
+                    may_be_lost,
+                });
             }
         }
         let safe: BTreeMap<Cluster, u64> =
             self.voters.keys().map(|cluster| (*cluster, self.safe_up_to(*cluster))).collect();
         for push in &mut self.pushes {
             let is_safe = safe.get(&push.cluster).is_some_and(|last| push.index <= *last);
-            push.excused |= push.solid && !is_safe;
-            // Later there may be other entries in its place.
-            push.excused |= !push.solid && push.at.elapsed() > KNOWN_WITHIN;
-            push.solid |= is_safe;
+            push.may_be_lost |= push.is_durable && !is_safe;
+            // After this time, other entries may have been written at its index.
+            push.may_be_lost |= !push.is_durable && push.at.elapsed() > KNOWN_WITHIN;
+            push.is_durable |= is_safe;
         }
     }
 
-    /// Up to where every majority of the voters has somebody with the entry. A node without a disk votes
-    /// no more.
+    /// The highest index that every majority of voters contains. A node without a disk cannot vote.
     fn safe_up_to(&self, cluster: Cluster) -> u64 {
         let voters = &self.voters[&cluster].1;
         let least = |voter: &u64| {
@@ -152,7 +157,7 @@ impl Account {
         held.get(voters.len() / 2).copied().unwrap_or(0)
     }
 
-    /// A replica has another disk now.
+    /// Records that a replica's disk was replaced.
     pub(super) fn hold(&mut self, index: usize, held: Option<Held>) {
         self.held.remove(&index);
         if let Some(held) = held {
@@ -162,13 +167,13 @@ impl Account {
         }
     }
 
-    /// Up to where all disks have the same that were copied from one another with that of a replica.
+    /// The index up to which all copies of the replica's disk are identical.
     pub(super) fn shared(&self, index: usize) -> u64 {
         let shared = self.held.get(&index).and_then(|held| self.shared.get(&held.node));
         shared.copied().unwrap_or(u64::MAX)
     }
 
-    /// A disk was made into a cluster of its own.
+    /// Records that a recovery or restore turned a disk into a new cluster that replaces `of`.
     pub(super) fn made(&mut self, index: usize, made: Held, of: &[Cluster], certain: u64) {
         self.held.insert(index, made);
         self.newest.insert(made.node, made.last);
@@ -181,21 +186,21 @@ impl Account {
         self.replaces.insert(made.cluster, replaces);
     }
 
-    /// Whether the disks that are there leave no doubt that a cluster can go on: of each that was not
-    /// replaced a majority is as it was last.
+    /// Whether some cluster must become ready: each cluster that was not replaced still has
+    /// up-to-date disks for a majority of its voters.
     pub(super) fn must_serve(&self) -> bool {
-        let there: BTreeSet<Cluster> = self.held.values().map(|held| held.cluster).collect();
-        // Whoever was told so waits, also when the new one is gone. One that never began replaces nobody.
+        let present: BTreeSet<Cluster> = self.held.values().map(|held| held.cluster).collect();
+        // A replaced cluster waits even if its successor is lost, unless that never ran.
         let replaced: BTreeSet<Cluster> =
-            self.begun.iter().filter_map(|id| self.replaces.get(id)).flatten().copied().collect();
-        // Nor does it have to begin by itself while any of those are there.
+            self.started.iter().filter_map(|id| self.replaces.get(id)).flatten().copied().collect();
+        // A successor need not start while a cluster that it replaces still exists.
         let may_wait = |id: &Cluster| {
-            let old = self.replaces.get(id).filter(|_| !self.begun.contains(id));
-            old.is_some_and(|old| !old.is_disjoint(&there))
+            let old = self.replaces.get(id).filter(|_| !self.started.contains(id));
+            old.is_some_and(|old| !old.is_disjoint(&present))
         };
-        let mut left: BTreeSet<Cluster> = there.difference(&replaced).copied().collect();
+        let mut left: BTreeSet<Cluster> = present.difference(&replaced).copied().collect();
         left.retain(|id| !may_wait(id));
-        let is_whole = |id: &Cluster| {
+        let has_quorum = |id: &Cluster| {
             let voters = &self.voters[id].1;
             let newest = |voter: &u64| {
                 let is_newest = |held: &Held| {
@@ -206,24 +211,24 @@ impl Account {
             voters.iter().filter(|voter| newest(voter)).count() * 2 > voters.len()
         };
         let names: BTreeSet<&str> = self.world.nodes().iter().map(|node| node.name).collect();
-        if there.is_empty() {
+        if present.is_empty() {
             self.world.count() == NODES && names.len() == NODES
         } else {
-            !left.is_empty() && left.iter().all(is_whole)
+            !left.is_empty() && left.iter().all(has_quorum)
         }
     }
 
-    /// Holds what a replica shows against what was acknowledged.
+    /// Checks that a replica's groups contain every acknowledged push that must survive.
     pub(super) fn check(&self, world: &World, at: &str, cluster: Cluster, groups: &Groups) {
         for push in &self.pushes {
-            if self.is_owed(push, cluster) && !shows(groups, push.number) {
+            if self.must_survive(push, cluster) && !shows(groups, push.number) {
                 world.broken(format!("a push was acknowledged, and {at} lacks it: {push:?}"));
                 return;
             }
         }
     }
 
-    fn is_owed(&self, push: &Push, cluster: Cluster) -> bool {
+    fn must_survive(&self, push: &Push, cluster: Cluster) -> bool {
         if !self.world.is_explained() {
             return true;
         }
@@ -232,6 +237,6 @@ impl Account {
             let Some((parent, up_to)) = self.parents.get(&now) else { return false };
             (now, certain) = (*parent, certain.min(*up_to));
         }
-        push.solid && !push.excused && push.index <= certain
+        push.is_durable && !push.may_be_lost && push.index <= certain
     }
 }

@@ -1,4 +1,4 @@
-//! What the operator does.
+//! Random operator actions on disks, addresses and flags.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -15,15 +15,15 @@ use crate::storage::power::Cut;
 use crate::storage::testing::copy_dir;
 use crate::storage::{Folder, Identity};
 
-/// Replicas that there are at most, copies included.
+/// The maximum number of replicas, including copies.
 const REPLICAS_MAX: usize = 5;
-/// Addresses that nobody has had begin here.
+/// The index of the first unused address.
 const FREE_ADDRESSES: usize = 10;
 const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];
 
-/// A copy of a disk that somebody has kept.
-struct Kept {
-    whose: usize,
+/// A backup copy of a replica's disk.
+struct Backup {
+    replica: usize,
     path: PathBuf,
     held: Option<Held>,
 }
@@ -31,10 +31,10 @@ struct Kept {
 pub(super) struct Operator {
     world: World,
     account: Arc<Mutex<Account>>,
-    kept: Vec<Kept>,
-    /// How long nothing is done between two deeds, in milliseconds.
+    backups: Vec<Backup>,
+    /// The range of pauses between two actions, in milliseconds.
     pause: (u64, u64),
-    deeds: u64,
+    action_count: u64,
     done: usize,
 }
 
@@ -42,44 +42,44 @@ impl Operator {
     pub(super) fn new(world: World, account: Arc<Mutex<Account>>) -> Operator {
         let random = &world.random;
         let pause = if random.permille(500) { (50, 1500) } else { (500, 12_000) };
-        let deeds = 2 + random.below(8);
+        let action_count = 2 + random.below(8);
         if random.permille(300) {
             let (lost, late) = (random.below(10), random.below(100));
             world.net.set_weather(Weather { lost, late, ..Weather::default() });
         }
-        Operator { world, account, kept: Vec::new(), pause, deeds, done: 0 }
+        Operator { world, account, backups: Vec::new(), pause, action_count, done: 0 }
     }
 
     pub(super) async fn run(mut self) {
-        for _ in 0..self.deeds {
+        for _ in 0..self.action_count {
             let pause = self.world.random.millis(self.pause.0, self.pause.1);
             tokio::time::sleep(pause).await;
             if self.world.is_over() {
                 return;
             }
-            self.something();
+            self.random_action();
             self.account.lock().look();
             for index in 0..self.world.count() {
-                self.perhaps_start(index);
+                self.maybe_start(index);
             }
         }
     }
 
-    fn something(&mut self) {
+    fn random_action(&mut self) {
         let index = self.world.random.index(self.world.count());
         match self.world.random.below(20) {
             0..=2 => self.stop(index),
-            3 | 4 => self.cut_off(index),
+            3 | 4 => self.isolate(index),
             5 => self.world.net.heal(),
             6 | 7 => self.start_copy(index),
-            8 | 9 => self.keep(index),
-            10 | 11 => self.put_back(),
-            12 | 13 => self.empty(index),
+            8 | 9 => self.back_up(index),
+            10 | 11 => self.roll_back_disk(),
+            12 | 13 => self.wipe(index),
             14 | 15 => self.recover(index),
             16 => self.restore(index),
-            17 => self.move_away(index),
-            18 => self.list_others(index),
-            _ => self.expect_others(index),
+            17 => self.change_address(index),
+            18 => self.change_join_list(index),
+            _ => self.change_bootstrap_expect(index),
         }
     }
 
@@ -92,35 +92,35 @@ impl Operator {
         self.world.end_process(index, cut);
     }
 
-    fn perhaps_start(&self, index: usize) {
+    fn maybe_start(&self, index: usize) {
         let is_down = self.world.nodes()[index].down_since.is_some();
         if is_down && self.world.random.permille(500) {
             self.world.start(index);
         }
     }
 
-    fn cut_off(&self, index: usize) {
+    fn isolate(&self, index: usize) {
         let all: BTreeSet<String> =
             self.world.nodes().iter().map(|node| node.address.clone()).collect();
         let one = BTreeSet::from([self.world.nodes()[index].address.clone()]);
-        tell(format!("{} is cut off", self.name(index)));
+        tell(format!("{} is isolated", self.name(index)));
         for (from, to) in between(&one, &all) {
             self.world.net.close(&from, &to, Closed::Cut);
             self.world.net.close(&to, &from, Closed::Cut);
         }
     }
 
-    /// A folder that was not used yet.
-    fn new_folder(&mut self) -> PathBuf {
+    /// A path for a new data directory.
+    fn new_dir(&mut self) -> PathBuf {
         self.done += 1;
         self.world.folder().join(format!("by-hand-{}", self.done))
     }
 
     /// Copies the disk of a replica, running or not.
     fn copy(&mut self, index: usize) -> (PathBuf, Option<Held>) {
-        let path = self.new_folder();
+        let path = self.new_dir();
         let disk = self.world.nodes()[index].disk.clone();
-        // One that was emptied may not have been started since.
+        // A wiped disk has no directory until its replica starts.
         if disk.exists() {
             copy_dir(&disk, &path);
         }
@@ -142,30 +142,30 @@ impl Operator {
         self.world.start(count);
     }
 
-    fn keep(&mut self, index: usize) {
+    fn back_up(&mut self, index: usize) {
         let (path, held) = self.copy(index);
-        tell(format!("a copy of the disk of {} is kept", self.name(index)));
-        self.kept.push(Kept { whose: index, path, held });
+        tell(format!("the disk of {} is backed up", self.name(index)));
+        self.backups.push(Backup { replica: index, path, held });
     }
 
-    fn put_back(&mut self) {
-        if self.kept.is_empty() {
+    fn roll_back_disk(&mut self) {
+        if self.backups.is_empty() {
             return;
         }
-        let chosen = self.world.random.index(self.kept.len());
-        let (index, path) = (self.kept[chosen].whose, self.new_folder());
+        let chosen = self.world.random.index(self.backups.len());
+        let (index, path) = (self.backups[chosen].replica, self.new_dir());
         self.change_disk(index);
-        if self.kept[chosen].path.exists() {
-            copy_dir(&self.kept[chosen].path, &path);
+        if self.backups[chosen].path.exists() {
+            copy_dir(&self.backups[chosen].path, &path);
         }
         self.world.nodes()[index].disk = path;
-        self.hold(index, self.kept[chosen].held);
+        self.hold(index, self.backups[chosen].held);
         tell(format!("{} gets an old copy of its disk", self.name(index)));
     }
 
-    fn empty(&mut self, index: usize) {
+    fn wipe(&mut self, index: usize) {
         self.change_disk(index);
-        let disk = self.new_folder();
+        let disk = self.new_dir();
         let name = self.world.random.permille(300).then(|| self.world.random.index(NAMES.len()));
         let before = self.name(index);
         {
@@ -174,7 +174,7 @@ impl Operator {
             node.name = name.map_or(node.name, |name| NAMES[name]);
         }
         self.hold(index, None);
-        tell(format!("the folder of {before} is emptied; it is {} now", self.name(index)));
+        tell(format!("the disk of {before} is wiped; it is now {}", self.name(index)));
     }
 
     fn recover(&mut self, index: usize) {
@@ -191,7 +191,7 @@ impl Operator {
         self.made(index, &disk, made.facts.index, &[before], certain);
     }
 
-    /// Makes a snapshot that some replica has into the disk of this one.
+    /// Restores a snapshot of a random replica onto this replica's disk.
     fn restore(&mut self, index: usize) {
         let source = self.world.random.index(self.world.count());
         let Some(file) = newest_snapshot(&self.world.nodes()[source].disk) else { return };
@@ -216,7 +216,7 @@ impl Operator {
         self.account.lock().made(index, Held { cluster, node, last }, of, certain);
     }
 
-    fn move_away(&mut self, index: usize) {
+    fn change_address(&mut self, index: usize) {
         self.stop(index);
         self.done += 1;
         let address = address(FREE_ADDRESSES + self.done);
@@ -224,22 +224,22 @@ impl Operator {
         self.world.nodes()[index].address = address;
     }
 
-    fn list_others(&self, index: usize) {
+    fn change_join_list(&self, index: usize) {
         self.stop(index);
         let all: Vec<String> = self.world.nodes().iter().map(|node| node.address.clone()).collect();
         let some = all.into_iter().filter(|_| self.world.random.permille(700)).collect();
-        tell(format!("{} is to look for {some:?}", self.name(index)));
+        tell(format!("{} gets --cluster.join {some:?}", self.name(index)));
         self.world.nodes()[index].join = some;
     }
 
-    fn expect_others(&self, index: usize) {
+    fn change_bootstrap_expect(&self, index: usize) {
         self.stop(index);
         let expect = [0, 1, 2, NODES, 5][self.world.random.index(5)];
-        tell(format!("{} is to expect {expect}", self.name(index)));
+        tell(format!("{} gets --cluster.bootstrap-expect {expect}", self.name(index)));
         self.world.nodes()[index].expect = expect;
     }
 
-    /// Stops a replica whose disk is to become another one.
+    /// Stops a replica before its disk is replaced.
     fn change_disk(&self, index: usize) {
         self.world.explain();
         self.world.end_process(index, Cut::Killed);
@@ -250,7 +250,7 @@ impl Operator {
     }
 }
 
-/// The newest snapshot file below a storage folder.
+/// The newest snapshot file in a data directory.
 pub(super) fn newest_snapshot(disk: &Path) -> Option<PathBuf> {
     let files = std::fs::read_dir(disk.join("snapshots")).ok()?;
     let files = files.map(|file| file.unwrap().path());

@@ -1,4 +1,4 @@
-//! Somebody who puts disks and settings together in any way, while clients push and scrape.
+//! Simulates an operator who combines disks and flags at random while clients push and scrape.
 
 mod account;
 mod deeds;
@@ -22,20 +22,20 @@ use super::{FORMING, Failure, Figures, is_whole, monitor, simulated, try_seeds, 
 use crate::storage::FenceKind;
 use crate::storage::power::Cut;
 
-/// What a run without other wishes tries.
+/// The number of seeds to run by default.
 const SEEDS: u64 = 24;
 const CLIENTS: u64 = 2;
-/// How long a client waits.
+/// The clients' request timeout.
 const PATIENCE: Duration = Duration::from_millis(1500);
-/// How often the replicas are looked at: few things happen within a second.
+/// The polling interval. It can be long, because few events happen per second.
 const INTERVAL: Duration = Duration::from_millis(20);
-/// How long it may take after the last deed until one cluster is left, or each says what to do.
+/// Time after the last action by which the ready replicas must agree, and the others give advice.
 const SETTLING: Duration = Duration::from_mins(1);
-/// How long that has to last.
-const LASTING: Duration = Duration::from_secs(12);
+/// How long that state must then remain stable.
+const STABLE_FOR: Duration = Duration::from_secs(12);
 
 #[test]
-fn whatever_disks_are_put_together_one_cluster_goes_on() {
+fn one_cluster_survives_any_combination_of_disks() {
     try_seeds(run, SEEDS);
 }
 
@@ -45,13 +45,13 @@ fn run(seed: u64) -> Result<Figures, Failure> {
 
 async fn live(world: World) -> Result<Figures, Vec<String>> {
     let (record, history) = (monitor::Shared::default(), History::default());
-    let watching = tokio::spawn(monitor::run(world.clone(), Arc::clone(&record), INTERVAL));
+    let monitoring = tokio::spawn(monitor::run(world.clone(), Arc::clone(&record), INTERVAL));
     (0..NODES).for_each(|index| world.start(index));
     until(&world, FORMING, "to form a cluster", || is_whole(&world)).await;
     let account = Arc::new(Mutex::new(Account::new(world.clone(), history.clone())));
-    let looking = tokio::spawn(look(world.clone(), Arc::clone(&account)));
+    let observing = tokio::spawn(observe(world.clone(), Arc::clone(&account)));
     let clients: Vec<_> = (1..=CLIENTS)
-        .map(|number| tokio::spawn(ask(Client::new(world.clone(), history.clone(), number))))
+        .map(|number| tokio::spawn(run_client(Client::new(world.clone(), history.clone(), number))))
         .collect();
     Operator::new(world.clone(), Arc::clone(&account)).run().await;
     world.end();
@@ -59,14 +59,14 @@ async fn live(world: World) -> Result<Figures, Vec<String>> {
         task.await.unwrap();
     }
     let healed_after = settle(&world, &account, &history).await;
-    looking.abort();
+    observing.abort();
     monitor::look(&world, &record);
-    watching.abort();
+    monitoring.abort();
     let record = record.lock();
-    let told = history.told();
+    let operations = history.told();
     if !world.is_broken() && !world.is_explained() {
-        for wrong in verdict::of(&record, &told) {
-            world.broken(wrong);
+        for violation in verdict::of(&record, &operations) {
+            world.broken(violation);
         }
     }
     if world.is_broken() {
@@ -75,7 +75,7 @@ async fn live(world: World) -> Result<Figures, Vec<String>> {
     let lives = world.nodes().iter().map(|node| node.lives).sum();
     Ok(Figures {
         schedules: 1,
-        answers: told.len() as u64,
+        answers: operations.len() as u64,
         entries: record.entries.len() as u64,
         leaders: record.leader_changes,
         lives,
@@ -85,8 +85,8 @@ async fn live(world: World) -> Result<Figures, Vec<String>> {
     })
 }
 
-/// Pushes and scrapes until the world says that it is over.
-async fn ask(mut client: Client) {
+/// Pushes and scrapes until the run ends.
+async fn run_client(mut client: Client) {
     while !client.world.is_over() {
         let at = client.world.random.index(client.world.count());
         if client.world.random.permille(250) {
@@ -99,7 +99,7 @@ async fn ask(mut client: Client) {
     }
 }
 
-async fn look(world: World, account: Arc<Mutex<Account>>) {
+async fn observe(world: World, account: Arc<Mutex<Account>>) {
     let mut sides = Sides::default();
     loop {
         account.lock().look();
@@ -108,26 +108,26 @@ async fn look(world: World, account: Arc<Mutex<Account>>) {
     }
 }
 
-/// Ends all faults, has everybody know everybody, and waits for what must come of it.
+/// Ends all faults, corrects the flags, and checks the outcome. Returns the time it took to settle.
 async fn settle(world: &World, account: &Mutex<Account>, history: &History) -> Duration {
     tell("no more faults");
     correct_settings(world);
     world.calm_down();
     let must_serve = account.lock().must_serve();
-    tell(format!("somebody must serve: {must_serve}"));
-    let (begun, mut since) = (Instant::now(), None::<Instant>);
+    tell(format!("a cluster must serve: {must_serve}"));
+    let (start, mut since) = (Instant::now(), None::<Instant>);
     let mut has_unfenced = false;
     while !world.is_broken() {
         world.calm_down();
         match settled(world, must_serve && !world.is_forked()) {
-            Ok(()) if since.get_or_insert_with(Instant::now).elapsed() >= LASTING => break,
+            Ok(()) if since.get_or_insert_with(Instant::now).elapsed() >= STABLE_FOR => break,
             Ok(()) => {}
             Err(why) => {
                 since = None;
-                if begun.elapsed() > SETTLING / 3 && !std::mem::replace(&mut has_unfenced, true) {
+                if start.elapsed() > SETTLING / 3 && !std::mem::replace(&mut has_unfenced, true) {
                     unfence_clones(world);
                 }
-                if begun.elapsed() > SETTLING {
+                if start.elapsed() > SETTLING {
                     let state = (0..world.count()).map(|index| super::state(world, index));
                     let state = state.collect::<Vec<_>>().join("\n");
                     world.broken(format!("{why}\n{state}"));
@@ -136,12 +136,12 @@ async fn settle(world: &World, account: &Mutex<Account>, history: &History) -> D
         }
         tokio::time::sleep(super::LOOK * 4).await;
     }
-    let healed_after = since.unwrap_or(begun) - begun;
-    serve(world, account, history).await;
+    let healed_after = since.unwrap_or(start) - start;
+    check_serving(world, account, history).await;
     healed_after
 }
 
-/// Does what a clone advises whose source is gone.
+/// Unfences duplicates, as their message advises when the source of the clone is permanently lost.
 fn unfence_clones(world: &World) {
     for (replica, _) in (0..world.count()).filter_map(|index| world.replica(index)) {
         if replica.state().notes.fence.as_ref().is_some_and(|it| it.kind == FenceKind::Duplicate) {
@@ -150,7 +150,7 @@ fn unfence_clones(world: &World) {
     }
 }
 
-/// Gives all of them the same list, with everybody on it.
+/// Sets every replica's join list to all replicas, and resets `--cluster.bootstrap-expect`.
 fn correct_settings(world: &World) {
     let all: Vec<String> = world.nodes().iter().map(|node| node.address.clone()).collect();
     for index in 0..world.count() {
@@ -167,47 +167,48 @@ fn correct_settings(world: &World) {
     }
 }
 
-/// Whoever is ready takes a push and shows everybody's, and what was acknowledged before.
-async fn serve(world: &World, account: &Mutex<Account>, history: &History) {
+/// Checks that every ready replica accepts a push and serves all pushes that must survive.
+async fn check_serving(world: &World, account: &Mutex<Account>, history: &History) {
     let ready = |index: &usize| world.replica(*index).is_some_and(|(r, _)| is_ready(&r));
     let ready: Vec<usize> = (0..world.count()).filter(ready).collect();
     let mut client = Client::new(world.clone(), history.clone(), CLIENTS + 1);
-    // Whoever learns by a push that the others have something else in its place ends, and joins anew.
-    let is_there = |index: &usize| world.replica(*index).is_some();
+    // A push can reveal that a replica's log has diverged; that replica then exits to rejoin.
+    let is_running = |index: &usize| world.replica(*index).is_some();
     for index in &ready {
-        let is_taken = world.is_broken() || client.push_anew(*index, PATIENCE * 4).await;
-        if !is_taken && is_there(index) {
-            let why = refusal(world, &mut client, *index).await;
-            world.broken(format!("a push to replica {index} fails after all deeds: {why}"));
+        let is_accepted = world.is_broken() || client.push_anew(*index, PATIENCE * 4).await;
+        if !is_accepted && is_running(index) {
+            let why = describe_failed_push(world, &mut client, *index).await;
+            world.broken(format!("a push to replica {index} fails after all actions: {why}"));
         }
     }
     let mut account = account.lock().clone();
     account.look();
-    for index in ready.into_iter().filter(is_there) {
+    for index in ready.into_iter().filter(is_running) {
         if world.is_broken() {
             return;
         }
         if !client.read(index, PATIENCE * 4).await {
-            world.broken(format!("a read at replica {index} fails after all deeds"));
+            world.broken(format!("a read at replica {index} fails after all actions"));
             return;
         }
-        let told = history.told().pop().unwrap();
-        if let (What::Read { at, groups, .. }, Some(cluster)) = (&told.what, told.cluster) {
+        let operation = history.told().pop().unwrap();
+        if let (What::Read { at, groups, .. }, Some(cluster)) = (&operation.what, operation.cluster)
+        {
             account.check(world, at, cluster, groups);
         }
     }
 }
 
-/// What one more push there is answered, and how all of them are.
-async fn refusal(world: &World, client: &mut Client, index: usize) -> String {
-    let Some((replica, _)) = world.replica(index) else { return "it is gone".to_owned() };
+/// Describes a failed push: the result of one more attempt, and the state of all replicas.
+async fn describe_failed_push(world: &World, client: &mut Client, index: usize) -> String {
+    let Some((replica, _)) = world.replica(index) else { return "the replica is down".to_owned() };
     let (id, change) = client.change(4);
-    let answer = replica.propose(id, change, Instant::now() + PATIENCE).await;
+    let result = replica.propose(id, change, Instant::now() + PATIENCE).await;
     let state = (0..world.count()).map(|index| super::state(world, index));
-    format!("{answer:?}\n{}", state.collect::<Vec<_>>().join("\n"))
+    format!("{result:?}\n{}", state.collect::<Vec<_>>().join("\n"))
 }
 
-/// What the group of a push is called.
+/// Whether `groups` contains the group of the push with this number.
 fn shows(groups: &Groups, number: u64) -> bool {
     groups.contains_key(&format!("own{number}"))
 }

@@ -1,7 +1,7 @@
 //! A second cluster beside the first, and addresses that move between the two.
 //!
-//! The property: a cluster with a quorum of intact disks, which no operator has replaced, accepts pushes
-//! and shows all that it acknowledged.
+//! The property: a cluster with a quorum of intact disks, which no operator has replaced, accepts
+//! pushes and serves every push that it acknowledged.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -85,60 +85,61 @@ impl Side {
         })
     }
 
-    /// Whether all replicas have applied all entries, and are members at their addresses.
-    fn is_level(&self) -> bool {
+    /// Whether all replicas have applied all entries, and the membership has their current addresses.
+    fn is_caught_up(&self) -> bool {
         let applied = |at| {
             let (replica, _) = self.world.replica(at)?;
             let metrics = replica.running().ok()?.metrics();
             let members = metrics.membership_config.membership().nodes();
             let addresses = self.addresses();
-            let is_known = members.into_iter().all(|(_, it)| addresses.contains(&it.address));
+            let has_current_addresses =
+                members.into_iter().all(|(_, it)| addresses.contains(&it.address));
             metrics
                 .last_applied
                 .map(|id| id.index)
-                .filter(|at| is_known && Some(*at) == metrics.last_log_index)
+                .filter(|at| has_current_addresses && Some(*at) == metrics.last_log_index)
         };
         let first = applied(self.replicas.start);
         first.is_some() && self.replicas.clone().all(|at| applied(at) == first)
     }
 
     async fn push(&self, at: usize) -> bool {
-        let Some((replica, life)) = self.world.replica(at) else { return false };
+        let Some((replica, process)) = self.world.replica(at) else { return false };
         let number = self.world.next();
         let change = push(&format!("own{number}"), 1.0);
         let pushed = replica.propose(id(number), change, Instant::now() + PATIENCE).await;
-        let is_acknowledged = pushed.is_ok() && life.goes_on();
+        let is_acknowledged = pushed.is_ok() && process.goes_on();
         self.acknowledged.lock().extend(is_acknowledged.then_some(number));
         is_acknowledged
     }
 
-    /// Whether a replica answers a read. The answer must have every acknowledged push.
+    /// Whether a replica serves a read. The response must contain every acknowledged push.
     async fn read(&self, at: usize) -> bool {
         let Some((replica, _)) = self.world.replica(at) else { return false };
-        let owed = self.acknowledged.lock().clone();
+        let acknowledged = self.acknowledged.lock().clone();
         let read = replica.read(Consistency::Linearizable, Instant::now() + PATIENCE).await;
         let Ok(groups) = read.map(|read| shown(&read.view)) else { return false };
-        if let Some(lost) = owed.iter().find(|number| !shows(&groups, **number)) {
+        if let Some(lost) = acknowledged.iter().find(|number| !shows(&groups, **number)) {
             self.world.broken(format!("replica {at} lacks the acknowledged push {lost}"));
         }
         true
     }
 
-    async fn use_until_the_end(self) {
+    async fn run_client(self) {
         while !self.world.is_over() {
             self.push(self.any()).await;
             sleep(self.world.random.millis(500, 4000)).await;
         }
     }
 
-    /// The property. Members that start beside a served copy which lists them wait by design.
+    /// Checks the property. Members wait by design if a serving copy has them in its join list.
     async fn check(&self, other: &Side) {
-        let (world, running, begun) = (&self.world, self.running(), Instant::now());
+        let (world, running, start) = (&self.world, self.running(), Instant::now());
         let waits_for_copy = |at: &usize| {
-            let said = world.replica(*at).and_then(|(replica, _)| replica.status().waits_for);
+            let reason = world.replica(*at).and_then(|(replica, _)| replica.status().waits_for);
             let (listers, nodes) = (other.running(), world.nodes());
-            said.is_some_and(|said| {
-                said.contains("has accepted pushes") && said.contains("lists this replica")
+            reason.is_some_and(|reason| {
+                reason.contains("has accepted pushes") && reason.contains("lists this replica")
             }) && listers.iter().any(|copy| nodes[*copy].join.contains(&nodes[*at].address))
         };
         while running.len() * 2 > self.replicas.len() && !world.is_broken() {
@@ -146,7 +147,7 @@ impl Side {
             if self.push(at).await && self.read(at).await || running.iter().any(waits_for_copy) {
                 return;
             }
-            if begun.elapsed() > SERVING {
+            if start.elapsed() > SERVING {
                 let all: Vec<_> = (0..world.count()).map(|at| state(world, at)).collect();
                 world.broken(format!("the quorum {running:?} does not serve:\n{}", all.join("\n")));
             }
@@ -189,11 +190,11 @@ impl Neighbours {
         until(world, FORMING, "to form a cluster", || is_whole(world)).await;
         let (is_distinct, next_address) = (has_labels || !has_same_names, 2 * NODES);
         let neighbours = Neighbours { world: world.clone(), sides, is_distinct, next_address };
-        neighbours.found_second(origin, has_labels).await;
+        neighbours.start_second(origin, has_labels).await;
         neighbours
     }
 
-    async fn found_second(&self, origin: Origin, has_labels: bool) {
+    async fn start_second(&self, origin: Origin, has_labels: bool) {
         let (world, [first, second]) = (&self.world, &self.sides);
         let disk = |at: usize| world.nodes()[at].disk.clone();
         first.check(second).await;
@@ -226,7 +227,7 @@ impl Neighbours {
             first.check(second).await;
             second.check(first).await;
         }
-        until(world, SERVING, "to apply the first pushes", || first.is_level()).await;
+        until(world, SERVING, "to apply the first pushes", || first.is_caught_up()).await;
     }
 
     /// The clone starts with a replica at an address of its source, which has committed nothing since the copy.
@@ -240,7 +241,8 @@ impl Neighbours {
             world.nodes()[at].join = join;
             world.start(at);
         }
-        until(world, SERVING, "to start the clone", || clone.is_ready() && clone.is_level()).await;
+        until(world, SERVING, "to start the clone", || clone.is_ready() && clone.is_caught_up())
+            .await;
         clone.check(source).await;
         source.replicas.clone().filter(|at| *at != displaced).for_each(|at| world.start(at));
         for _ in 0..PUSHES_AT_FIRST {
@@ -253,7 +255,7 @@ impl Neighbours {
         let join = clone.addresses();
         world.nodes()[at].join = join;
         world.start(at);
-        until(world, SERVING, "to vacate the address", || clone.is_level()).await;
+        until(world, SERVING, "to vacate the address", || clone.is_caught_up()).await;
     }
 
     /// Starts a replica. It keeps its stale list of peers, unless it moves.
@@ -305,7 +307,7 @@ impl Neighbours {
         }
     }
 
-    /// An empty disk, with a stale address in its list, must join its own cluster.
+    /// Wipes a disk. The replica must rejoin its own cluster despite a stale address in its join list.
     async fn replace_disk(&self, side: &Side, at: usize, stale: String) {
         let own = self.world.nodes()[at].address.clone();
         let mut others = (0..self.world.count()).filter(|other| !side.replicas.contains(other));
@@ -321,7 +323,7 @@ impl Neighbours {
         until(&self.world, SERVING, "to replace a disk", || side.is_ready()).await;
     }
 
-    /// Starts what is down, and gives every replica the right list.
+    /// Starts the stopped replicas, and gives every replica the correct join list.
     async fn restart_all(&self) {
         for side in &self.sides {
             for at in side.replicas.clone() {
@@ -348,7 +350,7 @@ async fn live(world: World) -> Result<Figures, Vec<String>> {
         let (lost, late) = (world.random.below(10), world.random.below(100));
         world.net.set_weather(Weather { lost, late, ..Weather::default() });
     }
-    let clients = both.sides.clone().map(|side| tokio::spawn(side.use_until_the_end()));
+    let clients = both.sides.clone().map(|side| tokio::spawn(side.run_client()));
     for _ in 0..2 + world.random.below(5) {
         both.act().await;
         sleep(world.random.millis(50, 8000)).await;
@@ -373,7 +375,7 @@ async fn live(world: World) -> Result<Figures, Vec<String>> {
             world.broken(format!("replica {at} does not serve in the end: {}", state(&world, at)));
         }
         if world.nodes()[at].disk.join("set-aside-1").exists() {
-            world.broken(format!("replica {at} has set an intact disk aside"));
+            world.broken(format!("replica {at} has quarantined an intact disk"));
         }
     }
     clocks.abort();

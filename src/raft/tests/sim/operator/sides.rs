@@ -1,4 +1,4 @@
-//! Replicas that are ready and disagree, and what those say that are not ready.
+//! Detects split brain, and checks that replicas that are not ready tell the operator what to do.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,13 +10,13 @@ use super::super::world::World;
 use crate::raft::log::sample::Sample;
 use crate::raft::replica::Replica;
 
-/// How long two that see each other may both be ready: each compares logs every five seconds, and twice
-/// before it stops.
+/// How long two conflicting replicas that reach each other may both be ready. Each compares logs
+/// every five seconds, and needs two mismatches to stop.
 const TOLERATED: Duration = Duration::from_secs(16);
-const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// Copies of a disk have gone apart, perhaps so that no majority agrees.
-const CONTRADICTION: &str = "with other entries in one place";
-/// One of these is in every text that says what to do.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// Marks forked copies of a disk, for which possibly no majority agrees.
+const CONTRADICTION: &str = "with different entries at one index";
+/// Every message that gives the operator a next step contains one of these.
 const STEPS: [&str; 7] = [
     "quorumgate",
     "move ",
@@ -27,23 +27,23 @@ const STEPS: [&str; 7] = [
     "--cluster.",
 ];
 
-/// A replica in one of its lives, and its cluster.
+/// A replica's index, start count and cluster id.
 type Side = (usize, u64, [u8; 16]);
 
-/// Since when two that disagree have been ready side by side.
+/// Tracks since when each pair of conflicting replicas has been ready.
 #[derive(Default)]
 pub(super) struct Sides {
     since: BTreeMap<(Side, Side), Instant>,
-    looked: Option<Instant>,
+    checked_at: Option<Instant>,
 }
 
 impl Sides {
     pub(super) fn look(&mut self, world: &World) {
-        if self.looked.is_some_and(|at| at.elapsed() < LOOK_EVERY) {
+        if self.checked_at.is_some_and(|at| at.elapsed() < CHECK_INTERVAL) {
             return;
         }
-        self.looked = Some(Instant::now());
-        let found = if world.net.is_open() { disagreeing(world) } else { Vec::new() };
+        self.checked_at = Some(Instant::now());
+        let found = if world.net.is_open() { conflicts(world) } else { Vec::new() };
         self.since.retain(|sides, _| found.iter().any(|(found, _)| found == sides));
         if found.iter().any(|(_, why)| why.ends_with(CONTRADICTION)) {
             world.fork();
@@ -58,24 +58,24 @@ impl Sides {
     }
 }
 
-/// Whoever is ready.
+/// The ready replicas, with their indexes.
 fn ready(world: &World) -> Vec<(usize, Replica)> {
     let replicas = (0..world.count()).filter_map(|index| Some((index, world.replica(index)?.0)));
     replicas.filter(|(_, replica)| is_ready(replica)).collect()
 }
 
-/// Those who are ready, know of each other, and do not belong together.
-fn disagreeing(world: &World) -> Vec<((Side, Side), String)> {
+/// The pairs of ready replicas that list each other and conflict, with the reason.
+fn conflicts(world: &World) -> Vec<((Side, Side), String)> {
     let ready = ready(world);
     let mut found = Vec::new();
-    for (place, (first, a)) in ready.iter().enumerate() {
-        for (second, b) in &ready[place + 1..] {
+    for (position, (first, a)) in ready.iter().enumerate() {
+        for (second, b) in &ready[position + 1..] {
             let Some(why) = differ(a, b) else { continue };
             let nodes = world.nodes();
             let (one, other) = (&nodes[*first], &nodes[*second]);
             let (sees, is_seen) =
                 (one.join.contains(&other.address), other.join.contains(&one.address));
-            // Only one side may be meant to know the other.
+            // A conflict is tolerated unless both list each other.
             if sees && is_seen {
                 let side = |index, lives, replica: &Replica| {
                     (index, lives, replica.running().map_or([0; 16], |r| r.identity.cluster))
@@ -88,13 +88,13 @@ fn disagreeing(world: &World) -> Vec<((Side, Side), String)> {
     found
 }
 
-/// Whether a replica reports the other as one of another cluster.
+/// Whether `replica` reports `other` as a member of another cluster.
 fn reports(replica: &Replica, other: &Replica) -> bool {
     let address = &other.state().options.address;
     replica.peer_table().foreign().iter().any(|(party, _)| party.address == *address)
 }
 
-/// What two replicas differ in that must not serve side by side. Two clusters may, if both report it.
+/// Why two replicas must not both serve, if so. Two clusters may, if both report each other.
 fn differ(a: &Replica, b: &Replica) -> Option<String> {
     if reports(a, b) && reports(b, a) {
         return None;
@@ -116,36 +116,36 @@ fn differ(a: &Replica, b: &Replica) -> Option<String> {
     }
     let ((mine, here), (theirs, there)) = (a.machine.view_at(), b.machine.view_at());
     let differ = here.index() == there.index() && mine.digest() != theirs.digest();
-    differ.then(|| "with other states at one index".to_owned())
+    differ.then(|| "with different states at one index".to_owned())
 }
 
-/// Whether all that are ready belong together, and everybody else says what to do.
+/// Checks that the ready replicas do not conflict, and that every other one gives a next step.
 pub(super) fn settled(world: &World, must_serve: bool) -> Result<(), String> {
     let ready = ready(world);
-    for (place, (first, a)) in ready.iter().enumerate() {
-        for (second, b) in &ready[place + 1..] {
+    for (position, (first, a)) in ready.iter().enumerate() {
+        for (second, b) in &ready[position + 1..] {
             if let Some(why) = differ(a, b) {
                 return Err(format!("replicas {first} and {second} are ready: {why}"));
             }
         }
     }
     if must_serve && ready.is_empty() {
-        return Err("nobody is ready, although enough disks are whole".to_owned());
+        return Err("no replica is ready, although enough disks are intact".to_owned());
     }
     for index in 0..world.count() {
         let Some((replica, _)) = world.replica(index) else {
             return Err(format!("replica {index} does not run"));
         };
-        let said = says(&replica);
-        if !is_ready(&replica) && !STEPS.iter().any(|step| said.contains(step)) {
-            return Err(format!("replica {index} does not say what to do: {said}"));
+        let reason = unready_reason(&replica);
+        if !is_ready(&replica) && !STEPS.iter().any(|step| reason.contains(step)) {
+            return Err(format!("replica {index} does not say what to do: {reason}"));
         }
     }
     Ok(())
 }
 
 /// Why a replica is not ready.
-fn says(replica: &Replica) -> String {
+fn unready_reason(replica: &Replica) -> String {
     let failed = replica.health().ready.into_iter().filter(|check| !check.ok);
     failed.map(|check| check.detail).collect::<Vec<_>>().join("; ")
 }
