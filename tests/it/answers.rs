@@ -1,4 +1,4 @@
-//! What answers hold of the process's memory, while clients that do not read keep them.
+//! Memory held by responses that clients do not read.
 
 use std::io::Write as _;
 use std::net::TcpStream;
@@ -9,24 +9,24 @@ use crate::harness::{eventually, say};
 
 const MIB: u64 = 1 << 20;
 
-/// Readers at once. Without a bound they would hold ten times what the bound allows.
+/// Concurrent readers. Without a limit, they would hold ten times the budget.
 const READERS: usize = 48;
 
-/// Fills a server: each answer of the API takes about this much.
+/// Fills a server and returns the size of its `/api/v1/metrics` response.
 fn fill(server: &Server) -> usize {
     let value = "v".repeat(300);
     for group in 0..10 {
         let series = (0..2000).map(|n| format!("a{{n=\"{n}\",x=\"{value}\"}} 1\n"));
         let body: String = series.collect();
-        let answer = server.send("PUT", &format!("/metrics/job/j/group/{group}"), &body);
-        assert_eq!(answer.status, 200);
+        let response = server.send("PUT", &format!("/metrics/job/j/group/{group}"), &body);
+        assert_eq!(response.status, 200);
     }
-    let answer = server.send("GET", "/api/v1/metrics", "");
-    assert_eq!(answer.status, 200);
-    answer.body.len()
+    let response = server.send("GET", "/api/v1/metrics", "");
+    assert_eq!(response.status, 200);
+    response.body.len()
 }
 
-/// A client that reads the head of its answer and then no more.
+/// A client that reads only the response headers.
 fn slow_reader(server: &Server, target: &str, accept: &str) -> (TcpStream, Response) {
     let mut client = TcpStream::connect(server.addr()).unwrap();
     client.write_all(&http::request("GET", target, &[("Accept", accept)], b"")).unwrap();
@@ -34,19 +34,19 @@ fn slow_reader(server: &Server, target: &str, accept: &str) -> (TcpStream, Respo
     (client, head)
 }
 
-fn assert_refused(answer: &Response) {
-    let text = answer.text();
-    assert_eq!(answer.status, 503, "{text}");
+fn assert_rejected(response: &Response) {
+    let text = response.text();
+    assert_eq!(response.status, 503, "{text}");
     assert!(text.contains("--limits.answer-bytes"), "{text}");
-    assert!(answer.header("Retry-After").is_some());
+    assert!(response.header("Retry-After").is_some());
 }
 
 #[test]
 fn slow_readers_hold_no_more_than_the_budget() {
     let server = Server::gate(&["--limits.answer-bytes=16MiB", "--limits.body-timeout=2m"]);
-    let answer_bytes = fill(&server);
-    assert!(answer_bytes as u64 > 6 * MIB, "{answer_bytes}");
-    // From here on the text is kept, and shared by all who scrape it.
+    let response_bytes = fill(&server);
+    assert!(response_bytes as u64 > 6 * MIB, "{response_bytes}");
+    // From here on, the text exposition is cached and shared by all scrapes.
     for _ in 0..2 {
         assert_eq!(server.send("GET", "/metrics", "").status, 200);
     }
@@ -60,10 +60,10 @@ fn slow_readers_hold_no_more_than_the_budget() {
             let clients: Vec<_> = (0..READERS).map(|_| reader()).collect();
             clients.into_iter().map(|client| client.join().unwrap()).collect()
         });
-        let (mut held, refused): (Vec<_>, Vec<_>) =
+        let (mut held, rejected): (Vec<_>, Vec<_>) =
             readers.into_iter().partition(|(_, head)| head.status == 200);
-        assert!(refused.iter().all(|(_, head)| head.status == 503), "{target}");
-        // Those who were refused may have left room.
+        assert!(rejected.iter().all(|(_, head)| head.status == 503), "{target}");
+        // The rejected readers may have freed some of the budget.
         loop {
             let reader = slow_reader(&server, target, accept);
             if reader.1.status != 200 {
@@ -71,35 +71,35 @@ fn slow_readers_hold_no_more_than_the_budget() {
             }
             held.push(reader);
         }
-        // Some fit, and one more goes beyond.
-        assert!((2..READERS / 4).contains(&held.len()), "{target}: {} of them fit", held.len());
-        assert_refused(&server.send_with("GET", target, &[("Accept", accept)]));
-        // Who shares is served all the same, and so is who watches.
+        // Several responses fit, and one more may exceed the budget.
+        assert!((2..READERS / 4).contains(&held.len()), "{target}: {} responses fit", held.len());
+        assert_rejected(&server.send_with("GET", target, &[("Accept", accept)]));
+        // Cached scrapes and monitoring endpoints are still served.
         for target in ["/metrics", "/-/metrics", "/-/ready"] {
             assert_eq!(server.send("GET", target, "").status, 200, "{target}");
         }
         drop(held);
-        eventually(PATIENCE, "room for an answer", || {
-            let answer = server.send_with("GET", target, &[("Accept", accept)]);
-            (answer.status == 200).then_some(())
+        eventually(PATIENCE, "the budget to be freed", || {
+            let response = server.send_with("GET", target, &[("Accept", accept)]);
+            (response.status == 200).then_some(())
         });
     }
     let grown = server.memory("VmHWM") - before;
-    say(&format!("answers of {answer_bytes} bytes for {READERS} readers: {grown} bytes more"));
-    // The budget, the one beyond it, what is not counted, and what the allocator keeps for a while;
-    // all of the readers would take more than twice as much.
+    say(&format!("responses of {response_bytes} bytes for {READERS} readers: {grown} bytes more"));
+    // Allows for the budget, one extra response, uncounted memory and allocator caches.
+    // Serving all readers would take more than twice as much.
     assert!(grown < 160 * MIB, "{grown} bytes more resident");
 }
 
 #[test]
-fn a_budget_below_one_answer_admits_one_at_a_time() {
+fn a_budget_below_one_response_admits_one_at_a_time() {
     let server = Server::gate(&["--limits.answer-bytes=1KiB", "--limits.body-timeout=2m"]);
     fill(&server);
     let (reader, head) = slow_reader(&server, "/api/v1/metrics", "*/*");
     assert_eq!(head.status, 200);
-    assert_refused(&server.send("GET", "/api/v1/metrics", ""));
+    assert_rejected(&server.send("GET", "/api/v1/metrics", ""));
     drop(reader);
-    eventually(PATIENCE, "room for an answer", || {
+    eventually(PATIENCE, "the budget to be freed", || {
         (server.send("GET", "/api/v1/metrics", "").status == 200).then_some(())
     });
 }

@@ -1,4 +1,4 @@
-"""What users of Python's prometheus_client do with a gateway. Usage: clients.py ADDRESS STORY"""
+"""Typical uses of Python's prometheus_client. Usage: clients.py ADDRESS SCENARIO"""
 
 import os
 import sys
@@ -72,11 +72,11 @@ def kinds(gateway):
 
 
 def default_registry(gateway):
-    """The registry that a client uses when it names none; it holds process_* and python_*."""
+    """The default registry holds process_* and python_*."""
     from prometheus_client import REGISTRY
 
     push_to_gateway(gateway, job="batch", registry=REGISTRY)
 
 
-address, story = sys.argv[1:]
-globals()[story](address)
+address, scenario = sys.argv[1:]
+globals()[scenario](address)

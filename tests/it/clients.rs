@@ -1,6 +1,6 @@
 //! Real clients: Python's `prometheus_client`, curl as in the tutorials, and a Prometheus server.
 //!
-//! Every story is told to the original first, so that a wrong expectation shows.
+//! Every scenario runs against the Pushgateway first, which validates the expected results.
 
 use std::process::Command;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::harness::prometheus::Prometheus;
 use crate::harness::{dependency, eventually, http, installed, proto};
 use crate::support::root;
 
-/// The original, where it is installed, and quorumgate.
+/// The Pushgateway, if installed, and quorumgate.
 fn servers() -> Vec<Server> {
     let mut servers: Vec<Server> = Server::original(&[]).into_iter().collect();
     if std::env::var_os("COMPAT_ORIGINAL_ONLY").is_none() {
@@ -19,15 +19,15 @@ fn servers() -> Vec<Server> {
     servers
 }
 
-/// Lets Python tell a story to each server, which must then expose all of `present` and nothing
-/// that begins with one of `absent`.
-fn python(story: &str, present: &[&str], absent: &[&str]) {
+/// Runs a scenario of `clients.py` against each server, which must then expose all of `present`
+/// and no line that starts with one of `absent`.
+fn python(scenario: &str, present: &[&str], absent: &[&str]) {
     let Some(python) = dependency("python/bin/python") else { return };
     for server in servers() {
         let output = Command::new(&python)
             .arg(root().join("tests/it/clients.py"))
             .arg(server.addr().to_string())
-            .arg(story)
+            .arg(scenario)
             .output()
             .unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -36,8 +36,8 @@ fn python(story: &str, present: &[&str], absent: &[&str]) {
 }
 
 fn check(server: &Server, present: &[&str], absent: &[&str]) {
-    // A DELETE to the original is only queued when it is answered.
-    eventually(Duration::from_secs(20), "what was pushed, and nothing else", || {
+    // The Pushgateway responds to a DELETE before it applies it.
+    eventually(Duration::from_secs(20), "the expected series", || {
         let scrape = server.send("GET", "/metrics", "").text();
         let has = |start: &str| scrape.lines().any(|line| line.starts_with(start));
         (present.iter().all(|line| has(line)) && !absent.iter().any(|line| has(line))).then_some(())
@@ -123,7 +123,7 @@ fn python_default_registry() {
     );
 }
 
-/// Runs a line of shell as it stands in the tutorials, with `$GATEWAY` for the address.
+/// Runs a shell command from the tutorials, with the address in `$GATEWAY`.
 fn shell(server: &Server, script: &str) -> String {
     let output = Command::new("sh")
         .args(["-ec", script])
@@ -140,11 +140,11 @@ fn curl_as_in_the_tutorials() {
         return;
     }
     for server in servers() {
-        let said = shell(
+        let output = shell(
             &server,
             "echo 'some_metric 3.14' | curl -sS --data-binary @- http://$GATEWAY/metrics/job/some_job",
         );
-        assert_eq!(said, "");
+        assert_eq!(output, "");
         check(&server, &["some_metric{instance=\"\",job=\"some_job\"} 3.14"], &[]);
         let many = "cat <<'END' | curl -sS --data-binary @- \
                     http://$GATEWAY/metrics/job/some_job/instance/some_instance\n\
@@ -152,8 +152,8 @@ fn curl_as_in_the_tutorials() {
                     # TYPE another_metric gauge\n# HELP another_metric Just an example.\n\
                     another_metric 2398.283\nEND\n";
         // The tutorials use one name for both, but the first has made it untyped.
-        let said = shell(&server, many);
-        assert!(said.starts_with("pushed metrics are invalid or inconsistent"), "{said}");
+        let output = shell(&server, many);
+        assert!(output.starts_with("pushed metrics are invalid or inconsistent"), "{output}");
         shell(&server, "curl -sS --fail -X DELETE http://$GATEWAY/metrics/job/some_job");
         assert_eq!(shell(&server, many), "");
         let group = "instance=\"some_instance\",job=\"some_job\"";
@@ -175,7 +175,7 @@ fn curl_as_in_the_tutorials() {
 }
 
 #[test]
-fn curl_refused_posted_and_deleted() {
+fn curl_pushes_errors_and_deletes() {
     if !installed("curl") {
         return;
     }
@@ -189,14 +189,14 @@ fn curl_refused_posted_and_deleted() {
             "echo 'n 1' | curl -sS --fail --data-binary @- http://$GATEWAY/metrics/job/a",
         );
         check(&server, &["m{instance=\"b\",job=\"a\"} 1", "n{instance=\"\",job=\"a\"} 1"], &[]);
-        // --data instead of --data-binary strips the line ends, the best known mistake.
-        let said = shell(
+        // A common mistake: unlike --data-binary, --data strips newlines.
+        let output = shell(
             &server,
             "printf '# TYPE m untyped\\nm 1\\n' | curl -sS --data @- http://$GATEWAY/metrics/job/a",
         );
-        let refusal = "text format parsing error in line 1: unexpected end of input stream\n";
-        assert!(said.starts_with(refusal), "{said}");
-        assert_eq!(said.contains("--data-binary"), !server.is_original(), "{said}");
+        let rejection = "text format parsing error in line 1: unexpected end of input stream\n";
+        assert!(output.starts_with(rejection), "{output}");
+        assert_eq!(output.contains("--data-binary"), !server.is_original(), "{output}");
         shell(&server, "curl -sS --fail -X DELETE http://$GATEWAY/metrics/job/a/instance/b");
         check(&server, &["n{instance=\"\",job=\"a\"} 1"], &["m{"]);
         shell(
@@ -215,7 +215,7 @@ const PUSHED: &str = "# TYPE temperature gauge\ntemperature{instance=\"attic\"} 
                       size_sum 9\nsize_count 4\n\
                       # TYPE took summary\ntook{quantile=\"0.5\"} 0.25\ntook_sum 2\ntook_count 8\n";
 
-/// What both formats must bring to Prometheus.
+/// Checks the query results, which are identical for both exposition formats.
 fn check_promql(prometheus: &Prometheus) {
     let found = prometheus.query("temperature");
     assert_eq!(found.len(), 1);
@@ -242,7 +242,7 @@ fn prometheus_scrapes_text() {
         let Some(prometheus) = Prometheus::start(server.addr(), 1, &[]) else { return };
         assert_eq!(server.send("PUT", "/metrics/job/batch", PUSHED).status, 200);
         check_promql(&prometheus);
-        // What is deleted goes stale at the next scrape.
+        // Deleted series go stale at the next scrape.
         assert_eq!(server.send("DELETE", "/metrics/job/batch", "").status, 202);
         assert_eq!(prometheus.value("absent(temperature)"), "1");
     }
@@ -266,19 +266,21 @@ fn prometheus_scrapes_protobuf() {
         assert_eq!(prometheus.value("histogram_count(native)"), "6");
         assert_eq!(prometheus.value("histogram_sum(native)"), "12");
 
-        // For one that contradicts itself Prometheus refuses the whole scrape.
+        // An inconsistent native histogram makes Prometheus reject the entire scrape.
         let broken = proto::delimited(
             r#"name:"broken" type:HISTOGRAM metric:{histogram:{sample_count:6 schema:0 positive_span:{offset:0 length:2} positive_delta:2}}"#,
         );
         let push =
             http::request("POST", "/metrics/job/broken", &[("Content-Type", media)], &broken);
-        let answer = http::exchange(server.addr(), &push).unwrap();
+        let response = http::exchange(server.addr(), &push).unwrap();
         if server.is_original() {
-            assert_eq!(answer.status, 200);
+            assert_eq!(response.status, 200);
             assert_eq!(prometheus.value("up == 0"), "0");
         } else {
-            assert_eq!(answer.status, 400);
-            assert!(answer.text().contains("has a native histogram with 1 buckets in spans of 2"));
+            assert_eq!(response.status, 400);
+            assert!(
+                response.text().contains("has a native histogram with 1 buckets in spans of 2")
+            );
         }
     }
 }

@@ -1,15 +1,14 @@
-//! quorumgate against the original: the cases of `tests/data/compat/`, sent to both.
+//! Compatibility with the Pushgateway: the cases of `tests/data/compat/` are sent to both.
 //!
-//! The same cases are sent to a cluster of three, each request to another replica than the one before,
-//! which must make no difference.
+//! They are also sent round-robin to a cluster of three, which must respond identically.
 //!
-//! Every answer of the original 1.11.2 is recorded in the cases. The original at hand must still
-//! give it (another version is only reported), and quorumgate must give the same, or what the case
-//! says it gives instead, with the entry of `docs/compatibility.md` that says why.
+//! The cases record every response of Pushgateway 1.11.2. The installed Pushgateway must still
+//! return it (differences of other versions are only reported). quorumgate must return the same
+//! response, unless the case records another and cites the entry of `docs/compatibility.md`.
 //!
-//! `COMPAT_RECORD=1` asks the original for the answers that are not recorded yet and writes them
-//! into the files; `COMPAT_RECORD=gate` does so with quorumgate's answers that differ, in cases that
-//! give a reason for it. `COMPAT_ONLY=text` runs the cases whose name contains the text.
+//! `COMPAT_RECORD=1` writes the Pushgateway's missing responses into the files.
+//! `COMPAT_RECORD=gate` writes quorumgate's differing responses, in cases that give a reason.
+//! `COMPAT_ONLY=text` runs only the cases whose name contains the text.
 
 use std::cell::Cell;
 use std::fmt::Write as _;
@@ -25,10 +24,10 @@ use crate::harness::process::{Original, Server};
 use crate::harness::{eventually, say};
 use crate::support::root;
 
-/// How long the original may take to do what it has only queued.
+/// How long the Pushgateway may take to apply a queued change.
 const SETTLE: Duration = Duration::from_secs(10);
 
-fn folder() -> PathBuf {
+fn cases_dir() -> PathBuf {
     root().join("tests/data/compat")
 }
 
@@ -58,7 +57,7 @@ areas!(
 
 #[test]
 fn every_file_of_cases_is_run() {
-    let mut files: Vec<String> = std::fs::read_dir(folder())
+    let mut files: Vec<String> = std::fs::read_dir(cases_dir())
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .filter_map(|name| name.strip_suffix(".txt").map(str::to_owned))
@@ -73,7 +72,7 @@ fn every_file_of_cases_is_run() {
 fn every_difference_is_documented() {
     let documented = std::fs::read_to_string(root().join("docs/compatibility.md")).unwrap();
     for area in AREAS {
-        let text = std::fs::read_to_string(folder().join(format!("{area}.txt"))).unwrap();
+        let text = std::fs::read_to_string(cases_dir().join(format!("{area}.txt"))).unwrap();
         for case in cases::parse(area, &text).iter().flat_map(|s| &s.cases) {
             let changed = case.steps.iter().any(|step| step.gate.is_some());
             assert_eq!(
@@ -85,7 +84,7 @@ fn every_difference_is_documented() {
             if let Some(entry) = &case.differs {
                 assert!(
                     documented.contains(entry.as_str()),
-                    "{area} [{}]: docs/compatibility.md does not say: {entry}",
+                    "{area} [{}]: docs/compatibility.md lacks: {entry}",
                     case.name
                 );
             }
@@ -93,9 +92,9 @@ fn every_difference_is_documented() {
     }
 }
 
-/// Who answers the requests of a case.
+/// A single server or a cluster that receives the requests of a case.
 trait Gateway {
-    /// Where the next request goes.
+    /// The address for the next request.
     fn next(&self) -> SocketAddr;
 }
 
@@ -105,64 +104,64 @@ impl Gateway for Server {
     }
 }
 
-/// Three replicas in turn.
-struct InTurn {
+/// A cluster of three whose replicas receive requests in turn.
+struct RoundRobin {
     cluster: Cluster,
     turn: Cell<usize>,
 }
 
-impl InTurn {
-    fn start(flags: &[&str], prefix: &str) -> InTurn {
+impl RoundRobin {
+    fn start(flags: &[&str], prefix: &str) -> RoundRobin {
         let mut cluster = Cluster::prepared(THREE, flags);
         cluster.route_under(prefix);
         for name in THREE {
             cluster.start(name);
         }
         cluster.until_ready(THREE);
-        InTurn { cluster, turn: Cell::new(0) }
+        RoundRobin { cluster, turn: Cell::new(0) }
     }
 }
 
-impl Gateway for InTurn {
+impl Gateway for RoundRobin {
     fn next(&self) -> SocketAddr {
         self.turn.set(self.turn.get() + 1);
         self.cluster.server(THREE[self.turn.get() % THREE.len()]).addr()
     }
 }
 
-/// Clusters that work on the cases at once.
+/// Clusters that run cases in parallel.
 const CLUSTERS: usize = 4;
 
 #[test]
-fn a_cluster_answers_as_one_process_does() {
+fn a_cluster_responds_like_a_single_process() {
     if std::env::var_os("COMPAT_RECORD").is_some() {
         return;
     }
-    // What has the same flags shares a cluster, which takes longer to form than most cases to run.
-    let mut shares: Vec<Share<'_>> = Vec::new();
+    // Sections with equal flags share a cluster, which takes longer to start than most cases to run.
+    let mut batches: Vec<Batch<'_>> = Vec::new();
     for area in AREAS {
-        let text = std::fs::read_to_string(folder().join(format!("{area}.txt"))).unwrap();
+        let text = std::fs::read_to_string(cases_dir().join(format!("{area}.txt"))).unwrap();
         for section in cases::parse(area, &text) {
-            let share = shares.iter_mut().find(|s| s.flags == section.flags && s.has_room());
-            match share {
-                Some(share) => share.sections.push((area, section)),
-                None => shares
-                    .push(Share { flags: section.flags.clone(), sections: vec![(area, section)] }),
+            let batch = batches.iter_mut().find(|s| s.flags == section.flags && s.has_capacity());
+            match batch {
+                Some(batch) => batch.sections.push((area, section)),
+                None => batches
+                    .push(Batch { flags: section.flags.clone(), sections: vec![(area, section)] }),
             }
         }
     }
-    // The longest first.
-    shares.sort_by_key(Share::cases);
-    let left = std::sync::Mutex::new(shares);
+    // Workers pop from the end, so the largest batch runs first.
+    batches.sort_by_key(Batch::cases);
+    let left = std::sync::Mutex::new(batches);
     let report = std::sync::Mutex::new(Report::default());
     std::thread::scope(|scope| {
         for _ in 0..CLUSTERS {
             scope.spawn(|| {
                 loop {
-                    // Not within a condition, which would keep the lock while the body runs.
+                    // `while let` would hold the lock for the entire loop body.
                     let next = left.lock().unwrap().pop();
-                    let Some(share) = next else { return };
-                    let partial = in_a_cluster(&share);
+                    let Some(batch) = next else { return };
+                    let partial = run_in_cluster(&batch);
                     let mut report = report.lock().unwrap();
                     report.requests += partial.requests;
                     report.failures.extend(partial.failures);
@@ -176,70 +175,70 @@ fn a_cluster_answers_as_one_process_does() {
     assert!(count == 0, "{count} differences\n\n{}", report.failures.join("\n"));
 }
 
-/// What one cluster works on.
-struct Share<'a> {
+/// The sections that run on one cluster.
+struct Batch<'a> {
     flags: Vec<String>,
     sections: Vec<(&'a str, Section)>,
 }
 
-impl Share<'_> {
+impl Batch<'_> {
     fn cases(&self) -> usize {
         self.sections.iter().map(|(_, section)| section.cases.len()).sum()
     }
 
-    fn has_room(&self) -> bool {
+    fn has_capacity(&self) -> bool {
         self.cases() < 150
     }
 }
 
-fn in_a_cluster(Share { flags, sections }: &Share<'_>) -> Report {
+fn run_in_cluster(Batch { flags, sections }: &Batch<'_>) -> Report {
     let only = std::env::var("COMPAT_ONLY").unwrap_or_default();
     let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
     let (mut report, mut gate) = (Report::default(), None);
     for (area, section) in sections {
         for case in section.cases.iter().filter(|case| case.name.contains(&only)) {
-            let start = || Some(InTurn::start(&flags, &section.prefix));
-            gate = fresh(gate.take(), wipes(&flags), &section.prefix, start);
+            let start = || Some(RoundRobin::start(&flags, &section.prefix));
+            gate = fresh(gate.take(), can_wipe(&flags), &section.prefix, start);
             let context = format!("{area}.txt [{}], in a cluster", case.name);
-            run_gate(&context, case, gate.as_ref().unwrap(), Record::Nothing, &mut report);
+            run_quorumgate(&context, case, gate.as_ref().unwrap(), Record::Nothing, &mut report);
             report.requests += case.steps.len();
         }
     }
     report
 }
 
-/// Whether a process with these flags can be emptied; otherwise only a new one is empty.
-fn wipes(flags: &[&str]) -> bool {
+/// Whether a server with these flags can be wiped rather than restarted between cases.
+fn can_wipe(flags: &[&str]) -> bool {
     flags.contains(&"--web.enable-admin-api")
 }
 
-/// Whose answers are written into the files.
+/// Which responses are written into the case files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Record {
     Nothing,
-    /// Those of the original where there is none.
-    Original,
-    /// Those of quorumgate that differ, in cases that say why.
-    Gate,
+    /// The Pushgateway's, where none is recorded yet.
+    Pushgateway,
+    /// quorumgate's, where they differ and the case gives a reason.
+    Quorumgate,
 }
 
-/// What came of one area.
+/// The results of running cases.
 #[derive(Default)]
 struct Report {
     requests: usize,
     failures: Vec<String>,
-    /// Differences of an original that is not the recorded version.
+    /// Differences of a Pushgateway other than the recorded version.
     other_version: Vec<String>,
-    /// Line in the file and what to insert there.
+    /// Line numbers in the case file, and the text to insert at each.
     recorded: Vec<(usize, String)>,
 }
 
 fn area(name: &str) {
-    let path = folder().join(format!("{name}.txt"));
+    let path = cases_dir().join(format!("{name}.txt"));
     let text = std::fs::read_to_string(&path).unwrap();
     let record = match std::env::var("COMPAT_RECORD").as_deref() {
-        Ok("gate") => Record::Gate,
-        Ok(_) => Record::Original,
+        Ok("gate") => Record::Quorumgate,
+        Ok(_) => Record::Pushgateway,
         Err(_) => Record::Nothing,
     };
     let mut report = Report::default();
@@ -252,7 +251,7 @@ fn area(name: &str) {
     if !report.other_version.is_empty() {
         let version = Original::find().map(|o| o.version().to_owned()).unwrap_or_default();
         say(&format!(
-            "{name}: {} of {} answers of the original {version} are not those of {}",
+            "{name}: {} of {} responses of Pushgateway {version} differ from those of {}",
             report.other_version.len(),
             report.requests,
             Original::REFERENCE
@@ -269,8 +268,8 @@ fn area(name: &str) {
 
 fn write_recorded(path: &std::path::Path, text: &str, recorded: &[(usize, String)]) {
     let mut lines: Vec<&str> = text.lines().collect();
-    for (at, answer) in recorded.iter().rev() {
-        lines.insert(*at, answer.trim_end_matches('\n'));
+    for (at, response) in recorded.iter().rev() {
+        lines.insert(*at, response.trim_end_matches('\n'));
     }
     std::fs::write(path, lines.join("\n") + "\n").unwrap();
 }
@@ -280,32 +279,33 @@ fn run_section(area: &str, section: &Section, record: Record, report: &mut Repor
     let flags: Vec<&str> = section.flags.iter().map(String::as_str).collect();
     let reference = Original::reference().is_some();
     assert!(
-        reference || record != Record::Original,
-        "only answers of {} are recorded",
+        reference || record != Record::Pushgateway,
+        "only responses of {} are recorded",
         Original::REFERENCE
     );
-    let mut original = None;
+    let mut pushgateway = None;
     let mut gate = None;
     for case in section.cases.iter().filter(|case| case.name.contains(&only)) {
         let context = format!("{area}.txt [{}]", case.name);
-        let wipe = wipes(&flags);
-        if std::env::var_os("COMPAT_GATE_ONLY").is_none() && record != Record::Gate {
-            original = fresh(original.take(), wipe, &section.prefix, || Server::original(&flags));
+        let wipe = can_wipe(&flags);
+        if std::env::var_os("COMPAT_GATE_ONLY").is_none() && record != Record::Quorumgate {
+            pushgateway =
+                fresh(pushgateway.take(), wipe, &section.prefix, || Server::original(&flags));
         }
-        if std::env::var_os("COMPAT_ORIGINAL_ONLY").is_none() && record != Record::Original {
+        if std::env::var_os("COMPAT_ORIGINAL_ONLY").is_none() && record != Record::Pushgateway {
             gate = fresh(gate.take(), wipe, &section.prefix, || Some(Server::gate(&flags)));
         }
-        if let Some(server) = &original {
-            run_original(&context, case, server, record, reference, report);
+        if let Some(server) = &pushgateway {
+            run_pushgateway(&context, case, server, record, reference, report);
         }
         if let Some(server) = &gate {
-            run_gate(&context, case, server, record, report);
+            run_quorumgate(&context, case, server, record, report);
         }
         report.requests += case.steps.len();
     }
 }
 
-/// A server that holds nothing: a new one, or the last one wiped.
+/// An empty server: the previous one after a wipe, or a new one.
 fn fresh<G: Gateway>(
     server: Option<G>,
     wipe: bool,
@@ -322,7 +322,7 @@ fn fresh<G: Gateway>(
     Some(server)
 }
 
-fn run_original(
+fn run_pushgateway(
     context: &str,
     case: &Case,
     server: &Server,
@@ -330,37 +330,37 @@ fn run_original(
     reference: bool,
     report: &mut Report,
 ) {
-    let mut normal = Normal::default();
+    let mut normalizer = Normal::default();
     let mut queued = false;
     for step in case.steps.iter().filter(|step| !step.request.spare_original) {
         let bytes = step.request.bytes();
-        let before = normal.clone();
-        let mut ask = || {
-            normal.clone_from(&before);
-            normal.answer(&http::exchange(server.addr(), &bytes))
+        let before = normalizer.clone();
+        let mut send = || {
+            normalizer.clone_from(&before);
+            normalizer.answer(&http::exchange(server.addr(), &bytes))
         };
-        let mut answer = ask();
-        if answer == CLOSED && reference && !matches(&step.original, CLOSED) {
-            // The original is not under test; a connection that broke is not its answer.
-            say(&format!("{context} line {}: the original broke the connection", step.line));
-            answer = ask();
+        let mut response = send();
+        if response == CLOSED && reference && !matches(&step.original, CLOSED) {
+            // The Pushgateway is not under test, so retry after a broken connection.
+            say(&format!("{context} line {}: the Pushgateway broke the connection", step.line));
+            response = send();
         }
-        if step.original.is_empty() && record == Record::Original {
+        if step.original.is_empty() && record == Record::Pushgateway {
             if queued && step.request.method == "GET" {
                 std::thread::sleep(SETTLE / 100);
-                answer = ask();
+                response = send();
             }
-            report.recorded.push((step.answer_at, format!("<<< {answer}")));
-        } else if step.request.method == "GET" && queued && !matches(&step.original, &answer) {
-            // The original answers 202 before it has done what it was asked to do.
+            report.recorded.push((step.answer_at, format!("<<< {response}")));
+        } else if step.request.method == "GET" && queued && !matches(&step.original, &response) {
+            // The Pushgateway returns 202 before it applies the change.
             let deadline = Instant::now() + SETTLE;
-            while !matches(&step.original, &answer) && Instant::now() < deadline {
-                answer = ask();
+            while !matches(&step.original, &response) && Instant::now() < deadline {
+                response = send();
             }
         }
-        queued |= answer.starts_with("202");
-        if !matches(&step.original, &answer) && record == Record::Nothing {
-            let difference = describe(context, "the original", step, &step.original, &answer);
+        queued |= response.starts_with("202");
+        if !matches(&step.original, &response) && record == Record::Nothing {
+            let difference = describe(context, "the Pushgateway", step, &step.original, &response);
             if reference {
                 report.failures.push(difference);
             } else {
@@ -370,40 +370,46 @@ fn run_original(
     }
 }
 
-fn run_gate(
+fn run_quorumgate(
     context: &str,
     case: &Case,
     server: &impl Gateway,
     record: Record,
     report: &mut Report,
 ) {
-    let mut normal = Normal::default();
+    let mut normalizer = Normal::default();
     for step in &case.steps {
-        let answer = normal.answer(&http::exchange(server.next(), &step.request.bytes()));
+        let response = normalizer.answer(&http::exchange(server.next(), &step.request.bytes()));
         let expected = match &step.gate {
-            Some(answer) => std::slice::from_ref(answer),
+            Some(response) => std::slice::from_ref(response),
             None => &step.original[..],
         };
-        if matches(expected, &answer) {
+        if matches(expected, &response) {
             continue;
         }
-        if record == Record::Gate && case.differs.is_some() && step.gate.is_none() {
-            report.recorded.push((step.answer_at, format!("<<< quorumgate {answer}")));
+        if record == Record::Quorumgate && case.differs.is_some() && step.gate.is_none() {
+            report.recorded.push((step.answer_at, format!("<<< quorumgate {response}")));
         } else if record == Record::Nothing {
-            report.failures.push(describe(context, "quorumgate", step, expected, &answer));
+            report.failures.push(describe(context, "quorumgate", step, expected, &response));
         }
     }
 }
 
-/// Whether an answer is one of those expected; `...` at the end of one stands for any rest.
-fn matches(expected: &[String], answer: &str) -> bool {
+/// Whether a response equals one of `expected`. A trailing `...` matches any suffix.
+fn matches(expected: &[String], response: &str) -> bool {
     expected.iter().any(|expected| match expected.strip_suffix("...\n") {
-        Some(start) => answer.starts_with(start),
-        None => expected == answer,
+        Some(start) => response.starts_with(start),
+        None => expected == response,
     })
 }
 
-fn describe(context: &str, who: &str, step: &Step, expected: &[String], answer: &str) -> String {
+fn describe(
+    context: &str,
+    server_name: &str,
+    step: &Step,
+    expected: &[String],
+    response: &str,
+) -> String {
     let target = String::from_utf8_lossy(&step.request.target).into_owned();
     let target: String = target.chars().take(120).collect();
     let mut out = format!("{context} line {}: {} {target}\n", step.line, step.request.method);
@@ -413,7 +419,7 @@ fn describe(context: &str, who: &str, step: &Step, expected: &[String], answer: 
     for expected in expected {
         write!(out, "  expected:\n{}", indent(expected)).unwrap();
     }
-    write!(out, "  {who} said:\n{}", indent(answer)).unwrap();
+    write!(out, "  {server_name} returned:\n{}", indent(response)).unwrap();
     out
 }
 

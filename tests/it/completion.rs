@@ -1,11 +1,11 @@
-//! What a real shell offers with the script of `quorumgate completion`.
+//! Shell completion: the script of `quorumgate completion`, run in a real shell.
 
 use crate::harness::process::gate_command;
 use crate::support::process::program;
 use crate::support::tools::run;
 
 #[test]
-fn bash_completes_verbs_flags_and_values() {
+fn bash_completes_subcommands_flags_and_values() {
     let script = r#"source <("$0" completion bash)
         COMP_WORDS=(quorumgate $1); COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
         _quorumgate quorumgate "${COMP_WORDS[-1]}" "${COMP_WORDS[-2]}"; echo "${COMPREPLY[*]}""#;
@@ -19,13 +19,13 @@ fn bash_completes_verbs_flags_and_values() {
         ("ctl status -o j", "json"),
         ("drill --fault p", "partition power-cut"),
     ] {
-        let said = run("bash", &["-c", script, program().to_str().unwrap(), typed]).unwrap();
-        assert_eq!(said.trim_end(), offered, "{typed}");
+        let output = run("bash", &["-c", script, program().to_str().unwrap(), typed]).unwrap();
+        assert_eq!(output.trim_end(), offered, "{typed}");
     }
 }
 
 #[test]
-fn other_shells_get_a_script_or_a_refusal() {
+fn other_shells_get_a_script_or_an_error() {
     for (shell, code) in [("zsh", 0), ("fish", 0), ("elvish", 0), ("powershell", 0), ("csh", 2)] {
         let output = gate_command().args(["completion", shell]).output().unwrap();
         assert_eq!(output.status.code(), Some(code), "{output:?}");

@@ -1,4 +1,4 @@
-//! `ctl`, `drill` and the health check at replicas that ask for TLS, passwords and tokens.
+//! `ctl`, `drill` and the health check against replicas that require TLS, passwords or tokens.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
@@ -17,17 +17,18 @@ use crate::support::{process, tools};
 const TRUST: &str = "--tls.ca-file ca.crt --tls.server-name gate.example";
 const TLS: &str = "tls_server_config:\n  cert_file: server.crt\n  key_file: server.key\n";
 
-/// All files of a closed gateway, made by `ctl` alone, and the flags that name them.
-fn closed() -> (Keyring, [String; 3]) {
-    let ring = Keyring::new();
-    ring.run("ctl certs . --server gate.example").unwrap();
-    ring.run("ctl certs . --client ops").unwrap();
-    ring.put("password", "sésame:1\r\n");
+/// Creates all files of a secured gateway with `ctl`. Returns them and the flags that name them.
+fn secured_config() -> (Keyring, [String; 3]) {
+    let secrets_dir = Keyring::new();
+    secrets_dir.run("ctl certs . --server gate.example").unwrap();
+    secrets_dir.run("ctl certs . --client ops").unwrap();
+    secrets_dir.put("password", "sésame:1\r\n");
     let hash =
         tools::feed(process::program().to_str().unwrap(), &["ctl", "password"], "sésame:1\n")
             .unwrap();
-    let token: Value = serde_json::from_str(&ring.run("ctl token -o json").unwrap()).unwrap();
-    ring.put("token", token["token"].as_str().unwrap());
+    let token: Value =
+        serde_json::from_str(&secrets_dir.run("ctl token -o json").unwrap()).unwrap();
+    secrets_dir.put("token", token["token"].as_str().unwrap());
     let web = format!(
         "{TLS}  client_auth_type: VerifyClientCertIfGiven\n  client_ca_file: ca.crt\n\
          basic_auth_users:\n  ops: {hash}\n"
@@ -38,16 +39,19 @@ fn closed() -> (Keyring, [String; 3]) {
         token["token_sha256"]
     );
     let flags = [
-        format!("--web.config.file={}", ring.put("web.yml", &web)),
-        format!("--auth.config.file={}", ring.put("auth.yml", &auth)),
-        format!("--cluster.secret-file={}", ring.put("secret", &ring.run("ctl secret").unwrap())),
+        format!("--web.config.file={}", secrets_dir.put("web.yml", &web)),
+        format!("--auth.config.file={}", secrets_dir.put("auth.yml", &auth)),
+        format!(
+            "--cluster.secret-file={}",
+            secrets_dir.put("secret", &secrets_dir.run("ctl secret").unwrap())
+        ),
     ];
-    (ring, flags)
+    (secrets_dir, flags)
 }
 
 #[test]
 fn each_kind_of_credential_works_by_flag_and_by_variable() {
-    let (ring, [web, auth, _]) = closed();
+    let (secrets_dir, [web, auth, _]) = secured_config();
     let server = Server::gate(&[&web, &auth]);
     let check = format!("ctl check --endpoint {} {TRUST}", server.addr());
     for (variables, flags) in [
@@ -55,12 +59,12 @@ fn each_kind_of_credential_works_by_flag_and_by_variable() {
         ("", "--token-file token"),
         ("", "--tls.cert-file client-ops.crt --tls.key-file client-ops.key"),
         ("QUORUMGATE_USER=ops QUORUMGATE_PASSWORD=sésame:1 QUORUMGATE_TOKEN=", ""),
-        (&format!("QUORUMGATE_TOKEN={}", ring.read("token")), ""),
+        (&format!("QUORUMGATE_TOKEN={}", secrets_dir.read("token")), ""),
         ("QUORUMGATE_TLS_CERT_FILE=client-ops.crt QUORUMGATE_TLS_KEY_FILE=client-ops.key", ""),
         ("QUORUMGATE_TOKEN=wrong QUORUMGATE_PASSWORD_FILE=password", "--user ops"),
         ("QUORUMGATE_USER=other QUORUMGATE_TLS_CA_FILE=absent", "--token-file token"),
     ] {
-        ring.run(&format!("{variables} {check} {flags}")).unwrap();
+        secrets_dir.run(&format!("{variables} {check} {flags}")).unwrap();
     }
     for (variables, flags, why) in [
         ("", "", "say who asks"),
@@ -74,29 +78,29 @@ fn each_kind_of_credential_works_by_flag_and_by_variable() {
         ("", "--token-file web.yml", "more than one line"),
         ("", "--tls.cert-file client-ops.crt", "must be set together"),
     ] {
-        let said = ring.run(&format!("{variables} {check} {flags}")).unwrap_err();
-        assert!(said.contains(why) && !said.contains("hunter2"), "{flags}: {said}");
+        let output = secrets_dir.run(&format!("{variables} {check} {flags}")).unwrap_err();
+        assert!(output.contains(why) && !output.contains("hunter2"), "{flags}: {output}");
     }
 }
 
 #[test]
-fn errors_of_tls_name_their_cause() {
-    let (ring, ca) = (Keyring::new(), Authority::new("company"));
-    let put = |who: &str, own: Identity| {
-        ring.put(&format!("{who}.crt"), &own.cert);
-        ring.put(&format!("{who}.key"), &own.key);
-        format!("{TRUST} --tls.cert-file {who}.crt --tls.key-file {who}.key")
+fn tls_errors_name_their_cause() {
+    let (secrets_dir, ca) = (Keyring::new(), Authority::new("company"));
+    let put = |owner: &str, identity: Identity| {
+        secrets_dir.put(&format!("{owner}.crt"), &identity.cert);
+        secrets_dir.put(&format!("{owner}.key"), &identity.key);
+        format!("{TRUST} --tls.cert-file {owner}.crt --tls.key-file {owner}.key")
     };
-    let serve = |own, more: &str| {
-        put("server", own);
+    let serve = |identity, more: &str| {
+        put("server", identity);
         Server::gate(&[&format!(
             "--web.config.file={}",
-            ring.put("web.yml", &format!("{TLS}{more}"))
+            secrets_dir.put("web.yml", &format!("{TLS}{more}"))
         )])
     };
-    let ask =
+    let health_command =
         |at: &Server, flags: &str| format!("ctl healthy --endpoint https://{} {flags}", at.addr());
-    ring.put("ca.crt", &ca.pem());
+    secrets_dir.put("ca.crt", &ca.pem());
     let strict = "  client_auth_type: RequireAndVerifyClientCert\n  client_ca_file: ca.crt\n";
     let server = serve(ca.issue(&["gate.example"]), strict);
     for (flags, why) in [
@@ -109,16 +113,16 @@ fn errors_of_tls_name_their_cause() {
             "old.crt: its certificate has been expired since 2002",
         ),
     ] {
-        ring.refuses(&ask(&server, flags), why);
+        secrets_dir.refuses(&health_command(&server, flags), why);
     }
-    ring.refuses(&format!("ctl healthy --endpoint {}", server.addr()), "HTTPS");
-    ring.refuses(&ask(&Server::gate(&[]), TRUST), "does not speak TLS");
+    secrets_dir.refuses(&format!("ctl healthy --endpoint {}", server.addr()), "HTTPS");
+    secrets_dir.refuses(&health_command(&Server::gate(&[]), TRUST), "does not speak TLS");
     let server = serve(ca.issue_until(&["gate.example"], 2001), "");
-    ring.refuses(&ask(&server, TRUST), "expired since 2001-01-01");
+    secrets_dir.refuses(&health_command(&server, TRUST), "expired since 2001-01-01");
     let server = serve(ca.issue(&["127.0.0.1"]), "");
-    ring.run(&format!("SSL_CERT_FILE=ca.crt {}", ask(&server, ""))).unwrap();
+    secrets_dir.run(&format!("SSL_CERT_FILE=ca.crt {}", health_command(&server, ""))).unwrap();
 
-    // As `openssl req -x509` makes it.
+    // A self-signed CA certificate, as `openssl req -x509` creates it.
     let mut params = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
     params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
     let key = rcgen::KeyPair::generate().unwrap();
@@ -126,14 +130,17 @@ fn errors_of_tls_name_their_cause() {
         Identity { cert: params.self_signed(&key).unwrap().pem(), key: key.serialize_pem() },
         "",
     );
-    ring.run(&ask(&server, "--tls.ca-file server.crt")).unwrap();
-    ring.refuses(&ask(&server, "--tls.ca-file server.crt --tls.server-name x"), "wrong name");
-    ring.refuses(&ask(&server, "--tls.ca-file ca.crt"), "unknown CA");
+    secrets_dir.run(&health_command(&server, "--tls.ca-file server.crt")).unwrap();
+    secrets_dir.refuses(
+        &health_command(&server, "--tls.ca-file server.crt --tls.server-name x"),
+        "wrong name",
+    );
+    secrets_dir.refuses(&health_command(&server, "--tls.ca-file ca.crt"), "unknown CA");
 }
 
 #[test]
-fn a_closed_cluster_is_operated_and_drilled() {
-    let (ring, [web, auth, secret]) = closed();
+fn ctl_and_drill_work_against_a_secured_cluster() {
+    let (secrets_dir, [web, auth, secret]) = secured_config();
     let mut cluster =
         Cluster::prepared(THREE, &[&web, &auth, &secret, "--cluster.election-timeout=2s"]);
     for name in THREE {
@@ -141,27 +148,27 @@ fn a_closed_cluster_is_operated_and_drilled() {
     }
     let all: Vec<_> = THREE.iter().map(|name| cluster.web_address(name)).collect();
     let at = format!("--endpoint {} {TRUST} --token-file token", all.join(","));
-    let gently = "--duration 1s --rate 20 --timeout 1m --max-gap 1m --max-failed 1000 --json -";
-    let report = ring.run(&format!("drill {at} {secret} {gently}")).unwrap();
+    let light_load = "--duration 1s --rate 20 --timeout 1m --max-gap 1m --max-failed 1000 --json -";
+    let report = secrets_dir.run(&format!("drill {at} {secret} {light_load}")).unwrap();
     let round = &serde_json::from_str::<Value>(&report).unwrap()["rounds"][0];
     assert_ne!(round["leader_before"], round["leader_after"]);
-    assert!(!report.contains(&ring.read("token")));
-    ring.refuses(&format!("ctl leader transfer {at}"), "requires TLS");
+    assert!(!report.contains(&secrets_dir.read("token")));
+    secrets_dir.refuses(&format!("ctl leader transfer {at}"), "requires TLS");
     for verb in
         ["digest", "snapshot save backup", "group import backup", "member keep g1,g2 --drain 1ms"]
     {
-        ring.run(&format!("QUORUMGATE_CLUSTER_SECRET_FILE=secret ctl {verb} {at}")).unwrap();
+        secrets_dir.run(&format!("QUORUMGATE_CLUSTER_SECRET_FILE=secret ctl {verb} {at}")).unwrap();
     }
 }
 
-/// `ctl` is told the first process's command line, since only root could make a server the first.
+/// The test passes in the command line of PID 1, because only root could run a server as PID 1.
 #[test]
 fn in_a_container_the_servers_own_flags_are_enough() {
-    let (ring, [web, auth, secret]) = closed();
+    let (secrets_dir, [web, auth, secret]) = secured_config();
     let [clients, peers, internal] = ["web.", "cluster.", "web.internal-"]
         .map(|of| format!("--{of}listen-address={}", free_port()));
     let flags = [&*web, &auth, &secret, &clients, &peers, &internal];
-    let _server = Server::gate_bare(ring.path("").as_ref(), &flags);
+    let _server = Server::gate_bare(secrets_dir.path("").as_ref(), &flags);
     let run = |flags: &[&str], line: &str, token: &str| -> Answer {
         let first = format!("quorumgate\0{}\0", flags.join("\0"));
         let variables = [("QUORUMGATE_TOKEN".into(), token.into())].into_iter().collect();
@@ -170,24 +177,24 @@ fn in_a_container_the_servers_own_flags_are_enough() {
     eventually(PATIENCE, "the internal listener", || {
         (run(&flags, "ctl ready", "").code == 0).then_some(())
     });
-    let token = ring.read("token");
+    let token = secrets_dir.read("token");
     assert!(run(&flags[..5], "ctl healthy", "").err.contains("say who asks"));
     for line in ["ctl healthy", "ctl snapshot save -"] {
-        let answer = run(&flags[..5], line, &token);
-        assert_eq!(answer.code, 0, "{answer:?}");
+        let response = run(&flags[..5], line, &token);
+        assert_eq!(response.code, 0, "{response:?}");
     }
-    // Somebody else at that port, as it looks to a server with another certificate.
-    let (_other, [other_web, ..]) = closed();
+    // With another certificate configured, the server on that port looks like an impostor.
+    let (_other, [other_web, ..]) = secured_config();
     assert!(run(&[&other_web, &clients], "ctl healthy", &token).err.contains("unknown CA"));
 }
 
-/// No replica redirects to another host, so a socket of the test does.
+/// No replica redirects to another host, so a mock server sends the redirect.
 #[test]
 fn a_token_does_not_follow_a_redirect() {
-    let [aimed, other] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    let [here, there] = [&aimed, &other].map(|listener| listener.local_addr().unwrap());
-    let heard = std::thread::spawn(move || {
-        let (mut stream, _) = aimed.accept().unwrap();
+    let [target, other] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let [here, there] = [&target, &other].map(|listener| listener.local_addr().unwrap());
+    let request_head = std::thread::spawn(move || {
+        let (mut stream, _) = target.accept().unwrap();
         let lines = BufReader::new(&stream).lines().map(Result::unwrap);
         let head: String = lines.take_while(|line| !line.is_empty()).collect();
         write!(stream, "HTTP/1.1 307 Go\r\nLocation: http://{there}/\r\nContent-Length: 0\r\n\r\n")
@@ -196,16 +203,16 @@ fn a_token_does_not_follow_a_redirect() {
     });
     Keyring::new()
         .refuses(&format!("QUORUMGATE_TOKEN=abc ctl status --endpoint {here}"), "answered 307");
-    assert!(heard.join().unwrap().contains("Bearer abc"));
+    assert!(request_head.join().unwrap().contains("Bearer abc"));
     other.set_nonblocking(true).unwrap();
     other.accept().unwrap_err();
 }
 
 #[test]
-fn certificates_are_private_kept_and_good_for_curl() {
-    let (ring, [web, auth, _]) = closed();
-    let before = ["ca.crt", "ca.key", "server.key"].map(|name| ring.read(name));
-    ring.put("long", &"x".repeat(73));
+fn generated_keys_are_private_never_overwritten_and_work_with_curl() {
+    let (secrets_dir, [web, auth, _]) = secured_config();
+    let before = ["ca.crt", "ca.key", "server.key"].map(|name| secrets_dir.read(name));
+    secrets_dir.put("long", &"x".repeat(73));
     for (line, why) in [
         ("ctl certs . --server 127.0.0.1", "--force renews it"),
         ("ctl certs . --server gate:9091", "without a port"),
@@ -215,20 +222,20 @@ fn certificates_are_private_kept_and_good_for_curl() {
         ("ctl password --password-file long", "72 bytes"),
         ("ctl password", "is empty"),
     ] {
-        ring.refuses(line, why);
+        secrets_dir.refuses(line, why);
     }
-    ring.run("ctl certs . --server 127.0.0.1 --force").unwrap();
+    secrets_dir.run("ctl certs . --server 127.0.0.1 --force").unwrap();
     assert_eq!(
-        ["ca.crt", "ca.key", "server.key"].map(|name| before.contains(&ring.read(name))),
+        ["ca.crt", "ca.key", "server.key"].map(|name| before.contains(&secrets_dir.read(name))),
         [true, true, false]
     );
     for key in ["ca.key", "server.key", "client-ops.key"] {
-        assert_eq!(std::fs::metadata(ring.path(key)).unwrap().mode() & 0o777, 0o600);
+        assert_eq!(std::fs::metadata(secrets_dir.path(key)).unwrap().mode() & 0o777, 0o600);
     }
     if installed("curl") {
         let server = Server::gate(&[&web, &auth]);
         let [ca, cert, key] =
-            ["ca.crt", "client-ops.crt", "client-ops.key"].map(|name| ring.path(name));
+            ["ca.crt", "client-ops.crt", "client-ops.key"].map(|name| secrets_dir.path(name));
         let url = format!("https://{}/metrics", server.addr());
         tools::run(
             "curl",
@@ -236,23 +243,24 @@ fn certificates_are_private_kept_and_good_for_curl() {
         )
         .unwrap();
     }
-    std::fs::remove_file(ring.path("ca.key")).unwrap();
-    ring.refuses("ctl certs .", "ca.key: No such file");
+    std::fs::remove_file(secrets_dir.path("ca.key")).unwrap();
+    secrets_dir.refuses("ctl certs .", "ca.key: No such file");
 }
 
 #[test]
-fn certs_follows_links_and_puts_no_new_ca_in_the_place_of_a_missing_one() {
-    let ring = Keyring::new();
-    ring.run("ctl certs vault").unwrap();
-    let link = |name| std::os::unix::fs::symlink(format!("vault/{name}"), ring.path(name)).unwrap();
-    let kept = || std::fs::read(ring.path("vault/cluster.key")).unwrap();
+fn certs_follows_symlinks_and_never_replaces_a_missing_ca() {
+    let secrets_dir = Keyring::new();
+    secrets_dir.run("ctl certs vault").unwrap();
+    let link =
+        |name| std::os::unix::fs::symlink(format!("vault/{name}"), secrets_dir.path(name)).unwrap();
+    let kept = || std::fs::read(secrets_dir.path("vault/cluster.key")).unwrap();
     let before = kept();
     ["cluster.crt", "cluster.key"].into_iter().for_each(link);
-    ring.refuses("ctl certs . --force", "bring them back");
+    secrets_dir.refuses("ctl certs . --force", "bring them back");
     assert_eq!(kept(), before);
     ["ca.crt", "ca.key"].into_iter().for_each(link);
-    ring.run("ctl certs . --force").unwrap();
+    secrets_dir.run("ctl certs . --force").unwrap();
     assert_ne!(kept(), before);
-    std::fs::remove_dir_all(ring.path("vault")).unwrap();
-    ring.refuses("ctl certs . --client a", "No such file");
+    std::fs::remove_dir_all(secrets_dir.path("vault")).unwrap();
+    secrets_dir.refuses("ctl certs . --client a", "No such file");
 }

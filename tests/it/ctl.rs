@@ -1,4 +1,4 @@
-//! The operators' tools against real processes: what each verb says, how it ends, and what is left.
+//! `ctl` and `recover` against real processes: output, exit codes and effects.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -13,17 +13,17 @@ use crate::harness::eventually;
 use crate::harness::process::{PATIENCE, Server, free_port, gate_command, gate_in};
 use crate::support::replica::member_flags;
 
-/// A replica with its folder, running or not.
+/// A replica and its data directory, running or stopped.
 pub(crate) struct Node {
     name: &'static str,
     address: SocketAddr,
-    folder: TempDir,
+    dir: TempDir,
     server: Option<Server>,
 }
 
 impl Node {
     pub(crate) fn new(name: &'static str) -> Node {
-        Node { name, address: free_port(), folder: tempfile::tempdir().unwrap(), server: None }
+        Node { name, address: free_port(), dir: tempfile::tempdir().unwrap(), server: None }
     }
 
     pub(crate) fn address(&self) -> String {
@@ -31,7 +31,7 @@ impl Node {
     }
 
     pub(crate) fn data(&self) -> String {
-        self.folder.path().join("data").display().to_string()
+        self.dir.path().join("data").display().to_string()
     }
 
     pub(crate) fn start(&mut self, join: &[String], expect: usize) {
@@ -40,7 +40,7 @@ impl Node {
             "--cluster.election-timeout=1s",
             "--cluster.shutdown-delay=0s",
         ];
-        let mut command = gate_in(self.folder.path(), &timing);
+        let mut command = gate_in(self.dir.path(), &timing);
         command.args(member_flags(self.name, self.address, self.address, join, expect));
         self.server = Some(Server::run(command));
     }
@@ -60,8 +60,8 @@ impl Node {
     }
 
     fn push(&self, job: &str, body: &str) {
-        let answer = self.server().send("PUT", &format!("/metrics/job/{job}"), body);
-        assert_eq!(answer.status, 200, "{}", answer.text());
+        let response = self.server().send("PUT", &format!("/metrics/job/{job}"), body);
+        assert_eq!(response.status, 200, "{}", response.text());
     }
 
     pub(crate) fn metrics(&self) -> String {
@@ -69,8 +69,8 @@ impl Node {
     }
 }
 
-/// Three replicas that are one cluster.
-fn three() -> [Node; 3] {
+/// Starts a cluster of three replicas.
+fn start_cluster() -> [Node; 3] {
     let mut nodes = [Node::new("a"), Node::new("b"), Node::new("c")];
     let addresses: Vec<String> = nodes.iter().map(Node::address).collect();
     for node in &mut nodes {
@@ -82,7 +82,7 @@ fn three() -> [Node; 3] {
     nodes
 }
 
-/// Waits until a node sees a healthy cluster of so many voters.
+/// Waits until a node reports a healthy cluster with this many voters.
 fn until_healthy(node: &Node, voters: usize) {
     eventually(PATIENCE, "a healthy cluster", || {
         let output = ctl(&["status", "-o", "json", "--endpoint", &node.url()]);
@@ -104,7 +104,7 @@ pub(crate) fn json(output: &Output) -> Value {
     serde_json::from_slice(&output.stdout).unwrap_or_default()
 }
 
-/// What a command that must succeed says.
+/// Runs a `ctl` command that must succeed, and returns its standard output.
 pub(crate) fn done(words: &[&str]) -> String {
     let output = ctl(words);
     let err = String::from_utf8_lossy(&output.stderr);
@@ -118,7 +118,7 @@ pub(crate) fn done_json(words: &[&str]) -> Value {
     serde_json::from_str(&text).unwrap_or_else(|err| panic!("{words:?}: {err}: {text}"))
 }
 
-/// The one line of a command that must end with this code.
+/// Runs a `ctl` command that must exit with `code`, and returns its one-line error.
 pub(crate) fn fails(code: i32, words: &[&str]) -> String {
     let output = ctl(words);
     let err = String::from_utf8(output.stderr).unwrap();
@@ -128,7 +128,7 @@ pub(crate) fn fails(code: i32, words: &[&str]) -> String {
     err
 }
 
-/// The columns of the row that begins with a name.
+/// The columns of the table row that starts with `name`.
 fn row<'a>(table: &'a str, name: &str) -> Vec<&'a str> {
     let rows = table.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
     let mut found = rows.filter(|row| row.first() == Some(&name));
@@ -136,18 +136,18 @@ fn row<'a>(table: &'a str, name: &str) -> Vec<&'a str> {
 }
 
 #[test]
-fn verbs_tell_and_change_a_cluster() {
-    let mut nodes = three();
+fn subcommands_inspect_and_change_a_cluster() {
+    let mut nodes = start_cluster();
     let [a, b, c] = &nodes;
     a.push("one", "m{x=\"1\"} 1\nm{x=\"2\"} 2\n");
     b.push("two", "n 3\n");
-    let everybody = [a.url(), b.url(), c.url()].join(",");
-    looks(a, &everybody);
-    leads(b, &everybody);
+    let all_endpoints = [a.url(), b.url(), c.url()].join(",");
+    check_read_only_commands(a, &all_endpoints);
+    check_leader_transfer(b, &all_endpoints);
 
-    agrees_under_load(a, &everybody);
+    check_digest_under_load(a, &all_endpoints);
 
-    // The next endpoint is tried; where there is none, the line says so.
+    // `ctl` falls back to the next endpoint, and reports an error if none is left.
     let dead = "http://127.0.0.1:1";
     let with_dead = format!("{dead},{}", a.url());
     done(&["member", "list", "--endpoint", &with_dead]);
@@ -157,7 +157,7 @@ fn verbs_tell_and_change_a_cluster() {
     let agree = done(&["digest", "--endpoint", &with_dead]);
     assert!(agree.contains("all 3 replicas agree"), "{agree}");
 
-    // Refusals.
+    // Rejected changes.
     let err = fails(1, &["member", "remove", "nobody & co", "--endpoint", &a.url()]);
     assert!(
         err.contains("nobody & co: no member has this name or id; there are: a, b, c"),
@@ -168,14 +168,14 @@ fn verbs_tell_and_change_a_cluster() {
     let err = fails(1, &["member", "add", &c.address(), "--endpoint", &a.url()]);
     assert!(err.contains("belongs to a cluster already"), "{err}");
 
-    // One goes, another one comes.
+    // Replace one member.
     let text = done(&["member", "remove", "c", "--endpoint", &a.url()]);
     assert!(text.ends_with("\nremoved c\n"), "{text}");
     let [a, _, c] = &mut nodes;
     c.server = None;
     until_healthy(a, 2);
     let mut d = Node::new("d");
-    // It waits, since nobody is where it looks.
+    // The new replica waits, because nothing listens at its join address.
     d.start(&["127.0.0.1:1".to_owned()], 0);
     let err = fails(3, &["status", "--endpoint", &d.url()]);
     assert!(err.contains("not part of a cluster yet"), "{err}");
@@ -194,8 +194,8 @@ fn verbs_tell_and_change_a_cluster() {
     assert!(agree.contains("all 3 replicas agree at index "), "{agree}");
 }
 
-/// Verbs that change nothing.
-fn looks(a: &Node, everybody: &str) {
+/// Checks the read-only subcommands.
+fn check_read_only_commands(a: &Node, all_endpoints: &str) {
     let table = done(&["status", "--endpoint", &a.url()]);
     for (name, value) in [("told", "by"), ("healthy", "yes"), ("failure", "tolerance")] {
         assert_eq!(row(&table, name)[1], value, "{table}");
@@ -215,7 +215,7 @@ fn looks(a: &Node, everybody: &str) {
     let list = done_json(&["member", "list", "--endpoint", &a.url()]);
     assert_eq!(list[1]["address"].as_str().unwrap().split(':').next(), Some("127.0.0.1"));
 
-    for endpoints in [everybody, &a.url()] {
+    for endpoints in [all_endpoints, &a.url()] {
         let agree = done(&["digest", "--endpoint", endpoints]);
         assert_eq!(agree.lines().next().unwrap().trim_end(), "NAME  INDEX  DIGEST");
         assert!(agree.contains("\nall 3 replicas agree at index "), "{agree}");
@@ -225,8 +225,8 @@ fn looks(a: &Node, everybody: &str) {
     }
 }
 
-/// Replicas that never stand still are compared where all of them have been.
-fn agrees_under_load(node: &Node, everybody: &str) {
+/// Under constant writes, digests are compared at an index that all replicas have reached.
+fn check_digest_under_load(node: &Node, all_endpoints: &str) {
     let stop = AtomicBool::new(false);
     std::thread::scope(|scope| {
         for worker in 0..4 {
@@ -237,21 +237,21 @@ fn agrees_under_load(node: &Node, everybody: &str) {
                 }
             });
         }
-        let agree = ctl(&["digest", "--endpoint", everybody, "--timeout", "60s"]);
+        let agree = ctl(&["digest", "--endpoint", all_endpoints, "--timeout", "60s"]);
         stop.store(true, Ordering::Relaxed);
         assert_eq!(agree.status.code(), Some(0), "{}", String::from_utf8_lossy(&agree.stderr));
     });
 }
 
-/// Handing over the lead.
-fn leads(node: &Node, everybody: &str) {
+/// Checks `ctl leader transfer`.
+fn check_leader_transfer(node: &Node, all_endpoints: &str) {
     let leader = |url: &str| done_json(&["status", "--endpoint", url])["leader"].clone();
     for to in ["c", "b"] {
-        let text = done(&["leader", "transfer", to, "--endpoint", everybody]);
+        let text = done(&["leader", "transfer", to, "--endpoint", all_endpoints]);
         assert_eq!(text, format!("{to} leads\n"));
         eventually(PATIENCE, "the new leader", || (leader(&node.url()) == to).then_some(()));
     }
-    let text = done(&["leader", "transfer", "--endpoint", everybody]);
+    let text = done(&["leader", "transfer", "--endpoint", all_endpoints]);
     assert!(["a leads\n", "c leads\n"].contains(&text.as_str()), "{text}");
     eventually(PATIENCE, "another leader", || {
         let now = leader(&node.url());
@@ -275,7 +275,7 @@ fn bad_usage_and_help() {
     assert!(out(&server).contains("quorumgate ctl <command>"));
 }
 
-/// A replica without a port for others has a socket.
+/// A replica without a peer port is administered through `ctl.sock`.
 #[test]
 fn a_single_replica_needs_no_admin_api() {
     let home = tempfile::tempdir().unwrap();
@@ -293,19 +293,19 @@ fn a_single_replica_needs_no_admin_api() {
         let err = fails(1, &[words, &["--endpoint", &url, "--timeout=5s"]].concat());
         assert!(err.contains(part), "{words:?}: {err}");
     }
-    saves_into_a_folder(&url);
+    check_save_to_directory(&url);
 
-    // Out of reach, the admin API would do.
+    // Without the socket, the error suggests the admin API.
     let socket = home.path().join("data/ctl.sock");
     std::fs::remove_file(&socket).unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("f").display().to_string();
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("f").display().to_string();
     for words in [&["leader", "transfer"][..], &["snapshot", "save", &file]] {
         let err = fails(1, &[words, &["--endpoint", &url]].concat());
         assert!(err.contains("out of reach") && err.contains("--web.enable-admin-api"), "{err}");
     }
-    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
-    // What a process leaves behind does not keep the next one from starting.
+    assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
+    // A stale socket file does not prevent the next start.
     server.kill();
     std::os::unix::net::UnixListener::bind(&socket).unwrap();
     let server = Server::gate_in(home.path(), &[]);
@@ -313,30 +313,30 @@ fn a_single_replica_needs_no_admin_api() {
     done(&["snapshot", "save", &file, "--endpoint", &url]);
 }
 
-fn saves_into_a_folder(url: &str) {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().display().to_string();
+fn check_save_to_directory(url: &str) {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().display().to_string();
     let others = ["quorumgate-2020-01-01T00-00-00Z.snapshot", "quorumgate-before.snapshot"];
     for name in others {
-        std::fs::write(folder.path().join(name), "").unwrap();
+        std::fs::write(dir.path().join(name), "").unwrap();
     }
     let saved = done_json(&["snapshot", "save", &path, "--keep", "1", "--endpoint", url]);
     let file = Path::new(saved["file"].as_str().unwrap());
     let mut left: Vec<_> = std::fs::read_dir(&path).unwrap().map(|e| e.unwrap().path()).collect();
     left.sort();
-    assert_eq!(left, [file.to_owned(), folder.path().join(others[1])]);
+    assert_eq!(left, [file.to_owned(), dir.path().join(others[1])]);
     done(&["snapshot", "inspect", &file.display().to_string()]);
     let err =
         fails(1, &["snapshot", "save", &format!("{path}/new"), "--keep=1", "--endpoint", url]);
     assert!(err.contains("--keep needs a folder"), "{err}");
 
-    // As a step before each start of a server does it.
-    let data = folder.path().join("data").display().to_string();
+    // As an init container does before each start of the server.
+    let data = dir.path().join("data").display().to_string();
     let restore = ["snapshot", "restore", &path, "--storage.path", &data, "--if-new"];
     assert_eq!(done_json(&restore)["groups"], saved["groups"]);
     let again = ctl(&restore);
-    let said = String::from_utf8(again.stderr).unwrap();
-    assert!(again.status.success() && said.contains("nothing to do"), "{said}");
+    let stderr = String::from_utf8(again.stderr).unwrap();
+    assert!(again.status.success() && stderr.contains("nothing to do"), "{stderr}");
     let empty = tempfile::tempdir().unwrap();
     let nothing = empty.path().display().to_string();
     let err = fails(1, &["snapshot", "restore", &nothing, "--storage.path", &nothing]);
@@ -353,14 +353,14 @@ fn a_snapshot_goes_to_the_standard_output() {
         assert_eq!(server.send("PUT", &format!("/metrics/job/j{n}"), &body).status, 200);
     }
     let saved = ctl(&["snapshot", "save", "-", "--endpoint", &url]);
-    let said = String::from_utf8(saved.stderr).unwrap();
-    assert!(saved.status.success() && said.contains("to the end of the snapshot"), "{said}");
+    let stderr = String::from_utf8(saved.stderr).unwrap();
+    assert!(saved.status.success() && stderr.contains("to the end of the snapshot"), "{stderr}");
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), saved.stdout).unwrap();
     let facts = done_json(&["snapshot", "inspect", &file.path().display().to_string()]);
     assert_eq!(facts["groups"], 40);
 
-    // Nobody is told of a pipe that was closed, since whoever reads has enough.
+    // A closed pipe is not an error: the reader has all that it needs.
     let program = gate_command().get_program().display().to_string();
     let head = format!("{program} ctl metrics --endpoint {url} | head -c 9");
     let output = std::process::Command::new("sh").args(["-c", &head]).output().unwrap();
@@ -368,7 +368,7 @@ fn a_snapshot_goes_to_the_standard_output() {
 }
 
 #[test]
-fn a_replica_is_asked_without_curl() {
+fn ctl_probes_scrapes_and_checks_a_replica() {
     let server = Server::gate(&["--web.telemetry-path=/all", "--web.route-prefix=/x"]);
     let url = format!("http://{}/x", server.addr());
     assert_eq!(server.send("PUT", "/x/metrics/job/j", "m 1\n").status, 200);
@@ -385,12 +385,12 @@ fn a_replica_is_asked_without_curl() {
 
     let checked = done(&["check", "--endpoint", &format!("{url},{url}")]);
     assert_eq!(checked.lines().filter(|line| line.ends_with("  ok")).count(), 2, "{checked}");
-    // Another cluster does not have it.
+    // The check's group is not visible in another cluster.
     let other = Server::gate(&[]);
     let both = format!("{url},http://{}/", other.addr());
     let output = ctl(&["check", "--endpoint", &both]);
     assert_eq!(output.status.code(), Some(3));
-    assert_eq!(server.send("GET", "/x/all", "").text(), metrics, "the group is still there");
+    assert_eq!(server.send("GET", "/x/all", "").text(), metrics, "the check left its group behind");
 }
 
 #[test]
@@ -400,12 +400,12 @@ fn a_replica_without_a_cluster_is_not_ready() {
     let err = fails(1, &["ready", "--endpoint", &node.url()]);
     assert!(err.contains("cluster: failed: "), "{err}");
     assert_eq!(done(&["healthy", "--endpoint", &node.url()]), "OK\n");
-    // It knows of nobody who could be removed, which is not to look like success.
+    // A replica that knows no members must not report a successful removal.
     let keep = ["member", "keep", "a", "--timeout=1s", "--endpoint", &node.url()];
     let err = fails(1, &keep);
     assert!(err.contains("no cluster yet: "), "{err}");
-    let forgiven = done(&[&keep[..], &["--allow-absent"]].concat());
-    assert!(forgiven.starts_with("nobody is there"), "{forgiven}");
+    let allowed = done(&[&keep[..], &["--allow-absent"]].concat());
+    assert!(allowed.starts_with("nobody is there"), "{allowed}");
 }
 
 #[test]
@@ -416,10 +416,10 @@ fn a_saved_snapshot_becomes_a_replica_with_the_same_metrics() {
         let body = format!("m{{n=\"{n}\"}} {n}\n# TYPE t counter\nt{n} 1\n");
         assert_eq!(server.send("PUT", &format!("/x/metrics/job/j{n}"), &body).status, 200);
     }
-    // A refused push leaves its mark as well.
+    // A rejected push also leaves state: its failure time.
     assert_eq!(server.send("PUT", "/x/metrics/job/bad", "m{n=\"1\",job=\"j1\"} 1 1\n").status, 400);
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("file");
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("file");
     let file = path.display().to_string();
 
     let saved = done(&["snapshot", "save", &file, "--endpoint", &url]);
@@ -435,44 +435,44 @@ fn a_saved_snapshot_becomes_a_replica_with_the_same_metrics() {
     }
     assert_eq!(facts["bytes"], std::fs::metadata(&path).unwrap().len());
     assert_eq!(facts["members"].as_array().unwrap().len(), 1);
-    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1, "a temporary file is left");
+    assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 1, "a temporary file is left");
 
-    let data = folder.path().join("data").display().to_string();
+    let data = dir.path().join("data").display().to_string();
     let restore = ["snapshot", "restore", &file, "--storage.path", &data, "--cluster.name=r"];
     let made = done_json(&restore);
     assert_ne!(made["cluster_id"], facts["cluster_id"]);
     assert_eq!(made["series"], facts["series"]);
     let metrics = server.send("GET", "/x/metrics", "").text();
     assert!(metrics.lines().count() > 1000);
-    let mut restored = Server::gate_in(folder.path(), &["--web.enable-admin-api"]);
-    assert!(restored.send("GET", "/metrics", "").text() == metrics, "other metrics");
+    let mut restored = Server::gate_in(dir.path(), &["--web.enable-admin-api"]);
+    assert!(restored.send("GET", "/metrics", "").text() == metrics, "the metrics differ");
     assert_eq!(restored.send("PUT", "/metrics/job/more", "z 1\n").status, 200);
 
     let err = fails(1, &[&restore[..], &["--force"]].concat());
     assert!(err.contains("in use"), "{err}");
     restored.signal("TERM");
     restored.wait();
-    refuses_what_is_there(&restore);
-    damaged(&path, &folder);
-    let restored = Server::gate_in(folder.path(), &[]);
-    assert!(restored.send("GET", "/metrics", "").text() == metrics, "other metrics");
+    check_restore_over_existing_data(&restore);
+    check_corrupt_snapshots(&path, &dir);
+    let restored = Server::gate_in(dir.path(), &[]);
+    assert!(restored.send("GET", "/metrics", "").text() == metrics, "the metrics differ");
 }
 
-fn refuses_what_is_there(restore: &[&str]) {
+fn check_restore_over_existing_data(restore: &[&str]) {
     let err = fails(1, restore);
     assert!(err.contains("already holds data (of replica r)") && err.contains("--force"), "{err}");
     let made = done_json(&[restore, &["--force"]].concat());
-    let aside = made["set_aside"].as_str().unwrap();
-    assert!(Path::new(aside).join("IDENTITY").exists());
+    let quarantined = made["set_aside"].as_str().unwrap();
+    assert!(Path::new(quarantined).join("IDENTITY").exists());
 }
 
-fn damaged(path: &Path, folder: &TempDir) {
+fn check_corrupt_snapshots(path: &Path, dir: &TempDir) {
     let good = std::fs::read(path).unwrap();
-    let other = folder.path().join("other");
+    let other = dir.path().join("other");
     for at in [3, 40, good.len() / 2, good.len() - 20] {
         let mut bad = good.clone();
         bad[at] ^= 4;
-        let file = folder.path().join("bad");
+        let file = dir.path().join("bad");
         std::fs::write(&file, bad).unwrap();
         let (file, data) = (file.display().to_string(), other.display().to_string());
         for words in [
@@ -483,34 +483,34 @@ fn damaged(path: &Path, folder: &TempDir) {
             assert!(err.contains("cannot be used"), "{err}");
         }
     }
-    assert!(!other.exists(), "a damaged file has left something");
+    assert!(!other.exists(), "restoring a corrupt file left data behind");
 }
 
 fn recover(words: &[&str]) -> Output {
     gate_command().arg("recover").args(words).output().unwrap()
 }
 
-/// Two of three disks are gone.
+/// Two of three disks are lost.
 #[test]
-fn what_is_left_of_a_cluster_grows_again() {
-    let [mut a, mut b, mut c] = three();
+fn a_recovered_survivor_scales_up_again() {
+    let [mut a, mut b, mut c] = start_cluster();
     for n in 0..20 {
         a.push(&format!("j{n}"), "m 1\n");
     }
     let before = a.metrics();
-    eventually(PATIENCE, "all to have it", || {
+    eventually(PATIENCE, "all replicas to apply the pushes", || {
         let agree = done_json(&["digest", "--endpoint", &a.url()]);
         (agree["replicas"].as_array().unwrap().len() == 3).then_some(())
     });
     let old = done_json(&["status", "--endpoint", &a.url()]);
     let running = recover(&["--storage.path", &a.data()]);
-    assert_eq!(running.status.code(), Some(1), "a running replica's folder was taken");
+    assert_eq!(running.status.code(), Some(1), "recover used a running replica's data directory");
     let addresses = [a.address(), b.address(), c.address()];
     for node in [&mut a, &mut b, &mut c] {
         node.server.as_mut().unwrap().kill();
         node.server = None;
     }
-    b.folder = tempfile::tempdir().unwrap();
+    b.dir = tempfile::tempdir().unwrap();
 
     let shown = recover(&["--storage.path", &a.data()]);
     assert_eq!(shown.status.code(), Some(2));
@@ -529,12 +529,12 @@ fn what_is_left_of_a_cluster_grows_again() {
 
     a.start(&addresses, 3);
     until_healthy(&a, 1);
-    assert!(a.metrics() == before, "other metrics");
+    assert!(a.metrics() == before, "the metrics differ");
     a.push("new", "m 2\n");
 
-    // An old member with its old disk waits, and does not disturb.
+    // An old member with its old disk waits without disturbing the new cluster.
     c.start(&addresses, 3);
-    let err = eventually(PATIENCE, "it to say why", || {
+    let err = eventually(PATIENCE, "the old member to report the recovery", || {
         let output = ctl(&["status", "--endpoint", &c.url()]);
         let err = String::from_utf8(output.stderr).unwrap();
         (output.status.code() == Some(3) && err.contains("was recovered as")).then_some(err)
@@ -542,7 +542,7 @@ fn what_is_left_of_a_cluster_grows_again() {
     assert!(err.contains("not part of a cluster yet"), "{err}");
     until_healthy(&a, 1);
     c.server = None;
-    c.folder = tempfile::tempdir().unwrap();
+    c.dir = tempfile::tempdir().unwrap();
 
     b.start(&addresses, 3);
     c.start(&addresses, 3);
@@ -552,7 +552,9 @@ fn what_is_left_of_a_cluster_grows_again() {
     let after = a.metrics();
     assert!(after.contains("job=\"new\"") && after.contains("job=\"j19\""));
     for node in [&b, &c] {
-        eventually(Duration::from_secs(10), "the same", || (node.metrics() == after).then_some(()));
+        eventually(Duration::from_secs(10), "identical metrics", || {
+            (node.metrics() == after).then_some(())
+        });
     }
     let agree = done(&["digest", "--endpoint", &b.url()]);
     assert!(agree.contains("all 3 replicas agree"), "{agree}");

@@ -1,4 +1,4 @@
-//! The command line: upstream's flags by their names, and what is refused.
+//! The command line: the Pushgateway's flags, and invalid arguments.
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::process::Output;
@@ -7,16 +7,16 @@ use crate::harness::eventually;
 use crate::harness::process::{PATIENCE, Server, gate_command};
 
 fn run(flags: &[&str]) -> Output {
-    let folder = tempfile::tempdir().unwrap();
-    gate_command().args(flags).current_dir(folder.path()).output().unwrap()
+    let dir = tempfile::tempdir().unwrap();
+    gate_command().args(flags).current_dir(dir.path()).output().unwrap()
 }
 
 #[test]
 fn version_goes_to_standard_output() {
     let output = run(&["--version"]);
     assert_eq!(output.status.code(), Some(0));
-    let said = String::from_utf8(output.stdout).unwrap();
-    assert!(said.starts_with("quorumgate, version "), "{said}");
+    let text = String::from_utf8(output.stdout).unwrap();
+    assert!(text.starts_with("quorumgate, version "), "{text}");
     assert!(output.stderr.is_empty());
 }
 
@@ -26,7 +26,7 @@ fn help_lists_every_flag() {
         let output = run(&[flag]);
         assert_eq!(output.status.code(), Some(0));
         assert!(output.stderr.is_empty());
-        let said = String::from_utf8(output.stdout).unwrap();
+        let text = String::from_utf8(output.stdout).unwrap();
         for flag in [
             "--web.systemd-socket",
             "--web.listen-address",
@@ -48,8 +48,8 @@ fn help_lists_every_flag() {
             "--web.self-metrics",
         ] {
             let switch = flag.replacen("--", "--[no-]", 1);
-            let found = said.contains(flag) || said.contains(&switch);
-            assert!(found, "{flag} is not in the help:\n{said}");
+            let found = text.contains(flag) || text.contains(&switch);
+            assert!(found, "{flag} is not in the help:\n{text}");
         }
     }
 }
@@ -80,20 +80,20 @@ fn bad_flags_are_one_line_and_status_1() {
     ];
     for (flags, part) in table {
         let output = run(flags);
-        let said = String::from_utf8(output.stderr).unwrap();
-        assert_eq!(output.status.code(), Some(1), "{flags:?}: {said}");
-        assert_eq!(said.lines().count(), 1, "{flags:?}: {said}");
-        assert!(said.starts_with("quorumgate: error: "), "{flags:?}: {said}");
-        assert!(said.contains(part), "{flags:?}: {said}");
+        let stderr = String::from_utf8(output.stderr).unwrap();
+        assert_eq!(output.status.code(), Some(1), "{flags:?}: {stderr}");
+        assert_eq!(stderr.lines().count(), 1, "{flags:?}: {stderr}");
+        assert!(stderr.starts_with("quorumgate: error: "), "{flags:?}: {stderr}");
+        assert!(stderr.contains(part), "{flags:?}: {stderr}");
         assert!(output.stdout.is_empty(), "{flags:?}");
     }
 }
 
 #[test]
-fn every_upstream_flag_is_accepted() {
-    let folder = tempfile::tempdir().unwrap();
+fn every_pushgateway_flag_is_accepted() {
+    let dir = tempfile::tempdir().unwrap();
     let server = Server::gate_in(
-        folder.path(),
+        dir.path(),
         &[
             "--web.config.file=",
             "--no-web.systemd-socket",
@@ -132,10 +132,10 @@ fn every_upstream_flag_is_accepted() {
 fn listens_on_every_address() {
     let server =
         Server::gate(&["--web.listen-address=127.0.0.1:0", "--web.listen-address=[::1]:0"]);
-    // The harness waits for the first of them only.
+    // The harness only waits for the first address.
     let addresses = eventually(PATIENCE, "three addresses", || {
-        let said = server.stderr();
-        let addresses: Vec<std::net::SocketAddr> = said
+        let log = server.stderr();
+        let addresses: Vec<std::net::SocketAddr> = log
             .lines()
             .filter_map(|line| line.split(" address=").nth(1))
             .map(|rest| rest.split(' ').next().unwrap().trim_matches('"').parse().unwrap())
@@ -143,8 +143,8 @@ fn listens_on_every_address() {
         (addresses.len() == 3).then_some(addresses)
     });
     for addr in addresses {
-        let answer = crate::harness::http::send(addr, "GET", "/-/ready", b"");
-        assert_eq!(answer.text(), "OK", "{addr}");
+        let response = crate::harness::http::send(addr, "GET", "/-/ready", b"");
+        assert_eq!(response.text(), "OK", "{addr}");
     }
 }
 
@@ -152,9 +152,9 @@ fn listens_on_every_address() {
 fn logs_as_json_when_asked() {
     let taken = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let address = format!("--web.listen-address={}", taken.local_addr().unwrap());
-    let said = String::from_utf8(run(&["--log.format=json", &address]).stderr).unwrap();
-    assert!(!said.is_empty());
-    for line in said.lines() {
+    let stderr = String::from_utf8(run(&["--log.format=json", &address]).stderr).unwrap();
+    assert!(!stderr.is_empty());
+    for line in stderr.lines() {
         let line: serde_json::Value = serde_json::from_str(line).unwrap();
         for key in ["ts", "level", "caller", "msg"] {
             assert!(line[key].is_string(), "no {key} in {line}");
@@ -163,19 +163,18 @@ fn logs_as_json_when_asked() {
 }
 
 #[test]
-fn the_folder_follows_the_persistence_file() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("pushgateway.data");
-    // Given after the harness's own --storage.path this must not win over it.
-    let server =
-        Server::gate_in(folder.path(), &[&format!("--persistence.file={}", file.display())]);
-    assert!(folder.path().join("data").is_dir());
+fn storage_path_takes_precedence_over_the_persistence_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("pushgateway.data");
+    // This flag comes after the harness's --storage.path, but must not override it.
+    let server = Server::gate_in(dir.path(), &[&format!("--persistence.file={}", file.display())]);
+    assert!(dir.path().join("data").is_dir());
     assert!(!file.exists());
     drop(server);
 }
 
 #[test]
-fn own_metrics_are_separate_unless_inline() {
+fn self_metrics_are_separate_unless_inline() {
     let names = ["pushgateway_http_requests_total", "process_cpu_seconds_total", "quorumgate_"];
     let check = |server: &Server, target: &str, expect: bool| {
         let scrape = server.send("GET", target, "").text();

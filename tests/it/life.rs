@@ -1,4 +1,4 @@
-//! What people do with disks, names and lists: the stories in `tests/life`, each with real processes.
+//! Operator scenarios with disks, names and join lists: runs the shell stories in `tests/life`.
 
 use std::net::TcpListener;
 use std::process::{Command, Output};
@@ -6,14 +6,14 @@ use std::sync::atomic::{AtomicU16, Ordering};
 
 use crate::support::process::program;
 
-/// Where the first story looks for free ports: below those that are given to whoever asks for any.
+/// The first port to try, below the kernel's ephemeral range.
 const PORTS_FROM: u16 = 20_000;
-/// Ports that a story takes, and as many again 100 further.
+/// A story uses this many ports from its base, and as many from its base plus 100.
 const PORTS: u16 = 10;
 
 static NEXT: AtomicU16 = AtomicU16::new(PORTS_FROM);
 
-/// Ports that nobody has.
+/// Returns the base of a range of free ports.
 fn ports() -> u16 {
     loop {
         let base = NEXT.fetch_add(200, Ordering::Relaxed);

@@ -1,4 +1,4 @@
-//! How the process starts, stops and comes back.
+//! Startup, shutdown and restart of the process.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -9,25 +9,25 @@ use std::time::{Duration, Instant};
 use crate::harness::http::read_response;
 use crate::harness::process::{PATIENCE, Run, Server, gate_command};
 
-/// What quorumgate says that must refuse to start.
-fn refusal(folder: &Path, flags: &[&str]) -> String {
+/// Runs quorumgate with flags that must fail startup, and returns its log.
+fn startup_error(dir: &Path, flags: &[&str]) -> String {
     let mut command = gate_command();
-    command.args(flags).current_dir(folder);
+    command.args(flags).current_dir(dir);
     let mut run = Run::start(command);
     assert!(!run.wait().success());
     run.stderr()
 }
 
-/// The lines of a log that say that something failed.
+/// The error-level lines of a log.
 fn errors(stderr: &str) -> Vec<&str> {
     stderr.lines().filter(|line| line.contains("level=error")).collect()
 }
 
 #[test]
-fn alone_it_is_ready_as_soon_as_it_listens() {
-    let folder = tempfile::tempdir().unwrap();
+fn a_standalone_replica_is_ready_as_soon_as_it_listens() {
+    let dir = tempfile::tempdir().unwrap();
     for start in 0..6 {
-        let mut server = Server::gate_in(folder.path(), &[]);
+        let mut server = Server::gate_in(dir.path(), &[]);
         let ready = server.send("GET", "/-/ready?verbose", "");
         assert_eq!(ready.status, 200, "start {start}: {}", ready.text());
         assert_eq!(server.send("PUT", "/metrics/job/j", "a 1\n").status, 200);
@@ -36,7 +36,7 @@ fn alone_it_is_ready_as_soon_as_it_listens() {
 }
 
 #[test]
-fn a_signal_stops_it_with_success() {
+fn sigterm_and_sigint_exit_with_success() {
     for signal in ["TERM", "INT"] {
         let mut server = Server::gate(&[]);
         assert_eq!(server.send("PUT", "/metrics/job/j", "a 1\n").status, 200);
@@ -47,73 +47,76 @@ fn a_signal_stops_it_with_success() {
 }
 
 #[test]
-fn a_service_manager_hears_when_it_is_ready_and_when_it_stops() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("notify");
+fn systemd_is_notified_of_readiness_and_shutdown() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("notify");
     let manager = UnixDatagram::bind(&path).unwrap();
     manager.set_read_timeout(Some(PATIENCE)).unwrap();
-    let heard = || {
+    let next_notification = || {
         let mut message = [0; 64];
         let length = manager.recv(&mut message).unwrap();
         String::from_utf8(message[..length].to_vec()).unwrap()
     };
     let environment = [("NOTIFY_SOCKET", path.to_str().unwrap())];
-    let mut server = Server::gate_with(folder.path(), &[], &environment);
-    assert_eq!(heard(), "READY=1");
+    let mut server = Server::gate_with(dir.path(), &[], &environment);
+    assert_eq!(next_notification(), "READY=1");
     assert_eq!(server.send("GET", "/-/ready", "").status, 200);
     server.signal("TERM");
-    assert_eq!(heard(), "STOPPING=1");
+    assert_eq!(next_notification(), "STOPPING=1");
     assert_eq!(server.wait().code(), Some(0), "{}", server.stderr());
 }
 
 #[test]
-fn without_flags_it_keeps_its_data_where_it_was_started() {
-    let folder = tempfile::tempdir().unwrap();
-    // A port of every address is the one thing that a test cannot do without.
-    let mut server = Server::gate_bare(folder.path(), &["--web.listen-address=:0"]);
+fn the_default_data_directory_is_in_the_working_directory() {
+    let dir = tempfile::tempdir().unwrap();
+    // The only flag needed: a free port on all interfaces.
+    let mut server = Server::gate_bare(dir.path(), &["--web.listen-address=:0"]);
     assert!(server.addr().ip().is_loopback(), "{}", server.addr());
     assert_eq!(server.send("PUT", "/metrics/job/j", "a 1\n").status, 200);
     assert!(server.send("GET", "/metrics", "").text().contains("a{instance=\"\",job=\"j\"} 1\n"));
-    let data = folder.path().join("data");
+    let data = dir.path().join("data");
     assert!(data.join("IDENTITY").is_file());
-    let names: Vec<_> = std::fs::read_dir(folder.path()).unwrap().flatten().collect();
+    let names: Vec<_> = std::fs::read_dir(dir.path()).unwrap().flatten().collect();
     assert_eq!(names.len(), 1, "{names:?}");
-    // In full, since nobody remembers where it was started.
+    // The log has the absolute path, because the operator may not know the working directory.
     let data = data.canonicalize().unwrap().display().to_string();
     assert!(server.stderr().contains(&data), "{}", server.stderr());
     server.kill();
-    let server = Server::gate_bare(folder.path(), &["--web.listen-address=:0"]);
+    let server = Server::gate_bare(dir.path(), &["--web.listen-address=:0"]);
     assert!(server.send("GET", "/metrics", "").text().contains("a{instance=\"\",job=\"j\"} 1\n"));
 }
 
 #[test]
-fn a_request_to_quit_stops_it_with_success() {
+fn a_quit_request_exits_with_success() {
     for method in ["PUT", "POST"] {
         let mut server = Server::gate(&["--web.enable-lifecycle"]);
-        let answer = server.send(method, "/-/quit", "");
+        let response = server.send(method, "/-/quit", "");
         assert_eq!(
-            (answer.status, answer.text().as_str()),
+            (response.status, response.text().as_str()),
             (200, "Requesting termination... Goodbye!")
         );
-        assert_eq!(answer.header("X-Content-Type-Options"), None);
+        assert_eq!(response.header("X-Content-Type-Options"), None);
         assert_eq!(server.wait().code(), Some(0), "{}", server.stderr());
     }
 }
 
 #[test]
-fn a_request_to_quit_is_refused_unless_enabled() {
+fn a_quit_request_is_rejected_unless_enabled() {
     let server = Server::gate(&[]);
     for method in ["PUT", "POST"] {
-        let answer = server.send(method, "/-/quit", "");
-        assert_eq!((answer.status, answer.text().as_str()), (403, "Lifecycle API is not enabled."));
+        let response = server.send(method, "/-/quit", "");
+        assert_eq!(
+            (response.status, response.text().as_str()),
+            (403, "Lifecycle API is not enabled.")
+        );
     }
     assert_eq!(server.send("GET", "/-/healthy", "").status, 200);
 }
 
 #[test]
-fn a_push_under_way_is_finished_before_stopping() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut server = Server::gate_in(folder.path(), &[]);
+fn a_push_in_flight_completes_before_shutdown() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut server = Server::gate_in(dir.path(), &[]);
     let mut client = TcpStream::connect(server.addr()).unwrap();
     client.set_read_timeout(Some(PATIENCE)).unwrap();
     client
@@ -122,7 +125,7 @@ fn a_push_under_way_is_finished_before_stopping() {
               Expect: 100-continue\r\n\r\n",
         )
         .unwrap();
-    // The interim answer shows that the request has been accepted.
+    // `100 Continue` shows that the server is handling the request.
     let mut interim = [0; 25];
     client.read_exact(&mut interim).unwrap();
     assert!(interim.starts_with(b"HTTP/1.1 100 "));
@@ -132,12 +135,12 @@ fn a_push_under_way_is_finished_before_stopping() {
     assert_eq!(read_response(&mut client, false).unwrap().status, 200);
     assert_eq!(server.wait().code(), Some(0), "{}", server.stderr());
 
-    let server = Server::gate_in(folder.path(), &[]);
+    let server = Server::gate_in(dir.path(), &[]);
     assert!(server.send("GET", "/metrics", "").text().contains("a{instance=\"\",job=\"j\"} 1\n"));
 }
 
 #[test]
-fn a_client_that_never_finishes_does_not_hold_up_the_stop() {
+fn a_stalled_client_does_not_block_shutdown() {
     let mut server = Server::gate(&["--limits.shutdown-timeout=300ms"]);
     let mut client = TcpStream::connect(server.addr()).unwrap();
     client
@@ -156,9 +159,9 @@ fn a_client_that_never_finishes_does_not_hold_up_the_stop() {
 
 #[test]
 fn a_restart_keeps_everything() {
-    let folder = tempfile::tempdir().unwrap();
-    for orderly in [true, false] {
-        let mut server = Server::gate_in(folder.path(), &[]);
+    let dir = tempfile::tempdir().unwrap();
+    for graceful in [true, false] {
+        let mut server = Server::gate_in(dir.path(), &[]);
         let pushes = [
             (
                 "PUT",
@@ -177,62 +180,62 @@ fn a_restart_keeps_everything() {
         assert!(before.0.contains("a{instance=\"\",job=\"j\",x=\"2\"} 2\n"));
         assert!(before.0.contains("push_time_seconds{instance=\"\",job=\"refused\"} 0\n"));
         assert!(!before.0.contains("gone"));
-        if orderly {
+        if graceful {
             server.signal("TERM");
             assert_eq!(server.wait().code(), Some(0));
         } else {
             server.kill();
         }
-        let server = Server::gate_in(folder.path(), &[]);
+        let server = Server::gate_in(dir.path(), &[]);
         assert_eq!(
             pushed(&server),
             before,
             "after an {} end",
-            if orderly { "orderly" } else { "abrupt" }
+            if graceful { "orderly" } else { "abrupt" }
         );
     }
 }
 
-/// Everything that was pushed, with all times.
+/// All pushed data with its timestamps, from `/metrics` and from `/api/v1/metrics`.
 fn pushed(server: &Server) -> (String, String) {
     let scrape = server.send("GET", "/metrics", "").text();
-    let own = |line: &&str| !line.contains("pushgateway_build_info");
-    let scrape: Vec<&str> = scrape.lines().filter(own).collect();
+    let is_pushed = |line: &&str| !line.contains("pushgateway_build_info");
+    let scrape: Vec<&str> = scrape.lines().filter(is_pushed).collect();
     (scrape.join("\n") + "\n", server.send("GET", "/api/v1/metrics", "").text())
 }
 
 #[test]
-fn a_second_process_on_the_same_folder_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Server::gate_in(folder.path(), &[]);
-    let storage = format!("--storage.path={}", folder.path().join("data").display());
-    let said = refusal(folder.path(), &["--web.listen-address=127.0.0.1:0", &storage]);
-    assert_eq!(errors(&said).len(), 1, "{said}");
-    assert!(errors(&said)[0].contains("data"), "{said}");
+fn a_second_process_on_the_same_data_directory_fails_to_start() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::gate_in(dir.path(), &[]);
+    let storage = format!("--storage.path={}", dir.path().join("data").display());
+    let output = startup_error(dir.path(), &["--web.listen-address=127.0.0.1:0", &storage]);
+    assert_eq!(errors(&output).len(), 1, "{output}");
+    assert!(errors(&output)[0].contains("data"), "{output}");
     assert_eq!(server.send("PUT", "/metrics/job/j", "a 1\n").status, 200);
 }
 
 #[test]
-fn a_port_in_use_is_refused() {
+fn startup_fails_if_the_port_is_in_use() {
     let server = Server::gate(&[]);
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let address = format!("--web.listen-address={}", server.addr());
-    let said = refusal(folder.path(), &[&address]);
-    assert_eq!(errors(&said).len(), 1, "{said}");
-    assert!(errors(&said)[0].contains(&server.addr().to_string()), "{said}");
+    let output = startup_error(dir.path(), &[&address]);
+    assert_eq!(errors(&output).len(), 1, "{output}");
+    assert!(errors(&output)[0].contains(&server.addr().to_string()), "{output}");
 }
 
 #[test]
-fn a_folder_that_cannot_be_made_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
-    std::fs::write(folder.path().join("file"), "").unwrap();
-    let storage = format!("--storage.path={}", folder.path().join("file/data").display());
-    let said = refusal(folder.path(), &["--web.listen-address=127.0.0.1:0", &storage]);
-    assert_eq!(errors(&said).len(), 1, "{said}");
+fn startup_fails_if_the_data_directory_cannot_be_created() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("file"), "").unwrap();
+    let storage = format!("--storage.path={}", dir.path().join("file/data").display());
+    let output = startup_error(dir.path(), &["--web.listen-address=127.0.0.1:0", &storage]);
+    assert_eq!(errors(&output).len(), 1, "{output}");
 }
 
 #[test]
-fn a_stop_is_quick_when_nothing_is_under_way() {
+fn an_idle_replica_shuts_down_quickly() {
     let mut server = Server::gate(&[]);
     let begin = Instant::now();
     server.signal("TERM");
@@ -241,7 +244,7 @@ fn a_stop_is_quick_when_nothing_is_under_way() {
 }
 
 #[test]
-fn the_page_shows_groups_and_deletes_them() {
+fn the_web_ui_shows_and_deletes_groups() {
     let server =
         Server::gate(&["--web.enable-admin-api", "--web.external-url=http://x.example/ext"]);
     for target in

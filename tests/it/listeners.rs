@@ -1,4 +1,4 @@
-//! Sockets that systemd hands over, and the internal listener.
+//! systemd socket activation, and the internal listener.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
@@ -16,22 +16,22 @@ const FLAG: &str = "--web.systemd-socket";
 const INTERNAL: &str = "--web.internal-listen-address=127.0.0.1:0";
 const BOTH: &str = "LISTEN_PID=$$ LISTEN_FDS=2";
 
-/// A process with two sockets as descriptors 3 and 4. A shell stands in for systemd, whose own tool
-/// can neither keep a socket over a restart nor set the variables wrongly.
+/// A process with two sockets as descriptors 3 and 4. A shell stands in for systemd, because
+/// `systemd-socket-activate` can neither keep a socket across a restart nor set invalid variables.
 struct Activated(Process, std::fs::File);
 
 impl Activated {
-    fn start(folder: &Path, sockets: [&dyn AsFd; 2], variables: &str, flags: &[&str]) -> Activated {
+    fn start(dir: &Path, sockets: [&dyn AsFd; 2], variables: &str, flags: &[&str]) -> Activated {
         let [first, second] = sockets.map(|socket| socket.as_fd().try_clone_to_owned().unwrap());
         let log = tempfile::tempfile().unwrap();
         let script = format!("exec env {variables} \"$@\" 3<&0 4>&1 </dev/null >/dev/null");
         let mut shell = Command::new("sh");
-        shell.args(["-c", &script, "sh"]).arg(program()).args(flags).current_dir(folder);
+        shell.args(["-c", &script, "sh"]).arg(program()).args(flags).current_dir(dir);
         shell.stdin(first).stdout(second).stderr(log.try_clone().unwrap());
         Activated(Process(shell.spawn().unwrap()), log)
     }
 
-    fn until_said(&self, part: &str) {
+    fn wait_for_log(&self, part: &str) {
         eventually(PATIENCE, part, || said(&self.1).contains(part).then_some(()));
     }
 
@@ -52,21 +52,21 @@ fn over_unix(path: &Path, method: &str, target: &str, body: &str) -> String {
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
     let length = body.len();
     write!(stream, "{method} {target} HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}").unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
-    answer
+    let mut response = String::new();
+    stream.read_to_string(&mut response).unwrap();
+    response
 }
 
 #[test]
-fn passed_ports_serve_and_keep_clients_over_a_restart() {
-    let folder = tempfile::tempdir().unwrap();
+fn activated_sockets_serve_and_queue_clients_across_a_restart() {
+    let dir = tempfile::tempdir().unwrap();
     let ((one, first), (other, second), (_taken, third)) = (port(), port(), port());
-    // It could not start if it tried to bind this.
+    // This port is in use, so startup would fail if the flag were not ignored.
     let flags = [FLAG, &format!("--web.listen-address={third}")];
-    let start = || Activated::start(folder.path(), [&one, &other], BOTH, &flags);
+    let start = || Activated::start(dir.path(), [&one, &other], BOTH, &flags);
     let gate = start();
-    gate.until_said("Listening on systemd activated listeners instead of port listeners.");
-    gate.until_said(&format!("address={second}"));
+    gate.wait_for_log("Listening on systemd activated listeners instead of port listeners.");
+    gate.wait_for_log(&format!("address={second}"));
     assert_eq!(http::send(first, "PUT", "/metrics/job/a", b"a 1\n").status, 200);
     assert!(http::send(second, "GET", "/metrics", b"").text().contains("job=\"a\""));
     gate.stop();
@@ -78,39 +78,42 @@ fn passed_ports_serve_and_keep_clients_over_a_restart() {
 }
 
 #[test]
-fn a_unix_socket_serves_and_stays() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("gate.sock");
+fn an_activated_unix_socket_serves_and_is_not_unlinked() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("gate.sock");
     let socket = UnixListener::bind(&path).unwrap();
     let flags = [FLAG, "--limits.connections-per-address=1"];
-    let gate = Activated::start(folder.path(), [&socket, &port().0], BOTH, &flags);
-    gate.until_said(&format!("address={}", path.display()));
-    let _of_no_address = UnixStream::connect(&path).unwrap();
+    let gate = Activated::start(dir.path(), [&socket, &port().0], BOTH, &flags);
+    gate.wait_for_log(&format!("address={}", path.display()));
+    let _unix_client = UnixStream::connect(&path).unwrap();
     assert!(over_unix(&path, "PUT", "/metrics/job/a", "a 1\n").contains(" 200 "));
     assert!(over_unix(&path, "PUT", "/metrics/job/a", "a 1\na 1\n").contains(" 400 "));
-    gate.until_said("source=unix");
+    gate.wait_for_log("source=unix");
     gate.stop();
     assert!(path.exists());
 }
 
 #[test]
-fn tls_and_passwords_guard_passed_sockets_and_not_the_internal_listener() {
+fn tls_and_passwords_apply_to_activated_sockets_but_not_the_internal_listener() {
     if !installed("curl") {
         return;
     }
-    let (folder, authority) = (tempfile::tempdir().unwrap(), Authority::new("ca"));
+    let (dir, authority) = (tempfile::tempdir().unwrap(), Authority::new("ca"));
     let identity = authority.issue(&["127.0.0.1"]);
     let web = serde_json::json!({
         "tls_server_config": {"cert": identity.cert, "key": identity.key},
         "basic_auth_users": {"ci": bcrypt::hash("right", 4).unwrap()},
     });
-    std::fs::write(folder.path().join("web.yml"), web.to_string()).unwrap();
-    std::fs::write(folder.path().join("ca.crt"), authority.pem()).unwrap();
-    let (unix, (tcp, address)) = (UnixListener::bind(folder.path().join("s")).unwrap(), port());
+    std::fs::write(dir.path().join("web.yml"), web.to_string()).unwrap();
+    std::fs::write(dir.path().join("ca.crt"), authority.pem()).unwrap();
+    let (unix, (tcp, address)) = (UnixListener::bind(dir.path().join("s")).unwrap(), port());
     let flags = [FLAG, "--web.config.file=web.yml", INTERNAL];
-    let gate = Activated::start(folder.path(), [&unix, &tcp], BOTH, &flags);
-    assert_eq!(http::send(internal_of(|| said(&gate.1)), "GET", "/-/metrics", b"").status, 200);
-    for way in [&[][..], &["--unix-socket", "s"]] {
+    let gate = Activated::start(dir.path(), [&unix, &tcp], BOTH, &flags);
+    assert_eq!(
+        http::send(internal_address(|| said(&gate.1)), "GET", "/-/metrics", b"").status,
+        200
+    );
+    for transport in [&[][..], &["--unix-socket", "s"]] {
         for (user, status) in [("ci:right", "200"), ("ci:wrong", "401")] {
             let mut curl = Command::new("curl");
             curl.args([
@@ -123,29 +126,32 @@ fn tls_and_passwords_guard_passed_sockets_and_not_the_internal_listener() {
                 "-u",
                 user,
             ]);
-            curl.args(way).arg(format!("https://{address}/-/healthy")).current_dir(&folder);
-            assert!(curl.output().unwrap().stdout.ends_with(status.as_bytes()), "{way:?} {user}");
+            curl.args(transport).arg(format!("https://{address}/-/healthy")).current_dir(&dir);
+            assert!(
+                curl.output().unwrap().stdout.ends_with(status.as_bytes()),
+                "{transport:?} {user}"
+            );
         }
     }
 }
 
 #[test]
-fn systemds_own_tool_activates_it() {
+fn activation_works_with_systemd_socket_activate() {
     if !installed("systemd-socket-activate") {
         return;
     }
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("gate.sock");
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("gate.sock");
     let mut command = Command::new("systemd-socket-activate");
     command.args(["--fdname=any", "--listen"]).arg(&path).arg(program()).arg(FLAG);
-    command.current_dir(folder.path());
+    command.current_dir(dir.path());
     let _gate = Run::start(command);
     assert!(over_unix(&path, "PUT", "/metrics/job/a", "a 1\n").contains(" 200 "));
 }
 
 #[test]
-fn sockets_that_are_not_its_own_or_of_no_use_are_refused() {
-    let folder = tempfile::tempdir().unwrap();
+fn foreign_or_unusable_sockets_fail_startup() {
+    let dir = tempfile::tempdir().unwrap();
     let (good, address) = port();
     let datagrams = UdpSocket::bind("127.0.0.1:0").unwrap();
     let connection = TcpStream::connect(address).unwrap();
@@ -160,41 +166,41 @@ fn sockets_that_are_not_its_own_or_of_no_use_are_refused() {
         (&connection, BOTH, "descriptor 4: it does not listen"),
     ];
     for (second, variables, text) in cases {
-        let mut gate = Activated::start(folder.path(), [&good, second], variables, &[FLAG]);
+        let mut gate = Activated::start(dir.path(), [&good, second], variables, &[FLAG]);
         assert_eq!(gate.0.wait(PATIENCE).unwrap().code(), Some(1), "{variables}");
-        gate.until_said(text);
+        gate.wait_for_log(text);
     }
 }
 
 #[test]
-fn without_the_flag_passed_sockets_are_left_alone() {
-    let folder = tempfile::tempdir().unwrap();
+fn without_the_flag_activated_sockets_are_ignored() {
+    let dir = tempfile::tempdir().unwrap();
     let (socket, address) = port();
     let flags = ["--web.listen-address=127.0.0.2:0"];
-    let gate = Activated::start(folder.path(), [&socket, &socket], BOTH, &flags);
+    let gate = Activated::start(dir.path(), [&socket, &socket], BOTH, &flags);
     drop(socket);
-    gate.until_said("address=127.0.0.2:");
+    gate.wait_for_log("address=127.0.0.2:");
     assert!(!said(&gate.1).contains(&address.to_string()));
-    TcpStream::connect(address).expect("it is still open");
+    TcpStream::connect(address).expect("the socket is still open");
 }
 
-/// Where the internal listener is, once the log says so.
-fn internal_of(log: impl Fn() -> String) -> SocketAddr {
+/// Waits until the log has the address of the internal listener.
+fn internal_address(log: impl Fn() -> String) -> SocketAddr {
     eventually(PATIENCE, "the internal listener", || {
-        let said = log();
-        let line = said.split_once("listening for probes")?.1.split_once('\n')?.0;
+        let text = log();
+        let line = text.split_once("listening for probes")?.1.split_once('\n')?.0;
         line.split_once("address=")?.1.parse().ok()
     })
 }
 
 fn with_internal(flags: &[&str]) -> (Server, SocketAddr) {
     let gate = Server::gate(&[&[INTERNAL], flags].concat());
-    let address = internal_of(|| gate.stderr());
+    let address = internal_address(|| gate.stderr());
     (gate, address)
 }
 
 #[test]
-fn the_internal_listener_has_probes_and_own_metrics_only() {
+fn the_internal_listener_serves_only_probes_and_self_metrics() {
     let (gate, internal) = with_internal(&[
         "--web.route-prefix=/x",
         "--web.enable-lifecycle",
@@ -214,19 +220,19 @@ fn the_internal_listener_has_probes_and_own_metrics_only() {
             ("DELETE", "/metrics/job/a", 405, ""),
             ("PUT", "/-/quit", 405, ""),
         ] {
-            let answer = http::send(internal, method, &format!("{prefix}{path}"), b"");
-            assert_eq!(answer.status, status, "{method} {prefix}{path}");
-            assert!(answer.text().contains(text) && !answer.text().contains("pushed_thing"));
+            let response = http::send(internal, method, &format!("{prefix}{path}"), b"");
+            assert_eq!(response.status, status, "{method} {prefix}{path}");
+            assert!(response.text().contains(text) && !response.text().contains("pushed_thing"));
         }
     }
 }
 
 #[test]
-fn probes_are_answered_when_all_connections_are_taken() {
+fn probes_succeed_when_all_connection_slots_are_in_use() {
     let (gate, internal) = with_internal(&["--limits.connections=2", "--limits.header-timeout=1h"]);
     let silent = |address| (0..100).map(move |_| TcpStream::connect(address).unwrap());
     let mut held: Vec<_> = silent(internal).chain(silent(gate.addr())).collect();
     assert_eq!(http::send(internal, "GET", "/-/healthy", b"").status, 200);
     held[0].set_read_timeout(Some(PATIENCE)).unwrap();
-    assert_eq!(held[0].read(&mut [0]).unwrap(), 0, "the oldest has given way");
+    assert_eq!(held[0].read(&mut [0]).unwrap(), 0, "the oldest connection was evicted");
 }

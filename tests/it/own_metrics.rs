@@ -1,12 +1,11 @@
-//! The metrics of the process itself, held against those of the original.
+//! Self-metrics, compared with the Pushgateway's.
 
 use std::collections::BTreeSet;
 
 use crate::harness::eventually;
 use crate::harness::process::{Original, PATIENCE, Server};
 
-/// Requests of every handler that the original counts, with every outcome it has, and of some that
-/// it does not count.
+/// Requests for every handler and outcome that the Pushgateway counts, and some that it does not.
 const REQUESTS: &[(&str, &str, &str)] = &[
     ("PUT", "/metrics/job/j", "a 1\n"),
     ("POST", "/metrics/job/j", "b 2\n"),
@@ -33,32 +32,32 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("GET", "/metrics", ""),
 ];
 
-/// What a server tells of the requests, but for how long they took.
-fn told_of_requests(server: &Server) -> BTreeSet<String> {
+/// Sends `REQUESTS` and returns the resulting HTTP metrics, without durations.
+fn request_metrics(server: &Server) -> BTreeSet<String> {
     for (method, target, body) in REQUESTS {
         server.send(method, target, body);
     }
     let scrape = server.send("GET", "/metrics", "").text();
     let of_requests = scrape.lines().filter(|line| {
         let name = line.trim_start_matches("# HELP ").trim_start_matches("# TYPE ");
-        let a_time = name.starts_with("pushgateway_http_push_duration_seconds{")
+        let is_duration = name.starts_with("pushgateway_http_push_duration_seconds{")
             || name.starts_with("pushgateway_http_push_duration_seconds_sum{");
-        name.starts_with("pushgateway_http_") && !a_time
+        name.starts_with("pushgateway_http_") && !is_duration
     });
     of_requests.map(str::to_owned).collect()
 }
 
 #[test]
-fn requests_are_counted_as_the_original_counts_them() {
+fn requests_are_counted_as_the_pushgateway_counts_them() {
     if Original::reference().is_none() {
         return;
     }
-    let original = Server::original(&["--web.enable-admin-api"]).unwrap();
+    let pushgateway = Server::original(&["--web.enable-admin-api"]).unwrap();
     let gate = Server::gate(&["--web.enable-admin-api", "--web.self-metrics=inline"]);
-    let expected = told_of_requests(&original);
+    let expected = request_metrics(&pushgateway);
     let counted = "pushgateway_http_requests_total{code=\"";
     assert!(expected.iter().filter(|line| line.starts_with(counted)).count() > 10, "{expected:#?}");
-    let found = told_of_requests(&gate);
+    let found = request_metrics(&gate);
     let missing: Vec<_> = expected.difference(&found).collect();
     let additional: Vec<_> = found.difference(&expected).collect();
     assert!(
@@ -68,13 +67,13 @@ fn requests_are_counted_as_the_original_counts_them() {
 }
 
 #[test]
-fn a_snapshot_is_due_by_bytes_as_well() {
+fn a_snapshot_is_also_triggered_by_log_bytes() {
     let flags = ["--storage.snapshot-bytes=1MiB", "--storage.snapshot-entries=1000000"];
     let server = Server::gate(&flags);
     let value = "v".repeat(100_000);
     let push = |n: usize| {
-        let answer = server.send("PUT", "/metrics/job/j", &format!("a{{x=\"{n}{value}\"}} 1\n"));
-        assert_eq!(answer.status, 200, "{}", answer.text());
+        let response = server.send("PUT", "/metrics/job/j", &format!("a{{x=\"{n}{value}\"}} 1\n"));
+        assert_eq!(response.status, 200, "{}", response.text());
     };
     (0..15).for_each(push);
     let index = eventually(PATIENCE, "a snapshot", || {
@@ -87,30 +86,30 @@ fn a_snapshot_is_due_by_bytes_as_well() {
 }
 
 #[test]
-fn figures_of_what_is_stored_and_of_the_disk() {
+fn state_and_disk_metrics_are_reported() {
     let server = Server::gate(&["--web.self-metrics=inline", "--storage.snapshot-entries=5"]);
     for n in 0..20 {
-        let answer = server.send("PUT", &format!("/metrics/job/j/n/{}", n % 3), "a 1\nb 2\n");
-        assert_eq!(answer.status, 200, "{}", answer.text());
+        let response = server.send("PUT", &format!("/metrics/job/j/n/{}", n % 3), "a 1\nb 2\n");
+        assert_eq!(response.status, 200, "{}", response.text());
     }
-    let figure = |name: &str| {
+    let metric = |name: &str| {
         let scrape = server.send("GET", "/metrics", "").text();
         let value = scrape.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
         value.map(|value| value.parse::<f64>().unwrap())
     };
-    assert_eq!(figure("quorumgate_groups"), Some(3.0));
-    // Two of each push, and two of push times.
-    assert_eq!(figure("quorumgate_series"), Some(12.0));
-    assert_eq!(figure("quorumgate_families"), Some(4.0));
-    // Each series has its three labels at least.
-    let bytes = figure("quorumgate_state_bytes").unwrap();
+    assert_eq!(metric("quorumgate_groups"), Some(3.0));
+    // Each group has two pushed series and two push time series.
+    assert_eq!(metric("quorumgate_series"), Some(12.0));
+    assert_eq!(metric("quorumgate_families"), Some(4.0));
+    // Each series has at least three labels.
+    let bytes = metric("quorumgate_state_bytes").unwrap();
     assert!((12.0 * 20.0..1e5).contains(&bytes), "{bytes}");
-    // One after another, so none shared its sync with another.
-    let syncs = figure("quorumgate_log_fsync_duration_seconds_count").unwrap();
+    // The pushes were sequential, so each had its own fsync.
+    let syncs = metric("quorumgate_log_fsync_duration_seconds_count").unwrap();
     assert!(syncs >= 20.0, "{syncs}");
-    assert!(figure("quorumgate_log_fsync_duration_seconds_sum").unwrap() > 0.0);
-    assert!(figure("quorumgate_applied_index").unwrap() >= 20.0);
-    let age = eventually(PATIENCE, "a snapshot", || figure("quorumgate_snapshot_age_seconds"));
+    assert!(metric("quorumgate_log_fsync_duration_seconds_sum").unwrap() > 0.0);
+    assert!(metric("quorumgate_applied_index").unwrap() >= 20.0);
+    let age = eventually(PATIENCE, "a snapshot", || metric("quorumgate_snapshot_age_seconds"));
     assert!((0.0..PATIENCE.as_secs_f64()).contains(&age), "{age}");
-    assert!(figure("quorumgate_snapshot_last_bytes").unwrap() > 0.0);
+    assert!(metric("quorumgate_snapshot_last_bytes").unwrap() > 0.0);
 }

@@ -1,4 +1,4 @@
-//! What a push of a few kilobytes can cost, at each place that it passes.
+//! The memory that a small, highly compressed push can consume at each processing stage.
 
 use crate::harness::body::gzip;
 use crate::harness::http::{self, Response};
@@ -16,7 +16,7 @@ fn varint(mut value: usize, out: &mut Vec<u8>) {
     out.push(u8::try_from(value).unwrap());
 }
 
-/// A field that has a length.
+/// Encodes a length-delimited protobuf field.
 fn field(number: u8, content: &[u8]) -> Vec<u8> {
     let mut out = Vec::new();
     varint(usize::from(number) << 3 | 2, &mut out);
@@ -25,13 +25,13 @@ fn field(number: u8, content: &[u8]) -> Vec<u8> {
     out
 }
 
-/// The histogram `h` with so many native buckets, each of which has counted this many observations.
+/// Encodes the native histogram `h` with `buckets` buckets of `each` observations.
 fn native(buckets: usize, each: u8) -> Vec<u8> {
     let mut count = vec![0x08];
     varint(buckets * usize::from(each), &mut count);
     let mut span = vec![0x10];
     varint(buckets, &mut span);
-    // Differences, of which the sign is the lowest bit.
+    // Bucket counts are zigzag-encoded deltas.
     let mut deltas = vec![0; buckets];
     deltas[0] = 2 * each;
     let histogram = [count, field(12, &span), field(13, &deltas)].concat();
@@ -49,42 +49,42 @@ fn push(server: &Server, path: &str, media: &str, body: &[u8]) -> Response {
     http::exchange(server.addr(), &http::request("PUT", path, &headers, &body)).unwrap()
 }
 
-/// The most memory that the process ever had.
+/// Prints and returns the peak resident memory of the process, in MiB.
 fn peak(server: &Server, what: &str) -> u64 {
     let peak = server.memory("VmHWM") >> 20;
     say(&format!("{what}: at most {peak} MiB"));
     peak
 }
 
-/// It ended every replica, and again at each start.
+/// Regression test: this push crashed every replica, and again at each start.
 #[test]
-fn a_native_histogram_that_meets_a_gauge() {
+fn a_type_conflict_with_a_huge_native_histogram_uses_bounded_memory() {
     let raised = ["--limits.buckets-per-series=20000000"];
     let server = Server::gate(&raised);
     assert_eq!(server.send("PUT", "/metrics/job/a", "# TYPE h gauge\nh 1\n").status, 200);
     for _ in 0..2 {
-        let refused = push(&server, "/metrics/job/b", PROTOBUF, &native(2_000_000, 0));
-        let text = refused.text();
-        assert_eq!(refused.status, 400, "{}", &text[..text.len().min(300)]);
+        let rejected = push(&server, "/metrics/job/b", PROTOBUF, &native(2_000_000, 0));
+        let text = rejected.text();
+        assert_eq!(rejected.status, 400, "{}", &text[..text.len().min(300)]);
         assert!(text.contains("is not a GAUGE"), "{}", &text[..text.len().min(300)]);
     }
-    let most = peak(&server, "a histogram that is refused");
+    let most = peak(&server, "a rejected histogram");
     assert!(most < 600, "{most} MiB");
 }
 
 #[test]
-fn more_buckets_than_any_client_sends() {
+fn the_bucket_limit_is_enforced() {
     let server = Server::gate(&[]);
     assert_eq!(push(&server, "/metrics/job/a", PROTOBUF, &native(10_000, 0)).status, 413);
     assert_eq!(push(&server, "/metrics/job/a", PROTOBUF, &native(9_999, 0)).status, 200);
-    let refused = push(&server, "/metrics/job/a", PROTOBUF, &native(2_000_000, 0));
-    assert_eq!(refused.status, 413);
-    assert!(refused.text().contains("--limits.buckets-per-series"), "{}", refused.text());
+    let rejected = push(&server, "/metrics/job/a", PROTOBUF, &native(2_000_000, 0));
+    assert_eq!(rejected.status, 413);
+    assert!(rejected.text().contains("--limits.buckets-per-series"), "{}", rejected.text());
 }
 
-/// The page was 626 MB long, and the API's answer 685 MB.
+/// Regression test: the web UI returned 626 MB, and the API 685 MB.
 #[test]
-fn what_is_shown_of_a_histogram_is_bounded() {
+fn the_rendering_of_a_huge_histogram_is_bounded() {
     let server = Server::gate(&["--limits.buckets-per-series=20000000"]);
     let stored = push(&server, "/metrics/job/a", PROTOBUF, &native(1_000_000, 1));
     assert_eq!(stored.status, 200, "{}", stored.text());
@@ -94,21 +94,21 @@ fn what_is_shown_of_a_histogram_is_bounded() {
         let length = shown.text().len();
         assert!((10_000..2_000_000).contains(&length), "{path}: {length} bytes");
     }
-    let most = peak(&server, "a histogram that is shown");
+    let most = peak(&server, "a rendered histogram");
     assert!(most < 600, "{most} MiB");
 }
 
-/// 24 KB became 93 MB, of which 5 counted.
+/// Regression test: 24 KB expanded to 93 MB, of which only 5 MB counted toward the budget.
 #[test]
-fn labels_of_the_path_count_for_each_series() {
+fn grouping_labels_count_once_per_series() {
     let labels: String = (0..120).map(|n| format!("/l{n}/v")).collect();
     let path = format!("/metrics/job/a{labels}");
     let series: String = (0..10_000).map(|n| format!("a{{x=\"{n}\"}} 1\n")).collect();
     let server = Server::gate(&["--limits.inflight-bytes=64MiB"]);
-    let refused = push(&server, &path, "text/plain", series.as_bytes());
-    assert_eq!(refused.status, 503, "{}", refused.text());
-    assert!(refused.text().contains("--limits.inflight-bytes"), "{}", refused.text());
-    let most = peak(&server, "labels that are refused");
+    let rejected = push(&server, &path, "text/plain", series.as_bytes());
+    assert_eq!(rejected.status, 503, "{}", rejected.text());
+    assert!(rejected.text().contains("--limits.inflight-bytes"), "{}", rejected.text());
+    let most = peak(&server, "rejected labels");
     assert!(most < 128, "{most} MiB");
     assert_eq!(push(&server, "/metrics/job/a", "text/plain", series.as_bytes()).status, 200);
     drop(server);

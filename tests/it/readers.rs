@@ -1,5 +1,4 @@
-//! Clients that take their answers slowly: those that keep the pace are served to the end, the
-//! others are cut off, and nobody else notices.
+//! Slow readers: those above the minimum rate get the full response, the others are disconnected.
 
 use std::io::{ErrorKind, Read, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -10,12 +9,12 @@ use socket2::{Domain, Protocol, Socket, Type};
 use crate::harness::process::{PATIENCE, Server};
 use crate::harness::say;
 
-/// A label value as long as it may be.
+/// The maximum length of a label value.
 const VALUE_BYTES: usize = 1 << 20;
-/// The pace that every reader must keep on average, `--limits.body-timeout` aside.
+/// The minimum average read rate, after a grace period of `--limits.body-timeout`.
 const BYTES_PER_SECOND_MIN: u64 = 32 << 10;
 
-/// A server whose scrape has a little more than so many mebibytes.
+/// Starts a server whose scrape is slightly larger than `mebibytes`.
 fn server_with(mebibytes: usize, flags: &[&str]) -> Server {
     let server = Server::gate(flags);
     let value = "y".repeat(VALUE_BYTES);
@@ -30,18 +29,18 @@ fn server_with(mebibytes: usize, flags: &[&str]) -> Server {
     server
 }
 
-/// How much of a path's speed the kernel hides: segments and buffers as on this machine, or small
-/// ones as on a bad line, which leave the pace to the reader.
+/// The client's socket buffers. Large ones hide a slow reader from the server; small segments and
+/// buffers, as on a poor link, expose its rate.
 #[derive(Clone, Copy)]
-enum Line {
-    Roomy,
-    Narrow,
+enum Buffers {
+    Large,
+    Small,
 }
 
-/// Asks for a scrape.
-fn begin(addr: SocketAddr, line: Line) -> TcpStream {
+/// Connects and sends a scrape request.
+fn start_scrape(addr: SocketAddr, buffers: Buffers) -> TcpStream {
     let socket = Socket::new(Domain::for_address(addr), Type::STREAM, Some(Protocol::TCP)).unwrap();
-    if let Line::Narrow = line {
+    if let Buffers::Small = buffers {
         socket.set_tcp_mss(536).unwrap();
         socket.set_recv_buffer_size(4096).unwrap();
     }
@@ -52,17 +51,17 @@ fn begin(addr: SocketAddr, line: Line) -> TcpStream {
     client
 }
 
-/// Reads at a steady pace for as long as there is something, and `limit` at most: how many bytes
-/// came, and whether the server was done by itself.
+/// Reads at a steady rate for at most `limit`. Returns the byte count, and whether the server
+/// closed the connection.
 fn read_at(client: &mut TcpStream, bytes_per_second: u64, limit: Duration) -> (u64, bool) {
-    let begun = Instant::now();
+    let started = Instant::now();
     let (mut read, mut buffer) = (0, vec![0; 16 << 10]);
     loop {
         let due = Duration::from_millis(1000 * read / bytes_per_second);
-        if due > limit || begun.elapsed() > limit {
+        if due > limit || started.elapsed() > limit {
             return (read, false);
         }
-        std::thread::sleep(due.saturating_sub(begun.elapsed()));
+        std::thread::sleep(due.saturating_sub(started.elapsed()));
         match client.read(&mut buffer) {
             Ok(0) => return (read, true),
             Ok(bytes) => read += bytes as u64,
@@ -74,15 +73,15 @@ fn read_at(client: &mut TcpStream, bytes_per_second: u64, limit: Duration) -> (u
 }
 
 #[test]
-fn one_that_is_too_slow_is_cut_off() {
+fn a_reader_below_the_minimum_rate_is_disconnected() {
     let server = server_with(2, &["--limits.body-timeout=6s"]);
-    let mut slow = begin(server.addr(), Line::Narrow);
+    let mut slow = start_scrape(server.addr(), Buffers::Small);
     let reading = std::thread::spawn(move || {
-        let begun = Instant::now();
+        let started = Instant::now();
         let (read, done) = read_at(&mut slow, BYTES_PER_SECOND_MIN / 2, Duration::from_mins(1));
-        (read, done, begun.elapsed())
+        (read, done, started.elapsed())
     });
-    // Meanwhile everybody else is served.
+    // Other clients are served meanwhile.
     while !reading.is_finished() {
         assert_eq!(server.send("GET", "/-/healthy", "").status, 200);
         assert_eq!(server.send("PUT", "/metrics/job/other", "b 1\n").status, 200);
@@ -95,18 +94,18 @@ fn one_that_is_too_slow_is_cut_off() {
 }
 
 #[test]
-fn one_that_keeps_the_pace_is_served_to_the_end() {
+fn a_reader_above_the_minimum_rate_gets_the_full_response() {
     let server = server_with(2, &["--limits.body-timeout=2s"]);
-    let mut slow = begin(server.addr(), Line::Narrow);
+    let mut slow = start_scrape(server.addr(), Buffers::Small);
     let (read, done) = read_at(&mut slow, 6 * BYTES_PER_SECOND_MIN, PATIENCE);
     assert!(done && read > 2 * VALUE_BYTES as u64, "{read} bytes");
 }
 
-/// What the kernel holds for a reader must not make a steady one look like one that stands still.
+/// Large kernel buffers must not make a steady reader look stalled.
 #[test]
-fn one_that_keeps_the_pace_behind_large_buffers_is_served_to_the_end() {
+fn a_steady_reader_behind_large_buffers_gets_the_full_response() {
     let server = server_with(8, &["--limits.body-timeout=2s"]);
-    let mut steady = begin(server.addr(), Line::Roomy);
+    let mut steady = start_scrape(server.addr(), Buffers::Large);
     let (read, done) = read_at(&mut steady, 16 * BYTES_PER_SECOND_MIN, Duration::from_mins(2));
     assert!(done && read > 8 * VALUE_BYTES as u64, "{read} bytes");
 }

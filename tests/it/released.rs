@@ -1,8 +1,8 @@
-//! What released versions have stored opens whole.
+//! Data written by released versions opens without loss.
 //!
-//! `tests/data/released/` has what each format's first version wrote, all of whose processes were killed:
-//! the folder of a single replica and a backup of it, the folders of three replicas, and what their
-//! `/metrics` and, from format 3 on, `/api/v1/groups` answered before.
+//! `tests/data/released/` has what the first version of each format wrote before it was killed: the
+//! data directory and a backup of a single replica, the data directories of three replicas, and
+//! their last responses for `/metrics` and, from format 3 on, `/api/v1/groups`.
 //!
 //! The replicas run on the real clock. The first deadline in the data that has not passed is an expected
 //! push on 2106-12-06, and its groups expire on 2116-12-03, so the recorded responses hold until 2106.
@@ -21,19 +21,19 @@ const FORMATS: &[&str] = &["format-1", "format-3"];
 
 pub(crate) fn unpacked(format: &str) -> TempDir {
     let packed = root().join(format!("tests/data/released/{format}.tar.gz"));
-    let folder = tempfile::tempdir().unwrap();
-    let tar = Command::new("tar").arg("-xzf").arg(packed).current_dir(folder.path()).status();
+    let dir = tempfile::tempdir().unwrap();
+    let tar = Command::new("tar").arg("-xzf").arg(packed).current_dir(dir.path()).status();
     assert!(tar.unwrap().success());
-    folder
+    dir
 }
 
-/// The lines of a scrape, without what tells the version.
+/// The lines of a scrape, without the build info.
 fn lines(metrics: &str) -> BTreeSet<&str> {
     metrics.lines().filter(|line| !line.starts_with("pushgateway_build_info{")).collect()
 }
 
 /// Compares the server's responses with `NAME.metrics` and `NAME.groups`, where `recorded` is `NAME`.
-fn shows(server: &Server, format: &str, recorded: &Path) {
+fn assert_matches_recording(server: &Server, format: &str, recorded: &Path) {
     let read = |extension| std::fs::read_to_string(recorded.with_extension(extension)).unwrap();
     let expected = read("metrics");
     let metrics = server.send("GET", "/metrics", "").text();
@@ -86,40 +86,40 @@ fn only_new_fields_are_allowed() {
     }
 }
 
-fn takes_pushes(server: &Server) {
+fn assert_accepts_pushes(server: &Server) {
     assert_eq!(server.send("PUT", "/metrics/job/new", "later 1\n").status, 200);
     assert!(server.send("GET", "/metrics", "").text().contains("\nlater{"));
 }
 
 #[test]
-fn a_single_replica_goes_on() {
+fn a_single_replica_starts_on_released_data() {
     for format in FORMATS {
-        let folder = unpacked(format);
-        let path = format!("--storage.path={}", folder.path().join("one").display());
-        let server = Server::gate_bare(folder.path(), &["--web.listen-address=127.0.0.1:0", &path]);
-        shows(&server, format, &folder.path().join("one"));
-        takes_pushes(&server);
+        let dir = unpacked(format);
+        let path = format!("--storage.path={}", dir.path().join("one").display());
+        let server = Server::gate_bare(dir.path(), &["--web.listen-address=127.0.0.1:0", &path]);
+        assert_matches_recording(&server, format, &dir.path().join("one"));
+        assert_accepts_pushes(&server);
     }
 }
 
 #[test]
 fn a_backup_is_restored() {
     for format in FORMATS {
-        let folder = unpacked(format);
+        let dir = unpacked(format);
         let restore = ["ctl", "snapshot", "restore", "one.snapshot", "--storage.path=new"];
-        let restored = gate_command().args(restore).current_dir(folder.path()).output().unwrap();
+        let restored = gate_command().args(restore).current_dir(dir.path()).output().unwrap();
         assert!(restored.status.success(), "{restored:?}");
         let flags = ["--web.listen-address=127.0.0.1:0", "--storage.path=new"];
-        let server = Server::gate_bare(folder.path(), &flags);
-        shows(&server, format, &folder.path().join("one"));
-        takes_pushes(&server);
+        let server = Server::gate_bare(dir.path(), &flags);
+        assert_matches_recording(&server, format, &dir.path().join("one"));
+        assert_accepts_pushes(&server);
     }
 }
 
 #[test]
-fn three_replicas_go_on() {
+fn three_replicas_start_on_released_data() {
     for format in FORMATS {
-        let folder = unpacked(format);
+        let dir = unpacked(format);
         let addresses = [1, 2, 3].map(|last| format!("127.77.0.{last}:9092"));
         let servers: Vec<Server> = (0..3)
             .map(|n| {
@@ -132,13 +132,13 @@ fn three_replicas_go_on() {
                     format!("--cluster.join={}", addresses.join(",")),
                 ];
                 let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
-                Server::gate_bare(folder.path(), &flags)
+                Server::gate_bare(dir.path(), &flags)
             })
             .collect();
         for server in &servers {
             server.until_ready();
-            shows(server, format, &folder.path().join("three"));
+            assert_matches_recording(server, format, &dir.path().join("three"));
         }
-        servers.iter().for_each(takes_pushes);
+        servers.iter().for_each(assert_accepts_pushes);
     }
 }

@@ -1,5 +1,5 @@
-//! What is around the program: files that are none, signals, output that nobody takes, logs that nobody
-//! reads, and strangers at the port between replicas.
+//! The process's environment: special files, signals, blocked output, file ownership, and silent
+//! connections to the peer port.
 
 use std::fs::{self, Permissions};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -14,7 +14,7 @@ use crate::harness::eventually;
 use crate::harness::process::{PATIENCE, Server, gate_command, gate_in};
 use crate::support::process::signal;
 
-/// The program with these words, as a shell runs it; `QG` stands for it.
+/// Runs a bash script in which `$QG` is the binary.
 fn shell(script: &str) -> Output {
     let program = gate_command().get_program().to_owned();
     Command::new("bash").args(["-o", "pipefail", "-c", script]).env("QG", program).output().unwrap()
@@ -25,23 +25,23 @@ fn text(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn a_snapshot_goes_where_it_is_sent_and_replaces_nothing_but_files() {
+fn snapshot_save_writes_through_pipes_and_symlinks_without_replacing_them() {
     let server = Server::gate(&[]);
     let url = format!("http://{}", server.addr());
     assert_eq!(server.send("PUT", "/metrics/job/a", "m 1\n").status, 200);
-    let folder = tempfile::tempdir().unwrap();
-    let at = |name: &str| folder.path().join(name).display().to_string();
-    let is_whole =
+    let dir = tempfile::tempdir().unwrap();
+    let at = |name: &str| dir.path().join(name).display().to_string();
+    let assert_intact =
         |name: &str| assert_eq!(done_json(&["snapshot", "inspect", &at(name)])["groups"], 1);
 
-    // By a link of the test's own: a program that replaced `/dev/stdout` would harm the whole machine.
+    // Use a private symlink: a bug that replaced `/dev/stdout` would break the machine.
     symlink("/proc/self/fd/1", at("out")).unwrap();
     for output in ["-", &at("out")] {
         let file = at("backup");
         let saved = shell(&format!("$QG ctl snapshot save {output} --endpoint {url} > {file}"));
         assert!(saved.status.success(), "{output}: {}", text(&saved.stderr));
         assert!(text(&saved.stderr).contains("to the end of the snapshot"), "{output}");
-        is_whole("backup");
+        assert_intact("backup");
     }
 
     let fifo = at("fifo");
@@ -51,7 +51,7 @@ fn a_snapshot_goes_where_it_is_sent_and_replaces_nothing_but_files() {
     ));
     assert!(piped.status.success(), "{}", text(&piped.stderr));
     assert!(fs::symlink_metadata(&fifo).unwrap().file_type().is_fifo());
-    is_whole("from-fifo");
+    assert_intact("from-fifo");
 
     symlink("/dev/full", at("full")).unwrap();
     let full = shell(&format!("$QG ctl snapshot save {} --endpoint {url}", at("full")));
@@ -64,13 +64,13 @@ fn a_snapshot_goes_where_it_is_sent_and_replaces_nothing_but_files() {
     done(&["snapshot", "save", &at("latest"), "--endpoint", &url]);
     assert!(fs::symlink_metadata(at("latest")).unwrap().is_symlink());
     assert_eq!(fs::metadata(at("kept")).unwrap().permissions().mode() & 0o777, 0o640);
-    is_whole("kept");
+    assert_intact("kept");
 }
 
 #[test]
 fn an_interrupted_save_leaves_nothing_behind() {
     let server = Server::gate(&[]);
-    // More than what may be on its way at once, and nothing that could be compressed.
+    // Incompressible data, more than the socket buffers hold.
     for n in 0..40_u64 {
         let digits =
             |i: u64| format!("{:016x}", (n * 30_000 + i).wrapping_mul(0x9E37_79B9_7F4A_7C15));
@@ -79,19 +79,19 @@ fn an_interrupted_save_leaves_nothing_behind() {
             server.send("PUT", &format!("/metrics/job/j{n}"), &format!("m{{x=\"{noise}\"}} 1\n"));
         assert_eq!(pushed.status, 200);
     }
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let names = || {
-        let entries = fs::read_dir(folder.path()).unwrap();
+        let entries = fs::read_dir(dir.path()).unwrap();
         entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect::<Vec<_>>()
     };
     for (name, code) in [("TERM", 143), ("INT", 130)] {
         let mut command = gate_command();
-        command.args(["ctl", "snapshot", "save"]).arg(folder.path().join("backup"));
+        command.args(["ctl", "snapshot", "save"]).arg(dir.path().join("backup"));
         command.args(["--endpoint", &format!("http://{}", server.addr())]);
         let mut saving = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-        let begun = Instant::now();
+        let started = Instant::now();
         while !names().iter().any(|name| name.contains(".part-")) {
-            assert!(begun.elapsed() < PATIENCE, "it never begins");
+            assert!(started.elapsed() < PATIENCE, "the save never started");
             std::thread::yield_now();
         }
         server.signal("STOP");
@@ -103,7 +103,7 @@ fn an_interrupted_save_leaves_nothing_behind() {
 }
 
 #[test]
-fn what_cannot_be_said_is_one_line_and_no_panic() {
+fn unwritable_output_causes_at_most_one_error_line_and_no_panic() {
     for script in [
         "$QG --help | true",
         "$QG --version | true",
@@ -121,11 +121,15 @@ fn what_cannot_be_said_is_one_line_and_no_panic() {
     }
     for words in ["--help", "ctl --help"] {
         let output = shell(&format!("$QG {words} > /dev/full"));
-        let said = text(&output.stderr);
-        assert_eq!((output.status.code(), said.lines().count()), (Some(1), 1), "{words}: {said}");
+        let stderr = text(&output.stderr);
+        assert_eq!(
+            (output.status.code(), stderr.lines().count()),
+            (Some(1), 1),
+            "{words}: {stderr}"
+        );
     }
 
-    // Whoever repeats it would make a second new cluster.
+    // The error must report the success, or the operator would rerun it and create another cluster.
     let mut node = Node::new("a");
     node.start(&[node.address()], 1);
     eventually(PATIENCE, "a group", || {
@@ -135,14 +139,14 @@ fn what_cannot_be_said_is_one_line_and_no_panic() {
     node.stop();
     let recover = format!("$QG recover --force-new-cluster --storage.path {data}");
     let output = shell(&format!("{recover} > /dev/full"));
-    let said = text(&output.stderr);
-    assert_eq!((output.status.code(), said.lines().count()), (Some(1), 1), "{said}");
-    assert!(said.contains("done, but its answer cannot be written"), "{said}");
+    let stderr = text(&output.stderr);
+    assert_eq!((output.status.code(), stderr.lines().count()), (Some(1), 1), "{stderr}");
+    assert!(stderr.contains("done, but its answer cannot be written"), "{stderr}");
     let output = shell(&format!("{recover} | true"));
     assert_eq!((output.status.code(), text(&output.stderr)), (Some(0), String::new()));
 }
 
-/// A process that does not outlive a failed test.
+/// A child process that is killed on drop.
 struct Running(Child);
 
 impl Drop for Running {
@@ -153,9 +157,9 @@ impl Drop for Running {
 }
 
 #[test]
-fn a_replica_whose_log_nobody_reads_goes_on() {
-    let folder = tempfile::tempdir().unwrap();
-    let running = gate_in(folder.path(), &[]).stderr(Stdio::piped()).spawn().unwrap();
+fn a_replica_keeps_serving_when_its_log_is_not_read() {
+    let dir = tempfile::tempdir().unwrap();
+    let running = gate_in(dir.path(), &[]).stderr(Stdio::piped()).spawn().unwrap();
     let mut running = Running(running);
     let mut log = BufReader::new(running.0.stderr.take().unwrap()).lines().map(Result::unwrap);
     let line = log.find(|line| line.contains("msg=listening")).unwrap();
@@ -164,7 +168,7 @@ fn a_replica_whose_log_nobody_reads_goes_on() {
     let send = |method: &str, path: &str, body: &str| {
         crate::harness::http::send(address, method, path, body.as_bytes())
     };
-    // Each is refused, with a line in the log that repeats a part of it at least.
+    // Each push is rejected with a log line that quotes part of it.
     let sample = format!("m{{x=\"{}\"}} 1\n", "x".repeat(20_000));
     let dropped = (0..400).find_map(|_| {
         for _ in 0..10 {
@@ -173,20 +177,20 @@ fn a_replica_whose_log_nobody_reads_goes_on() {
         let dropped = send("GET", "/-/metrics", "").metric("quorumgate_log_lines_dropped_total");
         dropped.filter(|dropped| *dropped > 0.0)
     });
-    let dropped = dropped.expect("all lines of the log wait for ever");
+    let dropped = dropped.expect("the log queue is unbounded");
     assert_eq!(send("GET", "/-/healthy", "").status, 200);
 
-    let told = log.find(|line| line.contains("log lines were dropped")).unwrap();
-    let lines: f64 = told.split(" lines=").nth(1).unwrap().parse().unwrap();
-    assert!(lines > 0.0 && lines <= dropped, "{told}");
+    let warning = log.find(|line| line.contains("log lines were dropped")).unwrap();
+    let lines: f64 = warning.split(" lines=").nth(1).unwrap().parse().unwrap();
+    assert!(lines > 0.0 && lines <= dropped, "{warning}");
     assert!(signal("TERM", &[running.0.id()]));
-    // The last lines come out where somebody reads.
+    // The last lines are flushed, now that the log is read.
     assert!(log.any(|line| line.contains("msg=stopped")));
     assert!(running.0.wait().unwrap().success());
 }
 
 #[test]
-fn silent_strangers_at_the_port_between_replicas_are_sent_away() {
+fn silent_connections_to_the_peer_port_are_closed() {
     let mut nodes = [Node::new("a"), Node::new("b")];
     let addresses = [nodes[0].address(), nodes[1].address()];
     for node in &mut nodes {
@@ -199,25 +203,25 @@ fn silent_strangers_at_the_port_between_replicas_are_sent_away() {
     eventually(PATIENCE, "a cluster", || works("a"));
     let files = || fs::read_dir(format!("/proc/{}/fd", nodes[0].server().pid())).unwrap().count();
     let before = files();
-    let mut strangers: Vec<TcpStream> =
+    let mut clients: Vec<TcpStream> =
         (0..400).map(|_| TcpStream::connect(&addresses[0]).unwrap()).collect();
-    for (stranger, said) in strangers.iter_mut().zip(["", "G", "PRI * HTTP/2.0\r\n"].iter().cycle())
+    for (client, preface) in clients.iter_mut().zip(["", "G", "PRI * HTTP/2.0\r\n"].iter().cycle())
     {
-        // Some are closed already.
-        drop(stranger.write_all(said.as_bytes()));
+        // Some connections are closed already.
+        drop(client.write_all(preface.as_bytes()));
     }
     assert!(files() < before + 300, "{} open files", files());
     works("b").unwrap();
-    for mut stranger in strangers {
-        stranger.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
-        let ended = stranger.read_to_end(&mut Vec::new());
+    for mut client in clients {
+        client.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+        let ended = client.read_to_end(&mut Vec::new());
         let kept = ended.is_err_and(|err| err.kind() == std::io::ErrorKind::WouldBlock);
         assert!(!kept, "a silent connection is kept");
     }
     works("c").unwrap();
 }
 
-/// As somebody else would find it.
+/// The owner of every file and directory below `path`, inclusive.
 fn owners(path: &Path) -> Vec<(String, u32)> {
     use std::os::unix::fs::MetadataExt as _;
     let mut found = vec![(path.display().to_string(), fs::metadata(path).unwrap().uid())];
@@ -229,7 +233,7 @@ fn owners(path: &Path) -> Vec<(String, u32)> {
 
 #[test]
 #[ignore = "needs root"]
-fn what_root_recovers_belongs_to_the_owner_of_the_folder() {
+fn recovery_as_root_preserves_the_owner_of_the_data_directory() {
     const NOBODY: u32 = 65534;
     let home = tempfile::tempdir().unwrap();
     let server = Server::gate_in(home.path(), &[]);
@@ -256,7 +260,7 @@ fn what_root_recovers_belongs_to_the_owner_of_the_folder() {
     }
 }
 
-/// A folder that is mounted on itself.
+/// A bind mount that is unmounted on drop.
 struct Mounted<'a>(&'a str);
 
 impl Drop for Mounted<'_> {
@@ -267,7 +271,7 @@ impl Drop for Mounted<'_> {
 
 #[test]
 #[ignore = "needs root"]
-fn a_mount_point_in_the_folder_is_seen_before_anything_moves() {
+fn recover_detects_a_mount_point_before_it_moves_any_file() {
     let home = tempfile::tempdir().unwrap();
     let server = Server::gate_in(home.path(), &[]);
     assert_eq!(server.send("PUT", "/metrics/job/a", "m 1\n").status, 200);
@@ -281,8 +285,8 @@ fn a_mount_point_in_the_folder_is_seen_before_anything_moves() {
     let again = Server::gate_in(home.path(), &[]);
     let metrics = again.send("GET", "/metrics", "").text();
     drop((again, mounted));
-    let said = text(&output.stderr);
-    assert_eq!(output.status.code(), Some(1), "{said}");
-    assert!(said.contains("mount point") && said.contains("nothing was changed"), "{said}");
+    let stderr = text(&output.stderr);
+    assert_eq!(output.status.code(), Some(1), "{stderr}");
+    assert!(stderr.contains("mount point") && stderr.contains("nothing was changed"), "{stderr}");
     assert!(metrics.contains("job=\"a\"") && !home.path().join("data/set-aside-1").exists());
 }

@@ -1,5 +1,5 @@
-//! What the feature `trials` promises to the suites that use it: a place that is told to panic ends
-//! the process at once, and a misspelt name is refused.
+//! Fault injection (the feature `trials`): a fail point that panics aborts the process, and a
+//! misspelt name fails startup.
 
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
@@ -10,8 +10,8 @@ use crate::harness::{eventually, http};
 const SIGABRT: i32 = 6;
 const FLAGS: &[&str] = &["--storage.snapshot-entries=20"];
 
-/// The places that a gateway without others comes by.
-const ALONE: &[&str] = &[
+/// The fail points that a standalone replica reaches.
+const STANDALONE_FAIL_POINTS: &[&str] = &[
     "log-append-before",
     "log-append-after",
     "log-fsync-before",
@@ -33,21 +33,21 @@ const ALONE: &[&str] = &[
     "initialize-after",
 ];
 
-fn run(folder: &Path, variable: &str, value: &str) -> Run {
-    let mut command = gate_in(folder, FLAGS);
+fn run(dir: &Path, variable: &str, value: &str) -> Run {
+    let mut command = gate_in(dir, FLAGS);
     command.env(variable, value);
     Run::start(command)
 }
 
-/// Pushes until the process has ended: the groups that were acknowledged.
-fn push_until_it_ends(run: &mut Run) -> Vec<u32> {
+/// Pushes until the process aborts, and returns the acknowledged groups.
+fn push_until_abort(run: &mut Run) -> Vec<u32> {
     let mut acknowledged = Vec::new();
     let mut next = 0;
-    let status = eventually(PATIENCE, "the process to end", || {
+    let status = eventually(PATIENCE, "the process to abort", || {
         if let Some(address) = run.listening() {
             let target = format!("/metrics/job/j/n/{next}");
             let push = http::request("PUT", &target, &[], b"a 1\n");
-            if http::exchange(address, &push).is_ok_and(|answer| answer.status == 200) {
+            if http::exchange(address, &push).is_ok_and(|response| response.status == 200) {
                 acknowledged.push(next);
             }
             next += 1;
@@ -59,33 +59,34 @@ fn push_until_it_ends(run: &mut Run) -> Vec<u32> {
 }
 
 #[test]
-fn a_place_that_panics_ends_the_process_and_costs_nothing_acknowledged() {
-    for place in ALONE {
-        let folder = tempfile::tempdir().unwrap();
-        // Not the first time, where something has to be acknowledged before.
+fn a_panicking_fail_point_aborts_the_process_and_loses_no_acknowledged_push() {
+    for fail_point in STANDALONE_FAIL_POINTS {
+        let dir = tempfile::tempdir().unwrap();
+        // Fail points that are hit repeatedly fire at random, so that some pushes succeed first.
         let once = ["vote", "membership", "identity", "initialize"];
-        let how = if once.iter().any(|begins| place.starts_with(begins)) { "" } else { "5%" };
-        let mut run = run(folder.path(), "FAILPOINTS", &format!("{place}={how}panic"));
-        let acknowledged = push_until_it_ends(&mut run);
-        assert!(run.stderr().contains("broken invariant"), "{place}");
-        let server = Server::gate_in(folder.path(), FLAGS);
+        let probability =
+            if once.iter().any(|prefix| fail_point.starts_with(prefix)) { "" } else { "5%" };
+        let mut run = run(dir.path(), "FAILPOINTS", &format!("{fail_point}={probability}panic"));
+        let acknowledged = push_until_abort(&mut run);
+        assert!(run.stderr().contains("broken invariant"), "{fail_point}");
+        let server = Server::gate_in(dir.path(), FLAGS);
         let scrape = server.send("GET", "/metrics", "").text();
         for n in acknowledged {
-            assert!(scrape.contains(&format!("n=\"{n}\"")), "{place}: push {n} is lost");
+            assert!(scrape.contains(&format!("n=\"{n}\"")), "{fail_point}: push {n} is lost");
         }
     }
 }
 
 #[test]
-fn a_misspelt_name_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
+fn a_misspelt_name_fails_startup() {
+    let dir = tempfile::tempdir().unwrap();
     for (variable, value) in [("QUORUMGATE_BUG", "local-reed"), ("FAILPOINTS", "respnd=panic")] {
-        let mut run = run(folder.path(), variable, value);
+        let mut run = run(dir.path(), variable, value);
         assert_eq!(run.wait().code(), Some(1));
         assert!(run.stderr().contains(value.split('=').next().unwrap()), "{variable}");
     }
     let bug = [("QUORUMGATE_BUG", "local-read")];
-    let server = Server::gate_with(folder.path(), FLAGS, &bug);
-    let said = server.stderr();
-    assert!(said.contains("level=warn") && said.contains("QUORUMGATE_BUG=local-read"), "{said}");
+    let server = Server::gate_with(dir.path(), FLAGS, &bug);
+    let log = server.stderr();
+    assert!(log.contains("level=warn") && log.contains("QUORUMGATE_BUG=local-read"), "{log}");
 }

@@ -81,7 +81,7 @@ fn a_window_that_has_passed_stays_closed_without_any_push() {
         (server.send("GET", "/-/metrics", "").metric("quorumgate_log_format") == Some(4.0))
             .then_some(())
     });
-    // The entry that ends it follows within a moment.
+    // The log entry that closes the window follows shortly.
     eventually(PATIENCE, "the first entry of the format", || {
         server.stderr().contains("upgrade finished").then_some(())
     });
@@ -118,7 +118,7 @@ fn in_a_cluster_the_window_has_one_end_and_a_silent_member_costs_no_feature() {
         assert_eq!(upgrade(cluster.server(name))["log_format"], 3);
     }
     cluster.kill("g3");
-    eventually(PATIENCE, "g3 to be missed", || {
+    eventually(PATIENCE, "g3 to be unreachable", || {
         (upgrade(cluster.server("g2"))["state"] == "waiting_for_member").then_some(())
     });
     assert!(fails(1, &["upgrade", "finish", &endpoint]).contains("g3 does not respond"));

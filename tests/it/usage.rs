@@ -1,4 +1,4 @@
-//! Which job costs what, in the API and in the replicas' own metrics.
+//! Resource usage per job, in the API and in the self-metrics.
 
 use serde_json::{Value, json};
 
@@ -7,23 +7,23 @@ use crate::harness::eventually;
 use crate::harness::process::{PATIENCE, Server};
 
 fn usage(server: &Server, query: &str) -> Value {
-    let answer = eventually(PATIENCE, "the usage", || {
+    let response = eventually(PATIENCE, "the usage", || {
         Some(server.send("GET", &format!("/api/v1/usage{query}"), "")).filter(|a| a.status == 200)
     });
-    serde_json::from_str::<Value>(&answer.text()).unwrap()["data"].take()
+    serde_json::from_str::<Value>(&response.text()).unwrap()["data"].take()
 }
 
 fn column(usage: &Value, name: &str) -> Value {
     usage["jobs"].as_array().unwrap().iter().map(|job| job[name].clone()).collect()
 }
 
-fn own(server: &Server) -> Vec<String> {
+fn job_metrics(server: &Server) -> Vec<String> {
     let text = server.send("GET", "/-/metrics", "").text();
     text.lines().filter_map(|line| Some(line.strip_prefix("quorumgate_job_")?.to_owned())).collect()
 }
 
 #[test]
-fn every_replica_tells_of_all_jobs_and_has_metrics_of_the_largest() {
+fn every_replica_reports_all_jobs_and_exports_metrics_for_the_largest() {
     let cluster = Cluster::of(THREE, &["--limits.usage-jobs=1"]);
     for name in THREE {
         cluster.push(name, "job/often", "a 1\n");
@@ -38,7 +38,7 @@ fn every_replica_tells_of_all_jobs_and_has_metrics_of_the_largest() {
         assert_eq!(all["total"]["bytes"].as_f64(), server.metric("quorumgate_state_bytes"));
         let bytes = format!("bytes{{pushed_job=\"wide\"}} {}", all["jobs"][0]["bytes"]);
         let rest = ["pushes_total{pushed_job=\"wide\"} 2", "series{pushed_job=\"wide\"} 8"];
-        assert_eq!(own(server), [&bytes, rest[0], rest[1]]);
+        assert_eq!(job_metrics(server), [&bytes, rest[0], rest[1]]);
         for query in ["?sort=pushes&limit=1", "?sort=job&limit=1", "?from=1", "?job=often"] {
             assert_eq!(column(&usage(server, query), "job"), json!(["often"]), "{query}");
         }
@@ -46,17 +46,20 @@ fn every_replica_tells_of_all_jobs_and_has_metrics_of_the_largest() {
 }
 
 #[test]
-fn long_names_are_cut_and_wrong_queries_explained() {
+fn long_job_names_are_truncated_and_invalid_queries_are_explained() {
     let server = Server::gate(&[]);
     for end in ["a", "b"] {
         let path = format!("/metrics/job/{}{end}", "j".repeat(5000));
         assert_eq!(server.send("PUT", &path, "a 1\n").status, 200);
     }
-    assert_eq!(own(&server)[2..], [format!("series{{pushed_job=\"{}\"}} 6", "j".repeat(256))]);
+    assert_eq!(
+        job_metrics(&server)[2..],
+        [format!("series{{pushed_job=\"{}\"}} 6", "j".repeat(256))]
+    );
     for (query, hint) in
         [("sort=size", "one of bytes, series"), ("limit=-1", "non-negative integer")]
     {
-        let answer = server.send("GET", &format!("/api/v1/usage?{query}"), "");
-        assert!(answer.status == 400 && answer.text().contains(hint), "{}", answer.text());
+        let response = server.send("GET", &format!("/api/v1/usage?{query}"), "");
+        assert!(response.status == 400 && response.text().contains(hint), "{}", response.text());
     }
 }

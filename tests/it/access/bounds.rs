@@ -1,4 +1,4 @@
-//! Clients that stall or guess. `edge::manners` has those that misbehave once they are in.
+//! Clients that stall or guess passwords. See also `http_server::misbehaving_clients`.
 
 use std::io::{ErrorKind, Read, Write as _};
 use std::net::TcpStream;
@@ -12,13 +12,13 @@ use crate::harness::site::{PASSWORD, Site, TLS, basic, hash, users};
 use crate::harness::tunnel::trusting;
 use crate::harness::{eventually, http};
 
-const HALF_A_HELLO: &str = "\x16\x03\x01\x02\x00\x01";
+const PARTIAL_CLIENT_HELLO: &str = "\x16\x03\x01\x02\x00\x01";
 
-fn secured(site: &Site, gate: &Server, sent: &str) -> StreamOwned<ClientConnection, TcpStream> {
+fn connect_tls(site: &Site, gate: &Server, sent: &str) -> StreamOwned<ClientConnection, TcpStream> {
     let mut session = ClientConnection::new(trusting(site), gate.addr().ip().into()).unwrap();
     let mut socket = begin(gate, "");
     socket.set_read_timeout(Some(PATIENCE)).unwrap();
-    // It leaves together with the end of the handshake.
+    // The data is sent together with the last handshake message.
     session.writer().write_all(sent.as_bytes()).unwrap();
     session.complete_io(&mut socket).unwrap();
     StreamOwned::new(session, socket)
@@ -27,16 +27,16 @@ fn secured(site: &Site, gate: &Server, sent: &str) -> StreamOwned<ClientConnecti
 fn until_closed(mut client: impl Read) -> String {
     let mut text = Vec::new();
     let ended = client.read_to_end(&mut text).map_err(|error| error.kind());
-    assert_ne!(ended, Err(ErrorKind::WouldBlock), "it is still open");
+    assert_ne!(ended, Err(ErrorKind::WouldBlock), "the connection is still open");
     String::from_utf8(text).unwrap()
 }
 
 #[test]
-fn stalled_handshakes_hold_up_neither_others_nor_the_stop() {
+fn stalled_handshakes_block_neither_other_clients_nor_shutdown() {
     let site = Site::new(TLS);
     let mut gate = site.gate(&["--limits.header-timeout=1h", "--limits.shutdown-timeout=1h"]);
     let _stalled: Vec<_> =
-        ["", HALF_A_HELLO].repeat(50).iter().map(|sent| begin(&gate, sent)).collect();
+        ["", PARTIAL_CLIENT_HELLO].repeat(50).iter().map(|sent| begin(&gate, sent)).collect();
     assert_eq!(probe(&site, &gate, "", ""), 200);
     for _ in 0..200 {
         assert_eq!(gate.send("GET", "/", "").status, 400);
@@ -50,17 +50,17 @@ fn stalled_handshakes_hold_up_neither_others_nor_the_stop() {
 }
 
 #[test]
-fn slow_beginnings_end_on_time_and_resting_connections_go_on() {
+fn slow_handshakes_and_headers_time_out_but_idle_connections_stay_open() {
     let site = Site::new(TLS);
     let gate = site.gate(&["--limits.header-timeout=4s"]);
-    let mut resting = secured(&site, &gate, "");
-    let half_a_header = secured(&site, &gate, "GET /");
-    assert_ends(&mut begin(&gate, HALF_A_HELLO));
+    let mut idle = connect_tls(&site, &gate, "");
+    let partial_header = connect_tls(&site, &gate, "GET /");
+    assert_ends(&mut begin(&gate, PARTIAL_CLIENT_HELLO));
     gate.until_said("timed out (--limits.header-timeout)");
-    assert_eq!(until_closed(half_a_header), "");
+    assert_eq!(until_closed(partial_header), "");
     heard(&gate, RELOADED, || site.keep("gate", &site.ca.issue(&["another"])));
-    resting.write_all(&http::request("GET", "/-/healthy", &[], b"")).unwrap();
-    assert!(until_closed(resting).starts_with("HTTP/1.1 200"));
+    idle.write_all(&http::request("GET", "/-/healthy", &[], b"")).unwrap();
+    assert!(until_closed(idle).starts_with("HTTP/1.1 200"));
 }
 
 #[test]
@@ -74,14 +74,14 @@ fn silent_clients_and_slow_readers_lose_their_connection() {
     eventually(PATIENCE, "a push", || {
         (site.curl(&gate, "-T body", "/metrics/job/j").0 == 200).then_some(())
     });
-    let reader = secured(&site, &gate, "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n");
+    let reader = connect_tls(&site, &gate, "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n");
     gate.until_said(&format!("source={} ", reader.sock.local_addr().unwrap()));
     assert!((1..2_000_000).contains(&until_closed(reader).len()));
     assert_ends(&mut silent);
 }
 
 #[test]
-fn a_refusal_asks_for_no_body() {
+fn a_rejected_request_does_not_wait_for_its_body() {
     let site = Site::new(&format!("{}rate_limit: {{burst: 5, interval: 1h}}", users(&["a"])));
     site.write("auth.yml", "rules: [{principals: [anonymous], verbs: [read]}]");
     let gate = site.gate(&[&site.flag("auth"), "--limits.body-timeout=1h"]);
@@ -99,7 +99,7 @@ fn a_refusal_asks_for_no_body() {
 }
 
 #[test]
-fn guesses_take_no_place_and_do_not_wait_for_ever() {
+fn password_guesses_hold_no_request_slot_and_time_out() {
     let site =
         Site::new(&format!("{}  slow: {}\n", users(&["a"]), hash("p").replace("$04$", "$16$")));
     let gate = site.gate(&["--limits.concurrent-requests=1", "--limits.request-timeout=1s"]);

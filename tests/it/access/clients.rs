@@ -27,10 +27,10 @@ fn curl_and_python_push_and_prometheus_scrapes() {
                 ])
                 .output()
                 .unwrap();
-            let said = String::from_utf8_lossy(&output.stderr);
+            let stderr = String::from_utf8_lossy(&output.stderr);
             assert!(
-                if status == 200 { output.status.success() } else { said.contains("401") },
-                "{said}"
+                if status == 200 { output.status.success() } else { stderr.contains("401") },
+                "{stderr}"
             );
         }
     }

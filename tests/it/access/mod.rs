@@ -1,4 +1,4 @@
-//! `--web.config.file`, wherever possible beside the original, and `--auth.config.file`.
+//! `--web.config.file`, compared with the Pushgateway where possible, and `--auth.config.file`.
 
 mod bounds;
 mod clients;
@@ -19,17 +19,17 @@ fn login(server: &Server, user: &str, password: &str) -> u16 {
     server.send_with("GET", "/-/healthy", &[("Authorization", &basic(user, password))]).status
 }
 
-/// Does something, and waits for quorumgate to say this after it.
-fn heard(gate: &Server, part: &str, deed: impl FnOnce()) {
+/// Runs `action`, then waits until quorumgate logs `part`.
+fn heard(gate: &Server, part: &str, action: impl FnOnce()) {
     let before = gate.stderr().len();
-    deed();
+    action();
     eventually(PATIENCE, part, || gate.stderr()[before..].contains(part).then_some(()));
 }
 
-/// The status of a probe over TLS with a client's certificate, or without for no name.
+/// The status of a probe over TLS with the client certificate `name` (none if empty).
 fn probe(site: &Site, server: &Server, name: &str, args: &str) -> u16 {
-    let shown = if name.is_empty() { String::new() } else { certificate(name) };
-    site.curl(server, &format!("{shown} {args}"), "/-/healthy").0
+    let cert_args = if name.is_empty() { String::new() } else { certificate(name) };
+    site.curl(server, &format!("{cert_args} {args}"), "/-/healthy").0
 }
 
 fn certificate(name: &str) -> String {

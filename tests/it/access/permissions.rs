@@ -1,4 +1,4 @@
-//! Who may do what.
+//! Authorization: principals, verbs and job patterns.
 
 use super::start::assert_refused;
 use super::{RELOADED, certificate, heard};
@@ -15,8 +15,8 @@ fn sha256(token: &str) -> String {
     digest.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// A principal for each verb with credentials of all kinds, and more rules.
-fn file(rules: &str) -> String {
+/// An auth file with one principal per verb, each with every kind of credential, plus `rules`.
+fn auth_file(rules: &str) -> String {
     let principal = |verb| {
         let token = sha256(&format!("{verb}-token"));
         format!(
@@ -35,13 +35,14 @@ fn file(rules: &str) -> String {
 
 fn start(web: &str, rules: &str, flags: &[&str]) -> (Site, Server) {
     let site = Site::new(web);
-    site.write("auth.yml", &file(rules));
+    site.write("auth.yml", &auth_file(rules));
     let gate = site.gate(&[&[&*site.flag("auth")], flags].concat());
     (site, gate)
 }
 
-fn ask(gate: &Server, who: &str, method: &str, path: &str, body: &str) -> Response {
-    let headers = [("Authorization", &*format!("Bearer {who}-token")), ("Idempotency-Key", "k")];
+fn send_as(gate: &Server, principal: &str, method: &str, path: &str, body: &str) -> Response {
+    let headers =
+        [("Authorization", &*format!("Bearer {principal}-token")), ("Idempotency-Key", "k")];
     http::exchange(gate.addr(), &http::request(method, path, &headers, body.as_bytes())).unwrap()
 }
 
@@ -63,20 +64,23 @@ fn each_route_needs_its_verb() {
         ("admin", "PUT", "api/v1/admin/member/promote api/v1/admin/leader/transfer -/quit"),
     ] {
         for path in paths.split(' ').map(|path| format!("/p/{path}")) {
-            let nobody = gate.send(method, &path, "");
-            assert_eq!((nobody.status, nobody.header("Www-Authenticate")), (401, Some("Bearer")));
-            assert_eq!(ask(&gate, "unknown", method, &path, "").status, 401, "{path}");
+            let anonymous = gate.send(method, &path, "");
+            assert_eq!(
+                (anonymous.status, anonymous.header("Www-Authenticate")),
+                (401, Some("Bearer"))
+            );
+            assert_eq!(send_as(&gate, "unknown", method, &path, "").status, 401, "{path}");
             for other in VERBS.into_iter().filter(|other| *other != verb) {
-                assert_eq!(ask(&gate, other, method, &path, "").status, 403, "{other} {path}");
+                assert_eq!(send_as(&gate, other, method, &path, "").status, 403, "{other} {path}");
             }
-            let status = ask(&gate, verb, method, &path, "").status;
+            let status = send_as(&gate, verb, method, &path, "").status;
             assert!(!(401..=405).contains(&status), "{path}: {status}");
         }
     }
 }
 
 #[test]
-fn no_spelling_reaches_another_job() {
+fn no_path_encoding_bypasses_job_rules() {
     let flags = ["--web.route-prefix=/metrics/job/ci-", "--push.enable-utf8-names"];
     let (_site, gate) = start("", "", &flags);
     let at = |rest: &str| format!("/metrics/job/ci-/metrics{rest}");
@@ -102,10 +106,10 @@ fn no_spelling_reaches_another_job() {
         ("/job/ci-1%2F..%2Fprod", 301),
     ];
     for (path, status) in spellings {
-        let answer = ask(&gate, "push", "PUT", &at(path), "m{job=\"prod\"} 1\n");
-        assert_eq!(answer.status, status, "{path}: {}", answer.text());
+        let response = send_as(&gate, "push", "PUT", &at(path), "m{job=\"prod\"} 1\n");
+        assert_eq!(response.status, status, "{path}: {}", response.text());
     }
-    let scrape = ask(&gate, "read", "GET", &at(""), "");
+    let scrape = send_as(&gate, "read", "GET", &at(""), "");
     assert!(
         scrape.metric("m") == Some(7.0) && !scrape.text().contains("prod"),
         "{}",
@@ -113,23 +117,23 @@ fn no_spelling_reaches_another_job() {
     );
     for (path, status) in spellings {
         let expected = if status == 200 { 202 } else { status };
-        assert_eq!(ask(&gate, "delete", "DELETE", &at(path), "").status, expected, "{path}");
+        assert_eq!(send_as(&gate, "delete", "DELETE", &at(path), "").status, expected, "{path}");
     }
-    let refusal = ask(&gate, "read", "PUT", &at("/job/a%0Ab"), "").text();
-    assert_eq!(refusal, "Forbidden: read may not push the job \"a\\nb\" (--auth.config.file)\n");
+    let rejection = send_as(&gate, "read", "PUT", &at("/job/a%0Ab"), "").text();
+    assert_eq!(rejection, "Forbidden: read may not push the job \"a\\nb\" (--auth.config.file)\n");
 }
 
 #[test]
-fn no_selector_reaches_another_job() {
+fn no_selector_bypasses_job_rules() {
     let (_site, gate) =
         start("", "- {principals: [admin], verbs: [push, delete], jobs: ['*']}", &[]);
     for job in ["ci-a", "prod"] {
         assert_eq!(
-            ask(&gate, "admin", "PUT", &format!("/metrics/job/{job}/a/b"), "m 1\n").status,
+            send_as(&gate, "admin", "PUT", &format!("/metrics/job/{job}/a/b"), "m 1\n").status,
             200
         );
     }
-    for (who, query, status, left) in [
+    for (principal, query, status, left) in [
         ("delete", "older_than=1s", 403, Some(2.0)),
         ("delete", "match={a='b'}&dry_run", 403, Some(2.0)),
         ("delete", "match={job='prod'}", 403, Some(2.0)),
@@ -140,31 +144,31 @@ fn no_selector_reaches_another_job() {
         ("delete", "match={job='ci-a'}", 200, Some(1.0)),
         ("admin", "match={a='b'}", 200, None),
     ] {
-        let answer = ask(
+        let response = send_as(
             &gate,
-            who,
+            principal,
             "DELETE",
             &format!("/api/v1/groups?{}", query.replace('\'', "%22")),
             "",
         );
-        assert_eq!(answer.status, status, "{query}: {}", answer.text());
-        assert_eq!(ask(&gate, "read", "GET", "/metrics", "").metric("m"), left, "{query}");
+        assert_eq!(response.status, status, "{query}: {}", response.text());
+        assert_eq!(send_as(&gate, "read", "GET", "/metrics", "").metric("m"), left, "{query}");
     }
 }
 
 #[test]
-fn an_idempotency_key_counts_for_one_principal() {
+fn idempotency_keys_are_scoped_to_the_principal() {
     let (_site, gate) = start("", "- {principals: [admin], verbs: [push], jobs: ['*']}", &[]);
-    for (who, body, stored) in
+    for (principal, body, stored) in
         [("push", "m 1\n", 1.0), ("admin", "m 2\n", 2.0), ("push", "m 1\n", 2.0)]
     {
-        assert_eq!(ask(&gate, who, "PUT", "/metrics/job/ci-a", body).status, 200);
-        assert_eq!(ask(&gate, "read", "GET", "/metrics", "").metric("m"), Some(stored));
+        assert_eq!(send_as(&gate, principal, "PUT", "/metrics/job/ci-a", body).status, 200);
+        assert_eq!(send_as(&gate, "read", "GET", "/metrics", "").metric("m"), Some(stored));
     }
 }
 
 #[test]
-fn each_kind_of_credentials_proves_a_principal() {
+fn each_kind_of_credential_authenticates_a_principal() {
     let web = |policy| {
         let users = users(&["read-user", "push-user", "read"]);
         format!("{TLS}  client_auth_type: {policy}\n  client_ca_file: ca.crt\n{users}")
@@ -200,14 +204,16 @@ fn each_kind_of_credentials_proves_a_principal() {
 }
 
 #[test]
-fn rules_and_tokens_follow_the_file() {
+fn rules_and_tokens_are_reloaded() {
     let (site, gate) = start(&users(&["a"]), "", &[]);
     gate.until_said("user is not in --web.config.file");
-    let reads =
-        || ["read", "next", "push"].map(|who| ask(&gate, who, "GET", "/metrics", "").status);
+    let reads = || {
+        ["read", "next", "push"]
+            .map(|principal| send_as(&gate, principal, "GET", "/metrics", "").status)
+    };
     heard(&gate, "previous one remains active", || site.write("auth.yml", "principals:\n"));
     assert_eq!(reads(), [200, 401, 403]);
-    let open = file("- {principals: [anonymous], verbs: [read]}");
+    let open = auth_file("- {principals: [anonymous], verbs: [read]}");
     let open = open.replace(&sha256("read-token"), &sha256("next-token"));
     heard(&gate, RELOADED, || site.write("auth.yml", &open));
     assert_eq!(reads(), [401, 200, 200]);
@@ -218,20 +224,20 @@ fn rules_and_tokens_follow_the_file() {
 }
 
 #[test]
-fn wrong_files_are_refused_and_that_of_the_manual_is_not() {
+fn invalid_auth_files_are_rejected_and_the_documented_example_is_valid() {
     let site = Site::new("");
-    let changed = |old: &str, new: &str| file("").replace(old, new);
+    let changed = |old: &str, new: &str| auth_file("").replace(old, new);
     for (text, part) in [
         (String::new(), "`rules` is missing"),
         ("rules: []".to_owned(), "there are no rules"),
-        (file("- {principals: [x], verbs: [read]}"), "rule 5: there is no principal \"x\""),
-        (file("- {principals: [read], verbs: []}"), "must not be empty"),
+        (auth_file("- {principals: [x], verbs: [read]}"), "rule 5: there is no principal \"x\""),
+        (auth_file("- {principals: [read], verbs: []}"), "must not be empty"),
         (
-            file("- {principals: [read], verbs: [write]}"),
+            auth_file("- {principals: [read], verbs: [write]}"),
             "expected one of push, delete, read, admin",
         ),
-        (file("- {principals: [read], verbs: [push]}"), "push and delete need jobs"),
-        (file("- {principals: [read], verbs: [read], jobs: [a]}"), "only push and delete"),
+        (auth_file("- {principals: [read], verbs: [push]}"), "push and delete need jobs"),
+        (auth_file("- {principals: [read], verbs: [read], jobs: [a]}"), "only push and delete"),
         (changed("name: read", "name: push"), "the name is duplicate or reserved"),
         (changed("name: read", "name: anonymous"), "the name is duplicate or reserved"),
         (changed("name: read", "name: 'user:a'"), "without colons"),

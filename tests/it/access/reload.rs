@@ -1,4 +1,4 @@
-//! Files that change under a running server.
+//! Reloading configuration files while the server runs.
 
 use std::time::Instant;
 
@@ -10,34 +10,35 @@ use crate::harness::eventually;
 use crate::harness::process::{PATIENCE, Server};
 use crate::harness::site::{PASSWORD, Site, TLS, basic, hash, users};
 
-fn until_gauge_is(gate: &Server, value: f64) {
+fn wait_for_reload_gauge(gate: &Server, value: f64) {
     eventually(PATIENCE, "the gauge", || {
-        let own = gate.send_with("GET", "/-/metrics", &[("Authorization", &basic("a", PASSWORD))]);
-        let gauge = own.metric("quorumgate_config_last_reload_successful{config=\"web\"}");
+        let self_metrics =
+            gate.send_with("GET", "/-/metrics", &[("Authorization", &basic("a", PASSWORD))]);
+        let gauge = self_metrics.metric("quorumgate_config_last_reload_successful{config=\"web\"}");
         (gauge == Some(value)).then_some(())
     });
 }
 
 #[test]
-fn users_follow_the_file_unless_it_is_broken() {
+fn users_are_reloaded_unless_the_file_is_invalid() {
     let site = Site::new(&users(&["a"]));
     let servers = site.servers();
     let gate = servers.last().unwrap();
     let with_tls = format!("{TLS}{}", users(&["a"]));
-    for (file, said, original) in [
+    for (file, message, pushgateway) in [
         (Some("basic_auth_users: {a: $2y$04$cut}"), "not a bcrypt hash", [401, 401]),
         (Some("basic_auth"), "expected a mapping", [500, 500]),
         (None, "No such file", [500, 500]),
         (Some(""), "has become empty", [200, 200]),
         (Some(&*with_tls), "requires a restart", [200, 401]),
     ] {
-        heard(gate, said, || match file {
+        heard(gate, message, || match file {
             Some(file) => site.write("web.yml", file),
             None => std::fs::remove_file(site.path("web.yml")).unwrap(),
         });
-        until_gauge_is(gate, 0.0);
+        wait_for_reload_gauge(gate, 0.0);
         for server in &servers {
-            let expected = if server.is_original() { original } else { [200, 401] };
+            let expected = if server.is_original() { pushgateway } else { [200, 401] };
             assert_eq!([PASSWORD, ""].map(|p| login(server, "a", p)), expected, "{file:?}");
         }
     }
@@ -49,12 +50,12 @@ fn users_follow_the_file_unless_it_is_broken() {
             assert_eq!(login(server, tried.0, tried.1) == 200, tried == valid, "{tried:?}");
         }
     }
-    until_gauge_is(gate, 1.0);
+    wait_for_reload_gauge(gate, 1.0);
 }
 
-/// Files are replaced here, as by an editor that writes a new one: only their meaning tells of the cut.
+/// Files are replaced atomically here, so only their content shows that they were truncated.
 #[test]
-fn a_file_that_is_cut_after_a_line_never_opens_and_else_counts_when_it_has_stayed() {
+fn a_truncated_file_never_disables_auth_and_otherwise_applies_after_a_delay() {
     let (two, any) = (users(&["a", "b"]), "  client_auth_type: RequireAnyClientCert\n");
     let one: String = two.split_inclusive('\n').take(2).collect();
     let rule = |verb| format!("- {{principals: [anonymous], verbs: [{verb}]}}\n");
@@ -66,10 +67,10 @@ fn a_file_that_is_cut_after_a_line_never_opens_and_else_counts_when_it_has_staye
         ("auth", format!("{rules}{}", rule("read")), rules, "", [200, 401]),
     ];
     std::thread::scope(|scope| {
-        for (config, whole, cut, args, [before, after]) in cases {
+        for (config, complete, truncated, args, [before, after]) in cases {
             scope.spawn(move || {
                 let (site, file) = (Site::new(TLS), format!("{config}.yml"));
-                site.write(&file, &whole);
+                site.write(&file, &complete);
                 let auth = if config == "auth" {
                     site.flag(config)
                 } else {
@@ -77,26 +78,26 @@ fn a_file_that_is_cut_after_a_line_never_opens_and_else_counts_when_it_has_staye
                 };
                 let gate = site.gate(&[&auth]);
                 let status = || site.curl(&gate, args, "/metrics").0;
-                let mut cut = cut;
+                let mut truncated = truncated;
                 if after == 200 {
-                    let in_place = || std::fs::write(site.path(&file), &cut).unwrap();
+                    let in_place = || std::fs::write(site.path(&file), &truncated).unwrap();
                     heard(&gate, "add a comment", in_place);
-                    assert_eq!(status(), before, "{cut}");
-                    cut.push_str("# meant\n");
+                    assert_eq!(status(), before, "{truncated}");
+                    truncated.push_str("# meant\n");
                 }
-                let begun = Instant::now();
-                heard(&gate, "may be partially written", || site.write(&file, &cut));
-                assert!(status() == before || begun.elapsed() >= RELOAD_DOUBT, "{cut}");
+                let started = Instant::now();
+                heard(&gate, "may be partially written", || site.write(&file, &truncated));
+                assert!(status() == before || started.elapsed() >= RELOAD_DOUBT, "{truncated}");
                 gate.until_said(RELOADED);
-                assert!(begun.elapsed() >= RELOAD_DOUBT);
-                assert_eq!(status(), after, "{cut}");
+                assert!(started.elapsed() >= RELOAD_DOUBT);
+                assert_eq!(status(), after, "{truncated}");
             });
         }
     });
 }
 
 #[test]
-fn a_certificate_counts_once_its_key_has_come() {
+fn a_new_certificate_applies_once_its_key_is_written() {
     let site = Site::new(TLS);
     let servers = site.servers();
     let gate = servers.last().unwrap();
@@ -105,24 +106,24 @@ fn a_certificate_counts_once_its_key_has_come() {
     site.write("next.crt", &ca.pem());
     let strict =
         format!("{TLS}  client_auth_type: RequireAndVerifyClientCert\n  client_ca_file: next.crt");
-    // Whether a client gets in that trusts the first CA, and one that trusts the next.
-    for (file, text, said, original, ours) in [
+    // The statuses for a client that trusts the old CA, and for one that trusts the new CA.
+    for (file, text, message, pushgateway, ours) in [
         ("gate.crt", &*next.cert, "does not belong", [0, 0], [200, 0]),
         ("gate.key", &next.key, RELOADED, [0, 200], [0, 200]),
         ("web.yml", "{}", "requires a restart", [0, 0], [0, 200]),
         ("web.yml", "nope: 1", "unknown key", [0, 0], [0, 200]),
         ("web.yml", &strict, RELOADED, [0, 0], [0, 0]),
     ] {
-        heard(gate, said, || site.write(file, text));
+        heard(gate, message, || site.write(file, text));
         for server in &servers {
             let got = ["", "--cacert next.crt"].map(|args| probe(&site, server, "", args));
-            assert_eq!(got, if server.is_original() { original } else { ours }, "{said}");
+            assert_eq!(got, if server.is_original() { pushgateway } else { ours }, "{message}");
         }
     }
-    let ends = ["{use=\"web\"} 3.4712928e+09", "{use=\"web_client_ca\"} 4.1024448e+09"];
-    eventually(PATIENCE, "the ends of the certificates", || {
-        let (_, own) =
+    let expiries = ["{use=\"web\"} 3.4712928e+09", "{use=\"web_client_ca\"} 4.1024448e+09"];
+    eventually(PATIENCE, "the certificate expiry metrics", || {
+        let (_, self_metrics) =
             site.curl(gate, "--cacert next.crt --cert gate.crt --key gate.key", "/-/metrics");
-        ends.iter().all(|end| own.contains(end)).then_some(())
+        expiries.iter().all(|end| self_metrics.contains(end)).then_some(())
     });
 }

@@ -1,12 +1,12 @@
-//! Files with which the process starts, and files with which it does not.
+//! Validation of the web configuration file at startup.
 
 use std::net::TcpListener;
 
 use crate::harness::process::{Original, Run, gate_command};
 use crate::harness::site::{Site, TLS, hash};
 
-/// A file, and what our error says. `TLS` is the section with a good pair, `REST` the end of a hash.
-const REFUSED_BY_BOTH: &[(&str, &str)] = &[
+/// Files and the expected errors. `TLS` stands for a valid TLS section, `REST` for a hash's tail.
+const REJECTED_BY_BOTH: &[(&str, &str)] = &[
     ("nope: 1", "line 1: unknown key `nope`; expected one of tls_server_config"),
     ("tls_server_config: {nope}", "unknown key `nope`; expected one of cert"),
     ("http_server_config: {nope}", "unknown key `nope`; expected one of http2"),
@@ -50,7 +50,7 @@ const REFUSED_BY_BOTH: &[(&str, &str)] = &[
 ];
 const NO_HASH: &str = "basic_auth_users: the password of \"a\" is not a bcrypt hash";
 
-const REFUSED_BY_US: &[(&str, &str)] = &[
+const REJECTED_BY_QUORUMGATE: &[(&str, &str)] = &[
     ("tls_server_config: {min_version: TLS13}", "missing one of cert or cert_file"),
     ("tls_server_config: {client_allowed_sans: [a]}", "missing one of cert or cert_file"),
     ("TLS  min_version: TLS13\n  max_version: TLS12", "not below min_version"),
@@ -64,59 +64,59 @@ const REFUSED_BY_US: &[(&str, &str)] = &[
     ("rate_limit: {interval: 1s, burst: 0}", "burst must be at least 1"),
 ];
 
-/// Its port is taken, which it would tell of if it did not read the file first.
+/// Asserts that startup fails with `part`. The port is in use, to prove that the file is read first.
 pub(super) fn assert_refused(site: &Site, file: &str, part: &str) -> String {
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let mut command = gate_command();
     command.arg(format!("--web.listen-address={}", taken.local_addr().unwrap()));
     let output = command.arg(site.flag(file)).current_dir(site.path(".")).output().unwrap();
-    let said = String::from_utf8(output.stderr).unwrap().replace("\\\"", "\"");
-    assert_eq!(output.status.code(), Some(1), "{said}");
-    assert!(said.contains(part) && said.contains(&format!("{file}.yml: ")), "{part}: {said}");
-    assert!(!said.contains("hunter2"), "{said}");
-    said
+    let stderr = String::from_utf8(output.stderr).unwrap().replace("\\\"", "\"");
+    assert_eq!(output.status.code(), Some(1), "{stderr}");
+    assert!(stderr.contains(part) && stderr.contains(&format!("{file}.yml: ")), "{part}: {stderr}");
+    assert!(!stderr.contains("hunter2"), "{stderr}");
+    stderr
 }
 
-fn assert_original_says(site: &Site, part: &str) {
-    if let Some(original) = Original::reference() {
+fn assert_pushgateway_logs(site: &Site, part: &str) {
+    if let Some(pushgateway) = Original::reference() {
         let any_port = ([127, 0, 0, 1], 0).into();
-        Run::start(original.command(any_port, &[&site.flag("web")])).until_said(part);
+        Run::start(pushgateway.command(any_port, &[&site.flag("web")])).until_said(part);
     }
 }
 
 const STOPS: &str = "HTTP server stopped";
 
 #[test]
-fn wrong_files_are_refused_without_showing_a_secret() {
+fn invalid_files_are_rejected_without_leaking_secrets() {
     let (site, rest) = (Site::new(""), &hash("p")[7..]);
-    for (table, original) in [(REFUSED_BY_BOTH, STOPS), (REFUSED_BY_US, "TLS is ")] {
+    for (table, pushgateway) in [(REJECTED_BY_BOTH, STOPS), (REJECTED_BY_QUORUMGATE, "TLS is ")] {
         for (file, part) in table {
             let file = file.replace("TLS ", &format!("{TLS} ")).replace("SHORT", &rest[..52]);
             site.write("web.yml", &file.replace("REST", rest));
             assert!(!assert_refused(&site, "web", part).contains(&rest[..20]));
-            assert_original_says(&site, original);
+            assert_pushgateway_logs(&site, pushgateway);
         }
     }
     std::fs::remove_file(site.path("web.yml")).unwrap();
     assert_refused(&site, "web", "No such file");
-    assert_original_says(&site, STOPS);
+    assert_pushgateway_logs(&site, STOPS);
     std::fs::create_dir(site.path("web.yml")).unwrap();
     assert_refused(&site, "web", "Is a directory");
-    assert_original_says(&site, STOPS);
+    assert_pushgateway_logs(&site, STOPS);
 }
 
 #[test]
-fn the_original_alone_refuses_what_concerns_http2() {
+fn only_the_pushgateway_rejects_http2_settings() {
     let no_suite_for_it = "  cipher_suites: [TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384]";
     for rest in ["http_server_config: {http2: 'false'}", no_suite_for_it] {
         let site = Site::new(&format!("{TLS}{rest}"));
-        assert_original_says(&site, STOPS);
+        assert_pushgateway_logs(&site, STOPS);
         assert_eq!(super::probe(&site, &site.gate(&[]), "", ""), 200);
     }
 }
 
 #[test]
-fn wrong_pairs_are_refused() {
+fn invalid_key_pairs_are_rejected() {
     let site = Site::new("");
     site.keep("other", &site.ca.issue(&["other"]));
     site.run("openssl genpkey -algorithm ed25519 -out edwards.key");
@@ -138,12 +138,12 @@ fn wrong_pairs_are_refused() {
             &format!("tls_server_config: {{cert_file: {cert}, key_file: {key}}}"),
         );
         assert_refused(&site, "web", part);
-        assert_original_says(&site, STOPS);
+        assert_pushgateway_logs(&site, STOPS);
     }
 }
 
 #[test]
-fn files_that_ask_for_nothing_let_everybody_in() {
+fn files_without_restrictions_allow_every_client() {
     for file in [
         "",
         "# a comment\n",

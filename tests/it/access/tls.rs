@@ -15,18 +15,18 @@ const NO_VERSION: &str = "alert number 70";
 const FAILS: &str = "alert number";
 
 fn handshake(site: &Site, server: &Server, args: &str) -> String {
-    let said = site.run(&format!("openssl s_client -connect {} {args}", server.addr()));
-    String::from_utf8_lossy(&[said.stdout, said.stderr].concat()).into_owned()
+    let output = site.run(&format!("openssl s_client -connect {} {args}", server.addr()));
+    String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
 }
 
-/// Rows of OpenSSL's arguments, and what it says of the original and of quorumgate.
+/// Each row has OpenSSL's arguments and its expected output for the Pushgateway and quorumgate.
 fn compare(section: &str, rows: &[(&str, [&str; 2])]) -> String {
     let site = Site::new(&format!("{TLS}{section}"));
     let servers = site.servers();
     for server in &servers {
         for (args, parts) in rows {
-            let said = handshake(&site, server, args);
-            assert!(said.contains(parts[usize::from(!server.is_original())]), "{args}: {said}");
+            let output = handshake(&site, server, args);
+            assert!(output.contains(parts[usize::from(!server.is_original())]), "{args}: {output}");
         }
     }
     servers.last().unwrap().stderr()
@@ -59,7 +59,7 @@ fn versions_suites_curves_and_protocols() {
     );
     let suites = "  prefer_server_cipher_suites: false\n  cipher_suites: [TLS_AES_256_GCM_SHA384, \
         TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA]\n";
-    let said = compare(
+    let output = compare(
         &format!("{suites}http_server_config: {{http2: false}}"),
         &[
             ("-tls1_2", ["Cipher is ECDHE-ECDSA-CHACHA20"; 2]),
@@ -68,11 +68,11 @@ fn versions_suites_curves_and_protocols() {
             ("-alpn h2,http/1.1", ["No ALPN negotiated"; 2]),
         ],
     );
-    assert!(said.contains("CBC is not supported"));
+    assert!(output.contains("CBC is not supported"));
 }
 
 #[test]
-fn sessions_are_resumed_and_plain_http_is_told_off() {
+fn sessions_are_resumed_and_plain_http_is_rejected() {
     let site = Site::new(TLS);
     site.write(
         "ask",
@@ -81,14 +81,15 @@ fn sessions_are_resumed_and_plain_http_is_told_off() {
     for server in site.servers() {
         for version in ["-tls1_2", "-tls1_3"] {
             site.run(&format!("sh ask -connect {} {version} -sess_out session", server.addr()));
-            let said = handshake(&site, &server, &format!("{version} -sess_in session"));
-            assert!(said.contains("Reused, "), "{said}");
+            let output = handshake(&site, &server, &format!("{version} -sess_in session"));
+            assert!(output.contains("Reused, "), "{output}");
         }
-        let (mut client, mut answer) = (TcpStream::connect(server.addr()).unwrap(), String::new());
+        let (mut client, mut response) =
+            (TcpStream::connect(server.addr()).unwrap(), String::new());
         client.write_all(b"GET / HTTP/1.0\r\n\r\n").unwrap();
-        client.read_to_string(&mut answer).unwrap();
+        client.read_to_string(&mut response).unwrap();
         let text = "Client sent an HTTP request to an HTTPS server.\n";
-        assert_eq!(answer, format!("HTTP/1.0 400 Bad Request\r\n\r\n{text}"));
+        assert_eq!(response, format!("HTTP/1.0 400 Bad Request\r\n\r\n{text}"));
     }
 }
 
@@ -118,7 +119,7 @@ fn keys_of_every_kind_in_files_and_inline() {
 }
 
 #[test]
-fn the_policies_for_client_certificates() {
+fn client_auth_types_are_enforced() {
     let site = Site::new("");
     site.keep("foreign", &Authority::new("other").issue(&["a"]));
     site.keep("expired", &site.ca.issue_until(&["a"], 2001));
@@ -152,7 +153,7 @@ fn the_policies_for_client_certificates() {
 }
 
 #[test]
-fn allowed_names() {
+fn client_allowed_sans_are_enforced() {
     let site = Site::new("");
     let good = ["good.example", "a@b.c", "10.0.0.1", "spiffe://x/y"];
     for (number, name) in good.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Rotation, and disks and readers that take nothing.
+//! Audit log rotation, full disks and blocked readers.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -24,30 +24,30 @@ fn jobs(log: &Path) -> Vec<usize> {
     read(log).iter().map(|line| line["group"]["job"].as_str().unwrap().parse().unwrap()).collect()
 }
 
-fn full(log: &Path) {
+fn link_to_dev_full(log: &Path) {
     symlink("/dev/full", log).unwrap();
 }
 
-fn mend(gate: &Server, log: &Path) {
+fn replace_log_file(gate: &Server, log: &Path) {
     fs::remove_file(log).unwrap();
     gate.signal("HUP");
     eventually(PATIENCE, "the log to work", || gate.metric(FAILING).filter(|is| *is < 1.0));
 }
 
-/// Sends refused pushes with long lines until one is lost; how many.
+/// Sends invalid pushes with long paths until an audit line is dropped. Returns the push count.
 fn flood(gate: &Server) -> usize {
     let path: String = (0..4).map(|at| format!("/l{at}/{}", "%01".repeat(1000))).collect();
     let mut sent = 0;
     while gate.metric(LOST) == Some(0.0) {
         (0..50).for_each(|_| drop(gate.send("PUT", &format!("/metrics/job/0{path}"), "{")));
         sent += 50;
-        assert!(sent < 1000, "the queue has no bound");
+        assert!(sent < 1000, "the queue is unbounded");
     }
     sent
 }
 
 #[test]
-fn it_rotates_by_size() {
+fn the_log_rotates_by_size() {
     let flags = ["--audit.max-bytes=1024", "--audit.max-files=2", "--audit.required"];
     let (gate, log) = audited(&flags, |_| ());
     (0..20).for_each(|job| assert_eq!(push(&gate, job), 200));
@@ -59,9 +59,9 @@ fn it_rotates_by_size() {
 }
 
 #[test]
-fn it_rotates_by_signal_and_outlives_its_file() {
-    let unended = |log: &Path| fs::write(log, r#"{"group":{"job":"0"}}"#).unwrap();
-    let (gate, log) = audited(&["--audit.required"], unended);
+fn the_log_is_reopened_on_sighup_and_after_deletion() {
+    let unterminated = |log: &Path| fs::write(log, r#"{"group":{"job":"0"}}"#).unwrap();
+    let (gate, log) = audited(&["--audit.required"], unterminated);
     let old = log.with_extension("old");
     fs::rename(&log, &old).unwrap();
     push(&gate, 1);
@@ -75,7 +75,7 @@ fn it_rotates_by_signal_and_outlives_its_file() {
 }
 
 #[test]
-fn it_outlives_a_file_behind_a_link() {
+fn the_log_is_recreated_behind_a_symlink() {
     let (gate, log) = audited(&["--audit.required"], |log| symlink("behind", log).unwrap());
     fs::remove_file(log.with_file_name("behind")).unwrap();
     assert_eq!((push(&gate, 1), jobs(&log)), (200, vec![1]));
@@ -83,15 +83,16 @@ fn it_outlives_a_file_behind_a_link() {
 
 #[test]
 fn a_full_disk_is_reported_and_every_line_is_written_or_counted() {
-    let (gate, log) = audited(&[], full);
+    let (gate, log) = audited(&[], link_to_dev_full);
     assert_eq!(push(&gate, 1), 200);
     gate.until_said("No space left");
     assert_eq!(gate.metric(FAILING), Some(1.0));
     let sent = flood(&gate) + 2;
     assert_eq!(push(&gate, 2), 200);
-    mend(&gate, &log);
-    let told = || Some(read(&log)).filter(|all| all.iter().any(|line| line["lost"].is_u64()));
-    let mut lines = eventually(PATIENCE, "a line about the gap", told);
+    replace_log_file(&gate, &log);
+    let with_gap_line =
+        || Some(read(&log)).filter(|all| all.iter().any(|line| line["lost"].is_u64()));
+    let mut lines = eventually(PATIENCE, "a line about the gap", with_gap_line);
     let gap = lines.pop().unwrap();
     assert_eq!(gap["lost"], sent - lines.len());
     assert_eq!(gap["lost"].as_f64(), gate.metric(LOST));
@@ -99,14 +100,14 @@ fn a_full_disk_is_reported_and_every_line_is_written_or_counted() {
 }
 
 #[test]
-fn where_it_is_required_a_full_disk_stops_changes() {
-    let (gate, log) = audited(&["--audit.required"], full);
+fn a_required_log_on_a_full_disk_blocks_writes() {
+    let (gate, log) = audited(&["--audit.required"], link_to_dev_full);
     for (method, text) in [("PUT", "was applied anyway"), ("DELETE", "nothing was changed")] {
-        let answer = gate.send(method, "/metrics/job/1", "a 1\n");
-        assert!(answer.status == 503 && answer.text().contains(text), "{}", answer.text());
+        let response = gate.send(method, "/metrics/job/1", "a 1\n");
+        assert!(response.status == 503 && response.text().contains(text), "{}", response.text());
     }
     assert!(gate.send("GET", "/metrics", "").text().contains("job=\"1\""));
-    mend(&gate, &log);
+    replace_log_file(&gate, &log);
     assert_eq!(push(&gate, 2), 200);
     let results: Vec<_> = read(&log).iter().map(|line| line["result"].clone()).collect();
     assert_eq!(results, ["done", "refused", "done"]);
@@ -114,11 +115,11 @@ fn where_it_is_required_a_full_disk_stops_changes() {
 
 #[test]
 #[ignore = "needs root"]
-fn a_disk_that_gets_full_within_a_line_keeps_whole_ones() {
-    let folder = tempfile::tempdir().unwrap();
-    let mounted = folder.path().join("disk");
+fn a_disk_that_fills_mid_line_leaves_only_complete_lines() {
+    let dir = tempfile::tempdir().unwrap();
+    let mounted = dir.path().join("disk");
     fs::create_dir(&mounted).unwrap();
-    let _disk = Disk::new(&folder.path().join("image"), &mounted, 16).unwrap();
+    let _disk = Disk::new(&dir.path().join("image"), &mounted, 16).unwrap();
     let (log, filler) = (mounted.join("audit.log"), mounted.join("filler"));
     let gate = Server::gate(&[&format!("--audit.log={}", log.display())]);
     fill(&filler, 8192).unwrap();
@@ -134,22 +135,22 @@ fn a_disk_that_gets_full_within_a_line_keeps_whole_ones() {
     assert_eq!(jobs(&log), (0..=last).collect::<Vec<_>>());
 }
 
-fn to_standard_output(folder: &Path, script: &str) -> Server {
+fn start_with_stdout_log(dir: &Path, script: &str) -> Server {
     let mut shell = Command::new("sh");
-    shell.args(["-c", script, "sh"]).arg(program()).current_dir(folder);
+    shell.args(["-c", script, "sh"]).arg(program()).current_dir(dir);
     shell.args(["--audit.log=-", "--web.listen-address=127.0.0.1:0"]);
     Server::run(shell)
 }
 
 #[test]
-fn standard_output_takes_it_and_holds_up_nobody() {
-    let folder = tempfile::tempdir().unwrap();
-    let gate = to_standard_output(folder.path(), "exec \"$@\" >out");
+fn logging_to_stdout_never_blocks_requests() {
+    let dir = tempfile::tempdir().unwrap();
+    let gate = start_with_stdout_log(dir.path(), "exec \"$@\" >out");
     push(&gate, 1);
-    assert_has(&line(&folder.path().join("out"), 0), &json!({"verb": "push"}));
+    assert_has(&line(&dir.path().join("out"), 0), &json!({"verb": "push"}));
     drop(gate);
 
-    let mut gate = to_standard_output(folder.path(), "mkfifo unread; exec \"$@\" 1<>unread");
+    let mut gate = start_with_stdout_log(dir.path(), "mkfifo unread; exec \"$@\" 1<>unread");
     flood(&gate);
     assert_eq!(push(&gate, 2), 200);
     gate.signal("TERM");
@@ -158,13 +159,13 @@ fn standard_output_takes_it_and_holds_up_nobody() {
 }
 
 #[test]
-fn without_its_log_it_does_not_start() {
-    let folder = tempfile::tempdir().unwrap();
+fn startup_fails_without_a_usable_audit_log() {
+    let dir = tempfile::tempdir().unwrap();
     for (flag, text) in [
         ("--audit.log=nowhere/a", "cannot open the audit log nowhere/a"),
         ("--audit.required", "--audit.required needs --audit.log"),
     ] {
-        let mut run = Run::start(gate_in(folder.path(), &[flag]));
+        let mut run = Run::start(gate_in(dir.path(), &[flag]));
         assert_eq!(run.wait().code(), Some(1));
         run.until_said(text);
     }

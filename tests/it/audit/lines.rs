@@ -1,4 +1,4 @@
-//! Which requests get a line, and what it says.
+//! Which requests are audited, and the fields of their lines.
 
 use std::io::Write as _;
 use std::net::TcpStream;
@@ -13,17 +13,18 @@ use crate::harness::process::{PATIENCE, gate_command};
 use crate::harness::{eventually, http};
 use crate::support::files_below;
 
-/// Sends requests such as `PUT /path`, each of which must leave the next line, with these fields.
+/// Sends requests such as `PUT /path`. Each must append one line with the given fields.
 fn assert_lines(flags: &[&str], table: &[(&str, &str, Value)]) {
     let (gate, log) = audited(flags, |_| ());
     for (number, (request, body, fields)) in table.iter().enumerate() {
         gate.send("GET", "/metrics", "");
         let (method, target) = request.split_once(' ').unwrap();
-        let answer = gate.send(method, target, body);
-        let index = answer.header("X-Quorumgate-Index").map(|index| index.parse::<u64>().unwrap());
+        let response = gate.send(method, target, body);
+        let index =
+            response.header("X-Quorumgate-Index").map(|index| index.parse::<u64>().unwrap());
         let line = line(&log, number);
         assert_has(&line, fields);
-        assert_has(&line, &json!({"method": method, "status": answer.status, "index": index}));
+        assert_has(&line, &json!({"method": method, "status": response.status, "index": index}));
         assert!(line["address"].as_str().unwrap().starts_with("127.0.0.1:"), "{line}");
         line["time"].as_str().unwrap().parse::<jiff::Timestamp>().unwrap();
         assert!(line.to_string().len() < 10_000);
@@ -55,7 +56,7 @@ fn every_change_has_one_line() {
 }
 
 #[test]
-fn so_has_every_refused_one() {
+fn every_rejected_change_has_one_line() {
     let refused = |verb| json!({"verb": verb, "result": "refused"});
     let labels: String = (0..20).map(|at| format!("/a{at}/{}", "x".repeat(2000))).collect();
     assert_lines(
@@ -74,7 +75,7 @@ fn so_has_every_refused_one() {
 }
 
 #[test]
-fn it_names_who_asked_and_no_log_has_their_password() {
+fn lines_name_the_principal_and_no_log_has_the_password() {
     let hash = bcrypt::hash("open-sesame", 4).unwrap();
     let files = |log: &std::path::Path| {
         let users = format!("basic_auth_users: {{ci: '{hash}'}}");
@@ -88,7 +89,7 @@ fn it_names_who_asked_and_no_log_has_their_password() {
     let cases = [
         ("ci:open-sesame", "a", "builds", "done"),
         ("ci:open-sesame", "b", "builds", "denied"),
-        // As when it is typed into the wrong field.
+        // The password was typed into the user name field.
         ("open-sesame:ci", "a", "anonymous", "denied"),
     ];
     let mut secrets = vec!["open-sesame".to_owned(), hash];
@@ -107,7 +108,7 @@ fn it_names_who_asked_and_no_log_has_their_password() {
 }
 
 #[test]
-fn a_client_that_goes_away_leaves_a_line() {
+fn a_client_that_disconnects_is_audited() {
     let (mut gate, log) = audited(&["--limits.shutdown-timeout=100ms"], |_| ());
     let begin = |job| {
         let mut client = TcpStream::connect(gate.addr()).unwrap();
@@ -129,7 +130,7 @@ fn a_client_that_goes_away_leaves_a_line() {
 }
 
 #[test]
-fn the_replica_that_took_it_writes_the_line() {
+fn the_replica_that_received_the_request_writes_the_line() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, format!("{:032x}", rand::random::<u128>())).unwrap();
     let secret = format!("--cluster.secret-file={}", file.path().display());
@@ -167,7 +168,7 @@ fn the_replica_that_took_it_writes_the_line() {
 }
 
 #[test]
-fn a_line_tells_of_deadlines_and_that_a_dry_run_was_one() {
+fn lines_record_ttls_and_dry_runs() {
     let (gate, log) = audited(&[], |_| ());
     let headers = [("X-Pushgateway-TTL", "2h"), ("X-Pushgateway-Expect-Every", "1h")];
     gate.send_with("PUT", "/metrics/job/a", &headers);

@@ -1,4 +1,4 @@
-//! The audit log: `lines` has what it says, `disk` how it is rotated and what happens when it fails.
+//! The audit log: `lines` tests its content, `disk` its rotation and write failures.
 
 mod disk;
 mod lines;
@@ -12,22 +12,22 @@ use crate::harness::process::{PATIENCE, Server};
 
 const FLAG: &str = "--audit.log=audit.log";
 
-/// A gateway and its log, which `prepare` may put something in the place of.
+/// Starts a server with an audit log. `prepare` is called with the log's path first.
 fn audited(flags: &[&str], prepare: impl FnOnce(&Path)) -> (Server, PathBuf) {
-    let folder = tempfile::tempdir().unwrap();
-    let log = folder.path().join("audit.log");
+    let dir = tempfile::tempdir().unwrap();
+    let log = dir.path().join("audit.log");
     prepare(&log);
-    (Server::gate_in(folder.path(), &[&[FLAG], flags].concat()).keeping(folder), log)
+    (Server::gate_in(dir.path(), &[&[FLAG], flags].concat()).keeping(dir), log)
 }
 
-/// The whole lines so far, each of which must be JSON.
+/// The complete lines written so far, each of which must be JSON.
 fn read(log: &Path) -> Vec<Value> {
     let text = String::from_utf8_lossy(&std::fs::read(log).unwrap_or_default()).into_owned();
-    let whole = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
-    whole.map(|line| serde_json::from_str(line).unwrap()).collect()
+    let complete = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
+    complete.map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
-/// The line of this number, from 0, once it is there.
+/// Waits for the line with this zero-based index.
 pub(crate) fn line(log: &Path, number: usize) -> Value {
     eventually(PATIENCE, "a line of the audit log", || read(log).into_iter().nth(number))
 }

@@ -1,4 +1,4 @@
-//! One cluster comes into being, in whatever order its replicas start, and comes back as the same.
+//! Replicas form exactly one cluster in any start order, and keep its id across restarts.
 
 use std::time::Duration;
 
@@ -16,8 +16,8 @@ const ORDERS: [[&str; 3]; 6] = [
     ["g3", "g2", "g1"],
 ];
 
-/// Starts in one order, with this pause before the last, and again in the opposite order.
-fn one_cluster(order: [&'static str; 3], pause: Duration) {
+/// Starts the replicas in `order`, pausing before the last, then restarts them in reverse order.
+fn check_bootstrap(order: [&'static str; 3], pause: Duration) {
     let mut cluster = Cluster::prepared(THREE, &[]);
     for name in &order[..2] {
         cluster.start(name);
@@ -55,21 +55,21 @@ fn one_cluster(order: [&'static str; 3], pause: Duration) {
 }
 
 #[test]
-fn any_order_of_starts_makes_one_cluster_and_keeps_it() {
+fn any_start_order_forms_one_cluster_that_survives_restarts() {
     let (some, others) = ORDERS.split_at(3);
     std::thread::scope(|scope| {
-        scope.spawn(|| some.iter().for_each(|order| one_cluster(*order, Duration::ZERO)));
-        scope.spawn(|| others.iter().for_each(|order| one_cluster(*order, Duration::ZERO)));
+        scope.spawn(|| some.iter().for_each(|order| check_bootstrap(*order, Duration::ZERO)));
+        scope.spawn(|| others.iter().for_each(|order| check_bootstrap(*order, Duration::ZERO)));
     });
 }
 
 #[test]
-fn a_replica_that_is_late_is_waited_for() {
-    one_cluster(["g2", "g3", "g1"], Duration::from_secs(3));
+fn bootstrap_waits_for_a_late_replica() {
+    check_bootstrap(["g2", "g3", "g1"], Duration::from_secs(3));
 }
 
 #[test]
-fn who_waits_says_for_whom() {
+fn a_waiting_replica_reports_which_replicas_are_present() {
     let mut cluster = Cluster::prepared(THREE, &[]);
     for name in ["g2", "g3"] {
         cluster.start(name);
@@ -84,16 +84,16 @@ fn who_waits_says_for_whom() {
     }
 }
 
-/// Where that has an IPv6 address as well, nobody listens there.
+/// If `localhost` also resolves to an IPv6 address, nothing listens on that one.
 #[test]
 fn replicas_that_reach_each_other_at_localhost_form_a_cluster() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let addresses = [(); 3].map(|()| format!("localhost:{}", free_port().port()));
     let servers: Vec<Server> = addresses
         .iter()
         .enumerate()
         .map(|(n, address)| {
-            let data = folder.path().join(n.to_string());
+            let data = dir.path().join(n.to_string());
             std::fs::create_dir(&data).unwrap();
             let flags: [&str; 4] = [
                 &format!("--cluster.name=g{n}"),
@@ -114,7 +114,7 @@ fn replicas_that_reach_each_other_at_localhost_form_a_cluster() {
 #[test]
 fn a_fourth_replica_with_the_same_flags_joins_and_does_not_vote() {
     let mut cluster = Cluster::prepared(THREE, &[]);
-    // It sees the others before they see each other, and must not be counted among them.
+    // g4 sees the others before they see each other, and must not count as a founder.
     for name in ["g4", "g1", "g2"] {
         cluster.start(name);
     }
@@ -124,23 +124,23 @@ fn a_fourth_replica_with_the_same_flags_joins_and_does_not_vote() {
     cluster.until_ready(&all);
     cluster.id(&all);
     for name in all {
-        eventually(PATIENCE, "three of four voters, and why", || {
+        eventually(PATIENCE, "three voters, and the reason why g4 is a learner", || {
             let (voters, others) = cluster.members(name);
             let why = cluster.member(name, "g4", "detail");
-            let is_said = why.as_str()?.contains("reached its target voter count (3)");
-            (voters == THREE && others == ["g4"] && is_said).then_some(())
+            let has_reason = why.as_str()?.contains("reached its target voter count (3)");
+            (voters == THREE && others == ["g4"] && has_reason).then_some(())
         });
     }
     cluster.push("g4", "job/j", "a 1\n");
     cluster.agree(&all);
-    // Nobody misses it.
+    // The quorum does not depend on g4.
     cluster.kill("g4");
     cluster.kill("g3");
     cluster.push("g1", "job/j", "a 2\n");
 }
 
 #[test]
-fn a_cluster_of_one_grows_when_the_flags_say_so() {
+fn a_single_replica_scales_up_when_its_flags_change() {
     let mut cluster = Cluster::prepared(&["g1"], &[]);
     cluster.start("g1");
     cluster.until_ready(&["g1"]);
@@ -148,7 +148,7 @@ fn a_cluster_of_one_grows_when_the_flags_say_so() {
     cluster.push("g1", "job/ours", "a 1\n");
     cluster.kill("g1");
 
-    // The same folder under the flags of three: it remains what it is, and takes the others in.
+    // With the flags of a three-member cluster, g1 keeps its cluster id and admits the others.
     cluster.found(THREE);
     for name in ["g3", "g2", "g1"] {
         cluster.start(name);

@@ -1,4 +1,4 @@
-//! A replica dies or hangs: whoever pushes at the others does not notice, and nothing is lost.
+//! When a replica dies or hangs, pushes to the other replicas succeed and no data is lost.
 
 use std::time::Duration;
 
@@ -9,32 +9,32 @@ use crate::harness::eventually;
 use crate::harness::http;
 use crate::harness::process::PATIENCE;
 
-/// Changes between two events.
+/// Writes between two events.
 const SOME: usize = 40;
 
-fn survivors(gone: &str) -> Vec<&'static str> {
-    THREE.iter().copied().filter(|name| *name != gone).collect()
+fn survivors(victim: &str) -> Vec<&'static str> {
+    THREE.iter().copied().filter(|name| *name != victim).collect()
 }
 
 #[test]
 fn no_push_at_a_survivor_fails_when_a_replica_is_killed() {
     let mut cluster = Cluster::of(THREE, &[]);
-    let front = Front::of(&cluster, THREE);
-    let load = Load::start(&front);
+    let balancer = Front::of(&cluster, THREE);
+    let load = Load::start(&balancer);
     for round in 0..4 {
         load.more(SOME);
         // The leader twice, and a follower in between.
-        let gone = if round == 1 { cluster.follower() } else { cluster.leader() };
-        let rest = survivors(gone);
-        front.give_up(gone);
+        let victim = if round == 1 { cluster.follower() } else { cluster.leader() };
+        let rest = survivors(victim);
+        balancer.give_up(victim);
         let readiness = Readiness::of(&cluster, &rest);
-        cluster.kill(gone);
+        cluster.kill(victim);
         load.more(SOME);
         assert!(rest.contains(&cluster.leader_among(&rest)));
         readiness.held();
-        cluster.start(gone);
-        cluster.until_ready(&[gone]);
-        front.open(&cluster, gone);
+        cluster.start(victim);
+        cluster.until_ready(&[victim]);
+        balancer.open(&cluster, victim);
     }
     load.more(SOME);
     load.finish().check("kill -9 of one replica", &cluster, THREE);
@@ -43,16 +43,16 @@ fn no_push_at_a_survivor_fails_when_a_replica_is_killed() {
 #[test]
 fn no_push_at_a_survivor_fails_when_the_leader_hangs() {
     let cluster = Cluster::of(THREE, &["--limits.request-timeout=5s"]);
-    let front = Front::of(&cluster, THREE);
-    let load = Load::start(&front);
+    let balancer = Front::of(&cluster, THREE);
+    let load = Load::start(&balancer);
     for round in 0..2 {
         load.more(SOME);
         let hung = cluster.leader();
         let rest = survivors(hung);
-        front.drain(hung);
+        balancer.drain(hung);
         let readiness = Readiness::of(&cluster, &rest);
         cluster.server(hung).signal("STOP");
-        // Somebody pushes there all the same.
+        // One client still pushes to the stopped leader.
         let address = cluster.server(hung).addr();
         let path = format!("/metrics/job/hung/round/{round}");
         let late = std::thread::spawn(move || http::send(address, "PUT", &path, b"c 1\n"));
@@ -61,7 +61,7 @@ fn no_push_at_a_survivor_fails_when_the_leader_hangs() {
         std::thread::sleep(Duration::from_secs(1));
         cluster.server(hung).signal("CONT");
 
-        // It notices that it leads no longer before it says anything.
+        // The old leader must notice that it lost leadership before it responds.
         let late = late.join().unwrap();
         assert!([200, 503].contains(&late.status), "{}: {}", late.status, late.text());
         if late.status == 200 {
@@ -70,15 +70,15 @@ fn no_push_at_a_survivor_fails_when_the_leader_hangs() {
         }
         cluster.until_ready(&[hung]);
         readiness.held();
-        front.open(&cluster, hung);
+        balancer.open(&cluster, hung);
     }
     load.more(SOME);
     load.finish().check("the leader hangs", &cluster, THREE);
 }
 
-/// A leader that was stopped, and woke up after another was elected, must not answer from the past.
+/// A paused leader resumes after another one was elected.
 #[test]
-fn a_leader_that_wakes_up_does_not_answer_a_scrape_from_the_past() {
+fn a_resumed_leader_serves_no_stale_scrape() {
     let cluster = Cluster::of(THREE, &[]);
     let old = cluster.leader();
     let rest = survivors(old);
@@ -99,7 +99,7 @@ fn a_leader_that_wakes_up_does_not_answer_a_scrape_from_the_past() {
     } else {
         assert_eq!(scrape.status, 503, "{}", scrape.text());
     }
-    eventually(PATIENCE, "the old leader to answer again", || {
+    eventually(PATIENCE, "the old leader to serve scrapes again", || {
         (cluster.send(old, "GET", "/metrics", "").status == 200).then_some(())
     });
     cluster.agree(THREE);

@@ -1,4 +1,4 @@
-//! The leader's disk fills up: another replica takes the lead, and nobody who pushes notices.
+//! The leader's disk fills up: leadership moves to another replica, and no push fails.
 
 use std::collections::BTreeMap;
 
@@ -11,12 +11,12 @@ use crate::harness::eventually;
 use crate::harness::process::PATIENCE;
 use crate::support::disk::fill;
 
-/// Changes between two events.
+/// Writes between two events.
 const SOME: usize = 40;
 
 #[test]
 #[ignore = "needs root"]
-fn the_lead_leaves_a_disk_that_fills_up() {
+fn leadership_moves_off_a_filling_disk() {
     let disks: Option<BTreeMap<_, _>> =
         THREE.iter().map(|name| Some((*name, Disk::new(192)?))).collect();
     let Some(disks) = disks else {
@@ -28,11 +28,11 @@ fn the_lead_leaves_a_disk_that_fills_up() {
         cluster.start(name);
     }
     cluster.until_ready(THREE);
-    let front = Front::of(&cluster, THREE);
-    let load = Load::start(&front);
+    let balancer = Front::of(&cluster, THREE);
+    let load = Load::start(&balancer);
     load.more(SOME);
 
-    // Pushes would still be taken, but not for long.
+    // Free space is still above the limit, but close to it.
     let full = cluster.leader();
     let rest: Vec<_> = THREE.iter().copied().filter(|name| *name != full).collect();
     let filler = disks[full].folder.join("filler");
@@ -42,8 +42,8 @@ fn the_lead_leaves_a_disk_that_fills_up() {
     });
     load.more(SOME);
 
-    // It takes part no more, and the others make a quorum.
-    front.drain(full);
+    // The full replica stops appending entries; the other two are a quorum.
+    balancer.drain(full);
     let last = disks[full].folder.join("last");
     fill(&last, 0).unwrap();
     eventually(PATIENCE, "the full disk to be noticed", || {
@@ -58,7 +58,7 @@ fn the_lead_leaves_a_disk_that_fills_up() {
         std::fs::remove_file(path).unwrap();
     }
     cluster.until_ready(THREE);
-    front.open(&cluster, full);
+    balancer.open(&cluster, full);
     load.more(SOME);
     load.finish().check("the leader's disk fills up", &cluster, THREE);
 }

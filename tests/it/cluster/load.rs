@@ -1,9 +1,8 @@
-//! Clients that push, delete and scrape through whichever replicas are in service, and know what
-//! every one of their groups must hold.
+//! A load generator whose clients push, delete and scrape through the replicas in service.
 //!
-//! Each client has groups of its own and repeats a request, with the same `Idempotency-Key`, until it
-//! is answered with success. So what its groups hold is certain at any moment, and a scrape at any
-//! replica must show exactly that. A replica that is in service must not fail a request at all.
+//! Each client owns its groups and retries a request, with the same `Idempotency-Key`, until it
+//! succeeds. It therefore always knows their content, which a scrape of any replica must match.
+//! A replica that is in service must not fail any request.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -18,14 +17,14 @@ use crate::harness::process::PATIENCE;
 use crate::harness::{eventually, say};
 
 const CLIENTS: usize = 5;
-/// Groups of one client.
+/// Groups per client.
 const SLOTS: usize = 3;
-/// Every so many changes a client scrapes.
+/// A client scrapes once per this many writes.
 const SCRAPE_EVERY: usize = 4;
-/// So that the machine is not all the clients'.
+/// Keeps the clients from using all of the CPU.
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// Where clients send their requests, as a load balancer has it.
+/// A simulated load balancer that picks the replica for each request.
 #[derive(Default)]
 pub(crate) struct Front {
     places: Mutex<BTreeMap<&'static str, Place>>,
@@ -35,13 +34,13 @@ pub(crate) struct Front {
 struct Place {
     address: SocketAddr,
     serving: bool,
-    under_way: usize,
-    /// How often the replica has been given up.
+    in_flight: usize,
+    /// How often the replica has been abandoned.
     given_up: usize,
 }
 
 impl Front {
-    /// Replicas that are all in service.
+    /// Puts all of `names` in service.
     pub(crate) fn of(cluster: &Cluster, names: &[&'static str]) -> Arc<Front> {
         let front = Arc::new(Front::default());
         for name in names {
@@ -54,63 +53,66 @@ impl Front {
         change(&mut self.places.lock().unwrap())
     }
 
-    /// Requests are sent there from now on.
+    /// Starts sending requests to a replica.
     pub(crate) fn open(&self, cluster: &Cluster, name: &'static str) {
         let address = cluster.server(name).addr();
-        self.change(|places| {
-            let (under_way, given_up) =
-                places.get(name).map_or((0, 0), |place| (place.under_way, place.given_up));
-            places.insert(name, Place { address, serving: true, under_way, given_up });
+        self.change(|backends| {
+            let (in_flight, given_up) =
+                backends.get(name).map_or((0, 0), |backend| (backend.in_flight, backend.given_up));
+            backends.insert(name, Place { address, serving: true, in_flight, given_up });
         });
     }
 
-    /// No more requests are sent there; those under way must still succeed.
+    /// Stops sending requests to a replica. Requests in flight must still succeed.
     pub(crate) fn close(&self, name: &str) {
-        self.change(|places| places.get_mut(name).unwrap().serving = false);
+        self.change(|backends| backends.get_mut(name).unwrap().serving = false);
     }
 
-    /// The same, and waits until none is under way.
+    /// Disables a replica and waits until it has no requests in flight.
     pub(crate) fn drain(&self, name: &str) {
         self.close(name);
-        eventually(PATIENCE, &format!("the requests at {name}"), || {
-            self.change(|places| places[name].under_way == 0).then_some(())
+        eventually(PATIENCE, &format!("the requests at {name} to finish"), || {
+            self.change(|backends| backends[name].in_flight == 0).then_some(())
         });
     }
 
-    /// No more requests are sent there, and those under way may fail.
+    /// Stops sending requests to a replica. Requests in flight may fail.
     pub(crate) fn give_up(&self, name: &str) {
-        self.change(|places| {
-            let place = places.get_mut(name).unwrap();
-            (place.serving, place.given_up) = (false, place.given_up + 1);
+        self.change(|backends| {
+            let backend = backends.get_mut(name).unwrap();
+            (backend.serving, backend.given_up) = (false, backend.given_up + 1);
         });
     }
 
-    /// A replica in service, another one each turn.
+    /// Picks a replica in service, round-robin, and counts the request as in flight.
     fn enter(&self, turn: usize) -> Option<(&'static str, Place)> {
-        self.change(|places| {
-            let serving: Vec<&'static str> =
-                places.iter().filter(|(_, place)| place.serving).map(|(name, _)| *name).collect();
+        self.change(|backends| {
+            let serving: Vec<&'static str> = backends
+                .iter()
+                .filter(|(_, backend)| backend.serving)
+                .map(|(name, _)| *name)
+                .collect();
             let name = *serving.get(turn % serving.len().max(1))?;
-            let place = places.get_mut(name).unwrap();
-            place.under_way += 1;
-            Some((name, *place))
+            let backend = backends.get_mut(name).unwrap();
+            backend.in_flight += 1;
+            Some((name, *backend))
         })
     }
 
-    /// Whether the replica was given up meanwhile.
+    /// Returns whether the replica was abandoned during the request.
     fn leave(&self, name: &str, entered: Place) -> bool {
-        self.change(|places| {
-            let place = places.get_mut(name).unwrap();
-            place.under_way -= 1;
-            place.given_up != entered.given_up
+        self.change(|backends| {
+            let backend = backends.get_mut(name).unwrap();
+            backend.in_flight -= 1;
+            backend.given_up != entered.given_up
         })
     }
 }
 
-/// What the clients know in the end.
+/// The state that the clients expect, and their statistics.
 #[derive(Default)]
 pub(crate) struct Told {
-    /// Every sample that must be there.
+    /// Every sample that must be exposed.
     samples: BTreeMap<String, String>,
     slowest: Duration,
     changes: usize,
@@ -118,15 +120,15 @@ pub(crate) struct Told {
 }
 
 impl Told {
-    /// Fails unless each replica shows all that was acknowledged, nothing else, and the same bytes.
-    pub(crate) fn check(self, story: &str, cluster: &Cluster, names: &[&'static str]) {
+    /// Asserts that all replicas expose exactly the acknowledged samples, in identical bytes.
+    pub(crate) fn check(self, scenario: &str, cluster: &Cluster, names: &[&'static str]) {
         for name in names {
             let found = samples(&cluster.scrape(name), "job=\"load\"");
             assert_eq!(found, self.samples, "{name}");
         }
         cluster.agree(names);
         say(&format!(
-            "{story}: {} changes and {} scrapes succeeded, the slowest in {:?}",
+            "{scenario}: {} changes and {} scrapes succeeded, the slowest in {:?}",
             self.changes, self.scrapes, self.slowest
         ));
     }
@@ -141,7 +143,7 @@ fn samples(exposition: &str, part: &str) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// Requests that a replica in service did not answer with success, and wrong answers.
+/// Failed requests to replicas in service, and incorrect responses.
 #[derive(Default)]
 struct Failures(Mutex<Vec<String>>);
 
@@ -186,26 +188,26 @@ impl Load {
         Load { stop, changes, failures, clients }
     }
 
-    /// Waits until so many more changes have succeeded.
+    /// Waits until `count` more writes have succeeded.
     pub(crate) fn more(&self, count: usize) {
         let goal = self.changes.load(Ordering::Relaxed) + count;
-        eventually(PATIENCE, "more changes", || {
+        eventually(PATIENCE, "more writes", || {
             self.failures.none_yet();
-            let gone = self.clients.iter().any(JoinHandle::is_finished);
-            (gone || self.changes.load(Ordering::Relaxed) >= goal).then_some(())
+            let has_exited = self.clients.iter().any(JoinHandle::is_finished);
+            (has_exited || self.changes.load(Ordering::Relaxed) >= goal).then_some(())
         });
     }
 
-    /// Ends the load, fails unless every request has succeeded, and tells what the clients know.
+    /// Stops the clients, asserts that no request failed, and merges their reports.
     pub(crate) fn finish(self) -> Told {
         self.stop.store(true, Ordering::Relaxed);
         let mut all = Told::default();
         for client in self.clients {
-            let told = client.join().unwrap();
-            all.samples.extend(told.samples);
-            all.slowest = all.slowest.max(told.slowest);
-            all.changes += told.changes;
-            all.scrapes += told.scrapes;
+            let report = client.join().unwrap();
+            all.samples.extend(report.samples);
+            all.slowest = all.slowest.max(report.slowest);
+            all.changes += report.changes;
+            all.scrapes += report.scrapes;
         }
         self.failures.none_yet();
         all
@@ -218,7 +220,7 @@ struct Client {
     front: Arc<Front>,
     told: Told,
     failures: Arc<Failures>,
-    /// The highest log index that an answer has shown.
+    /// The highest log index seen in a response.
     newest: u64,
 }
 
@@ -253,8 +255,8 @@ impl Client {
         let path = format!("/metrics/job/load/client/{client}/slot/{slot}");
         let headers = [("Idempotency-Key", key.as_str())];
         let request = http::request(method, &path, &headers, body.as_bytes());
-        let answer = self.insist(method, &request, if method == "DELETE" { 202 } else { 200 });
-        self.newest = self.newest.max(index(&answer));
+        let response = self.insist(method, &request, if method == "DELETE" { 202 } else { 200 });
+        self.newest = self.newest.max(index(&response));
         let samples = &mut self.told.samples;
         if method != "POST" {
             samples.remove(&a);
@@ -267,42 +269,42 @@ impl Client {
         }
     }
 
-    /// Any replica must show what this client has done, and never go back.
+    /// Checks that a replica exposes this client's writes, and that the log index never decreases.
     fn scrape(&mut self) {
         let request = http::request("GET", "/metrics", &[], b"");
-        let answer = self.insist("GET", &request, 200);
-        let at = answer.header("X-Quorumgate-Replica").unwrap_or_default().to_owned();
-        let found = samples(&answer.text(), &format!("client=\"{}\"", self.number));
+        let response = self.insist("GET", &request, 200);
+        let at = response.header("X-Quorumgate-Replica").unwrap_or_default().to_owned();
+        let found = samples(&response.text(), &format!("client=\"{}\"", self.number));
         if found != self.told.samples {
             let expected = &self.told.samples;
             self.failures.add(format!("{at} shows {found:?}, not {expected:?}"));
         }
-        if index(&answer) < self.newest {
-            let (index, newest) = (index(&answer), self.newest);
-            self.failures.add(format!("{at} is at {index} after an answer at {newest}"));
+        if index(&response) < self.newest {
+            let (index, newest) = (index(&response), self.newest);
+            self.failures.add(format!("{at} is at index {index} after a response at {newest}"));
         }
-        self.newest = index(&answer);
+        self.newest = index(&response);
     }
 
-    /// Repeats a request until it succeeds, and notes what must not happen on the way there.
+    /// Retries a request until it succeeds, and records failures of replicas in service.
     fn insist(&mut self, method: &str, request: &[u8], success: u16) -> Response {
         let begin = Instant::now();
         loop {
-            assert!(begin.elapsed() < 2 * PATIENCE, "no replica takes {method}");
+            assert!(begin.elapsed() < 2 * PATIENCE, "no replica accepts {method}");
             self.turn += 1;
-            let Some((name, place)) = self.front.enter(self.turn) else {
+            let Some((name, backend)) = self.front.enter(self.turn) else {
                 std::thread::sleep(PAUSE);
                 continue;
             };
             let sent = Instant::now();
-            let answer = http::exchange(place.address, request);
-            let given_up = self.front.leave(name, place);
-            let failed = match answer {
-                Ok(answer) if answer.status == success => {
+            let response = http::exchange(backend.address, request);
+            let given_up = self.front.leave(name, backend);
+            let failed = match response {
+                Ok(response) if response.status == success => {
                     self.told.slowest = self.told.slowest.max(sent.elapsed());
-                    return answer;
+                    return response;
                 }
-                Ok(answer) => format!("{}: {}", answer.status, answer.text().trim_end()),
+                Ok(response) => format!("{}: {}", response.status, response.text().trim_end()),
                 Err(err) => err.to_string(),
             };
             if !given_up {
@@ -313,6 +315,6 @@ impl Client {
     }
 }
 
-fn index(answer: &Response) -> u64 {
-    answer.header("X-Quorumgate-Index").map_or(0, |index| index.parse().unwrap())
+fn index(response: &Response) -> u64 {
+    response.header("X-Quorumgate-Index").map_or(0, |index| index.parse().unwrap())
 }

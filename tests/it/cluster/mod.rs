@@ -1,8 +1,6 @@
-//! Several replicas as real processes: forming a cluster, failing, coming back, growing and
-//! shrinking, while clients push and scrape at whichever replica is in service.
+//! Clusters of real processes: bootstrap, failures, recovery and scaling, under client load.
 //!
-//! The clients know what every group must hold after each of their requests, so each scrape, at any
-//! replica, is held against that.
+//! The clients of `load` check every scrape against the writes that were acknowledged.
 
 mod bootstrap;
 mod failover;

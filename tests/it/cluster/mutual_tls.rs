@@ -1,4 +1,4 @@
-//! Mutual TLS between replicas: switched on and off and rotated under load, and whom it keeps out.
+//! Mutual TLS between replicas: enabling, disabling and rotating it under load, and rejecting peers.
 
 use std::net::TcpStream;
 
@@ -10,8 +10,8 @@ use crate::harness::keyring::Keyring;
 use crate::harness::process::{PATIENCE, Run, gate_in};
 
 const NAME: &str = "gate.prod.example";
-/// Nothing is to fail because the machine is slow.
-const CALM: &[&str] = &[
+/// Generous timeouts, so that a slow machine causes no failures.
+const RELAXED_TIMEOUTS: &[&str] = &[
     "--cluster.shutdown-delay=0s",
     "--cluster.election-timeout=1s",
     "--limits.request-timeout=18s",
@@ -19,24 +19,29 @@ const CALM: &[&str] = &[
 ];
 const RELOADED: &str = "quorumgate_config_last_reload_successful{config=\"cluster\"}";
 
-/// Writes somebody's files; the flags that name them.
-fn equip(ring: &Keyring, who: &str, trusted: &str, own: &Identity) -> String {
-    let files = [("ca", trusted), ("cert", &own.cert), ("key", &own.key)];
+/// Writes the TLS files of `owner` and returns the flags that name them.
+fn write_tls_files(
+    secrets_dir: &Keyring,
+    owner: &str,
+    trusted: &str,
+    identity: &Identity,
+) -> String {
+    let files = [("ca", trusted), ("cert", &identity.cert), ("key", &identity.key)];
     let flag = |(kind, text)| {
-        format!("--cluster.tls.{kind}-file={}", ring.put(&format!("{who}.{kind}"), text))
+        format!("--cluster.tls.{kind}-file={}", secrets_dir.put(&format!("{owner}.{kind}"), text))
     };
     files.map(flag).join(" ")
 }
 
-fn share(ring: &Keyring, who: &str, secrets: &str) -> String {
-    format!("--cluster.secret-file={}", ring.put(who, secrets))
+fn write_secret_file(secrets_dir: &Keyring, owner: &str, secrets: &str) -> String {
+    format!("--cluster.secret-file={}", secrets_dir.put(owner, secrets))
 }
 
 fn words(flags: &str) -> Vec<&str> {
     flags.split_whitespace().collect()
 }
 
-fn until_all_answer(cluster: &Cluster) {
+fn wait_until_connected(cluster: &Cluster) {
     cluster.until_ready(THREE);
     eventually(PATIENCE, "each replica to reach the others", || {
         let reaches_all =
@@ -51,13 +56,14 @@ fn backup(cluster: &Cluster, flags: &str) -> String {
 
 #[test]
 fn from_plain_to_tls_and_back_no_push_fails() {
-    let ring = Keyring::new();
-    ring.run("ctl certs .").unwrap();
-    let own = Identity { cert: ring.read("cluster.crt"), key: ring.read("cluster.key") };
-    let files = equip(&ring, "all", &ring.read("ca.crt"), &own);
-    let mut cluster = Cluster::of(THREE, CALM);
-    let front = Front::of(&cluster, THREE);
-    let load = Load::start(&front);
+    let secrets_dir = Keyring::new();
+    secrets_dir.run("ctl certs .").unwrap();
+    let identity =
+        Identity { cert: secrets_dir.read("cluster.crt"), key: secrets_dir.read("cluster.key") };
+    let files = write_tls_files(&secrets_dir, "all", &secrets_dir.read("ca.crt"), &identity);
+    let mut cluster = Cluster::of(THREE, RELAXED_TIMEOUTS);
+    let balancer = Front::of(&cluster, THREE);
+    let load = Load::start(&balancer);
     for mode in ["accept", "prefer", "require", "prefer", "accept", ""] {
         let flags = if mode.is_empty() {
             String::new()
@@ -65,34 +71,38 @@ fn from_plain_to_tls_and_back_no_push_fails() {
             format!("{files} --cluster.tls.mode={mode}")
         };
         for name in THREE {
-            front.drain(name);
+            balancer.drain(name);
             assert!(cluster.stop(name).success());
             cluster.start_with(name, &words(&flags));
             cluster.until_ready(&[name]);
-            front.open(&cluster, name);
+            balancer.open(&cluster, name);
             load.more(10);
         }
-        until_all_answer(&cluster);
-        for (flags, refused_in, why) in
+        wait_until_connected(&cluster);
+        for (flags, rejecting_mode, why) in
             [("", "require", "requires TLS"), (&files, "", "does not speak TLS")]
         {
-            if mode == refused_in {
-                ring.refuses(&backup(&cluster, flags), why);
+            if mode == rejecting_mode {
+                secrets_dir.refuses(&backup(&cluster, flags), why);
             } else {
-                ring.run(&backup(&cluster, flags)).unwrap();
+                secrets_dir.run(&backup(&cluster, flags)).unwrap();
             }
         }
     }
     load.finish().check("to TLS and back", &cluster, THREE);
 }
 
-/// Takes one replica after the other through three steps; `write` makes somebody's files of a step.
-fn rotate(ring: &Keyring, write: impl Fn(&str, usize) -> String, refusal: &str) -> Cluster {
-    let mut cluster = Cluster::prepared(THREE, CALM);
+/// Rotates credentials in three steps, one replica at a time. `write` writes the files of a step.
+fn rotate(
+    secrets_dir: &Keyring,
+    write: impl Fn(&str, usize) -> String,
+    rejection: &str,
+) -> Cluster {
+    let mut cluster = Cluster::prepared(THREE, RELAXED_TIMEOUTS);
     for name in THREE {
         cluster.start_with(name, &words(&write(name, 0)));
     }
-    until_all_answer(&cluster);
+    wait_until_connected(&cluster);
     let load = Load::start(&Front::of(&cluster, THREE));
     for step in 1..=3 {
         for name in THREE {
@@ -102,8 +112,8 @@ fn rotate(ring: &Keyring, write: impl Fn(&str, usize) -> String, refusal: &str) 
             eventually(PATIENCE, "a reload", || (reloads() > before).then_some(()));
             load.more(10);
         }
-        // New connections work as well, of who is a step behind.
-        ring.run(&backup(&cluster, &write("tool", step - 1))).unwrap();
+        // A client that is one step behind can still open new connections.
+        secrets_dir.run(&backup(&cluster, &write("tool", step - 1))).unwrap();
     }
     eventually(PATIENCE, "the old connections to be closed", || {
         let closed =
@@ -111,30 +121,32 @@ fn rotate(ring: &Keyring, write: impl Fn(&str, usize) -> String, refusal: &str) 
         // At least one from each replica to each other.
         (THREE.iter().map(closed).sum::<usize>() >= 6).then_some(())
     });
-    until_all_answer(&cluster);
+    wait_until_connected(&cluster);
     load.more(100);
     load.finish().check("rotation", &cluster, THREE);
-    ring.refuses(&backup(&cluster, &write("tool", 1)), refusal);
+    secrets_dir.refuses(&backup(&cluster, &write("tool", 1)), rejection);
     cluster
 }
 
 #[test]
 fn the_ca_is_replaced_and_no_push_fails() {
-    let (ring, old, new) = (Keyring::new(), Authority::new("old"), Authority::new("new"));
+    let (secrets_dir, old, new) = (Keyring::new(), Authority::new("old"), Authority::new("new"));
     let both = old.pem() + &new.pem();
     let trusted = [old.pem(), both.clone(), both, new.pem()];
-    let own = [old.issue(&[NAME]), new.issue_until(&[NAME], 2080)];
-    let write = |who: &str, step: usize| equip(&ring, who, &trusted[step], &own[step / 2]);
-    let cluster = rotate(&ring, write, "rejected our certificate: unknown CA");
+    let identity = [old.issue(&[NAME]), new.issue_until(&[NAME], 2080)];
+    let write = |owner: &str, step: usize| {
+        write_tls_files(&secrets_dir, owner, &trusted[step], &identity[step / 2])
+    };
+    let cluster = rotate(&secrets_dir, write, "rejected our certificate: unknown CA");
 
     let server = cluster.server("g1");
     for (bad, why) in [
-        (Identity { key: own[0].key.clone(), ..new.issue(&[NAME]) }, "does not belong"),
+        (Identity { key: identity[0].key.clone(), ..new.issue(&[NAME]) }, "does not belong"),
         (old.issue(&[NAME]), "g1.cert: its certificate is signed by an unknown CA"),
         (new.issue_until(&[NAME], 2001), "is expired"),
         (new.issue(&["gate.staging.example"]), "has a different name"),
     ] {
-        equip(&ring, "g1", &new.pem(), &bad);
+        write_tls_files(&secrets_dir, "g1", &new.pem(), &bad);
         server.until_said(why);
     }
     assert_eq!(server.metric(RELOADED), Some(0.0));
@@ -147,28 +159,32 @@ fn the_ca_is_replaced_and_no_push_fails() {
 
 #[test]
 fn the_secret_is_replaced_and_no_push_fails() {
-    let ring = Keyring::new();
-    let [old, new] = [(); 2].map(|()| ring.run("ctl secret").unwrap());
+    let secrets_dir = Keyring::new();
+    let [old, new] = [(); 2].map(|()| secrets_dir.run("ctl secret").unwrap());
     let steps = [old.clone(), format!("{old}{new}"), format!("{new}{old}"), new.clone()];
-    let cluster = rotate(&ring, |who, step| share(&ring, who, &steps[step]), "a different secret");
-    let said = cluster.server("g1").until_said("a different secret");
-    assert!(!said.contains(old.trim()) && !said.contains(new.trim()));
+    let cluster = rotate(
+        &secrets_dir,
+        |owner, step| write_secret_file(&secrets_dir, owner, &steps[step]),
+        "a different secret",
+    );
+    let log = cluster.server("g1").until_said("a different secret");
+    assert!(!log.contains(old.trim()) && !log.contains(new.trim()));
 }
 
 #[test]
-fn a_replica_with_the_wrong_certificate_is_refused_and_all_say_why() {
-    let (ring, company, foreign) =
+fn a_replica_with_the_wrong_certificate_is_rejected_and_both_sides_log_why() {
+    let (secrets_dir, company, foreign) =
         (Keyring::new(), Authority::new("company"), Authority::new("other"));
     let (ca, good) = (company.pem(), company.issue(&[NAME]));
-    let mut cluster = Cluster::prepared(THREE, CALM);
+    let mut cluster = Cluster::prepared(THREE, RELAXED_TIMEOUTS);
     for name in THREE {
-        cluster.start_with(name, &words(&equip(&ring, name, &ca, &good)));
+        cluster.start_with(name, &words(&write_tls_files(&secrets_dir, name, &ca, &good)));
     }
-    until_all_answer(&cluster);
-    // It trusts the others, so that it is they who refuse, as callers and when called.
+    wait_until_connected(&cluster);
+    // g3 trusts the others, so the rejection comes from them, on outgoing and incoming connections.
     let trusted = company.pem() + &foreign.pem();
     let allowed = format!("--cluster.tls.allowed-name={NAME},gate.staging.example,*.prod.example");
-    for (own, why, hears) in [
+    for (identity, why, peer_error) in [
         (foreign.issue(&[NAME]), "is signed by an unknown CA", "unknown CA"),
         (
             company.issue(&["gate.staging.example"]),
@@ -183,39 +199,44 @@ fn a_replica_with_the_wrong_certificate_is_refused_and_all_say_why() {
         ),
     ] {
         cluster.kill("g3");
-        cluster
-            .start_with("g3", &words(&format!("{} {allowed}", equip(&ring, "g3", &trusted, &own))));
+        cluster.start_with(
+            "g3",
+            &words(&format!(
+                "{} {allowed}",
+                write_tls_files(&secrets_dir, "g3", &trusted, &identity)
+            )),
+        );
         for side in ["with a caller", "with a peer"] {
             eventually(PATIENCE, &format!("{side}: {why}"), || {
-                let said = cluster.server("g1").stderr();
-                said.lines().any(|line| line.contains(side) && line.contains(why)).then_some(())
+                let log = cluster.server("g1").stderr();
+                log.lines().any(|line| line.contains(side) && line.contains(why)).then_some(())
             });
         }
-        eventually(PATIENCE, &format!("the signs to say: {why}"), || {
+        eventually(PATIENCE, &format!("the health signals to report: {why}"), || {
             let (ready, troubles) =
                 (cluster.ready("g3"), cluster.status("g1")["troubles"].to_string());
-            (troubles.contains(why) && ready.status == 503 && ready.text().contains(hears))
+            (troubles.contains(why) && ready.status == 503 && ready.text().contains(peer_error))
                 .then_some(())
         });
-        cluster.server("g3").until_said(hears);
+        cluster.server("g3").until_said(peer_error);
     }
-    // Who says nothing holds up nobody's handshake.
+    // Silent connections do not block other handshakes.
     let _silent = [(); 20].map(|()| TcpStream::connect(cluster.address("g3")).unwrap());
-    equip(&ring, "g3", &ca, &good);
-    until_all_answer(&cluster);
+    write_tls_files(&secrets_dir, "g3", &ca, &good);
+    wait_until_connected(&cluster);
     cluster.push("g3", "job/back", "a 1\n");
     cluster.agree(THREE);
 
     let port = cluster.address("g1");
     let bare = format!("ctl ready --endpoint {port} --tls.ca-file g1.ca --tls.server-name {NAME}");
-    ring.run(&bare).unwrap_err();
+    secrets_dir.run(&bare).unwrap_err();
     cluster.server("g1").until_said("presented no certificate");
 }
 
 #[test]
-fn a_plain_replica_hears_why_it_cannot_join() {
-    let ring = Keyring::new();
-    let secret = share(&ring, "secret", &ring.run("ctl secret").unwrap());
+fn a_replica_without_tls_logs_why_it_cannot_join() {
+    let secrets_dir = Keyring::new();
+    let secret = write_secret_file(&secrets_dir, "secret", &secrets_dir.run("ctl secret").unwrap());
     let mut cluster = Cluster::of(&["g1"], &[&secret]);
     cluster.start_with("g2", &["--cluster.secret-file=", "--cluster.bootstrap-expect=0"]);
     for name in ["g1", "g2"] {
@@ -225,22 +246,25 @@ fn a_plain_replica_hears_why_it_cannot_join() {
 }
 
 #[test]
-fn a_replica_does_not_start_with_files_that_cannot_work() {
-    let (ring, ca) = (Keyring::new(), Authority::new("company"));
-    let named = |who, names| equip(&ring, who, &ca.pem(), &ca.issue(names));
-    ring.run("ctl certs . --client ci").unwrap();
-    let client = Identity { cert: ring.read("client-ci.crt"), key: ring.read("client-ci.key") };
+fn startup_fails_with_unusable_tls_files() {
+    let (secrets_dir, ca) = (Keyring::new(), Authority::new("company"));
+    let named = |owner, names| write_tls_files(&secrets_dir, owner, &ca.pem(), &ca.issue(names));
+    secrets_dir.run("ctl certs . --client ci").unwrap();
+    let client = Identity {
+        cert: secrets_dir.read("client-ci.crt"),
+        key: secrets_dir.read("client-ci.key"),
+    };
     for (flags, why) in [
         (named("a", &["gate", NAME]), "set --cluster.tls.allowed-name"),
         (named("b", &["*.example.com"]), "set --cluster.tls.allowed-name"),
         (named("c", &["127.0.0.1"]), "has no DNS subject alternative name"),
         (named("d", &[NAME]) + " --cluster.tls.allowed-name=other", "not a cluster member"),
-        (equip(&ring, "e", &ring.read("ca.crt"), &client), "server auth"),
-        (share(&ring, "f", "short"), "at least 32"),
-        (format!("--cluster.secret-file={}", ring.path("absent")), "absent: No such file"),
+        (write_tls_files(&secrets_dir, "e", &secrets_dir.read("ca.crt"), &client), "server auth"),
+        (write_secret_file(&secrets_dir, "f", "short"), "at least 32"),
+        (format!("--cluster.secret-file={}", secrets_dir.path("absent")), "absent: No such file"),
     ] {
         let flags = format!("{flags} --cluster.listen-address=127.0.0.1:0");
-        let mut run = Run::start(gate_in(ring.path("").as_ref(), &words(&flags)));
+        let mut run = Run::start(gate_in(secrets_dir.path("").as_ref(), &words(&flags)));
         assert_eq!(run.wait().code(), Some(1));
         assert!(run.stderr().contains(why), "{}", run.stderr());
     }

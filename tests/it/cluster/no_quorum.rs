@@ -1,5 +1,4 @@
-//! Most of the replicas are gone: what is left says so in time, promises nothing, and goes on as soon
-//! as one of them is back.
+//! Without a quorum, the surviving replica fails requests promptly, and recovers when a peer returns.
 
 use std::time::{Duration, Instant};
 
@@ -10,23 +9,23 @@ use crate::harness::{eventually, say};
 
 const FLAGS: &[&str] =
     &["--web.enable-admin-api", "--limits.request-timeout=2s", "--read.timeout=2s"];
-/// The deadline, and what a busy machine adds to it.
+/// The request timeout, plus slack for a busy machine.
 const IN_TIME: Duration = Duration::from_secs(4);
 
 fn timed(cluster: &Cluster, name: &str, request: &[u8]) -> Response {
     let begin = Instant::now();
-    let answer = http::exchange(cluster.server(name).addr(), request).unwrap();
-    assert!(begin.elapsed() < IN_TIME, "{:?}: {}", begin.elapsed(), answer.text());
-    answer
+    let response = http::exchange(cluster.server(name).addr(), request).unwrap();
+    assert!(begin.elapsed() < IN_TIME, "{:?}: {}", begin.elapsed(), response.text());
+    response
 }
 
-/// A request that must be refused for want of a quorum; the text of the refusal.
-fn refused(cluster: &Cluster, name: &str, request: &[u8]) -> String {
-    let answer = timed(cluster, name, request);
-    assert_eq!(answer.status, 503, "{}", answer.text());
-    assert_eq!(answer.header("Retry-After"), Some("1"));
-    assert!(!answer.text().contains("voters:["), "innards: {}", answer.text());
-    answer.text()
+/// Sends a request that must fail for lack of a quorum, and returns the error text.
+fn expect_no_quorum(cluster: &Cluster, name: &str, request: &[u8]) -> String {
+    let response = timed(cluster, name, request);
+    assert_eq!(response.status, 503, "{}", response.text());
+    assert_eq!(response.header("Retry-After"), Some("1"));
+    assert!(!response.text().contains("voters:["), "internal state leaked: {}", response.text());
+    response.text()
 }
 
 fn put(key: &str, value: u32) -> Vec<u8> {
@@ -38,45 +37,47 @@ fn scrape(query: &str) -> Vec<u8> {
     http::request("GET", &format!("/metrics{query}"), &[], b"")
 }
 
-/// Leaves one replica, which led or did not.
-fn one_is_left(led: bool) {
+/// Kills all replicas but one, which is the leader if `was_leader`.
+fn check_sole_survivor(was_leader: bool) {
     let mut cluster = Cluster::of(THREE, FLAGS);
     cluster.push("g1", "job/j", "a 1\n");
     cluster.agree(THREE);
-    let last = if led { cluster.leader() } else { cluster.follower() };
+    let last = if was_leader { cluster.leader() } else { cluster.follower() };
     let others: Vec<&str> = THREE.iter().copied().filter(|name| *name != last).collect();
     for name in &others {
         cluster.kill(name);
     }
 
-    // At once, before anybody can know who is gone.
-    let first = refused(&cluster, last, &put("one", 2));
-    say(&format!("{last} without the others, led before: {led}: {}", first.trim_end()));
+    // Push immediately, before the failures are detected.
+    let first = expect_no_quorum(&cluster, last, &put("one", 2));
+    say(&format!("{last} without the others, was leader: {was_leader}: {}", first.trim_end()));
     let unknown = first.contains("it is unknown whether it will take effect");
     assert!(unknown || first.contains("no quorum"), "{first}");
 
-    // A moment later it knows.
+    // Soon after, the errors report the unreachable voters.
     for request in [put("one", 2), scrape(""), http::request("DELETE", "/metrics/job/j", &[], b"")]
     {
         eventually(PATIENCE, "the count of voters", || {
-            refused(&cluster, last, &request).contains("1 of 3 voters reachable").then_some(())
+            expect_no_quorum(&cluster, last, &request)
+                .contains("1 of 3 voters reachable")
+                .then_some(())
         });
     }
-    let text = refused(&cluster, last, &scrape("?consistency=linearizable"));
+    let text = expect_no_quorum(&cluster, last, &scrape("?consistency=linearizable"));
     assert!(others.iter().all(|name| text.contains(&format!("{name}: "))), "{text}");
-    refused(&cluster, last, &http::request("GET", "/api/v1/metrics", &[], b""));
-    refused(&cluster, last, &http::request("PUT", "/api/v1/admin/wipe", &[], b""));
+    expect_no_quorum(&cluster, last, &http::request("GET", "/api/v1/metrics", &[], b""));
+    expect_no_quorum(&cluster, last, &http::request("PUT", "/api/v1/admin/wipe", &[], b""));
 
-    // Whoever can do with less is served, with the age.
+    // Stale reads are still served, with their age in a header.
     let stale = timed(&cluster, last, &scrape("?consistency=stale&max_staleness=1h"));
     assert_eq!(stale.status, 200, "{}", stale.text());
     let age: f64 = stale.header("X-Quorumgate-Staleness").unwrap().parse().unwrap();
     assert!(age > 1.0, "{age}");
     assert!(stale.text().contains("a{instance=\"\",job=\"j\"} 1\n"), "{}", stale.text());
-    let text = refused(&cluster, last, &scrape("?consistency=stale&max_staleness=1s"));
+    let text = expect_no_quorum(&cluster, last, &scrape("?consistency=stale&max_staleness=1s"));
     assert!(text.contains("max_staleness"), "{text}");
 
-    // The process is sound, and should not be sent requests.
+    // The replica is healthy but not ready.
     eventually(PATIENCE, "the replica not to be ready", || {
         let ready = cluster.ready(last);
         (ready.status == 503 && ready.text().contains("leader: failed")).then_some(())
@@ -85,25 +86,25 @@ fn one_is_left(led: bool) {
     assert_eq!(cluster.status(last)["healthy"], false);
 
     cluster.start(others[0]);
-    let there = [last, others[0]];
-    cluster.until_ready(&there);
-    // The outcome of the push may have been unknown; repeated under its key it takes effect once.
+    let running = [last, others[0]];
+    cluster.until_ready(&running);
+    // The first push may have had an unknown outcome; a retry with its key takes effect once.
     assert_eq!(timed(&cluster, others[0], &put("two", 3)).status, 200);
     assert_eq!(timed(&cluster, last, &put("one", 2)).status, 200);
     let value = |name| cluster.scrape(name).contains("a{instance=\"\",job=\"j\"} 3\n");
-    let (here, there_too) = (value(last), value(others[0]));
-    assert_eq!(here, there_too);
-    // Known not to have been proposed, it is the newer of the two.
-    assert!(unknown || !here, "{first}");
+    let (on_survivor, on_peer) = (value(last), value(others[0]));
+    assert_eq!(on_survivor, on_peer);
+    // If the first attempt was never proposed, its retry is the newer of the two pushes.
+    assert!(unknown || !on_survivor, "{first}");
     cluster.push(last, "job/after", "a 1\n");
-    cluster.agree(&there);
+    cluster.agree(&running);
     cluster.start(others[1]);
     cluster.until_ready(THREE);
     cluster.agree(THREE);
 }
 
 #[test]
-fn scrapes_may_be_stale_unless_they_ask_for_more() {
+fn stale_reads_by_default_work_without_a_quorum() {
     let flags = ["--read.consistency=stale", "--read.max-staleness=1h", "--read.timeout=2s"];
     let mut cluster = Cluster::of(THREE, &flags);
     cluster.push("g1", "job/j", "a 1\n");
@@ -113,26 +114,25 @@ fn scrapes_may_be_stale_unless_they_ask_for_more() {
         cluster.kill(name);
     }
     for path in ["/metrics", "/api/v1/metrics"] {
-        let answer = timed(&cluster, last, &http::request("GET", path, &[], b""));
-        assert_eq!(answer.status, 200, "{}", answer.text());
-        assert!(answer.header("X-Quorumgate-Staleness").is_some(), "{path}");
+        let response = timed(&cluster, last, &http::request("GET", path, &[], b""));
+        assert_eq!(response.status, 200, "{}", response.text());
+        assert!(response.header("X-Quorumgate-Staleness").is_some(), "{path}");
     }
-    refused(&cluster, last, &scrape("?consistency=linearizable"));
+    expect_no_quorum(&cluster, last, &scrape("?consistency=linearizable"));
 }
 
 #[test]
-fn a_leader_without_followers_refuses_in_time() {
-    one_is_left(true);
+fn a_leader_without_followers_fails_requests_promptly() {
+    check_sole_survivor(true);
 }
 
 #[test]
-fn a_follower_without_a_leader_refuses_in_time() {
-    one_is_left(false);
+fn a_follower_without_a_leader_fails_requests_promptly() {
+    check_sole_survivor(false);
 }
 
-/// The time that a request waits for its turn is not given to it again afterwards.
 #[test]
-fn a_turn_that_comes_late() {
+fn time_spent_queued_counts_toward_the_request_timeout() {
     let flags = &["--limits.concurrent-requests=1", "--limits.request-timeout=4s"];
     let mut cluster = Cluster::of(THREE, flags);
     cluster.kill("g2");
@@ -140,11 +140,11 @@ fn a_turn_that_comes_late() {
     let (cluster, begin) = (&cluster, Instant::now());
     std::thread::scope(|scope| {
         let first = scope.spawn(|| cluster.send("g1", "PUT", "/metrics/job/a", "a 1\n").status);
-        // It has time left when the first one gives up.
+        // The second request still has time left when the first one times out.
         std::thread::sleep(Duration::from_secs(1));
         let second = cluster.send("g1", "PUT", "/metrics/job/b", "b 1\n");
         assert_eq!((first.join().unwrap(), second.status), (503, 503), "{}", second.text());
     });
-    let answered = begin.elapsed();
-    assert!(answered < Duration::from_secs(7), "{answered:?}");
+    let elapsed = begin.elapsed();
+    assert!(elapsed < Duration::from_secs(7), "{elapsed:?}");
 }

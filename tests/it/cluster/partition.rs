@@ -1,12 +1,11 @@
-//! Links between replicas are cut, over real sockets: whoever has a quorum goes on, and whoever has
-//! none promises nothing.
+//! Network partitions over real sockets: the majority stays available, the minority fails requests.
 
 use super::load::{Front, Load};
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::process::PATIENCE;
 
-/// Changes between two events.
+/// Writes between two events.
 const SOME: usize = 40;
 const FLAGS: &[&str] = &["--limits.request-timeout=6s", "--read.timeout=3s"];
 
@@ -14,53 +13,53 @@ fn others(name: &str) -> Vec<&'static str> {
     THREE.iter().copied().filter(|other| *other != name).collect()
 }
 
-/// A push that is refused for want of a quorum, once the replica knows.
-fn until_refused(cluster: &Cluster, name: &str) {
-    eventually(PATIENCE * 2, "a refusal that names the voters", || {
-        let answer = cluster.send(name, "PUT", "/metrics/job/minority", "c 1\n");
-        assert_eq!(answer.status, 503, "{}", answer.text());
-        answer.text().contains("1 of 3 voters reachable").then_some(())
+/// Waits until a replica rejects pushes with an error that reports the lost quorum.
+fn wait_for_no_quorum(cluster: &Cluster, name: &str) {
+    eventually(PATIENCE * 2, "an error with the voter count", || {
+        let response = cluster.send(name, "PUT", "/metrics/job/minority", "c 1\n");
+        assert_eq!(response.status, 503, "{}", response.text());
+        response.text().contains("1 of 3 voters reachable").then_some(())
     });
     let scrape = cluster.send(name, "GET", "/metrics", "");
     assert_eq!(scrape.status, 503, "{}", scrape.text());
 }
 
 #[test]
-fn a_replica_that_is_cut_off_promises_nothing_and_the_others_go_on() {
+fn an_isolated_replica_fails_requests_and_the_majority_stays_available() {
     let cluster = Cluster::linked(THREE, FLAGS);
-    let front = Front::of(&cluster, THREE);
-    let load = Load::start(&front);
+    let balancer = Front::of(&cluster, THREE);
+    let load = Load::start(&balancer);
     // The leader, then a follower.
-    for leads in [true, false] {
+    for is_leader in [true, false] {
         load.more(SOME);
-        let lonely = if leads { cluster.leader() } else { cluster.follower() };
-        let rest = others(lonely);
-        front.drain(lonely);
-        cluster.isolate(lonely);
+        let isolated = if is_leader { cluster.leader() } else { cluster.follower() };
+        let rest = others(isolated);
+        balancer.drain(isolated);
+        cluster.isolate(isolated);
         let leader = cluster.leader_among(&rest);
-        assert_ne!(leader, lonely);
+        assert_ne!(leader, isolated);
         load.more(SOME);
-        until_refused(&cluster, lonely);
+        wait_for_no_quorum(&cluster, isolated);
         load.more(SOME);
         cluster.links().heal();
-        cluster.until_ready(&[lonely]);
+        cluster.until_ready(&[isolated]);
         cluster.leader_among(THREE);
-        front.open(&cluster, lonely);
+        balancer.open(&cluster, isolated);
     }
     load.more(SOME);
     load.finish().check("isolated replicas", &cluster, THREE);
 }
 
 #[test]
-fn a_leader_whose_words_do_not_arrive_is_replaced() {
+fn a_leader_that_cannot_send_is_replaced() {
     let cluster = Cluster::linked(THREE, FLAGS);
-    let front = Front::of(&cluster, THREE);
-    let load = Load::start(&front);
+    let balancer = Front::of(&cluster, THREE);
+    let load = Load::start(&balancer);
     load.more(SOME);
     let old = cluster.leader();
     let rest = others(old);
-    front.drain(old);
-    // It hears the others all the while.
+    balancer.drain(old);
+    // The leader still receives messages.
     for name in &rest {
         cluster.links().cut(old, name);
     }
@@ -72,19 +71,18 @@ fn a_leader_whose_words_do_not_arrive_is_replaced() {
     load.more(SOME);
     cluster.links().heal();
     cluster.until_ready(&[old]);
-    front.open(&cluster, old);
+    balancer.open(&cluster, old);
     load.more(SOME);
-    load.finish().check("a mute leader", &cluster, THREE);
+    load.finish().check("a leader that cannot send", &cluster, THREE);
 }
 
-/// Two followers that do not reach each other have no reason to trouble anybody.
 #[test]
-fn a_cut_between_followers_is_not_noticed() {
-    // Nobody else is to lead because the machine is slow: the one without a way to it would notice.
+fn a_partition_between_followers_does_not_affect_clients() {
+    // A slow machine must not cause an election: one follower could not reach the new leader.
     let flags = [FLAGS, &["--cluster.election-timeout=10s", "--cluster.heartbeat-interval=200ms"]];
     let cluster = Cluster::linked(THREE, &flags.concat());
-    let front = Front::of(&cluster, THREE);
-    let load = Load::start(&front);
+    let balancer = Front::of(&cluster, THREE);
+    let load = Load::start(&balancer);
     load.more(SOME);
     let leader = cluster.leader();
     let term = cluster.status(leader)["term"].clone();
@@ -93,9 +91,9 @@ fn a_cut_between_followers_is_not_noticed() {
     cluster.links().cut(followers[1], followers[0]);
     load.more(SOME);
     for (at, name) in [(0, 1), (1, 0)] {
-        eventually(PATIENCE, "the cut to be seen", || {
-            let seen = cluster.member(followers[at], followers[name], "reachable");
-            (seen == false).then_some(())
+        eventually(PATIENCE, "the partition to be detected", || {
+            let reachable = cluster.member(followers[at], followers[name], "reachable");
+            (reachable == false).then_some(())
         });
     }
     load.more(SOME);
@@ -105,21 +103,21 @@ fn a_cut_between_followers_is_not_noticed() {
     load.finish().check("a cut between followers", &cluster, THREE);
 }
 
-/// Who has stood for election in vain costs nobody the lead when it comes back.
+/// The failed candidacies of an isolated follower must not depose the leader later.
 #[test]
-fn a_follower_that_comes_back_disturbs_nobody() {
-    // The machine may be slow, and yet nobody else is to lead for that.
+fn a_returning_follower_causes_no_election() {
+    // A slow machine must not cause an election.
     let flags = [FLAGS, &["--cluster.election-timeout=3s", "--cluster.heartbeat-interval=100ms"]];
     let cluster = Cluster::linked(THREE, &flags.concat());
     let leader = cluster.leader();
     let term = cluster.status(leader)["term"].clone();
-    let lonely = others(leader)[0];
-    cluster.isolate(lonely);
-    eventually(PATIENCE, "the follower to miss its leader", || {
-        cluster.ready(lonely).text().contains("leader: failed").then_some(())
+    let isolated = others(leader)[0];
+    cluster.isolate(isolated);
+    eventually(PATIENCE, "the follower to lose its leader", || {
+        cluster.ready(isolated).text().contains("leader: failed").then_some(())
     });
-    until_refused(&cluster, lonely);
+    wait_for_no_quorum(&cluster, isolated);
     cluster.links().heal();
-    cluster.until_ready(&[lonely]);
+    cluster.until_ready(&[isolated]);
     assert_eq!((cluster.leader(), &cluster.status(leader)["term"]), (leader, &term));
 }

@@ -1,4 +1,4 @@
-//! Asks replicas all the while, as a load balancer does, whether requests should be sent to them.
+//! Polls the readiness of replicas, as a load balancer does.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,20 +10,20 @@ use crate::harness::http;
 
 const POLL: Duration = Duration::from_millis(10);
 
-/// Replicas that are to be ready as long as it lasts.
+/// Background threads that check that replicas stay ready.
 pub(crate) struct Readiness {
-    over: Arc<AtomicBool>,
-    asking: Vec<JoinHandle<usize>>,
+    stop: Arc<AtomicBool>,
+    pollers: Vec<JoinHandle<usize>>,
 }
 
 impl Readiness {
     pub(crate) fn of(cluster: &Cluster, names: &[&'static str]) -> Readiness {
-        let over = Arc::new(AtomicBool::new(false));
-        let asking = names.iter().map(|name| {
-            let (name, address, over) = (*name, cluster.server(name).addr(), Arc::clone(&over));
+        let stop = Arc::new(AtomicBool::new(false));
+        let pollers = names.iter().map(|name| {
+            let (name, address, stop) = (*name, cluster.server(name).addr(), Arc::clone(&stop));
             std::thread::spawn(move || {
                 let mut count = 0;
-                while !over.load(Ordering::Relaxed) {
+                while !stop.load(Ordering::Relaxed) {
                     let ready = http::send(address, "GET", "/-/ready", b"");
                     assert_eq!(ready.status, 200, "{name}: {}", ready.text());
                     count += 1;
@@ -32,14 +32,14 @@ impl Readiness {
                 count
             })
         });
-        Readiness { asking: asking.collect(), over }
+        Readiness { pollers: pollers.collect(), stop }
     }
 
-    /// Fails if one of them ever said that it is not.
+    /// Stops polling, and fails if a replica was ever not ready.
     pub(crate) fn held(self) {
-        self.over.store(true, Ordering::Relaxed);
-        for asking in self.asking {
-            assert!(asking.join().unwrap() > 0, "nobody was asked");
+        self.stop.store(true, Ordering::Relaxed);
+        for poller in self.pollers {
+            assert!(poller.join().unwrap() > 0, "no probe was sent");
         }
     }
 }

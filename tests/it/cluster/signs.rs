@@ -1,5 +1,4 @@
-//! What replicas say of their health holds: `/-/ready`, the status, the metrics and refusals name the same
-//! trouble, within seconds.
+//! `/-/ready`, the status, self-metrics and errors report the same health issue within seconds.
 
 use std::time::{Duration, Instant};
 
@@ -16,29 +15,29 @@ const FLAGS: &[&str] = &[
     "--read.timeout=1s",
     "--cluster.shutdown-delay=0s",
 ];
-/// More than any disk has: entries of the log are not taken, and the leader is heard all the same.
+/// More than any disk has: the replica rejects log entries but still receives heartbeats.
 const DISK_NEVER_FREE: &str = "--limits.disk-free-bytes=281474976710656";
 
 fn others(name: &str) -> Vec<&'static str> {
     THREE.iter().copied().filter(|other| *other != name).collect()
 }
 
-/// Waits until a replica's own metrics say that this is wrong.
-fn until_troubled(cluster: &Cluster, at: &str, reason: &str, severity: &str) {
+/// Waits until a replica's self-metrics report this health issue.
+fn wait_for_issue(cluster: &Cluster, at: &str, reason: &str, severity: &str) {
     let series = format!("quorumgate_trouble{{reason=\"{reason}\",severity=\"{severity}\"}} 1\n");
-    eventually(PATIENCE, &format!("{at} to say {reason}"), || {
-        let told = cluster.send(at, "GET", "/-/metrics", "").text();
-        told.contains(&series).then_some(())
+    eventually(PATIENCE, &format!("{at} to report {reason}"), || {
+        let output = cluster.send(at, "GET", "/-/metrics", "").text();
+        output.contains(&series).then_some(())
     });
 }
 
 fn metric(cluster: &Cluster, at: &str, name: &str) -> String {
-    let told = cluster.send(at, "GET", "/-/metrics", "").text();
-    let line = told.lines().find_map(|line| line.strip_prefix(name));
+    let output = cluster.send(at, "GET", "/-/metrics", "").text();
+    let line = output.lines().find_map(|line| line.strip_prefix(name));
     line.unwrap_or_else(|| panic!("{name} is missing")).trim().to_owned()
 }
 
-/// The worst trouble in the status, and what to do about it.
+/// The text and remedy of the most severe health issue in the status.
 fn worst(cluster: &Cluster, at: &str) -> (String, String) {
     let status = cluster.status(at);
     let worst = &status["troubles"][0];
@@ -48,12 +47,12 @@ fn worst(cluster: &Cluster, at: &str) -> (String, String) {
 
 fn ctl_status(cluster: &Cluster, at: &str, more: &[&str]) -> (Option<i32>, String) {
     let url = format!("http://{}", cluster.server(at).addr());
-    let told = ctl(&[&["status", "--endpoint", &url], more].concat());
-    (told.status.code(), out(&told) + &String::from_utf8_lossy(&told.stderr))
+    let output = ctl(&[&["status", "--endpoint", &url], more].concat());
+    (output.status.code(), out(&output) + &String::from_utf8_lossy(&output.stderr))
 }
 
 #[test]
-fn all_signs_tell_of_one_lost_voter_and_then_of_no_quorum() {
+fn all_signals_report_a_lost_voter_and_then_a_lost_quorum() {
     let mut cluster = Cluster::of(THREE, FLAGS);
     cluster.push("g1", "job/a", "a 1\n");
     cluster.agree(THREE);
@@ -62,21 +61,21 @@ fn all_signs_tell_of_one_lost_voter_and_then_of_no_quorum() {
     let [first, second] = others(last)[..] else { panic!() };
 
     cluster.kill(first);
-    until_troubled(&cluster, last, "member_down", "warning");
-    until_troubled(&cluster, second, "member_down", "warning");
-    assert_eq!(ctl_status(&cluster, last, &[]).0, Some(0), "it works");
-    let (code, told) = ctl_status(&cluster, second, &["--check"]);
-    assert_eq!(code, Some(5), "{told}");
+    wait_for_issue(&cluster, last, "member_down", "warning");
+    wait_for_issue(&cluster, second, "member_down", "warning");
+    assert_eq!(ctl_status(&cluster, last, &[]).0, Some(0), "the cluster is available");
+    let (code, output) = ctl_status(&cluster, second, &["--check"]);
+    assert_eq!(code, Some(5), "{output}");
     for part in [&format!("{first}: no answer since 20"), &format!("ctl member remove {first}")] {
-        assert!(told.contains(part), "{part}: {told}");
+        assert!(output.contains(part), "{part}: {output}");
     }
     assert_eq!(cluster.status(second)["failure_tolerance"], 0);
-    assert_eq!(cluster.member(second, first, "match_index"), Value::Null, "nobody knows");
+    assert_eq!(cluster.member(second, first, "match_index"), Value::Null, "only the leader knows");
     cluster.push(last, "job/b", "a 1\n");
 
     let killed = Instant::now();
     cluster.kill(second);
-    until_troubled(&cluster, last, "no_quorum", "critical");
+    wait_for_issue(&cluster, last, "no_quorum", "critical");
     assert!(killed.elapsed() < Duration::from_secs(20), "{:?}", killed.elapsed());
     assert_eq!(metric(&cluster, last, "quorumgate_has_leader"), "0");
     assert_eq!(metric(&cluster, last, "quorumgate_cluster_voters_reachable"), "1");
@@ -85,17 +84,17 @@ fn all_signs_tell_of_one_lost_voter_and_then_of_no_quorum() {
     assert!(remedy.contains("again, with their disks"), "{remedy}");
     let body = cluster.send(last, "PUT", "/metrics/job/c", "a 1\n").text();
     assert!(body.contains("1 of 3 voters reachable") && !body.contains("recover"), "{body}");
-    let not_ready = eventually(PATIENCE, "it not to be ready", || {
+    let not_ready = eventually(PATIENCE, "the replica not to be ready", || {
         let ready = cluster.ready(last);
         (ready.status == 503).then(|| ready.text())
     });
     let (code, status) = ctl_status(&cluster, last, &[]);
     assert_eq!(code, Some(3), "{status}");
     cluster.server(last).until_said("reason=no_quorum");
-    for told in [not_ready, status] {
-        assert!(told.contains(&text) && told.contains(&remedy), "{text}; {remedy}\n{told}");
+    for output in [not_ready, status] {
+        assert!(output.contains(&text) && output.contains(&remedy), "{text}; {remedy}\n{output}");
     }
-    // Balancers that probe in another way are told the same.
+    // Probes with other methods get the same status.
     for method in ["HEAD", "OPTIONS"] {
         assert_eq!(cluster.send(last, method, "/-/ready", "").status, 503, "{method}");
     }
@@ -114,7 +113,7 @@ fn a_voter_with_a_full_disk_does_not_count() {
     cluster.kill(full);
     cluster.start_with(full, &[DISK_NEVER_FREE]);
     let leader = cluster.leader_among(&others(full));
-    until_troubled(&cluster, leader, "member_down", "warning");
+    wait_for_issue(&cluster, leader, "member_down", "warning");
     let status = cluster.status(leader);
     assert_eq!((&status["healthy"], &status["failure_tolerance"]), (&true.into(), &0.into()));
     eventually(PATIENCE, "its disk to be full", || {
@@ -124,25 +123,25 @@ fn a_voter_with_a_full_disk_does_not_count() {
 
     let third = others(full).into_iter().find(|name| *name != leader).unwrap();
     cluster.kill(third);
-    let refused = cluster.send(leader, "PUT", "/metrics/job/c", "a 1\n");
-    assert_eq!(refused.status, 503, "{}", refused.text());
-    until_troubled(&cluster, leader, "no_quorum", "critical");
-    until_troubled(&cluster, full, "no_quorum", "critical");
+    let rejected = cluster.send(leader, "PUT", "/metrics/job/c", "a 1\n");
+    assert_eq!(rejected.status, 503, "{}", rejected.text());
+    wait_for_issue(&cluster, leader, "no_quorum", "critical");
+    wait_for_issue(&cluster, full, "no_quorum", "critical");
     cluster.server(leader).until_said("reason=no_quorum");
     assert_eq!(ctl_status(&cluster, leader, &[]).0, Some(3));
     let waits: f64 = metric(&cluster, leader, "quorumgate_uncommitted_seconds").parse().unwrap();
-    assert!(waits > 0.0, "a push waits");
-    // Scrapes still work, and nobody else takes pushes either.
+    assert!(waits > 0.0, "a push is uncommitted");
+    // The leader stays ready: scrapes still work, and no other replica accepts pushes either.
     assert_eq!(cluster.send(leader, "GET", "/metrics", "").status, 200);
     assert_eq!(cluster.ready(leader).status, 200);
 
-    // Who leads anew commits nothing in its term, and knows no more than that.
+    // After a restart, the leader commits nothing in its term, so it cannot serve reads.
     cluster.kill(leader);
     cluster.start(leader);
-    eventually(PATIENCE, "it to lead again", || {
+    eventually(PATIENCE, "the replica to lead again", || {
         (metric(&cluster, leader, "quorumgate_is_leader ") == "1").then_some(())
     });
-    until_troubled(&cluster, leader, "no_quorum", "critical");
+    wait_for_issue(&cluster, leader, "no_quorum", "critical");
     assert_eq!(cluster.send(leader, "GET", "/metrics", "").status, 503);
     let ready = cluster.ready(leader);
     assert_eq!(ready.status, 503);
@@ -150,88 +149,88 @@ fn a_voter_with_a_full_disk_does_not_count() {
 }
 
 #[test]
-fn who_is_removed_while_it_runs_says_so() {
+fn a_replica_removed_while_running_reports_it() {
     let cluster = Cluster::of(THREE, FLAGS);
     cluster.push("g1", "job/a", "a 1\n");
-    let (leader, gone) = (cluster.leader(), cluster.follower());
-    let target = format!("/api/v1/admin/member/remove?member={gone}");
+    let (leader, victim) = (cluster.leader(), cluster.follower());
+    let target = format!("/api/v1/admin/member/remove?member={victim}");
     let removed = cluster.send(leader, "PUT", &target, "");
     assert_eq!(removed.status, 200, "{}", removed.text());
-    until_troubled(&cluster, gone, "removed", "critical");
-    cluster.server(gone).until_said("reason=removed");
-    let ready = cluster.ready(gone);
+    wait_for_issue(&cluster, victim, "removed", "critical");
+    cluster.server(victim).until_said("reason=removed");
+    let ready = cluster.ready(victim);
     assert_eq!(ready.status, 503);
-    let (text, _) = worst(&cluster, gone);
+    let (text, _) = worst(&cluster, victim);
     assert!(text.starts_with("this replica was removed from its cluster, as g"), "{text}");
     assert!(ready.text().contains(&text), "{}", ready.text());
-    let (code, told) = ctl_status(&cluster, gone, &[]);
-    assert!(code == Some(3) && told.contains(&text), "{told}");
-    assert_eq!(metric(&cluster, gone, "quorumgate_has_leader"), "0");
+    let (code, output) = ctl_status(&cluster, victim, &[]);
+    assert!(code == Some(3) && output.contains(&text), "{output}");
+    assert_eq!(metric(&cluster, victim, "quorumgate_has_leader"), "0");
 }
 
 #[test]
-fn a_leader_that_is_not_reached_at_its_address_is_named_with_it() {
+fn an_unreachable_leader_is_reported_with_its_address() {
     let mut cluster = Cluster::of(THREE, FLAGS);
     cluster.push("g1", "job/a", "a 1\n");
-    let [wrong, deaf, third] = THREE[..] else { panic!() };
-    // Who lacks a push cannot be elected, however long the other one takes to start.
+    let [misconfigured, follower, third] = THREE[..] else { panic!() };
+    // A replica that misses a push cannot be elected, however slowly the other one starts.
     cluster.agree(THREE);
-    cluster.kill(deaf);
-    eventually(PATIENCE, "a push without it", || {
-        (cluster.send(wrong, "PUT", "/metrics/job/a", "a 2\n").status == 200).then_some(())
+    cluster.kill(follower);
+    eventually(PATIENCE, "a push to the other two", || {
+        (cluster.send(misconfigured, "PUT", "/metrics/job/a", "a 2\n").status == 200).then_some(())
     });
-    cluster.kill(wrong);
+    cluster.kill(misconfigured);
     cluster.kill(third);
-    cluster.start(deaf);
+    cluster.start(follower);
     let nowhere = "127.0.0.1:1";
-    cluster.start_with(wrong, &[&format!("--cluster.advertise-address={nowhere}")]);
-    until_troubled(&cluster, deaf, "leader_unreachable", "critical");
-    cluster.server(deaf).until_said("reason=leader_unreachable");
-    cluster.push(wrong, "job/b", "a 1\n");
-    let not_ready = eventually(PATIENCE, "it not to be ready", || {
-        let ready = cluster.ready(deaf);
+    cluster.start_with(misconfigured, &[&format!("--cluster.advertise-address={nowhere}")]);
+    wait_for_issue(&cluster, follower, "leader_unreachable", "critical");
+    cluster.server(follower).until_said("reason=leader_unreachable");
+    cluster.push(misconfigured, "job/b", "a 1\n");
+    let not_ready = eventually(PATIENCE, "the replica not to be ready", || {
+        let ready = cluster.ready(follower);
         (ready.status == 503).then(|| ready.text())
     });
     for part in [nowhere, "check the --cluster.advertise-address of g1"] {
         assert!(not_ready.contains(part), "{part}: {not_ready}");
     }
-    cluster.kill(wrong);
-    cluster.start(wrong);
-    cluster.until_ready(&[wrong, deaf]);
+    cluster.kill(misconfigured);
+    cluster.start(misconfigured);
+    cluster.until_ready(&[misconfigured, follower]);
 }
 
-/// Waits until the log, the probe and `ctl status` of a replica all say this.
-fn until_all_say(cluster: &Cluster, at: &str, part: &str) {
+/// Waits until a replica's log, readiness probe and `ctl status` all contain `part`.
+fn wait_for_all_signals(cluster: &Cluster, at: &str, part: &str) {
     cluster.server(at).until_said(part);
     eventually(PATIENCE, part, || cluster.ready(at).text().contains(part).then_some(()));
     eventually(PATIENCE, part, || ctl_status(cluster, at, &[]).1.contains(part).then_some(()));
 }
 
 #[test]
-fn an_empty_replica_tells_of_a_name_in_use_and_of_a_cluster_without_a_quorum() {
+fn an_empty_replica_reports_a_duplicate_name_and_a_cluster_without_a_quorum() {
     let mut cluster = Cluster::of(THREE, FLAGS);
     cluster.start_with("g4", &[&format!("--cluster.name={}", cluster.follower())]);
-    until_all_say(&cluster, "g4", "is already running");
+    wait_for_all_signals(&cluster, "g4", "is already running");
     for name in ["g4", "g2", "g3"] {
         cluster.kill(name);
     }
-    until_troubled(&cluster, "g1", "no_quorum", "critical");
+    wait_for_issue(&cluster, "g1", "no_quorum", "critical");
     cluster.start("g5");
-    until_all_say(&cluster, "g5", "start its other members");
+    wait_for_all_signals(&cluster, "g5", "start its other members");
 }
 
 #[test]
-fn who_cannot_write_a_required_audit_log_is_ready_only_if_nobody_else_takes_pushes() {
+fn a_replica_with_a_failing_required_audit_log_is_ready_only_if_all_others_fail_too() {
     let mut cluster = Cluster::of(THREE, FLAGS);
     for name in THREE {
         cluster.kill(name);
         cluster.start_with(name, &["--audit.log=/dev/full", "--audit.required"]);
         cluster.until_ready(&[name]);
         assert_eq!(cluster.send(name, "PUT", "/metrics/job/a", "a 1\n").status, 503);
-        until_troubled(&cluster, name, "unaudited", "critical");
+        wait_for_issue(&cluster, name, "unaudited", "critical");
         if *name == "g1" {
-            until_all_say(&cluster, name, "cannot write its audit log");
-            until_troubled(&cluster, "g2", "member_refuses", "warning");
+            wait_for_all_signals(&cluster, name, "cannot write its audit log");
+            wait_for_issue(&cluster, "g2", "member_refuses", "warning");
             assert_eq!(ctl_status(&cluster, "g2", &["--check"]).0, Some(5));
             assert_eq!(ctl_status(&cluster, name, &[]).0, Some(3));
         }

@@ -1,5 +1,5 @@
-//! A link of 10 Mbit/s with a second of queue: a sign of life that waits behind a snapshot or a large push
-//! must not end their connection.
+//! A 10 Mbit/s link with a one-second queue: a keepalive that is queued behind a snapshot or a
+//! large push must not cause a disconnect.
 
 use std::time::Duration;
 
@@ -10,16 +10,16 @@ use crate::harness::netns::Netns;
 use crate::harness::process::{PATIENCE, Run};
 use crate::support::process::program;
 
-/// More than all buffers on the way hold.
+/// More than all buffers on the path hold.
 const MEGABYTES: u64 = 10;
 const NEAR: usize = 0;
 const FAR: usize = 1;
 
-/// Two sites. The queue is in a router between them: a sender keeps one of its own short.
+/// Two sites and a router. The queue is in the router because a sender keeps its own queue short.
 struct Link {
     sites: [Netns; 2],
     router: Netns,
-    folder: TempDir,
+    dir: TempDir,
 }
 
 impl Link {
@@ -41,13 +41,13 @@ impl Link {
             );
             site.sh(&inside).unwrap();
         }
-        Link { sites, router, folder: tempfile::tempdir().unwrap() }
+        Link { sites, router, dir: tempfile::tempdir().unwrap() }
     }
 
-    /// The near one is the only voter, so that no election has a part in it.
+    /// The near replica is the only voter, which rules out elections.
     fn start(&self, n: usize, flags: &[&str]) -> Run {
         let mut command = self.sites[n].command(program());
-        command.current_dir(self.folder.path()).args(flags).args([
+        command.current_dir(self.dir.path()).args(flags).args([
             &format!("--storage.path={n}"),
             &format!("--cluster.name=site-{n}"),
             &format!("--cluster.listen-address=10.0.{n}.2:9092"),
@@ -61,12 +61,12 @@ impl Link {
     }
 
     fn push(&self, n: usize, job: &str, megabytes: u64) {
-        // Snapshots are compressed.
+        // The labels are random because snapshots are compressed.
         let noise =
             || (0..3125).map(|_| format!("{:032x}", rand::random::<u128>())).collect::<String>();
         let body: String =
             (0..megabytes * 10).map(|_| format!("m{{n=\"{}\"}} 1\n", noise())).collect();
-        let file = self.folder.path().join("body");
+        let file = self.dir.path().join("body");
         std::fs::write(&file, body).unwrap();
         let curl = format!(
             "curl -sS --noproxy '*' -w '%{{http_code}}' --data-binary @{} 127.0.0.1:9091/metrics/job/{job}",
@@ -89,12 +89,12 @@ fn a_snapshot_crosses_a_slow_link() {
     let link = Link::new();
     let _near = link.start(NEAR, &["--storage.snapshot-entries=1"]);
     link.push(NEAR, "large", MEGABYTES);
-    // The log is purged below the second newest.
+    // The log is compacted up to the second newest snapshot.
     let mut made = std::collections::BTreeSet::new();
     eventually(9 * PATIENCE, "snapshots", || {
         link.push(NEAR, "small", 0);
         std::thread::sleep(Duration::from_millis(200));
-        let files = crate::support::files_below(&link.folder.path().join("0/snapshots"));
+        let files = crate::support::files_below(&link.dir.path().join("0/snapshots"));
         made.extend(
             files.into_iter().filter(|file| file.extension().is_some_and(|e| e == "snapshot")),
         );
@@ -114,14 +114,14 @@ fn a_large_push_crosses_a_slow_link_both_ways() {
     let _both = [link.start(NEAR, &[]), link.start(FAR, &[])];
     link.push(FAR, "large", MEGABYTES);
     assert!(link.carried_to(NEAR) >= MEGABYTES);
-    eventually(3 * PATIENCE, "the entry to come back", || {
+    eventually(3 * PATIENCE, "the entry to be replicated back", || {
         link.sites[FAR]
             .sh("sleep 0.2; curl -s --noproxy '*' 127.0.0.1:9091/metrics | grep -c large")
             .ok()
     });
 }
 
-/// Patience with a slow link is none with a cut one.
+/// Tolerating a slow link must not delay the detection of a dead one.
 #[test]
 #[ignore = "needs root"]
 fn no_connection_outlasts_a_cut_link() {
@@ -131,8 +131,8 @@ fn no_connection_outlasts_a_cut_link() {
     let open = || link.sites.iter().map(|site| site.sh("ss -Ht state established").unwrap());
     assert!(open().all(|list| !list.is_empty()));
     link.router.sh("echo 0 > /proc/sys/net/ipv4/ip_forward").unwrap();
-    // Less than the pings would take; the kernel keeps this time, however busy the machine is.
-    eventually(Duration::from_secs(25), "all connections to end", || {
+    // Shorter than the ping timeout. The kernel enforces this one, even on a busy machine.
+    eventually(Duration::from_secs(25), "all connections to close", || {
         std::thread::sleep(Duration::from_millis(200));
         open().all(|list| list.is_empty()).then_some(())
     });

@@ -1,4 +1,4 @@
-//! A name service that answers late must not keep replicas apart.
+//! Slow DNS must not prevent replicas from connecting.
 
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 use std::path::Path;
@@ -9,51 +9,51 @@ use crate::harness::http;
 use crate::harness::process::{Server, free_port, gate_command};
 use crate::support::replica::{member_flags, replica_command};
 
-/// As long as a busy name service takes: more than a call between replicas may.
+/// The latency of a busy DNS server, longer than the timeout of a peer RPC.
 const DELAY: Duration = Duration::from_millis(1500);
 
-/// Bytes of a query's header, after which the name begins.
+/// Length of the DNS header, which the queried name follows.
 const HEADER: usize = 12;
 
-/// Points to the name in the query, at byte 12; an IPv4 address for a second, of 4 bytes.
+/// Start of an A record: a pointer to the name at byte 12, a TTL of 1 s and a length of 4.
 const RECORD: [u8; 12] = [0xC0, 12, 0, 1, 0, 1, 0, 0, 0, 1, 0, 4];
 
-/// The answer to a query: `gate-N.test` is 127.0.0.1; of any other kind there is nothing.
-fn answer(query: &[u8]) -> Vec<u8> {
+/// The response to a DNS query: 127.0.0.1 for an A query, no records otherwise.
+fn dns_response(query: &[u8]) -> Vec<u8> {
     let name = query[HEADER..].iter().position(|byte| *byte == 0).unwrap();
     let end = HEADER + name + 5;
     let is_address = query[end - 4..end] == [0, 1, 0, 1];
-    let mut answer = query[..end].to_vec();
-    // An answer without an error, to one question, with no record besides.
-    answer[2..HEADER].copy_from_slice(&[0x81, 0x80, 0, 1, 0, u8::from(is_address), 0, 0, 0, 0]);
+    let mut response = query[..end].to_vec();
+    // Flags and counts: no error, one question, no additional records.
+    response[2..HEADER].copy_from_slice(&[0x81, 0x80, 0, 1, 0, u8::from(is_address), 0, 0, 0, 0]);
     if is_address {
-        answer.extend(RECORD);
-        answer.extend(Ipv4Addr::LOCALHOST.octets());
+        response.extend(RECORD);
+        response.extend(Ipv4Addr::LOCALHOST.octets());
     }
-    answer
+    response
 }
 
-/// Answers each query after the delay, however many there are; where that is.
-fn slow_name_service() -> Option<IpAddr> {
+/// Starts a DNS server that responds to each query after `DELAY`, and returns its address.
+fn start_slow_dns() -> Option<IpAddr> {
     let at = Ipv4Addr::new(127, 53, 0, 1);
     let socket = UdpSocket::bind((at, 53)).ok()?;
     std::thread::spawn(move || {
         let mut query = [0; 512];
         while let Ok((length, from)) = socket.recv_from(&mut query) {
-            let (answer, socket) = (answer(&query[..length]), socket.try_clone().unwrap());
+            let (response, socket) = (dns_response(&query[..length]), socket.try_clone().unwrap());
             std::thread::spawn(move || {
                 std::thread::sleep(DELAY);
-                // Whoever asked may be gone.
-                drop(socket.send_to(&answer, from));
+                // The client may have exited.
+                drop(socket.send_to(&response, from));
             });
         }
     });
     Some(at.into())
 }
 
-/// A replica that looks names up as that file says.
-fn replica(folder: &Path, resolver: &Path, name: &str, flags: &[String]) -> Server {
-    let data = folder.join(name);
+/// Starts a replica with `resolver` as its `/etc/resolv.conf`.
+fn replica(dir: &Path, resolver: &Path, name: &str, flags: &[String]) -> Server {
+    let data = dir.join(name);
     std::fs::create_dir_all(&data).unwrap();
     let mut command = Command::new("unshare");
     command.args(["--mount", "sh", "-c", "mount --bind \"$0\" /etc/resolv.conf && exec \"$@\""]);
@@ -65,17 +65,17 @@ fn replica(folder: &Path, resolver: &Path, name: &str, flags: &[String]) -> Serv
 
 #[test]
 #[ignore = "needs root"]
-fn a_slow_name_service_does_not_keep_replicas_apart() {
-    let service = slow_name_service().expect("port 53 of an address of its own");
-    let folder = tempfile::tempdir().unwrap();
-    let resolver = folder.path().join("resolv.conf");
+fn replicas_connect_despite_slow_dns() {
+    let service = start_slow_dns().expect("port 53 on a private loopback address");
+    let dir = tempfile::tempdir().unwrap();
+    let resolver = dir.path().join("resolv.conf");
     std::fs::write(&resolver, format!("nameserver {service}\n")).unwrap();
     let names = ["gate-0", "gate-1", "gate-2"];
     let addresses = names.map(|name| format!("{name}.test:{}", free_port().port()));
     let start = |n: usize| {
         let listen = format!(":{}", addresses[n].split_once(':').unwrap().1);
         let flags = member_flags(names[n], listen, &addresses[n], &addresses, names.len());
-        replica(folder.path(), &resolver, names[n], &flags)
+        replica(dir.path(), &resolver, names[n], &flags)
     };
 
     let mut servers: Vec<Server> = (0..names.len()).map(start).collect();

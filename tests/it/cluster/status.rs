@@ -1,4 +1,4 @@
-//! What `/api/v1/cluster` tells programs of each member, and a learner in it that cannot keep up.
+//! The fields of `/api/v1/cluster` for each member, including a lagging learner.
 
 use serde_json::Value;
 
@@ -6,9 +6,9 @@ use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::process::PATIENCE;
 
-/// More than any disk has: entries of the log are not taken, and the leader is heard all the same.
+/// More than any disk has: the replica rejects log entries but still receives heartbeats.
 const DISK_NEVER_FREE: &str = "--limits.disk-free-bytes=281474976710656";
-/// More log entries than a learner may lack that is to become a voter.
+/// More log entries than a learner may lag and still be promoted.
 const MANY: usize = 300;
 
 fn keys(object: &Value) -> Vec<&str> {
@@ -17,13 +17,13 @@ fn keys(object: &Value) -> Vec<&str> {
 
 /// The members as one replica sees them, once it reaches them all.
 fn members(cluster: &Cluster, at: &str) -> Vec<Value> {
-    eventually(PATIENCE, &format!("{at} to have asked everybody"), || {
+    eventually(PATIENCE, &format!("{at} to have probed every member"), || {
         let members = cluster.status(at)["members"].as_array().unwrap().clone();
-        let has_told = |member: &Value| {
+        let is_probed = |member: &Value| {
             let detail = if member["name"] == "g4" { "disk full".into() } else { Value::Null };
             member["reachable"] == true && member["detail"] == detail
         };
-        members.iter().all(has_told).then_some(members)
+        members.iter().all(is_probed).then_some(members)
     })
 }
 
@@ -42,11 +42,11 @@ fn check_member(member: &Value, leader: &str) {
         "voter",
     ];
     let name = member["name"].as_str().unwrap();
-    let mut told = keys(member);
+    let mut fields = keys(member);
     if name == "g4" {
-        told.retain(|key| !["detail", "since"].contains(key));
+        fields.retain(|key| !["detail", "since"].contains(key));
     }
-    assert_eq!(told, expected, "{member}");
+    assert_eq!(fields, expected, "{member}");
     let role = match name {
         "g4" => "learner",
         name if name == leader => "leader",
@@ -62,8 +62,8 @@ fn check_member(member: &Value, leader: &str) {
 }
 
 #[test]
-fn the_status_tells_of_every_member_also_of_a_learner_that_cannot_keep_up() {
-    // Nobody else is to lead because the machine is slow.
+fn the_status_reports_every_member_including_a_lagging_learner() {
+    // A slow machine must not cause an election.
     let flags =
         ["--web.enable-admin-api", "--limits.request-timeout=2s", "--cluster.election-timeout=5s"];
     let mut cluster = Cluster::of(THREE, &flags);
@@ -79,9 +79,9 @@ fn the_status_tells_of_every_member_also_of_a_learner_that_cannot_keep_up() {
     let leader = cluster.leader_among(THREE);
     for at in THREE {
         let status = cluster.status(at);
-        let mut told = keys(&status);
+        let mut fields = keys(&status);
         // These are only present when there is something to report.
-        told.retain(|key| !["checkpoint", "troubles"].contains(key));
+        fields.retain(|key| !["checkpoint", "troubles"].contains(key));
         let expected = [
             "applied_index",
             "cluster_id",
@@ -96,7 +96,7 @@ fn the_status_tells_of_every_member_also_of_a_learner_that_cannot_keep_up() {
             "upgrade",
             "voters_wanted",
         ];
-        assert_eq!(told, expected, "{status}");
+        assert_eq!(fields, expected, "{status}");
         assert_eq!((&status["replica"], &status["leader"]), (&(*at).into(), &leader.into()));
         assert_eq!(status["troubles"][0]["reason"], "too_few_voters", "{status}");
         assert!(status["term"].as_u64() > Some(0), "{status}");
@@ -109,11 +109,11 @@ fn the_status_tells_of_every_member_also_of_a_learner_that_cannot_keep_up() {
 
     for at in THREE {
         let target = "/api/v1/admin/member/promote?member=g4";
-        let refused = cluster.send(at, "PUT", target, "");
-        assert_eq!(refused.status, 503, "{}", refused.text());
-        assert!(refused.text().contains("cannot vote yet: it lacks"), "{}", refused.text());
+        let rejected = cluster.send(at, "PUT", target, "");
+        assert_eq!(rejected.status, 503, "{}", rejected.text());
+        assert!(rejected.text().contains("cannot vote yet: it lacks"), "{}", rejected.text());
     }
-    // With disk space it is welcome.
+    // With free disk space, g4 is promoted.
     cluster.kill("g4");
     cluster.start("g4");
     cluster.until_voters(&all, &all);

@@ -27,7 +27,7 @@ fn recovery_is_not_logged_when_a_second_member_dies() {
 }
 
 #[test]
-fn a_survivor_is_saved_without_a_quorum_running_or_stopped() {
+fn a_running_or_stopped_survivor_can_be_saved_without_a_quorum() {
     let mut cluster = Cluster::of(THREE, &["--web.enable-admin-api"]);
     cluster.push("g1", "job/a", "m 1\n");
     let metrics = cluster.scrape("g1");

@@ -1,5 +1,5 @@
-//! The way it is meant to be run: `HAProxy` before three replicas, Python's client pushing through it,
-//! a Prometheus scraping through it, and replicas that are killed or restarted in turn.
+//! The intended deployment: `HAProxy` in front of three replicas, with Python's client pushing and
+//! Prometheus scraping through it while the replicas are killed or restarted in turn.
 
 use std::fmt::Write as _;
 use std::io::{BufRead, BufReader};
@@ -15,18 +15,17 @@ use crate::harness::prometheus::Prometheus;
 use crate::harness::{dependency, deps, eventually, say};
 use crate::support::process::Process;
 
-/// How long replicas go down and come back; `QUORUMGATE_VIP_SECONDS` sets another time.
+/// Duration of the test, unless `QUORUMGATE_VIP_SECONDS` overrides it.
 const SECONDS: u64 = 20;
 
-/// Between two scrapes, and for each: an election must fit in, also on a busy machine.
+/// Scrape interval and timeout: long enough for an election on a busy machine.
 const SCRAPE_SECONDS: u32 = 3;
 
-/// Lines of the client that nobody has looked at.
+/// Capacity of the queue of unread client output lines.
 const LINES_MAX: usize = 100_000;
 
-/// An ordinary load balancer: round robin, `/-/ready` as the check, and another try elsewhere only
-/// where a connection is refused.
-fn haproxy(cluster: &Cluster, folder: &std::path::Path) -> Option<(Process, SocketAddr)> {
+/// Starts a round-robin balancer that probes `/-/ready` and retries only refused connections.
+fn haproxy(cluster: &Cluster, dir: &std::path::Path) -> Option<(Process, SocketAddr)> {
     let program = dependency("haproxy/usr/sbin/haproxy")?;
     let vip = free_port();
     let mut config = format!(
@@ -38,7 +37,7 @@ fn haproxy(cluster: &Cluster, folder: &std::path::Path) -> Option<(Process, Sock
     for name in THREE {
         writeln!(config, " server {name} {}", cluster.web_address(name)).unwrap();
     }
-    let path = folder.join("haproxy.cfg");
+    let path = dir.join("haproxy.cfg");
     std::fs::write(&path, config).unwrap();
     let mut command = Command::new(program);
     command.env("LD_LIBRARY_PATH", deps().join("haproxy/libraries"));
@@ -46,12 +45,12 @@ fn haproxy(cluster: &Cluster, folder: &std::path::Path) -> Option<(Process, Sock
     let running = Process(child.unwrap());
     let probe = http::request("GET", "/-/ready", &[], b"");
     eventually(PATIENCE, "HAProxy to find a replica", || {
-        http::exchange(vip, &probe).ok().filter(|answer| answer.status == 200)
+        http::exchange(vip, &probe).ok().filter(|response| response.status == 200)
     });
     Some((running, vip))
 }
 
-/// Pushes a counter that grows, one push after the other, and says how each ended.
+/// Pushes an increasing counter in a loop, and prints the result of each push.
 const PUSHER: &str = r#"
 import sys
 from prometheus_client import CollectorRegistry, Counter, push_to_gateway
@@ -74,10 +73,10 @@ fn pusher(vip: SocketAddr) -> Option<(Process, Pushes)> {
         .stderr(Stdio::null())
         .spawn()
         .unwrap();
-    let said = child.stdout.take().unwrap();
+    let output = child.stdout.take().unwrap();
     let (sender, lines) = sync_channel(LINES_MAX);
     std::thread::spawn(move || {
-        for line in BufReader::new(said).lines().map_while(Result::ok) {
+        for line in BufReader::new(output).lines().map_while(Result::ok) {
             // The test may have ended.
             let _ended = sender.send(line);
         }
@@ -85,12 +84,12 @@ fn pusher(vip: SocketAddr) -> Option<(Process, Pushes)> {
     Some((Process(child), Pushes { lines, pushed: 0 }))
 }
 
-/// Seconds, as Prometheus counts them.
+/// The Unix time in seconds.
 fn now() -> f64 {
     SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs_f64()
 }
 
-/// What the client says.
+/// The results that the Python client prints.
 struct Pushes {
     lines: Receiver<String>,
     /// Pushes that succeeded.
@@ -98,13 +97,13 @@ struct Pushes {
 }
 
 impl Pushes {
-    /// The failures until now, of pushes under way as well: waits for the end of one more.
+    /// Returns the failures since the last call, including that of a push still in flight.
     fn failed(&mut self) -> Vec<String> {
         let mut failed = Vec::new();
-        let said: Vec<String> = self.lines.try_iter().collect();
-        // One that was under way may have been there before; the one after it was not.
+        let output: Vec<String> = self.lines.try_iter().collect();
+        // Read two more results: only the second push is sure to have started after this call.
         let next = (0..2).map(|_| self.lines.recv_timeout(PATIENCE).unwrap());
-        for line in said.into_iter().chain(next) {
+        for line in output.into_iter().chain(next) {
             if line == "pushed" { self.pushed += 1 } else { failed.push(line) }
         }
         failed
@@ -112,24 +111,24 @@ impl Pushes {
 }
 
 #[test]
-fn nobody_behind_a_load_balancer_notices_replicas_that_go_and_come() {
+fn restarts_behind_a_load_balancer_fail_only_requests_in_flight_at_a_killed_replica() {
     let seconds = std::env::var("QUORUMGATE_VIP_SECONDS").ok().and_then(|text| text.parse().ok());
     let mut cluster = Cluster::of(THREE, &["--cluster.shutdown-delay=1s"]);
-    let folder = tempfile::tempdir().unwrap();
-    let Some((_haproxy, vip)) = haproxy(&cluster, folder.path()) else { return };
-    let Some((client, mut told)) = pusher(vip) else { return };
+    let dir = tempfile::tempdir().unwrap();
+    let Some((_haproxy, vip)) = haproxy(&cluster, dir.path()) else { return };
+    let Some((client, mut pushes)) = pusher(vip) else { return };
     let Some(prometheus) = Prometheus::start(vip, SCRAPE_SECONDS, &[]) else { return };
     prometheus.query("vip_pushes_total");
 
     let end = Instant::now() + Duration::from_secs(seconds.unwrap_or(SECONDS));
     let (mut kills, mut stops, mut failures) = (Vec::new(), 0, 0);
-    assert!(told.failed().is_empty(), "before anything has happened");
+    assert!(pushes.failed().is_empty(), "a push failed before any fault");
     for round in 0.. {
         if Instant::now() > end && round % 6 == 0 {
             break;
         }
-        let (name, orderly) = (THREE[round % 3], round % 2 == 0);
-        if orderly {
+        let (name, graceful) = (THREE[round % 3], round % 2 == 0);
+        if graceful {
             assert!(cluster.stop(name).success());
             stops += 1;
         } else {
@@ -138,15 +137,15 @@ fn nobody_behind_a_load_balancer_notices_replicas_that_go_and_come() {
         }
         cluster.start(name);
         cluster.until_ready(THREE);
-        // Only what was under way at a replica that was killed may fail: one push at a time.
-        let failed = told.failed();
-        let excused = usize::from(!orderly);
-        assert!(failed.len() <= excused, "round {round}, {name}, in order {orderly}: {failed:?}");
+        // Only a push in flight at a killed replica may fail, and the client sends one at a time.
+        let failed = pushes.failed();
+        let allowed = usize::from(!graceful);
+        assert!(failed.len() <= allowed, "round {round}, {name}, graceful {graceful}: {failed:?}");
         failures += failed.len();
     }
     drop(client);
 
-    let pushed = told.pushed;
+    let pushed = pushes.pushed;
     let up = prometheus.samples("up[10m]");
     let lost: Vec<f64> = up.iter().filter(|(_, up)| up == "0").map(|(at, _)| *at).collect();
     say(&format!(
@@ -157,14 +156,15 @@ fn nobody_behind_a_load_balancer_notices_replicas_that_go_and_come() {
     ));
     assert!(pushed > 100, "too few pushes prove nothing: {pushed}");
     for scrape in &lost {
-        // Its time is that of its beginning; the kill's was taken when the process was gone.
-        let under_way = |kill: &f64| (0.0..=f64::from(SCRAPE_SECONDS)).contains(&(kill - scrape));
-        assert!(kills.iter().any(under_way), "a scrape at {scrape} failed; kills: {kills:?}");
+        // A scrape is timestamped when it starts, a kill after the process has exited.
+        let was_in_flight =
+            |kill: &f64| (0.0..=f64::from(SCRAPE_SECONDS)).contains(&(kill - scrape));
+        assert!(kills.iter().any(was_in_flight), "a scrape at {scrape} failed; kills: {kills:?}");
     }
-    let whole = |promql: &str| prometheus.value(promql).parse::<f64>().unwrap();
-    let scrapes = whole("sum_over_time(up[10m])");
+    let query_f64 = |promql: &str| prometheus.value(promql).parse::<f64>().unwrap();
+    let scrapes = query_f64("sum_over_time(up[10m])");
     assert_eq!(prometheus.value("resets(vip_pushes_total[10m])"), "0");
-    let seen = whole("count_over_time(vip_pushes_total[10m])");
+    let seen = query_f64("count_over_time(vip_pushes_total[10m])");
     // The first scrapes may have been before the first push.
     assert!(seen >= scrapes - 3.0, "{seen} of {scrapes} scrapes show the series");
     cluster.agree(THREE);

@@ -1,5 +1,4 @@
-//! Who counts: five voters with fewer and fewer left, members that are gone for long, and one that
-//! moves.
+//! Voters: quorum sizes, automatic removal of dead members, and address changes.
 
 use std::time::Duration;
 
@@ -18,23 +17,23 @@ fn push_at_all(cluster: &Cluster, round: &str) {
     }
 }
 
-fn until_missed(cluster: &Cluster, at: &str, name: &str) {
-    eventually(PATIENCE, &format!("{name} to be missed"), || {
+fn until_unreachable(cluster: &Cluster, at: &str, name: &str) {
+    eventually(PATIENCE, &format!("{name} to be unreachable"), || {
         (cluster.member(at, name, "reachable") == false).then_some(())
     });
 }
 
 #[test]
-fn five_voters_go_on_without_two_and_wait_without_three() {
+fn five_voters_tolerate_two_failures_but_not_three() {
     let flags = ["--limits.request-timeout=10s", "--read.timeout=3s"];
     let mut cluster = Cluster::of(FIVE, &flags);
     push_at_all(&cluster, "five");
-    let mut gone = Vec::new();
+    let mut dead = Vec::new();
     // A leader, then a follower.
-    for (leads, round) in [(true, "four"), (false, "three")] {
-        let dies = if leads { cluster.leader() } else { cluster.follower() };
-        cluster.kill(dies);
-        gone.push(dies);
+    for (is_leader, round) in [(true, "four"), (false, "three")] {
+        let victim = if is_leader { cluster.leader() } else { cluster.follower() };
+        cluster.kill(victim);
+        dead.push(victim);
         cluster.leader();
         push_at_all(&cluster, round);
         cluster.agree(&cluster.running());
@@ -42,27 +41,27 @@ fn five_voters_go_on_without_two_and_wait_without_three() {
     let left = cluster.running();
     let before = cluster.scrape(left[0]);
 
-    let dies = cluster.follower();
-    cluster.kill(dies);
-    gone.push(dies);
+    let victim = cluster.follower();
+    cluster.kill(victim);
+    dead.push(victim);
     let left = cluster.running();
     for name in &left {
-        eventually(PATIENCE * 2, "a refusal that names the voters", || {
-            let answer = cluster.send(name, "PUT", "/metrics/job/two", "a 1\n");
-            assert_eq!(answer.status, 503, "{}", answer.text());
-            answer.text().contains("2 of 5 voters reachable").then_some(())
+        eventually(PATIENCE * 2, "an error with the voter count", || {
+            let response = cluster.send(name, "PUT", "/metrics/job/two", "a 1\n");
+            assert_eq!(response.status, 503, "{}", response.text());
+            response.text().contains("2 of 5 voters reachable").then_some(())
         });
         assert_eq!(cluster.send(name, "GET", "/metrics", "").status, 503);
         assert_eq!(cluster.status(name)["healthy"], false);
     }
 
-    cluster.start(gone[0]);
+    cluster.start(dead[0]);
     cluster.until_ready(&cluster.running());
-    let after = cluster.scrape(gone[0]);
+    let after = cluster.scrape(dead[0]);
     let lost = before.lines().find(|line| line.starts_with("a{") && !after.contains(line));
     assert_eq!(lost, None, "an acknowledged push is missing");
     push_at_all(&cluster, "again three");
-    for name in &gone[1..] {
+    for name in &dead[1..] {
         cluster.start(name);
     }
     cluster.until_ready(FIVE);
@@ -71,19 +70,19 @@ fn five_voters_go_on_without_two_and_wait_without_three() {
 }
 
 #[test]
-fn seven_voters_go_on_without_three() {
+fn seven_voters_tolerate_three_failures() {
     let mut cluster = Cluster::of(SEVEN, &[]);
     push_at_all(&cluster, "seven");
     cluster.until_voters(SEVEN, SEVEN);
     let leader = cluster.leader();
     let followers = SEVEN.iter().copied().filter(|name| *name != leader);
-    let gone: Vec<_> = followers.take(2).chain([leader]).collect();
-    for name in &gone {
+    let dead: Vec<_> = followers.take(2).chain([leader]).collect();
+    for name in &dead {
         cluster.kill(name);
     }
     cluster.leader_among(&cluster.running());
     push_at_all(&cluster, "four");
-    for name in gone {
+    for name in dead {
         cluster.start(name);
     }
     cluster.until_ready(SEVEN);
@@ -92,7 +91,7 @@ fn seven_voters_go_on_without_three() {
 }
 
 #[test]
-fn members_that_are_gone_for_long_are_removed_down_to_the_floor() {
+fn dead_members_are_removed_down_to_the_minimum_voter_count() {
     const TIMEOUT: Duration = Duration::from_secs(5);
     let flags = [
         &format!("--cluster.dead-member-timeout={}s", TIMEOUT.as_secs()),
@@ -101,26 +100,26 @@ fn members_that_are_gone_for_long_are_removed_down_to_the_floor() {
     ];
     let mut cluster = Cluster::of(FIVE, &flags);
     for round in ["four", "three"] {
-        let dies = if round == "four" { cluster.follower() } else { cluster.leader() };
-        cluster.kill(dies);
+        let victim = if round == "four" { cluster.follower() } else { cluster.leader() };
+        cluster.kill(victim);
         let left = cluster.running();
         cluster.until_voters(&left, &left);
         push_at_all(&cluster, round);
     }
-    // The floor.
+    // Three voters is the minimum, so the next dead member must stay.
     let floor = cluster.running();
-    let dies = cluster.follower();
-    cluster.kill(dies);
+    let victim = cluster.follower();
+    cluster.kill(victim);
     let left = cluster.running();
     for name in &left {
-        until_missed(&cluster, name, dies);
+        until_unreachable(&cluster, name, victim);
     }
-    // That something does not happen takes time to see; on a slow machine it only proves less.
+    // Wait to show that no removal happens. A slow machine weakens this check but cannot fail it.
     std::thread::sleep(TIMEOUT * 2);
     cluster.until_voters(&left, &floor);
     push_at_all(&cluster, "two");
-    cluster.start(dies);
-    cluster.until_ready(&[dies]);
+    cluster.start(victim);
+    cluster.until_ready(&[victim]);
     cluster.until_voters(&floor, &floor);
     push_at_all(&cluster, "again three");
     cluster.agree(&floor);
@@ -130,33 +129,33 @@ fn members_that_are_gone_for_long_are_removed_down_to_the_floor() {
 fn a_replica_that_comes_back_at_another_address_is_the_same_member() {
     let mut cluster = Cluster::of(THREE, &[]);
     push_at_all(&cluster, "before");
-    for leads in [false, true] {
-        let moves = if leads { cluster.leader() } else { cluster.follower() };
-        let at = THREE.iter().copied().find(|name| *name != moves).unwrap();
-        let (id, old) = (cluster.member(at, moves, "id"), cluster.address(moves));
-        cluster.kill(moves);
-        push_at_all(&cluster, &format!("without {moves}"));
-        cluster.relocate(moves);
-        let new = cluster.address(moves);
+    for is_leader in [false, true] {
+        let moved = if is_leader { cluster.leader() } else { cluster.follower() };
+        let at = THREE.iter().copied().find(|name| *name != moved).unwrap();
+        let (id, old) = (cluster.member(at, moved, "id"), cluster.address(moved));
+        cluster.kill(moved);
+        push_at_all(&cluster, &format!("without {moved}"));
+        cluster.relocate(moved);
+        let new = cluster.address(moved);
         assert_ne!(old, new);
-        cluster.start(moves);
-        cluster.until_ready(&[moves]);
+        cluster.start(moved);
+        cluster.until_ready(&[moved]);
         for name in THREE {
-            eventually(PATIENCE, &format!("{name} to know the new address of {moves}"), || {
-                (cluster.member(name, moves, "address") == new.as_str()).then_some(())
+            eventually(PATIENCE, &format!("{name} to know the new address of {moved}"), || {
+                (cluster.member(name, moved, "address") == new.as_str()).then_some(())
             });
-            eventually(PATIENCE, &format!("{name} to reach {moves}"), || {
-                (cluster.member(name, moves, "reachable") == true).then_some(())
+            eventually(PATIENCE, &format!("{name} to reach {moved}"), || {
+                (cluster.member(name, moved, "reachable") == true).then_some(())
             });
         }
-        assert_eq!(cluster.member(at, moves, "id"), id, "it is the same member");
+        assert_eq!(cluster.member(at, moved, "id"), id, "the node id must not change");
         cluster.until_voters(THREE, THREE);
-        push_at_all(&cluster, &format!("with {moves} again"));
+        push_at_all(&cluster, &format!("with {moved} again"));
         cluster.agree(THREE);
     }
 }
 
-/// As after a change of the namespace, or of everybody's host: no leader could tell the new addresses.
+/// As after a move to another namespace or other hosts: no leader exists to announce the addresses.
 #[test]
 fn all_replicas_come_back_at_other_addresses() {
     let mut cluster = Cluster::of(THREE, &[]);
@@ -174,9 +173,9 @@ fn all_replicas_come_back_at_other_addresses() {
     cluster.agree(THREE);
 }
 
-/// A copy of a disk names the voters of its time, and that may be this replica alone.
+/// An old disk copy holds an old membership, in which this replica may be the only voter.
 #[test]
-fn a_copy_of_a_disk_from_before_the_others_came_does_not_lead() {
+fn a_disk_copy_from_before_the_scale_up_does_not_lead() {
     let mut cluster = Cluster::of(&["g1"], &[]);
     cluster.push("g1", "job/first", "a 1\n");
     cluster.keep("g1", THREE);
@@ -201,15 +200,15 @@ fn a_copy_of_a_disk_from_before_the_others_came_does_not_lead() {
     assert!(text.contains("job=\"first\"") && text.contains("second"), "{text}");
 }
 
-/// One that was removed, and waits, has part of the log, but nobody joins through it.
+/// A removed replica that still runs has part of the log, but must not be used as a join target.
 #[test]
-fn a_new_disk_joins_although_a_removed_replica_is_there() {
+fn an_empty_replica_joins_while_a_removed_replica_is_running() {
     const FOUR: &[&str] = &["g1", "g2", "g3", "g4"];
     let mut cluster = Cluster::of(FOUR, &["--web.enable-admin-api"]);
-    // It has the last of all addresses.
+    // The address of g4 sorts last.
     for change in ["leader/transfer?member=g1", "member/remove?member=g4"] {
-        let answer = cluster.send("g1", "PUT", &format!("/api/v1/admin/{change}"), "");
-        assert_eq!(answer.status, 200, "{change}: {}", answer.text());
+        let response = cluster.send("g1", "PUT", &format!("/api/v1/admin/{change}"), "");
+        assert_eq!(response.status, 200, "{change}: {}", response.text());
     }
     cluster.until_voters(THREE, THREE);
     cluster.kill("g4");

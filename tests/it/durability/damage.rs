@@ -1,4 +1,4 @@
-//! Damage at rest, in every part of what is on disk: healed, or refused with one line. Never silent.
+//! Corruption of each file on disk is either repaired or fails startup with one error, never ignored.
 
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
@@ -11,214 +11,227 @@ use crate::harness::{eventually, say};
 use crate::support::files_below;
 use crate::support::tools::copy_folder;
 
-/// What is done to a file.
+/// A way to corrupt a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Damage {
+enum Corruption {
     FlippedBit,
     ZeroedPage,
-    CutTail,
+    Truncated,
     Removed,
 }
 
-/// How a trial ended.
+/// The outcome of one trial.
 #[derive(Debug, Clone, Copy)]
-enum Ending {
-    Healed,
-    Refused,
+enum Outcome {
+    Repaired,
+    Rejected,
     Untouched,
 }
 
-const DAMAGES: &[Damage] =
-    &[Damage::FlippedBit, Damage::ZeroedPage, Damage::CutTail, Damage::Removed];
+const CORRUPTIONS: &[Corruption] =
+    &[Corruption::FlippedBit, Corruption::ZeroedPage, Corruption::Truncated, Corruption::Removed];
 
-/// Where in the file, as tenths of its length.
-const PLACES: &[u64] = &[0, 3, 6, 9];
+/// Offsets in the file, in tenths of its length.
+const OFFSETS: &[u64] = &[0, 3, 6, 9];
 
-/// How the process ended before the damage was done.
+/// How the process exited before the file was corrupted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum End {
-    /// In the middle of pushes.
+enum Exit {
+    /// Killed with pushes in flight.
     KilledUnderLoad,
-    /// With every push answered.
+    /// Killed after every push was acknowledged.
     Killed,
     Stopped,
 }
 
-/// What every start must show.
+/// The state that every successful start must expose.
 enum Expected {
-    /// This scrape and this answer of the API, byte by byte.
+    /// Exactly this scrape and this API response.
     All((String, String)),
-    /// What was acknowledged; the rest may be lost with the end of the log.
+    /// The acknowledged pushes. Others may be lost with the tail of the log.
     Acknowledged(Book),
 }
 
 #[test]
-fn damage_to_the_log_is_never_silent() {
-    let ends = [End::KilledUnderLoad, End::Killed, End::Stopped];
-    damage_everywhere(|name| name.contains("/raft-log/"), &ends, false);
+fn log_corruption_is_never_silent() {
+    let exits = [Exit::KilledUnderLoad, Exit::Killed, Exit::Stopped];
+    run_corruption_trials(|name| name.contains("/raft-log/"), &exits, false);
 }
 
 #[test]
-fn damage_to_the_high_water_mark_is_never_silent() {
-    damage_everywhere(|name| name.contains("high-water"), ENDS, false);
+fn high_water_mark_corruption_is_never_silent() {
+    run_corruption_trials(|name| name.contains("high-water"), EXITS, false);
 }
 
 #[test]
-fn damage_to_the_state_database_is_healed() {
-    damage_everywhere(|name| name.contains("/state/"), ENDS, true);
+fn state_database_corruption_is_repaired() {
+    run_corruption_trials(|name| name.contains("/state/"), EXITS, true);
 }
 
 #[test]
-fn damage_to_the_mark_of_the_state_database_is_healed() {
-    damage_everywhere(|name| name.ends_with("/state-mark"), ENDS, true);
+fn state_mark_corruption_is_repaired() {
+    run_corruption_trials(|name| name.ends_with("/state-mark"), EXITS, true);
 }
 
 #[test]
-fn damage_to_the_newest_snapshot_is_healed() {
-    damage_everywhere(|name| name.contains("/snapshots/"), ENDS, true);
+fn corruption_of_the_newest_snapshot_is_repaired() {
+    run_corruption_trials(|name| name.contains("/snapshots/"), EXITS, true);
 }
 
 #[test]
-fn damage_to_the_identity_is_never_silent() {
-    damage_everywhere(|name| name.ends_with("/IDENTITY"), ENDS, false);
+fn identity_corruption_is_never_silent() {
+    run_corruption_trials(|name| name.ends_with("/IDENTITY"), EXITS, false);
 }
 
-/// Damage beside the log must not change anything, also not what nobody was promised.
-const ENDS: &[End] = &[End::KilledUnderLoad, End::Stopped];
+/// The exits tested for files other than the log. Even unacknowledged pushes must survive these.
+const EXITS: &[Exit] = &[Exit::KilledUnderLoad, Exit::Stopped];
 
-/// Makes a folder with data, then damages each matching file in each way, one at a time.
-fn damage_everywhere(matches: impl Fn(&str) -> bool, ends: &[End], must_heal: bool) {
-    let mut endings = [0; 3];
-    for end in ends {
-        let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-        let book = prepare(folder.path(), *end);
-        let pristine = folder.path().join("data");
+/// Fills a data directory, then corrupts each matching file in each way, one trial at a time.
+fn run_corruption_trials(matches: impl Fn(&str) -> bool, exits: &[Exit], must_repair: bool) {
+    let mut outcomes = [0; 3];
+    for exit in exits {
+        let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+        let ledger = prepare(dir.path(), *exit);
+        let pristine = dir.path().join("data");
         let files = largest(files_below(&pristine), &matches);
-        assert!(!files.is_empty(), "there is nothing to damage");
+        assert!(!files.is_empty(), "no file matches");
         let in_log = files.iter().any(|file| file.starts_with(pristine.join("raft-log")));
-        let expected = match end {
-            End::KilledUnderLoad if in_log => Expected::Acknowledged(book),
-            _ => Expected::All(undamaged(&pristine, &book)),
+        let expected = match exit {
+            Exit::KilledUnderLoad if in_log => Expected::Acknowledged(ledger),
+            _ => Expected::All(intact_state(&pristine, &ledger)),
         };
         for file in files {
-            for damage in DAMAGES {
-                let places = if *damage == Damage::Removed { &PLACES[..1] } else { PLACES };
-                for place in places {
-                    let inside = file.strip_prefix(&pristine).unwrap();
-                    let ending = trial(&pristine, inside, *damage, *place, &expected, must_heal);
-                    endings[ending as usize] += 1;
+            for corruption in CORRUPTIONS {
+                let offsets =
+                    if *corruption == Corruption::Removed { &OFFSETS[..1] } else { OFFSETS };
+                for offset in offsets {
+                    let relative_path = file.strip_prefix(&pristine).unwrap();
+                    let outcome = trial(
+                        &pristine,
+                        relative_path,
+                        *corruption,
+                        *offset,
+                        &expected,
+                        must_repair,
+                    );
+                    outcomes[outcome as usize] += 1;
                 }
             }
         }
     }
-    let [healed, refused, untouched] = endings;
-    assert!(healed + refused > 0, "none of {untouched} trials changed anything");
-    say(&format!("damage: {healed} healed, {refused} refused, {untouched} changed nothing"));
+    let [repaired, rejected, untouched] = outcomes;
+    assert!(repaired + rejected > 0, "none of {untouched} trials changed anything");
+    say(&format!(
+        "corruption: {repaired} repaired, {rejected} rejected, {untouched} changed nothing"
+    ));
 }
 
-/// A folder with acknowledged pushes, a few snapshots and a log.
-fn prepare(folder: &Path, end: End) -> Book {
-    let mut server = Server::gate_in(folder, FLAGS);
+/// Creates a data directory with acknowledged pushes, a few snapshots and a log.
+fn prepare(dir: &Path, exit: Exit) -> Book {
+    let mut server = Server::gate_in(dir, FLAGS);
     let load = push_some(&server, Book::default(), 150);
-    // On a busy machine the first of them may take longer than the pushes.
+    // On a busy machine, the first snapshot may take longer than the pushes.
     eventually(PATIENCE, "two snapshots", || {
-        let names = std::fs::read_dir(folder.join("data/snapshots")).ok()?;
-        let whole = names.filter(|name| {
+        let names = std::fs::read_dir(dir.join("data/snapshots")).ok()?;
+        let complete = names.filter(|name| {
             let path = name.as_ref().unwrap().path();
             path.extension().is_some_and(|extension| extension == "snapshot")
         });
-        (whole.count() >= 2).then_some(())
+        (complete.count() >= 2).then_some(())
     });
-    if end == End::KilledUnderLoad {
+    if exit == Exit::KilledUnderLoad {
         server.kill();
         return load.finish();
     }
-    let book = load.finish();
-    if end == End::Stopped {
+    let ledger = load.finish();
+    if exit == Exit::Stopped {
         server.signal("TERM");
         assert!(server.wait().success());
     }
     server.kill();
-    book
+    ledger
 }
 
-/// What a start on an undamaged copy shows.
-fn undamaged(pristine: &Path, book: &Book) -> (String, String) {
+/// The state that a replica exposes when started on an intact copy.
+fn intact_state(pristine: &Path, ledger: &Book) -> (String, String) {
     let copy = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     copy_folder(pristine, &copy.path().join("data")).unwrap();
     let server = Server::gate_in(copy.path(), FLAGS);
-    check(&server, book);
+    check(&server, ledger);
     pushed(&server)
 }
 
 fn trial(
     pristine: &Path,
-    inside: &Path,
-    damage: Damage,
-    place: u64,
+    relative_path: &Path,
+    corruption: Corruption,
+    offset: u64,
     expected: &Expected,
-    must_heal: bool,
-) -> Ending {
+    must_repair: bool,
+) -> Outcome {
     let copy = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let data = copy.path().join("data");
     copy_folder(pristine, &data).unwrap();
-    if !inflict(&data.join(inside), damage, place) {
-        return Ending::Untouched;
+    if !corrupt(&data.join(relative_path), corruption, offset) {
+        return Outcome::Untouched;
     }
-    let what = format!("{damage:?} at {place}/10 of {}", inside.display());
+    let what = format!("{corruption:?} at {offset}/10 of {}", relative_path.display());
     match try_start(copy.path()) {
         Ok(server) => {
             match expected {
                 Expected::All(before) => assert!(pushed(&server) == *before, "{what} is silent"),
-                Expected::Acknowledged(book) => check(&server, book),
+                Expected::Acknowledged(ledger) => check(&server, ledger),
             }
-            Ending::Healed
+            Outcome::Repaired
         }
-        Err(refusal) => {
-            assert!(!must_heal, "{what} must be healed, but: {refusal}");
-            let said = refusal.to_lowercase();
+        Err(error) => {
+            assert!(!must_repair, "{what} must be repaired, but: {error}");
+            let lowercase = error.to_lowercase();
             assert!(
                 ["damaged", "corrupt", "missing", "lost", "ends"]
                     .iter()
-                    .any(|word| said.contains(word)),
-                "{what}: the refusal does not say what is wrong: {refusal}"
+                    .any(|word| lowercase.contains(word)),
+                "{what}: the error does not name the problem: {error}"
             );
             assert!(
-                ["restore", "move"].iter().any(|word| said.contains(word)),
-                "{what}: the refusal does not say what to do: {refusal}"
+                ["restore", "move"].iter().any(|word| lowercase.contains(word)),
+                "{what}: the error does not name a remedy: {error}"
             );
-            assert!(said.contains("/data"), "{what}: the refusal does not say where: {refusal}");
-            Ending::Refused
+            assert!(
+                lowercase.contains("/data"),
+                "{what}: the error does not name the path: {error}"
+            );
+            Outcome::Rejected
         }
     }
 }
 
-/// False when the file is too small for this damage to change anything.
-fn inflict(path: &Path, damage: Damage, place: u64) -> bool {
+/// Corrupts a file. Returns false if the file is empty.
+fn corrupt(path: &Path, corruption: Corruption, offset: u64) -> bool {
     let file = OpenOptions::new().read(true).write(true).open(path).unwrap();
     let length = file.metadata().unwrap().len();
     if length == 0 {
         return false;
     }
-    let at = (length * place / 10).min(length - 1);
-    match damage {
-        Damage::FlippedBit => {
+    let at = (length * offset / 10).min(length - 1);
+    match corruption {
+        Corruption::FlippedBit => {
             let mut byte = [0];
             file.read_exact_at(&mut byte, at).unwrap();
             file.write_all_at(&[byte[0] ^ 0x10], at).unwrap();
         }
-        Damage::ZeroedPage => {
+        Corruption::ZeroedPage => {
             let page = at / 4096 * 4096;
             let zeros = vec![0; usize::try_from((length - page).min(4096)).unwrap()];
             file.write_all_at(&zeros, page).unwrap();
         }
-        Damage::CutTail => file.set_len(at).unwrap(),
-        Damage::Removed => std::fs::remove_file(path).unwrap(),
+        Corruption::Truncated => file.set_len(at).unwrap(),
+        Corruption::Removed => std::fs::remove_file(path).unwrap(),
     }
     true
 }
 
-/// The largest few of the matching files: the damage should meet data.
+/// The two largest matching files, so that the corruption hits data.
 fn largest(files: Vec<PathBuf>, matches: &impl Fn(&str) -> bool) -> Vec<PathBuf> {
     let mut files: Vec<_> =
         files.into_iter().filter(|path| matches(&path.display().to_string())).collect();

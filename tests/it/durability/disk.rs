@@ -1,4 +1,4 @@
-//! A file system for the time of a test.
+//! Loop-mounted file systems that last for one test.
 
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
@@ -9,35 +9,35 @@ use crate::harness::say;
 use crate::support::disk;
 use crate::support::tools::run;
 
-/// Of the smallest journal that ext4 makes.
+/// Blocks in the smallest ext4 journal.
 const JOURNAL_BLOCKS: usize = 1024;
 
-/// The file system, and where it is made.
+/// A mounted file system and the temporary directory that holds its image.
 pub(crate) struct Disk {
     disk: disk::Disk,
-    place: Place,
+    image_dir: ImageDir,
 }
 
-struct Place(TempDir);
+struct ImageDir(TempDir);
 
 impl Disk {
-    /// A file system of `mebibytes`; `None`, said loudly, where the machine does not allow mounts.
+    /// Creates a file system of `mebibytes`. Prints why and returns `None` if mounting is not allowed.
     pub(crate) fn new(mebibytes: u64) -> Option<Disk> {
-        let place = Place::new();
-        Disk::made(&place.0.path().join("image"), place, mebibytes)
+        let image_dir = ImageDir::new();
+        Disk::mount(&image_dir.0.path().join("image"), image_dir, mebibytes)
     }
 
-    /// One whose blocks take memory only once they are written, of which there is less than it claims
-    /// to have: with [`Disk::backing`] full, writes fail although the file system has room.
+    /// Creates a thin-provisioned file system with only `real` MiB of backing store. Once
+    /// [`Disk::backing`] is full, writes fail although the file system reports free space.
     pub(crate) fn thin(mebibytes: u64, real: u64) -> Option<Disk> {
-        let place = Place::new();
-        let (backing, size) = (place.backing(), format!("size={real}m"));
+        let image_dir = ImageDir::new();
+        let (backing, size) = (image_dir.backing(), format!("size={real}m"));
         std::fs::create_dir(&backing).unwrap();
         let mounted =
             run("mount", &["-t", "tmpfs", "-o", &size, "tmpfs", &backing.display().to_string()]);
         mounted.map_err(|why| say(&why)).ok()?;
-        let disk = Disk::made(&backing.join("image"), place, mebibytes)?;
-        // The journal goes round once, so that it has all its blocks.
+        let disk = Disk::mount(&backing.join("image"), image_dir, mebibytes)?;
+        // Cycle through the journal once, so that all its blocks are allocated.
         for _ in 0..JOURNAL_BLOCKS {
             let file = std::fs::File::create(disk.folder.join("round")).unwrap();
             file.set_len(1).unwrap();
@@ -46,14 +46,14 @@ impl Disk {
         Some(disk)
     }
 
-    fn made(image: &Path, place: Place, mebibytes: u64) -> Option<Disk> {
-        let disk = disk::Disk::new(image, &place.0.path().join("mnt"), mebibytes);
-        Some(Disk { disk: disk.map_err(|why| say(&why)).ok()?, place })
+    fn mount(image: &Path, image_dir: ImageDir, mebibytes: u64) -> Option<Disk> {
+        let disk = disk::Disk::new(image, &image_dir.0.path().join("mnt"), mebibytes);
+        Some(Disk { disk: disk.map_err(|why| say(&why)).ok()?, image_dir })
     }
 
-    /// Where the blocks of a thin disk are.
+    /// The tmpfs that backs a thin disk.
     pub(crate) fn backing(&self) -> PathBuf {
-        self.place.backing()
+        self.image_dir.backing()
     }
 }
 
@@ -65,9 +65,9 @@ impl Deref for Disk {
     }
 }
 
-impl Place {
-    fn new() -> Place {
-        Place(tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap())
+impl ImageDir {
+    fn new() -> ImageDir {
+        ImageDir(tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap())
     }
 
     fn backing(&self) -> PathBuf {
@@ -75,7 +75,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for ImageDir {
     fn drop(&mut self) {
         if self.backing().exists() {
             let _unmounted = run("umount", &["-l", &self.backing().display().to_string()]);

@@ -1,4 +1,4 @@
-//! A disk that does not answer any more: who is told to stop gives up in time, and says so.
+//! With an unresponsive disk, shutdown times out and logs why.
 
 use std::time::{Duration, Instant};
 
@@ -8,13 +8,13 @@ use super::{FLAGS, check, push_some, skip};
 use crate::harness::process::{PATIENCE, Server};
 use crate::harness::{eventually, say};
 
-/// The sum of all waits: for requests (here 1 s), Raft (5 s), the state database (10 s), the log
-/// (5 s) and what still runs after that (5 s); and as much again for a busy machine.
+/// Twice the sum of the shutdown timeouts, to allow for a busy machine: requests (here 1 s), Raft
+/// (5 s), the state database (10 s), the log (5 s) and the remaining tasks (5 s).
 const BOUND: Duration = Duration::from_secs(52);
 
 #[test]
 #[ignore = "needs root"]
-fn a_disk_that_does_not_answer_does_not_hold_up_the_stop() {
+fn an_unresponsive_disk_does_not_block_shutdown() {
     let Some(disk) = Disk::new(192) else {
         return skip("root and loop mounts");
     };
@@ -27,34 +27,33 @@ fn a_disk_that_does_not_answer_does_not_hold_up_the_stop() {
     });
     server.signal("TERM");
     let signalled = Instant::now();
-    // The thread that writes cannot be ended, not even by the kernel, so that the process is not
-    // gone; but the rest of it is.
+    // Even the kernel cannot kill the blocked writer thread, so only the other threads exit.
     eventually(BOUND, "the process to give up", || {
         (thread_state(&server, "quorumgate") == 'Z').then_some(())
     });
-    say(&format!("a disk that does not answer: gave up after {:?}", signalled.elapsed()));
-    let said = server.until_said("quorumgate cannot go on");
-    // Raft has something to say of the requests that were given up.
-    let mut errors = said.lines().filter(|line| line.contains("level=error"));
+    say(&format!("unresponsive disk: gave up after {:?}", signalled.elapsed()));
+    let log = server.until_said("quorumgate cannot go on");
+    // Raft logs errors for the abandoned requests first.
+    let mut errors = log.lines().filter(|line| line.contains("level=error"));
     let last = errors.next_back().unwrap_or_default();
     for part in ["quorumgate cannot go on", "the disk is unresponsive", "then restart"] {
-        assert!(last.contains(part), "{said}");
+        assert!(last.contains(part), "{log}");
     }
 
     drop(frozen);
     assert_eq!(server.wait().code(), Some(1), "{}", server.stderr());
-    let book = load.finish();
+    let ledger = load.finish();
     let server = Server::gate_in(&disk.folder, FLAGS);
-    check(&server, &book);
+    check(&server, &ledger);
 }
 
-/// What the kernel says that a thread does: `D` while it waits for the disk, `Z` once it has ended. The
-/// main thread has the program's name.
+/// A thread's kernel state: `D` while it waits for the disk, `Z` once it has exited. The main thread
+/// is named after the binary.
 fn thread_state(server: &Server, name: &str) -> char {
     let tasks = std::fs::read_dir(format!("/proc/{}/task", server.pid())).unwrap();
     let mut stats = tasks.filter_map(|task| {
         let stat = std::fs::read_to_string(task.unwrap().path().join("stat")).ok()?;
-        // The name stands in parentheses and may hold anything.
+        // The name is in parentheses and may contain any character.
         let (head, rest) = stat.rsplit_once(") ").unwrap();
         (head.rsplit_once('(').unwrap().1 == name).then(|| rest.chars().next().unwrap())
     });

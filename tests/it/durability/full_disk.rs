@@ -1,4 +1,4 @@
-//! A disk that fills up and is freed again: pushes are refused meanwhile, and nothing is lost.
+//! A disk that fills up and is freed again: pushes are rejected meanwhile, and no data is lost.
 
 use std::time::{Duration, Instant};
 
@@ -11,23 +11,23 @@ use crate::support::disk::{fill, free_bytes};
 
 #[test]
 #[ignore = "needs root"]
-fn a_full_disk_refuses_pushes_until_it_is_freed() {
+fn a_full_disk_rejects_pushes_until_space_is_freed() {
     let Some(disk) = Disk::new(192) else {
         return skip("root and loop mounts");
     };
     let server = Server::gate_in(&disk.folder, FLAGS);
-    let book = push_some(&server, Book::default(), 20).finish();
+    let ledger = push_some(&server, Book::default(), 20).finish();
 
     let filler = disk.folder.join("filler");
     fill(&filler, 0).unwrap();
-    let refusal = eventually(PATIENCE, "a refusal", || {
-        let answer = server.send("PUT", "/metrics/job/one_too_many", "x 1\n");
-        (answer.status != 200).then_some(answer)
+    let rejection = eventually(PATIENCE, "a rejected push", || {
+        let response = server.send("PUT", "/metrics/job/one_too_many", "x 1\n");
+        (response.status != 200).then_some(response)
     });
-    assert_eq!(refusal.status, 507, "{}", refusal.text());
-    assert!(refusal.text().contains("--limits.disk-free-bytes"), "{}", refusal.text());
-    check(&server, &book);
-    // Nobody else could take the scrapes and the deletes.
+    assert_eq!(rejection.status, 507, "{}", rejection.text());
+    assert!(rejection.text().contains("--limits.disk-free-bytes"), "{}", rejection.text());
+    check(&server, &ledger);
+    // The replica stays ready, because no other one could serve scrapes and deletes.
     let ready = server.send("GET", "/-/ready?verbose", "");
     assert_eq!(ready.status, 200, "{}", ready.text());
     assert!(
@@ -38,11 +38,11 @@ fn a_full_disk_refuses_pushes_until_it_is_freed() {
     assert_eq!(server.send("GET", "/-/healthy", "").status, 200);
 
     std::fs::remove_file(&filler).unwrap();
-    eventually(PATIENCE, "pushes to be taken again", || {
+    eventually(PATIENCE, "pushes to be accepted again", || {
         (server.send("PUT", "/metrics/job/again", "x 1\n").status == 200).then_some(())
     });
-    let book = push_some(&server, book, 20).finish();
-    check(&server, &book);
+    let ledger = push_some(&server, ledger, 20).finish();
+    check(&server, &ledger);
 }
 
 #[test]
@@ -51,79 +51,79 @@ fn a_disk_that_fills_up_under_load_loses_nothing() {
     let Some(disk) = Disk::new(192) else {
         return skip("root and loop mounts");
     };
-    // Without the reserve, the log itself meets the end of the disk.
+    // Without the reserve, the log's own writes fail with ENOSPC.
     let flags = ["--limits.disk-free-bytes=0", "--storage.snapshot-entries=300"];
     let mut server = Server::gate_in(&disk.folder, &flags);
     let load = push_some(&server, Book::default(), 20);
     let filler = disk.folder.join("filler");
     fill(&filler, 0).unwrap();
-    // Either it goes on in the space that it has, or it stops; it never promises what it can't keep.
+    // The replica may continue in allocated space or exit, but must keep every acknowledged push.
     let before = load.acknowledged();
-    eventually(PATIENCE, "the end of the disk, or more pushes", || {
+    eventually(PATIENCE, "an exit, or more pushes", || {
         (server.has_stopped() || load.acknowledged() > before + 100).then_some(())
     });
     server.kill();
-    let book = load.finish();
+    let ledger = load.finish();
     std::fs::remove_file(&filler).unwrap();
     let server = Server::gate_in(&disk.folder, FLAGS);
-    check(&server, &book);
+    check(&server, &ledger);
 }
 
 #[test]
 #[ignore = "needs root"]
-fn a_push_that_would_use_up_the_reserve_is_refused() {
+fn a_push_that_would_exhaust_the_reserve_is_rejected() {
     let Some(disk) = Disk::new(192) else {
         return skip("root and loop mounts");
     };
-    let folder = &disk.folder;
-    drop(Server::gate_in(folder, FLAGS));
-    let reserve = free_bytes(folder) - 24 * MIB;
+    let dir = &disk.folder;
+    drop(Server::gate_in(dir, FLAGS));
+    let reserve = free_bytes(dir) - 24 * MIB;
     let reserve = format!("--limits.disk-free-bytes={reserve}");
-    let server = Server::gate_in(folder, &[&reserve]);
+    let server = Server::gate_in(dir, &[&reserve]);
     assert_eq!(server.send("PUT", "/metrics/job/small", "a 1\n").status, 200);
     let before = pushed(&server);
 
-    let refusal = server.send("PUT", "/metrics/job/large", &incompressible(32));
-    assert_eq!(refusal.status, 507, "{}", refusal.text());
-    assert!(refusal.text().contains("--limits.disk-free-bytes"), "{}", refusal.text());
+    let rejection = server.send("PUT", "/metrics/job/large", &incompressible(32));
+    assert_eq!(rejection.status, 507, "{}", rejection.text());
+    assert!(rejection.text().contains("--limits.disk-free-bytes"), "{}", rejection.text());
     assert_eq!(pushed(&server), before);
-    // It was refused for its size: the disk has room, and a smaller one is taken.
+    // Only its size was the problem: a smaller push is accepted.
     assert_eq!(server.send("GET", "/-/ready", "").status, 200);
     assert_eq!(server.send("PUT", "/metrics/job/large", &incompressible(2)).status, 200);
     let before = pushed(&server);
     drop(server);
-    assert_eq!(pushed(&Server::gate_in(folder, FLAGS)), before);
+    assert_eq!(pushed(&Server::gate_in(dir, FLAGS)), before);
 }
 
-/// Each of them alone would fit; all together they would not.
+/// Each push would fit alone, but not all of them together.
 #[test]
 #[ignore = "needs root"]
-fn pushes_that_would_use_up_the_disk_together_are_refused() {
+fn concurrent_pushes_that_would_fill_the_disk_are_rejected() {
     let Some(disk) = Disk::new(192) else {
         return skip("root and loop mounts");
     };
-    let folder = &disk.folder;
-    let mut server = Server::gate_in(folder, FLAGS);
-    fill(&folder.join("filler"), 32 * MIB).unwrap();
+    let dir = &disk.folder;
+    let mut server = Server::gate_in(dir, FLAGS);
+    fill(&dir.join("filler"), 32 * MIB).unwrap();
     eventually(PATIENCE, "the space to be noticed", || {
         server.metric("quorumgate_disk_free_bytes").filter(|free| *free < 40e6)
     });
     let body = incompressible(8);
-    let answers: Vec<u16> = std::thread::scope(|scope| {
+    let statuses: Vec<u16> = std::thread::scope(|scope| {
         let push = |n: usize| server.send("PUT", &format!("/metrics/job/j/n/{n}"), &body).status;
         let clients: Vec<_> = (0..12).map(|n| scope.spawn(move || push(n))).collect();
         clients.into_iter().map(|client| client.join().unwrap()).collect()
     });
-    assert!(answers.iter().all(|status| [200, 507].contains(status)), "{answers:?}");
-    assert!(answers.contains(&200) && answers.contains(&507), "{answers:?}");
+    assert!(statuses.iter().all(|status| [200, 507].contains(status)), "{statuses:?}");
+    assert!(statuses.contains(&200) && statuses.contains(&507), "{statuses:?}");
     assert!(!server.has_stopped());
     let before = pushed(&server);
-    for (n, status) in answers.iter().enumerate() {
+    for (n, status) in statuses.iter().enumerate() {
         let series = format!("big{{instance=\"\",job=\"j\",n=\"{n}\",x=\"");
         assert_eq!(before.0.contains(&series), *status == 200, "push {n}");
     }
     server.kill();
-    assert_eq!(pushed(&Server::gate_in(folder, FLAGS)), before);
+    assert_eq!(pushed(&Server::gate_in(dir, FLAGS)), before);
 }
 
 #[test]
@@ -132,38 +132,38 @@ fn a_snapshot_that_does_not_fit_waits_for_space() {
     let Some(disk) = Disk::new(192) else {
         return skip("root and loop mounts");
     };
-    let folder = &disk.folder;
-    let mut server = Server::gate_in(folder, &[FLAGS[1]]);
-    // Of many groups: the state database rewrites large items more often than there is space for.
+    let dir = &disk.folder;
+    let mut server = Server::gate_in(dir, &[FLAGS[1]]);
+    // Use many groups: the state database would run out of space rewriting a few large items.
     let body = incompressible(1);
     for n in 0..16 {
         for m in 0..16 {
             let value = &body[n * 50_000 + m + 8..][..60_000];
             let push = format!("/metrics/job/large/n/{n}/m/{m}");
-            let answer = server.send("PUT", &push, &format!("big{{x=\"{value}\"}} 1\n"));
-            assert_eq!(answer.status, 200, "{}", answer.text());
+            let response = server.send("PUT", &push, &format!("big{{x=\"{value}\"}} 1\n"));
+            assert_eq!(response.status, 200, "{}", response.text());
         }
     }
     // Stopped, so that the state database is not written while the disk fills up.
     server.signal("TERM");
     assert!(server.wait().success());
-    let filler = folder.join("filler");
+    let filler = dir.join("filler");
     fill(&filler, 24 * MIB).unwrap();
-    let server = Server::gate_in(folder, &["--storage.snapshot-entries=300", FLAGS[1]]);
+    let server = Server::gate_in(dir, &["--storage.snapshot-entries=300", FLAGS[1]]);
     eventually(PATIENCE, "the space to be noticed", || {
         server.metric("quorumgate_disk_free_bytes").filter(|free| *free < 30e6)
     });
 
     let push = |n: u32| {
-        let answer = server.send("PUT", "/metrics/job/small", &format!("a {n}\n"));
-        assert_eq!(answer.status, 200, "{}", answer.text());
+        let response = server.send("PUT", "/metrics/job/small", &format!("a {n}\n"));
+        assert_eq!(response.status, 200, "{}", response.text());
     };
-    // The state database goes first, and what it leaves is enough for a snapshot.
+    // The state database is dropped first, which frees enough space for a snapshot.
     push(0);
-    eventually(PATIENCE, "the state database to be left out", || {
+    eventually(PATIENCE, "the state database to be dropped", || {
         server.metric("quorumgate_state_db_up").filter(|up| *up == 0.0)
     });
-    let more = folder.join("more");
+    let more = dir.join("more");
     fill(&more, 24 * MIB).unwrap();
     let held_back = "no disk space for a snapshot";
     (1..200).for_each(push);
@@ -183,85 +183,84 @@ fn a_snapshot_that_does_not_fit_waits_for_space() {
     assert_eq!(server.stderr().matches(held_back).count(), 1, "{}", server.stderr());
     let before = pushed(&server);
     drop(server);
-    assert_eq!(pushed(&Server::gate_in(folder, FLAGS)), before);
+    assert_eq!(pushed(&Server::gate_in(dir, FLAGS)), before);
 }
 
-/// A client can be faster than the clean-up.
-fn push_when_there_is_room(server: &Server, body: &str, n: usize) {
-    let answer = eventually(PATIENCE, &format!("room for push {n}"), || {
+/// Retries on 507, because a client can be faster than log compaction.
+fn push_when_space_is_free(server: &Server, body: &str, n: usize) {
+    let response = eventually(PATIENCE, &format!("disk space for push {n}"), || {
         Some(server.send("PUT", "/metrics/job/large", body)).filter(|it| it.status != 507)
     });
-    assert_eq!(answer.status, 200, "push {n}: {}", answer.text());
+    assert_eq!(response.status, 200, "push {n}: {}", response.text());
 }
 
 #[test]
 #[ignore = "needs root"]
-fn a_log_that_has_reached_the_reserve_without_a_snapshot_makes_room_by_itself() {
+fn a_log_that_reaches_the_reserve_without_a_snapshot_is_compacted() {
     let Some(disk) = Disk::new(256) else {
         return skip("root and loop mounts");
     };
     let (server, body) = (Server::gate_in(&disk.folder, &[FLAGS[1]]), incompressible(2));
-    (0..25).for_each(|n| push_when_there_is_room(&server, &body, n));
+    (0..25).for_each(|n| push_when_space_is_free(&server, &body, n));
     assert_eq!(server.metric("quorumgate_snapshot_last_bytes"), None);
     drop(server);
-    // More than the state database can give back.
+    // The shortfall is more than dropping the state database would free.
     let reserve = format!("--limits.disk-free-bytes={}", free_bytes(&disk.folder) + 15 * MIB);
     let server = Server::gate_in(&disk.folder, &[&reserve]);
     eventually(PATIENCE, "the log to shrink", || {
         server.metric("quorumgate_log_bytes").filter(|bytes| *bytes < 32e6)
     });
-    push_when_there_is_room(&server, "a 1\n", 25);
+    push_when_space_is_free(&server, "a 1\n", 25);
 }
 
-/// The log is given back what was purged without a byte that is written for it.
+/// The space of compacted entries is freed without writing anything.
 #[test]
 #[ignore = "needs root"]
-fn large_pushes_go_on_for_ever_on_a_nearly_full_disk() {
+fn large_pushes_keep_succeeding_on_a_nearly_full_disk() {
     let Some(disk) = Disk::new(256) else {
         return skip("root and loop mounts");
     };
-    let folder = &disk.folder;
-    // Too little for the log between two snapshots of their usual time.
-    fill(&folder.join("filler"), 81 * MIB).unwrap();
+    let dir = &disk.folder;
+    // Too little space for the log at the usual snapshot interval.
+    fill(&dir.join("filler"), 81 * MIB).unwrap();
     let flags = [FLAGS[1]];
-    let server = Server::gate_in(folder, &flags);
+    let server = Server::gate_in(dir, &flags);
     let (body, mut least) = (incompressible(2), u64::MAX);
     for n in 0..100 {
-        push_when_there_is_room(&server, &body, n);
-        least = least.min(free_bytes(folder));
+        push_when_space_is_free(&server, &body, n);
+        least = least.min(free_bytes(dir));
     }
     say(&format!("200 MiB of pushes left at least {} MiB free", least / MIB));
     let before = pushed(&server);
     drop(server);
-    assert_eq!(pushed(&Server::gate_in(folder, &flags)), before);
+    assert_eq!(pushed(&Server::gate_in(dir, &flags)), before);
 }
 
-/// Small changes beside large values: what the state database writes for them must leave the log
-/// its reserve.
+/// Small changes next to large values make the state database write a lot.
 #[test]
 #[ignore = "needs root"]
-fn the_state_database_leaves_the_log_its_reserve() {
+fn the_state_database_does_not_consume_the_reserve_of_the_log() {
     let Some(disk) = Disk::new(192) else {
         return skip("root and loop mounts");
     };
-    let folder = &disk.folder;
-    let mut server = Server::gate_in(folder, FLAGS);
+    let dir = &disk.folder;
+    let mut server = Server::gate_in(dir, FLAGS);
     let large = server.send("PUT", "/metrics/job/large", &incompressible(16));
     assert_eq!(large.status, 200, "{}", large.text());
     server.signal("TERM");
     assert!(server.wait().success());
-    let filler = folder.join("filler");
+    let filler = dir.join("filler");
     fill(&filler, 24 * MIB).unwrap();
-    let server = Server::gate_in(folder, FLAGS);
+    let server = Server::gate_in(dir, FLAGS);
     eventually(PATIENCE, "the space to be noticed", || {
         server.metric("quorumgate_disk_free_bytes").filter(|free| *free < 30e6)
     });
-    // Over several of its writes.
+    // Long enough for several flushes of the state database.
     let end = Instant::now() + Duration::from_secs(4);
     for n in 0.. {
-        let answer = server.send("PUT", "/metrics/job/small", &format!("a {n}\n"));
-        assert_eq!(answer.status, 200, "{}", answer.text());
-        assert!(free_bytes(folder) >= 8 * MIB, "{} bytes are free", free_bytes(folder));
+        let response = server.send("PUT", "/metrics/job/small", &format!("a {n}\n"));
+        assert_eq!(response.status, 200, "{}", response.text());
+        assert!(free_bytes(dir) >= 8 * MIB, "{} bytes are free", free_bytes(dir));
         if Instant::now() > end {
             break;
         }
@@ -269,12 +268,12 @@ fn the_state_database_leaves_the_log_its_reserve() {
     let before = pushed(&server);
     drop(server);
     std::fs::remove_file(filler).unwrap();
-    assert_eq!(pushed(&Server::gate_in(folder, FLAGS)), before);
+    assert_eq!(pushed(&Server::gate_in(dir, FLAGS)), before);
 }
 
 pub(crate) const MIB: u64 = 1 << 20;
 
-/// A push of so many mebibytes, which no compression makes smaller.
+/// An incompressible push body of about `mebibytes`.
 pub(crate) fn incompressible(mebibytes: usize) -> String {
     const ALPHABET: &[u8; 64] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_";
     let mut state = 1_u64;

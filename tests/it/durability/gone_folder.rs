@@ -65,9 +65,9 @@ fn assert_one_error(status: ExitStatus, log: &str, case: &str) {
 #[test]
 fn an_idle_replica_exits_with_one_error() {
     for (case, _, removal) in REMOVALS {
-        let folder = tempfile::tempdir().unwrap();
-        let mut server = Server::gate_in(folder.path(), FLAGS);
-        removal(&folder.path().join("data"));
+        let dir = tempfile::tempdir().unwrap();
+        let mut server = Server::gate_in(dir.path(), FLAGS);
+        removal(&dir.path().join("data"));
         exits_with_one_error(&mut server, case);
     }
 }
@@ -75,10 +75,10 @@ fn an_idle_replica_exits_with_one_error() {
 #[test]
 fn a_busy_replica_exits_with_one_error_and_acknowledges_nothing_without_its_log() {
     for (case, affects_log, removal) in REMOVALS {
-        let folder = tempfile::tempdir().unwrap();
-        let mut server = Server::gate_in(folder.path(), FLAGS);
+        let dir = tempfile::tempdir().unwrap();
+        let mut server = Server::gate_in(dir.path(), FLAGS);
         let load = push_some(&server, Book::default(), 10);
-        removal(&folder.path().join("data"));
+        removal(&dir.path().join("data"));
         if *affects_log {
             let push = http::request("PUT", "/metrics/job/after", &[], b"a 1\n");
             let response = http::exchange(server.addr(), &push);
@@ -106,15 +106,15 @@ fn a_cluster_member_exits_with_one_error_and_the_others_continue() {
     }
 }
 
-/// The snapshots and the log hold everything that it does.
+/// The snapshots and the log contain everything that the state database holds.
 #[test]
 fn a_replica_keeps_serving_without_its_state_database() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut server = Server::gate_in(folder.path(), FLAGS);
+    let dir = tempfile::tempdir().unwrap();
+    let mut server = Server::gate_in(dir.path(), FLAGS);
     let load = push_some(&server, Book::default(), 10);
-    remove(&folder.path().join("data/state"));
+    remove(&dir.path().join("data/state"));
     server.until_said("the state database failed");
-    let book = push_some(&server, load.finish(), 10).finish();
+    let ledger = push_some(&server, load.finish(), 10).finish();
     server.kill();
-    check(&Server::gate_in(folder.path(), FLAGS), &book);
+    check(&Server::gate_in(dir.path(), FLAGS), &ledger);
 }

@@ -1,4 +1,4 @@
-//! kill -9 under load: the kernel keeps what was written, the process keeps nothing.
+//! `kill -9` under load: only data that reached the kernel survives.
 
 use super::load::Book;
 use super::{FLAGS, check, push_some, rounds};
@@ -7,17 +7,17 @@ use crate::harness::say;
 
 #[test]
 fn no_acknowledged_push_is_lost_by_kill_9() {
-    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-    let mut book = Book::default();
+    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let mut ledger = Book::default();
     for round in 0..rounds("KILL_ROUNDS", 50) {
-        let mut server = Server::gate_in(folder.path(), FLAGS);
-        check(&server, &book);
-        // A different number of pushes each round, so that the kill meets different moments.
-        let load = push_some(&server, book, 10 + (round as usize * 7) % 60);
+        let mut server = Server::gate_in(dir.path(), FLAGS);
+        check(&server, &ledger);
+        // Vary the number of pushes, so that the kill hits at different points.
+        let load = push_some(&server, ledger, 10 + (round as usize * 7) % 60);
         server.kill();
-        book = load.finish();
+        ledger = load.finish();
     }
-    let server = Server::gate_in(folder.path(), FLAGS);
-    check(&server, &book);
-    say(&format!("kill -9: {} pushes were acknowledged, all are there", book.acknowledged()));
+    let server = Server::gate_in(dir.path(), FLAGS);
+    check(&server, &ledger);
+    say(&format!("kill -9: all {} acknowledged pushes survived", ledger.acknowledged()));
 }

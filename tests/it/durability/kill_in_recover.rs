@@ -1,5 +1,4 @@
-//! `kill -9` during `quorumgate recover`: the folder is what it was, or what it is to become, and the
-//! command can be given again.
+//! `kill -9` during `quorumgate recover` leaves the old or the new state, and the command can be rerun.
 
 use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt as _;
@@ -13,7 +12,7 @@ use crate::harness::{eventually, say};
 use crate::support::files_below;
 use crate::support::tools::copy_folder;
 
-/// Moments at which it is killed, from its beginning to its end.
+/// The number of kills, spread evenly over the duration of the command.
 const MOMENTS: u32 = 16;
 const SIGKILL: i32 = 9;
 
@@ -30,9 +29,9 @@ fn recover(data: &Path) -> Command {
     command
 }
 
-/// What a replica that is started on a folder shows.
-fn shown(folder: &Path) -> String {
-    let server = Server::gate_in(folder, &[]);
+/// Starts a replica in `dir`, checks that it accepts writes, and returns its scrape.
+fn start_and_scrape(dir: &Path) -> String {
+    let server = Server::gate_in(dir, &[]);
     let probe = || (server.send("GET", "/-/ready", "").status == 200).then_some(());
     eventually(PATIENCE, "the recovered replica to be ready", probe);
     assert_eq!(server.send("PUT", "/metrics/job/after", "z 1\n").status, 200);
@@ -41,7 +40,7 @@ fn shown(folder: &Path) -> String {
 }
 
 #[test]
-fn a_recovery_that_is_killed_can_be_repeated() {
+fn a_killed_recovery_can_be_rerun() {
     let mut cluster = Cluster::of(THREE, &["--storage.snapshot-entries=20"]);
     for n in 0..60 {
         cluster.push(THREE[n % 3], &format!("job/j{n}"), &format!("m{{n=\"{n}\"}} {n}\n"));
@@ -51,28 +50,28 @@ fn a_recovery_that_is_killed_can_be_repeated() {
     for name in THREE {
         cluster.kill(name);
     }
-    let place = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let root = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let fresh = |name: &str| {
-        let folder = place.path().join(name);
-        std::fs::create_dir(&folder).unwrap();
-        copy_folder(&cluster.disk("g1"), &folder.join("data")).unwrap();
-        folder
+        let dir = root.path().join(name);
+        std::fs::create_dir(&dir).unwrap();
+        copy_folder(&cluster.disk("g1"), &dir.join("data")).unwrap();
+        dir
     };
 
-    let whole = fresh("whole");
-    let begun = Instant::now();
-    let output: Output = recover(&whole.join("data")).output().unwrap();
-    let takes = begun.elapsed();
+    let uninterrupted = fresh("whole");
+    let started = Instant::now();
+    let output: Output = recover(&uninterrupted.join("data")).output().unwrap();
+    let duration = started.elapsed();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    assert_eq!(shown(&whole), before);
+    assert_eq!(start_and_scrape(&uninterrupted), before);
 
     let (mut killed, mut killed_after_writing) = (0, 0);
     for moment in 0..MOMENTS {
-        let folder = fresh(&moment.to_string());
-        let data = folder.join("data");
+        let dir = fresh(&moment.to_string());
+        let data = dir.join("data");
         let untouched = listing(&data);
         let mut child = recover(&data).spawn().unwrap();
-        std::thread::sleep(takes * moment / MOMENTS + Duration::from_millis(1));
+        std::thread::sleep(duration * moment / MOMENTS + Duration::from_millis(1));
         child.kill().unwrap();
         let first = child.wait_with_output().unwrap();
         if first.status.signal() == Some(SIGKILL) {
@@ -81,15 +80,15 @@ fn a_recovery_that_is_killed_can_be_repeated() {
         } else {
             assert!(first.status.success(), "recover failed before the kill: {first:?}");
         }
-        // Whatever there is of it now, the same command brings it to its end.
+        // Rerunning the command completes the recovery from any intermediate state.
         let again = recover(&data).output().unwrap();
-        let said = String::from_utf8_lossy(&again.stderr).into_owned();
-        assert!(again.status.success(), "killed at {moment} of {MOMENTS}: {said}");
-        assert_eq!(shown(&folder), before, "killed at {moment} of {MOMENTS}");
+        let stderr = String::from_utf8_lossy(&again.stderr).into_owned();
+        assert!(again.status.success(), "killed at {moment} of {MOMENTS}: {stderr}");
+        assert_eq!(start_and_scrape(&dir), before, "killed at {moment} of {MOMENTS}");
     }
     let summary = format!(
         "{killed} of {MOMENTS} kills hit recover, {killed_after_writing} after it had begun to \
-         write; a full run takes {takes:?}"
+         write; a full run takes {duration:?}"
     );
     assert!(killed_after_writing > 0, "{summary}");
     say(&summary);

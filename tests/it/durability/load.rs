@@ -1,4 +1,4 @@
-//! A load of pushes that remembers what was acknowledged, and the check that all of it is there.
+//! A push load that records which pushes were acknowledged, and checks that they are all stored.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -10,18 +10,18 @@ use std::thread::JoinHandle;
 use crate::harness::http::read_response;
 
 pub(crate) const CLIENTS: u64 = 8;
-/// Every so many pushes, one goes to a group of its own that is never pushed to again.
+/// One in this many pushes creates a new group that is never overwritten.
 const SET_EVERY: u64 = 5;
 
-/// What the clients know: what they tried last, and what was acknowledged.
+/// The clients' record of attempted and acknowledged pushes.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Book {
-    /// Client to the last value acknowledged and the last value tried, on its own hot group.
+    /// For each client's hot group: the last acknowledged and the last attempted value.
     hot: BTreeMap<u64, (u64, u64)>,
-    /// Values pushed to groups of their own, and acknowledged.
+    /// The acknowledged values of the write-once groups.
     set: Vec<u64>,
     next: u64,
-    /// Acknowledgements that arrived.
+    /// The number of acknowledgements received.
     answered: u64,
 }
 
@@ -38,7 +38,7 @@ impl Book {
         self.set.len() + self.hot.values().filter(|(acked, _)| *acked > 0).count()
     }
 
-    /// Fails unless `exposition` holds every acknowledged push, or a later try of the same client.
+    /// Asserts that `exposition` has every acknowledged push, or a later attempt of the same client.
     pub(crate) fn check(&self, exposition: &str) {
         let samples: BTreeMap<&str, u64> = exposition
             .lines()
@@ -69,59 +69,59 @@ impl Book {
     }
 }
 
-/// Clients that push as fast as they are answered, until they are stopped or the server is gone.
+/// Clients that push back to back until they are stopped or the server exits.
 pub(crate) struct Load {
     stop: Arc<AtomicBool>,
-    book: Arc<Mutex<Book>>,
+    ledger: Arc<Mutex<Book>>,
     clients: Vec<JoinHandle<()>>,
 }
 
 impl Load {
-    /// Starts the clients; they go on from what `book` knows.
-    pub(crate) fn start(server: SocketAddr, book: Book) -> Load {
+    /// Starts the clients, which continue from `ledger`.
+    pub(crate) fn start(server: SocketAddr, ledger: Book) -> Load {
         let stop = Arc::new(AtomicBool::new(false));
-        let book = Arc::new(Mutex::new(book));
+        let ledger = Arc::new(Mutex::new(ledger));
         let clients = (0..CLIENTS).map(|client| {
-            let (stop, book) = (Arc::clone(&stop), Arc::clone(&book));
-            std::thread::spawn(move || push_until_stopped(server, client, &stop, &book))
+            let (stop, ledger) = (Arc::clone(&stop), Arc::clone(&ledger));
+            std::thread::spawn(move || push_until_stopped(server, client, &stop, &ledger))
         });
         let clients = clients.collect();
-        Load { stop, book, clients }
+        Load { stop, ledger, clients }
     }
 
     pub(crate) fn acknowledged(&self) -> usize {
-        self.book.lock().unwrap().acknowledged()
+        self.ledger.lock().unwrap().acknowledged()
     }
 
     pub(crate) fn set_len(&self) -> usize {
-        self.book.lock().unwrap().set.len()
+        self.ledger.lock().unwrap().set.len()
     }
 
-    /// Acknowledgements that arrived so far.
+    /// The number of acknowledgements received so far.
     pub(crate) fn answered(&self) -> u64 {
-        self.book.lock().unwrap().answered
+        self.ledger.lock().unwrap().answered
     }
 
-    /// Ends the load and tells what it knows.
+    /// Stops the clients and returns their ledger.
     pub(crate) fn finish(self) -> Book {
         self.stop.store(true, Ordering::Relaxed);
         for client in self.clients {
             client.join().unwrap();
         }
-        Arc::try_unwrap(self.book).unwrap().into_inner().unwrap()
+        Arc::try_unwrap(self.ledger).unwrap().into_inner().unwrap()
     }
 }
 
-fn push_until_stopped(server: SocketAddr, client: u64, stop: &AtomicBool, book: &Mutex<Book>) {
+fn push_until_stopped(server: SocketAddr, client: u64, stop: &AtomicBool, ledger: &Mutex<Book>) {
     let Ok(mut connection) = TcpStream::connect(server) else { return };
     connection.set_nodelay(true).unwrap();
     while !stop.load(Ordering::Relaxed) {
         let n = {
-            let mut book = book.lock().unwrap();
-            book.next += 1;
-            let n = book.next;
+            let mut ledger = ledger.lock().unwrap();
+            ledger.next += 1;
+            let n = ledger.next;
             if !n.is_multiple_of(SET_EVERY) {
-                book.hot.entry(client).or_default().1 = n;
+                ledger.hot.entry(client).or_default().1 = n;
             }
             n
         };
@@ -132,28 +132,28 @@ fn push_until_stopped(server: SocketAddr, client: u64, stop: &AtomicBool, book: 
         };
         match put(&mut connection, &path, &body) {
             Some(200) => {
-                let mut book = book.lock().unwrap();
-                book.answered += 1;
+                let mut ledger = ledger.lock().unwrap();
+                ledger.answered += 1;
                 if n.is_multiple_of(SET_EVERY) {
-                    book.set.push(n);
+                    ledger.set.push(n);
                 } else {
-                    book.hot.entry(client).or_default().0 = n;
+                    ledger.hot.entry(client).or_default().0 = n;
                 }
             }
-            // Refused for lack of disk space, or overloaded: nothing was promised.
+            // Disk full or overloaded: the push is not acknowledged.
             Some(503 | 507) => {}
-            Some(status) => panic!("a push was answered {status}"),
+            Some(status) => panic!("a push returned {status}"),
             None => return,
         }
     }
 }
 
-/// An integer as the exposition shows it: above a million with an exponent.
+/// Parses an integer sample value, which has an exponent above one million.
 fn integer(text: &str) -> u64 {
     format!("{:.0}", text.parse::<f64>().unwrap()).parse().unwrap()
 }
 
-/// One push over a kept connection; `None` when the server is gone.
+/// Pushes over a keep-alive connection. Returns `None` if the connection fails.
 fn put(connection: &mut TcpStream, path: &str, body: &str) -> Option<u16> {
     let request =
         format!("PUT {path} HTTP/1.1\r\nHost: q\r\nContent-Length: {}\r\n\r\n{body}", body.len());

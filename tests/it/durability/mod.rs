@@ -1,7 +1,7 @@
-//! What is acknowledged stays, whatever happens to the process, the power and the disk.
+//! Acknowledged pushes survive crashes, power cuts and disk faults.
 //!
-//! Every trial ends in one of two ways: all acknowledged pushes are there, or quorumgate refuses to
-//! start with one line that says what is damaged. Anything else is a failure.
+//! After each fault, either all acknowledged pushes are present, or startup fails with one error
+//! that names what is corrupt.
 
 mod damage;
 pub(crate) mod disk;
@@ -24,59 +24,59 @@ use crate::support::tools;
 
 use load::{Book, Load};
 
-/// Snapshots are due all the time, so that trials meet them in every state of completion.
+/// Frequent snapshots, so that faults hit them at every stage.
 const FLAGS: &[&str] = &["--storage.snapshot-entries=300", "--limits.disk-free-bytes=8MiB"];
 
-/// The number of rounds, unless the environment asks for another one.
+/// The number of rounds: the environment variable if set, otherwise `default`.
 fn rounds(variable: &str, default: u32) -> u32 {
     std::env::var(variable).map_or(default, |rounds| rounds.parse().unwrap())
 }
 
-/// Reports that a trial cannot be made here.
+/// Reports that a test cannot run on this machine.
 pub(crate) fn skip(needs: &str) {
     let hint = if tools::is_root() { "" } else { ", and was not run as root" };
     crate::harness::skip(&format!("needs {needs}{hint}"));
 }
 
-/// Pushes until `more` pushes to groups of their own are acknowledged.
-fn push_some(server: &Server, book: Book, more: usize) -> Load {
-    let before = book.set_len();
-    let load = Load::start(server.addr(), book);
+/// Starts a load and waits until `more` write-once pushes are acknowledged.
+fn push_some(server: &Server, ledger: Book, more: usize) -> Load {
+    let before = ledger.set_len();
+    let load = Load::start(server.addr(), ledger);
     eventually(PATIENCE, "acknowledged pushes", || (load.set_len() >= before + more).then_some(()));
     load
 }
 
-fn check(server: &Server, book: &Book) {
+fn check(server: &Server, ledger: &Book) {
     let scrape = server.send("GET", "/metrics", "");
     assert_eq!(scrape.status, 200, "{}", scrape.text());
-    book.check(&scrape.text());
+    ledger.check(&scrape.text());
 }
 
-/// Everything that was pushed, with all times: the scrape and the API's view of it.
+/// All pushed data with its timestamps, from `/metrics` and from `/api/v1/metrics`.
 fn pushed(server: &Server) -> (String, String) {
     let [scrape, api] = ["/metrics", "/api/v1/metrics"].map(|target| {
-        let answer = server.send("GET", target, "");
-        assert_eq!(answer.status, 200, "{}", answer.text());
-        answer.text()
+        let response = server.send("GET", target, "");
+        assert_eq!(response.status, 200, "{}", response.text());
+        response.text()
     });
-    let own = |line: &&str| !line.contains("pushgateway_build_info");
-    (scrape.lines().filter(own).map(|line| format!("{line}\n")).collect(), api)
+    let is_pushed = |line: &&str| !line.contains("pushgateway_build_info");
+    (scrape.lines().filter(is_pushed).map(|line| format!("{line}\n")).collect(), api)
 }
 
-/// Starts quorumgate on a folder that may be damaged: a server, or the one line of its refusal.
-fn try_start(folder: &Path) -> Result<Server, String> {
-    let mut run = Run::start(gate_in(folder, FLAGS));
-    let refused = eventually(PATIENCE, "a start or a refusal", || {
+/// Starts quorumgate on possibly corrupt data. Returns the server or its one-line startup error.
+fn try_start(dir: &Path) -> Result<Server, String> {
+    let mut run = Run::start(gate_in(dir, FLAGS));
+    let exit_status = eventually(PATIENCE, "the server to start or exit", || {
         run.ended().map(Some).or_else(|| run.listening().map(|_| None))
     });
-    let Some(status) = refused else {
-        // What it has made of the folder must do for the next start as well.
+    let Some(status) = exit_status else {
+        // The repaired data directory must also work for the next start.
         run.kill();
-        return Ok(Server::gate_in(folder, FLAGS));
+        return Ok(Server::gate_in(dir, FLAGS));
     };
-    assert_eq!(status.code(), Some(1), "a refusal ends with exit status 1");
-    let said = run.stderr();
-    let errors: Vec<_> = said.lines().filter(|line| line.contains("level=error")).collect();
-    assert_eq!(errors.len(), 1, "one line says why it refuses:\n{said}");
+    assert_eq!(status.code(), Some(1), "a failed start exits with status 1");
+    let log = run.stderr();
+    let errors: Vec<_> = log.lines().filter(|line| line.contains("level=error")).collect();
+    assert_eq!(errors.len(), 1, "a failed start logs exactly one error:\n{log}");
     Err(errors[0].to_owned())
 }

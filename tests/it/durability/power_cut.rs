@@ -1,4 +1,4 @@
-//! A power cut under load: only what was synced is there afterwards.
+//! A power cut under load: only synced data survives.
 
 use super::disk::Disk;
 use super::load::Book;
@@ -13,18 +13,18 @@ fn no_acknowledged_push_is_lost_by_a_power_cut() {
     let Some(disk) = Disk::new(512) else {
         return skip("root and loop mounts");
     };
-    let mut book = Book::default();
+    let mut ledger = Book::default();
     for round in 0..rounds("POWER_CUT_ROUNDS", 20) {
         let mut server = Server::gate_in(&disk.folder, FLAGS);
-        check(&server, &book);
-        let load = push_some(&server, book, 10 + (round as usize * 13) % 80);
+        check(&server, &ledger);
+        let load = push_some(&server, ledger, 10 + (round as usize * 13) % 80);
         cut_power(&[&disk]).unwrap();
         server.kill();
-        book = load.finish();
+        ledger = load.finish();
         disk.power_on().unwrap();
     }
     let server = Server::gate_in(&disk.folder, FLAGS);
-    check(&server, &book);
+    check(&server, &ledger);
     drop(server);
-    say(&format!("power cut: {} pushes were acknowledged, all are there", book.acknowledged()));
+    say(&format!("power cut: all {} acknowledged pushes survived", ledger.acknowledged()));
 }

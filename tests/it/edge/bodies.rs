@@ -1,4 +1,4 @@
-//! What has one meaning is stored like the clean body, and the rest is refused with its cause.
+//! Lenient parsing: unambiguous bodies are stored like the clean one, others are rejected with a cause.
 
 use super::{GZIP, PROTOBUF, assert_says, push, stored};
 use crate::harness::body::{Filter, gzip};
@@ -12,54 +12,63 @@ fn utf16(text: &str, unit: fn(u16) -> [u8; 2]) -> Vec<u8> {
     text.encode_utf16().flat_map(unit).collect()
 }
 
-/// Each is stored like the clean body, and answered with `said`.
-fn taken<B: AsRef<[u8]>>(headers: &[(&str, &str)], bodies: &[B], said: &str) -> Server {
+/// Asserts that each body is stored like `CLEAN`, and that the response text is `expected_text`.
+fn assert_accepted<B: AsRef<[u8]>>(
+    headers: &[(&str, &str)],
+    bodies: &[B],
+    expected_text: &str,
+) -> Server {
     let server = Server::gate(&[]);
     assert_eq!(push(&server, &[], CLEAN).status, 200);
     let clean = stored(&server);
     for (number, body) in bodies.iter().enumerate() {
         assert_eq!(push(&server, &[], "").status, 200);
-        let answer = push(&server, headers, body);
-        assert_eq!((answer.status, &*answer.text()), (200, said), "body {number}");
+        let response = push(&server, headers, body);
+        assert_eq!((response.status, &*response.text()), (200, expected_text), "body {number}");
         assert_eq!(stored(&server), clean, "body {number}");
     }
     server
 }
 
-/// Each is refused with the original's text, and in the next line with its cause.
-fn refused(cases: &[(&[u8], &str)]) {
+/// Asserts that each body is rejected with the Pushgateway's text, followed by a `cause:` line.
+fn assert_rejected(cases: &[(&[u8], &str)]) {
     let server = Server::gate(&[]);
     let is_reference = crate::harness::process::Original::reference().is_some();
-    let original = Server::original(&[]).filter(|_| is_reference);
+    let pushgateway = Server::original(&[]).filter(|_| is_reference);
     for (body, cause) in cases {
-        let answer = push(&server, &[], body);
-        assert_says(&answer, 400, "\ncause: ");
-        let text = answer.text();
-        let (first, said) = text.split_once("cause: ").unwrap();
-        assert!(said.contains(cause), "{cause}: {text}");
-        if let Some(original) = &original {
-            assert_eq!(first, push(original, &[], body).text(), "{cause}");
+        let response = push(&server, &[], body);
+        assert_says(&response, 400, "\ncause: ");
+        let text = response.text();
+        let (first, reported) = text.split_once("cause: ").unwrap();
+        assert!(reported.contains(cause), "{cause}: {text}");
+        if let Some(pushgateway) = &pushgateway {
+            assert_eq!(first, push(pushgateway, &[], body).text(), "{cause}");
         }
     }
 }
 
 #[test]
-fn crlf_on_all_lines_or_some() {
+fn crlf_line_endings_are_accepted() {
     let some = |lines| CLEAN.replacen('\n', "\r\n", lines);
-    let server = taken(&[], &[some(99), some(1), some(3), CLEAN.replace('\n', "\r\r\n")], "");
-    // What is forgiven hides neither a mistake nor a doubt.
+    let server =
+        assert_accepted(&[], &[some(99), some(1), some(3), CLEAN.replace('\n', "\r\r\n")], "");
+    // Lenient parsing hides neither errors nor warnings.
     let mistake = "line 2: expected float as value, got \"x\"\n";
     assert_says(&push(&server, &[], "a 1\r\nb x\r\n"), 400, mistake);
     assert_says(&push(&server, &[], "# TYPE n counter\r\nn_total 1\r\n"), 200, "OpenMetrics");
 }
 
 #[test]
-fn blanks_at_the_ends_of_lines() {
-    taken(&[], &[" \n", "\t\n", " \t\r\n \r\n  "].map(|end| CLEAN.replace('\n', end)), "");
+fn trailing_whitespace_is_accepted() {
+    assert_accepted(
+        &[],
+        &[" \n", "\t\n", " \t\r\n \r\n  "].map(|end| CLEAN.replace('\n', end)),
+        "",
+    );
 }
 
 #[test]
-fn byte_order_marks_and_utf16() {
+fn byte_order_marks_and_utf16_are_decoded() {
     let marked = format!("\u{feff}{}", CLEAN.replace('\n', "\r\n"));
     let utf32 = |unit: fn(u32) -> [u8; 4]| marked.chars().map(u32::from).flat_map(unit).collect();
     let powershell = utf16(&marked, u16::to_le_bytes);
@@ -72,8 +81,8 @@ fn byte_order_marks_and_utf16() {
         utf32(u32::to_le_bytes),
         utf32(u32::to_be_bytes),
     ];
-    taken(&[], &bodies, "");
-    refused(&[
+    assert_accepted(&[], &bodies, "");
+    assert_rejected(&[
         (&powershell[..powershell.len() - 1], "UTF-16 and is cut or damaged in line 9"),
         (b"\xff\xfe\x00\xd8\n\0", "UTF-16 and is cut or damaged in line 1"),
         (&utf16("ab 1\r\n", u16::to_le_bytes), "line 1 is UTF-16"),
@@ -82,15 +91,20 @@ fn byte_order_marks_and_utf16() {
 }
 
 #[test]
-fn no_newline_at_the_end() {
-    let said = "warning: no newline after the last sample: it is stored, but the body may be cut\n";
-    let server = taken(&[], &["", " ", "\r"].map(|end| CLEAN.trim_end().to_owned() + end), said);
+fn a_missing_final_newline_causes_a_warning() {
+    let warning =
+        "warning: no newline after the last sample: it is stored, but the body may be cut\n";
+    let server = assert_accepted(
+        &[],
+        &["", " ", "\r"].map(|end| CLEAN.trim_end().to_owned() + end),
+        warning,
+    );
     server.until_said("the body may be cut");
     assert_says(&push(&server, &[], "# HELP a b # TYPE a gauge a 1\n"), 200, "joined");
     for end in ["\r", r"\n", "`n"] {
         assert_says(&push(&server, &[], format!("# HELP a b{end}a 1\n")), 200, "joined");
     }
-    refused(&[
+    assert_rejected(&[
         (b"# HELP a b# TYPE a gaugea 1", "--data-binary"),
         (b"# TYPE a gaugea 1", "--data-binary"),
         (b"a 1b 2", "--data-binary"),
@@ -100,10 +114,10 @@ fn no_newline_at_the_end() {
 }
 
 #[test]
-fn compression_that_is_not_announced() {
+fn compression_is_detected_without_content_encoding() {
     let zipped = gzip(CLEAN.as_bytes());
-    taken(&[("Content-Encoding", "x-gzip")], &[&zipped], "");
-    taken(&[], &[zipped, Filter::parse("snappy").apply(CLEAN.into())], "");
+    assert_accepted(&[("Content-Encoding", "x-gzip")], &[&zipped], "");
+    assert_accepted(&[], &[zipped, Filter::parse("snappy").apply(CLEAN.into())], "");
     let server = Server::gate(&["--limits.decoded-body-bytes=100KiB"]);
     let bomb = gzip(&vec![b'\n'; 101 << 10]);
     assert_says(&push(&server, &[], bomb), 413, "102400 bytes (--limits.decoded-body-bytes)");
@@ -111,14 +125,14 @@ fn compression_that_is_not_announced() {
 }
 
 #[test]
-fn cr_alone() {
+fn cr_line_endings_are_rejected() {
     let cause = "line ends are CR; save with LF";
-    refused(&[(b"a 1\rb 2\r", cause), (b"# TYPE a gauge\ra 1\r", cause)]);
+    assert_rejected(&[(b"a 1\rb 2\r", cause), (b"# TYPE a gauge\ra 1\r", cause)]);
 }
 
 #[test]
-fn other_compressions() {
-    refused(&[
+fn unsupported_compression_is_named_in_the_error() {
+    assert_rejected(&[
         (b"\x28\xb5\x2f\xfd\x04\x58\x21\0\0a 1\n", "with zstd; gzip and snappy are decoded"),
         (b"\xfd7zXZ\0\0\x04", "with xz"),
         (b"BZh91AY&SY\x01", "with bzip2"),
@@ -128,7 +142,7 @@ fn other_compressions() {
 }
 
 #[test]
-fn a_no_break_space_that_makes_a_comment_of_a_line_is_told() {
+fn a_no_break_space_that_turns_metadata_into_a_comment_causes_a_warning() {
     let server = Server::gate(&[]);
     for line in ["#\u{a0}HELP a b", "# TYPE\u{a0}a gauge"] {
         assert_says(&push(&server, &[], format!("{line}\na 1\n")), 200, "no-break space");
@@ -137,7 +151,7 @@ fn a_no_break_space_that_makes_a_comment_of_a_line_is_told() {
 }
 
 #[test]
-fn paths_that_may_be_meant_otherwise_are_logged() {
+fn ambiguous_paths_are_logged() {
     let server = Server::gate(&[]);
     assert_eq!(server.send("PUT", "/metrics/job/j/dir//var", "a 1\n").status, 301);
     server.until_said("redirected a push or delete");
@@ -147,8 +161,8 @@ fn paths_that_may_be_meant_otherwise_are_logged() {
 }
 
 #[test]
-fn other_documents() {
-    refused(&[
+fn other_document_types_are_named_in_the_error() {
+    assert_rejected(&[
         (b"--x\r\nContent-Disposition: form-data; name=\"f\"\r\n\r\na 1\n\r\n--x--\r\n", "a form"),
         (b"a+1%0A", "URL-encoded form"),
         (b"<!DOCTYPE html>\n<title>502</title>\n", "HTML"),
@@ -163,13 +177,13 @@ fn other_documents() {
 }
 
 #[test]
-fn windows_1252() {
-    refused(&[(b"b 1\na{c=\"Z\xfcrich\"} 1\n", "line 2 is not UTF-8 at byte 7")]);
+fn invalid_utf8_is_located_in_the_error() {
+    assert_rejected(&[(b"b 1\na{c=\"Z\xfcrich\"} 1\n", "line 2 is not UTF-8 at byte 7")]);
 }
 
 #[test]
-fn characters_that_nobody_sees() {
-    refused(&[
+fn invisible_characters_are_located_in_the_error() {
+    assert_rejected(&[
         (b"a 1\n\0\0\0\0", "line 2 has NUL (U+0000) in column 1"),
         (b"a 1\n\x1a", "line 2 has Ctrl-Z (U+001A) in column 1"),
         (b"\x1b[32ma\x1b[0m 1\n", "colour code (U+001B) in column 1"),
@@ -180,8 +194,8 @@ fn characters_that_nobody_sees() {
 }
 
 #[test]
-fn exemplars_and_other_habits() {
-    refused(&[
+fn exemplars_decimal_commas_and_escaped_newlines_are_explained() {
+    assert_rejected(&[
         (b"a_total 1 # {trace_id=\"x\"} 1\n", "not part of this format"),
         (b"a 3,14\n", "decimal point"),
         (b"a 1\\n", "spelt out"),
@@ -189,29 +203,29 @@ fn exemplars_and_other_habits() {
 }
 
 #[test]
-fn a_slash_in_a_value() {
+fn a_path_with_an_odd_number_of_components_is_explained() {
     let server = Server::gate(&[]);
     for (path, cause) in [
         ("j/instance/a%2Fb", "instance@base64/..."),
         ("j/backup.prom", "curl -T"),
         ("j/instance/a/", "leave it out"),
     ] {
-        let answer = server.send("PUT", &format!("/metrics/job/{path}"), "a 1\n");
-        assert_says(&answer, 400, cause);
-        assert!(answer.text().starts_with("odd number of components"));
+        let response = server.send("PUT", &format!("/metrics/job/{path}"), "a 1\n");
+        assert_says(&response, 400, cause);
+        assert!(response.text().starts_with("odd number of components"));
     }
 }
 
 #[test]
-fn utf8_names() {
+fn errors_for_utf8_names_suggest_the_flag_or_quoting() {
     let bodies = ["{\"a.b\"} 1\n", "a{\"é\"=\"\"} 1\n", "größe 1\n", "# TYPE a.b gauge\n"];
-    refused(&bodies.map(|body| (body.as_bytes(), "--push.enable-utf8-names allows it")));
+    assert_rejected(&bodies.map(|body| (body.as_bytes(), "--push.enable-utf8-names allows it")));
     let server = Server::gate(&["--push.enable-utf8-names"]);
     assert_says(&push(&server, &[], "a.b 1\n"), 400, "it goes in quotes");
 }
 
 #[test]
-fn the_log_names_a_push_that_marks_no_group() {
+fn a_push_rejected_by_the_parser_is_logged_with_its_path() {
     let server = Server::gate(&[]);
     assert_eq!(server.send("PUT", "/metrics/job/nightly/zone/a", "m x y z\n").status, 400);
     assert!(server.until_said("path=/metrics/job/nightly/zone/a").contains("line 1"));

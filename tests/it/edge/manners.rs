@@ -1,4 +1,4 @@
-//! What clients with bad networks or bad manners cost the others.
+//! Slow or abusive clients must not starve the others.
 
 use std::io::Write as _;
 use std::net::{SocketAddr, TcpStream};
@@ -13,8 +13,8 @@ use crate::harness::{eventually, http, say};
 
 type Start = fn(&[&str]) -> Server;
 
-/// Each case is two tests: plain, and with TLS and a password.
-macro_rules! plain_and_guarded {
+/// Generates two tests per case: over plain HTTP, and with TLS and a password.
+macro_rules! plain_and_tls {
     ($($case:ident,)*) => {$(
         mod $case {
             #[test]
@@ -23,24 +23,24 @@ macro_rules! plain_and_guarded {
             }
 
             #[test]
-            fn guarded() {
+            fn tls() {
                 super::$case(crate::harness::tunnel::guarded);
             }
         }
     )*};
 }
 
-plain_and_guarded! {
-    slow_uploads_keep_nobody_out,
-    scrapes_that_nobody_reads_keep_nobody_out,
+plain_and_tls! {
+    slow_uploads_do_not_block_other_requests,
+    unread_scrapes_do_not_block_other_requests,
     memory_is_counted_while_a_body_is_parsed,
-    a_body_that_is_longer_than_it_says_is_taken_whole,
-    chunks_of_one_byte,
-    connections_of_one_address,
-    the_log_has_the_beginning_of_a_long_refusal,
+    a_gzip_body_larger_than_its_size_hint_is_stored_completely,
+    too_many_tiny_chunks_are_rejected,
+    connections_per_address_are_limited,
+    long_errors_are_truncated_in_the_log,
 }
 
-/// Announces 60 MB, and sends so much of it once it is being served.
+/// Announces a 60 MB body, and sends `bytes` of it after `100 Continue`.
 fn upload(server: &Server, header: &str, bytes: usize) -> TcpStream {
     let head = "PUT /metrics/job/slow HTTP/1.1\r\nHost: x\r\nContent-Length: 60000000\r\n";
     let mut client = begin(server, &format!("{head}{header}Expect: 100-continue\r\n\r\n"));
@@ -49,37 +49,38 @@ fn upload(server: &Server, header: &str, bytes: usize) -> TcpStream {
     client
 }
 
-fn has_answer(client: &TcpStream) -> bool {
+fn has_response(client: &TcpStream) -> bool {
     client.set_nonblocking(true).unwrap();
     let peeked = client.peek(&mut [0]);
     client.set_nonblocking(false).unwrap();
     peeked.is_ok()
 }
 
-fn slow_uploads_keep_nobody_out(start: Start) {
+fn slow_uploads_do_not_block_other_requests(start: Start) {
     let server = start(&["--limits.concurrent-requests=1", "--limits.body-timeout=1h"]);
-    let begun = [upload(&server, "", 1000), upload(&server, "Content-Encoding: gzip\r\n", 0)];
-    let mut placed = upload(&server, "", 70_000);
+    let small_uploads =
+        [upload(&server, "", 1000), upload(&server, "Content-Encoding: gzip\r\n", 0)];
+    let mut large_upload = upload(&server, "", 70_000);
     assert_eq!(push(&server, &[], "a 1\n").status, 200);
     assert_eq!(server.send("GET", "/metrics", "").status, 200);
     assert_eq!(server.send("DELETE", "/metrics/job/j", "").status, 202);
-    assert!(!has_answer(&placed), "nobody has needed its place");
-    eventually(PATIENCE, "the slow one to give way", || {
+    assert!(!has_response(&large_upload), "no other request has needed its slot");
+    eventually(PATIENCE, "the slow upload to be evicted", || {
         assert_says(&push(&server, &[], "\n".repeat(70_000)), 200, "");
-        has_answer(&placed).then_some(())
+        has_response(&large_upload).then_some(())
     });
-    assert_says(&answer(&mut placed), 408, "--limits.concurrent-requests");
-    assert!(!begun.iter().any(has_answer));
+    assert_says(&answer(&mut large_upload), 408, "--limits.concurrent-requests");
+    assert!(!small_uploads.iter().any(has_response));
 }
 
-fn scrapes_that_nobody_reads_keep_nobody_out(start: Start) {
+fn unread_scrapes_do_not_block_other_requests(start: Start) {
     const READERS: u64 = 150;
     let server = start(&["--limits.concurrent-requests=1", "--limits.body-timeout=1h"]);
-    // Short families are kept in short pieces, which are copied together when they are sent.
+    // Small families are cached as small chunks, which are copied into one buffer for sending.
     let body: String = (0..12_000).map(|n| format!("a{n}{{x=\"{n:080}\"}} 1\n")).collect();
     assert_eq!(push(&server, &[], body).status, 200);
-    let whole = stored(&server);
-    assert_eq!(stored(&server), whole);
+    let expected = stored(&server);
+    assert_eq!(stored(&server), expected);
     let before = server.memory("VmRSS");
     let reader = |_| {
         let mut client = begin(&server, "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n");
@@ -87,11 +88,11 @@ fn scrapes_that_nobody_reads_keep_nobody_out(start: Start) {
         client
     };
     let _readers: Vec<_> = (0..READERS).map(reader).collect();
-    assert_eq!(stored(&server), whole);
+    assert_eq!(stored(&server), expected);
     assert_eq!(push(&server, &[], "a 1\n").status, 200);
     let each = server.memory("VmRSS").saturating_sub(before) / READERS;
-    say(&format!("a scrape that nobody reads: {each} bytes"));
-    // Beside its 256 KiB there are the connection, and what the replica does meanwhile.
+    say(&format!("an unread scrape: {each} bytes"));
+    // Allows for the 256 KiB buffer, the connection and the replica's background work.
     assert!(each < 512 << 10, "{each}");
 }
 
@@ -111,18 +112,18 @@ fn memory_is_counted_while_a_body_is_parsed(start: Start) {
     }
     let grown = (server.memory("VmHWM") - before) >> 20;
     say(&format!("three bodies of 900,000 series with a budget of 32 MiB: {grown} MiB"));
-    // The allocator may keep for each thread what it had. One of them unfolds to over 200.
+    // Allows for per-thread allocator caches. Fully parsed, one body would take over 200 MiB.
     assert!(grown < 150, "{grown}");
 }
 
-fn a_body_that_is_longer_than_it_says_is_taken_whole(start: Start) {
+fn a_gzip_body_larger_than_its_size_hint_is_stored_completely(start: Start) {
     let server = start(&[]);
     let comment = gzip(format!("#{}\n", "x".repeat(2_200_000)).as_bytes());
     assert_eq!(push(&server, &[GZIP], [comment, gzip(b"last 1\n")].concat()).status, 200);
     assert!(stored(&server).contains("\nlast{"));
 }
 
-fn chunks_of_one_byte(start: Start) {
+fn too_many_tiny_chunks_are_rejected(start: Start) {
     let server = start(&[]);
     let chunked = |chunk: &str, times| {
         let head = "PUT /metrics/job/j HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n";
@@ -134,7 +135,7 @@ fn chunks_of_one_byte(start: Start) {
     assert_says(&chunked("\n", 20_000), 400, "tiny chunks");
 }
 
-fn connections_of_one_address(start: Start) {
+fn connections_per_address_are_limited(start: Start) {
     let server = start(&["--limits.connections-per-address=4"]);
     let connect = || {
         let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
@@ -151,14 +152,14 @@ fn connections_of_one_address(start: Start) {
     assert_ends(&mut connect());
     assert_eq!(push(&server, &[], "a 1\n").status, 200, "from another address");
     held.pop();
-    eventually(PATIENCE, "room for that address", admitted);
+    eventually(PATIENCE, "a free connection slot", admitted);
 }
 
-fn the_log_has_the_beginning_of_a_long_refusal(start: Start) {
+fn long_errors_are_truncated_in_the_log(start: Start) {
     let server = start(&[]);
     let long = "é".repeat(15_000);
-    let refusal = push(&server, &[], format!("a{{x=\"{long}\"}} 1\n").repeat(2));
-    assert_says(&refusal, 400, &long);
+    let rejection = push(&server, &[], format!("a{{x=\"{long}\"}} 1\n").repeat(2));
+    assert_says(&rejection, 400, &long);
     server.until_said("push rejected");
     let longest = server.stderr().lines().map(str::len).max().unwrap();
     assert!((1000..1500).contains(&longest), "{longest}");

@@ -1,5 +1,4 @@
-//! What balancers, scrapers and scripts really send: `bodies` as people save them, the corners of the
-//! `protocol`, and what clients with bad `manners` cost the others.
+//! The HTTP server with real-world input: malformed bodies, protocol corner cases and bad clients.
 
 mod bodies;
 mod manners;
@@ -23,19 +22,19 @@ fn push(server: &Server, headers: &[(&str, &str)], body: impl AsRef<[u8]>) -> Re
     http::exchange(server.addr(), &request).unwrap()
 }
 
-/// A scrape without what changes from push to push.
+/// A scrape without the `push_*` timestamps.
 fn stored(server: &Server) -> String {
     let scrape = server.send("GET", "/metrics", "").text();
     scrape.split_inclusive('\n').filter(|line| !line.starts_with("push_")).collect()
 }
 
 #[track_caller]
-fn assert_says(answer: &Response, status: u16, part: &str) {
-    let text = answer.text();
-    assert!(answer.status == status && text.contains(part), "{part}: {} {text}", answer.status);
+fn assert_says(response: &Response, status: u16, part: &str) {
+    let text = response.text();
+    assert!(response.status == status && text.contains(part), "{part}: {} {text}", response.status);
 }
 
-/// A connection on which this much is sent.
+/// Opens a connection and sends `sent` on it.
 pub(crate) fn begin(server: &Server, sent: &str) -> TcpStream {
     let mut client = TcpStream::connect(server.addr()).unwrap();
     client.write_all(sent.as_bytes()).unwrap();

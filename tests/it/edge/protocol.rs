@@ -1,4 +1,4 @@
-//! What balancers, scrapers and client libraries meet.
+//! HTTP corner cases that load balancers, scrapers and client libraries run into.
 
 use std::io::Write as _;
 
@@ -11,26 +11,26 @@ use crate::harness::process::Server;
 use crate::harness::proto::delimited;
 
 #[test]
-fn names_of_the_gateways_own_metrics() {
+fn pushed_metrics_take_precedence_over_self_metrics_of_the_same_name() {
     let names = ["process_cpu_seconds_total", "pushgateway_http_push_size_bytes_count"];
-    let (apart, inline) = (Server::gate(&[]), Server::gate(&["--web.self-metrics=inline"]));
+    let (separate, inline) = (Server::gate(&[]), Server::gate(&["--web.self-metrics=inline"]));
     for name in names {
         let body = format!("{name} 7041.39\n");
-        assert_eq!(push(&apart, &[], &body).text(), "");
+        assert_eq!(push(&separate, &[], &body).text(), "");
         assert_says(&push(&inline, &[], &body), 200, &format!("warning: {name} collides"));
         inline.until_said(&format!("{name} collides"));
-        for server in [&apart, &inline] {
+        for server in [&separate, &inline] {
             let scrape = stored(server);
             let shown: Vec<_> = scrape.lines().filter(|line| line.starts_with(name)).collect();
             assert_eq!(shown, [format!("{name}{{instance=\"\",job=\"j\"}} 7041.39")]);
             assert!(server.metric(name).is_some());
         }
     }
-    assert_says(&push(&apart, &[], "pushgateway_build_info 1\n"), 400, "should have GAUGE");
+    assert_says(&push(&separate, &[], "pushgateway_build_info 1\n"), 400, "should have GAUGE");
 }
 
 #[test]
-fn a_quantile_or_bucket_twice() {
+fn a_duplicate_quantile_or_bucket_is_rejected() {
     let server = Server::gate(&[]);
     for (kind, start) in [("summary", "s{quantile"), ("histogram", "s_bucket{le")] {
         let once = format!("# TYPE s {kind}\n{start}=\"0.9\"}} 1\n{start}=\"0.5\"}} 1\n");
@@ -42,10 +42,10 @@ fn a_quantile_or_bucket_twice() {
 }
 
 #[test]
-fn a_connection_that_is_opened_ahead() {
+fn the_header_timeout_spares_connections_that_have_sent_nothing() {
     let mut server = Server::gate(&["--limits.header-timeout=500ms"]);
     let (mut ahead, _unused) = (begin(&server, ""), begin(&server, ""));
-    // Then the time for a header block has long passed for those, too.
+    // After these three time out, the header timeout has long passed for the first two as well.
     for _ in 0..3 {
         assert_ends(&mut begin(&server, "G"));
     }
@@ -57,7 +57,7 @@ fn a_connection_that_is_opened_ahead() {
 }
 
 #[test]
-fn a_flag_says_how_long_connections_rest() {
+fn idle_connections_are_closed_after_the_idle_timeout() {
     let server = Server::gate(&["--limits.idle-timeout=2s", "--limits.header-timeout=1h"]);
     let (mut silent, mut used) = (begin(&server, ""), begin(&server, PROBE));
     assert_eq!(answer(&mut used).status, 200);
@@ -66,7 +66,7 @@ fn a_flag_says_how_long_connections_rest() {
 }
 
 #[test]
-fn a_delete_that_announces_gzip() {
+fn a_delete_with_gzip_encoding_and_no_body_succeeds() {
     let server = Server::gate(&[]);
     for rest in ["\r\n", "Content-Length: 0\r\n\r\n", "Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n"]
     {
@@ -78,41 +78,41 @@ fn a_delete_that_announces_gzip() {
     }
 }
 
-fn assert_document(answer: &Response, status: u16, kind: &str, part: &str) {
-    assert_says(answer, status, &format!(r#"{{"status":"error","errorType":"{kind}","error":"#));
-    let document: Value = serde_json::from_slice(&answer.body).unwrap();
+fn assert_json_error(response: &Response, status: u16, kind: &str, part: &str) {
+    assert_says(response, status, &format!(r#"{{"status":"error","errorType":"{kind}","error":"#));
+    let document: Value = serde_json::from_slice(&response.body).unwrap();
     assert!(document["error"].as_str().unwrap().contains(part), "{document}");
-    assert_eq!(answer.header("Content-Type"), Some("application/json"));
-    assert_eq!(answer.header("Access-Control-Allow-Origin"), Some("*"));
+    assert_eq!(response.header("Content-Type"), Some("application/json"));
+    assert_eq!(response.header("Access-Control-Allow-Origin"), Some("*"));
 }
 
 #[test]
-fn a_scraper_learns_the_reason_before_it_leaves() {
+fn a_scraper_gets_the_error_before_its_scrape_timeout() {
     let mut cluster = Cluster::of(THREE, &["--read.timeout=1h"]);
     cluster.kill(THREE[1]);
     cluster.kill(THREE[2]);
-    let hurry = [("X-Prometheus-Scrape-Timeout-Seconds", "1")];
-    let get = |target| cluster.server(THREE[0]).send_with("GET", target, &hurry);
+    let short_timeout = [("X-Prometheus-Scrape-Timeout-Seconds", "1")];
+    let get = |target| cluster.server(THREE[0]).send_with("GET", target, &short_timeout);
     assert_says(&get("/metrics"), 503, "quorum");
-    assert_document(&get("/api/v1/metrics"), 503, "unavailable", "quorum");
+    assert_json_error(&get("/api/v1/metrics"), 503, "unavailable", "quorum");
 }
 
 #[test]
-fn the_api_refuses_in_json() {
-    let answer = Server::gate(&[]).send("GET", "/api/v1/metrics?consistency=%22x", "");
-    assert_document(&answer, 400, "bad_data", "consistency=\"x");
+fn api_errors_are_json() {
+    let response = Server::gate(&[]).send("GET", "/api/v1/metrics?consistency=%22x", "");
+    assert_json_error(&response, 400, "bad_data", "consistency=\"x");
 }
 
 #[test]
-fn an_answer_before_the_body_says_that_the_connection_ends() {
+fn a_response_sent_before_the_body_is_read_closes_the_connection() {
     let server = Server::gate(&[]);
     let head = |path: &str| format!("PUT /metrics/job/{path} HTTP/1.1\r\nHost: x\r\n");
     for (expect, late) in [("Expect: 100-continue\r\n", 0), ("", 1 << 20)] {
         let start = format!("{}{expect}Content-Length: 1048576\r\n\r\n", head("a/b"));
         let mut client = begin(&server, &start);
-        let refusal = answer(&mut client);
-        assert_eq!((refusal.status, refusal.header("Connection")), (400, Some("close")));
-        // Who sends all before it listens is not cut off.
+        let rejection = answer(&mut client);
+        assert_eq!((rejection.status, rejection.header("Connection")), (400, Some("close")));
+        // A client that sends its entire body before it reads gets no connection reset.
         client.write_all(&vec![b'\n'; late]).unwrap();
         assert_ends(&mut client);
     }
@@ -129,14 +129,14 @@ fn an_answer_before_the_body_says_that_the_connection_ends() {
 }
 
 #[test]
-fn transfer_codings() {
+fn unsupported_transfer_codings_are_rejected() {
     let server = Server::gate(&[]);
     for (codings, status) in [
         ("gzip, chunked", 501),
         ("chunked, chunked", 501),
         ("identity\r\nTransfer-Encoding: chunked", 501),
         ("chunked\r\nTransfer-Encoding: chunked", 501),
-        // Nobody can tell where these end (RFC 9112, section 6.3).
+        // The length of these bodies cannot be determined (RFC 9112, section 6.3).
         ("chunked, gzip", 400),
         ("gzip", 400),
     ] {
@@ -148,7 +148,7 @@ fn transfer_codings() {
 }
 
 #[test]
-fn hosts_and_targets() {
+fn hosts_and_request_targets_are_validated() {
     let server = Server::gate(&[]);
     let status = |target: &str, host: &str| {
         answer(&mut begin(&server, &format!("GET {target} HTTP/1.1\r\nHost: {host}\r\n\r\n")))
@@ -165,7 +165,7 @@ fn hosts_and_targets() {
 }
 
 #[test]
-fn a_native_histogram_that_has_seen_infinity() {
+fn the_api_renders_the_infinite_bucket_of_a_native_histogram() {
     let server = Server::gate(&[]);
     let body = delimited(
         "name:\"h\" type:HISTOGRAM metric:{histogram:{sample_count:2 schema:3 \
@@ -178,7 +178,7 @@ fn a_native_histogram_that_has_seen_infinity() {
 }
 
 #[test]
-fn a_scrape_at_the_path_of_a_group() {
+fn the_telemetry_path_may_equal_a_group_path() {
     let server = Server::gate(&["--web.telemetry-path=/metrics/job/j"]);
     assert_eq!(push(&server, &[], "a 1\n").status, 200);
     assert_says(&server.send("GET", "/metrics/job/j", ""), 200, "a{instance=\"\",job=\"j\"} 1\n");

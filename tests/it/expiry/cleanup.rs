@@ -1,4 +1,4 @@
-//! Deletion by age, and the groups that it is to keep.
+//! Deleting groups by age, and keeping scheduled ones.
 
 use serde_json::json;
 
@@ -7,7 +7,7 @@ use crate::harness::eventually;
 use crate::harness::process::{PATIENCE, Server};
 use crate::upgrade::in_window;
 
-/// Waits until this many groups have the age that the tests delete by.
+/// Waits until `count` matching groups are older than 1 ms.
 fn until_old(server: &Server, selector: &str, count: usize) {
     eventually(PATIENCE, "the groups to age", || {
         let old =
@@ -42,13 +42,16 @@ fn a_dry_run_marks_scheduled_groups_and_the_option_keeps_them() {
     assert_eq!(page("").matches(">scheduled<").count(), 3);
     assert!(page("&keep_scheduled=1").contains("Delete 2 groups"));
 
-    let (code, said) = ctl(&server, &["group", "delete", "--older-than=1ms", "--keep-scheduled"]);
-    assert!(code == 0 && said.contains("deleted 2 groups") && said.contains("kept: 3"), "{said}");
+    let (code, output) = ctl(&server, &["group", "delete", "--older-than=1ms", "--keep-scheduled"]);
+    assert!(
+        code == 0 && output.contains("deleted 2 groups") && output.contains("kept: 3"),
+        "{output}"
+    );
     assert_eq!(stored(&server), "jforever jmonthly release");
 }
 
 #[test]
-fn during_the_downgrade_window_whole_jobs_are_kept() {
+fn during_the_downgrade_window_entire_jobs_are_kept() {
     let (_home, server) = in_window("format-3", &[]);
     push(&server, "ta/i/forever", &[(TTL, "never")]);
     for group in ["ta/i/stale", "tb"] {

@@ -1,4 +1,4 @@
-//! Ages and deadlines go by the time that the cluster agrees on, whatever single clocks do.
+//! Ages and expiry times use the cluster's agreed time, regardless of any single clock.
 
 use super::{TTL, names, push, stored};
 use crate::harness::cluster::{Cluster, THREE};
@@ -38,7 +38,7 @@ fn a_push_just_after_all_clocks_have_stepped_lives_for_its_ttl() {
         set_clock(&cluster, name, "+2h");
     }
     push(server, "later", &[(TTL, "1h")]);
-    // Dated by the old time, `later` would expire first.
+    // If `later` were timestamped with the old time, it would expire first.
     eventually(PATIENCE, "the step to take effect", || {
         (!stored(server).contains("before")).then_some(())
     });
@@ -63,7 +63,7 @@ fn one_wrong_clock_makes_no_group_old_for_the_api_or_the_web_ui() {
 }
 
 #[test]
-fn with_one_voter_down_a_wrong_clock_of_either_other_one_dates_no_push() {
+fn with_one_voter_down_one_wrong_clock_does_not_skew_push_times() {
     let Some(mut cluster) = with_settable_clocks() else { return };
     let leader = cluster.leader();
     let [follower, down] =
@@ -77,10 +77,10 @@ fn with_one_voter_down_a_wrong_clock_of_either_other_one_dates_no_push() {
     };
     let first = pushed_at("first");
     // Each step of the leader's clock makes it forget the clock of the voter that is down.
-    for (own, other) in [("-8d", "+0"), ("+0", "+8d")] {
+    for (self_metrics, other) in [("-8d", "+0"), ("+0", "+8d")] {
         set_clock(&cluster, follower, other);
-        set_clock(&cluster, leader, own);
+        set_clock(&cluster, leader, self_metrics);
         let later = pushed_at("later") - first;
-        assert!((0.0..3600.0).contains(&later), "{own}, {other}: {later}");
+        assert!((0.0..3600.0).contains(&later), "{self_metrics}, {other}: {later}");
     }
 }

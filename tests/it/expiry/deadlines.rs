@@ -9,7 +9,7 @@ use crate::harness::eventually;
 use crate::harness::process::{PATIENCE, Server, gate_in};
 use crate::released::unpacked;
 
-/// Seconds from a job's last push to one of its deadlines, as `/api/v1/metrics` has them.
+/// Seconds from a job's last push to the time in the field `deadline` of `/api/v1/metrics`.
 fn seconds_to(server: &Server, job: &str, deadline: &str) -> Option<i64> {
     let all = data(&server.send("GET", "/api/v1/metrics", ""));
     let group = all.as_array().unwrap().iter().find(|it| it["labels"]["job"] == job).unwrap();
@@ -19,7 +19,7 @@ fn seconds_to(server: &Server, job: &str, deadline: &str) -> Option<i64> {
 }
 
 #[test]
-fn a_group_expires_everywhere_after_its_leader_is_gone_and_deadlines_outlive_a_restart() {
+fn groups_expire_after_a_failover_and_expiry_times_survive_a_restart() {
     let mut cluster = Cluster::of(THREE, &[]);
     let (leader, follower) = (cluster.leader(), cluster.follower());
     push(cluster.server(follower), "long", &[(TTL, "7d"), (EVERY, "1d")]);
@@ -44,57 +44,62 @@ fn a_group_expires_everywhere_after_its_leader_is_gone_and_deadlines_outlive_a_r
 }
 
 #[test]
-fn rules_follow_their_file_and_a_header_goes_before_them() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("ttl.yml");
+fn ttl_rules_are_reloaded_and_a_header_takes_precedence() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("ttl.yml");
     let flag = format!("--ttl.config.file={}", file.display());
     let write = |text: &str| std::fs::write(&file, text).unwrap();
     write("rules:\n- job: a\n  ttl: 7\n");
-    let refused = gate_in(folder.path(), &[&flag]).output().unwrap();
-    let said = String::from_utf8_lossy(&refused.stderr);
+    let rejected = gate_in(dir.path(), &[&flag]).output().unwrap();
+    let stderr = String::from_utf8_lossy(&rejected.stderr);
     assert!(
-        !refused.status.success() && said.contains("line") && said.contains("its unit"),
-        "{said}"
+        !rejected.status.success() && stderr.contains("line") && stderr.contains("its unit"),
+        "{stderr}"
     );
 
     write(
         "\u{feff}rules:\r\n- {job: ci-a, ttl: never}\r\n- {job: 42, ttl: 0}\r\n- {job: ci-*, ttl: 1h}",
     );
     let server = Server::gate(&[&flag, "--ttl.default=1d"]);
-    let life = |job: &str, headers: &[(&str, &str)]| {
+    let ttl_after_push = |job: &str, headers: &[(&str, &str)]| {
         push(&server, job, headers);
         seconds_to(&server, job, "expires_at")
     };
-    let lives = ["ci-a", "42", "ci-b", "other"].map(|job| life(job, &[]));
-    assert_eq!(lives, [None, None, Some(3600), Some(86_400)]);
-    assert_eq!([life("ci-c", &[(TTL, "10m")]), life("ci-c", &[])], [Some(600); 2]);
-    assert_eq!(life("ci-c", &[(TTL, "never")]), None);
+    let ttls = ["ci-a", "42", "ci-b", "other"].map(|job| ttl_after_push(job, &[]));
+    assert_eq!(ttls, [None, None, Some(3600), Some(86_400)]);
+    assert_eq!(
+        [ttl_after_push("ci-c", &[(TTL, "10m")]), ttl_after_push("ci-c", &[])],
+        [Some(600); 2]
+    );
+    assert_eq!(ttl_after_push("ci-c", &[(TTL, "never")]), None);
 
     write("rules: [{job: ci-*, ttl: 2h}]");
-    eventually(PATIENCE, "the new rule", || (life("ci-b", &[]) == Some(7200)).then_some(()));
-    write("rules: [{job: ci-*, tll: 3h}]");
-    eventually(PATIENCE, "the fault to be told", || {
-        let own = server.send("GET", "/-/metrics", "").text();
-        own.contains("reload_successful{config=\"ttl\"} 0").then_some(())
+    eventually(PATIENCE, "the new rule", || {
+        (ttl_after_push("ci-b", &[]) == Some(7200)).then_some(())
     });
-    assert_eq!(life("ci-b", &[]), Some(7200));
+    write("rules: [{job: ci-*, tll: 3h}]");
+    eventually(PATIENCE, "the reload to fail", || {
+        let self_metrics = server.send("GET", "/-/metrics", "").text();
+        self_metrics.contains("reload_successful{config=\"ttl\"} 0").then_some(())
+    });
+    assert_eq!(ttl_after_push("ci-b", &[]), Some(7200));
 }
 
 #[test]
-fn a_late_job_is_overdue_until_it_pushes_and_an_import_keeps_what_it_asked_for() {
+fn a_late_job_is_overdue_until_it_pushes_and_an_import_keeps_its_settings() {
     let server = Server::gate(&["--web.enable-admin-api"]);
-    let says = |value: u8| {
+    let overdue_is = |value: u8| {
         let line = format!("push_overdue{{instance=\"\",job=\"j\"}} {value}\n");
         server.send("GET", "/metrics", "").text().contains(&line).then_some(())
     };
     push(&server, "j", &[(EVERY, "100ms"), (TTL, "2h")]);
-    eventually(PATIENCE, "the job to be overdue", || says(1));
+    eventually(PATIENCE, "the job to be overdue", || overdue_is(1));
     assert!(ctl(&server, &["group", "list"]).1.ends_with("Z overdue\n"));
     push(&server, "j", &[(EVERY, "1h")]);
-    assert!(says(0).is_some());
+    assert!(overdue_is(0).is_some());
 
-    let (folder, other) = (tempfile::tempdir().unwrap(), Server::gate(&[]));
-    let file = folder.path().join("saved").display().to_string();
+    let (dir, other) = (tempfile::tempdir().unwrap(), Server::gate(&[]));
+    let file = dir.path().join("saved").display().to_string();
     assert_eq!(ctl(&server, &["snapshot", "save", &file]).0, 0);
     assert_eq!(ctl(&other, &["group", "import", &file]).0, 0);
     let kept = ["expires_at", "expected_by"].map(|name| seconds_to(&other, "j", name));
@@ -102,36 +107,40 @@ fn a_late_job_is_overdue_until_it_pushes_and_an_import_keeps_what_it_asked_for()
 }
 
 #[test]
-fn a_header_that_is_no_time_is_refused_by_its_name() {
+fn an_invalid_duration_header_is_rejected_by_name() {
     let server = Server::gate(&[]);
     for headers in
         [&[(TTL, "3600")][..], &[(TTL, "")], &[(EVERY, "-1h")], &[(TTL, "1h"), (TTL, "2h")]]
     {
-        let answer = server.send_with("PUT", "/metrics/job/j", headers);
-        assert!(answer.status == 400 && answer.text().contains(headers[0].0), "{}", answer.text());
+        let response = server.send_with("PUT", "/metrics/job/j", headers);
+        assert!(
+            response.status == 400 && response.text().contains(headers[0].0),
+            "{}",
+            response.text()
+        );
     }
     assert_eq!(stored(&server), "");
 }
 
 #[test]
-fn on_released_data_all_begins_when_the_way_back_is_given_up() {
-    let folder = unpacked("format-1");
+fn ttls_on_upgraded_data_start_when_the_downgrade_window_closes() {
+    let dir = unpacked("format-1");
     let start = |window: &str| {
         let flags =
             ["--web.listen-address=127.0.0.1:0", "--storage.path=one", "--ttl.default=1h", window];
-        Server::gate_bare(folder.path(), &flags)
+        Server::gate_bare(dir.path(), &flags)
     };
     let server = start("--storage.downgrade-window=1h");
     push(&server, "new", &[]);
     assert_eq!(seconds_to(&server, "new", "expires_at"), None);
     let before = stored(&server);
-    for answer in [
+    for response in [
         server.send_with("PUT", "/metrics/job/other", &[(TTL, "1h")]),
         server.send_with("PUT", "/metrics/job/other", &[(EVERY, "1h")]),
         server.send("DELETE", "/api/v1/groups?older_than=1s", ""),
     ] {
-        let text = answer.text();
-        assert!(answer.status == 409 && text.contains("--storage.downgrade-window=0"), "{text}");
+        let text = response.text();
+        assert!(response.status == 409 && text.contains("--storage.downgrade-window=0"), "{text}");
     }
     drop(server);
     let server = start("--storage.downgrade-window=0");

@@ -1,4 +1,4 @@
-//! Regular expressions in selectors: what they mean, and what they cost.
+//! Regular expressions in selectors: semantics and resource limits.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -51,7 +51,7 @@ fn expressions_select_what_prometheus_selects() {
 }
 
 #[test]
-fn a_typed_plus_is_a_plus_and_a_doubtful_one_is_rejected() {
+fn a_literal_plus_is_kept_and_an_ambiguous_one_is_rejected() {
     let server = Server::gate(&[]);
     for job in ["keep-1", "other", "a%20b"] {
         push(&server, job, &[]);
@@ -60,8 +60,8 @@ fn a_typed_plus_is_a_plus_and_a_doubtful_one_is_rejected() {
         |method, selector| server.send(method, &format!("/api/v1/groups?match[]={selector}"), "");
     assert_eq!(names(&send("GET", "job%3D%22a+b%22")), "a b");
     assert_eq!(names(&send("GET", "job%21~%22a+b%22")), "keep-1 other");
-    let doubtful = send("DELETE", "job!~%22keep-.+%7C%22");
-    assert!(doubtful.status == 400 && doubtful.text().contains("%2B"), "{}", doubtful.text());
+    let ambiguous = send("DELETE", "job!~%22keep-.+%7C%22");
+    assert!(ambiguous.status == 400 && ambiguous.text().contains("%2B"), "{}", ambiguous.text());
     assert_eq!(names(&send("DELETE", r#"job!~"keep-.+|""#)), "a b other");
     assert_eq!(stored(&server), "keep-1");
 }
@@ -75,7 +75,7 @@ fn a_long_selector_is_applied_and_replayed_under_a_memory_limit() {
     let start = || {
         let mut command = Command::new("prlimit");
         command.args(["--data=268435456", "--core=0"]).arg(program()).current_dir(home.path());
-        // The stacks of threads count, too.
+        // Thread stacks count toward the limit.
         command.arg("--web.listen-address=127.0.0.1:0").env("TOKIO_WORKER_THREADS", "2");
         Server::run(command)
     };

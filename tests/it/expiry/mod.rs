@@ -1,4 +1,4 @@
-//! What is pushed and forgotten: deadlines, and groups by selector.
+//! Group expiry (TTL), overdue pushes, and deletion by selector.
 
 mod cleanup;
 mod clocks;
@@ -15,28 +15,28 @@ const TTL: &str = "X-Pushgateway-TTL";
 const EVERY: &str = "X-Pushgateway-Expect-Every";
 
 fn push(server: &Server, group: &str, headers: &[(&str, &str)]) {
-    let answer = server.send_with("PUT", &format!("/metrics/job/{group}"), headers);
-    assert_eq!(answer.status, 200, "{}", answer.text());
+    let response = server.send_with("PUT", &format!("/metrics/job/{group}"), headers);
+    assert_eq!(response.status, 200, "{}", response.text());
 }
 
-fn data(answer: &Response) -> Value {
-    assert_eq!(answer.status, 200, "{}", answer.text());
-    serde_json::from_slice::<Value>(&answer.body).unwrap()["data"].take()
+fn data(response: &Response) -> Value {
+    assert_eq!(response.status, 200, "{}", response.text());
+    serde_json::from_slice::<Value>(&response.body).unwrap()["data"].take()
 }
 
-/// The groups of an answer, each as its job and its label `i`.
-fn names(answer: &Response) -> String {
+/// The groups in a response, each as its job followed by its label `i`.
+fn names(response: &Response) -> String {
     let name = |group: &Value| {
         ["job", "i"].map(|label| group["labels"][label].as_str().unwrap_or_default()).concat()
     };
-    data(answer)["groups"].as_array().unwrap().iter().map(name).collect::<Vec<_>>().join(" ")
+    data(response)["groups"].as_array().unwrap().iter().map(name).collect::<Vec<_>>().join(" ")
 }
 
 fn stored(server: &Server) -> String {
     names(&server.send("GET", "/api/v1/groups", ""))
 }
 
-/// The exit code, and all that it says.
+/// Runs `ctl`. Returns the exit code and the combined output.
 fn ctl(server: &Server, args: &[&str]) -> (i32, String) {
     let endpoint = format!("--endpoint=http://{}", server.addr());
     let ran = gate_command().arg("ctl").args(args).arg(endpoint).output().unwrap();

@@ -13,7 +13,7 @@ fn fill(server: &Server) {
 }
 
 #[test]
-fn one_entry_deletes_what_matches_and_every_replica_lists_it_to_a_retry() {
+fn a_selector_deletes_in_one_entry_and_a_retry_returns_the_same_groups() {
     let cluster = Cluster::of(THREE, &[]);
     let server = cluster.server(cluster.follower());
     fill(server);
@@ -35,7 +35,7 @@ fn one_entry_deletes_what_matches_and_every_replica_lists_it_to_a_retry() {
 }
 
 #[test]
-fn a_slip_deletes_nothing() {
+fn an_invalid_delete_request_deletes_nothing() {
     let server = Server::gate(&[]);
     fill(&server);
     for (query, body, why) in [
@@ -52,8 +52,12 @@ fn a_slip_deletes_nothing() {
         ("match[]={job='x'}&dry_run=false&dry_run=true", "", "twice"),
         ("match[]={job='x'}", "dry_run=true", "add -G"),
     ] {
-        let answer = server.send("DELETE", &format!("/api/v1/groups?{query}"), body);
-        assert!(answer.status == 400 && answer.text().contains(why), "{query}: {}", answer.text());
+        let response = server.send("DELETE", &format!("/api/v1/groups?{query}"), body);
+        assert!(
+            response.status == 400 && response.text().contains(why),
+            "{query}: {}",
+            response.text()
+        );
     }
     assert_eq!(stored(&server), "xa1 xa2 xb x ya1");
     let granted =
@@ -65,7 +69,7 @@ fn a_slip_deletes_nothing() {
 }
 
 #[test]
-fn curl_may_send_selectors_encoded_or_as_they_are_typed() {
+fn curl_may_send_selectors_encoded_or_unencoded() {
     let server = Server::gate(&[]);
     fill(&server);
     let url = format!("http://{}/api/v1/groups", server.addr());
@@ -96,15 +100,15 @@ fn ctl_lists_and_deletes_by_the_same_selectors() {
     assert_eq!(run("delete", &["--dry-run"]), (0, format!("{both}would delete 2 groups\n")));
     assert_eq!(run("delete", &["--older-than=1ms"]), (0, format!("{both}deleted 2 groups\n")));
     assert_eq!(run("delete", &["--older-than=7"]).0, 2);
-    // As from a variable that is not set.
+    // An empty selector, as from an unset shell variable.
     assert_eq!(ctl(&server, &["group", "delete", "", "--older-than=1ms"]).0, 2);
-    let (code, said) = ctl(&server, &["group", "delete"]);
-    assert!(code == 1 && said.contains("specify what to delete"), "{said}");
+    let (code, output) = ctl(&server, &["group", "delete"]);
+    assert!(code == 1 && output.contains("specify what to delete"), "{output}");
     assert_eq!(stored(&server), "xa1 xa2 x");
 }
 
 #[test]
-fn a_deletion_that_cannot_be_tried_refuses_a_dry_run() {
+fn routes_without_dry_run_support_reject_the_parameter() {
     let server = Server::gate(&["--web.enable-admin-api"]);
     push(&server, "x", &[]);
     for (method, path) in [("DELETE", "/metrics/job/x"), ("PUT", "/api/v1/admin/wipe")] {
@@ -117,7 +121,7 @@ fn a_deletion_that_cannot_be_tried_refuses_a_dry_run() {
 }
 
 #[test]
-fn what_would_take_seconds_for_one_long_value_does_not_enter_the_log() {
+fn a_selector_too_expensive_for_a_long_value_is_rejected_before_it_is_proposed() {
     let server = Server::gate(&[]);
     push(&server, &format!("long/v/{}", "ab".repeat(15_000)), &[]);
     let delete = |selector| server.send("DELETE", &format!("/api/v1/groups?match={selector}"), "");

@@ -1,4 +1,4 @@
-//! An import beside what the cluster has, and beside errors that pass.
+//! Imports that conflict with existing groups or meet temporary errors.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -45,7 +45,7 @@ fn targets(formats: &[&str]) -> Vec<(TempDir, Server)> {
     formats.iter().map(|format| in_window(format, &[])).chain([(home, server)]).collect()
 }
 
-/// A proxy that calls `before_put` with each PUT, and sends its result, if any, in place of the gateway's.
+/// A proxy that calls `before_put` for each PUT. If that returns a response, the PUT is not forwarded.
 fn proxy(
     to: SocketAddr,
     before_put: impl Fn() -> Option<String> + Send + Sync + 'static,
@@ -76,7 +76,7 @@ fn proxy(
 }
 
 #[test]
-fn a_push_that_comes_just_before_the_import_of_its_group_stays() {
+fn a_push_just_before_the_import_of_its_group_is_kept() {
     let (_home, source) = source(&[("ia", &[]), ("ib", &[])]);
     for (_home, target) in targets(&["format-1", "format-3"]) {
         let (addr, once) = (target.addr(), Once::new());
@@ -127,7 +127,7 @@ fn a_group_has_the_expiry_settings_of_its_source_and_no_others() {
     }
 }
 
-/// The proxy makes up the errors: a real rate limiter or full disk would not pass on cue.
+/// The proxy injects the errors, because a real rate limit or full disk would not clear on cue.
 #[test]
 fn temporary_errors_are_retried() {
     let (_home, source) = source(&[("ia", &[])]);
@@ -143,7 +143,7 @@ fn temporary_errors_are_retried() {
 }
 
 #[test]
-fn a_group_whose_ttl_the_log_format_lacks_is_left_for_later() {
+fn a_group_with_a_ttl_is_not_imported_while_the_log_format_lacks_ttls() {
     let (_home, source) = source(&[("ia", &[(TTL, "1h")]), ("ib", &[])]);
     let (_home, target) = in_window("format-1", &[]);
     let output =

@@ -1,4 +1,4 @@
-//! `ctl group import`: what one gateway has stored, in another cluster.
+//! `ctl group import`: copying the groups of one gateway into another cluster.
 
 mod conflicts;
 
@@ -36,8 +36,8 @@ const NATIVE: &str = r#"name:"native" type:HISTOGRAM metric:{label:{name:"a" val
 
 fn push_all(server: &Server) {
     for (path, body) in PUSHES {
-        let answer = server.send("PUT", path, body);
-        assert_eq!(answer.status, 200, "{path}: {}", answer.text());
+        let response = server.send("PUT", path, body);
+        assert_eq!(response.status, 200, "{path}: {}", response.text());
     }
     let body = proto::delimited(NATIVE);
     let push =
@@ -49,8 +49,8 @@ fn url(server: &Server) -> String {
     format!("http://{}", server.addr())
 }
 
-/// What a server shows in both formats, but for the times of pushes.
-fn shown(server: &Server) -> (Vec<String>, Vec<Vec<String>>) {
+/// A server's exposition in both formats, without the push timestamps.
+fn exposition(server: &Server) -> (Vec<String>, Vec<Vec<String>>) {
     let is_time = |text: &str| {
         ["push_time_seconds", "push_failure_time_seconds"].iter().any(|name| text.contains(name))
     };
@@ -67,24 +67,24 @@ fn import<'a>(source: &'a str, endpoint: &'a str) -> [&'a str; 5] {
     ["group", "import", source, "--endpoint", endpoint]
 }
 
-fn counts(told: &Value) -> [u64; 4] {
-    ["taken", "skipped", "refused", "left"].map(|name| told[name].as_u64().unwrap())
+fn counts(report: &Value) -> [u64; 4] {
+    ["taken", "skipped", "refused", "left"].map(|name| report[name].as_u64().unwrap())
 }
 
 /// The result and the reason for each group of a job.
-fn results(told: &Value, job: &str) -> Vec<(String, String)> {
+fn results(report: &Value, job: &str) -> Vec<(String, String)> {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let groups = told["groups"].as_array().unwrap().iter();
+    let groups = report["groups"].as_array().unwrap().iter();
     let groups = groups.filter(|group| group["labels"]["job"] == job);
     groups.map(|group| (text(&group["result"]), text(&group["reason"]))).collect()
 }
 
 #[test]
-fn groups_come_over_from_a_folder_and_from_a_snapshot() {
+fn groups_are_imported_from_a_data_directory_and_from_a_snapshot() {
     let home = tempfile::tempdir().unwrap();
     let mut source = Server::gate_in(home.path(), &[UTF8_NAMES]);
     push_all(&source);
-    let expected = shown(&source);
+    let expected = exposition(&source);
     assert!(expected.0.len() > 20 && expected.1.len() > 7, "{expected:?}");
     let snapshot = home.path().join("snapshot").display().to_string();
     done(&["snapshot", "save", &snapshot, "--endpoint", &url(&source)]);
@@ -104,33 +104,33 @@ fn groups_come_over_from_a_folder_and_from_a_snapshot() {
         assert!(dry.ends_with("\n8 would be taken, 0 skipped, 0 refused\n"), "{dry}");
         assert!(to.send("GET", "/metrics", "").body == before, "a dry run has pushed");
 
-        let told = done_json(&import(source, &url));
-        assert_eq!(counts(&told), [8, 0, 0, 0], "{told}");
-        assert_eq!(shown(&to), expected);
-        // Nothing changes any more, not even the times.
+        let report = done_json(&import(source, &url));
+        assert_eq!(counts(&report), [8, 0, 0, 0], "{report}");
+        assert_eq!(exposition(&to), expected);
+        // A second import changes nothing, not even the push times.
         let after = to.send("GET", "/metrics", "").body;
-        let told = done(&import(source, &url));
-        assert!(told.ends_with("\n0 taken, 8 skipped, 0 refused\n"), "{told}");
+        let report = done(&import(source, &url));
+        assert!(report.ends_with("\n0 taken, 8 skipped, 0 refused\n"), "{report}");
         assert!(to.send("GET", "/metrics", "").body == after, "the second import has pushed");
     }
-    // The folder is as good as before.
+    // The source's data directory is still intact.
     let source = Server::gate_in(home.path(), &[UTF8_NAMES]);
-    assert_eq!(shown(&source), expected);
+    assert_eq!(exposition(&source), expected);
 }
 
 #[test]
-fn groups_come_over_from_a_pushgateway() {
+fn groups_are_imported_from_a_persistence_file() {
     let file = root().join("tests/data/persistence/pushgateway-1.11.2.data");
     let file = file.display().to_string();
-    let heir = Server::gate(&[&format!("--persistence.file={file}")]);
+    let migrated = Server::gate(&[&format!("--persistence.file={file}")]);
     let to = Server::gate(&[]);
-    let told = done_json(&import(&file, &url(&to)));
-    assert!(counts(&told)[0] > 3 && counts(&told)[2..] == [0, 0], "{told}");
-    assert_eq!(shown(&to), shown(&heir));
+    let report = done_json(&import(&file, &url(&to)));
+    assert!(counts(&report)[0] > 3 && counts(&report)[2..] == [0, 0], "{report}");
+    assert_eq!(exposition(&to), exposition(&migrated));
 }
 
 #[test]
-fn what_the_cluster_has_stays_and_what_it_refuses_is_named() {
+fn existing_groups_are_kept_and_rejected_groups_are_reported() {
     let home = tempfile::tempdir().unwrap();
     let mut source = Server::gate_in(home.path(), &[UTF8_NAMES]);
     let push = |server: &Server, path: &str, body: &str| {
@@ -155,14 +155,14 @@ fn what_the_cluster_has_stays_and_what_it_refuses_is_named() {
     push(&to, "/metrics/job/both", "newer 2\n");
     push(&to, "/metrics/job/own", "# TYPE typed gauge\ntyped 1\n");
     let url = url(&to);
-    // The second run meets the same refusals.
+    // The second run reports the same rejections.
     for taken in [1, 0] {
         let output = ctl(&[&import(&data, &url)[..], &["-o", "json"]].concat());
         assert_eq!(output.status.code(), Some(3));
         let err = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(err, "quorumgate: 3 of 6 groups were refused\n");
-        let told = json(&output);
-        assert_eq!(counts(&told), [taken, 3 - taken, 3, 0], "{told}");
+        let report = json(&output);
+        assert_eq!(counts(&report), [taken, 3 - taken, 3, 0], "{report}");
         for (job, result, part) in [
             ("both", "skipped", "the cluster has it"),
             ("clash", "refused", "typed"),
@@ -170,27 +170,27 @@ fn what_the_cluster_has_stays_and_what_it_refuses_is_named() {
             ("foreign", "refused", "--push.enable-utf8-names"),
             ("large", "refused", "--limits.series-per-push"),
         ] {
-            let found = results(&told, job);
+            let found = results(&report, job);
             assert!(found[0].0 == result && found[0].1.contains(part), "{job}: {found:?}");
         }
         let metrics = to.send("GET", "/metrics", "").text();
         assert!(metrics.contains("\nnewer{") && !metrics.contains("\nold{"), "{metrics}");
     }
-    // What was deleted since comes back, although the same push was made before.
+    // A group that was deleted since is imported again, although its push is identical.
     assert_eq!(to.send("DELETE", "/metrics/job/new", "").status, 202);
     assert_eq!(to.send("DELETE", "/metrics/job/own", "").status, 202);
     let output = ctl(&[&import(&data, &url)[..], &["--replace"]].concat());
     assert_eq!(output.status.code(), Some(3));
-    let told = out(&output);
-    assert!(told.ends_with("\n3 taken, 1 skipped, 2 refused\n"), "{told}");
+    let report = out(&output);
+    assert!(report.ends_with("\n3 taken, 1 skipped, 2 refused\n"), "{report}");
     let metrics = to.send("GET", "/metrics", "").text();
-    for (line, there) in [("old{", true), ("newer{", false), ("m{", true), ("typed{", true)] {
-        assert_eq!(metrics.contains(&format!("\n{line}")), there, "{line}: {metrics}");
+    for (line, is_present) in [("old{", true), ("newer{", false), ("m{", true), ("typed{", true)] {
+        assert_eq!(metrics.contains(&format!("\n{line}")), is_present, "{line}: {metrics}");
     }
 }
 
 #[test]
-fn a_cluster_without_a_quorum_is_waited_for() {
+fn an_import_waits_for_a_quorum() {
     let home = tempfile::tempdir().unwrap();
     let mut source = Server::gate_in(home.path(), &[]);
     assert_eq!(source.send("PUT", "/metrics/job/j", "m 1\n").status, 200);
@@ -207,17 +207,17 @@ fn a_cluster_without_a_quorum_is_waited_for() {
         let err = String::from_utf8_lossy(&output.stderr).into_owned();
         assert!(err.ends_with("; 1 of 1 groups are still to come: run it again\n"), "{err}");
     }
-    // The push that was given up still waits there, and may land once there is a quorum.
+    // Restart: the abandoned push is still queued, and could be committed once there is a quorum.
     a.stop();
     a.start(&addresses, 2);
     std::thread::scope(|scope| {
         let url = a.url();
         let data = &data;
-        let waits =
+        let importer =
             scope.spawn(move || done(&[&import(data, &url)[..], &["--timeout=60s"]].concat()));
         b.start(&addresses, 2);
-        let told = waits.join().unwrap();
-        assert!(told.ends_with("\n1 taken, 0 skipped, 0 refused\n"), "{told}");
+        let report = importer.join().unwrap();
+        assert!(report.ends_with("\n1 taken, 0 skipped, 0 refused\n"), "{report}");
     });
     assert!(a.metrics().contains("\nm{instance=\"\",job=\"j\"} 1\n"));
     let nothing = Path::new(&data).join("nothing").display().to_string();

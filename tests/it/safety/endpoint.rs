@@ -18,7 +18,7 @@ fn the_endpoint_variable_names_the_cluster_unless_the_flag_does() {
     let delete = r#"ctl group delete {job="j"}"#;
     let error = shell.run(&format!("QUORUMGATE_ENDPOINT=me:hunter2@{named} {delete}")).unwrap_err();
     assert!(error.contains("QUORUMGATE_ENDPOINT") && !error.contains("hunter2"), "{error}");
-    // As from a variable that is not set.
+    // An empty flag, as from an unset shell variable.
     shell.refuses(&format!("QUORUMGATE_ENDPOINT={named} {delete} --endpoint="), "no URL");
     assert_eq!(groups(), [true, true]);
 

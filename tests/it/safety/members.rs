@@ -13,7 +13,7 @@ fn until_reachable(cluster: &Cluster, names: &[&str], reachable: bool) {
 }
 
 #[test]
-fn member_keep_refuses_mistyped_names_unless_forced() {
+fn member_keep_rejects_mistyped_names_unless_forced() {
     let cluster = Cluster::of(THREE, &[]);
     until_reachable(&cluster, THREE, true);
     let endpoint = cluster.web_address("g1");
@@ -36,7 +36,7 @@ fn member_keep_refuses_mistyped_names_unless_forced() {
 }
 
 #[test]
-fn member_remove_refuses_a_reachable_voter_while_another_is_down() {
+fn member_remove_rejects_a_reachable_voter_while_another_is_down() {
     const FOUR: &[&str] = &["g1", "g2", "g3", "g4"];
     let mut cluster = Cluster::of(FOUR, &[]);
     let at = format!("--endpoint={}", cluster.web_address("g1"));
@@ -68,11 +68,11 @@ fn too_few_voters_need_attention_until_the_cluster_is_scaled_down() {
     );
     succeeds(&format!("status --endpoint {endpoint}"));
     assert_eq!(cluster.status("g1")["voters_wanted"], 3);
-    let trouble = r#"quorumgate_trouble{reason="too_few_voters",severity="warning"} 1"#;
-    shows(&metrics(), &["quorumgate_cluster_voters_wanted 3", trouble]);
+    let issue = r#"quorumgate_trouble{reason="too_few_voters",severity="warning"} 1"#;
+    shows(&metrics(), &["quorumgate_cluster_voters_wanted 3", issue]);
     assert_eq!(cluster.ready("g1").status, 200);
 
     cluster.keep("g1", &["g1"]);
     assert_eq!(check().status.code(), Some(0));
-    assert!(!metrics().contains(trouble));
+    assert!(!metrics().contains(issue));
 }

@@ -1,4 +1,4 @@
-//! Commands that remove members or data print their plan, refuse likely mistakes, and act on the cluster
+//! Commands that remove members or data print their plan, reject likely mistakes, and act on the cluster
 //! that the operator named.
 
 mod endpoint;

@@ -1,8 +1,7 @@
-//! The paths that a piece of code names, as far as that shows without a compiler: lists are taken
-//! apart, other names of things are not followed.
+//! Extracts the paths from Rust code without a compiler. Expands `{}` lists, but follows no aliases.
 
-/// Every path that begins with `root`, in full: `std::{fs, time::{self, Instant}}` yields
-/// `std::fs`, `std::time` and `std::time::Instant`. A path that takes in all there is ends with `*`.
+/// Every path that starts with `root`, expanded: `std::{fs, time::{self, Instant}}` yields
+/// `std::fs`, `std::time` and `std::time::Instant`. A glob import ends with `*`.
 pub(super) fn named(code: &str, root: &str) -> Vec<String> {
     let mut found = Vec::new();
     for (at, _) in code.match_indices(root) {
@@ -18,7 +17,7 @@ fn is_word(character: char) -> bool {
     character.is_alphanumeric() || character == '_'
 }
 
-/// Whether what comes after `before` goes on with a word or a path. `::tokio` begins one.
+/// Whether the text after `before` continues an identifier or a path. `::tokio` starts a new path.
 fn is_inside_a_path(before: &str) -> bool {
     let Some(parent) = before.trim_end().strip_suffix("::") else {
         return before.ends_with(is_word);
@@ -31,7 +30,7 @@ fn word(text: &str) -> (&str, &str) {
     text.split_at(text.find(|c| !is_word(c)).unwrap_or(text.len()))
 }
 
-/// Notes the paths that `rest` makes of `path`, and returns what comes after them.
+/// Adds the paths in `rest` that continue `path` to `found`, and returns the remaining text.
 fn expand<'a>(mut rest: &'a str, mut path: String, found: &mut Vec<String>) -> &'a str {
     while let Some(after) = rest.trim_start().strip_prefix("::") {
         let after = after.trim_start();
@@ -50,7 +49,7 @@ fn expand<'a>(mut rest: &'a str, mut path: String, found: &mut Vec<String>) -> &
     rest
 }
 
-/// The same for the inside of `{}`.
+/// Like `expand`, for the items of a `{}` list.
 fn expand_list<'a>(mut rest: &'a str, path: &str, found: &mut Vec<String>) -> &'a str {
     loop {
         rest = rest.trim_start_matches(|c: char| c.is_whitespace() || c == ',');
@@ -68,13 +67,13 @@ fn expand_list<'a>(mut rest: &'a str, path: &str, found: &mut Vec<String>) -> &'
                 rest = expand(after, format!("{path}::{name}"), found);
             }
         }
-        // Over another name, or whatever this is.
+        // Skip an alias, or anything else up to the next item.
         rest = &rest[rest.find([',', '}']).unwrap_or(rest.len())..];
     }
 }
 
 #[test]
-fn paths_are_taken_apart() {
+fn use_lists_are_expanded() {
     let list = "use crate :: {\n    a::{self, b as c},\n    d::*,\n};";
     let cases: &[(&str, &str, &[&str])] = &[
         ("use crate::raft::X; crate::limits::Y", "crate", &["crate::raft::X", "crate::limits::Y"]),

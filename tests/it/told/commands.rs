@@ -1,4 +1,4 @@
-//! Commands that must not pretend, and must not do more than they say.
+//! Commands report failures truthfully and have no undocumented side effects.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,58 +15,61 @@ use crate::harness::process::{PATIENCE, Run, Server, free_port, gate_command};
 use crate::support::process::program;
 use crate::support::{files_below, root};
 
-const LOOK: [&str; 4] = ["recover", "--storage.path=data", "-o", "json"];
+const INSPECT: [&str; 4] = ["recover", "--storage.path=data", "-o", "json"];
 
-/// With the data of a replica that was killed after one push.
+/// A directory with the data of a replica that was killed after one push.
 fn crashed() -> TempDir {
-    let folder = tempfile::tempdir().unwrap();
-    let gate = Server::gate_in(folder.path(), &[]);
+    let dir = tempfile::tempdir().unwrap();
+    let gate = Server::gate_in(dir.path(), &[]);
     assert_eq!(gate.send("PUT", "/metrics/job/j", "a 1\n").status, 200);
-    folder
+    dir
 }
 
-fn sums(folder: &Path) -> Vec<(Option<u32>, PathBuf)> {
+fn checksums(dir: &Path) -> Vec<(Option<u32>, PathBuf)> {
     let sum = |path| (fs::read(&path).ok().map(|bytes| crc32fast::hash(&bytes)), path);
-    files_below(folder).into_iter().map(sum).collect()
+    files_below(dir).into_iter().map(sum).collect()
 }
 
-fn finds_the_push(command: &mut Command, folder: &Path) {
-    let output = command.args(LOOK).current_dir(folder).output().unwrap();
+fn assert_finds_the_push(command: &mut Command, dir: &Path) {
+    let output = command.args(INSPECT).current_dir(dir).output().unwrap();
     assert!(output.status.code() == Some(2) && json(&output)["groups"] == 1, "{output:?}");
 }
 
 #[test]
-fn a_look_by_recover_changes_no_file_and_leaves_none() {
-    let folder = crashed();
-    let before = sums(folder.path());
-    // The second is as in a container without a folder for temporary files.
-    for temporary in [folder.path(), &folder.path().join("none")] {
-        finds_the_push(gate_command().env("TMPDIR", temporary), folder.path());
-        assert_eq!(sums(folder.path()), before);
+fn recover_without_force_changes_and_creates_no_file() {
+    let dir = crashed();
+    let before = checksums(dir.path());
+    // The second case is a container without a temporary directory.
+    for temporary in [dir.path(), &dir.path().join("none")] {
+        assert_finds_the_push(gate_command().env("TMPDIR", temporary), dir.path());
+        assert_eq!(checksums(dir.path()), before);
     }
-    fs::remove_file(folder.path().join("data/high-water")).unwrap();
-    let mut look = gate_command();
-    look.args(LOOK).current_dir(folder.path());
-    has(&ends(1, look), &[": data/high-water: it is missing"]);
+    fs::remove_file(dir.path().join("data/high-water")).unwrap();
+    let mut inspect = gate_command();
+    inspect.args(INSPECT).current_dir(dir.path());
+    has(&ends(1, inspect), &[": data/high-water: it is missing"]);
 }
 
 #[test]
 #[ignore = "needs root"]
-fn recover_looks_at_a_read_only_disk() {
+fn recover_inspects_a_read_only_disk() {
     let mut command = Command::new("unshare");
     let script = "mount --bind -o ro data data && ! test -w data && exec \"$0\" \"$@\"";
-    finds_the_push(command.args(["--mount", "sh", "-c", script]).arg(program()), crashed().path());
+    assert_finds_the_push(
+        command.args(["--mount", "sh", "-c", script]).arg(program()),
+        crashed().path(),
+    );
 }
 
 #[test]
 fn a_drill_that_cannot_run_leaves_no_old_verdict() {
-    let folder = tempfile::tempdir().unwrap();
-    let [document, page] = ["json", "html"].map(|name| folder.path().join(name));
+    let dir = tempfile::tempdir().unwrap();
+    let [document, page] = ["json", "html"].map(|name| dir.path().join(name));
     fs::write(&document, r#"{"verdict":{"pass":true}}"#).unwrap();
     fs::write(&page, "passed").unwrap();
     let mut drill = gate_command();
     drill.args(["drill", "--json=json", "--html=html", "--wait=1s", "--endpoint"]);
-    drill.arg(free_port().to_string()).current_dir(folder.path());
+    drill.arg(free_port().to_string()).current_dir(dir.path());
     ends(2, drill);
     let document: Value = serde_json::from_slice(&fs::read(document).unwrap()).unwrap();
     assert!(document["not_run"] == true && document["verdict"]["pass"] == false, "{document}");
@@ -75,13 +78,13 @@ fn a_drill_that_cannot_run_leaves_no_old_verdict() {
     }
 }
 
-/// In a network of its own, since its ports are fixed.
+/// Runs in a network namespace, because the script's ports are fixed.
 #[test]
 #[ignore = "needs root"]
 fn make_cluster_fails_beside_a_gateway_and_needs_no_admin_api() {
-    let (net, folder) = (Netns::new(), tempfile::tempdir().unwrap());
+    let (net, dir) = (Netns::new(), tempfile::tempdir().unwrap());
     let script = || {
-        // Its replicas end with it, however it ends.
+        // The PID namespace kills the replicas when the script exits.
         let mut command = net.command("unshare");
         command.args([
             "--pid",
@@ -91,17 +94,17 @@ fn make_cluster_fails_beside_a_gateway_and_needs_no_admin_api() {
             "-c",
             "exec \"$0\" \"$1\" >&2",
         ]);
-        command.arg(root().join("scripts/cluster")).arg(folder.path());
+        command.arg(root().join("scripts/cluster")).arg(dir.path());
         command.env("QUORUMGATE_BIN", program());
         command
     };
     let mut alone = net.command(program());
-    alone.current_dir(folder.path());
+    alone.current_dir(dir.path());
     let alone = Run::start(alone);
     eventually(PATIENCE, "the gateway", || alone.listening());
-    let said = ends(1, script());
-    has(&said, &["no cluster: gate-1 has ended", "cannot listen on 127.0.0.1:9091"]);
-    assert!(!said.contains("http://"), "{said}");
+    let output = ends(1, script());
+    has(&output, &["no cluster: gate-1 has ended", "cannot listen on 127.0.0.1:9091"]);
+    assert!(!output.contains("http://"), "{output}");
     drop(alone);
 
     let cluster = Run::start(script());
@@ -113,7 +116,7 @@ fn make_cluster_fails_beside_a_gateway_and_needs_no_admin_api() {
 }
 
 #[test]
-fn no_example_opens_wipe_to_everybody() {
+fn no_example_enables_the_admin_api() {
     let mut files =
         [files_below(&root().join("docs")), files_below(&root().join("deploy"))].concat();
     files.extend(
@@ -121,7 +124,7 @@ fn no_example_opens_wipe_to_everybody() {
     );
     for file in files {
         let text = String::from_utf8_lossy(&fs::read(&file).unwrap()).into_owned();
-        // Prose has it in backticks.
+        // Mentions in prose start with a backtick rather than a space.
         assert!(!text.contains(" --web.enable-admin-api"), "{}", file.display());
     }
 }

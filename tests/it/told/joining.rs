@@ -1,4 +1,4 @@
-//! Lists of peers that lead to no cluster.
+//! Diagnostics for `--cluster.join` lists that lead to no cluster.
 
 use std::time::Duration;
 
@@ -7,54 +7,57 @@ use crate::ctl::fails;
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::process::Server;
 
-const STRANGER: &str = "this address responds, but not as a replica";
+const NOT_A_REPLICA: &str = "this address responds, but not as a replica";
 
 #[test]
-fn the_web_port_is_named_once() {
+fn a_web_port_in_the_join_list_is_logged_once() {
     let web = Server::gate(&[]);
     let address = web.addr().to_string();
     let join = format!("--cluster.join={address}");
     let gates = ["--cluster.bootstrap-expect=0", "--cluster.bootstrap-expect=3"]
         .map(|expect| Server::gate(&["--cluster.listen-address=127.0.0.1:0", &join, expect]));
     for gate in &gates {
-        has(&line(gate, STRANGER), &[&address, "--cluster.listen-address"]);
+        has(&line(gate, NOT_A_REPLICA), &[&address, "--cluster.listen-address"]);
     }
-    has(&fails(1, &["member", "add", &address, "--endpoint", &address]), &[STRANGER]);
-    // That nothing more is said takes time to see: eight looks.
+    has(&fails(1, &["member", "add", &address, "--endpoint", &address]), &[NOT_A_REPLICA]);
+    // Wait for eight probes, to show that the message is not repeated.
     std::thread::sleep(Duration::from_secs(2));
-    for said in gates.iter().map(|gate| gate.stderr()) {
-        // On a busy machine an answer may be late in between.
-        assert!(said.matches(STRANGER).count() <= 1 + said.matches("in time").count(), "{said}");
+    for output in gates.iter().map(|gate| gate.stderr()) {
+        // On a busy machine, a probe may time out in between, after which the message repeats.
+        assert!(
+            output.matches(NOT_A_REPLICA).count() <= 1 + output.matches("in time").count(),
+            "{output}"
+        );
     }
 }
 
 #[test]
-fn a_list_of_only_itself_is_named() {
+fn a_join_list_with_only_this_replica_is_logged() {
     let mut cluster = Cluster::prepared(&["g1"], &[]);
     cluster.start_with("g1", &["--cluster.bootstrap-expect=3"]);
     cluster.server("g1").until_said("here: g1; --cluster.join resolves to this replica only");
 }
 
 #[test]
-fn only_those_are_called_alike_that_are() {
+fn a_name_conflict_lists_only_the_conflicting_replicas() {
     let mut cluster = Cluster::prepared(THREE, &[]);
     cluster.start("g1");
     cluster.start_with("g2", &["--cluster.name=g1"]);
     cluster.start("g3");
-    let said = line(cluster.server("g3"), "the same name");
+    let output = line(cluster.server("g3"), "the same name");
     for name in ["g1", "g2"] {
-        has(&said, &[&format!("g1 at {}", cluster.address(name))]);
+        has(&output, &[&format!("g1 at {}", cluster.address(name))]);
     }
-    assert!(!said.contains("g3"), "{said}");
+    assert!(!output.contains("g3"), "{output}");
 }
 
 #[test]
-fn a_list_of_another_cluster_is_named_after_a_restart() {
+fn a_join_list_of_another_cluster_is_logged_after_a_restart() {
     let (mut ours, theirs) = (Cluster::of(&["g1"], &[]), Cluster::of(&["g2"], &[]));
     // Without a push it would join the other cluster, as an empty replica does.
     ours.push("g1", "job/ours", "a 1\n");
     ours.kill("g1");
     ours.start_with("g1", &[&format!("--cluster.join={}", theirs.address("g2"))]);
-    let said = line(ours.server("g1"), "reason=foreign_replica");
-    has(&said, &[&theirs.address("g2"), "--cluster.join"]);
+    let output = line(ours.server("g1"), "reason=foreign_replica");
+    has(&output, &[&theirs.address("g2"), "--cluster.join"]);
 }

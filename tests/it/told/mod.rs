@@ -1,4 +1,4 @@
-//! What commands and the log tell an operator who has mixed something up, or wants to know what happened.
+//! Diagnostics for operators: the messages of commands and the log after mistakes and failures.
 
 mod commands;
 mod files;
@@ -10,12 +10,12 @@ use std::process::Command;
 
 use crate::harness::process::Run;
 
-/// The first line that has this part, once there is one.
+/// Waits for the first log line that contains `part`.
 fn line(run: &Run, part: &str) -> String {
     run.until_said(part).lines().find(|line| line.contains(part)).unwrap().to_owned()
 }
 
-/// What a command says that must end with this code.
+/// Runs a command that must exit with `code`, and returns its standard error.
 fn ends(code: i32, command: Command) -> String {
     let mut run = Run::start(command);
     assert_eq!(run.wait().code(), Some(code), "{}", run.stderr());

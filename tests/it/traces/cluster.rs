@@ -11,14 +11,14 @@ use crate::harness::eventually;
 use crate::harness::process::PATIENCE;
 use crate::support::{self, sync};
 
-/// Nobody else is to lead only because the machine is slow.
-const CALM: &[&str] = &[
+/// Prevents spurious elections on a slow machine.
+const RELAXED_TIMEOUTS: &[&str] = &[
     "--limits.request-timeout=18s",
     "--cluster.election-timeout=2s",
     "--cluster.heartbeat-interval=100ms",
 ];
 
-fn three(flags: &[&str], variables: &[(&str, &str)]) -> Cluster {
+fn start_cluster(flags: &[&str], variables: &[(&str, &str)]) -> Cluster {
     Cluster::prepared(THREE, flags).within(variables).formed()
 }
 
@@ -29,52 +29,52 @@ fn roles(cluster: &Cluster) -> [&'static str; 3] {
     all
 }
 
-/// Does something at a follower, with the number of the try, until no election has come between.
-fn undisturbed<T>(
+/// Runs `action` with a follower's address and the attempt number, until no election interferes.
+fn without_election<T>(
     cluster: &Cluster,
-    deed: impl Fn(std::net::SocketAddr, usize) -> Option<T>,
+    action: impl Fn(std::net::SocketAddr, usize) -> Option<T>,
 ) -> ([&'static str; 3], T) {
     let terms = || THREE.iter().map(|name| cluster.status(name)["term"].as_u64().unwrap()).max();
     let mut tries = 0;
-    eventually(PATIENCE, "a time without an election", || {
+    eventually(PATIENCE, "an attempt without an election", || {
         tries += 1;
         let (before, roles) = (terms(), roles(cluster));
-        let done = deed(cluster.server(roles[1]).addr(), tries)?;
+        let done = action(cluster.server(roles[1]).addr(), tries)?;
         cluster.agree(THREE);
         (terms() == before).then_some((roles, done))
     })
 }
 
 /// The path of a span, and those of its children.
-fn family(parent: &str, children: &[&str]) -> BTreeSet<String> {
+fn span_paths(parent: &str, children: &[&str]) -> BTreeSet<String> {
     children.iter().map(|child| format!("{parent} > {child}")).chain([parent.to_owned()]).collect()
 }
 
-/// The spans of a push that comes in at one replica, is committed by a leader and reaches these followers.
-fn shape(at: &str, leader: &str, followers: &[&str]) -> BTreeSet<String> {
+/// The span paths of a push that arrives at `at`, is committed by `leader` and reaches `followers`.
+fn push_span_paths(at: &str, leader: &str, followers: &[&str]) -> BTreeSet<String> {
     let mut path = format!("{at}: {PUSH}");
-    let mut paths = family(&path, &["admission", "read body", "parse", "answer"]);
+    let mut paths = span_paths(&path, &["admission", "read body", "parse", "answer"]);
     path += " > commit";
     if at != leader {
-        paths.extend(family(&path, &["wait for batch", "forward to leader"]));
+        paths.extend(span_paths(&path, &["wait for batch", "forward to leader"]));
         path += &format!(" > forward to leader > {leader}: propose");
     }
-    paths.extend(family(&path, &["wait for batch"]));
-    paths.extend(family(&format!("{path} > batch"), &["append and fsync", "apply"]));
+    paths.extend(span_paths(&path, &["wait for batch"]));
+    paths.extend(span_paths(&format!("{path} > batch"), &["append and fsync", "apply"]));
     for name in followers {
         let steps = [&*format!("{name}: append and fsync"), &*format!("{name}: apply")];
-        paths.extend(family(&format!("{path} > batch > replicate"), &steps));
+        paths.extend(span_paths(&format!("{path} > batch > replicate"), &steps));
     }
     paths
 }
 
 #[test]
-fn a_push_is_one_trace_over_three_replicas_and_none_of_it_is_stored() {
+fn a_push_is_one_trace_across_three_replicas_and_its_trace_id_is_not_stored() {
     let collector = Collector::start(GRPC);
-    let cluster = three(CALM, &collector.variables(&[]));
+    let cluster = start_cluster(RELAXED_TIMEOUTS, &collector.variables(&[]));
     let ([leader, at, third], (id, index)) =
-        undisturbed(&cluster, |to, n| Some((trace(n), push(to, &trace(n), true))));
-    let expected = shape(at, leader, &[at, third]);
+        without_election(&cluster, |to, n| Some((trace(n), push(to, &trace(n), true))));
+    let expected = push_span_paths(at, leader, &[at, third]);
     assert_eq!(collector.until_paths(&id, &expected), expected);
 
     let request = collector.until(PUSH, |span| span.trace == id);
@@ -96,7 +96,7 @@ fn a_push_is_one_trace_over_three_replicas_and_none_of_it_is_stored() {
     for span in collector.all(|span| span.trace == id) {
         let name = &*span.raw.name;
         assert_eq!(span.raw.trace_state, "vendor=1", "{name}");
-        // A follower that is slow to answer is sent the entry again.
+        // A slow follower may be sent the entry again.
         assert!(span.error.is_none() || name == "replicate", "{span:?}");
         if ["batch", "replicate", "append and fsync", "apply"].contains(&name) {
             assert_eq!((span.get(INDEX), span.get(TERM)), (&*index, request.get(TERM)), "{name}");
@@ -118,15 +118,15 @@ fn a_push_is_one_trace_over_three_replicas_and_none_of_it_is_stored() {
 
 #[test]
 fn a_batch_links_to_each_push_that_is_traced() {
-    let (collector, folder) = (Collector::start(HTTP), tempfile::tempdir().unwrap());
+    let (collector, dir) = (Collector::start(HTTP), tempfile::tempdir().unwrap());
     let (library, disk) =
-        (sync::library(folder.path()).unwrap(), sync::Switch::new(folder.path(), "disk"));
+        (sync::library(dir.path()).unwrap(), sync::Switch::new(dir.path(), "disk"));
     let (variable, file) = disk.variable();
     let more = [("LD_PRELOAD", &*library), (variable, &file)];
-    let cluster = three(CALM, &collector.variables(&more));
-    // Pushes gather while the disk is busy.
+    let cluster = start_cluster(RELAXED_TIMEOUTS, &collector.variables(&more));
+    // Pushes are batched while the disk is busy.
     disk.on("slow 100");
-    let (_, (index, traces)) = undisturbed(&cluster, |to, round| {
+    let (_, (index, traces)) = without_election(&cluster, |to, round| {
         let start = |n: usize| {
             let (id, sampled) = (trace(100 * round + n), n.is_multiple_of(2));
             std::thread::spawn(move || Some((push(to, &id, sampled), id)).filter(|_| sampled))
@@ -145,7 +145,7 @@ fn a_batch_links_to_each_push_that_is_traced() {
     assert!(batch.links.contains(&(batch.trace.clone(), batch.parent.clone())));
     assert!(pushes.iter().all(|push| push.links == BTreeSet::from([ids(&batch)])));
 
-    // So slow that the entry has left the memory before it is applied.
+    // So slow that the entry is evicted from the cache before it is applied.
     disk.on("slow 800");
     push(cluster.server("g1").addr(), &trace(0), true);
     disk.off();
@@ -156,11 +156,11 @@ fn a_batch_links_to_each_push_that_is_traced() {
     collector.until("append and fsync", |span| span.trace == trace(0) && took(span) >= 800_000_000);
 }
 
-/// The leader freezes, so that a push which is passed on to it is committed by the next.
+/// The leader is paused, so that a push forwarded to it is committed by its successor.
 #[test]
 fn a_push_stays_one_trace_when_the_leader_changes() {
     let collector = Collector::start(GRPC);
-    let cluster = three(CALM, &collector.variables(&[]));
+    let cluster = start_cluster(RELAXED_TIMEOUTS, &collector.variables(&[]));
     let caught = (1..5).map(trace).find_map(|id| {
         let roles @ [old, at, _] = roles(&cluster);
         cluster.server(old).signal("STOP");
@@ -179,7 +179,7 @@ fn a_push_stays_one_trace_when_the_leader_changes() {
     let new = batch.replica();
     let follower = if new == at { third } else { at };
     assert_ne!(new, old);
-    collector.until_paths(&id, &shape(at, new, &[follower, old]));
+    collector.until_paths(&id, &push_span_paths(at, new, &[follower, old]));
     assert_eq!(collector.until(PUSH, |span| span.trace == id).error, None);
 
     let election = collector.until("election", |span| {
@@ -196,45 +196,50 @@ fn a_push_stays_one_trace_when_the_leader_changes() {
 }
 
 #[test]
-fn a_scrape_has_its_read_index_its_wait_and_its_rendering() {
+fn a_scrape_has_spans_for_read_index_apply_wait_and_rendering() {
     let collector = Collector::start(HTTP);
-    let cluster = three(CALM, &collector.variables(&[]));
-    let ([leader, at, _], id) = undisturbed(&cluster, |to, n| {
+    let cluster = start_cluster(RELAXED_TIMEOUTS, &collector.variables(&[]));
+    let ([leader, at, _], id) = without_election(&cluster, |to, n| {
         (send(to, "GET /metrics", "", &trace(n), true).status == 200).then(|| trace(n))
     });
     let asked = format!("read index > {leader}: confirm lead");
     let steps = ["admission", "read index", &asked, "wait for apply", "render", "answer"];
-    let expected = family(&format!("{at}: GET /metrics"), &steps);
+    let expected = span_paths(&format!("{at}: GET /metrics"), &steps);
     assert_eq!(collector.until_paths(&id, &expected), expected);
 }
 
 #[test]
-fn a_push_without_a_quorum_says_why_in_a_few_spans() {
+fn a_push_without_a_quorum_records_the_error_in_few_spans() {
     let collector = Collector::start(HTTP);
-    let mut cluster = three(&["--limits.request-timeout=2s"], &collector.variables(&[]));
+    let mut cluster = start_cluster(&["--limits.request-timeout=2s"], &collector.variables(&[]));
     let [left, second, third] = roles(&cluster);
     cluster.kill(second);
     cluster.kill(third);
-    eventually(PATIENCE, "it to notice", || (cluster.ready(left).status == 503).then_some(()));
-    let answer = send(cluster.server(left).addr(), "PUT /metrics/job/j", "a 1\n", &trace(1), true);
+    eventually(PATIENCE, "the replica not to be ready", || {
+        (cluster.ready(left).status == 503).then_some(())
+    });
+    let response =
+        send(cluster.server(left).addr(), "PUT /metrics/job/j", "a 1\n", &trace(1), true);
     let request = collector.until(PUSH, |span| span.trace == trace(1));
     assert_eq!(request.get("error.type"), "503");
-    assert_eq!(request.error.unwrap().trim(), answer.text().trim());
+    assert_eq!(request.error.unwrap().trim(), response.text().trim());
     collector.until("commit", |span| span.parent == request.id && span.error.is_some());
     assert!(collector.all(|span| span.trace == trace(1)).len() < 30);
 }
 
 #[test]
-fn snapshots_and_changes_of_members_have_spans_however_little_is_sampled() {
+fn snapshots_and_membership_changes_are_traced_at_any_sampling_ratio() {
     let collector = Collector::start(GRPC);
-    let seldom = [("OTEL_TRACES_SAMPLER", "traceidratio"), ("OTEL_TRACES_SAMPLER_ARG", "1e-12")];
-    let flags = [CALM, &["--storage.snapshot-entries=5"]].concat();
-    let mut cluster = three(&flags, &collector.variables(&seldom));
-    eventually(PATIENCE, "all logs to be purged", || {
+    let low_sampling =
+        [("OTEL_TRACES_SAMPLER", "traceidratio"), ("OTEL_TRACES_SAMPLER_ARG", "1e-12")];
+    let flags = [RELAXED_TIMEOUTS, &["--storage.snapshot-entries=5"]].concat();
+    let mut cluster = start_cluster(&flags, &collector.variables(&low_sampling));
+    eventually(PATIENCE, "all logs to be compacted", || {
         cluster.push("g1", "job/j", "a 1\n");
         let purged = |name: &&str| {
-            let own = cluster.send(name, "GET", "/-/metrics", "");
-            own.metric("quorumgate_log_entries") < own.metric("quorumgate_applied_index")
+            let self_metrics = cluster.send(name, "GET", "/-/metrics", "");
+            self_metrics.metric("quorumgate_log_entries")
+                < self_metrics.metric("quorumgate_applied_index")
         };
         THREE.iter().all(purged).then_some(())
     });

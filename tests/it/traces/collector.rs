@@ -1,5 +1,5 @@
-//! Receives OTLP as a collector does. The real one is in no package that the tests can fetch, and could not
-//! be told to hang.
+//! A mock OTLP collector. The real one is in no package that the tests can fetch, and cannot be
+//! made to hang.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -32,9 +32,9 @@ pub(super) struct Span {
     pub(super) trace: String,
     pub(super) id: String,
     pub(super) parent: String,
-    /// Its own and those of its resource.
+    /// The attributes of the span and of its resource.
     attributes: BTreeMap<String, String>,
-    /// Trace and span.
+    /// The trace id and span id of each link.
     pub(super) links: BTreeSet<(String, String)>,
     pub(super) error: Option<String>,
     pub(super) raw: otlp::Span,
@@ -60,7 +60,7 @@ impl Span {
         }
     }
 
-    /// An attribute; empty if it has none such.
+    /// The value of an attribute, or an empty string.
     pub(super) fn get(&self, key: &str) -> &str {
         self.attributes.get(key).map_or("", String::as_str)
     }
@@ -69,7 +69,7 @@ impl Span {
         self.get("service.instance.id")
     }
 
-    /// The names from the top of its trace down to it, each replica in front of its first.
+    /// The span names from the root down to this span, with the replica's name wherever it changes.
     fn path(&self, trace: &[Span]) -> String {
         let (replica, name) = (self.replica(), &self.raw.name);
         match trace.iter().find(|span| span.id == self.parent) {
@@ -82,18 +82,18 @@ impl Span {
     }
 }
 
-/// What it does with what it is sent.
+/// How the collector responds to an export request.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
-pub(super) enum Mood {
+pub(super) enum Behavior {
     #[default]
-    Takes,
-    Hangs,
-    Full,
+    Accept,
+    Hang,
+    Reject,
 }
 
 #[derive(Default)]
 struct Received {
-    mood: Mood,
+    behavior: Behavior,
     spans: Vec<Span>,
     headers: HeaderMap,
 }
@@ -102,13 +102,13 @@ struct Received {
 struct Receiver(Arc<Mutex<Received>>);
 
 impl Receiver {
-    /// Whether it was taken.
+    /// Returns whether the spans were accepted.
     async fn receive(&self, headers: HeaderMap, request: ExportTraceServiceRequest) -> bool {
-        let mood = self.0.lock().unwrap().mood;
-        match mood {
-            Mood::Takes => {}
-            Mood::Hangs => std::future::pending().await,
-            Mood::Full => return false,
+        let behavior = self.0.lock().unwrap().behavior;
+        match behavior {
+            Behavior::Accept => {}
+            Behavior::Hang => std::future::pending().await,
+            Behavior::Reject => return false,
         }
         let mut received = self.0.lock().unwrap();
         received.headers = headers;
@@ -138,7 +138,7 @@ impl TraceService for Receiver {
 pub(super) struct Collector {
     protocol: &'static str,
     url: String,
-    /// Keeps the port while nobody listens at it.
+    /// Reserves the port until the collector listens on it.
     socket: Option<TcpSocket>,
     receiver: Receiver,
     runtime: Runtime,
@@ -147,11 +147,11 @@ pub(super) struct Collector {
 impl Collector {
     pub(super) fn start(protocol: &'static str) -> Collector {
         let mut collector = Collector::away(protocol);
-        collector.behave(Mood::Takes);
+        collector.behave(Behavior::Accept);
         collector
     }
 
-    /// One that refuses connections.
+    /// A collector that does not listen yet, so connections to it are refused.
     pub(super) fn away(protocol: &'static str) -> Collector {
         let socket = TcpSocket::new_v4().unwrap();
         socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
@@ -161,7 +161,7 @@ impl Collector {
         Collector { protocol, url, socket: Some(socket), receiver: Receiver::default(), runtime }
     }
 
-    /// Reached over TLS; as real ones do, it takes gRPC only where the handshake has agreed on HTTP/2.
+    /// Adds TLS. Like a real collector, it accepts gRPC only if ALPN has negotiated HTTP/2.
     pub(super) fn behind_tls(mut self, mut config: rustls::ServerConfig) -> Collector {
         config.alpn_protocols = vec!["h2".into(), "http/1.1".into()];
         let (acceptor, grpc) = (TlsAcceptor::from(Arc::new(config)), self.protocol == GRPC);
@@ -181,9 +181,9 @@ impl Collector {
         self
     }
 
-    /// From now on it is there, and in this mood.
-    pub(super) fn behave(&mut self, mood: Mood) {
-        self.receiver.0.lock().unwrap().mood = mood;
+    /// Sets the behavior, and starts listening if the collector was stopped.
+    pub(super) fn behave(&mut self, behavior: Behavior) {
+        self.receiver.0.lock().unwrap().behavior = behavior;
         let Some(socket) = self.socket.take() else { return };
         let _entered = self.runtime.enter();
         let (listener, receiver) = (socket.listen(128).unwrap(), self.receiver.clone());
@@ -195,55 +195,63 @@ impl Collector {
             );
             return;
         }
-        let answer = move |headers: HeaderMap, body: Bytes| async move {
+        let handler = move |headers: HeaderMap, body: Bytes| async move {
             assert_eq!(headers["content-type"], "application/x-protobuf");
             let request = ExportTraceServiceRequest::decode(body).unwrap();
-            let taken = receiver.receive(headers, request).await;
-            if taken { StatusCode::OK } else { StatusCode::TOO_MANY_REQUESTS }
+            let accepted = receiver.receive(headers, request).await;
+            if accepted { StatusCode::OK } else { StatusCode::TOO_MANY_REQUESTS }
         };
-        let routes = axum::Router::new().route("/v1/traces", axum::routing::post(answer));
+        let routes = axum::Router::new().route("/v1/traces", axum::routing::post(handler));
         tokio::spawn(axum::serve(listener, routes).into_future());
     }
 
-    /// What has a replica send its spans here at once, and more.
+    /// The environment that makes a replica export here without delay, plus `more`.
     pub(super) fn variables<'a>(&'a self, more: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
-        let own = [
+        let defaults = [
             ("OTEL_EXPORTER_OTLP_ENDPOINT", &*self.url),
             ("OTEL_EXPORTER_OTLP_PROTOCOL", self.protocol),
             ("OTEL_BSP_SCHEDULE_DELAY", "20"),
         ];
-        [&own, more].concat()
+        [&defaults, more].concat()
     }
 
-    /// Those of the last request that it took.
+    /// The headers of the last accepted request.
     pub(super) fn headers(&self) -> HeaderMap {
         self.receiver.0.lock().unwrap().headers.clone()
     }
 
-    /// The spans so far that fit.
-    pub(super) fn all(&self, fits: impl Fn(&Span) -> bool) -> Vec<Span> {
-        self.receiver.0.lock().unwrap().spans.iter().filter(|span| fits(span)).cloned().collect()
+    /// The spans received so far that match.
+    pub(super) fn all(&self, predicate: impl Fn(&Span) -> bool) -> Vec<Span> {
+        self.receiver
+            .0
+            .lock()
+            .unwrap()
+            .spans
+            .iter()
+            .filter(|span| predicate(span))
+            .cloned()
+            .collect()
     }
 
-    /// Waits for a span of that name that fits.
+    /// Waits for a matching span with this name.
     #[track_caller]
-    pub(super) fn until(&self, name: &str, fits: impl Fn(&Span) -> bool) -> Span {
+    pub(super) fn until(&self, name: &str, predicate: impl Fn(&Span) -> bool) -> Span {
         let named = || self.all(|span| span.raw.name == name);
-        let found = support::eventually(PATIENCE, || named().into_iter().find(&fits));
-        let Some(span) = found else { panic!("no fitting {name:?} among {:?}", named()) };
+        let found = support::eventually(PATIENCE, || named().into_iter().find(&predicate));
+        let Some(span) = found else { panic!("no matching {name:?} among {:?}", named()) };
         span
     }
 
-    /// Waits until a trace has spans at all these paths; the paths of all its spans.
+    /// Waits until a trace has spans at all `expected` paths, and returns the paths of all its spans.
     #[track_caller]
     pub(super) fn until_paths(&self, trace: &str, expected: &BTreeSet<String>) -> BTreeSet<String> {
         let mut paths = BTreeSet::new();
-        let whole = support::eventually(PATIENCE, || {
+        let complete = support::eventually(PATIENCE, || {
             let spans = self.all(|span| span.trace == trace);
             paths = spans.iter().map(|span| span.path(&spans)).collect();
             paths.is_superset(expected).then_some(())
         });
-        assert!(whole.is_some(), "{:#?} are not in {paths:#?}", expected - &paths);
+        assert!(complete.is_some(), "{:#?} are not in {paths:#?}", expected - &paths);
         paths
     }
 }

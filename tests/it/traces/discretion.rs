@@ -1,22 +1,22 @@
-//! No value of a metric and no secret is in a span, in the log or in the audit log.
+//! Redaction: spans, the log and the audit log contain neither sample values nor secrets.
 
 use super::collector::{Collector, HTTP};
 use super::{PUSH, send, trace};
 use crate::audit;
 use crate::harness::process::Server;
 
-/// With a point, so that no id and no time has it by chance.
+/// Has a decimal point, so that it cannot occur in an id or a timestamp by accident.
 const VALUE: &str = "731.25";
 const SECRET: &str = "open-sesame";
 
 #[test]
-fn clients_are_told_values_and_logs_are_not() {
-    let (collector, folder) = (Collector::start(HTTP), tempfile::tempdir().unwrap());
+fn sample_values_appear_in_responses_but_not_in_logs_or_spans() {
+    let (collector, dir) = (Collector::start(HTTP), tempfile::tempdir().unwrap());
     let header = format!("authorization={SECRET}");
     let variables = collector.variables(&[("OTEL_EXPORTER_OTLP_HEADERS", &header)]);
     let flags = ["--audit.log=audit.log", "--log.level=debug"];
-    let mut gate = Server::gate_with(folder.path(), &flags, &variables);
-    let log = folder.path().join("audit.log");
+    let mut gate = Server::gate_with(dir.path(), &flags, &variables);
+    let log = dir.path().join("audit.log");
     let bodies = [
         "a V\na V\n",
         "# TYPE a gauge\na{__b=\"\\\"}\"} V\na{__b=\"c\"} V\n",
@@ -29,8 +29,8 @@ fn clients_are_told_values_and_logs_are_not() {
     gate.send("PUT", "/metrics/job/other", &format!("stored {VALUE}\n"));
     for (number, body) in (1..).zip(bodies) {
         let (body, trace) = (body.replace('V', VALUE), trace(number));
-        let told = send(gate.addr(), "PUT /metrics/job/j", &body, &trace, true).text();
-        assert!(told.contains(VALUE), "{told}");
+        let error = send(gate.addr(), "PUT /metrics/job/j", &body, &trace, true).text();
+        assert!(error.contains(VALUE), "{error}");
         collector.until(PUSH, |span| span.trace == trace);
         assert_eq!(audit::line(&log, number)["trace_id"], trace);
     }

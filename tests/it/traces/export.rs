@@ -1,21 +1,21 @@
-//! What one replica sends, logs and counts, whatever the collector does.
+//! Span export from one replica, with a working, rejecting, hanging or absent collector.
 
-use super::collector::{Collector, GRPC, HTTP, Mood};
+use super::collector::{Behavior, Collector, GRPC, HTTP};
 use super::{CLIENT, PUSH, push, send, trace};
 use crate::harness::eventually;
 use crate::harness::process::{PATIENCE, Server};
 
 const EXPORTED: &str = "quorumgate_trace_spans_exported_total";
 const DROPPED: &str = "quorumgate_trace_spans_dropped_total";
-/// Of a push to a replica without others.
+/// The number of spans of a push to a standalone replica.
 const SPANS: u32 = 10;
-/// A push with a timestamp, which is refused and logged.
-const REFUSED: &str = "a 1 5\n";
+/// A push with a timestamp, which is rejected and logged.
+const INVALID_PUSH: &str = "a 1 5\n";
 
 pub(super) fn gate(variables: &[(&str, &str)]) -> Server {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Server::gate_with(folder.path(), &[], variables).keeping(folder);
-    // From here on there is a leader, for whom no span waits.
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::gate_with(dir.path(), &[], variables).keeping(dir);
+    // After this push a leader is known, so later traces have no span that waits for one.
     push(server.addr(), &trace(0), false);
     server
 }
@@ -30,7 +30,7 @@ fn stop(server: &mut Server) {
 }
 
 #[test]
-fn both_protocols_heed_the_variables_and_send_the_rest_at_the_end() {
+fn both_protocols_honor_the_otel_variables_and_flush_at_shutdown() {
     for protocol in [GRPC, HTTP] {
         let collector = Collector::start(protocol);
         let mut server = gate(&collector.variables(&[
@@ -46,38 +46,38 @@ fn both_protocols_heed_the_variables_and_send_the_rest_at_the_end() {
         let request = collector.until(PUSH, |span| span.parent.is_empty());
         assert_eq!((request.get("service.name"), request.replica()), ("gateway", "pod-0"));
         assert_eq!(collector.headers()["x-tenant"], "a b");
-        // Neither the push that is not sampled has any, nor have probes.
+        // Unsampled pushes and probes have no spans.
         assert!(collector.all(|span| span.trace != request.trace).is_empty());
         assert_eq!(collector.all(|_| true).len(), SPANS as usize);
     }
 }
 
 #[test]
-fn a_refusal_is_in_its_trace_and_its_log_line_has_the_ids() {
+fn a_rejection_is_recorded_in_its_trace_and_logged_with_the_trace_id() {
     let collector = Collector::start(HTTP);
     let server = gate(&collector.variables(&[]));
-    let refused = |body, number, sampled| {
-        let answer = send(server.addr(), "PUT /metrics/job/j", body, &trace(number), sampled);
-        assert_eq!(answer.status, 400);
+    let push_invalid = |body, number, sampled| {
+        let response = send(server.addr(), "PUT /metrics/job/j", body, &trace(number), sampled);
+        assert_eq!(response.status, 400);
     };
-    refused(REFUSED, 1, true);
+    push_invalid(INVALID_PUSH, 1, true);
     let request = collector.until(PUSH, |span| span.trace == trace(1));
     assert!(request.get("quorumgate.refusal").contains("timestamp"), "{request:?}");
     collector.until("commit", |span| span.parent == request.id && span.error.is_some());
     server.until_said(&format!(" trace_id={} span_id={}\n", trace(1), request.id));
 
-    refused(REFUSED, 2, false);
+    push_invalid(INVALID_PUSH, 2, false);
     server.until_said(&format!(" trace_id={} span_id={CLIENT}\n", trace(2)));
-    refused("a{ 1\n", 3, true);
+    push_invalid("a{ 1\n", 3, true);
     let parse = collector.until("parse", |span| span.trace == trace(3));
     assert!(parse.error.unwrap().contains("line 1"));
     assert!(collector.all(|span| span.trace == trace(2)).is_empty());
 }
 
 #[test]
-fn a_collector_that_hangs_holds_up_neither_pushes_nor_the_end() {
+fn a_hanging_collector_blocks_neither_pushes_nor_shutdown() {
     let mut collector = Collector::away(GRPC);
-    collector.behave(Mood::Hangs);
+    collector.behave(Behavior::Hang);
     let mut server = gate(&collector.variables(&[
         ("OTEL_BSP_MAX_QUEUE_SIZE", "16"),
         ("OTEL_EXPORTER_OTLP_TIMEOUT", "3600000"),
@@ -86,17 +86,17 @@ fn a_collector_that_hangs_holds_up_neither_pushes_nor_the_end() {
     for number in 1..=50 {
         push(server.addr(), &trace(number), true);
     }
-    // It keeps no more than the queue, and a batch under way.
+    // The exporter holds at most a full queue and one batch in flight.
     until_counted(&server, &format!("{DROPPED}{{reason=\"queue_full\"}}"), 50 * SPANS - 2 * 16);
     stop(&mut server);
 }
 
 #[test]
-fn what_a_collector_does_not_take_is_counted_until_it_is_well_again() {
+fn failed_exports_are_counted_until_the_collector_recovers() {
     for protocol in [GRPC, HTTP] {
         let mut collector = Collector::away(protocol);
         let server = gate(&collector.variables(&[("OTEL_EXPORTER_OTLP_TIMEOUT", "500")]));
-        for (pushes, next) in [(1, Mood::Full), (2, Mood::Hangs), (3, Mood::Takes)] {
+        for (pushes, next) in [(1, Behavior::Reject), (2, Behavior::Hang), (3, Behavior::Accept)] {
             push(server.addr(), &trace(1), true);
             until_counted(
                 &server,
@@ -108,7 +108,7 @@ fn what_a_collector_does_not_take_is_counted_until_it_is_well_again() {
         let counted = (server.metric(DROPPED), server.metric(EXPORTED));
         assert_eq!(counted, (Some(f64::from(3 * SPANS)), Some(0.0)), "{protocol}");
         server.until_said("cannot export spans to the collector");
-        eventually(PATIENCE, "spans to be taken", || {
+        eventually(PATIENCE, "spans to be exported", || {
             push(server.addr(), &trace(2), true);
             server.metric(EXPORTED).filter(|spans| *spans > 0.0)
         });
@@ -116,13 +116,13 @@ fn what_a_collector_does_not_take_is_counted_until_it_is_well_again() {
 }
 
 #[test]
-fn with_a_wrong_variable_it_says_so_and_serves_without_traces() {
+fn an_invalid_variable_is_logged_and_disables_tracing() {
     let collector = Collector::start(HTTP);
     let mut server = gate(&collector.variables(&[("OTEL_TRACES_SAMPLER", "sometimes")]));
     server.until_said(
         "msg=\"tracing disabled: cannot start the exporter\" err=\"OTEL_TRACES_SAMPLER is",
     );
-    send(server.addr(), "PUT /metrics/job/j", REFUSED, &trace(1), true);
+    send(server.addr(), "PUT /metrics/job/j", INVALID_PUSH, &trace(1), true);
     stop(&mut server);
     assert!(!server.until_said("timestamp").contains("trace_id"));
     assert!(collector.all(|_| true).is_empty());

@@ -1,4 +1,4 @@
-//! Traces as a collector gets them: `cluster` has their shape across replicas, `export` their way out.
+//! Tracing: `cluster` tests the shape of traces across replicas, `export` their delivery.
 
 mod cluster;
 mod collector;
@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 
 use crate::harness::http;
 
-/// The span of the client.
+/// The id of the client's span.
 const CLIENT: &str = "00000000000000aa";
 const PUSH: &str = "PUT /metrics/{group}";
 const INDEX: &str = "quorumgate.log.index";
@@ -21,7 +21,7 @@ fn trace(number: usize) -> String {
     format!("5eed5eed5eed5eed{number:016x}")
 }
 
-/// A request such as `GET /metrics`, of a client that has a trace.
+/// Sends a request such as `GET /metrics` with a W3C trace context.
 fn send(to: SocketAddr, line: &str, body: &str, trace: &str, sampled: bool) -> http::Response {
     let parent = format!("00-{trace}-{CLIENT}-0{}", u8::from(sampled));
     let headers = [("traceparent", &*parent), ("tracestate", "vendor=1")];
@@ -29,9 +29,9 @@ fn send(to: SocketAddr, line: &str, body: &str, trace: &str, sampled: bool) -> h
     http::exchange(to, &http::request(method, target, &headers, body.as_bytes())).unwrap()
 }
 
-/// A push that must succeed; its index in the log.
+/// Sends a push that must succeed, and returns its log index.
 fn push(to: SocketAddr, trace: &str, sampled: bool) -> String {
-    let answer = send(to, "PUT /metrics/job/nightly/zone/a", "a 1\nb 2\n", trace, sampled);
-    assert_eq!(answer.status, 200, "{}", answer.text());
-    answer.header("X-Quorumgate-Index").unwrap().to_owned()
+    let response = send(to, "PUT /metrics/job/nightly/zone/a", "a 1\nb 2\n", trace, sampled);
+    assert_eq!(response.status, 200, "{}", response.text());
+    response.header("X-Quorumgate-Index").unwrap().to_owned()
 }

@@ -17,20 +17,20 @@ fn collector(protocol: &'static str, ca: &Authority, name: &str) -> Collector {
     let der = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
     let mut roots = RootCertStore::empty();
     roots.add(der(&ca.pem())).unwrap();
-    let own = ca.issue(&[name]);
-    let key = PrivateKeyDer::from_pem_slice(own.key.as_bytes()).unwrap();
+    let identity = ca.issue(&[name]);
+    let key = PrivateKeyDer::from_pem_slice(identity.key.as_bytes()).unwrap();
     let config = ServerConfig::builder()
         .with_client_cert_verifier(WebPkiClientVerifier::builder(Arc::new(roots)).build().unwrap())
-        .with_single_cert(vec![der(&own.cert)], key);
+        .with_single_cert(vec![der(&identity.cert)], key);
     Collector::start(protocol).behind_tls(config.unwrap())
 }
 
 #[test]
-fn spans_go_only_to_a_collector_that_is_trusted_and_new_files_need_no_restart() {
+fn spans_go_only_to_a_trusted_collector_and_certificates_are_reloaded() {
     for protocol in [GRPC, HTTP] {
-        let (ca, folder) = (Authority::new("ours"), tempfile::tempdir().unwrap());
+        let (ca, dir) = (Authority::new("ours"), tempfile::tempdir().unwrap());
         let write = |name: &str, pem: &str| {
-            let path = folder.path().join(name);
+            let path = dir.path().join(name);
             std::fs::write(&path, pem).unwrap();
             path.display().to_string()
         };
@@ -40,7 +40,7 @@ fn spans_go_only_to_a_collector_that_is_trusted_and_new_files_need_no_restart() 
             ("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE", &*write("cert", &client.cert)),
             ("OTEL_EXPORTER_OTLP_TRACES_CLIENT_KEY", &*write("key", &client.key)),
         ];
-        let refused = |collector: &Collector, why: &str| {
+        let expect_export_error = |collector: &Collector, why: &str| {
             let server = gate(&collector.variables(&files));
             push(server.addr(), &trace(1), true);
             server.until_said(why);
@@ -49,11 +49,11 @@ fn spans_go_only_to_a_collector_that_is_trusted_and_new_files_need_no_restart() 
         };
 
         let right = collector(protocol, &ca, "127.0.0.1");
-        let server = refused(&right, "UnknownIssuer");
+        let server = expect_export_error(&right, "UnknownIssuer");
         write("ca", &ca.pem());
         push(server.addr(), &trace(2), true);
         right.until(PUSH, |span| span.trace == trace(2));
 
-        refused(&collector(protocol, &ca, "elsewhere"), "only valid for elsewhere");
+        expect_export_error(&collector(protocol, &ca, "elsewhere"), "only valid for elsewhere");
     }
 }
