@@ -160,9 +160,9 @@ pub(super) static FLAGS: &[Flag] = &[
     Flag {
         name: "cluster.bootstrap-expect",
         help: "Number of replicas that must reach each other to bootstrap a new cluster, and its \
-               target voter count. With 0, run as a single replica if --cluster.join is unset; \
-               otherwise only join an existing cluster. If no replica sets it, every replica that \
-               joins becomes a voter.",
+               target voter count. With 0, only join an existing cluster, or run as a single \
+               replica if --cluster.join is unset. If no replica sets it, every replica that joins \
+               becomes a voter.",
         slot: |s| Slot::Count((&mut s.cluster_bootstrap_expect).into(), MEMBERS),
     },
     Flag {
@@ -195,7 +195,7 @@ pub(super) static FLAGS: &[Flag] = &[
     },
     Flag {
         name: "cluster.voters-min",
-        help: "Minimum number of voters that --cluster.dead-member-timeout leaves.",
+        help: "Fewest voters that --cluster.dead-member-timeout may leave.",
         slot: |s| Slot::Count((&mut s.cluster_voters_min).into(), MEMBERS),
     },
     Flag {
