@@ -1,4 +1,4 @@
-"""Writes the dashboards into a folder. Grafana's own builders know the fields, and mypy holds us to them."""
+"""Writes the dashboards into a directory. Uses Grafana's typed builders, so mypy checks the fields."""
 
 import argparse
 from pathlib import Path

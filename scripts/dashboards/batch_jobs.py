@@ -1,4 +1,4 @@
-"""The dashboard for those who push."""
+"""The dashboard for owners of batch jobs."""
 
 from grafana_foundation_sdk.builders import heatmap
 from grafana_foundation_sdk.models.dashboard import Dashboard, VariableOption
@@ -21,7 +21,7 @@ PUSHED = f"push_time_seconds{JOBS}"
 REFUSED = f"push_failure_time_seconds{JOBS} > {PUSHED}"
 SUCCESS = f"batch_job_success{JOBS}"
 DURATION = f"batch_job_duration_seconds{JOBS}"
-# A group whose first push was refused has the time 0.
+# A group whose first push was rejected has a push time of 0.
 AGE = f"time() - ({PUSHED} > 0)"
 
 

@@ -1,4 +1,4 @@
-"""The dashboard for those who run the replicas."""
+"""The dashboard for cluster operators."""
 
 from grafana_foundation_sdk.models.common import BigValueTextMode
 from grafana_foundation_sdk.models.dashboard import Dashboard
@@ -10,7 +10,7 @@ PUSHES = f'pushgateway_http_requests_total{{{JOB},handler="push"}}'
 REPLICA = "{{instance}}"
 
 
-def own(name: str) -> str:
+def self_metric(name: str) -> str:
     return f"quorumgate_{name}{{{JOB}}}"
 
 
@@ -19,7 +19,7 @@ def rate(series: str) -> str:
 
 
 def quantile(rank: float, name: str, by: str = "le") -> str:
-    return f"histogram_quantile({rank}, sum by ({by}) ({rate(own(f'{name}_duration_seconds_bucket'))}))"
+    return f"histogram_quantile({rank}, sum by ({by}) ({rate(self_metric(f'{name}_duration_seconds_bucket'))}))"
 
 
 def latency(name: str) -> dict[str, str]:
@@ -27,9 +27,9 @@ def latency(name: str) -> dict[str, str]:
 
 
 def overview() -> Panels:
-    leader = f"{own('is_leader')} == 1 and {own('has_leader')} == 1"
-    margin = f"{own('cluster_voters_reachable')} - floor({own('cluster_voters')} / 2) - 1"
-    role = f"{UP} == 0 or 1 + {own('has_leader')} * (1 + {own('is_leader')})"
+    leader = f"{self_metric('is_leader')} == 1 and {self_metric('has_leader')} == 1"
+    margin = f"{self_metric('cluster_voters_reachable')} - floor({self_metric('cluster_voters')} / 2) - 1"
+    role = f"{UP} == 0 or 1 + {self_metric('has_leader')} * (1 + {self_metric('is_leader')})"
     return [
         card("Leader", "The replica that a quorum follows.", "none", leader, REPLICA)
         .text_mode(BigValueTextMode.NAME)
@@ -44,11 +44,11 @@ def overview() -> Panels:
             "Replicas that disagree",
             "Their digests differ from another member's at the same index.",
             "none",
-            f"sum({own('replicas_disagree')})",
+            f"sum({self_metric('replicas_disagree')})",
         ).thresholds(colours("green", (1, "red"))),
-        card("Groups", "Bounded by --limits.groups.", "short", f"max({own('groups')})"),
-        card("Series", "Bounded by --limits.series.", "short", f"max({own('series')})"),
-        card("Stored", "Bounded by --limits.state-bytes.", "bytes", f"max({own('state_bytes')})"),
+        card("Groups", "Bounded by --limits.groups.", "short", f"max({self_metric('groups')})"),
+        card("Series", "Bounded by --limits.series.", "short", f"max({self_metric('series')})"),
+        card("Stored", "Bounded by --limits.state-bytes.", "bytes", f"max({self_metric('state_bytes')})"),
         states(
             "Who leads",
             "The role of each replica, as it says itself.",
@@ -59,7 +59,7 @@ def overview() -> Panels:
             "Troubles",
             "Replicas that report each; `quorumgate ctl status` says what to do.",
             "none",
-            {"{{reason}}": f"sum by (reason) ({own('trouble')})"},
+            {"{{reason}}": f"sum by (reason) ({self_metric('trouble')})"},
         )
         .span(12)
         .decimals(0),
@@ -68,12 +68,12 @@ def overview() -> Panels:
 
 def requests() -> Panels:
     refused = {
-        "{{reason}}": f"sum by (reason) ({rate(own('refused_requests_total'))}) > 0",
-        "redirected": f"sum({rate(own('redirected_pushes_total'))})",
+        "{{reason}}": f"sum by (reason) ({rate(self_metric('refused_requests_total'))}) > 0",
+        "redirected": f"sum({rate(self_metric('redirected_pushes_total'))})",
     }
     scrapes = {
-        "answered": f"sum({rate(own('scrape_duration_seconds_count'))})",
-        "failed": f"sum({rate(own('scrape_failures_total'))})",
+        "answered": f"sum({rate(self_metric('scrape_duration_seconds_count'))})",
+        "failed": f"sum({rate(self_metric('scrape_failures_total'))})",
     }
     return [
         graph("Pushes", "By the status of the answer.", "reqps", {"{{code}}": f"sum by (code) ({rate(PUSHES)})"}),
@@ -81,17 +81,17 @@ def requests() -> Panels:
         graph("Refusals", "By a limit, or for lack of service.", "reqps", refused),
         graph("Scrapes", "Of the pushed metrics.", "reqps", scrapes),
         graph("Scrape latency", "Until the answer is ready to be sent.", "s", latency("scrape")),
-        graph("Requests in flight", "Being served.", "short", {REPLICA: own("http_requests_in_flight")}),
+        graph("Requests in flight", "Being served.", "short", {REPLICA: self_metric("http_requests_in_flight")}),
     ]
 
 
 def replicas() -> Panels:
-    room = f"{own('disk_free_bytes')} - {own('disk_reserve_bytes')}"
+    free_space = f"{self_metric('disk_free_bytes')} - {self_metric('disk_reserve_bytes')}"
     return [
-        graph("Lag", "How old the state of a replica can be at most.", "s", {REPLICA: own("staleness_seconds")}),
+        graph("Lag", "How old the state of a replica can be at most.", "s", {REPLICA: self_metric("staleness_seconds")}),
         graph("Log fsync", "The 99th percentile.", "s", {REPLICA: quantile(0.99, "log_fsync", "instance, le")}),
-        graph("Room on disk", "Free beyond --limits.disk-free-bytes.", "bytes", {REPLICA: room}),
-        graph("Log on disk", "Shrinks after snapshots.", "bytes", {REPLICA: own("log_bytes")}),
+        graph("Room on disk", "Free beyond --limits.disk-free-bytes.", "bytes", {REPLICA: free_space}),
+        graph("Log on disk", "Shrinks after snapshots.", "bytes", {REPLICA: self_metric("log_bytes")}),
         graph("Memory", "Resident.", "bytes", {REPLICA: f"process_resident_memory_bytes{{{JOB}}}"}),
         graph("Processor", "100 % is one core.", "percentunit", {REPLICA: rate(f"process_cpu_seconds_total{{{JOB}}}")}),
     ]
@@ -102,9 +102,9 @@ def usage() -> Panels:
         return {"{{pushed_job}}": f"topk(10, {how} by (pushed_job) ({series}))"}
 
     return [
-        graph("Series by job", "The ten with most.", "short", largest("max", own("job_series"))),
-        graph("Bytes by job", "The ten with most.", "bytes", largest("max", own("job_bytes"))),
-        graph("Pushes by job", "Among the largest jobs.", "reqps", largest("max", rate(own("job_pushes_total")))),
+        graph("Series by job", "The ten with most.", "short", largest("max", self_metric("job_series"))),
+        graph("Bytes by job", "The ten with most.", "bytes", largest("max", self_metric("job_bytes"))),
+        graph("Pushes by job", "Among the largest jobs.", "reqps", largest("max", rate(self_metric("job_pushes_total")))),
     ]
 
 

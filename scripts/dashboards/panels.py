@@ -1,4 +1,4 @@
-"""What both dashboards are made of. A row is 24 wide."""
+"""Panel builders shared by both dashboards. A row is 24 grid units wide."""
 
 from string import ascii_uppercase
 
@@ -21,20 +21,20 @@ Panels = list[Builder[model.Panel]]
 
 
 def board(uid: str, title: str, since: str, job: dashboard.QueryVariable, rows: dict[str, Panels]) -> model.Dashboard:
-    made = dashboard.Dashboard(title).uid(uid).tags(["quorumgate"]).time(f"now-{since}", "now").refresh("30s")
-    made.tooltip(model.DashboardCursorSync.CROSSHAIR)
-    made.link(dashboard.DashboardLink("Dashboards").type(model.DashboardLinkType.DASHBOARDS).tags(["quorumgate"]))
-    made.with_variable(dashboard.DatasourceVariable("datasource").label("Data source").type("prometheus"))
-    made.with_variable(job)
+    result = dashboard.Dashboard(title).uid(uid).tags(["quorumgate"]).time(f"now-{since}", "now").refresh("30s")
+    result.tooltip(model.DashboardCursorSync.CROSSHAIR)
+    result.link(dashboard.DashboardLink("Dashboards").type(model.DashboardLinkType.DASHBOARDS).tags(["quorumgate"]))
+    result.with_variable(dashboard.DatasourceVariable("datasource").label("Data source").type("prometheus"))
+    result.with_variable(job)
     for name, panels in rows.items():
-        made.with_row(dashboard.Row(name))
+        result.with_row(dashboard.Row(name))
         for panel in panels:
-            made.with_panel(panel)
-    return made.build()
+            result.with_panel(panel)
+    return result.build()
 
 
 def jobs_of(metric: str, label: str) -> dashboard.QueryVariable:
-    """The variable $job."""
+    """The $job variable, which offers the `job` label values of `metric`."""
     variable = dashboard.QueryVariable("job").label(label).datasource(SOURCE).query(f"label_values({metric}, job)")
     return variable.refresh(model.VariableRefresh.ON_TIME_RANGE_CHANGED).sort(model.VariableSort.ALPHABETICAL_ASC)
 
@@ -48,17 +48,17 @@ def colours(base: str, *steps: tuple[float, str]) -> dashboard.ThresholdsConfig:
     return dashboard.ThresholdsConfig().mode(model.ThresholdsMode.ABSOLUTE).steps(thresholds)
 
 
-def card(title: str, meaning: str, unit: str, expression: str, legend: str = "__auto") -> stat.Panel:
-    """One figure, as it is now."""
-    panel = stat.Panel().title(title).description(meaning).unit(unit).datasource(SOURCE).span(4).height(4)
+def card(title: str, description: str, unit: str, expression: str, legend: str = "__auto") -> stat.Panel:
+    """A stat panel with the current value of one expression."""
+    panel = stat.Panel().title(title).description(description).unit(unit).datasource(SOURCE).span(4).height(4)
     panel.reduce_options(common.ReduceDataOptions().calcs(["lastNotNull"])).graph_mode(kinds.BigValueGraphMode.NONE)
     panel.orientation(kinds.VizOrientation.AUTO).thresholds(colours("text"))
     return panel.with_target(query(expression, legend).instant())
 
 
-def graph(title: str, meaning: str, unit: str, lines: dict[str, str]) -> timeseries.Panel:
-    """Expressions over time, by their legends."""
-    panel = timeseries.Panel().title(title).description(meaning).unit(unit).datasource(SOURCE).span(8).height(8)
+def graph(title: str, description: str, unit: str, lines: dict[str, str]) -> timeseries.Panel:
+    """A time series panel. `lines` maps each legend to its expression."""
+    panel = timeseries.Panel().title(title).description(description).unit(unit).datasource(SOURCE).span(8).height(8)
     legend = common.VizLegendOptions().show_legend(True).display_mode(kinds.LegendDisplayMode.LIST)
     panel.legend(legend.placement(kinds.LegendPlacement.BOTTOM)).axis_soft_min(0).fill_opacity(8)
     panel.tooltip(common.VizTooltipOptions().mode(kinds.TooltipDisplayMode.MULTI).sort(kinds.SortOrder.DESCENDING))
@@ -67,23 +67,23 @@ def graph(title: str, meaning: str, unit: str, lines: dict[str, str]) -> timeser
     return panel
 
 
-def states(title: str, meaning: str, target: prometheus.Dataquery, names: dict[str, str]) -> statetimeline.Panel:
-    """A band for each series. `names` has the text and the colour of the values 0, 1 and so on."""
+def states(title: str, description: str, target: prometheus.Dataquery, names: dict[str, str]) -> statetimeline.Panel:
+    """A state timeline with one band per series. `names` maps text to colour for the values 0, 1 and so on."""
     shown = {
         str(n): model.ValueMappingResult(text=text, color=colour) for n, (text, colour) in enumerate(names.items())
     }
-    panel = statetimeline.Panel().title(title).description(meaning).unit("none").datasource(SOURCE).span(12).height(8)
-    # With the default, colours by thresholds, the bands would be named after those.
+    panel = statetimeline.Panel().title(title).description(description).unit("none").datasource(SOURCE).span(12).height(8)
+    # With the default scheme (by thresholds), Grafana would label the bands with the thresholds.
     panel.color_scheme(dashboard.FieldColor().mode(model.FieldColorModeId.FIXED).fixed_color("gray"))
     return panel.mappings([model.ValueMap(shown)]).merge_values(True).with_target(target)
 
 
-def listing(title: str, meaning: str, column: str, unit: str, expression: str) -> table.Panel:
-    """A line for each series with all its labels, the largest value first."""
-    panel = table.Panel().title(title).description(meaning).datasource(SOURCE).span(8).height(9).filterable(True)
+def listing(title: str, description: str, column: str, unit: str, expression: str) -> table.Panel:
+    """A table with one row per series and all its labels, sorted by descending value."""
+    panel = table.Panel().title(title).description(description).datasource(SOURCE).span(8).height(9).filterable(True)
     columns = {"excludeByName": {"Time": True, "__name__": True}, "renameByName": {"Value": column}}
     panel.with_transformation(model.DataTransformerConfig(id_val="organize", options=columns))
-    # For this column only, or a label that looks like a number would get the unit as well.
+    # Set the unit on this column only; otherwise numeric labels would get it too.
     panel.override_by_name(column, [model.DynamicConfigValue("unit", unit)])
     panel.sort_by([common.TableSortByFieldState().display_name(column).desc(True)])
     return panel.with_target(query(expression).instant().format(PromQueryFormat.TABLE))

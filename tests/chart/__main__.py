@@ -1,4 +1,4 @@
-"""Gets the packages that the checks need, and runs them. `run` calls this."""
+"""Installs the Python packages that the checks need, and runs the checks. Called by `run`."""
 
 from __future__ import annotations
 

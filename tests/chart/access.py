@@ -1,4 +1,4 @@
-"""How pushes come in, and how they are scraped."""
+"""Services, ports, probes and scrape configuration."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ PORT_KEYS = ("name", "containerPort")
 
 
 @check(
-    "Prometheus gets what was pushed once: from the Service, with the labels that were pushed",
+    "Prometheus scrapes pushed metrics once, through the Service, and keeps their labels",
     ("templates/podmonitor.yaml", "/-/metrics", "/metrics"),
     ("templates/scrapeconfig.yaml", "honorLabels: {{ $monitor.honorLabels }}", ""),
     ("templates/scrapeconfig.yaml", "{{ $service }}.{{ $namespace }}", "{{ $service }}-headless.{{ $namespace }}"),
@@ -19,7 +19,7 @@ def scraped_once(chart: Chart) -> None:
     for name, values in examples(chart):
         release = chart.render(values)
         expect(not release.of("ServiceMonitor"), f"{name}: a ServiceMonitor scrapes every replica")
-        expect("prometheus.io/scrape" not in release.text, f"{name}: an annotation has every replica scraped")
+        expect("prometheus.io/scrape" not in release.text, f"{name}: an annotation makes Prometheus scrape every replica")
         for monitor in release.of("PodMonitor"):
             paths = [endpoint["path"] for endpoint in monitor["spec"]["podMetricsEndpoints"]]
             expect(paths == ["/-/metrics"], f"{name}: the PodMonitor scrapes {paths}")
@@ -30,7 +30,7 @@ def scraped_once(chart: Chart) -> None:
 
 
 @check(
-    "the Service is what the community's prometheus chart looks for, and no other one is",
+    "only the client Service has the annotation that the community's prometheus chart discovers",
     ("values.yaml", "prometheus.io/probe: pushgateway", "prometheus.io/probe: other"),
 )
 def annotated(chart: Chart) -> None:
@@ -44,32 +44,32 @@ def annotated(chart: Chart) -> None:
 
 
 @check(
-    "liveness and start ask for the process, readiness for the cluster, and each as the values say",
+    "liveness and startup probes check the process, readiness checks the cluster, and values override them",
     ("values.yaml", "path: /-/healthy", "path: /-/ready"),
     ("templates/_replica.tpl", 'omit . "httpGet"', "."),
     ("templates/_warnings.tpl", 'hasSuffix "/-/ready"', 'hasSuffix "/ready/"'),
 )
 def probes(chart: Chart) -> None:
-    def asked(values: dict[str, object]) -> dict[str, str]:
+    def probe_targets(values: dict[str, object]) -> dict[str, str]:
         containers = chart.render(values).one("StatefulSet")["spec"]["template"]["spec"]["containers"]
         handlers = ("httpGet", "tcpSocket", "exec", "grpc")
         return {
-            probe: " ".join(str(how.get("path", kind)) for kind, how in container[probe].items() if kind in handlers)
+            probe: " ".join(str(handler.get("path", kind)) for kind, handler in container[probe].items() if kind in handlers)
             for container in containers
             for probe in ("startupProbe", "livenessProbe", "readinessProbe")
         }
 
-    usual = {"startupProbe": "/-/healthy", "livenessProbe": "/-/healthy", "readinessProbe": "/-/ready"}
-    expect(asked({}) == usual, f"by default: {asked({})}")
-    found = asked({"liveness": {"probe": {"tcpSocket": {"port": 9091}}}})
-    wanted = {**usual, "startupProbe": "tcpSocket", "livenessProbe": "tcpSocket"}
-    expect(found == wanted, f"with another question: {found}")
+    defaults = {"startupProbe": "/-/healthy", "livenessProbe": "/-/healthy", "readinessProbe": "/-/ready"}
+    expect(probe_targets({}) == defaults, f"by default: {probe_targets({})}")
+    found = probe_targets({"liveness": {"probe": {"tcpSocket": {"port": 9091}}}})
+    wanted = {**defaults, "startupProbe": "tcpSocket", "livenessProbe": "tcpSocket"}
+    expect(found == wanted, f"with a TCP probe: {found}")
     warned = chart.render({"liveness": {"probe": {"httpGet": {"path": "/-/ready"}}}}).notes
-    expect("liveness.probe asks /-/ready" in warned, "it does not warn of killing who waits for others")
+    expect("liveness.probe asks /-/ready" in warned, "no warning that the probe kills replicas that wait for peers")
 
 
 @check(
-    "a port that is named, as the community's chart names it, is one of the pod",
+    "every port referenced by name, including the community chart's names, exists in the pod",
     ("templates/statefulset.yaml", 'include "pushgateway.portName" .', '"http"'),
     ("templates/podmonitor.yaml", 'include "pushgateway.portName" .', '"http"'),
     ("templates/_refuse.tpl", "not (has $target $names)", "false"),
@@ -81,6 +81,6 @@ def named_ports(chart: Chart) -> None:
         ports = {port.get(key) for container in containers for port in container["ports"] for key in PORT_KEYS}
         used = {port["targetPort"] for port in release.client_service()["spec"]["ports"]}
         used |= {endpoint["port"] for endpoint in release.one("PodMonitor")["spec"]["podMetricsEndpoints"]}
-        expect(used <= ports, f"{name}: of {used} only {used & ports} are there")
+        expect(used <= ports, f"{name}: of {used} only {used & ports} exist")
     chart.render({"service": {"targetPort": "metrics"}})
     chart.refuses({"service": {"targetPort": "login"}}, 'no container has a port that is called "login"')

@@ -1,4 +1,4 @@
-"""As much of a Kubernetes API as templates need to look StatefulSets and Secrets up."""
+"""A minimal fake Kubernetes API, for templates that `lookup` StatefulSets and Secrets."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from rendering import Manifest, helm
 VERSION = "apps/v1"
 
 
-def answers(objects: list[Manifest]) -> dict[str, Manifest]:
-    """What is answered, by path."""
+def responses(objects: list[Manifest]) -> dict[str, Manifest]:
+    """The API's responses, by path."""
     group = {"groupVersion": VERSION, "version": "v1"}
     kind = {"name": "statefulsets", "kind": "StatefulSet", "namespaced": True, "verbs": ["get"]}
     secrets = {**kind, "name": "secrets", "kind": "Secret"}
@@ -31,16 +31,16 @@ def answers(objects: list[Manifest]) -> dict[str, Manifest]:
         "/api/v1": {"kind": "APIResourceList", "groupVersion": "v1", "resources": [secrets]},
     }
     for one in objects:
-        place = one["metadata"]
+        metadata = one["metadata"]
         api = "api/v1" if one["kind"] == "Secret" else f"apis/{VERSION}"
-        found[f"/{api}/namespaces/{place['namespace']}/{one['kind'].lower()}s/{place['name']}"] = one
+        found[f"/{api}/namespaces/{metadata['namespace']}/{one['kind'].lower()}s/{metadata['name']}"] = one
     return found
 
 
 @contextmanager
 def cluster_with(objects: list[Manifest]) -> Iterator[Any]:
-    """A cluster that has these objects, for `Chart.render`."""
-    known = answers(objects)
+    """Serves these objects, and yields the `cluster` argument for `Chart.render`."""
+    known = responses(objects)
 
     class Api(BaseHTTPRequestHandler):
         def do_GET(self) -> None:

@@ -17,7 +17,7 @@ DEFAULTS = "community-defaults-values.yaml"
 
 
 def scalars(value: Any) -> Iterator[str]:
-    """The texts and numbers in a value."""
+    """The strings and numbers in a value, recursively."""
     if isinstance(value, (dict, list)):
         for item in value.values() if isinstance(value, dict) else value:
             yield from scalars(item)
@@ -26,7 +26,7 @@ def scalars(value: Any) -> Iterator[str]:
 
 
 @check(
-    "every key has its effect, or is refused with a hint, or named in the notes",
+    "every key takes effect, is rejected with a hint, or is listed as ignored in the notes",
     ("templates/service.yaml", "targetPort: {{ $service.targetPort }}", "targetPort: 9091"),
     ("templates/_warnings.tpl", '"strategy"', '"strategies"'),
     ("templates/_security.tpl", "or $theirs $web.basicAuthUsers", "or $theirs"),
@@ -43,7 +43,7 @@ def effects(chart: Chart) -> None:
             continue
         before, after = chart.render(base), chart.render(values)
         if entry.get("ignored"):
-            expect(after.text == before.text, f"{key} is said to be ignored, and is not")
+            expect(after.text == before.text, f"{key} is listed as ignored, but has an effect")
             expect(f"{key} is ignored" in after.notes, f"the notes do not name {key}")
             continue
         old = set(before.text.splitlines())
@@ -51,29 +51,29 @@ def effects(chart: Chart) -> None:
         expect(after.text != before.text, f"{key} has no effect")
         wanted = [entry["shows"]] if "shows" in entry else list(scalars(entry["value"]))
         missing = [text for text in wanted if text not in (after.text if "shows" in entry else new)]
-        expect(not missing, f"{key}: {missing} is nowhere in what is new:\n{new}")
+        expect(not missing, f"{key}: {missing} is missing from the changed lines:\n{new}")
 
 
 @check(
-    "its whole default values file renders, and keeps URL, port and name",
+    "the community chart's default values render, and keep the URL, port and name",
     ("templates/service.yaml", "port: {{ $service.port }}", "port: 80"),
     ("templates/_names.tpl", "contains $name .Release.Name", "eq $name .Release.Name"),
 )
 def defaults(chart: Chart) -> None:
     values = dict(examples(chart))[DEFAULTS]
-    expect("image" not in values, "the image is the original's")
+    expect("image" not in values, "the example sets the Pushgateway's image")
     service = chart.render(values, name="prometheus-pushgateway").client_service()
     spec, name = service["spec"], service["metadata"]["name"]
     ports = [(port["name"], port["port"], port["targetPort"]) for port in spec["ports"]]
     expect(name == "prometheus-pushgateway", f"the Service is called {name}")
     expect(ports == [("http", 9091, 9091)], f"its ports are {ports}")
-    expect(spec["type"] == "ClusterIP" and "clusterIP" not in spec, f"it has no address of its own: {spec}")
+    expect(spec["type"] == "ClusterIP" and "clusterIP" not in spec, f"the Service has no cluster IP: {spec}")
     original = {"registry": "quay.io", "repository": "prometheus/pushgateway", "tag": ""}
     chart.refuses({**values, "image": original}, 'Delete the lines "registry", "repository" and "tag"')
 
 
 @check(
-    "a key without a value is like one that is not there",
+    "a null value is treated like a missing key",
     ("templates/statefulset.yaml", "(.Values.podLabels | default dict)", ".Values.podLabels"),
 )
 def empty(chart: Chart) -> None:
@@ -83,7 +83,7 @@ def empty(chart: Chart) -> None:
 
 
 @check(
-    "the examples use all of its keys, and all of this chart's own",
+    "the examples use every key of the community chart and of this chart",
     ("ci/pods-values.yaml", "priorityClassName: high", ""),
     ("values.yaml", "peerPort: 9092", "peerPort: 9092\nunused: 1"),
 )
@@ -96,7 +96,7 @@ def covered(chart: Chart) -> None:
 
 
 def paths(values: Values) -> Iterator[list[str]]:
-    """The keys that have no map below them."""
+    """The paths of all leaf keys."""
     for key, value in values.items():
         if isinstance(value, dict) and value:
             yield from ([key, *path] for path in paths(value))
@@ -109,7 +109,7 @@ def has(values: Any, path: list[str]) -> bool:
 
 
 @check(
-    "it works as a part of another chart, by the name that it has there",
+    "the chart works as a subchart, under its alias",
     ("templates/_pod.tpl", "default .Values.image.registry (.Values.global).imageRegistry", ".Values.image.registry"),
     ("templates/_names.tpl", "default .Chart.Name", 'default "pushgateway"'),
 )
@@ -126,13 +126,13 @@ def subchart(chart: Chart) -> None:
         release = Chart(parent).render(values)
     replicas = release.one("StatefulSet")
     expect(replicas["metadata"]["name"] == "gate-prometheus-pushgateway", f"it is called {replicas['metadata']}")
-    expect(replicas["spec"]["replicas"] == 5, "its values do not reach it")
+    expect(replicas["spec"]["replicas"] == 5, "the subchart ignores its values")
     image = replicas["spec"]["template"]["spec"]["containers"][0]["image"]
     expect(image.startswith("mirror.example.com/quorumgate:"), f"its image is {image}")
 
 
 @check(
-    "a number of replicas that gains nothing is refused, and so is one that follows the load",
+    "useless replica counts and autoscaling are rejected",
     ("templates/_refuse.tpl", "eq (mod $count 2) 0", "eq $count 2"),
     ("templates/_refuse.tpl", "(.Values.autoscaling).enabled", "false"),
 )

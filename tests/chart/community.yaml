@@ -1,9 +1,9 @@
 # The keys of the community's prometheus-pushgateway chart, each with a value to try.
 #
-# needs    what else must be set for the key to mean anything
-# shows    what must be new in the objects; by default, every text and number of the value
-# ignored  the key has no effect, and the notes after an installation must name it
-# refused  the sentence that rendering must end with has this in it
+# needs    other values without which the key has no effect
+# shows    text that must appear in the objects; by default, every string and number of the value
+# ignored  the key has no effect, and the release notes must list it
+# refused  rendering must fail with an error that contains this text
 
 - {key: global.imageRegistry, value: mirror.example.com, shows: mirror.example.com/quorumgate}
 - {key: global.imagePullSecrets, value: [{name: mirror}]}

@@ -1,4 +1,4 @@
-"""The chart's README says what is so."""
+"""The chart's README matches the chart."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from rendering import BACKUP, Chart, Values, expect, merged, nested, read, yaml
 
 
 @check(
-    "every key in the README's table is there",
+    "every key in the README's table exists in values.yaml",
     ("README.md", "`podMonitor.enabled`", "`podMonitors.enabled`"),
 )
 def keys(chart: Chart) -> None:
@@ -25,7 +25,7 @@ def keys(chart: Chart) -> None:
 
 
 @check(
-    "what the README installs and upgrades renders, and is the image that it builds",
+    "the README's install and upgrade commands render, and use the image that it builds",
     ("README.md", "--set replicaCount=1 --set restore.e", "--set replicaCount=3 --set restore.e"),
     ("README.md", "--set backup.existingClaim", "--set backup.claim"),
     ("Chart.yaml", "appVersion: 0.2.0", "appVersion: 0.3.0"),
@@ -39,11 +39,11 @@ def commands(chart: Chart) -> None:
         values: Values = reduce(merged, (nested(key, yaml.safe_load(value)) for key, _, value in settings), {})
         expect(chart.renders(values), f"does not render: {line}")
     image = chart.render().one("StatefulSet")["spec"]["template"]["spec"]["containers"][0]["image"]
-    expect(f"docker build -t {image} ." in text(chart), f"it does not build {image}")
+    expect(f"docker build -t {image} ." in text(chart), f"the README does not build {image}")
 
 
 @check(
-    "the README's selector finds the claims of all replicas, and its names are theirs",
+    "the README's selector and claim names match the replicas' claims",
     ("README.md", "component=gateway", "component=gate"),
     ("README.md", "storage-volume-pushgateway-$n", "data-pushgateway-$n"),
     ("README.md", "name: pushgateway-backup", "name: backup"),
@@ -56,7 +56,7 @@ def claims(chart: Chart) -> None:
     for selector in selectors:
         expect(set(selector.split(",")) <= labels, f"{selector} is not among {labels}")
     name = f"{template['name']}-{replicas['metadata']['name']}"
-    expect(selectors and f"patch pvc {name}-$n" in text(chart), f"it does not name {name}")
+    expect(selectors and f"patch pvc {name}-$n" in text(chart), f"the README does not mention {name}")
     own = yaml.safe_load(re.findall(r"(?s)```yaml\n(.*?)```", text(chart))[0])["metadata"]["name"]
     expect(f"--set backup.existingClaim={own}" in text(chart), f"nothing is saved to {own}")
 

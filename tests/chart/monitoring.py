@@ -1,4 +1,4 @@
-"""Alerts and dashboards are those of the plain files, which tests/monitoring tries out."""
+"""The chart's alerts and dashboards equal the plain files, which tests/monitoring tests."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def rules(chart: Chart, values: Values) -> list[Manifest]:
 
 
 @check(
-    "with the labels and jobs of the plain files, the alerts are those of the plain files",
+    "given the same labels and jobs, the rendered alerts equal the plain rule files",
     ("templates/_alerts.tpl", '"BatchJobNotRunning" "daily"', '"BatchJobNotRunning" "hourly"'),
 )
 def one_source(chart: Chart) -> None:
@@ -26,11 +26,11 @@ def one_source(chart: Chart) -> None:
         "batchJobs": {"enabled": True, "hourly": ["my-cron-job"], "daily": ["daily-backup"]},
     }
     plain = [rule for file in files for group in file["groups"] for rule in group["rules"]]
-    expect(rules(chart, values) == plain, "they differ")
+    expect(rules(chart, values) == plain, "the rendered alerts differ from the plain files")
 
 
 @check(
-    "alerts select the targets of the release's own monitors, whatever it is called",
+    "alerts select the targets of the release's monitors, for any release name",
     ("templates/_alerts.tpl", ".root.Values.podMonitor.namespace | default $namespace", "$namespace"),
     ("templates/scrapeconfig.yaml", "jobName: {{ $service }}", "jobName: gate"),
 )
@@ -48,7 +48,7 @@ def selected(chart: Chart) -> None:
 
 
 @check(
-    "an alert can be changed, labelled, left out, and repeated for jobs",
+    "an alert can be overridden, labelled, disabled, and repeated per job",
     ("templates/_alerts.tpl", 'dig "enabled" true $own', "true"),
     ("templates/_alerts.tpl", "(deepCopy $rule)", "$rule"),
 )
@@ -69,12 +69,12 @@ def changed(chart: Chart) -> None:
 
 
 @check(
-    "the dashboards come unchanged, under the label that Grafana looks for",
+    "the dashboards are unchanged, and have the label that Grafana discovers",
     ("templates/dashboards.yaml", " | toString", ""),
     ("templates/dashboards.yaml", "/*.json", "/b*.json"),
 )
 def dashboards(chart: Chart) -> None:
     found = chart.render({"dashboards": {"enabled": True, "labelValue": True}}).one("ConfigMap", "-dashboards")
     files = {file.name: file.read_text(encoding="utf-8") for file in (chart.folder / "files/dashboards").iterdir()}
-    expect(found["data"] == files, f"it has {list(found['data'])}, or other texts")
+    expect(found["data"] == files, f"the names or contents of {list(found['data'])} differ from the files")
     expect(found["metadata"]["labels"]["grafana_dashboard"] == "true", f"its labels: {found['metadata']['labels']}")

@@ -1,4 +1,4 @@
-"""What must hold for the objects, whatever the values."""
+"""Invariants of the rendered objects, for any values."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def selected(selector: dict[str, str], labels: dict[str, str]) -> bool:
 
 
 def unrestricted(pod: Manifest) -> Iterator[str]:
-    """What the restricted pod security standard forbids of a pod."""
+    """The pod's violations of the restricted pod security standard."""
     spec, general = pod["spec"], pod["spec"].get("securityContext", {})
     for field in ("hostNetwork", "hostPID", "hostIPC"):
         if spec.get(field):
@@ -45,33 +45,33 @@ def unrestricted(pod: Manifest) -> Iterator[str]:
 
 
 @check(
-    "every pod, of hooks, tests and backups as well, keeps to the restricted pod security standard",
+    "every pod, including hooks, tests and backups, meets the restricted pod security standard",
     ("templates/_pod.tpl", '{{ include "pushgateway.podSpec" .root }}', ""),
     ("values.yaml", "drop: [ALL]", "drop: []"),
 )
 def restricted(chart: Chart) -> None:
     kinds = set()
     for name, release in releases(chart):
-        for pod_of, pod in release.pods():
-            kinds.add(pod_of.partition(" ")[0])
-            expect(not (found := list(unrestricted(pod))), f"{name}: {pod_of}: {', '.join(found)}")
+        for owner, pod in release.pods():
+            kinds.add(owner.partition(" ")[0])
+            expect(not (found := list(unrestricted(pod))), f"{name}: {owner}: {', '.join(found)}")
     expect(kinds == {"StatefulSet", "Job", "CronJob", "Pod"}, f"only these had pods: {kinds}")
 
 
 @check(
-    "containers of the image cannot write to it, and get no token",
+    "containers have a read-only root file system and no service account token",
     ("values.yaml", "readOnlyRootFilesystem: true", "readOnlyRootFilesystem: false"),
     ("values.yaml", "automountServiceAccountToken: false", "automountServiceAccountToken: true"),
 )
 def closed(chart: Chart) -> None:
-    for pod_of, pod in chart.render(BACKUP).pods():
-        expect(pod["spec"]["automountServiceAccountToken"] is False, f"{pod_of} gets a token")
+    for owner, pod in chart.render(BACKUP).pods():
+        expect(pod["spec"]["automountServiceAccountToken"] is False, f"{owner} gets a token")
         for container in pod["spec"]["containers"]:
-            expect(container["securityContext"]["readOnlyRootFilesystem"], f"{pod_of} can write to its image")
+            expect(container["securityContext"]["readOnlyRootFilesystem"], f"{owner} can write to its image")
 
 
 @check(
-    "the headless Service names all replicas at any time, and has no port for scrapes",
+    "the headless Service also publishes unready replicas, and has no scrape port",
     ("templates/service-headless.yaml", "name: peers", "name: http"),
     ("templates/service-headless.yaml", "publishNotReadyAddresses: true", ""),
 )
@@ -82,9 +82,9 @@ def headless(chart: Chart) -> None:
         expect(spec["clusterIP"] == "None" and spec.get("publishNotReadyAddresses"), f"{name}: {spec}")
         ports = [(port["name"], port["port"]) for port in spec["ports"]]
         expect(ports in ([("peers", 9092)], [("peers", 9192)]), f"{name}: its ports are {ports}")
-        expect("annotations" not in service["metadata"], f"{name}: a Prometheus may take it for a target")
-        behind = release.one("StatefulSet")["spec"]["serviceName"]
-        expect(behind == service["metadata"]["name"], f"{name}: the replicas are called after {behind}")
+        expect("annotations" not in service["metadata"], f"{name}: Prometheus may discover it as a target")
+        service_name = release.one("StatefulSet")["spec"]["serviceName"]
+        expect(service_name == service["metadata"]["name"], f"{name}: the StatefulSet's serviceName is {service_name}")
 
 
 @check(
@@ -99,14 +99,14 @@ def selects(chart: Chart) -> None:
     selectors["NetworkPolicy"] = release.one("NetworkPolicy")["spec"]["podSelector"]["matchLabels"]
     for kind in ("StatefulSet", "PodDisruptionBudget", "PodMonitor"):
         selectors[kind] = release.one(kind)["spec"]["selector"]["matchLabels"]
-    for pod_of, pod in release.pods():
+    for owner, pod in release.pods():
         for by, selector in selectors.items():
             chosen = selected(selector, pod["metadata"]["labels"])
-            expect(chosen == pod_of.startswith("StatefulSet"), f"{by}: selects the pod of {pod_of}: {chosen}")
+            expect(chosen == owner.startswith("StatefulSet"), f"{by}: selects the pod of {owner}: {chosen}")
 
 
 @check(
-    "the port between replicas is open to the release's own pods only, and the other one to those who may push",
+    "only the release's pods reach the peer port, and only allowed clients reach the HTTP port",
     ("templates/networkpolicy.yaml", "list 9091", "list 9092 9091"),
     ("templates/networkpolicy.yaml", "releaseLabels", "selectorLabels"),
 )
@@ -122,19 +122,19 @@ def policy(chart: Chart) -> None:
         own, *more = release.one("NetworkPolicy")["spec"]["ingress"]
         expect("ports" not in own, "the release's own pods do not reach every port")
         labels = own["from"][0]["podSelector"]["matchLabels"]
-        for pod_of, pod in release.pods():
-            expect(selected(labels, pod["metadata"]["labels"]), f"the pod of {pod_of} is shut out")
+        for owner, pod in release.pods():
+            expect(selected(labels, pod["metadata"]["labels"]), f"the pod of {owner} is blocked")
         found = [(rule.get("from"), [port["port"] for port in rule["ports"]]) for rule in more]
         expect(found == ([] if expected == "nobody" else [(expected, [9091])]), f"{values}: {found}")
 
 
 @check(
-    "names are short enough for Kubernetes, however long that of the release is",
+    "object names fit the limits of Kubernetes, even for a long release name",
     ("templates/_names.tpl", "trunc 52", "trunc 63"),
     ("templates/backup.yaml", "trunc 45", "trunc 52"),
 )
 def lengths(chart: Chart) -> None:
-    # It appends to some of them, and makes labels or host names of the result.
+    # Kubernetes appends suffixes to these names, and uses the result in labels or host names.
     longest = {"StatefulSet": 52, "CronJob": 52}
     for manifest in chart.render(BACKUP, name="gate-" * 10 + "53c").manifests:
         name = manifest["metadata"]["name"]
@@ -142,7 +142,7 @@ def lengths(chart: Chart) -> None:
 
 
 @check(
-    "an eviction leaves a majority, whatever the budget says",
+    "evictions always leave a majority, whatever budget is configured",
     ("templates/poddisruptionbudget.yaml", 'omit $budget "minAvailable" "maxUnavailable"', "$budget"),
     ("templates/_budget.tpl", "99) 100", "0) 100"),
     ("templates/_budget.tpl", "| int | sub $count", ""),
@@ -160,17 +160,17 @@ def budget(chart: Chart) -> None:
         (5, {"maxUnavailable": 3}, False),
         (1, {"maxUnavailable": 1}, True),
     ]
-    for count, asked, is_safe in cases:
-        release = chart.render({"replicaCount": count, "podDisruptionBudget": asked})
+    for count, configured, is_safe in cases:
+        release = chart.render({"replicaCount": count, "podDisruptionBudget": configured})
         spec = release.one("PodDisruptionBudget")["spec"]
         found = {key: spec[key] for key in ("minAvailable", "maxUnavailable") if key in spec}
-        wanted = asked if asked and is_safe else {"maxUnavailable": 1}
-        expect(found == wanted, f"{asked} of {count} becomes {found}")
-        expect(("podDisruptionBudget would" in release.notes) != is_safe, f"{asked} of {count}: {release.notes}")
+        wanted = configured if configured and is_safe else {"maxUnavailable": 1}
+        expect(found == wanted, f"{configured} of {count} becomes {found}")
+        expect(("podDisruptionBudget would" in release.notes) != is_safe, f"{configured} of {count}: {release.notes}")
 
 
 @check(
-    "another version of the chart changes neither selectors nor claims, nor restarts a replica",
+    "a new chart version changes no selector or claim, and restarts no replica",
     (
         "templates/statefulset.yaml",
         'selectorLabels" . | fromYaml) (.Values.persi',
@@ -188,7 +188,7 @@ def versions(chart: Chart) -> None:
 
 
 @check(
-    "a sidecar cannot take the port between replicas",
+    "a sidecar cannot use the peer port",
     ("templates/_refuse.tpl", "$.Values.peerPort", "9999"),
 )
 def sidecar(chart: Chart) -> None:
@@ -196,4 +196,4 @@ def sidecar(chart: Chart) -> None:
     chart.refuses(values, "Set peerPort to a free one")
     release = chart.render({**values, "peerPort": 9192})
     addresses = release.one("ConfigMap")["data"]["join"].split(",")
-    expect(all(address.endswith(":9192") for address in addresses), f"the replicas look at {addresses}")
+    expect(all(address.endswith(":9192") for address in addresses), f"the join addresses are {addresses}")

@@ -1,4 +1,4 @@
-"""The list of all checks. Each names a change of the chart that it must notice."""
+"""The registry of checks. Each check lists mutations of the chart that it must detect."""
 
 from __future__ import annotations
 
@@ -8,25 +8,25 @@ from dataclasses import dataclass
 from rendering import Chart
 
 Action = Callable[[Chart], None]
-# A file of the chart, a text in it, and what is put in its place.
-Break = tuple[str, str, str]
+# A mutation: a file of the chart, a string in it, and its replacement.
+Mutation = tuple[str, str, str]
 
 
 @dataclass(frozen=True)
 class Check:
-    promise: str
+    description: str
     action: Action
-    breaks: tuple[Break, ...]
+    mutations: tuple[Mutation, ...]
 
 
 CHECKS: list[Check] = []
 
 
-def check(promise: str, *breaks: Break) -> Callable[[Action], Action]:
-    """Registers a function that raises `Wrong` where the chart does not keep the promise."""
+def check(description: str, *mutations: Mutation) -> Callable[[Action], Action]:
+    """Registers a function that raises `CheckFailed` if the chart does not match the description."""
 
     def register(action: Action) -> Action:
-        CHECKS.append(Check(promise, action, breaks))
+        CHECKS.append(Check(description, action, mutations))
         return action
 
     return register

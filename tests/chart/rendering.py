@@ -1,4 +1,4 @@
-"""A chart, and what Helm makes of it."""
+"""Loads the chart and renders it with Helm."""
 
 from __future__ import annotations
 
@@ -19,32 +19,32 @@ Values = dict[str, Any]
 Manifest = dict[str, Any]
 
 CHART = Path(__file__).resolve().parents[2] / "helm/pushgateway"
-# Values with which there is a pod for backups.
+# Values that enable the backup CronJob.
 BACKUP: Values = {"backup": {"enabled": True, "existingClaim": "backups"}}
 
 
-class Wrong(Exception):
-    """What a check has found."""
+class CheckFailed(Exception):
+    """A check found a defect in the chart."""
 
 
 def expect(condition: object, text: str) -> None:
     if not condition:
-        raise Wrong(text)
+        raise CheckFailed(text)
 
 
 class Loader(yaml.CSafeLoader):  # type: ignore[misc, name-defined]
-    """Refuses a key that is given twice, as Kubernetes does."""
+    """Rejects duplicate keys, as Kubernetes does."""
 
     def construct_mapping(self, node: Any, deep: bool = False) -> Any:
         keys = [self.construct_object(key, deep=True) for key, _ in node.value]
-        twice = {str(key) for key in keys if keys.count(key) > 1}
-        expect(not twice, f"{node.start_mark}: given twice: {', '.join(sorted(twice))}")
+        duplicates = {str(key) for key in keys if keys.count(key) > 1}
+        expect(not duplicates, f"{node.start_mark}: duplicate keys: {', '.join(sorted(duplicates))}")
         return super().construct_mapping(node, deep)
 
 
 @dataclass
 class Release:
-    """The objects and the notes that come of some values. Is kept, so nobody changes it."""
+    """The objects and notes rendered from one set of values. Cached, so callers must not modify it."""
 
     text: str
     notes: str
@@ -57,9 +57,9 @@ class Release:
         return [manifest for manifest in self.manifests if manifest["kind"] == kind]
 
     def one(self, kind: str, suffix: str = "") -> Manifest:
-        """The only object of a kind whose name ends so."""
+        """The only object of this kind whose name ends in `suffix`."""
         found = [manifest for manifest in self.of(kind) if manifest["metadata"]["name"].endswith(suffix)]
-        expect(len(found) == 1, f"{len(found)} objects are a {kind} *{suffix}, and not 1")
+        expect(len(found) == 1, f"expected one {kind} *{suffix}, found {len(found)}")
         return found[0]
 
     def client_service(self) -> Manifest:
@@ -68,7 +68,7 @@ class Release:
         return services[0]
 
     def pods(self) -> Iterator[tuple[str, Manifest]]:
-        """The template of each pod, with the name of its object."""
+        """Each pod template, with the kind and name of its owner."""
         for manifest in self.manifests:
             template = manifest.get("spec", {})
             if manifest["kind"] == "CronJob":
@@ -78,43 +78,43 @@ class Release:
                 yield f"{manifest['kind']} {manifest['metadata']['name']}", template
 
 
-def sorted_out(rendered: dict[str, str]) -> Release:
-    """Sorts what Helm has made, by the name of the template."""
+def to_release(rendered: dict[str, str]) -> Release:
+    """Splits Helm's output into manifests and notes, by template name."""
     files = [text for path, text in sorted(rendered.items()) if path.endswith(".yaml")]
     notes = [text for path, text in rendered.items() if path.endswith("NOTES.txt")]
     return Release("\n---\n".join(files), "\n".join(notes))
 
 
 class Chart:
-    """The chart in a folder. Its templates are read once."""
+    """A chart directory. Its templates are loaded once."""
 
-    def __init__(self, folder: Path = CHART, holder: object = None) -> None:
+    def __init__(self, folder: Path = CHART, temp_dir: object = None) -> None:
         self.folder = folder
-        self.holder = holder
+        self.temp_dir = temp_dir
         self.loaded = helm.Chart.load(folder)
         self.releases: dict[str, Release] = {}
 
     def changed(self, file: str, edit: Callable[[str], str]) -> Chart:
-        """A copy with another text in one of its files, which is there as long as the result is."""
-        holder = tempfile.TemporaryDirectory()
-        folder = Path(holder.name) / self.folder.name
+        """A temporary copy of the chart with one file edited. It is deleted along with the result."""
+        temp_dir = tempfile.TemporaryDirectory()
+        folder = Path(temp_dir.name) / self.folder.name
         shutil.copytree(self.folder, folder)
         before = (folder / file).read_text(encoding="utf-8")
         after = edit(before)
         if after == before:
             raise ValueError(f"{file} was not changed")
         (folder / file).write_text(after, encoding="utf-8")
-        return Chart(folder, holder)
+        return Chart(folder, temp_dir)
 
     def render(self, values: Values | None = None, name: str = "gate", cluster: Any = None) -> Release:
-        """Renders it. With a cluster, templates can look objects up there."""
+        """Renders the chart. Templates can `lookup` objects in `cluster`, if given."""
         chosen, where = values or {}, {"name": name, "namespace": "default"}
         if cluster:
-            return sorted_out(cluster.render(self.loaded, chosen, **where))
-        known = json.dumps([chosen, name])
-        if known not in self.releases:
-            self.releases[known] = sorted_out(self.loaded.render(chosen, **where))
-        return self.releases[known]
+            return to_release(cluster.render(self.loaded, chosen, **where))
+        cache_key = json.dumps([chosen, name])
+        if cache_key not in self.releases:
+            self.releases[cache_key] = to_release(self.loaded.render(chosen, **where))
+        return self.releases[cache_key]
 
     def renders(self, values: Values) -> bool:
         try:
@@ -123,14 +123,14 @@ class Chart:
             return False
 
     def refuses(self, values: Values, why: str) -> None:
-        """Expects that rendering ends with a text that has this in it."""
+        """Asserts that rendering fails with an error that contains `why`."""
         try:
             self.render(values)
         except helm.HelmError as error:
-            said = " ".join(str(error).split())
-            expect(why in said, f"{json.dumps(values)} is refused without {why!r}: {said}")
+            message = " ".join(str(error).split())
+            expect(why in message, f"{json.dumps(values)} is rejected without {why!r}: {message}")
         else:
-            raise Wrong(f"{json.dumps(values)} is not refused")
+            raise CheckFailed(f"{json.dumps(values)} is not rejected")
 
 
 def examples(chart: Chart) -> Iterator[tuple[str, Values]]:
@@ -145,14 +145,14 @@ def read(file: Path) -> Any:
 
 
 def nested(dotted: str, value: Any) -> Values:
-    """The values that set one key, such as service.port."""
+    """The values that set one dotted key, such as service.port."""
     for name in reversed(dotted.split(".")):
         value = {name: value}
     return cast(Values, value)
 
 
 def merged(below: Values, above: Values) -> Values:
-    """Values over values: maps are joined, everything else is replaced."""
+    """Merges `above` into `below`: maps recursively, everything else by replacement."""
     both = dict(below)
     for key, value in above.items():
         old = both.get(key)

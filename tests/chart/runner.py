@@ -1,4 +1,4 @@
-"""Runs every check on the chart, and on charts that were broken for it."""
+"""Runs every check on the chart, and on the mutated charts that it must reject."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ import security
 import stale_reads
 import tools
 import validity
-from registry import CHECKS, Action, Break
-from rendering import Chart, Wrong, helm
+from registry import CHECKS, Action, Mutation
+from rendering import Chart, CheckFailed, helm
 
-# Each registers its checks.
+# Importing a module registers its checks.
 MODULES = (
     validity,
     community,
@@ -35,26 +35,26 @@ MODULES = (
 )
 
 
-def problem(action: Callable[[], None]) -> str:
-    """What is wrong, or nothing."""
+def error_of(action: Callable[[], None]) -> str:
+    """Runs `action`, and returns its error message, or "" on success."""
     try:
         action()
-    except Wrong as wrong:
-        return str(wrong)
+    except CheckFailed as failure:
+        return str(failure)
     except (helm.HelmError, LookupError, TypeError, ValueError) as error:
         return repr(error)
     return ""
 
 
-def misses(chart: Chart, action: Action, change: Break) -> None:
-    """Expects that a check finds the chart wrong that was changed so."""
+def expect_detected(chart: Chart, action: Action, change: Mutation) -> None:
+    """Asserts that the check fails on the chart with this mutation."""
     file, old, new = change
     broken = chart.changed(file, lambda text: text.replace(old, new))
     try:
         action(broken)
-    except Wrong:
+    except CheckFailed:
         return
-    raise Wrong(f"it does not notice {new!r} in place of {old!r} in {file}")
+    raise CheckFailed(f"the check does not detect {new!r} instead of {old!r} in {file}")
 
 
 def main() -> int:
@@ -62,10 +62,10 @@ def main() -> int:
     chart = Chart()
     passed = failed = 0
     for check in CHECKS:
-        trials = [partial(check.action, chart)]
-        trials += [partial(misses, chart, check.action, change) for change in check.breaks]
-        wrong = [text for text in map(problem, trials) if text]
-        print("FAIL" if wrong else "ok  ", "\n     ".join([check.promise, *wrong]), flush=True)
-        failed, passed = failed + bool(wrong), passed + (not wrong)
+        steps = [partial(check.action, chart)]
+        steps += [partial(expect_detected, chart, check.action, change) for change in check.mutations]
+        errors = [text for text in map(error_of, steps) if text]
+        print("FAIL" if errors else "ok  ", "\n     ".join([check.description, *errors]), flush=True)
+        failed, passed = failed + bool(errors), passed + (not errors)
     print(f"{passed} passed, {failed} failed")
     return int(failed > 0 or passed == 0)

@@ -1,4 +1,4 @@
-"""How the replicas find each other, and what another number of them changes."""
+"""Peer discovery, and the effects of changing the replica count."""
 
 from __future__ import annotations
 
@@ -22,19 +22,19 @@ def flags(release: Release) -> list[str]:
 
 
 @check(
-    "another number of replicas restarts none",
+    "changing the replica count restarts no replica",
     ("templates/statefulset.yaml", "key: expect", "key: expect-{{ .Values.replicaCount }}"),
 )
 def template(chart: Chart) -> None:
     sets = {count: chart.render({"replicaCount": count}).one("StatefulSet")["spec"] for count in (1, 3, 5, 7)}
     for count, spec in sets.items():
-        expect(spec["replicas"] == count, f"{count} replicas are not {count}")
+        expect(spec["replicas"] == count, f"replicaCount={count} is ignored")
         same = {**spec, "replicas": 1} == sets[1]
         expect(same, f"the StatefulSet of {count} replicas differs by more than their number")
 
 
 @check(
-    "the replicas look for each other under the names that they have",
+    "the join addresses match the replicas' DNS names",
     ("templates/configmap.yaml", 'include "pushgateway.headless" .', '"elsewhere"'),
     ("templates/statefulset.yaml", "key: join", "key: joins"),
     ("templates/_replica.tpl", "$(QUORUMGATE_POD)", "$(POD)"),
@@ -43,10 +43,10 @@ def names(chart: Chart) -> None:
     for count in (1, 3, 5):
         release = chart.render({"replicaCount": count})
         spec, data = release.one("StatefulSet"), release.one("ConfigMap", "-cluster")["data"]
-        name, behind = spec["metadata"]["name"], spec["spec"]["serviceName"]
-        pods = [f"{name}-{number}.{behind}:9092" for number in range(count)]
+        name, service_name = spec["metadata"]["name"], spec["spec"]["serviceName"]
+        pods = [f"{name}-{number}.{service_name}:9092" for number in range(count)]
         expect(data == {"join": ",".join(pods), "expect": str(count)}, f"of {count}: {data}")
-        seen = [resolved(release, argument, f"{name}-0") for argument in replica(release)["args"]]
+        arguments = [resolved(release, argument, f"{name}-0") for argument in replica(release)["args"]]
         for flag in (
             f"--cluster.join={data['join']}",
             f"--cluster.bootstrap-expect={count}",
@@ -55,11 +55,11 @@ def names(chart: Chart) -> None:
             "--cluster.rejoin",
             "--storage.path=/data",
         ):
-            expect(flag in seen, f"of {count}: {flag} is not among {seen}")
+            expect(flag in arguments, f"of {count}: {flag} is not among {arguments}")
 
 
 def resolved(release: Release, argument: str, pod: str, namespace: str = "default") -> str:
-    """An argument as the kubelet passes it."""
+    """Expands the $(VARIABLES) of an argument, as the kubelet does."""
     fields = {"metadata.name": pod, "metadata.namespace": namespace}
     values = {}
     for variable in replica(release)["env"]:
@@ -73,20 +73,20 @@ def resolved(release: Release, argument: str, pod: str, namespace: str = "defaul
 
 
 @check(
-    "a single replica looks for nobody but itself, so that it takes over what a Pushgateway has stored",
+    "a single replica has only itself as join address, so that it imports a Pushgateway's data",
     ("templates/configmap.yaml", "(int .Values.peerPort)", "9999"),
     ("templates/_replica.tpl", "$(QUORUMGATE_POD).%s:%d", "$(QUORUMGATE_POD).%s.svc:%d"),
 )
 def alone(chart: Chart) -> None:
     values = {"replicaCount": 1, "extraArgs": ["--persistence.file=/data/metrics"]}
     release = chart.render({**values, "persistentVolume": {"existingClaim": "old"}})
-    seen = dict(resolved(release, one, "gate-pushgateway-0").partition("=")[::2] for one in replica(release)["args"])
-    own, others = seen["--cluster.advertise-address"], seen["--cluster.join"]
-    expect(own == others, f"it is at {own}, and looks for {others}")
+    arguments = dict(resolved(release, one, "gate-pushgateway-0").partition("=")[::2] for one in replica(release)["args"])
+    own, others = arguments["--cluster.advertise-address"], arguments["--cluster.join"]
+    expect(own == others, f"the replica advertises {own}, but joins {others}")
 
 
 @check(
-    "a flag of extraArgs replaces the chart's, since most cannot be given twice",
+    "a flag in extraArgs replaces the chart's, since most flags cannot be repeated",
     ("templates/_replica.tpl", "if not (hasKey $given", "if not (hasKey dict"),
     ("templates/_replica.tpl", 'replace "--no-" "--"', 'replace "--not-" "--"'),
 )
@@ -101,14 +101,14 @@ def replaced(chart: Chart) -> None:
 
 
 def resize_jobs(release: Release) -> Iterator[tuple[str, list[str]]]:
-    """When the hook runs, and what."""
+    """The hook events and the arguments of each resize Job."""
     for job in release.of("Job"):
         command = job["spec"]["template"]["spec"]["containers"][0]["args"]
         yield job["metadata"]["annotations"]["helm.sh/hook"], command
 
 
 @check(
-    "the cluster is told of another number of replicas before an upgrade, and where it cannot be asked for its own",
+    "the resize hook runs before an upgrade if the replica count changes, or if the current count is unknown",
     ("templates/resize-hook.yaml", "if .Values.resizeHook.enabled", "if true"),
     ("templates/resize-hook.yaml", "$shrinks = gt (int", "$shrinks = lt (int"),
     ("templates/resize-hook.yaml", "$set.spec.replicas) 0", "$set.spec.replicas) -1"),
@@ -119,18 +119,18 @@ def resize_jobs(release: Release) -> Iterator[tuple[str, list[str]]]:
     ("templates/resize-hook.yaml", "not (and $set $shrinks)", "not $shrinks"),
 )
 def hook(chart: Chart) -> None:
-    expect(not list(resize_jobs(chart.render({"resizeHook": {"enabled": False}}))), "it cannot be turned off")
+    expect(not list(resize_jobs(chart.render({"resizeHook": {"enabled": False}}))), "the hook cannot be disabled")
     always, rollback = "pre-upgrade,pre-rollback", "pre-rollback"
     keep = ["ctl", "member", "keep", "gate-pushgateway-0,gate-pushgateway-1,gate-pushgateway-2"]
     keep += ["--endpoint", ",".join(REPLICAS)]
     lenient = [*keep, "--allow-absent"]
-    expect(list(resize_jobs(chart.render())) == [(always, lenient)], "offline it is not as it should be")
-    place = {"name": "gate-pushgateway", "namespace": "default"}
-    # Without a StatefulSet there may be pods all the same: it can be deleted alone, to change its volumes.
+    expect(list(resize_jobs(chart.render())) == [(always, lenient)], "wrong hook when rendered without a cluster")
+    metadata = {"name": "gate-pushgateway", "namespace": "default"}
+    # Pods may exist without a StatefulSet: operators delete it with --cascade=orphan to change its volumes.
     for running, expected in ((5, always), (3, rollback), (1, always), (0, rollback), (None, always)):
         spec = {"replicas": running}
-        there = {"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": place, "spec": spec}
-        with cluster_with([there] if running is not None else []) as live:
+        stateful_set = {"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata, "spec": spec}
+        with cluster_with([stateful_set] if running is not None else []) as live:
             found = list(resize_jobs(chart.render(cluster=live)))
         command = keep if running == 5 else lenient
-        expect(found == [(expected, command)], f"{running} replicas are there: {found}")
+        expect(found == [(expected, command)], f"with {running} running replicas: {found}")

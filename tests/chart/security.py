@@ -1,4 +1,4 @@
-"""TLS, passwords and rules: all parts of a release fit together, whichever are on. tests/kube runs them."""
+"""Every combination of TLS, passwords and rules renders a consistent release. tests/kube runs them."""
 
 from __future__ import annotations
 
@@ -26,12 +26,12 @@ from rendering import (
 USERS: Values = {"webConfiguration": {"basicAuthUsers": {"batch": "plain-password"}}}
 RULES: Values = {"auth": {"rules": [{"principals": ["anonymous"], "verbs": ["read"]}]}}
 TLS: Values = {"webTLS": {"enabled": True}}
-THEIRS: Values = {"webConfiguration": {"existingSecret": {"name": "own-web"}}}
+EXISTING_WEB_CONFIG: Values = {"webConfiguration": {"existingSecret": {"name": "own-web"}}}
 MONITORS: Values = {"serviceMonitor": {"enabled": True}, "podMonitor": {"enabled": True}}
 
 
 def secrets(release: Release, namespace: str = "default") -> dict[str, dict[str, str]]:
-    """What the release's Secrets hold, those that cert-manager will make included."""
+    """The contents of the release's Secrets, including those that cert-manager will create."""
     found = {
         one["metadata"]["name"]: {key: b64decode(text).decode() for key, text in one["data"].items()}
         for one in release.of("Secret")
@@ -46,12 +46,12 @@ def replica(release: Release) -> Manifest:
     return container
 
 
-def lacking(release: Release, pod: Manifest) -> Iterator[str]:
-    """The files that a pod's flags, variables and other files name, and that it does not have."""
+def missing_files(release: Release, pod: Manifest) -> Iterator[str]:
+    """The paths that a pod's flags, variables and config files reference, but that are not mounted."""
     container, maps = pod["containers"][0], {one["metadata"]["name"]: one["data"] for one in release.of("ConfigMap")}
     volumes = {volume["name"]: volume for volume in pod.get("volumes", [])}
     files: dict[str, str] = {}
-    unseen = []
+    external_mounts = []
     for mount in container.get("volumeMounts", []):
         volume = volumes.get(mount["name"], {})
         name = volume.get("secret", {}).get("secretName", "")
@@ -59,53 +59,53 @@ def lacking(release: Release, pod: Manifest) -> Iterator[str]:
         keys = [item["key"] for item in volume.get("secret", {}).get("items", [])] or data
         files |= {f"{mount['mountPath']}/{key}": data.get(key, "") for key in keys}
         if name.startswith("own-"):
-            unseen.append(mount["mountPath"])
+            external_mounts.append(mount["mountPath"])
     variables = [maps[source["configMapRef"]["name"]] for source in container.get("envFrom", [])]
     named = json.dumps([container["args"], container.get("env"), variables, list(files.values())])
     for path in re.findall(r"/etc/(?:config|quorumgate)/[\w./-]+", named):
-        if path not in files and not path.startswith(tuple(unseen)):
+        if path not in files and not path.startswith(tuple(external_mounts)):
             yield path
 
 
 @check(
-    "every pod has the files that it is told to read, and a hook starts before they are made",
+    "every pod mounts the files that it references, and a hook can start before they exist",
     ("templates/credentials.yaml", '"web-config.yaml"', '"web.yaml"'),
     ("templates/_security.tpl", '"web-config" "auth" }}', '"web-config" "tools" }}'),
     ("templates/_security.tpl", '"optional" true', '"optional" false'),
 )
 def mounted(chart: Chart) -> None:
     shipped = [values for _, values in examples(chart) if "webTLS" in values]
-    for values in (USERS, RULES, TLS, merged(THEIRS, RULES), *shipped):
+    for values in (USERS, RULES, TLS, merged(EXISTING_WEB_CONFIG, RULES), *shipped):
         release = chart.render(merged(values, BACKUP))
         for name, pod in release.pods():
-            expect(not (missing := list(lacking(release, pod["spec"]))), f"{values}: {name} lacks {missing}")
+            expect(not (missing := list(missing_files(release, pod["spec"]))), f"{values}: {name} lacks {missing}")
         hook = release.one("Job")["spec"]["template"]["spec"]
         expect("envFrom" in hook["containers"][0], f"{values}: the hook has no credentials")
         expect(all(volume["secret"]["optional"] for volume in hook.get("volumes", [])), f"{values}: the hook waits")
 
 
 @check(
-    "probes and the monitor of replicas go to the internal port when the other one is guarded, and only then",
+    "probes and the PodMonitor use the internal port if the HTTP port is protected, and not by default",
     ("templates/_security.tpl", "or $guarded $listener.enabled", "or $listener.enabled"),
     ("templates/networkpolicy.yaml", "append $ports . }}", "$ports }}"),
 )
 def internal(chart: Chart) -> None:
     by_hand: Values = {"extraArgs": ["--web.config.file=/mine"]}
-    for values in (USERS, RULES, TLS, THEIRS, by_hand, {"internalListener": {"enabled": True}}):
+    for values in (USERS, RULES, TLS, EXISTING_WEB_CONFIG, by_hand, {"internalListener": {"enabled": True}}):
         release = chart.render(merged(values, MONITORS))
         container = replica(release)
-        asked = {container[f"{kind}Probe"]["httpGet"]["port"] for kind in ("startup", "liveness", "readiness")}
-        asked.add(release.one("PodMonitor")["spec"]["podMetricsEndpoints"][0]["port"])
-        expect(asked == {"internal"}, f"{values}: they ask {asked}")
-        expect("--web.internal-listen-address=:9093" in container["args"], f"{values}: nobody listens")
+        ports = {container[f"{kind}Probe"]["httpGet"]["port"] for kind in ("startup", "liveness", "readiness")}
+        ports.add(release.one("PodMonitor")["spec"]["podMetricsEndpoints"][0]["port"])
+        expect(ports == {"internal"}, f"{values}: they use the ports {ports}")
+        expect("--web.internal-listen-address=:9093" in container["args"], f"{values}: the internal listener is off")
         opened = [port["port"] for port in release.one("NetworkPolicy")["spec"]["ingress"][1]["ports"]]
         expect(opened == [9091, 9093], f"{values}: the policy opens {opened}")
     plain = chart.render(MONITORS)
-    expect("internal" not in plain.text and not plain.of("Secret"), "something is on by default")
+    expect("internal" not in plain.text and not plain.of("Secret"), "the internal listener or a Secret exists by default")
 
 
 @check(
-    "the ScrapeConfig finds credentials in its own namespace, which let it read and no more",
+    "the ScrapeConfig has read-only credentials in its own namespace",
     ("templates/_scrape.tpl", "key: password", "key: token"),
     ("templates/credentials.yaml", '(list "read"))))', '(list "read" "admin"))))'),
 )
@@ -113,19 +113,19 @@ def scraped(chart: Chart) -> None:
     strict = merged(RULES, {"webTLS": {"enabled": True, "clientAuth": "required"}})
     for values, count in ((USERS, 2), (strict, 4)):
         release = chart.render(merged(values, MONITORS))
-        there, spec = secrets(release, "monitoring"), release.one("ScrapeConfig")["spec"]
+        available, spec = secrets(release, "monitoring"), release.one("ScrapeConfig")["spec"]
         named = re.findall(r'"key": "(.*?)", "name": "(.*?)"', json.dumps(spec, sort_keys=True))
-        expect(sum(key in there.get(name, {}) for key, name in named) == count, f"{named} are not all there")
+        expect(sum(key in available.get(name, {}) for key, name in named) == count, f"{named} do not all exist")
         expect("plain-password" not in f"{release.text}{secrets(release)}", "a password is not hashed")
-    expect(spec["scheme"] == "HTTPS" and list(there["gate-pushgateway-web-tls"]) == ["ca.crt"], f"{spec}")
+    expect(spec["scheme"] == "HTTPS" and list(available["gate-pushgateway-web-tls"]) == ["ca.crt"], f"{spec}")
     auth = yaml.safe_load(secrets(release)["gate-pushgateway-auth"]["auth.yaml"])
-    hashed = hashlib.sha256(there["gate-pushgateway-scrape"]["token"].encode()).hexdigest()
+    hashed = hashlib.sha256(available["gate-pushgateway-scrape"]["token"].encode()).hexdigest()
     names = [one["name"] for one in auth["principals"] if hashed in one["tokens_sha256"]]
     expect([rule["verbs"] for rule in auth["rules"] if rule["principals"] == names] == [["read"]], f"{auth}")
 
 
 @check(
-    "an upgrade keeps what the chart has made, and another name gets another certificate of the same CA",
+    "an upgrade keeps the generated Secrets, and a new DNS name gets a new certificate from the same CA",
     ("templates/certificates.yaml", "list $one.names $ca.Cert", "list $ca.Cert"),
     ("templates/credentials.yaml", 'dig "data" $security.login', 'dig "data" "other"'),
 )
@@ -133,14 +133,14 @@ def kept(chart: Chart) -> None:
     values = merged(TLS, RULES)
     before = chart.render(values)
     with cluster_with(before.of("Secret")) as cluster:
-        expect(chart.render(values, cluster=cluster).text == before.text, "something is made anew")
+        expect(chart.render(values, cluster=cluster).text == before.text, "the upgrade regenerates a Secret")
         after = secrets(chart.render(merged(values, {"webTLS": {"dnsNames": ["new.example"]}}), cluster=cluster))
     changed = [name for name, data in secrets(before).items() if after[name] != data]
     expect(changed == ["gate-pushgateway-web-tls"], f"with another name these change: {changed}")
 
 
 @check(
-    "TLS between running replicas goes on and off one step at a time",
+    "peer TLS can only be enabled and disabled one step at a time",
     ("templates/_refuse-security.tpl", "list -1 0 1", "list -1 0 1 2"),
 )
 def steps(chart: Chart) -> None:
@@ -150,19 +150,19 @@ def steps(chart: Chart) -> None:
         with cluster_with(chart.render(running).of("StatefulSet")) as cluster:
             for new, values in enumerate(stages):
                 try:
-                    refused = not chart.render(values, cluster=cluster)
+                    rejected = not chart.render(values, cluster=cluster)
                 except helm.HelmError as error:
-                    refused = "once for each step" in str(error)
-                expect(refused == (abs(new - old) > 1), f"from {running} to {values}: refused: {refused}")
+                    rejected = "once for each step" in str(error)
+                expect(rejected == (abs(new - old) > 1), f"from {running} to {values}: rejected: {rejected}")
 
 
 @check(
-    "what would leave it open or lock its own pods out is refused",
+    "values that would leave the gateway open or lock out its own pods are rejected",
     ("templates/_security.tpl", "(not $secrets.tools)", "false"),
 )
 def refusals(chart: Chart) -> None:
     own = merged(TLS, {"webTLS": {"existingSecret": "own"}})
-    chart.refuses(merged(THEIRS, BACKUP), "tools.existingSecret")
+    chart.refuses(merged(EXISTING_WEB_CONFIG, BACKUP), "tools.existingSecret")
     chart.refuses({"webConfiguration": {"basicAuthUser": {"a": "b"}}}, "basicAuthUser")
     chart.refuses({"webConfiguration": {"basicAuthUsers": {"a": "b" * 73}}}, "72 bytes")
     chart.refuses({"auth": {"principals": [{"name": "a"}]}}, "Add rules")
@@ -171,6 +171,6 @@ def refusals(chart: Chart) -> None:
     chart.refuses(merged(own, {"webTLS": {"clientAuth": "required"}}), "webTLS.clientSecret")
     chart.refuses(merged(own, MONITORS), "cannot read the Secrets")
     chart.refuses(merged(RULES, {"peerPort": 9093}), "internalListener.port")
-    shut = chart.render(THEIRS)
-    expect(not shut.of("Job") and "Without tools.existingSecret" in shut.notes, "a hook would fail every rollback")
-    expect("ready" in shut.one("Pod")["spec"]["containers"][0]["args"], "the test would be refused")
+    locked = chart.render(EXISTING_WEB_CONFIG)
+    expect(not locked.of("Job") and "Without tools.existingSecret" in locked.notes, "a hook would fail every rollback")
+    expect("ready" in locked.one("Pod")["spec"]["containers"][0]["args"], "the test pod would be rejected")

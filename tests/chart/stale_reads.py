@@ -37,7 +37,7 @@ def flags(chart: Chart) -> None:
 
 
 @check(
-    "staleReads changes the readiness probe and no other, or is refused",
+    "staleReads changes only the readiness probe, and rejects a probe that it cannot adapt",
     ("templates/_replica.tpl", "%s%sconsistency=stale", "%s%sverbose"),
 )
 def probe(chart: Chart) -> None:

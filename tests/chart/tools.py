@@ -1,4 +1,4 @@
-"""The pods beside the replicas, which run `quorumgate ctl`: the hook, the test, backups, and what restores them."""
+"""The tool pods, which run `quorumgate ctl`: resize hook, Helm test, backup, restore and clean-up."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ REPLICAS = [f"http://gate-pushgateway-{n}.gate-pushgateway-headless:9091" for n 
 
 
 def tools(release: Release) -> dict[str, Manifest]:
-    """Their pods, by the kind of what makes them."""
+    """The tool pods, by the kind of their owner."""
     return {of.partition(" ")[0]: pod for of, pod in release.pods() if not of.startswith("StatefulSet")}
 
 
@@ -19,7 +19,7 @@ def endpoints(pod: Manifest) -> list[str]:
 
 
 @check(
-    "tools ask the replicas themselves, since the Service may lead to a login; the test asks the Service, too",
+    "tools connect to the replicas directly, since the Service may lead to a login proxy; the test uses both",
     ("templates/_addresses.tpl", ".%s:9091%s", ".%s:9092%s"),
     ("templates/_addresses.tpl", 'trimSuffix "/-/healthy"', 'trimSuffix "/healthy"'),
     ("templates/tests/push.yaml", "if has (toString .Values.service.targetPort) (list", "if list (list"),
@@ -40,7 +40,7 @@ def asked(chart: Chart) -> None:
 
 
 @check(
-    "their pods have the resources, labels and annotations of the replicas, so that quotas and meshes take them",
+    "tool pods inherit the replicas' resources, labels and annotations, so that quotas and meshes accept them",
     ("templates/_pod.tpl", ".resources | default .root.Values.resources", ".resources"),
     ("templates/_pod.tpl", "with .root.Values.podAnnotations", "with dict"),
     (
@@ -55,18 +55,18 @@ def like_replicas(chart: Chart) -> None:
     labels = {"mesh": "no", "app.kubernetes.io/component": "mine"}
     values = {**BACKUP, "resources": resources, "podLabels": labels, "podAnnotations": {"mesh": "off"}}
     for kind, pod in tools(chart.render(values)).items():
-        about, container = pod["metadata"], pod["spec"]["containers"][0]
+        metadata, container = pod["metadata"], pod["spec"]["containers"][0]
         expect(container.get("resources") == resources, f"{kind}: its resources are {container.get('resources')}")
-        expect(about.get("annotations", {}).get("mesh") == "off", f"{kind} lacks the annotations: {about}")
-        own = about["labels"].get("mesh"), about["labels"]["app.kubernetes.io/component"]
-        expect(own == ("no", "tool"), f"{kind}: its labels are {about['labels']}")
+        expect(metadata.get("annotations", {}).get("mesh") == "off", f"{kind} lacks the annotations: {metadata}")
+        own = metadata["labels"].get("mesh"), metadata["labels"]["app.kubernetes.io/component"]
+        expect(own == ("no", "tool"), f"{kind}: its labels are {metadata['labels']}")
     other = {"limits": {"memory": "1Gi"}}
     saving = tools(chart.render(merged(values, {"backup": {"resources": other}})))["CronJob"]
     expect(saving["spec"]["containers"][0]["resources"] == other, "a backup has no resources of its own")
 
 
 @check(
-    "a backup goes to a volume that is there: for a claim of the chart `helm --wait` would wait until the first one",
+    "backups need an existing volume: with a claim from the chart, `helm --wait` would block until the first backup",
     ("templates/_backup.tpl", "toYaml .volume", "toYaml dict"),
     ("templates/_refuse.tpl", "if and .Values.backup.enabled", "if and false"),
     ("templates/backup.yaml", '"--keep" (toString $backup.keep)', ""),
@@ -82,12 +82,12 @@ def saved(chart: Chart) -> None:
         expect(found == [{"name": "files", **volume}], f"{values}: {found}")
         command = job["containers"][0]["args"][:6]
         expect(command == ["ctl", "snapshot", "save", "/backup/", "--keep", "7"], f"it runs {command}")
-        expect(not release.of("PersistentVolumeClaim"), "there is a claim")
+        expect(not release.of("PersistentVolumeClaim"), "the chart creates a claim")
     chart.refuses({"backup": {"enabled": True}}, "set backup.existingClaim to its name")
 
 
 @check(
-    "a first replica is made of a file where its server looks, and no other is",
+    "a restore writes to the server's data directory, and only with a single replica",
     ("templates/_backup.tpl", '"--if-new"', '"--force"'),
     ("templates/_backup.tpl", "pushgateway.storagePath", "pushgateway.name"),
     ("templates/_backup.tpl", 'include "pushgateway.storageMount" . | fromYaml', 'dict "name" "storage-volume"'),
@@ -107,7 +107,7 @@ def restored(chart: Chart) -> None:
         release = chart.render(merged(merged(one, {"extraInitContainers": [first]}), values))
         pod = release.one("StatefulSet")["spec"]["template"]["spec"]
         *before, restore = pod["initContainers"]
-        expect(before == [first], f"it does not come last: {before}")
+        expect(before == [first], f"the restore container is not last: {before}")
         command = ["ctl", "snapshot", "restore", file, "--if-new", "--storage.path", folder, "--replace-cluster"]
         expect(restore["args"] == command, f"{values}: it runs {restore['args']}")
         *mounts, old = restore["volumeMounts"]
@@ -116,7 +116,7 @@ def restored(chart: Chart) -> None:
         source = {"name": "restore", "persistentVolumeClaim": {"claimName": "old"}}
         expect(source in pod["volumes"], f"its volumes are {pod['volumes']}")
     chart.refuses({"restore": claim}, "Set replicaCount to 1")
-    expect(chart.renders({"restore": None}), "it cannot be taken back with restore=null")
+    expect(chart.renders({"restore": None}), "restore=null does not render")
     chart.refuses({"replicaCount": 1, "restore": {"file": "metrics"}}, "Set restore.existingClaim")
 
 
@@ -127,7 +127,7 @@ def restored(chart: Chart) -> None:
     ("values.yaml", "replaceCluster: true", "replaceCluster: false"),
 )
 def replaces_cluster(chart: Chart) -> None:
-    # None stands for the values of a release that was installed before there was such a value.
+    # None: the values of a release that was installed before this value existed.
     cases: list[tuple[Values, bool]] = [({}, True), ({"replaceCluster": None}, True), ({"replaceCluster": False}, False)]
     for values, wanted in cases:
         release = chart.render({"replicaCount": 1, "restore": {"existingClaim": "old", **values}})
@@ -136,11 +136,11 @@ def replaces_cluster(chart: Chart) -> None:
 
 
 @check(
-    "the clean-up keeps scheduled groups unless it is told not to",
+    "the clean-up keeps scheduled groups unless keepScheduled is false",
     ("templates/cleanup.yaml", 'dig "keepScheduled" true', 'dig "keepScheduled" false'),
 )
 def keeps_scheduled(chart: Chart) -> None:
-    # None stands for the values of a release that was installed before there was such a value.
+    # None: the values of a release that was installed before this value existed.
     for keep, wanted in ((True, True), (None, True), (False, False)):
         values: Values = {"cleanup": {"enabled": True, "keepScheduled": keep}}
         arguments = tools(chart.render(values))["CronJob"]["spec"]["containers"][0]["args"]

@@ -1,4 +1,4 @@
-"""The chart is well-formed, and Kubernetes takes what it makes."""
+"""The chart is well-formed, and its objects are valid for Kubernetes."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from registry import check
 from rendering import Chart, examples, expect, helm, read
 
 VALIDATE = Path(__file__).resolve().parents[1] / "kube/validate"
-# Objects that were found valid, since those of two charts are mostly the same.
+# Objects that already passed validation; mutated charts render mostly the same ones.
 VALID: set[str] = set()
 
 
 @check(
-    "it passes a strict lint with every values file",
+    "the chart passes a strict lint with every values file",
     ("values.schema.json", '"replicaCount": { "type": "integer"', '"replicaCount": { "type": "string"'),
     ("templates/service.yaml", "port: {{ $service.port }}", "port: {{ $service.port"),
 )
@@ -39,13 +39,13 @@ def valid(chart: Chart) -> None:
 
 
 @check(
-    "the schema names every value, with its type",
+    "the schema lists every value, with its type",
     ("values.schema.json", '"peerPort"', '"peersPort"'),
     ("values.schema.json", '"port": { "type": "integer"', '"port": { "type": ["integer", "string"]'),
 )
 def schema(chart: Chart) -> None:
     known = json.loads((chart.folder / "values.schema.json").read_text(encoding="utf-8"))["properties"]
     missing = read(chart.folder / "values.yaml").keys() - known.keys()
-    expect(not missing, f"it lacks {', '.join(missing)}")
+    expect(not missing, f"the schema lacks {', '.join(missing)}")
     chart.refuses({"service": {"port": "http"}}, "service/port")
     chart.refuses({"backup": {"kept": 3}}, "kept")

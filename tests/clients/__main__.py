@@ -1,6 +1,6 @@
-"""Real clients push through HAProxy and nginx to three replicas, with quiet spells. `make clients-test` calls this.
+"""Real clients push to three replicas through HAProxy and nginx, with idle periods. Run by `make clients-test`.
 
-Nobody repeats a request. After each one a replica must show exactly what all of them together have left.
+No request is retried. After each request, a replica must expose exactly the expected series.
 """
 
 import argparse
@@ -15,18 +15,18 @@ from push import CITY, HELP, Push
 from replicas import PATIENCE, PROGRAM, Site, get, new_site, run
 from ways import Clients
 
-# Longer than the ten minutes for which the balancers of clouds keep a connection.
+# Longer than the ten minutes for which cloud load balancers keep an idle connection.
 QUIET_SECONDS = 615
 
 
-def say(text: str) -> None:
+def log(text: str) -> None:
     print(time.strftime("%H:%M:%S"), text, flush=True)
 
 
-class Trial:
+class Soak:
     def __init__(self, site: Site) -> None:
         self.replicas = site.cluster(f"--limits.request-timeout={PATIENCE // 2}s", f"--read.timeout={PATIENCE // 2}s")
-        self.fronts = balancers.start(site, self.replicas)
+        self.balancer_addresses = balancers.start(site, self.replicas)
         self.clients = Clients(site)
         self.stored: dict[tuple[str, str], int] = {}
         self.counts: Counter[str] = Counter()
@@ -34,7 +34,7 @@ class Trial:
 
     def fail(self, text: str) -> None:
         self.failed += 1
-        say(f"FAIL {text}")
+        log(f"FAIL {text}")
 
     def compare(self, replica: str) -> None:
         found = Counter(
@@ -44,34 +44,34 @@ class Trial:
             for sample in family.samples
         )
         wanted: Counter[tuple[str, str, str, tuple[tuple[str, str], ...], float]] = Counter(
-            (way, "gauge", HELP, (("city", CITY), ("instance", front), ("job", way)), value)
-            for (way, front), value in self.stored.items()
+            (way, "gauge", HELP, (("city", CITY), ("instance", via), ("job", way)), value)
+            for (way, via), value in self.stored.items()
         )
         assert found == wanted, f"{replica} lacks {list(wanted - found)} and has {list(found - wanted)}"
 
-    def send(self, way: str, front: str, address: str, delete: bool = False) -> None:
+    def send(self, way: str, via: str, address: str, delete: bool = False) -> None:
         number = self.counts.total() + self.failed
-        push = Push(address, way, front, number)
+        push = Push(address, way, via, number)
         try:
             if delete:
                 self.clients.deletes[way](push)
-                self.stored.pop((way, front), None)
+                self.stored.pop((way, via), None)
             else:
                 self.clients.pushes[way](push)
-                self.stored[way, front] = number
+                self.stored[way, via] = number
             self.compare(self.replicas[number // 2 % 3])
-        except (AssertionError, OSError) as wrong:
-            self.fail(f"{way}{' (delete)' * delete} by {front}: {wrong!r}")
+        except (AssertionError, OSError) as error:
+            self.fail(f"{way}{' (delete)' * delete} by {via}: {error!r}")
         else:
             self.counts[way] += 1
 
     def round(self) -> None:
-        """Each way once through each balancer, and the connections that go to the replicas themselves."""
-        for way, (front, address) in itertools.product(self.clients.pushes, self.fronts.items()):
-            self.send(way, front, address)
+        """Sends with each client through each balancer, and over the direct connections to the replicas."""
+        for way, (via, address) in itertools.product(self.clients.pushes, self.balancer_addresses.items()):
+            self.send(way, via, address)
             if way in self.clients.deletes:
-                self.send(way, front, address, delete=True)
-                self.send(way, front, address)
+                self.send(way, via, address, delete=True)
+                self.send(way, via, address)
         for way, (n, address) in itertools.product(("kept", "opened_ahead"), enumerate(self.replicas)):
             self.send(way, f"gate-{n}", address)
 
@@ -81,38 +81,38 @@ class Trial:
         while (left := end - time.monotonic()) > 0:
             time.sleep(min(left, 5))
             self.round()
-        say(f"{self.counts.total()} requests answered and stored, {self.failed} failed")
+        log(f"{self.counts.total()} requests succeeded, {self.failed} failed")
 
     def quiet(self, seconds: float) -> None:
-        """A balancer that is hung up on connects anew and tells nobody, so the kernel is asked."""
+        """Idles, then checks the sockets with `ss`: a balancer silently reopens a closed connection."""
         before = balancers.connections(self.replicas)
         time.sleep(seconds)
         kept = {way: ports & before[way] for way, ports in balancers.connections(self.replicas).items()}
-        say(f"{seconds:.0f} s of quiet; the balancers still have {sum(map(len, kept.values()))} connections of before")
+        log(f"{seconds:.0f} s idle; the balancers kept {sum(map(len, kept.values()))} connections")
         if lost := [way for way, ports in kept.items() if not ports]:
             self.fail(f"no connection was kept: {lost}")
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("minutes", type=float, help="from 15 on, each quarter of an hour has a full quiet spell")
+    parser.add_argument("minutes", type=float, help="duration; every full 15 minutes include a complete idle period")
     seconds = parser.parse_args().minutes * 60
     if not seconds > 0:
         parser.error("minutes must be above 0")
-    spells, quiet = max(1, int(seconds // 900)), min(QUIET_SECONDS, seconds * 0.8)
-    busy = (seconds - spells * quiet) / (spells + 1)
+    periods, quiet = max(1, int(seconds // 900)), min(QUIET_SECONDS, seconds * 0.8)
+    busy = (seconds - periods * quiet) / (periods + 1)
     os.environ["no_proxy"] = "*"
-    say(run(PROGRAM, "--version").partition("\n")[0])
+    log(run(PROGRAM, "--version").partition("\n")[0])
     with new_site() as site:
-        trial = Trial(site)
-        trial.busy(busy)
-        for _ in range(spells):
-            trial.quiet(quiet)
-            trial.busy(busy)
-        for way, count in trial.counts.items():
+        soak = Soak(site)
+        soak.busy(busy)
+        for _ in range(periods):
+            soak.quiet(quiet)
+            soak.busy(busy)
+        for way, count in soak.counts.items():
             print(f"{count:6} {way}")
-        print(f"{trial.counts.total()} passed, {trial.failed} failed", flush=True)
-        assert not trial.failed, "see FAIL above"
+        print(f"{soak.counts.total()} passed, {soak.failed} failed", flush=True)
+        assert not soak.failed, "see FAIL above"
 
 
 main()

@@ -1,8 +1,8 @@
-"""HAProxy and nginx, set to keep connections and to hide no failure by a retry."""
+"""HAProxy and nginx, configured to keep connections open and never to retry, which would hide failures."""
 
 from replicas import DEPS, PATIENCE, Site, await_ready, run
 
-# Each calls the replicas from an address of its own, by which its connections are known.
+# Each balancer connects from its own source address, which identifies its connections.
 SOURCES = {"haproxy": "127.0.0.2", "nginx": "127.0.0.3"}
 
 
@@ -33,14 +33,14 @@ listen gateway
 
 def nginx(site: Site, address: str, replicas: list[str]) -> None:
     servers = " ".join(f"server {replica};" for replica in replicas)
-    folders = " ".join(f"{kind}_temp_path nginx;" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+    temp_paths = " ".join(f"{kind}_temp_path nginx;" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
     settings = f"""
 daemon off;
 master_process off;
 pid nginx.pid;
 events {{}}
 http {{
-    {folders}
+    {temp_paths}
     access_log off;
     client_header_timeout 1h;
     keepalive_timeout 1h; keepalive_time 20d; keepalive_requests 1000000;
@@ -67,20 +67,20 @@ http {{
 
 
 def start(site: Site, replicas: list[str]) -> dict[str, str]:
-    """Their addresses, by name."""
-    fronts = {name: site.address() for name in SOURCES}
-    haproxy(site, fronts["haproxy"], replicas)
-    nginx(site, fronts["nginx"], replicas)
-    for address in fronts.values():
+    """Starts both balancers, and returns their addresses by name."""
+    addresses = {name: site.address() for name in SOURCES}
+    haproxy(site, addresses["haproxy"], replicas)
+    nginx(site, addresses["nginx"], replicas)
+    for address in addresses.values():
         await_ready(address)
-    return fronts
+    return addresses
 
 
 def connections(replicas: list[str]) -> dict[str, set[str]]:
-    """The balancer's ends of the open connections between each balancer and each replica."""
+    """The local addresses of the open connections, for each pair of balancer and replica."""
 
-    def ends(source: str, replica: str) -> set[str]:
+    def sockets(source: str, replica: str) -> set[str]:
         lines = run("ss", "-Htn", "state", "established", "src", source, "dst", replica).splitlines()
         return {line.split()[2] for line in lines}
 
-    return {f"{name} to {replica}": ends(source, replica) for name, source in SOURCES.items() for replica in replicas}
+    return {f"{name} to {replica}": sockets(source, replica) for name, source in SOURCES.items() for replica in replicas}

@@ -1,4 +1,4 @@
-// Pushes or deletes with prom-client as each line of standard input says, and answers with a line.
+// Runs one prom-client push or delete per JSON line on standard input, and prints "ok" or the error.
 const { Agent } = require("node:http");
 const { stdin, stdout } = require("node:process");
 const { createInterface } = require("node:readline");
@@ -8,7 +8,7 @@ const agent = new Agent({ keepAlive: true });
 
 /**
  * @param {Record<"address" | "job" | "instance" | "help" | "city", string>
- *   & { value: number, gzip: boolean, verb: "push" | "pushAdd" | "delete" }} order
+ *   & { value: number, gzip: boolean, verb: "push" | "pushAdd" | "delete" }} request
  */
 async function send({ address, job, instance, help, city, value, gzip, verb }) {
   const registry = new Registry();

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-# Beyond ASCII, and beyond one unit of UTF-16.
+# Non-ASCII, including a character that needs a UTF-16 surrogate pair.
 CITY = "Zürich 𠮷"
 HELP = "Größe of the last run."
 

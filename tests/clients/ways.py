@@ -1,4 +1,4 @@
-"""The ways in which people push. Each raises unless its client reports success."""
+"""The clients and their ways of pushing. Each raises unless the client reports success."""
 
 import gzip
 import json
@@ -22,7 +22,7 @@ from replicas import DEPS, PATIENCE, Site, conda_tool, run
 
 Way = Callable[[Push], None]
 
-# PowerShell on Linux ends lines with LF and writes UTF-8, so what Windows does unasked is asked for here.
+# PowerShell on Linux writes LF and UTF-8, so these commands request the Windows defaults explicitly.
 POWERSHELL_FILES = {
     "powershell_redirect": "$lines > body",
     "powershell_crlf": "$crlf | Set-Content -NoNewline body",
@@ -31,25 +31,25 @@ POWERSHELL_FILES = {
     "powershell_utf8_bom": "$crlf | Out-File -NoNewline -Encoding utf8BOM body",
     "powershell_no_last_newline": '[IO.File]::WriteAllText("$pwd/body", $lines -join "`r`n")',
 }
-# One process for all commands, since its start costs a second.
+# One process runs all commands, since PowerShell takes a second to start.
 POWERSHELL_LOOP = """$ErrorActionPreference = 'Stop'; $ProgressPreference = 'SilentlyContinue'
 while ($line = [Console]::In.ReadLine()) {
     try { $null = Invoke-Expression (ConvertFrom-Json $line); 'ok' } catch { "$_" -replace '\\s+', ' ' }
 }"""
 
 
-def tell(process: subprocess.Popen[str], what: object) -> None:
-    """Has a process do what a line of JSON says."""
+def send_command(process: subprocess.Popen[str], command: object) -> None:
+    """Sends a command as a JSON line to a client process, and waits for its "ok"."""
     assert process.stdin and process.stdout
-    print(json.dumps(what), file=process.stdin, flush=True)
-    assert select.select([process.stdout], [], [], PATIENCE)[0], "no answer"
-    answer = process.stdout.readline()
-    assert answer == "ok\n", answer
+    print(json.dumps(command), file=process.stdin, flush=True)
+    assert select.select([process.stdout], [], [], PATIENCE)[0], "no response"
+    response = process.stdout.readline()
+    assert response == "ok\n", response
 
 
 def curl(push: Push, *options: str) -> None:
-    said = run("curl", "-qsS", "--max-time", str(PATIENCE), "--write-out", "%{http_code}", *options, push.url)
-    assert said.endswith("202" if "DELETE" in options else "200"), said
+    output = run("curl", "-qsS", "--max-time", str(PATIENCE), "--write-out", "%{http_code}", *options, push.url)
+    assert output.endswith("202" if "DELETE" in options else "200"), output
 
 
 def python(send: Callable[..., None], push: Push) -> None:
@@ -98,21 +98,21 @@ class Clients:
     def powershell(self, writes: str, push: Push) -> None:
         lines = ", ".join(f"'{line}'" for line in push.text.splitlines())
         sends = f"Invoke-RestMethod -NoProxy -Method Post -InFile body {push.url}"
-        tell(self.pwsh_process, f'$lines = {lines}; $crlf = $lines | % {{ "$_`r`n" }}; {writes}; {sends}')
+        send_command(self.pwsh_process, f'$lines = {lines}; $crlf = $lines | % {{ "$_`r`n" }}; {writes}; {sends}')
 
     def node(self, verb: str, compressed: bool, push: Push) -> None:
-        tell(self.node_process, asdict(push) | {"verb": verb, "gzip": compressed, "help": HELP, "city": CITY})
+        send_command(self.node_process, asdict(push) | {"verb": verb, "gzip": compressed, "help": HELP, "city": CITY})
 
     def on_old_connection(self, ahead: bool, push: Push) -> None:
-        """On that of the push before, or on one opened then; unlike a library's pool this never looks if it is open."""
+        """Pushes over the previous push's connection, or one opened right after it, without a liveness check."""
         connection = self.connections.pop((push.address, ahead), None) or HTTPConnection(push.address, timeout=PATIENCE)
         try:
             connection.request("PUT", push.path, push.text.encode())
-            answer = connection.getresponse()
-            text = answer.read()
+            response = connection.getresponse()
+            text = response.read()
         except HTTPException as error:
             raise ConnectionError(error) from error
-        assert answer.status == 200 and not answer.will_close, f"{answer.status} {answer.getheaders()} {text!r}"
+        assert response.status == 200 and not response.will_close, f"{response.status} {response.getheaders()} {text!r}"
         if ahead:
             connection.close()
             connection.connect()

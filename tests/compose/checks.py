@@ -1,4 +1,4 @@
-"""Builds the image, and runs all checks beside a Docker daemon. `run` calls it."""
+"""Builds the image, and runs all checks against a Docker daemon. Called by `run`."""
 
 import os
 import shutil
@@ -14,7 +14,7 @@ from harness import count
 
 
 def build(program: str | None) -> None:
-    """The image, compiled, or of a ready program."""
+    """Builds the image from source, or from the prebuilt binary `program`."""
     if program is None:
         subprocess.run(["docker", "compose", "build", "--quiet"], check=True)
         return

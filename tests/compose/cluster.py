@@ -20,23 +20,23 @@ def compose(*arguments: str) -> str:
 
 
 def query(expression: str) -> list[dict[str, Any]]:
-    answer = json.loads(request(PROMETHEUS, "GET", f"/api/v1/query?query={quote(expression)}"))
-    found: list[dict[str, Any]] = answer["data"]["result"]
+    response = json.loads(request(PROMETHEUS, "GET", f"/api/v1/query?query={quote(expression)}"))
+    found: list[dict[str, Any]] = response["data"]["result"]
     return found
 
 
 def leader() -> str:
     cluster = json.loads(request(GATEWAY, "GET", "/api/v1/cluster"))
     name = str(cluster["data"]["leader"])
-    assert name, "nobody leads"
+    assert name, "there is no leader"
     return name
 
 
 def comes_up() -> str:
-    """`docker compose up` brings everything into service"""
-    begun = time.monotonic()
+    """`docker compose up` starts all services"""
+    start = time.monotonic()
     compose("up", "--detach", "--wait")
-    took = time.monotonic() - begun
+    took = time.monotonic() - start
     request(GATEWAY, "GET", "/-/ready")
     return f"{took:.0f} s"
 
@@ -53,7 +53,7 @@ def is_confined() -> None:
 
 
 def is_scraped_once() -> None:
-    """Prometheus has a pushed series once, with its own labels, and each replica's metrics"""
+    """Prometheus has a pushed series once, with its pushed labels, and each replica's self-metrics"""
     request(GATEWAY, "PUT", "/metrics/job/backup/instance/db-1", "backup_bytes 42\n")
 
     def scraped() -> None:
@@ -80,7 +80,7 @@ def survives_a_kill() -> str:
 
 
 def survives_a_stop() -> str:
-    """no client notices that the leader is stopped in order"""
+    """no client notices a graceful stop of the leader"""
     with Load(GATEWAY) as load:
         victim = leader()
         compose("stop", victim)
@@ -91,7 +91,7 @@ def survives_a_stop() -> str:
 
 
 def is_replaced_in_turn() -> str:
-    """no client notices that the replicas are made anew one after the other"""
+    """no client notices a rolling recreation of the replicas"""
     with Load(GATEWAY) as load:
         for name in REPLICAS:
             compose("up", "--detach", "--wait", "--no-deps", "--force-recreate", name)
@@ -99,17 +99,17 @@ def is_replaced_in_turn() -> str:
 
 
 def can_be_drilled(*flags: str) -> str:
-    """the drill takes the leader away, passes, and writes its page"""
+    """the drill takes the leader down, passes, and writes its HTML report"""
     drill = Path("deploy/compose/drill").resolve()
     with tempfile.TemporaryDirectory() as folder:
-        said = run("env", f"--chdir={folder}", str(drill), "--html=drill.html", *flags)
+        output = run("env", f"--chdir={folder}", str(drill), "--html=drill.html", *flags)
         assert "<html" in (Path(folder) / "drill.html").read_text(encoding="utf-8")
-    assert "noticed; heal it" in said, said[-2000:]
-    return said.splitlines()[-1]
+    assert "fault detected; heal it" in output, output[-2000:]
+    return output.splitlines()[-1]
 
 
 def keeps_its_data() -> None:
-    """what was pushed is still there after `down` and `up`"""
+    """pushed metrics survive `down` and `up`"""
     request(GATEWAY, "PUT", "/metrics/job/kept", "kept 7\n")
     compose("down")
     compose("up", "--detach", "--wait")

@@ -1,4 +1,4 @@
-"""What the checks share: commands, requests, and the count of what passed."""
+"""Helpers shared by the checks: commands, requests, and the check runner."""
 
 import http.client
 import json
@@ -7,16 +7,16 @@ import time
 from collections.abc import Callable, Iterable
 from typing import Any, TypeVar
 
-PATIENCE_SECONDS = 60
+TIMEOUT_SECONDS = 60
 Found = TypeVar("Found")
 
 
 def run(*command: str) -> str:
-    """What a command says that must succeed."""
+    """Runs a command that must succeed, and returns its output."""
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:
-        said = (done.stdout + done.stderr).strip().splitlines()[-5:]
-        raise AssertionError(f"{' '.join(command)}: exit code {done.returncode}: {' / '.join(said)}")
+        output = (done.stdout + done.stderr).strip().splitlines()[-5:]
+        raise AssertionError(f"{' '.join(command)}: exit code {done.returncode}: {' / '.join(output)}")
     return done.stdout.strip()
 
 
@@ -25,30 +25,30 @@ def docker(*arguments: str) -> str:
 
 
 def inspect(name: str) -> Any:
-    """All that Docker knows of a container or an image."""
+    """The output of `docker inspect` for a container or an image."""
     return json.loads(docker("inspect", name))[0]
 
 
 def request(host: str, method: str, path: str, body: str = "") -> str:
-    """The body of an answer that must be a success."""
+    """Sends a request that must succeed, and returns the response body."""
     connection = http.client.HTTPConnection(host, timeout=30)
     try:
         connection.request(method, path, body)
-        answer = connection.getresponse()
-        said = answer.read().decode()
+        response = connection.getresponse()
+        output = response.read().decode()
     finally:
         connection.close()
-    if answer.status >= 300:
-        raise AssertionError(f"{method} {path}: {answer.status} {said.strip()[:200]}")
-    return said
+    if response.status >= 300:
+        raise AssertionError(f"{method} {path}: {response.status} {output.strip()[:200]}")
+    return output
 
 
-def eventually(look: Callable[[], Found], seconds: float = PATIENCE_SECONDS) -> Found:
-    """What `look` finds once it fails no more."""
+def eventually(attempt: Callable[[], Found], seconds: float = TIMEOUT_SECONDS) -> Found:
+    """Retries `attempt` until it succeeds, and returns its result."""
     end = time.monotonic() + seconds
     while True:
         try:
-            return look()
+            return attempt()
         except (AssertionError, OSError, http.client.HTTPException):
             if time.monotonic() > end:
                 raise
@@ -61,7 +61,7 @@ def same(found: object, expected: object) -> None:
 
 
 def count(checks: Iterable[Callable[[], str | None]]) -> tuple[int, int]:
-    """Runs checks, of which each is named by its first line of documentation; how many passed and failed."""
+    """Runs the checks, printing each one's docstring. Returns how many passed and failed."""
     passed = failed = 0
     for check in checks:
         name = (check.__doc__ or check.__name__).splitlines()[0]

@@ -12,13 +12,13 @@ from harness import docker, eventually, inspect, request, same
 
 IMAGE = "quorumgate"
 LIMIT_MB = 25
-ORIGINAL_STORE = "tests/data/persistence/pushgateway-1.11.2.data"
+PUSHGATEWAY_FILE = "tests/data/persistence/pushgateway-1.11.2.data"
 CONFINED = ("--read-only", "--cap-drop=ALL", "--security-opt=no-new-privileges")
 
 
 @contextmanager
 def container(*arguments: str, options: tuple[str, ...] = (), prepare: tuple[str, str] | None = None) -> Iterator[str]:
-    """A container that runs meanwhile; `prepare` copies a file into it first."""
+    """Runs a container during the `with` block. `prepare` copies a file into it first."""
     name = f"check-{uuid.uuid4().hex[:8]}"
     docker("create", f"--name={name}", "--publish=127.0.0.1:9191:9091", *options, IMAGE, *arguments)
     try:
@@ -48,8 +48,8 @@ def has_been_pushed() -> None:
     assert 'checked{instance="",job="check"} 1' in scrape, scrape[:300]
 
 
-def ended(name: str) -> int:
-    """The exit code of a container that has ended."""
+def wait_for_exit(name: str) -> int:
+    """Waits for a container to exit, and returns its exit code."""
     return int(subprocess.run(["docker", "wait", name], capture_output=True, check=True, timeout=60).stdout)
 
 
@@ -61,33 +61,33 @@ def is_small() -> str:
 
 
 def holds_only_what_it_needs() -> str:
-    """it has no shell, and no other program"""
+    """the image has no shell and no other binary"""
     with container() as name:
         exported = subprocess.Popen(["docker", "export", name], stdout=subprocess.PIPE)
         files = subprocess.check_output(["tar", "--list"], stdin=exported.stdout, text=True).split()
     same(sorted(file for file in files if file.startswith("bin/")), ["bin/", "bin/pushgateway", "bin/quorumgate"])
     others = {file.split("/")[0] for file in files if not file.endswith("/")}
     same(others - {"bin", "lib", "lib64", "etc", "pushgateway", "LICENSE", ".dockerenv", "dev"}, set())
-    return f"{len(files)} files and folders"
+    return f"{len(files)} files and directories"
 
 
 def says_what_it_is() -> str:
-    """its labels say what the program says"""
+    """the image's labels match `--version`"""
     labels = inspect(IMAGE)["Config"]["Labels"]
-    told = docker("run", "--rm", IMAGE, "--version").splitlines()[0]
+    version = docker("run", "--rm", IMAGE, "--version").splitlines()[0]
     prefix = "org.opencontainers.image."
     # Compose adds its own.
     label = {key.removeprefix(prefix): value for key, value in labels.items() if key.startswith(prefix)}
     same(sorted(label), ["description", "licenses", "revision", "title", "version"])
-    same(told.split(" (")[0], f"{label['title']}, version {label['version']}")
-    # A ready program was compiled from whatever it says.
+    same(version.split(" (")[0], f"{label['title']}, version {label['version']}")
+    # A prebuilt binary may come from another revision.
     if "QUORUMGATE_BIN" not in os.environ:
-        assert f"revision: {label['revision']})" in told, f"{told}, labelled {label['revision']}"
-    return told
+        assert f"revision: {label['revision']})" in version, f"{version}, labelled {label['revision']}"
+    return version
 
 
 def runs_confined() -> None:
-    """it runs as nobody, with a read-only root and without privileges"""
+    """the container runs as the user nobody, with a read-only root and without privileges"""
     with container(options=CONFINED) as name:
         push()
         has_been_pushed()
@@ -99,7 +99,7 @@ def runs_confined() -> None:
 
 
 def reports_its_health() -> None:
-    """Docker sees that it is healthy, wherever it listens, and that it no longer is"""
+    """Docker's health check works on any listen address, and detects a frozen process"""
 
     def is_now(name: str, expected: str) -> None:
         same(inspect(name)["State"]["Health"]["Status"], expected)
@@ -107,7 +107,7 @@ def reports_its_health() -> None:
     quick = ("--health-interval=1s", "--health-retries=2", "--health-timeout=2s")
     with container("--web.listen-address=:8080", options=quick) as name:
         eventually(lambda: is_now(name, "healthy"))
-        # Frozen from outside, since Docker checks no container that it has paused itself.
+        # Use SIGSTOP, since Docker runs no health checks on a container that it has paused.
         process = str(inspect(name)["State"]["Pid"])
         subprocess.run(["kill", "-STOP", process], check=True)
         eventually(lambda: is_now(name, "unhealthy"))
@@ -116,17 +116,17 @@ def reports_its_health() -> None:
 
 
 def stops_in_order() -> str:
-    """SIGTERM ends it with exit code 0"""
+    """SIGTERM stops the container with exit code 0"""
     with container() as name:
         push()
-        begun = time.monotonic()
+        start = time.monotonic()
         docker("stop", "--time=60", name)
         same(inspect(name)["State"]["ExitCode"], 0)
-        return f"{time.monotonic() - begun:.1f} s"
+        return f"{time.monotonic() - start:.1f} s"
 
 
 def keeps_its_data() -> None:
-    """a new volume on /data can be written to, and keeps what was pushed"""
+    """a new volume on /data is writable, and keeps pushed metrics"""
     with volume() as data:
         with container(options=(f"--volume={data}:/data", *CONFINED)):
             push()
@@ -135,22 +135,22 @@ def keeps_its_data() -> None:
 
 
 def takes_the_originals_flags() -> None:
-    """the original's flags, program and volume work, and what it had stored is there"""
+    """the Pushgateway's flags, entrypoint and volume work, and its data is imported"""
     flags = ("--persistence.file=/data/metrics", "--persistence.interval=5m", "--web.enable-lifecycle")
     with volume() as data:
         options = (f"--volume={data}:/data", "--entrypoint=/bin/pushgateway")
-        with container(*flags, options=options, prepare=(ORIGINAL_STORE, "/data/metrics")) as name:
+        with container(*flags, options=options, prepare=(PUSHGATEWAY_FILE, "/data/metrics")) as name:
             groups = json.loads(eventually(lambda: request("127.0.0.1:9191", "GET", "/api/v1/metrics")))["data"]
-            assert groups, "nothing was taken over"
+            assert groups, "nothing was imported"
             push()
             request("127.0.0.1:9191", "PUT", "/-/quit")
-            same(ended(name), 0)
+            same(wait_for_exit(name), 0)
         with container(*flags, options=options):
             has_been_pushed()
 
 
 def keeps_data_beside_the_originals_file() -> None:
-    """a volume elsewhere has the data if --persistence.file is there, also without a folder"""
+    """data is stored on the volume of --persistence.file, also if that is a bare file name"""
     for file in ("/pushgateway/metrics", "metrics"):
         with volume() as data:
             for act in (push, has_been_pushed):

@@ -1,4 +1,4 @@
-"""Clients that push and read without a pause, and count what fails."""
+"""Clients that push and read continuously, and count failures."""
 
 import collections
 import http.client
@@ -13,7 +13,7 @@ TIMEOUT_SECONDS = 30
 
 
 class Client(threading.Thread):
-    """Pushes rising numbers to a group of its own, and reads each of them back."""
+    """Pushes increasing numbers to its own group, and reads each one back."""
 
     def __init__(self, host: str, number: int) -> None:
         super().__init__(daemon=True)
@@ -30,35 +30,35 @@ class Client(threading.Thread):
         connection = http.client.HTTPConnection(self._host, timeout=TIMEOUT_SECONDS)
         while not self.stopping:
             self.tried += 1
-            begun = time.monotonic()
+            start_time = time.monotonic()
             try:
                 self._exchange(connection, "PUT", self._path, f"pushed {self.tried}\n")
                 self.acknowledged = self.tried
-                self._look(self._exchange(connection, "GET", "/metrics"))
+                self._check_scrape(self._exchange(connection, "GET", "/metrics"))
             except (OSError, http.client.HTTPException, AssertionError) as error:
                 self.failures.append(f"{error!r}")
                 connection.close()
-            self.slowest = max(self.slowest, time.monotonic() - begun)
+            self.slowest = max(self.slowest, time.monotonic() - start_time)
             if not self._keeps_connection:
                 connection.close()
         connection.close()
 
     def _exchange(self, connection: http.client.HTTPConnection, method: str, path: str, body: str = "") -> str:
         connection.request(method, path, body)
-        answer = connection.getresponse()
-        said = answer.read().decode()
-        if answer.status != 200:
-            raise AssertionError(f"{method}: {answer.status} {said.strip()[:200]}")
-        return said
+        response = connection.getresponse()
+        text = response.read().decode()
+        if response.status != 200:
+            raise AssertionError(f"{method}: {response.status} {text.strip()[:200]}")
+        return text
 
-    def _look(self, scrape: str) -> None:
+    def _check_scrape(self, scrape: str) -> None:
         found = self._sample.search(scrape)
         if not found or int(found[1]) < self.acknowledged:
-            raise AssertionError(f"lost: {self.acknowledged} was acknowledged, {found and found[1]} is there")
+            raise AssertionError(f"lost: {self.acknowledged} was acknowledged, but the scrape has {found and found[1]}")
 
 
 class Load:
-    """Clients for as long as a block of code runs."""
+    """Runs the clients during a `with` block."""
 
     def __init__(self, host: str) -> None:
         self._clients = [Client(host, number) for number in range(CLIENTS)]
@@ -77,11 +77,11 @@ class Load:
             client.join()
 
     def verdict(self) -> str:
-        """What the clients did; a failure of any of them is one of the whole."""
+        """Returns a summary of the load. Raises if any client saw a failure."""
         tried = sum(client.tried for client in self._clients)
         failures = collections.Counter(reason for client in self._clients for reason in client.failures)
         if failures:
             raise AssertionError(f"{failures.total()} of {tried} failed: {dict(failures.most_common(5))}")
         if any(client.acknowledged < 10 for client in self._clients):
-            raise AssertionError(f"only {tried} pushes, which prove nothing")
+            raise AssertionError(f"only {tried} pushes, too few to prove anything")
         return f"{tried} pushes, each read back; slowest {max(client.slowest for client in self._clients):.2f} s"

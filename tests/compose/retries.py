@@ -1,4 +1,4 @@
-"""Checks of what the balancer sends again, with replicas that take a request and go without an answer."""
+"""Checks of the balancer's retries, with fake replicas that read a request and close without a response."""
 
 import http.client
 import http.server
@@ -10,20 +10,20 @@ from contextlib import contextmanager
 
 from harness import docker, eventually, run, same
 
-# For documentation, so nobody else has them; each on this machine.
+# From the range reserved for documentation, so otherwise unused. Added to the loopback interface.
 ADDRESSES = ("192.0.2.100", "192.0.2.101", "192.0.2.102")
 BALANCER = "127.0.0.1:9192"
 SMALL, LARGE = "a 1\n", "a 1\n" * 50_000
 
 
 class Replicas:
-    """Three of them, of which only the last that is asked answers."""
+    """Three fake replicas, which respond only to the third attempt."""
 
     def __init__(self) -> None:
         self.seen: list[tuple[str, str, str]] = []
 
-    def take(self, path: str, key: str, body: str) -> bool:
-        """Whether to answer a request."""
+    def record(self, path: str, key: str, body: str) -> bool:
+        """Records a request, and returns whether to respond to it."""
         self.seen.append((path, key, body))
         return len(self.seen) == len(ADDRESSES)
 
@@ -32,7 +32,7 @@ def handler(replicas: Replicas) -> type[http.server.BaseHTTPRequestHandler]:
     class Handler(http.server.BaseHTTPRequestHandler):
         def _serve(self) -> None:
             body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
-            if self.path == "/-/ready" or replicas.take(self.path, self.headers.get("Idempotency-Key", ""), body):
+            if self.path == "/-/ready" or replicas.record(self.path, self.headers.get("Idempotency-Key", ""), body):
                 self.send_response(200)
                 self.send_header("Content-Length", "0")
                 self.end_headers()
@@ -42,14 +42,14 @@ def handler(replicas: Replicas) -> type[http.server.BaseHTTPRequestHandler]:
         do_GET = do_PUT = do_POST = do_DELETE = _serve
 
         def log_message(self, format: str, *args: object) -> None:
-            """Says nothing."""
+            """Disables the request log."""
 
     return Handler
 
 
 @contextmanager
 def balanced() -> Iterator[Replicas]:
-    """Such replicas behind the balancer of docker-compose.yml."""
+    """Runs the fake replicas behind the balancer of docker-compose.yml."""
     replicas = Replicas()
     servers = []
     for address in ADDRESSES:
@@ -82,7 +82,7 @@ def send(method: str, path: str, body: str = "", key: str = "") -> int:
 
 
 def repeats_pushes() -> None:
-    """a push that got no answer is sent to the next replica, as a whole and with the same key"""
+    """a push without a response is retried on the next replica, with the full body and the same key"""
     with balanced() as replicas:
         keys = set()
         for method, body, key in (("PUT", SMALL, ""), ("POST", LARGE, ""), ("DELETE", "", ""), ("POST", SMALL, "own")):
@@ -97,7 +97,7 @@ def repeats_pushes() -> None:
 
 
 def repeats_nothing_else() -> None:
-    """what is no push and changes something is sent once"""
+    """other mutating requests are not retried"""
     with balanced() as replicas:
         for path in ("/-/quit", "/api/v1/admin/member/remove?member=gate-1"):
             replicas.seen.clear()

@@ -1,4 +1,4 @@
-"""docker-compose.yml with everything switched on, as docs/containers.md says."""
+"""docker-compose.yml with all security features enabled, as described in docs/containers.md."""
 
 import json
 import os
@@ -11,7 +11,7 @@ from harness import eventually, run, same
 
 
 def status(folder: Path, path: str, *options: str) -> str:
-    """What curl is answered."""
+    """The HTTP status that curl receives."""
     quiet = "--silent", "--output", os.devnull, "--write-out", "%{http_code}"
     return run("curl", *quiet, "--cacert", f"{folder}/pki/ca.crt", *options, f"https://{GATEWAY}{path}")
 
@@ -44,7 +44,7 @@ def use(folder: Path) -> None:
 
 
 def is_secured() -> str:
-    """with TLS, passwords, rules, a secret or certificates, audit and expiry, all parts work and strangers stay out"""
+    """everything works with TLS, passwords, rules, a peer secret or certificates, audit and TTLs; access is enforced"""
     compose("down", "--volumes")
     with tempfile.TemporaryDirectory() as parent, patch.dict(os.environ):
         folder = Path(parent, "secrets")
@@ -61,7 +61,7 @@ def is_secured() -> str:
             os.environ.update(GATE_CLUSTER_SECRET="", GATE_CLUSTER_CERTS="peers", GATE_CLUSTER_MODE="require")
             compose("up", "--detach", "--wait")
             eventually(lambda: same(len(query('quorumgate_certificate_expiry_timestamp_seconds{use="cluster"}')), 3))
-            # Whether the drill gets in and nothing is lost, not how fast this machine is.
+            # Generous limits: this checks authentication and durability, not the speed of this machine.
             return can_be_drilled("--rate=10", "--max-gap=15s", "--timeout=15s", "--max-away=3")
         finally:
             compose("down", "--volumes")

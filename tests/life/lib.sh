@@ -22,7 +22,7 @@ clean_up() {
 trap 'fail "line $LINENO failed: $BASH_COMMAND"' ERR
 trap clean_up EXIT
 
-single() { # N: runs alone, without the flags of a cluster
+single() { # N: runs standalone, without cluster flags
   "$Q" --storage.path="$D/$1" --web.listen-address=127.0.0.1:$((P + $1)) --cluster.name=gate-"$1" >> "$D/$1.log" 2>&1 &
   PID[$1]=$!
 }
@@ -54,7 +54,7 @@ end_by() { # SIGNAL EXPECTED_STATUS N...
 }
 stop() { end_by TERM 0 "$@"; }
 crash() { end_by KILL 137 "$@"; }
-# Ends all replicas. A push is acknowledged by any quorum, so these disks first have to get the last one.
+# Stops these replicas and kills the rest. Any quorum can acknowledge a push, so wait until these have the last one.
 lose_all_but() { # N...
   local n
   for n in "$@"; do shows "$n" "${acknowledged[-1]}"; done
@@ -95,7 +95,7 @@ until_ready() { local n; for n in "$@"; do eventually "gate-$n to be ready" resp
 until_waiting() { local n; for n in "$@"; do eventually "gate-$n to wait" responds 503 "$n"; done; }
 until_answering() { local n; for n in "$@"; do eventually "gate-$n to respond" responds '200|503' "$n"; done; }
 until_any_ready() { eventually "one of $* to be ready" responds 200 "$@"; }
-until_says() { until_answering "$1"; eventually "gate-$1 to say: $2" says "$@"; } # N PATTERN
+until_says() { until_answering "$1"; eventually "gate-$1 to report: $2" says "$@"; } # N PATTERN
 until_seeing_stranger() { # N...: in its metric and in its log
   local n
   for n in "$@"; do

@@ -1,4 +1,4 @@
-"""Checks alerts, dashboards and their manual. `make monitor-test` calls this."""
+"""Checks the alerts, the dashboards and their documentation. Run by `make monitor-test`."""
 
 import sys
 from collections.abc import Callable
@@ -12,8 +12,8 @@ from replicas import new_site
 def passes(check: Callable[..., None], *arguments: object) -> bool:
     try:
         check(*arguments)
-    except AssertionError as wrong:
-        print(f"FAIL {check.__doc__}\n     {wrong}", flush=True)
+    except AssertionError as error:
+        print(f"FAIL {check.__doc__}\n     {error}", flush=True)
         return False
     print(f"ok   {check.__doc__}", flush=True)
     return True
@@ -21,7 +21,7 @@ def passes(check: Callable[..., None], *arguments: object) -> bool:
 
 with new_site() as site:
     results = [passes(check, site) for check in (*rules.CHECKS, *shapes.CHECKS)]
-    watched = live.Watched(site)
-    results += [passes(check, watched) for check in live.CHECKS]
+    monitored = live.MonitoredCluster(site)
+    results += [passes(check, monitored) for check in live.CHECKS]
 print(f"{sum(results)} passed, {results.count(False)} failed")
 sys.exit(not all(results))

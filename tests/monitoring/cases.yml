@@ -1,5 +1,5 @@
-# What `promtool test rules` is given, with a sample each minute. @a stands for the labels of replica a.
-# A case with `says` fires exactly one alert, with that description and these labels; any other fires none.
+# Cases for `promtool test rules`, with one sample per minute. @a expands to the labels of replica a.
+# A case with `says` fires exactly one alert, with that description and `labels`; any other case fires none.
 
 QuorumgateDown:
   - when: scrapes fail

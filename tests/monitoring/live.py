@@ -1,4 +1,4 @@
-"""Dashboards and alerts on a real Prometheus that scrapes a real cluster, as that of docker-compose.yml does."""
+"""Dashboards and alerts on a real Prometheus that scrapes a real cluster, configured as in docker-compose.yml."""
 
 import json
 import math
@@ -19,10 +19,10 @@ from replicas import (
 )
 from shipped import ALERTS, COMPOSE, DASHBOARDS, RULE_FILES, manual, read
 
-# Whether these hold depends on the machine, or on how long Prometheus has been there.
-BY_CHANCE = {f"Quorumgate{name}" for name in ("DiskFilling", "FsyncSlow", "LeaderFlaps", "PushesInvalid", "PushesSlow")}
-# What `Watched.load` does wrong on purpose.
-BY_THE_LOAD = {
+# These depend on the machine, or on how long Prometheus has been running.
+IGNORED_ALERTS = {f"Quorumgate{name}" for name in ("DiskFilling", "FsyncSlow", "LeaderFlaps", "PushesInvalid", "PushesSlow")}
+# The alerts that `MonitoredCluster.load` triggers on purpose.
+LOAD_ALERTS = {
     "QuorumgatePushesRefused",
     "QuorumgatePushesRedirected",
     "QuorumgateLastPushFailed",
@@ -32,7 +32,7 @@ BY_THE_LOAD = {
 }
 
 
-class Watched:
+class MonitoredCluster:
     """Three replicas and their Prometheus."""
 
     def __init__(self, site: Site) -> None:
@@ -53,9 +53,9 @@ class Watched:
         flags = "--config.file=prometheus.yml", "--storage.tsdb.path=tsdb", f"--web.listen-address={self.prometheus}"
         site.start("prometheus", DEPS / "prometheus/usr/bin/prometheus", *flags)
         await_ready(self.prometheus)
-        eventually(self.promise_a_push)
+        eventually(self.push_with_schedule)
 
-    def promise_a_push(self) -> None:
+    def push_with_schedule(self) -> None:
         request(self.replicas[0], "PUT", "/metrics/job/late", headers={"X-Pushgateway-Expect-Every": "1ms"})
         assert "push_overdue" in get(self.replicas[0], "/metrics")
 
@@ -71,99 +71,99 @@ class Watched:
             request(replica, "PUT", "/metrics/job/long", "# comment\n" * 500)
             request(replica, "PUT", "/metrics/job/slash/path//var")
 
-    def ask(self, path: str, parameters: dict[str, str]) -> Any:
+    def api_get(self, path: str, parameters: dict[str, str]) -> Any:
         return json.loads(get(self.prometheus, f"/api/v1/{path}?{urlencode(parameters)}"))["data"]
 
     def values(self, expression: str) -> list[float]:
-        """Those that can be drawn."""
-        found = (float(series["value"][1]) for series in self.ask("query", {"query": expression})["result"])
+        """The expression's finite values, sorted."""
+        found = (float(series["value"][1]) for series in self.api_get("query", {"query": expression})["result"])
         return sorted(round(value, 9) for value in found if math.isfinite(value))
 
-    def shown(self) -> dict[str, list[list[float]]]:
-        """What each query of each panel returns, with the variables as Grafana fills them in at first."""
+    def panel_values(self) -> dict[str, list[list[float]]]:
+        """The result of each query of each panel, with Grafana's default values for the variables."""
         panels: dict[str, list[list[float]]] = {}
         for dashboard in DASHBOARDS.values():
             variable = dashboard["templating"]["list"][1]
             ((metric, label),) = re.findall(r"label_values\((\w+), (\w+)\)", variable["query"])
-            choices = self.ask(f"label/{label}/values", {"match[]": metric})
+            choices = self.api_get(f"label/{label}/values", {"match[]": metric})
             assert choices, f"{variable['query']} offers nothing"
             job = variable.get("allValue", choices[0])
             for panel in dashboard["panels"]:
                 for target in panel.get("targets", []):
                     expression = target["expr"].replace("$job", job).replace("$__rate_interval", "5m")
-                    # A series without the labels of its legend has no name.
+                    # Drop series that lack a label of their legend: Grafana would show them without a name.
                     for name in re.findall(r"{{(\w+)}}", target["legendFormat"]):
                         expression = f"({expression}) unless on ({name}) vector(0)"
                     panels.setdefault(panel["title"], []).append(self.values(expression))
         return panels
 
     def expect(self, alerts: set[str], panels: dict[str, list[float]]) -> None:
-        """These alerts are pending or firing and no others, and these panels show these values."""
-        active = {alert["labels"]["alertname"] for alert in self.ask("alerts", {})["alerts"]} - BY_CHANCE
+        """Asserts that exactly these alerts are pending or firing, and that these panels show these values."""
+        active = {alert["labels"]["alertname"] for alert in self.api_get("alerts", {})["alerts"]} - IGNORED_ALERTS
         assert active == alerts, f"too many: {active - alerts}; missing: {alerts - active}"
-        found = {title: queries[0] for title, queries in self.shown().items() if title in panels}
+        found = {title: queries[0] for title, queries in self.panel_values().items() if title in panels}
         assert found == panels, f"the panels show {found}"
 
 
-def queries(watched: Watched) -> None:
+def queries(monitored: MonitoredCluster) -> None:
     """under load every query of the dashboards returns data, and so does every selector of the alerts"""
     selectors = {one for rule in ALERTS.values() for one in re.findall(r"\w+{.*?}", rule["expr"])}
 
     def all_have_data() -> None:
-        watched.load()
-        empty = [title for title, results in watched.shown().items() if not all(results)]
-        empty += [selector for selector in selectors if not watched.values(selector)]
+        monitored.load()
+        empty = [title for title, results in monitored.panel_values().items() if not all(results)]
+        empty += [selector for selector in selectors if not monitored.values(selector)]
         assert not empty, f"no data: {empty}"
 
     eventually(all_have_data)
 
 
-def documented(watched: Watched) -> None:
-    """the manual has each own metric with its kind and no other, and the runbook each reason for a refusal"""
-    own = get(watched.replicas[0], "/-/metrics")
-    # Some are shown only once there is a snapshot, say.
+def documented(monitored: MonitoredCluster) -> None:
+    """the docs list exactly the self-metrics, with their types, and the runbook lists each rejection reason"""
+    self_metrics = get(monitored.replicas[0], "/-/metrics")
+    # Some metrics are exposed only later, for example after the first snapshot.
     table = (ROOT / "src/telemetry/metrics/table.rs").read_text(encoding="utf-8")
     known = {(name, kind) for kind, name in re.findall(r'\b(counter|gauge|histogram|summary)\(\s*"(\w+)"', table)}
-    known.update(re.findall(r"(?m)^# TYPE (\w+) (\w+)", own))
+    known.update(re.findall(r"(?m)^# TYPE (\w+) (\w+)", self_metrics))
     listed = set(re.findall(r"(?m)^\| `(\w+)` \| (counter|gauge|histogram|summary) \|", manual("observability.md")))
     assert listed == known, f"docs/observability.md lacks {known - listed}, and has too many: {listed - known}"
-    reasons = re.findall(r'refused_requests_total{reason="(\w+)"', own)
+    reasons = re.findall(r'refused_requests_total{reason="(\w+)"', self_metrics)
     missing = [reason for reason in reasons if f"`{reason}`" not in manual("runbooks.md")]
     assert reasons and not missing, f"docs/runbooks.md lacks {missing}"
 
 
-def whole(watched: Watched) -> None:
-    """a whole cluster raises only what its clients do wrong, and the panels show what was pushed"""
+def whole(monitored: MonitoredCluster) -> None:
+    """a healthy cluster raises only alerts caused by its clients, and the panels show the pushed data"""
     cluster: dict[str, list[float]] = {"Leader": [1], "Quorum margin": [1], "Who leads": [2, 2, 3]}
     jobs: dict[str, list[float]] = {"Error rate": [0.25], "Mean duration": [180], "Failed jobs": [0, 0, 0]}
 
     def as_pushed() -> None:
-        watched.load()
-        watched.expect(BY_THE_LOAD, cluster | jobs)
-        reserves = watched.values("quorumgate_disk_reserve_bytes")
+        monitored.load()
+        monitored.expect(LOAD_ALERTS, cluster | jobs)
+        reserves = monitored.values("quorumgate_disk_reserve_bytes")
         assert reserves == [32 << 20] * 3, f"the reserves are {reserves}"
 
     eventually(as_pushed)
 
 
-def one_lost(watched: Watched) -> None:
-    """without one of three, a replica is down and the quorum at risk"""
-    watched.site.kill("gate-2")
-    alerts = BY_THE_LOAD | {"QuorumgateReplicaDown", "QuorumgateQuorumAtRisk"}
-    eventually(lambda: watched.expect(alerts, {"Leader": [1], "Quorum margin": [0], "Who leads": [0, 2, 3]}))
+def one_lost(monitored: MonitoredCluster) -> None:
+    """with one of three replicas killed, the replica-down and quorum-at-risk alerts are active"""
+    monitored.site.kill("gate-2")
+    alerts = LOAD_ALERTS | {"QuorumgateReplicaDown", "QuorumgateQuorumAtRisk"}
+    eventually(lambda: monitored.expect(alerts, {"Leader": [1], "Quorum margin": [0], "Who leads": [0, 2, 3]}))
 
 
-def two_lost(watched: Watched) -> None:
-    """without two of three, there is no leader and the gateway is down"""
-    watched.site.kill("gate-1")
+def two_lost(monitored: MonitoredCluster) -> None:
+    """with two of three replicas killed, the no-leader and gateway-down alerts are active"""
+    monitored.site.kill("gate-1")
     alerts = {f"Quorumgate{name}" for name in ("Down", "NoLeader", "ReplicaDown", "PushesRefused", "PushesRedirected")}
 
-    def told() -> None:
-        watched.expect(alerts, {"Leader": [], "Quorum margin": [-1], "Who leads": [0, 0, 1]})
-        assert watched.values("quorumgate_scrape_failures_total > 0"), "failed scrapes are not counted"
+    def outage_is_reported() -> None:
+        monitored.expect(alerts, {"Leader": [], "Quorum margin": [-1], "Who leads": [0, 0, 1]})
+        assert monitored.values("quorumgate_scrape_failures_total > 0"), "failed scrapes are not counted"
 
-    eventually(told)
+    eventually(outage_is_reported)
 
 
-# In this order, since the last ones take the cluster apart.
+# The order matters: the last checks kill replicas.
 CHECKS = (queries, documented, whole, one_lost, two_lost)

@@ -1,4 +1,4 @@
-"""The alerts, by promtool."""
+"""Checks the alert rules with promtool."""
 
 import json
 import re
@@ -17,7 +17,7 @@ def well_formed(_: Site) -> None:
 
 
 def for_promtool(name: str, case: dict[str, Any]) -> dict[str, Any]:
-    """promtool wants all labels and annotations of an alert, also those that are the same each time."""
+    """Converts a case into a promtool test, which must list all labels and annotations, even constant ones."""
     rule, expected = ALERTS[name], []
     if "says" in case:
         annotations = rule["annotations"] | {"description": case["says"]}
@@ -33,19 +33,19 @@ def for_promtool(name: str, case: dict[str, Any]) -> dict[str, Any]:
 def fire_and_stay_silent(site: Site) -> None:
     """each alert fires and stays silent where it should, by `promtool test rules`"""
     for name in ALERTS:
-        assert {"says" in case for case in CASES.get(name, [])} == {True, False}, f"{name} needs a case of each kind"
+        assert {"says" in case for case in CASES.get(name, [])} == {True, False}, f"{name} needs a firing and a silent case"
     tests = [for_promtool(name, case) for name, cases in CASES.items() for case in cases]
     file = site.write("cases.json", json.dumps({"rule_files": list(map(str, RULE_FILES)), "tests": tests}))
     run(PROMTOOL, "test", "rules", file)
 
 
 def explained(_: Site) -> None:
-    """each alert has its row in the manual, and leads to a runbook with steps"""
+    """each alert has a row in docs/observability.md, and links to a runbook with steps"""
     runbooks = dict(re.findall(r"(?ms)^## (\w+)$(.*?)(?=^## |\Z)", manual("runbooks.md")))
-    assert runbooks.keys() == ALERTS.keys(), f"an alert or a runbook, not both: {runbooks.keys() ^ ALERTS.keys()}"
+    assert runbooks.keys() == ALERTS.keys(), f"alerts and runbooks differ: {runbooks.keys() ^ ALERTS.keys()}"
     for name, rule in ALERTS.items():
         link = f"runbooks.md#{name.lower()}"
-        assert rule["annotations"]["runbook_url"] == f"docs/{link}", f"{name} leads elsewhere"
+        assert rule["annotations"]["runbook_url"] == f"docs/{link}", f"{name} has the wrong runbook_url"
         assert "\n2. " in runbooks[name], f"the runbook of {name} has no steps"
         row = f"| [{name}]({link}) | {rule['labels']['severity']} | {rule.get('for', '0m')} |"
         assert row in manual("observability.md"), f"docs/observability.md lacks {row}"

@@ -1,4 +1,4 @@
-"""What is checked by its shape alone, since the tests run neither Grafana nor a collector."""
+"""Static checks of the configuration, since the tests run neither Grafana nor a collector."""
 
 import json
 import sys
@@ -19,7 +19,7 @@ def up_to_date(site: Site) -> None:
     folder = site.folder / "dashboards"
     folder.mkdir()
     run(sys.executable, "-B", ROOT / "scripts/dashboards", folder)
-    assert {file.name: json.loads(file.read_bytes()) for file in folder.iterdir()} == DASHBOARDS, "they differ"
+    assert {file.name: json.loads(file.read_bytes()) for file in folder.iterdir()} == DASHBOARDS, "run `make dashboards`"
 
 
 def unit_of(panel: dict[str, Any]) -> object:
@@ -45,27 +45,27 @@ def panels(_: Site) -> None:
                 assert panel["type"] in PANEL_TYPES, f"{title} is a {panel['type']}"
                 assert unit_of(panel) in UNITS, f"{title} has the unit {unit_of(panel)}"
                 sources = {part["datasource"]["uid"] for part in (panel, *panel["targets"])}
-                assert sources == {f"${{{variable['name']}}}"}, f"{title} asks {sources}"
+                assert sources == {f"${{{variable['name']}}}"}, f"{title} uses the data sources {sources}"
         assert sorted(cells) == list(product(range(24), range(len(cells) // 24))), f"{name} has gaps or overlaps"
-        assert len({panel["id"] for panel in dashboard["panels"]}) == len(dashboard["panels"]), f"{name}: ids repeat"
+        assert len({panel["id"] for panel in dashboard["panels"]}) == len(dashboard["panels"]), f"{name}: duplicate ids"
 
 
 def services(*variables: str) -> Any:
-    """docker-compose.yml as Compose itself reads it, which takes no Docker."""
+    """The services of docker-compose.yml as Compose resolves them. Needs no Docker daemon."""
     compose = conda_tool("docker-compose", "docker-compose"), "--env-file=/dev/null", "-f", ROOT / "docker-compose.yml"
     return json.loads(run("env", "-i", *variables, *compose, "config", "--format=json"))["services"]
 
 
 def mounted(service: dict[str, Any], folder: str) -> Path:
-    """The one thing of ours that a container has at or below a path."""
+    """The source of the service's only mount at or below a container path."""
     found = [Path(volume["source"]) for volume in service["volumes"] if volume["target"].startswith(folder)]
     assert len(found) == 1 and found[0].exists(), f"at {folder}: {found}"
     return found[0]
 
 
 def dashboards_profile(_: Site) -> None:
-    """the profile `dashboards` gives Grafana both of them and the Prometheus, which has the alerts"""
-    assert "grafana" not in services(), "it runs without its profile"
+    """the profile `dashboards` gives Grafana both dashboards and a Prometheus data source that has the alerts"""
+    assert "grafana" not in services(), "Grafana runs without its profile"
     found = services("COMPOSE_PROFILES=dashboards")
     grafana, prometheus = found["grafana"], found["prometheus"]
     scrapes = read(COMPOSE / "prometheus.yml")
@@ -81,7 +81,7 @@ def dashboards_profile(_: Site) -> None:
 
 
 def traces_profile(_: Site) -> None:
-    """the profile `traces` leads from each replica through the collector to Jaeger; without it none traces"""
+    """the profile `traces` sends each replica's spans through the collector to Jaeger; otherwise tracing is off"""
     variable, endpoint = "OTEL_EXPORTER_OTLP_ENDPOINT", "http://collector:4318"
     plain, found = services(), services("COMPOSE_PROFILES=traces", f"{variable}={endpoint}")
     assert found.keys() - plain.keys() == {"collector", "jaeger"}, list(found)

@@ -1,4 +1,4 @@
-"""The files that people get."""
+"""The alert rules, dashboards and documentation that ship to users."""
 
 import json
 from pathlib import Path

@@ -1,11 +1,11 @@
-"""`run` calls this twice: for the files, and within `drill` for the pages."""
+"""`run` calls this twice: to check the files, and within `drill` to follow the documentation pages."""
 
 import sys
 import time
 
 import files
 import stack
-from place import Place
+from place import Gateway
 from replicas import new_site
 from setups import ansible, headless, kfuse, kube_prometheus, profiles
 from shell import new_checkout
@@ -28,22 +28,22 @@ def check_files() -> None:
 
 def follow(setup: str) -> None:
     namespace, name, steps = SETUPS[setup]
-    begun = time.monotonic()
+    start = time.monotonic()
     with new_site() as site, new_checkout(site):
         stack.define_kinds()
-        for proven in steps(Place(site, setup, namespace, name)):
-            print(f"ok   {setup} {time.monotonic() - begun:3.0f} s  {proven}", flush=True)
+        for step in steps(Gateway(site, setup, namespace, name)):
+            print(f"ok   {setup} {time.monotonic() - start:3.0f} s  {step}", flush=True)
 
 
 def main(part: str, *chosen: str) -> None:
     if unknown := set(chosen) - SETUPS.keys():
-        sys.exit(f"there is no set-up {', '.join(unknown)}, but {', '.join(SETUPS)}")
+        sys.exit(f"unknown setup {', '.join(unknown)}; the setups are {', '.join(SETUPS)}")
     if part == "files":
         check_files()
         return
     for setup in chosen or SETUPS:
         follow(setup)
-    print("all passed; tests/systems/README.md names the stand-ins")
+    print("all passed; tests/systems/README.md lists the stand-ins")
 
 
 main(*sys.argv[1:])

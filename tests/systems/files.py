@@ -1,4 +1,4 @@
-"""What the files of the set-ups must be, without a cluster."""
+"""Checks of the setups' files that need no cluster."""
 
 import json
 from pathlib import Path
@@ -26,7 +26,7 @@ def jsonnet(expression: str) -> Any:
 
 
 def current() -> None:
-    """the manifests and the jsonnet's objects are what the chart makes"""
+    """the manifests and the jsonnet's objects match the chart's output"""
     sh("python3 scripts/manifests")
     found = attempt(f"diff -rq deploy {ROOT}/deploy")
     assert found.returncode == 0, f"run `make manifests`:\n{found.stdout}"
@@ -40,7 +40,7 @@ def valid() -> None:
 
 
 def equal() -> None:
-    """the component, the function and its three known fields each give the manifests"""
+    """the component, the function and its three legacy fields each produce the manifests"""
     manifests = printed("cat deploy/kube-prometheus/manifests/*")
     known = f"local p = {FUNCTION}(); p.deployment.items + [p.service] + p.serviceMonitor.items"
     for expression in f"std.objectValues({COMPONENT}({{}}))", f"std.objectValues({FUNCTION}())", known:
@@ -48,7 +48,7 @@ def equal() -> None:
 
 
 def parameters() -> None:
-    """the five parameters do what the chart's values do, and wrong ones are refused"""
+    """the five parameters act like the chart's values, and invalid ones are rejected"""
     for count in 1, 5:
         ours = by_name(jsonnet(f'{FUNCTION}("gate", "ops", "mine:1", {count}, {{limits: {{cpu: "1"}}}})').values())
         values = yaml.safe_load(Path("deploy/kube-prometheus/values.yaml").read_bytes())
@@ -67,7 +67,7 @@ def parameters() -> None:
 
 
 def known_keys() -> None:
-    """the keys for persistence of the chart with profiles do what this chart's own do"""
+    """the persistence keys of the chart with profiles act like this chart's keys"""
     for theirs, ours in {
         "persistence.size=5Gi,persistence.storageClass=a": "persistentVolume.size=5Gi,persistentVolume.storageClass=a",
         "persistence.enabled=false,pushgateway.persistence.enabled=true": "persistentVolume.enabled=false",
@@ -80,7 +80,7 @@ def known_keys() -> None:
 
 
 def role() -> None:
-    """ansible-core by itself reads the role"""
+    """the role passes a syntax check with ansible-core alone"""
     sh("make -C deploy/ansible addon-pushgateway ANSIBLE_ARGS=--syntax-check")
 
 

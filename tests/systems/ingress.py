@@ -1,17 +1,17 @@
 """A real ingress controller, Traefik, which runs beside the cluster and reads its Ingress objects."""
 
-from place import Place
+from place import Gateway
 from shell import apply
 
-# Where pods reach the network of `drill`.
+# The address at which pods reach the network namespace of `drill`.
 ADDRESS = "10.244.0.1"
 CLASS = "traefik"
 
 
-def start(place: Place) -> None:
+def start(gateway: Gateway) -> None:
     kind = {"apiVersion": "networking.k8s.io/v1", "kind": "IngressClass"}
     apply(kind | {"metadata": {"name": CLASS}, "spec": {"controller": "traefik.io/ingress-controller"}})
-    place.site.start(
+    gateway.site.start(
         "traefik",
         "traefik",
         "--global.checkNewVersion=false",
@@ -22,5 +22,5 @@ def start(place: Place) -> None:
     )
 
 
-def lead_here(place: Place, host: str) -> None:
-    place.in_pod(f"echo {ADDRESS} {host} >> /etc/hosts")
+def add_host(gateway: Gateway, host: str) -> None:
+    gateway.in_pod(f"echo {ADDRESS} {host} >> /etc/hosts")

@@ -1,4 +1,4 @@
-"""A gateway's place in the cluster, its page, and a pod for jobs beside it."""
+"""A gateway under test: its namespace and name, its documentation page, and a pod that runs jobs."""
 
 import json
 import shlex
@@ -13,25 +13,25 @@ BEFORE = STAND_INS / "before"
 KINDS = "all,configmaps,secrets,serviceaccounts,pvc,pdb,networkpolicies,ingresses,prometheus-operator"
 
 
-class Place:
+class Gateway:
     def __init__(self, site: Site, setup: str, namespace: str, name: str) -> None:
         self.site, self.setup, self.namespace, self.name = site, setup, namespace, name
         self.page = blocks(setup, "sh")
-        self.untyped = set(self.page)
-        # What curl needs to be let in.
+        self.unused_headings = set(self.page)
+        # The curl options for authentication.
         self.access = ""
         apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
         container = {"name": "jobs", "image": "debian", "command": ["sleep", "infinity"]}
-        about = {"name": "jobs", "namespace": namespace}
-        # The set-up before may have left one, with names of its own.
+        metadata = {"name": "jobs", "namespace": namespace}
+        # The previous setup may have left this pod, with its own /etc/hosts entries.
         self.kubectl("delete pod jobs --ignore-not-found --grace-period=1")
-        # A pod is refused until its namespace has an account.
-        pod = {"apiVersion": "v1", "kind": "Pod", "metadata": about, "spec": {"containers": [container]}}
+        # Pods are rejected until the namespace has a service account.
+        pod = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": {"containers": [container]}}
         eventually(lambda: apply(pod))
         eventually(lambda: same(self.in_pod("cat /etc/hosts").split()[-1], "jobs"))
 
     def commands(self, heading: str) -> str:
-        self.untyped.discard(heading)
+        self.unused_headings.discard(heading)
         return self.page[heading]
 
     def type(self, heading: str, **variables: str) -> str:
@@ -47,29 +47,29 @@ class Place:
         return self.kubectl(f"exec jobs -- {shlex.join([*BASH, script])}")
 
     def trust(self, authority: str) -> None:
-        """Gives the pod this file as /ca.crt."""
+        """Copies this CA certificate into the pod as /ca.crt."""
         self.in_pod(f"echo '{sh(f'cat {authority}')}' > /ca.crt")
 
     def status_of(self, curl_arguments: str) -> int:
         return int(self.in_pod(f"curl -sS -o /dev/null -w '%{{http_code}}' {curl_arguments}"))
 
     def run_jobs(self, before: str = "") -> None:
-        """Pushes as the people of this set-up do."""
+        """Runs this setup's script from jobs/ in the pod."""
         self.in_pod(f"{before}\n" + (HERE / "jobs" / self.setup).read_text(encoding="utf-8"))
 
     def scrape(self, port: int = 9091) -> str:
         return self.in_pod(f"curl -fsS -m 20 {self.access} {self.name}:{port}/metrics")
 
-    def original_serves(self, port: int = 9091) -> None:
+    def await_pushgateway(self, port: int = 9091) -> None:
         eventually(lambda: has(self.scrape(port), "go_goroutines"))
 
-    def install_original(self, release: str) -> None:
+    def install_pushgateway(self, release: str) -> None:
         sh(f"helm install {release} {BEFORE} --namespace {self.namespace} --set name={self.name}")
-        self.original_serves()
+        self.await_pushgateway()
 
-    def apply_original(self, port: int = 9091, address: str = "") -> None:
+    def apply_pushgateway(self, port: int = 9091, address: str = "") -> None:
         sh(f"helm template {BEFORE} --set port={port},clusterIP={address} | kubectl apply -n {self.namespace} -f -")
-        self.original_serves(port)
+        self.await_pushgateway(port)
 
     def status(self) -> list[list[str]]:
         text = self.kubectl(f"exec {self.name}-0 -- quorumgate ctl status")
@@ -78,36 +78,36 @@ class Place:
     def leader(self) -> str:
         return next(row[1] for row in self.status() if row[0] == "leader")
 
-    def await_whole(self, count: int = 3) -> None:
-        """So many replicas vote and answer, and the Service leads to them and to nobody else."""
+    def await_healthy(self, count: int = 3) -> None:
+        """Waits until `count` replicas are reachable voters, and are the Service's only endpoints."""
         names = [f"{self.name}-{n}" for n in range(count)]
 
-        def whole() -> None:
+        def is_healthy() -> None:
             subsets = self.get(f"endpoints {self.name}").get("subsets", [])
             same(sorted(one["targetRef"]["name"] for part in subsets for one in part.get("addresses", [])), names)
             members = sorted((row[0], *row[3:5]) for row in self.status() if row[0].startswith(f"{self.name}-"))
             same(members, [(name, "yes", "yes") for name in names])
             has(self.scrape(), 'goversion="rust')
 
-        eventually(whole)
+        eventually(is_healthy)
 
     def kill_leader(self) -> None:
-        """Its process dies and its pod is replaced; what was stored is the same, meanwhile and afterwards."""
+        """Kills the leader and replaces its pod. The stored metrics must not change, during or after the failover."""
         stored, leader = self.scrape(), self.leader()
         has(stored, "push_time_seconds")
         sh(f"fault kill {self.namespace} {leader}")
         self.kubectl(f"delete pod {leader} --now")
         eventually(lambda: same(self.scrape(), stored))
-        self.await_whole()
+        self.await_healthy()
         eventually(lambda: same(self.kubectl(f"exec {leader} -- quorumgate ctl metrics"), stored))
 
     @contextmanager
-    def way_back(self, **variables: str) -> Iterator[None]:
-        """Leaves nothing of the release, and after the body nothing of the original."""
+    def rollback(self, **variables: str) -> Iterator[None]:
+        """Runs the page's rollback and checks that the release is gone. After the block, removes the Pushgateway."""
         self.type("How to go back", **variables)
         ours = f"get {KINDS} --selector app.kubernetes.io/instance={self.name} --output name"
         eventually(lambda: same(self.kubectl(ours), ""))
-        assert not self.untyped, f"the page has commands that were never typed: {self.untyped}"
+        assert not self.unused_headings, f"the page has commands that were never run: {self.unused_headings}"
         yield
         self.kubectl(f"delete deployment,service {self.name} --cascade=foreground")
         self.kubectl("delete secrets,pvc,prometheuses --all")

@@ -1,4 +1,4 @@
-"""Commands as people type them, in a copy of the repository that they may change."""
+"""Runs shell commands as a user would, in a disposable copy of the repository."""
 
 import json
 import os
@@ -15,7 +15,7 @@ from replicas import PROGRAM, ROOT, Site
 
 HERE = Path(__file__).resolve().parent
 STAND_INS = HERE / "stand-ins"
-# Nothing is pulled: the nodes know an image by the last part of its name.
+# Nothing is pulled: the fake nodes identify an image by the last part of its name.
 REGISTRY = "registry.invalid/tools"
 BASH = ("bash", "-euo", "pipefail", "-c")
 
@@ -31,24 +31,24 @@ def new_checkout(site: Site) -> Iterator[None]:
         yield
 
 
-def attempt(script: str, given: str = "", **variables: str) -> subprocess.CompletedProcess[str]:
-    # Within another make, make prints the folders that it enters.
+def attempt(script: str, stdin: str = "", **variables: str) -> subprocess.CompletedProcess[str]:
+    # A nested make would print the directories that it enters.
     env = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}
     env |= {"REGISTRY": REGISTRY, "PATH": f"{Path.cwd()}/bin:{Path(sys.executable).parent}:{env['PATH']}", **variables}
     command = ["timeout", "--verbose", "600", *BASH, script]
-    return subprocess.run(command, input=given, env=env, capture_output=True, text=True, check=False)
+    return subprocess.run(command, input=stdin, env=env, capture_output=True, text=True, check=False)
 
 
-def sh(script: str, given: str = "", **variables: str) -> str:
-    """What a script prints, which must succeed."""
-    done = attempt(script, given, **variables)
+def sh(script: str, stdin: str = "", **variables: str) -> str:
+    """Runs a script that must succeed, and returns its output."""
+    done = attempt(script, stdin, **variables)
     assert done.returncode == 0, f"{script}\n{done.stdout}{done.stderr}"
     return done.stdout
 
 
 def refused(script: str, why: str) -> None:
     done = attempt(script)
-    assert done.returncode != 0, f"is not refused: {script}"
+    assert done.returncode != 0, f"should have failed: {script}"
     has(done.stdout + done.stderr, why)
 
 
@@ -66,7 +66,7 @@ def apply(*manifests: Any) -> None:
 
 
 def blocks(page: str, language: str) -> dict[str, str]:
-    """The code of a page, by its heading."""
+    """The code blocks of a documentation page, by heading."""
     text = (ROOT / f"docs/setups/{page}.md").read_text(encoding="utf-8")
     sections = re.findall(r"(?ms)^##+ (.*?)$(.*?)(?=^##|\Z)", text)
     code = {heading: "".join(re.findall(rf"(?s)```{language}\n(.*?)```", body)) for heading, body in sections}

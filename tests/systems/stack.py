@@ -1,9 +1,9 @@
-"""Stands in for the Prometheus operator, which is in no package registry: its kinds, and what it makes of them."""
+"""Replaces the Prometheus operator, which is in no package registry: its CRDs and its config generation."""
 
 import base64
 from typing import Any
 
-from place import Place
+from place import Gateway
 from replicas import eventually
 from shell import apply, sh
 
@@ -19,7 +19,7 @@ SELECTORS = ("ruleSelector", "podMonitorSelector", "scrapeConfigSelector")
 
 
 def definition(kind: str, plural: str, version: str) -> Any:
-    """It takes any field; files.py checks them against the operator's schemas."""
+    """A CRD that accepts any field; files.py validates the objects against the operator's schemas."""
     schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
     return {
         "apiVersion": "apiextensions.k8s.io/v1",
@@ -42,26 +42,26 @@ def define_kinds() -> None:
 class Stack:
     """A Prometheus object that selects monitors and rules by these labels."""
 
-    def __init__(self, place: Place, **labels: str) -> None:
-        self.place, self.labels = place, labels
-        about = {"name": "k8s", "namespace": place.namespace}
+    def __init__(self, gateway: Gateway, **labels: str) -> None:
+        self.gateway, self.labels = gateway, labels
+        metadata = {"name": "k8s", "namespace": gateway.namespace}
         spec = {selector: {"matchLabels": labels} for selector in SELECTORS}
-        apply({"apiVersion": f"{GROUP}/v1", "kind": "Prometheus", "metadata": about, "spec": spec})
+        apply({"apiVersion": f"{GROUP}/v1", "kind": "Prometheus", "metadata": metadata, "spec": spec})
 
     def selected(self, kind: str, labels: dict[str, str]) -> Any:
-        return self.place.get(f"{kind} --selector={','.join(map('='.join, labels.items()))}")["items"]
+        return self.gateway.get(f"{kind} --selector={','.join(map('='.join, labels.items()))}")["items"]
 
     def rule_groups(self) -> list[Any]:
         return [group for one in self.selected("prometheusrules", self.labels) for group in one["spec"]["groups"]]
 
     def scrapes(self) -> list[Any]:
-        """For the pods that there are now."""
-        (gateway,), (replicas,) = (self.selected(kind, self.labels) for kind in ("scrapeconfigs", "podmonitors"))
-        spec = gateway["spec"]
-        return [self.scrape(spec["jobName"], spec["metricsPath"], spec["staticConfigs"], spec), self.of_pods(replicas)]
+        """The scrape configurations for the current pods."""
+        (service,), (replicas,) = (self.selected(kind, self.labels) for kind in ("scrapeconfigs", "podmonitors"))
+        spec = service["spec"]
+        return [self.scrape(spec["jobName"], spec["metricsPath"], spec["staticConfigs"], spec), self.pod_scrape(replicas)]
 
-    def of_pods(self, monitor: Any) -> Any:
-        spec, namespace = monitor["spec"], self.place.namespace
+    def pod_scrape(self, monitor: Any) -> Any:
+        spec, namespace = monitor["spec"], self.gateway.namespace
         assert namespace in spec["namespaceSelector"]["matchNames"]
         (endpoint,) = spec["podMetricsEndpoints"]
         targets = [
@@ -79,9 +79,9 @@ class Stack:
         if login := spec.get("basicAuth"):
             found["basic_auth"] = {part: self.secret(key) for part, key in login.items()}
         if tls := spec.get("tlsConfig"):
-            authority = self.place.site.write("scraped-ca.crt", self.secret(tls["ca"]["secret"]))
+            authority = self.gateway.site.write("scraped-ca.crt", self.secret(tls["ca"]["secret"]))
             found["tls_config"] = {"ca_file": str(authority), "server_name": tls.get("serverName", "")}
         return found
 
     def secret(self, key: dict[str, str]) -> str:
-        return base64.b64decode(self.place.get(f"secret {key['name']}")["data"][key["key"]]).decode()
+        return base64.b64decode(self.gateway.get(f"secret {key['name']}")["data"][key["key"]]).decode()

@@ -5,7 +5,7 @@ import re
 from typing import Any
 from urllib.parse import urlencode
 
-from place import Place
+from place import Gateway
 from replicas import DEPS, await_ready, eventually, get, run
 from rules import CASES, for_promtool
 from shell import same
@@ -17,11 +17,11 @@ def static_scrape(target: str) -> list[Any]:
 
 
 class Prometheus:
-    """A new one, in the place of the last: it knows nothing of earlier scrapes."""
+    """A fresh Prometheus with an empty database. Replaces the previous one."""
 
-    def __init__(self, place: Place, scrapes: list[Any], rule_groups: list[Any] | None = None) -> None:
-        site = place.site
-        self.place, self.address, self.groups = place, site.address(), rule_groups or []
+    def __init__(self, gateway: Gateway, scrapes: list[Any], rule_groups: list[Any] | None = None) -> None:
+        site = gateway.site
+        self.gateway, self.address, self.groups = gateway, site.address(), rule_groups or []
         if "prometheus" in site.processes:
             site.kill("prometheus")
         site.write("rules.json", json.dumps({"groups": self.groups}))
@@ -35,7 +35,7 @@ class Prometheus:
         return json.loads(get(self.address, f"/api/v1/query?{urlencode({'query': expression})}"))["data"]["result"]
 
     def shows(self, wanted: dict[str, list[float]]) -> None:
-        """Each expression comes to have these values, so a series that is stored twice is wrong."""
+        """Waits until each expression has exactly these values, so a duplicate series fails."""
 
         def values(expression: str) -> list[float]:
             return sorted(float(series["value"][1]) for series in self.query(expression))
@@ -43,7 +43,7 @@ class Prometheus:
         eventually(lambda: same({expression: values(expression) for expression in wanted}, wanted))
 
     def jobs(self) -> tuple[str, str]:
-        """What the scrapes of the gateway and of the replicas are called."""
+        """The job names of the gateway's scrape and of the replicas' scrape."""
         self.shows({"up": [1] * 4})
         gateway, replicas = (one["metric"]["job"] for one in self.query("sort(count by (job) (up))"))
         return gateway, replicas
@@ -51,7 +51,7 @@ class Prometheus:
     def fire_alerts(self, hourly: str = "my-cron-job") -> set[str]:
         """Each alert fires and stays silent in the cases of tests/monitoring, with the labels of the real targets."""
         names = {rule["alert"] for group in self.groups for rule in group["rules"]}
-        labels = [f'job="{job}",namespace="{self.place.namespace}"' for job in self.jobs()]
+        labels = [f'job="{job}",namespace="{self.gateway.namespace}"' for job in self.jobs()]
         self.shows({f"min(up{{{one}}})": [1] for one in labels})
         real = {'job="pushgateway"': labels[0], 'job="quorumgate"': labels[1], 'job="my-cron-job"': f'job="{hourly}"'}
         tests = []
@@ -63,13 +63,13 @@ class Prometheus:
                 firing = f'count(ALERTS{{alertname="{name}",alertstate="firing"}}) or vector(0)'
                 check = {"expr": firing, "eval_time": case["at"], "exp_samples": [{"value": int("says" in case)}]}
                 tests.append({"interval": "1m", "input_series": given, "promql_expr_test": [check]})
-        cases = self.place.site.write("cases.json", json.dumps({"rule_files": ["rules.json"], "tests": tests}))
+        cases = self.gateway.site.write("cases.json", json.dumps({"rule_files": ["rules.json"], "tests": tests}))
         run(PROMTOOL, "test", "rules", cases)
         return names
 
     def draw_dashboards(self, label: str, panels: dict[str, list[float]]) -> list[str]:
-        """Runs and returns every query; the first one of each of these panels has these values."""
-        (found,) = self.place.get(f"configmaps --selector grafana_dashboard={label}")["items"]
+        """Runs and returns every dashboard query. The first query of each panel in `panels` must have its values."""
+        (found,) = self.gateway.get(f"configmaps --selector grafana_dashboard={label}")["items"]
         queries: dict[str, list[str]] = {}
         for dashboard in map(json.loads, found["data"].values()):
             job = ".+" if dashboard["uid"] == "batch-jobs" else self.jobs()[1]

@@ -1,1 +1,1 @@
-"""Stands for the nodes of a cluster: runs its pods as processes of this machine."""
+"""Fake Kubernetes nodes, which run the cluster's pods as local processes."""

@@ -1,4 +1,4 @@
-"""Carries out `kubectl exec`, without input and without a terminal: the sending half of a WebSocket."""
+"""Implements `kubectl exec` without standard input or a terminal, as the sending half of a WebSocket."""
 
 import base64
 import hashlib
@@ -10,11 +10,11 @@ import subprocess
 from node.api import Json
 from node.containers import Container
 
-# RFC 6455 fixes these.
+# Defined by RFC 6455.
 KEY_SUFFIX = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 BINARY, CLOSE, PONG = 0x82, 0x88, 0x8A
 STDOUT, STDERR, OUTCOME = b"\1", b"\2", b"\3"
-PIECE_BYTES = 32768
+CHUNK_BYTES = 32768
 
 
 def frame(kind: int, content: bytes) -> bytes:
@@ -44,8 +44,8 @@ def execute(request: http.server.BaseHTTPRequestHandler, container: Container, c
             except subprocess.TimeoutExpired:
                 request.wfile.write(frame(PONG, b""))  # kubectl gives up after a minute without one.
     for channel, content in (STDOUT, output), (STDERR, errors), (OUTCOME, json.dumps(outcome(process.wait())).encode()):
-        for at in range(0, len(content), PIECE_BYTES):
-            request.wfile.write(frame(BINARY, channel + content[at : at + PIECE_BYTES]))
+        for at in range(0, len(content), CHUNK_BYTES):
+            request.wfile.write(frame(BINARY, channel + content[at : at + CHUNK_BYTES]))
     request.wfile.write(frame(CLOSE, struct.pack(">H", 1000)))
-    # To hang up with pings unread would reset the connection, and lose the end of the output.
+    # Closing with unread pings would reset the connection and lose the end of the output.
     request.rfile.read()

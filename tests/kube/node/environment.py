@@ -1,4 +1,4 @@
-"""The environment that a container's manifest asks for."""
+"""Builds a container's environment from its manifest."""
 
 import re
 from collections.abc import Mapping
@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 def expanded(text: str, known: Mapping[str, str]) -> str:
-    """Puts values in the place of $(NAME); unknown names stay as they are."""
+    """Expands $(NAME) references, leaving unknown names unchanged."""
     return re.sub(r"\$\(([\w.-]+)\)", lambda match: known.get(match[1], match[0]), text)
 
 

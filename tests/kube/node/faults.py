@@ -1,4 +1,4 @@
-"""Takes orders to break something: POST /VERB/ARGUMENT..., which `../fault` sends."""
+"""The fault injection server. `../fault` sends it POST /VERB/ARGUMENT..."""
 
 import http.server
 import threading
@@ -14,7 +14,7 @@ ADDRESS = ("127.0.0.1", 10249)
 def serve(nodes: Nodes, names: NameServer) -> None:
     verbs: dict[str, Callable[..., None]] = {
         "lose-node": nodes.lose,
-        "return-node": nodes.give_back,
+        "return-node": nodes.restart,
         "kill": lambda namespace, name: nodes.pod(namespace, name).kill(),
         "names": names.slow,
     }
@@ -25,11 +25,11 @@ def serve(nodes: Nodes, names: NameServer) -> None:
             print(f"{time.strftime('%T')} fault: {verb} {' '.join(arguments)}", flush=True)
             try:
                 verbs[verb](*arguments)
-                self._answer(200, "")
+                self._respond(200, "")
             except (LookupError, TypeError, ValueError) as error:
-                self._answer(400, f"{error}")
+                self._respond(400, f"{error}")
 
-        def _answer(self, status: int, text: str) -> None:
+        def _respond(self, status: int, text: str) -> None:
             self.send_response(status)
             self.end_headers()
             self.wfile.write(text.encode())

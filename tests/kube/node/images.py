@@ -1,19 +1,19 @@
-"""What stands for an image."""
+"""Maps container images to local binaries."""
 
 from collections.abc import Iterable
 from pathlib import Path
 
 
 class Images:
-    """One program of this machine for each image, or (`/`) all of its programs."""
+    """One local binary per image, or `/` for all binaries of this machine."""
 
     def __init__(self, programs: Iterable[str]):
         self._programs = dict(program.split("=", 1) for program in programs)
 
     def find(self, image: str) -> tuple[str, str]:
-        """The program here, and its place in the image, whatever the registry and the tag."""
+        """The binary's local path and its path inside the image. Ignores registry and tag."""
         name = image.split("/")[-1].split("@")[0].split(":")[0]
         if name not in self._programs:
-            raise LookupError(f"no program stands for the image {name}: see --image")
-        program, _, place = self._programs[name].partition(":")
-        return program, place or f"/{Path(program).name}"
+            raise LookupError(f"no binary is configured for the image {name}: see --image")
+        program, _, image_path = self._programs[name].partition(":")
+        return program, image_path or f"/{Path(program).name}"

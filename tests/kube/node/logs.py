@@ -1,4 +1,4 @@
-"""Answers `kubectl logs` and `exec`, as a kubelet does."""
+"""Serves `kubectl logs` and `kubectl exec`, as a kubelet does."""
 
 import http.server
 import ssl

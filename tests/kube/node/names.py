@@ -1,4 +1,4 @@
-"""The names of Services and of their pods, answered for as CoreDNS does."""
+"""A DNS server for Services and their pods, like CoreDNS."""
 
 import random
 import socket
@@ -22,7 +22,7 @@ def key(item: Json) -> tuple[str, str]:
 
 
 def records(services: list[Json], endpoints: list[Json]) -> dict[str, Records]:
-    """Every name that can be asked for, with its records by type."""
+    """All DNS names, with their records by type."""
     found: dict[str, Records] = {}
     subsets = {key(item): item.get("subsets") or [] for item in endpoints}
     for service in services:
@@ -55,7 +55,7 @@ def encoded(kind: int, record: Any) -> bytes:
 
 
 class NameServer:
-    """Answers for the newest names; late, and from a cache, when it is told to."""
+    """Serves the current records, optionally with a delay and from a stale cache."""
 
     def __init__(self) -> None:
         self.names: dict[str, Records] = {}
@@ -67,7 +67,7 @@ class NameServer:
         threading.Thread(target=self._serve, daemon=True).start()
 
     def slow(self, delay: str, cache: str) -> None:
-        """Sets for how long an answer takes, in seconds or from-to, and for how long it is repeated."""
+        """Sets the response delay (seconds, or a range MIN-MAX) and the cache time in seconds."""
         least, _, most = delay.partition("-")
         self._delay = (float(least), float(most or least))
         self._cache_seconds = float(cache)
@@ -76,9 +76,9 @@ class NameServer:
     def _serve(self) -> None:
         while True:
             query, client = self._socket.recvfrom(512)
-            threading.Thread(target=self._answer, args=(query, client), daemon=True).start()
+            threading.Thread(target=self._respond, args=(query, client), daemon=True).start()
 
-    def _answer(self, query: bytes, client: tuple[str, int]) -> None:
+    def _respond(self, query: bytes, client: tuple[str, int]) -> None:
         time.sleep(random.uniform(*self._delay))
         labels, at = [], 12
         while query[at]:
@@ -94,7 +94,7 @@ class NameServer:
         self._socket.sendto(header + question + b"".join(answers), client)
 
     def _look_up(self, name: str) -> Records | None:
-        """The records of a name; as old as a cache in front of the name server may have them."""
+        """The records of a name, possibly stale by up to the cache time."""
         until, known = self._cache.get(name, (0, None))
         if time.monotonic() >= until:
             known = self.names.get(name)

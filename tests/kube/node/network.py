@@ -1,4 +1,4 @@
-"""The network of a pod: a namespace with one address, and a cable to this machine."""
+"""The network of a pod: a namespace with one address and a veth pair to the host."""
 
 import subprocess
 
@@ -28,7 +28,7 @@ def connect(name: str, ip: str) -> None:
 
 
 def silence(name: str) -> None:
-    """Whoever sends there hears nothing any more, not even that nobody listens."""
+    """Drops all packets of the namespace, so that peers time out instead of getting a reset."""
     subprocess.run(["nsenter", f"--net=/run/netns/{name}", "nft", "-f", "-"], input=SILENCE, text=True, check=True)
 
 

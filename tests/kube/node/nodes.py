@@ -1,4 +1,4 @@
-"""The nodes themselves: which there are, which are well, and which pods they run."""
+"""The fake nodes: registration, heartbeats, and the pods that they run."""
 
 import threading
 import time
@@ -11,11 +11,11 @@ from node.network import HERE
 from node.pods import Pod, now
 
 LOGS_PORT = 10250
-BEAT_SECONDS = 2
+HEARTBEAT_SECONDS = 2
 
 
 class Nodes:
-    """Some nodes, each in a zone of its own. They are well until one is lost."""
+    """A set of nodes, each in its own zone. A node is Ready until `lose` is called for it."""
 
     def __init__(self, api: Api, images: Images, folder: Path, count: int):
         self._api = api
@@ -24,14 +24,14 @@ class Nodes:
         self._names = [f"node-{number}" for number in range(count)]
         self._lost: set[str] = set()
         self._pods: dict[str, Pod] = {}
-        self._begun = 0
+        self._pods_started = 0
         self._lock = threading.Lock()
         for name in self._names:
             self._register(name)
-        threading.Thread(target=self._beat, daemon=True).start()
+        threading.Thread(target=self._send_heartbeats, daemon=True).start()
 
     def _register(self, name: str) -> None:
-        room = {"cpu": "8", "memory": "16Gi", "pods": "50", "ephemeral-storage": "100Gi"}
+        capacity = {"cpu": "8", "memory": "16Gi", "pods": "50", "ephemeral-storage": "100Gi"}
         labels = {
             "kubernetes.io/hostname": name,
             "kubernetes.io/os": "linux",
@@ -40,14 +40,14 @@ class Nodes:
         }
         self._api.create("/api/v1/nodes", {"metadata": {"name": name, "labels": labels}})
         status = {
-            "capacity": room,
-            "allocatable": room,
+            "capacity": capacity,
+            "allocatable": capacity,
             "addresses": [{"type": "InternalIP", "address": HERE}],
             "daemonEndpoints": {"kubeletEndpoint": {"Port": LOGS_PORT}},
         }
         self._api.patch(f"/api/v1/nodes/{name}/status", {"status": status})
 
-    def _beat(self) -> None:
+    def _send_heartbeats(self) -> None:
         while True:
             ready = {"type": "Ready", "status": "True", "reason": "Ready", "lastHeartbeatTime": now()}
             for name in self._names:
@@ -57,47 +57,47 @@ class Nodes:
                     self._api.patch(f"/api/v1/nodes/{name}/status", {"status": {"conditions": [ready]}})
                 except (ApiError, OSError) as error:
                     print(f"{time.strftime('%T')} {name}: {error}", flush=True)
-            time.sleep(BEAT_SECONDS)
+            time.sleep(HEARTBEAT_SECONDS)
 
     def update(self, manifests: list[Json]) -> None:
-        """Begins and ends pods, so that those run that the API has."""
-        there = {manifest["metadata"]["uid"]: manifest for manifest in manifests}
+        """Starts and stops pods to match the API server's list."""
+        listed = {manifest["metadata"]["uid"]: manifest for manifest in manifests}
         with self._lock:
-            for uid, manifest in there.items():
+            for uid, manifest in listed.items():
                 node = manifest["spec"].get("nodeName")
                 if not node or node in self._lost:
                     continue
                 if uid not in self._pods:
-                    self._pods[uid] = Pod(self._api, self._images, manifest, self._begun, self._folder)
-                    self._begun += 1
+                    self._pods[uid] = Pod(self._api, self._images, manifest, self._pods_started, self._folder)
+                    self._pods_started += 1
                 if "deletionTimestamp" in manifest["metadata"]:
-                    self._pods[uid].leave(manifest["metadata"]["deletionGracePeriodSeconds"])
-            for uid in self._pods.keys() - there.keys():
-                self._pods[uid].leave(0)  # Deleted by force: the API no longer knows of it.
+                    self._pods[uid].terminate(manifest["metadata"]["deletionGracePeriodSeconds"])
+            for uid in self._pods.keys() - listed.keys():
+                self._pods[uid].terminate(0)  # Force-deleted: the API server no longer lists it.
 
     def pod(self, namespace: str, name: str) -> Pod:
-        """The newest pod of this name, which may be gone already."""
+        """The newest pod with this name, which may have terminated."""
         for pod in reversed(list(self._pods.values())):
             if (pod.namespace, pod.name) == (namespace, name):
                 return pod
         raise LookupError(f"there was no pod {namespace}/{name}")
 
     def lose(self, name: str) -> None:
-        """Cuts a node's power."""
+        """Simulates a power cut on a node."""
         if name not in self._names:
-            raise LookupError(f"there is no {name}, but {', '.join(self._names)}")
+            raise LookupError(f"unknown node {name}; the nodes are {', '.join(self._names)}")
         with self._lock:
             self._lost.add(name)
             ending = [
-                threading.Thread(target=pod.lose) for pod in self._pods.values() if pod.node == name and pod.lives()
+                threading.Thread(target=pod.lose) for pod in self._pods.values() if pod.node == name and pod.is_alive()
             ]
             for thread in ending:
                 thread.start()
             for thread in ending:
                 thread.join()
 
-    def give_back(self, name: str) -> None:
-        """Starts a lost node: it forgets its pods, and begins those anew that the API still has."""
+    def restart(self, name: str) -> None:
+        """Restarts a lost node. It forgets its pods, and recreates those that the API server still lists."""
         if name not in self._lost:
             raise LookupError(f"{name} is not lost")
         with self._lock:

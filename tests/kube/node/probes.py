@@ -1,4 +1,4 @@
-"""Probes of a container over its network."""
+"""TCP and HTTP probes."""
 
 import http.client
 import socket
@@ -7,8 +7,8 @@ import ssl
 from node.api import Json
 
 
-def answers(address: tuple[str, int], action: Json, timeout: float) -> bool:
-    """Whether somebody takes a connection there, or answers a request well."""
+def succeeds(address: tuple[str, int], action: Json, timeout: float) -> bool:
+    """Whether the address accepts a TCP connection or, for httpGet, returns a 2xx or 3xx status."""
     target = action.get("httpGet")
     try:
         if target is None:
@@ -16,8 +16,8 @@ def answers(address: tuple[str, int], action: Json, timeout: float) -> bool:
             return True
         connection = http.client.HTTPConnection(*address, timeout=timeout)
         if target.get("scheme") == "HTTPS":
-            trusting = ssl._create_unverified_context()
-            connection = http.client.HTTPSConnection(*address, timeout=timeout, context=trusting)
+            unverified = ssl._create_unverified_context()
+            connection = http.client.HTTPSConnection(*address, timeout=timeout, context=unverified)
         headers = {header["name"]: header["value"] for header in target.get("httpHeaders") or []}
         connection.request("GET", target.get("path", "/"), headers=headers)
         return 200 <= connection.getresponse().status < 400

@@ -1,4 +1,4 @@
-"""The root folder of a container, and the way into it."""
+"""Sets up and enters a container's root directory."""
 
 import shlex
 from typing import TYPE_CHECKING
@@ -7,8 +7,8 @@ if TYPE_CHECKING:
     from node.containers import Container
 
 
-def script(container: "Container", program: str, place: str) -> str:
-    """What bash does before it becomes the container's program, which its arguments name."""
+def script(container: "Container", program: str, image_path: str) -> str:
+    """The bash script that sets up the container, then execs the command given in its arguments."""
     pod = container.pod
     root = shlex.quote(str(pod.folder / f"{container.name}.root"))
     user, group = container.security("runAsUser") or 0, container.security("runAsGroup") or 0
@@ -27,7 +27,7 @@ def script(container: "Container", program: str, place: str) -> str:
         f"cp {pod.folder}/resolv.conf {pod.folder}/hosts etc",
     ]
     if program != "/":
-        lines.append(f"install -D {shlex.quote(program)} .{shlex.quote(place)}")
+        lines.append(f"install -D {shlex.quote(program)} .{shlex.quote(image_path)}")
     for mount in container.spec.get("volumeMounts") or []:
         source = pod.volumes[mount["name"]] / mount.get("subPath", "")
         target = shlex.quote("." + mount["mountPath"])

@@ -1,4 +1,4 @@
-"""A disk is made when a pod needs it, and not before."""
+"""A disk is provisioned only when a pod needs it."""
 
 import tempfile
 import unittest
@@ -9,7 +9,7 @@ from node.volumes import CHOSEN, STORAGE_CLASS, Disks
 
 
 class Claims(Api):
-    """An API that has these claims, and remembers what was created."""
+    """A fake API that lists these claims, and records created objects."""
 
     def __init__(self, *claims: Json):
         self.claims = claims

@@ -1,1 +1,1 @@
-"""What happens to the chart's replicas on a cluster, told one story after the other, under load."""
+"""Stories: scenarios that run one after the other against the chart's replicas, under load."""

@@ -1,4 +1,4 @@
-"""All stories by name, in the order in which they are told."""
+"""All stories by name, in the order in which they run."""
 
 from collections.abc import Callable
 
@@ -8,7 +8,7 @@ from stories.load import Load
 
 STORIES: dict[str, Callable[[Gate, Load], str]] = {
     "helm-test": tools.helm_test,
-    # Before anybody restarts the pods by hand, which is noted in the StatefulSet.
+    # Must run before rollout-restart, which adds an annotation to the StatefulSet.
     "larger-volumes": sizes.larger_volumes,
     "leader-deleted": restarts.leader_deleted,
     "process-killed": restarts.process_killed,

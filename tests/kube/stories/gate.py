@@ -1,4 +1,4 @@
-"""The release under test: how it is changed, and what must hold when it has come to rest."""
+"""The release under test: operations on it, and the conditions that must hold once it is stable."""
 
 import json
 import os
@@ -12,15 +12,15 @@ from node.network import HERE
 
 RELEASE = "gate"
 BACKUPS = "backups"
-PATIENCE_SECONDS = 180
+TIMEOUT_SECONDS = 180
 
 
 class Failed(Exception):
-    """Something did not come out as it must."""
+    """A story's expectation was not met."""
 
 
 def run(*command: str) -> str:
-    """What a command prints; Failed when it fails."""
+    """Runs a command and returns its output. Raises `Failed` if it fails."""
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     if done.returncode:
         raise Failed(f"{' '.join(command)}: {(done.stderr or done.stdout).strip()[-1500:]}")
@@ -35,17 +35,17 @@ def create(manifest: Json) -> None:
         raise Failed(f"{manifest['kind']} {manifest['metadata']['name']}: {done.stderr.strip()}")
 
 
-def until(reason: Callable[[], str], seconds: float = PATIENCE_SECONDS) -> None:
-    """Waits until there is no reason left to wait."""
-    begun = time.monotonic()
+def until(reason: Callable[[], str], seconds: float = TIMEOUT_SECONDS) -> None:
+    """Polls until `reason` returns "". On timeout, raises `Failed` with the last reason."""
+    start = time.monotonic()
     while why := reason():
-        if time.monotonic() > begun + seconds:
+        if time.monotonic() > start + seconds:
             raise Failed(f"after {seconds} s: {why}")
         time.sleep(0.2)
 
 
-def members_lack(members: list[Json], pods: Iterable[str]) -> str:
-    """What is wrong with the members: each pod must be a voter that answers, and nobody else be there."""
+def membership_error(members: list[Json], pods: Iterable[str]) -> str:
+    """Describes what is wrong, or returns "" if the members are exactly the pods, all reachable voters."""
     good = [member["name"] for member in members if member["voter"] and member["reachable"]]
     if sorted(good) == sorted(pods) and len(members) == len(good):
         return ""
@@ -54,25 +54,25 @@ def members_lack(members: list[Json], pods: Iterable[str]) -> str:
 
 
 def only(items: list[Json], what: str) -> Json:
-    """The one thing of its kind that there must be."""
+    """Returns the only item. Raises `Failed` unless there is exactly one."""
     if len(items) != 1:
         raise Failed(f"there are {len(items)} {what}, and there should be one")
     return items[0]
 
 
 def claim_of(spec: Json) -> str:
-    """The name of the claim that a pod's volume is of."""
+    """The name of the pod's only PersistentVolumeClaim."""
     claims = [volume["persistentVolumeClaim"] for volume in spec["volumes"] if "persistentVolumeClaim" in volume]
     return str(only(claims, "claims")["claimName"])
 
 
 class Gate:
-    """One release of the chart, alone in its cluster."""
+    """The only release of the chart in its cluster."""
 
     def __init__(self, chart: str, program: str):
         self.chart = chart
         self.program = program
-        # What is asked for all the time is asked without a process for each question.
+        # Frequent polls use the API directly, to avoid a kubectl process for each.
         token = Path(os.environ["DRILL_DIR"], "tokens.csv").read_text().split(",")[0]
         self._api = Api(HERE, 6443, token)
 
@@ -88,20 +88,20 @@ class Gate:
 
     def _helm(self, verb: str, release: str, settings: tuple[str, ...], *options: str) -> None:
         chosen = [f"--set={setting}" for setting in settings]
-        run("helm", verb, release, self.chart, "--wait", f"--timeout={PATIENCE_SECONDS}s", *options, *chosen)
+        run("helm", verb, release, self.chart, "--wait", f"--timeout={TIMEOUT_SECONDS}s", *options, *chosen)
 
     def make_claim(self, name: str) -> None:
-        """Asks for a volume, which is there once a pod needs it."""
+        """Creates a claim, which is provisioned once a pod needs it."""
         spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
         create({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name}, "spec": spec})
 
     def remove(self) -> None:
-        """Takes away all of it, volumes too."""
+        """Uninstalls the release, and deletes its pods and volumes."""
         run("helm", "uninstall", RELEASE)
         run("kubectl", "delete", "pods,persistentvolumeclaims", "--all", "--force", "--grace-period=0")
 
     def address(self) -> tuple[str, int]:
-        """Where clients reach the replicas: the Service that has an address of its own."""
+        """The ClusterIP and port of the client Service."""
         for service in self.get("services")["items"]:
             labels, spec = service["metadata"].get("labels") or {}, service["spec"]
             if spec["clusterIP"] != "None" and "provider" not in labels:
@@ -121,12 +121,12 @@ class Gate:
         }
 
     def disk(self, claim: str) -> Path:
-        """Where this machine keeps what a claim holds."""
+        """The local directory that backs a claim."""
         volume = self.get("persistentvolumeclaim", claim)["spec"]["volumeName"]
         return Path(self.get("persistentvolume", volume)["spec"]["hostPath"]["path"])
 
     def ctl(self, *words: str) -> subprocess.CompletedProcess[str]:
-        """Calls the program's own tool for all replicas that have an address."""
+        """Runs `quorumgate ctl` with all replicas that have an IP address as endpoints."""
         port = next(
             port["containerPort"]
             for container in self.set()["spec"]["template"]["spec"]["containers"]
@@ -139,23 +139,23 @@ class Gate:
         return subprocess.run(command, capture_output=True, text=True, check=False)
 
     def leader(self) -> str:
-        """The name of the pod that leads."""
+        """The name of the leader's pod."""
         status = self.ctl("status")
         name = json.loads(status.stdout or "{}").get("leader")
         if name not in self.pods():
-            raise Failed(f"no pod leads, but {name}: {status.stderr}")
+            raise Failed(f"the leader {name} is not a pod: {status.stderr}")
         return str(name)
 
     def restarts(self, pod: str) -> int:
-        """How often the pod's containers have started again."""
+        """The restart count of the pod's containers."""
         return sum(item["restartCount"] for item in self.pods()[pod]["status"].get("containerStatuses", []))
 
     def settled(self, replicas: int) -> str:
-        """Waits until so many replicas run, vote, and agree on what is stored. Says how long that took."""
-        begun = time.monotonic()
+        """Waits until this many replicas are ready voters with equal digests. Returns the elapsed time."""
+        start = time.monotonic()
         until(lambda: self._unready(replicas) or self._wrong_members())
         until(self._differing)
-        return f"{time.monotonic() - begun:.0f} s"
+        return f"{time.monotonic() - start:.0f} s"
 
     def _unready(self, replicas: int) -> str:
         found = self.set()
@@ -164,7 +164,7 @@ class Gate:
             return f"{replicas} pods are wanted, and there are {', '.join(pods)}"
         status = found["status"]
         if status.get("observedGeneration") != found["metadata"]["generation"]:
-            return "the StatefulSet has not been looked at"
+            return "the controller has not observed the StatefulSet's latest generation"
         if status["updateRevision"] != status["currentRevision"]:
             return "not all pods are of the newest revision"
         for name, pod in pods.items():
@@ -177,7 +177,7 @@ class Gate:
         status = self.ctl("status")
         if status.returncode:
             return f"ctl status: {status.stderr.strip()}"
-        return members_lack(json.loads(status.stdout)["members"], self.pods())
+        return membership_error(json.loads(status.stdout)["members"], self.pods())
 
     def _differing(self) -> str:
         digest = self.ctl("digest")
@@ -187,5 +187,5 @@ class Gate:
 
 
 def fault(*words: str) -> None:
-    """Breaks something: see `../fault`."""
+    """Injects a fault: see `../fault`."""
     run(str(Path(__file__).parent.with_name("fault")), *words)

@@ -1,4 +1,4 @@
-"""Clients that push and read through the Service without a pause, and know what every answer must show."""
+"""Clients that push and read continuously through the Service, and verify every response."""
 
 import collections
 import contextlib
@@ -14,51 +14,51 @@ from types import TracebackType
 from typing import Self
 
 CLIENTS = 8
-PLACES = 8
+GROUPS_PER_CLIENT = 8
 PAUSE_SECONDS = 0.02
-NOBODY = "nobody"
-# Longer than a replica tries: it answers within --limits.request-timeout, which is 10 s.
+UNKNOWN_POD = "unknown pod"
+# Longer than --limits.request-timeout (10 s), within which a replica responds.
 TIMEOUT_SECONDS = 15
 STORED = re.compile(r'^pushed\{.*?place="([^"]+)".*?\} (\d+)$', re.MULTILINE)
 
 
 class Connection(http.client.HTTPConnection):
-    """Knows its own port, also when nobody took it."""
+    """An HTTP connection that knows its local port even if connecting fails."""
 
-    own_port = 0
+    local_port = 0
 
     def connect(self) -> None:
         self.sock = socket.socket()
         self.sock.settimeout(self.timeout)
         self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.sock.bind(("", 0))
-        self.own_port = self.sock.getsockname()[1]
+        self.local_port = self.sock.getsockname()[1]
         self.sock.connect((self.host, self.port))
 
     def pod(self) -> str:
-        """The address of the pod that the Service gave this connection to, as the kernel remembers it."""
+        """The IP address of the pod that the Service routed this connection to, from conntrack."""
         known = Path("/proc/net/nf_conntrack").read_text()
-        found = re.search(rf" dst={re.escape(self.host)} sport={self.own_port} .*? src=([\d.]+)", known)
-        return found[1] if found else NOBODY
+        found = re.search(rf" dst={re.escape(self.host)} sport={self.local_port} .*? src=([\d.]+)", known)
+        return found[1] if found else UNKNOWN_POD
 
 
 def missing(scrape: str, expected: dict[str, int]) -> list[str]:
-    """What a scrape lacks of the pushes that were acknowledged before it began."""
-    stored = {place: int(number) for place, number in STORED.findall(scrape)}
+    """Describes the pushes that were acknowledged before the scrape started, but are missing from it."""
+    stored = {group: int(number) for group, number in STORED.findall(scrape)}
     return [
-        f"{place} has {stored.get(place)}, and {number} was acknowledged"
-        for place, number in expected.items()
-        if stored.get(place, 0) < number
+        f"{group} has {stored.get(group)}, and {number} was acknowledged"
+        for group, number in expected.items()
+        if stored.get(group, 0) < number
     ]
 
 
 class Load:
-    """All clients, and what they have seen."""
+    """All clients and their results."""
 
     def __init__(self, host: str, port: int):
         self.address = (host, port)
-        self.acknowledged: dict[str, int] = {}  # By place, the last number that must be there.
-        self.killed: dict[str, float] = {}  # By pod address, until when its requests may break.
+        self.acknowledged: dict[str, int] = {}  # Per group (label `place`), the last acknowledged number.
+        self.killed: dict[str, float] = {}  # Per pod IP, the time until which its requests may fail.
         self.counts: collections.Counter[str] = collections.Counter()
         self.slowest = (0.0, "")
         self.faults: list[str] = []
@@ -74,18 +74,18 @@ class Load:
         self.stopping = True
         for client in self._clients:
             client.join()
-        self._clients[0].read()  # Now that nobody pushes, everything must be there.
+        self._clients[0].read()  # With pushes stopped, every acknowledged push must be visible.
 
     @contextlib.contextmanager
     def broken(self, pod: str) -> Iterator[None]:
-        """Meanwhile requests may break that the Service gives to the pod of this address."""
+        """During the `with` block, tolerates failures of requests routed to the pod with this IP address."""
         self.killed[pod] = math.inf
         yield
         self.killed[pod] = time.monotonic()
 
     def may_break_until(self, pod: str) -> float:
-        if pod == NOBODY:
-            # The kernel forgets at once who refused a connection, and whose network is gone: both take a dead pod.
+        if pod == UNKNOWN_POD:
+            # Conntrack immediately drops entries of refused connections and deleted networks; both imply a dead pod.
             return max(self.killed.values(), default=0)
         return self.killed.get(pod, 0)
 
@@ -93,25 +93,25 @@ class Load:
         """How many pushes of each client were acknowledged."""
         return [client.pushed for client in self._clients]
 
-    def figures(self) -> str:
+    def summary(self) -> str:
         broken = f", {self.counts['broken']} broken by a kill" if self.counts["broken"] else ""
         return (
-            f"{self.counts['push']} pushes, {self.counts['read']} reads, {len(self.faults)} wrong{broken}, "
+            f"{self.counts['push']} pushes, {self.counts['read']} reads, {len(self.faults)} errors{broken}, "
             f"slowest {self.slowest[0]:.1f} s ({self.slowest[1]})"
         )
 
 
 class Client(threading.Thread):
-    """Pushes rising numbers to places of its own in turn, and reads after each."""
+    """Pushes increasing numbers to its own groups in turn, and reads after each push."""
 
     def __init__(self, load: Load, number: int):
         super().__init__(daemon=True)
         self.load = load
-        self.keeps = number % 2 == 0
-        self.places = [f"{number}-{place}" for place in range(PLACES)]
+        self.keep_alive = number % 2 == 0
+        self.groups = [f"{number}-{group}" for group in range(GROUPS_PER_CLIENT)]
         self.pushed = 0
-        # Two, so that a client reads from another replica than the one it pushed to.
-        self.doors = {what: Connection(*load.address, timeout=TIMEOUT_SECONDS) for what in ("push", "read")}
+        # Separate connections, so that a client may read from another replica than it pushed to.
+        self.connections = {operation: Connection(*load.address, timeout=TIMEOUT_SECONDS) for operation in ("push", "read")}
 
     def run(self) -> None:
         number = 0
@@ -126,44 +126,44 @@ class Client(threading.Thread):
             raise
 
     def _push(self, number: int) -> None:
-        turn = number % PLACES
-        place = self.places[turn]
-        if self._ask("push", "PUT", f"/metrics/job/load/place/{place}", f"pushed {number}\n") is None:
-            # It may still take effect, after the next one even: so there is no next one in this place.
-            self.places[turn] = f"{place}x"
+        turn = number % GROUPS_PER_CLIENT
+        group = self.groups[turn]
+        if self._request("push", "PUT", f"/metrics/job/load/place/{group}", f"pushed {number}\n") is None:
+            # The push may still be applied, even after a later one, so stop using this group.
+            self.groups[turn] = f"{group}x"
             return
-        self.load.acknowledged[place] = number
+        self.load.acknowledged[group] = number
         self.pushed += 1
 
     def read(self) -> None:
         expected = dict(self.load.acknowledged)
-        scrape = self._ask("read", "GET", "/metrics")
+        scrape = self._request("read", "GET", "/metrics")
         if scrape is not None and (lacks := missing(scrape, expected)):
-            self._fault(f"read: an old answer: {'; '.join(lacks[:3])}")
+            self._fault(f"read: stale response: {'; '.join(lacks[:3])}")
 
-    def _ask(self, what: str, method: str, path: str, body: str | None = None) -> str | None:
-        """The body of a good answer."""
-        door = self.doors[what]
-        begun = time.monotonic()
+    def _request(self, operation: str, method: str, path: str, body: str | None = None) -> str | None:
+        """Sends a request. Returns the body of a 200 response, or None on failure."""
+        connection = self.connections[operation]
+        start_time = time.monotonic()
         try:
-            door.request(method, path, body)
-            answer = door.getresponse()
-            text = answer.read().decode(errors="replace")
+            connection.request(method, path, body)
+            response = connection.getresponse()
+            text = response.read().decode(errors="replace")
         except (OSError, http.client.HTTPException) as error:
-            pod = door.pod()
-            door.close()
-            if begun < self.load.may_break_until(pod):
+            pod = connection.pod()
+            connection.close()
+            if start_time < self.load.may_break_until(pod):
                 self.load.counts["broken"] += 1
             else:
-                self._fault(f"{what}: {error!r} after {time.monotonic() - begun:.2f} s, from {pod}")
+                self._fault(f"{operation}: {error!r} after {time.monotonic() - start_time:.2f} s, from {pod}")
             return None
-        if not self.keeps:
-            door.close()
-        if answer.status != 200:
-            self._fault(f"{what}: {answer.status} after {time.monotonic() - begun:.2f} s: {text.strip()[:300]}")
+        if not self.keep_alive:
+            connection.close()
+        if response.status != 200:
+            self._fault(f"{operation}: {response.status} after {time.monotonic() - start_time:.2f} s: {text.strip()[:300]}")
             return None
-        self.load.counts[what] += 1
-        self.load.slowest = max(self.load.slowest, (time.monotonic() - begun, f"{what} until {time.strftime('%T')}"))
+        self.load.counts[operation] += 1
+        self.load.slowest = max(self.load.slowest, (time.monotonic() - start_time, f"{operation} until {time.strftime('%T')}"))
         return text
 
     def _fault(self, text: str) -> None:

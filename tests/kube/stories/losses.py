@@ -1,4 +1,4 @@
-"""Disks and nodes that are gone for good."""
+"""Permanently lost disks and nodes."""
 
 import contextlib
 import subprocess
@@ -13,12 +13,12 @@ def volume_lost(gate: Gate, load: Load) -> str:
     name = gate.leader()
     with replaced_claim(gate, name):
         run("kubectl", "delete", "pod", name)
-        return f"whole after {gate.settled(3)}"
+        return f"healthy after {gate.settled(3)}"
 
 
 @contextlib.contextmanager
 def replaced_claim(gate: Gate, pod: str) -> Iterator[None]:
-    """Deletes the claim of a pod, which is to go meanwhile, and expects a new one in the end."""
+    """Deletes the claim of a pod that the `with` block deletes, and then expects a new claim."""
     claim = claim_of(gate.pods()[pod]["spec"])
     old = gate.get("persistentvolumeclaim", claim)["metadata"]["uid"]
     run("kubectl", "delete", "persistentvolumeclaim", claim, "--wait=false")
@@ -28,12 +28,12 @@ def replaced_claim(gate: Gate, pod: str) -> Iterator[None]:
 
 
 def node_lost(gate: Gate, load: Load) -> str:
-    """The leader's node loses its power; its pod is freed by force, and begins on another node."""
+    """The leader's node loses power; its pod is force-deleted, and starts on another node."""
     return _without_node(gate, load, has_disk=False)
 
 
 def disk_lost(gate: Gate, load: Load) -> str:
-    """The same with a disk of the node's own: the pod begins with an empty one."""
+    """The leader's node is lost along with its local disk; the pod starts on another node with an empty disk."""
     return _without_node(gate, load, has_disk=True)
 
 
@@ -43,22 +43,22 @@ def _without_node(gate: Gate, load: Load, *, has_disk: bool) -> str:
     node = pod["spec"]["nodeName"]
     with load.broken(pod["status"]["podIP"]), lost(node):
         before = load.progress()
-        until(lambda: "" if min(new - old for new, old in zip(load.progress(), before)) > 0 else "nobody can push")
+        until(lambda: "" if min(new - old for new, old in zip(load.progress(), before)) > 0 else "not every client can push")
         run("kubectl", "wait", "--for=condition=Ready=Unknown", f"node/{node}", "--timeout=120s")
-        polite = subprocess.run(
+        graceful = subprocess.run(
             ["kubectl", "delete", "pod", name, "--timeout=2s"], capture_output=True, text=True, check=False
         )
-        if polite.returncode == 0 or "deletionTimestamp" not in gate.pods()[name]["metadata"]:
-            raise Failed(f"{name} did not wait for its lost node: {polite.stdout}{polite.stderr}")
+        if graceful.returncode == 0 or "deletionTimestamp" not in gate.pods()[name]["metadata"]:
+            raise Failed(f"{name} did not wait for its lost node: {graceful.stdout}{graceful.stderr}")
         with replaced_claim(gate, name) if has_disk else contextlib.nullcontext():
             run("kubectl", "delete", "pod", name, "--force", "--grace-period=0")
-            whole = gate.settled(3)
-    return f"moved from {node} to {gate.pods()[name]['spec']['nodeName']}, whole {whole} after it was freed"
+            elapsed = gate.settled(3)
+    return f"moved from {node} to {gate.pods()[name]['spec']['nodeName']}, healthy {elapsed} after the forced delete"
 
 
 @contextlib.contextmanager
 def lost(node: str) -> Iterator[None]:
-    """A node without power, until the end."""
+    """Keeps a node powered off during the `with` block."""
     fault("lose-node", node)
     try:
         yield

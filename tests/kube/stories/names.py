@@ -1,11 +1,11 @@
-"""A name service that is slow and remembers what is no longer true."""
+"""Slow DNS with stale records."""
 
 from stories.gate import Gate, fault, run
 from stories.load import Load
 
 
 def slow_names(gate: Gate, load: Load) -> str:
-    """Names take 1 to 3 s and are up to 30 s old while a pod starts again and others are added."""
+    """DNS takes 1 to 3 s and is up to 30 s stale while a pod restarts and others are added."""
     fault("names", "1-3", "30")
     try:
         run("kubectl", "delete", "pod", gate.leader())
@@ -14,4 +14,4 @@ def slow_names(gate: Gate, load: Load) -> str:
         added = gate.settled(5)
     finally:
         fault("names", "0", "0")
-    return f"whole {again} after a restart, and {added} after the new pods were ready"
+    return f"healthy {again} after a restart, and {added} after the new pods were ready"

@@ -1,4 +1,4 @@
-"""Replicas that end and come back with their disks."""
+"""Replicas that restart with their disks intact."""
 
 from stories.gate import Failed, Gate, fault, run, until
 from stories.load import Load
@@ -7,7 +7,7 @@ from stories.load import Load
 def leader_deleted(gate: Gate, load: Load) -> str:
     """The leader's pod is deleted."""
     run("kubectl", "delete", "pod", gate.leader())
-    return f"whole after {gate.settled(3)}"
+    return f"healthy after {gate.settled(3)}"
 
 
 def rollout_restart(gate: Gate, load: Load) -> str:
@@ -15,18 +15,18 @@ def rollout_restart(gate: Gate, load: Load) -> str:
     name = f"statefulset/{gate.set()['metadata']['name']}"
     run("kubectl", "rollout", "restart", name)
     run("kubectl", "rollout", "status", name)
-    return f"whole after {gate.settled(3)}"
+    return f"healthy after {gate.settled(3)}"
 
 
 def new_image(gate: Gate, load: Load) -> str:
     """An upgrade to another tag of the image."""
     gate.upgrade("image.tag=next")
-    whole = gate.settled(3)
+    elapsed = gate.settled(3)
     for name, pod in gate.pods().items():
         image = pod["spec"]["containers"][0]["image"]
         if not image.endswith(":next"):
             raise Failed(f"{name} still runs {image}")
-    return f"whole after {whole}"
+    return f"healthy after {elapsed}"
 
 
 def process_killed(gate: Gate, load: Load) -> str:
@@ -36,5 +36,5 @@ def process_killed(gate: Gate, load: Load) -> str:
     with load.broken(pod["status"]["podIP"]):
         before = gate.restarts(name)
         fault("kill", pod["metadata"]["namespace"], name)
-        until(lambda: "" if gate.restarts(name) > before else f"{name} was killed and does not start again")
-        return f"whole after {gate.settled(3)}"
+        until(lambda: "" if gate.restarts(name) > before else f"{name} was killed and does not restart")
+        return f"healthy after {gate.settled(3)}"

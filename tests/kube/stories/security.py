@@ -1,4 +1,4 @@
-"""TLS, passwords, rules, the audit log and expiry, as the chart switches them on."""
+"""TLS, passwords, rules, the audit log and expiry, as enabled by the chart."""
 
 import json
 import os
@@ -7,7 +7,7 @@ import tempfile
 from base64 import b64decode
 from pathlib import Path
 
-from stories.gate import BACKUPS, PATIENCE_SECONDS, RELEASE, Failed, Gate, run, until
+from stories.gate import BACKUPS, RELEASE, TIMEOUT_SECONDS, Failed, Gate, run, until
 from stories.load import Load
 from stories.tools import run_once
 
@@ -17,23 +17,23 @@ USER = "--user", "batch:only-for-tests"
 
 
 def peer_tls(gate: Gate, load: Load) -> str:
-    """TLS between the replicas is switched on in three upgrades, and off in three."""
+    """Peer TLS is enabled in three upgrades, and disabled in three."""
     for mode in ("accept", "prefer", "require", "prefer", "accept"):
         gate.upgrade("peerTLS.enabled=true", f"peerTLS.mode={mode}")
         gate.settled(3)
-        asked = gate.ctl("leader", "transfer")
-        if ("requires TLS" in asked.stderr) != (mode == "require"):
-            raise Failed(f"with {mode}, a tool without a certificate is told: {asked.stdout}{asked.stderr}")
+        transfer = gate.ctl("leader", "transfer")
+        if ("requires TLS" in transfer.stderr) != (mode == "require"):
+            raise Failed(f"with {mode}, ctl without a certificate prints: {transfer.stdout}{transfer.stderr}")
         run_once(gate, f"{RELEASE}-pushgateway-backup")
     gate.upgrade("peerTLS.enabled=false")
-    return f"plain again after {gate.settled(3)}"
+    return f"plaintext again after {gate.settled(3)}"
 
 
 def secured(gate: Gate, load: Load) -> str:
-    """A second release with everything on: clients, test, backup, cleanup, and the hook of fewer replicas."""
+    """A second release with all security features: clients, Helm test, backup, clean-up and scale-down hook."""
     values = f"--values={gate.chart}/ci/security-values.yaml"
     jobs = "--set=backup.enabled=true", f"--set=backup.existingClaim={BACKUPS}-{SECOND}", "--set=cleanup.enabled=true"
-    release = SECOND, gate.chart, "--wait", f"--timeout={PATIENCE_SECONDS}s", values, *jobs
+    release = SECOND, gate.chart, "--wait", f"--timeout={TIMEOUT_SECONDS}s", values, *jobs
     gate.make_claim(f"{BACKUPS}-{SECOND}")
     try:
         run("helm", "install", *release)
@@ -48,15 +48,15 @@ def secured(gate: Gate, load: Load) -> str:
             before = [_secret(gate, name) for name in ("web-tls", "peer-tls", "tools")]
             run("helm", "upgrade", *release, "--set=replicaCount=1")
             if [_secret(gate, name) for name in ("web-tls", "peer-tls", "tools")] != before:
-                raise Failed("the upgrade has made other certificates or credentials")
-            # Without rules there are only the passwords of the community's chart.
+                raise Failed("the upgrade regenerated certificates or credentials")
+            # Without rules, only the community chart's basic auth users remain.
             run("helm", "upgrade", *release, "--set=replicaCount=1", "--set=auth=null")
-            until(lambda: client.lacks("200", "/metrics/job/other", *USER, "--data-binary", "a 1\n"))
+            until(lambda: client.status_error("200", "/metrics/job/other", *USER, "--data-binary", "a 1\n"))
             run("helm", "test", SECOND)
     finally:
         run("helm", "uninstall", SECOND)
         run("kubectl", "delete", "pods,persistentvolumeclaims", f"--selector=app.kubernetes.io/instance={SECOND}")
-    return "all got in who should, and nobody else"
+    return "only authorized clients were accepted"
 
 
 def _secret(gate: Gate, name: str) -> dict[str, str]:
@@ -64,7 +64,7 @@ def _secret(gate: Gate, name: str) -> dict[str, str]:
 
 
 class Client:
-    """curl at the Service, with the CA and the client certificate of the first installation."""
+    """Runs curl against the Service, with the CA and client certificate from the initial install."""
 
     def __init__(self, gate: Gate, folder: Path):
         for name, text in _secret(gate, "client-tls").items():
@@ -73,28 +73,28 @@ class Client:
         self._folder = folder
         self._address = gate.get("service", NAME)["spec"]["clusterIP"]
 
-    def ask(self, path: str, *options: str, shows: str = "--cert tls.crt --key tls.key") -> str:
-        """The body, and the status after it: 000 where there is none."""
+    def request(self, path: str, *options: str, tls: str = "--cert tls.crt --key tls.key") -> str:
+        """The response body followed by the status code, which is 000 without a response."""
         where = "--noproxy", "*", "--resolve", f"gate.example:9091:{self._address}", f"https://gate.example:9091{path}"
-        command = ["curl", "-sm10", "-w%{http_code}", "--cacert", "ca.crt", *shows.split(), *options, *where]
+        command = ["curl", "-sm10", "-w%{http_code}", "--cacert", "ca.crt", *tls.split(), *options, *where]
         return subprocess.run(command, cwd=self._folder, capture_output=True, text=True, check=False).stdout
 
-    def lacks(self, status: str, path: str, *options: str) -> str:
-        answer = self.ask(path, *options)
-        return "" if answer.endswith(status) else f"{path} is not answered {status}, but {answer[-300:]}"
+    def status_error(self, status: str, path: str, *options: str) -> str:
+        response = self.request(path, *options)
+        return "" if response.endswith(status) else f"{path}: expected status {status}, got {response[-300:]}"
 
 
 def _use(client: Client) -> None:
-    until(lambda: client.lacks("200", "/metrics", *client.monitor))
+    until(lambda: client.status_error("200", "/metrics", *client.monitor))
     cases = ("200", "load", USER), ("200", "brief", USER), ("403", "other", USER), ("403", "load", client.monitor)
-    for status, job, who in (*cases, ("401", "load", ("--user", "batch:wrong"))):
-        if why := client.lacks(status, f"/metrics/job/{job}", *who, "--data-binary", "a 1\n"):
+    for status, job, credentials in (*cases, ("401", "load", ("--user", "batch:wrong"))):
+        if why := client.status_error(status, f"/metrics/job/{job}", *credentials, "--data-binary", "a 1\n"):
             raise Failed(why)
-    if client.ask("/metrics", *USER, shows="") != "000":
-        raise Failed("a client without a certificate is answered")
+    if client.request("/metrics", *USER, tls="") != "000":
+        raise Failed("a client without a certificate got a response")
 
     def unexpired() -> str:
-        scrape = client.ask("/metrics", *client.monitor)
+        scrape = client.request("/metrics", *client.monitor)
         return "" if 'job="load"' in scrape and 'job="brief"' not in scrape else f"only load should be in {scrape}"
 
     until(unexpired)

@@ -1,4 +1,4 @@
-"""Another number of replicas, by `helm upgrade`, and another size of their volumes, whose content stays."""
+"""Scaling and volume resizing with `helm upgrade`, without data loss."""
 
 import time
 
@@ -7,35 +7,35 @@ from stories.load import Load
 
 
 def scale_down(gate: Gate, load: Load) -> str:
-    """From 3 replicas to 5, 3, 1, 3, 5 and 3, with the volumes that are left from before."""
-    return _through(gate, 5, 3, 1, 3, 5, 3)
+    """From 3 replicas to 5, 3, 1, 3, 5 and 3, reusing the volumes of removed replicas."""
+    return _scale_through(gate, 5, 3, 1, 3, 5, 3)
 
 
 def scale_to_one(gate: Gate, load: Load) -> str:
-    """To a single replica, which does not lead before, and back to 3."""
+    """Down to a single replica that was not the leader, and back to 3."""
     name = f"{gate.set()['metadata']['name']}-1"
-    if gate.leader() != name and (asked := gate.ctl("leader", "transfer", name)).returncode:
-        raise Failed(f"ctl leader transfer: {asked.stderr}")
-    return _through(gate, 1, 3)
+    if gate.leader() != name and (transfer := gate.ctl("leader", "transfer", name)).returncode:
+        raise Failed(f"ctl leader transfer: {transfer.stderr}")
+    return _scale_through(gate, 1, 3)
 
 
 def larger_volumes(gate: Gate, load: Load) -> str:
-    """Larger volumes from now on, by a StatefulSet that is made anew while its pods run on."""
+    """The volume size is raised by recreating the StatefulSet while its pods keep running."""
     name = gate.set()["metadata"]["name"]
     before = {pod["metadata"]["uid"] for pod in gate.pods().values()}
     run("kubectl", "delete", "statefulset", name, "--cascade=orphan")
     gate.upgrade("persistentVolume.size=3Gi")
-    whole = gate.settled(3)
+    elapsed = gate.settled(3)
     if {pod["metadata"]["uid"] for pod in gate.pods().values()} != before:
         raise Failed("pods were replaced")
-    return f"whole after {whole}"
+    return f"healthy after {elapsed}"
 
 
-def _through(gate: Gate, *sizes: int) -> str:
-    taken = []
+def _scale_through(gate: Gate, *sizes: int) -> str:
+    timings = []
     for size in sizes:
-        begun = time.monotonic()
+        start = time.monotonic()
         gate.upgrade(f"replicaCount={size}")
         gate.settled(size)
-        taken.append(f"{size} after {time.monotonic() - begun:.0f} s")
-    return ", ".join(taken)
+        timings.append(f"{size} after {time.monotonic() - start:.0f} s")
+    return ", ".join(timings)

@@ -1,4 +1,4 @@
-"""The checks must reject what is wrong: here they meet gateways and clusters with one flaw each."""
+"""Self-tests: the checks must detect fake gateways and clusters with one defect each."""
 
 import http.server
 import threading
@@ -6,14 +6,14 @@ import time
 import unittest
 from typing import Any
 
-from stories.gate import members_lack
+from stories.gate import membership_error
 from stories.load import Load
 
 EVERY = 5
 
 
 class Gateway(http.server.ThreadingHTTPServer):
-    """Keeps what is pushed, but for its flaw, which it shows now and then."""
+    """A fake gateway that stores pushes, but intermittently shows the defect `flaw`."""
 
     daemon_threads = True
 
@@ -40,19 +40,19 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.close_connection = True
             return
         if self._flawed("refuses"):
-            self._answer(503, "no quorum")
+            self._respond(503, "no quorum")
             return
         self.server.before = dict(self.server.stored)
         if not self._flawed("forgets"):
             self.server.stored[place] = number
-        self._answer(200, "")
+        self._respond(200, "")
 
     def do_GET(self) -> None:
         shown = self.server.before if self.server.flaw == "shows old things" else self.server.stored
         lines = (f'pushed{{instance="",job="load",place="{place}"}} {number}' for place, number in dict(shown).items())
-        self._answer(200, "\n".join(lines))
+        self._respond(200, "\n".join(lines))
 
-    def _answer(self, status: int, text: str) -> None:
+    def _respond(self, status: int, text: str) -> None:
         body = text.encode()
         self.send_response(status)
         self.send_header("Content-Length", str(len(body)))
@@ -63,8 +63,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         pass
 
 
-def seen(flaw: str) -> Load:
-    """What the clients say of such a gateway."""
+def run_load(flaw: str) -> Load:
+    """Runs the load against a gateway with this defect."""
     gateway = Gateway(flaw)
     threading.Thread(target=gateway.serve_forever, daemon=True).start()
     with Load("127.0.0.1", gateway.server_port) as load:
@@ -78,19 +78,19 @@ def seen(flaw: str) -> Load:
 
 class LoadTest(unittest.TestCase):
     def test_a_good_gateway_has_no_faults(self) -> None:
-        load = seen("none")
+        load = run_load("none")
         self.assertEqual(load.faults, [])
         self.assertGreaterEqual(load.counts["read"], EVERY)
 
     def test_flaws_are_noticed(self) -> None:
         for flaw, word in {
-            "forgets": "an old answer",
-            "shows old things": "an old answer",
+            "forgets": "stale response",
+            "shows old things": "stale response",
             "refuses": "503",
             "hangs up": "RemoteDisconnected",
         }.items():
             with self.subTest(flaw):
-                self.assertIn(word, " ".join(seen(flaw).faults))
+                self.assertIn(word, " ".join(run_load(flaw).faults))
 
 
 class MembersTest(unittest.TestCase):
@@ -100,7 +100,7 @@ class MembersTest(unittest.TestCase):
 
         pods = ["a", "b", "c"]
         good = [member("c"), member("a"), member("b")]
-        self.assertEqual(members_lack(good, pods), "")
+        self.assertEqual(membership_error(good, pods), "")
         for wrong in (
             good[:2],
             [*good, member("d", reachable=False)],
@@ -109,4 +109,4 @@ class MembersTest(unittest.TestCase):
             [*good[:2], member("b", reachable=False)],
             [*good[:2], member("a")],
         ):
-            self.assertNotEqual(members_lack(wrong, pods), "", wrong)
+            self.assertNotEqual(membership_error(wrong, pods), "", wrong)

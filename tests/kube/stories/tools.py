@@ -1,4 +1,4 @@
-"""What the chart brings beside the replicas."""
+"""The chart's tool pods: Helm test, backup and restore."""
 
 import time
 import urllib.request
@@ -16,7 +16,7 @@ def helm_test(gate: Gate, load: Load) -> str:
 
 
 def backup(gate: Gate, load: Load) -> str:
-    """The backup's job runs once; a second release that is made of its file has every push from before."""
+    """The backup job runs once; a second release restored from its file has every earlier push."""
     expected = dict(load.acknowledged)
     run_once(gate, f"{RELEASE}-pushgateway-backup")
     files = list(gate.disk(BACKUPS).rglob("*.snapshot"))
@@ -28,7 +28,7 @@ def backup(gate: Gate, load: Load) -> str:
 
 
 def run_once(gate: Gate, cron_job: str) -> None:
-    """Runs its job now, which must succeed."""
+    """Runs a CronJob's job immediately, and waits for it to succeed."""
     template = gate.get("cronjob", cron_job)["spec"]["jobTemplate"]
     name = f"{cron_job}-{time.time():.0f}"
     create({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": name}, "spec": template["spec"]})
@@ -39,27 +39,27 @@ def _unfinished(gate: Gate, name: str) -> str:
     status = gate.get("job", name)["status"]
     if status.get("failed"):
         raise Failed(f"{name} failed: {run('kubectl', 'logs', f'job/{name}')}")
-    return "" if status.get("succeeded") else f"{name} has not ended"
+    return "" if status.get("succeeded") else f"{name} has not finished"
 
 
 def _restored(gate: Gate) -> str:
-    """What a replica shows that the chart makes of the newest backup."""
+    """Restores the newest backup into a second release, and returns its scrape."""
     try:
         settings = ("replicaCount=1", "image.repository=quorumgate", f"restore.existingClaim={BACKUPS}")
         gate.install(*settings, release=SECOND)
         service = gate.get("service", f"{SECOND}-pushgateway")["spec"]
         url = f"http://{service['clusterIP']}:{service['ports'][0]['port']}/metrics"
-        until(lambda: _answer(url)[1])
-        return _answer(url)[0]
+        until(lambda: _fetch(url)[1])
+        return _fetch(url)[0]
     finally:
         run("helm", "uninstall", SECOND)
         run("kubectl", "delete", "persistentvolumeclaims", f"--selector=app.kubernetes.io/instance={SECOND}")
 
 
-def _answer(url: str) -> tuple[str, str]:
-    """The body of an answer, or why there is none."""
+def _fetch(url: str) -> tuple[str, str]:
+    """Returns (response body, "") on success, or ("", error)."""
     try:
-        with urllib.request.urlopen(url, timeout=10) as answer:
-            return answer.read().decode(), ""
+        with urllib.request.urlopen(url, timeout=10) as response:
+            return response.read().decode(), ""
     except OSError as error:
         return "", f"{url}: {error}"

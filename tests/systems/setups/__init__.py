@@ -1,1 +1,1 @@
-"""A module for each page of docs/setups/; its `follow` yields what it has proven, step by step."""
+"""One module per page of docs/setups/. Its `follow` yields a description of each step that passed."""

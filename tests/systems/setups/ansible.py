@@ -4,7 +4,7 @@ import json
 from collections.abc import Iterator
 
 import ingress
-from place import Place
+from place import Gateway
 from replicas import eventually
 from shell import has, refused, same, sh
 from stack import Stack
@@ -24,66 +24,66 @@ def play(arguments: str = "") -> str:
     return sh(MAKE, ANSIBLE_ARGS=arguments)
 
 
-def follow(place: Place) -> Iterator[str]:
+def follow(gateway: Gateway) -> Iterator[str]:
     refused(MAKE, "has a scrapeConfigSelector")
-    stack = Stack(place, release="any-stack")
+    stack = Stack(gateway, release="any-stack")
     sh("mkdir namesake && printf 'apiVersion: v2\\nname: pushgateway\\nversion: 0.3.0\\n' > namesake/Chart.yaml")
-    sh(f"helm install {place.name} namesake --namespace monitoring")
+    sh(f"helm install {gateway.name} namesake --namespace monitoring")
     has(play("-e addon_pushgateway=false"), "changed=0")
-    sh(f"helm uninstall {place.name} --namespace monitoring")
-    place.install_original(place.name)
+    sh(f"helm uninstall {gateway.name} --namespace monitoring")
+    gateway.install_pushgateway(gateway.name)
     refused(MAKE, "cannot be upgraded")
     has(play("-e addon_pushgateway=false"), "changed=0")
-    yield "the role asks for the stack, and leaves the old release alone"
+    yield "the role requires the Prometheus stack, and leaves the old release alone"
 
-    place.type("What you type")
-    place.await_whole()
+    gateway.type("What you type")
+    gateway.await_healthy()
     has(play(), "changed=0")
     has(play("--check -e pushgateway_replicas=5"), "changed=1")
     refused(f"{MAKE} ANSIBLE_ARGS='-e pushgateway_replicas=2'", "1, 3, 5 or 7")
-    same(len(json.loads(sh(f"helm history {place.name} --namespace monitoring --output json"))), 1)
-    same(place.get("pvc,ingresses")["items"], [])
-    yield "installed; a second run, a check and a wrong number change nothing"
+    same(len(json.loads(sh(f"helm history {gateway.name} --namespace monitoring --output json"))), 1)
+    same(gateway.get("pvc,ingresses")["items"], [])
+    yield "installed; a second run, a dry run and an invalid replica count change nothing"
 
-    place.run_jobs()
-    place.kill_leader()
-    prometheus = Prometheus(place, stack.scrapes(), stack.rule_groups())
+    gateway.run_jobs()
+    gateway.kill_leader()
+    prometheus = Prometheus(gateway, stack.scrapes(), stack.rule_groups())
     prometheus.shows(PUSHED)
-    yield "Prometheus has every push, after the leader was killed and lost its folder"
+    yield "Prometheus has every push, after the leader was killed and lost its data directory"
 
     alerts, queries = prometheus.fire_alerts(), prometheus.draw_dashboards("1", {"Jobs": [4]})
     assert "BatchJobMissing" in alerts
-    same(place.status_of(f"-X DELETE {URL}/metrics/job/my-batch-job"), 202)
+    same(gateway.status_of(f"-X DELETE {URL}/metrics/job/my-batch-job"), 202)
     prometheus.shows({"my_job_duration_seconds": [], "rows_copied": [7]})
     yield f"{len(alerts)} alerts fire, {len(queries)} queries run, a group is deleted"
 
-    yield from other_variables(place)
+    yield from other_variables(gateway)
 
-    with place.way_back():
+    with gateway.rollback():
         has(play("-e addon_pushgateway=false"), "changed=0")
-        place.install_original(place.name)
-    yield "the role removes it, and the original is back"
+        gateway.install_pushgateway(gateway.name)
+    yield "the role removes it, and the Pushgateway is back"
 
 
-def other_variables(place: Place) -> Iterator[str]:
-    stored = place.scrape()
-    ingress.start(place)
-    ingress.lead_here(place, "pushgateway.local")
+def other_variables(gateway: Gateway) -> Iterator[str]:
+    stored = gateway.scrape()
+    ingress.start(gateway)
+    ingress.add_host(gateway, "pushgateway.local")
     settings = "persistence_enabled=true", "persistence_size=3Gi", "ingress_enabled=true", "replicas=5"
     arguments = " ".join(f"-e pushgateway_{setting}" for setting in settings)
     play(arguments)
-    place.await_whole(5)
-    same([claim["status"]["capacity"]["storage"] for claim in place.get("pvc")["items"]], ["3Gi"] * 5)
-    eventually(lambda: same(place.in_pod("curl -fsS http://pushgateway.local/metrics"), stored))
+    gateway.await_healthy(5)
+    same([claim["status"]["capacity"]["storage"] for claim in gateway.get("pvc")["items"]], ["3Gi"] * 5)
+    eventually(lambda: same(gateway.in_pod("curl -fsS http://pushgateway.local/metrics"), stored))
     has(play(arguments), "changed=0")
-    yield "volumes, an ingress and two more replicas come without a loss"
+    yield "volumes, an ingress and two more replicas are added without data loss"
 
     play()
-    place.await_whole()
-    same(place.scrape(), stored)
-    yield "and go without one"
+    gateway.await_healthy()
+    same(gateway.scrape(), stored)
+    yield "they are removed again without data loss"
 
-    place.kubectl("delete pods --now --selector app.kubernetes.io/component=gateway")
-    place.await_whole()
-    assert "push_time_seconds" not in place.scrape()
-    yield "without volumes, it begins empty when all pods go at once"
+    gateway.kubectl("delete pods --now --selector app.kubernetes.io/component=gateway")
+    gateway.await_healthy()
+    assert "push_time_seconds" not in gateway.scrape()
+    yield "without volumes, the gateway starts empty after all pods are deleted at once"

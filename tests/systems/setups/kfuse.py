@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 import ingress
-from place import BEFORE, Place
+from place import BEFORE, Gateway
 from replicas import eventually
 from shell import same, sh
 from watching import Prometheus, static_scrape
@@ -19,31 +19,31 @@ PUSHED: dict[str, list[float]] = {
 }
 
 
-def follow(place: Place) -> Iterator[str]:
+def follow(gateway: Gateway) -> Iterator[str]:
     def from_outside(path: str, arguments: str = "") -> int:
-        return place.status_of(f"--cacert /ca.crt {arguments} https://{HOST}{path}")
+        return gateway.status_of(f"--cacert /ca.crt {arguments} https://{HOST}{path}")
 
-    ingress.start(place)
-    ingress.lead_here(place, HOST)
+    ingress.start(gateway)
+    ingress.add_host(gateway, HOST)
     sh(f"quorumgate ctl certs pki --server {HOST}")
-    place.trust("pki/ca.crt")
-    place.kubectl("create secret tls platform-tls --cert pki/server.crt --key pki/server.key")
-    place.install_original("kfuse")
-    same(place.status_of(r"--data-binary $'crlf 1\r\n' kfuse-pushgateway:9091/metrics/job/crlf"), 400)
-    place.type("What you type", HOST=HOST, TLS_SECRET="platform-tls", INGRESS_CLASS=ingress.CLASS, **PLATFORM)
-    place.await_whole()
+    gateway.trust("pki/ca.crt")
+    gateway.kubectl("create secret tls platform-tls --cert pki/server.crt --key pki/server.key")
+    gateway.install_pushgateway("kfuse")
+    same(gateway.status_of(r"--data-binary $'crlf 1\r\n' kfuse-pushgateway:9091/metrics/job/crlf"), 400)
+    gateway.type("What you type", HOST=HOST, TLS_SECRET="platform-tls", INGRESS_CLASS=ingress.CLASS, **PLATFORM)
+    gateway.await_healthy()
     eventually(lambda: same(from_outside("/metrics/job/cr", r"--data-binary $'a 1\rb 2\r'"), 400))
     same([from_outside(path) for path in ("/", "/metrics", "/api/v1/metrics")], [404] * 3)
-    yield "it has the bundled one's name, and the ingress passes the paths of groups only"
+    yield "the gateway has the bundled Pushgateway's name, and the ingress passes only group paths"
 
-    place.run_jobs(f"export HOST={HOST} CURL_CA_BUNDLE=/ca.crt SSL_CERT_FILE=/ca.crt")
-    place.kill_leader()
-    prometheus = Prometheus(place, static_scrape("kfuse-pushgateway.kfuse.svc:9091"))
+    gateway.run_jobs(f"export HOST={HOST} CURL_CA_BUNDLE=/ca.crt SSL_CERT_FILE=/ca.crt")
+    gateway.kill_leader()
+    prometheus = Prometheus(gateway, static_scrape("kfuse-pushgateway.kfuse.svc:9091"))
     prometheus.shows(PUSHED)
     eventually(lambda: same(from_outside("/metrics/job/some_job", "-X DELETE"), 202))
     prometheus.shows({"some_metric": [], "another_metric": [2.5]})
-    yield "indented, CRLF and unended bodies come in by TLS and outlive the leader; a group is deleted"
+    yield "indented, CRLF and unterminated bodies are accepted over TLS and survive a failover; a group is deleted"
 
-    with place.way_back(**PLATFORM):
-        place.original_serves()
-    yield "nothing is left, and the bundled one is back"
+    with gateway.rollback(**PLATFORM):
+        gateway.await_pushgateway()
+    yield "nothing is left, and the bundled Pushgateway is back"

@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterator
 
 import files
-from place import Place
+from place import Gateway
 from replicas import eventually
 from shell import apply, has, same, sh
 from stack import Stack
@@ -21,21 +21,21 @@ RAISED = {"BatchJobFailure": "log-cleanup", "BatchJobDurationHigh": "data-proces
 PANELS: dict[str, list[float]] = {"Jobs": [3], "Mean duration": [220], "Error rate": [0.5], "Failed jobs": [0]}
 
 
-def follow(place: Place) -> Iterator[str]:
-    stack = Stack(place, release="kube-prometheus")
-    place.apply_original(port=80)
-    place.type("What you type")
-    place.type("With manifests")
-    place.await_whole()
+def follow(gateway: Gateway) -> Iterator[str]:
+    stack = Stack(gateway, release="kube-prometheus")
+    gateway.apply_pushgateway(port=80)
+    gateway.type("What you type")
+    gateway.type("With manifests")
+    gateway.await_healthy()
     generations = "get statefulsets,cronjobs,prometheus-operator -l app=pushgateway -o 'jsonpath={..generation}'"
-    place.type("Or with jsonnet")
-    same(place.kubectl(generations), "1 1 1 1 1")
-    yield "the manifests take the original's place, and the jsonnet changes nothing of them"
+    gateway.type("Or with jsonnet")
+    same(gateway.kubectl(generations), "1 1 1 1 1")
+    yield "the manifests replace the Pushgateway, and applying the jsonnet changes nothing"
 
-    eventually(lambda: same(place.scrape(80), place.scrape(9091)))
-    place.run_jobs()
-    place.kill_leader()
-    prometheus = Prometheus(place, stack.scrapes(), stack.rule_groups())
+    eventually(lambda: same(gateway.scrape(80), gateway.scrape(9091)))
+    gateway.run_jobs()
+    gateway.kill_leader()
+    prometheus = Prometheus(gateway, stack.scrapes(), stack.rule_groups())
     prometheus.shows(PUSHED)
     yield "Prometheus has every push to ports 80 and 9091, after the leader was killed"
 
@@ -44,40 +44,40 @@ def follow(place: Place) -> Iterator[str]:
     prometheus.shows({f"group({query})": [1] for query in queries if "batch_job_" in query})
     yield f"{len(alerts)} alerts fire, {len(queries)} queries run"
 
-    same(place.status_of("-X DELETE http://pushgateway:9091/metrics/job/log-cleanup"), 202)
+    same(gateway.status_of("-X DELETE http://pushgateway:9091/metrics/job/log-cleanup"), 202)
     prometheus.shows({"runs": [], "batch_job_files_deleted": [31]})
-    same(place.status_of("-X DELETE http://pushgateway:9091/metrics/job/log-cleanup/instance/jobs"), 202)
-    has(place.type("What changes"), "backup_bytes")
+    same(gateway.status_of("-X DELETE http://pushgateway:9091/metrics/job/log-cleanup/instance/jobs"), 202)
+    has(gateway.type("What changes"), "backup_bytes")
     prometheus.shows({"batch_job_files_deleted": [], "backup_bytes": [], "batch_job_success": [1]})
     yield "a job's group, an instance's group and all groups of a job are deleted"
 
-    run_now(place, "cleanup")
-    has(place.scrape(), "data-processing")
-    run_now(place, "cleanup", week="1s")
+    run_now(gateway, "cleanup")
+    has(gateway.scrape(), "data-processing")
+    run_now(gateway, "cleanup", week="1s")
     prometheus.shows({"push_time_seconds": [], "up": [1] * 4})
-    yield "the clean-up spares what is younger than its limit, and deletes what is older"
+    yield "the clean-up keeps groups younger than its limit, and deletes older ones"
 
-    yield from secured(place, stack)
+    yield from secured(gateway, stack)
 
-    with place.way_back():
-        place.apply_original(port=80)
-    yield "nothing is left, and the original is back"
+    with gateway.rollback():
+        gateway.apply_pushgateway(port=80)
+    yield "nothing is left, and the Pushgateway is back"
 
 
-def secured(place: Place, stack: Stack) -> Iterator[str]:
+def secured(gateway: Gateway, stack: Stack) -> Iterator[str]:
     url = "https://pushgateway:9091/metrics/job"
-    same(place.status_of("-d 'runs 1' http://pushgateway:9091/metrics/job/plain"), 200)
-    place.type("Security")
+    same(gateway.status_of("-d 'runs 1' http://pushgateway:9091/metrics/job/plain"), 200)
+    gateway.type("Security")
     files.equal()
-    place.type("With manifests")
-    place.trust("secrets/ca.crt")
-    place.access = f"--proto-default https --cacert /ca.crt --user 'batch:{sh('cat secrets/password')}'"
-    place.await_whole()
-    same(place.status_of(f"--cacert /ca.crt -d 'runs 2' {url}/stranger"), 401)
-    same(place.status_of(f"{place.access} -d 'runs 3' {url}/known"), 200)
-    Prometheus(place, stack.scrapes()).shows({"runs": [1, 3], "up": [1] * 4})
-    same(place.status_of(f"{place.access} -X DELETE {url}/known"), 202)
-    yield "with TLS and a password it has what it had, refuses strangers, and is scraped"
+    gateway.type("With manifests")
+    gateway.trust("secrets/ca.crt")
+    gateway.access = f"--proto-default https --cacert /ca.crt --user 'batch:{sh('cat secrets/password')}'"
+    gateway.await_healthy()
+    same(gateway.status_of(f"--cacert /ca.crt -d 'runs 2' {url}/stranger"), 401)
+    same(gateway.status_of(f"{gateway.access} -d 'runs 3' {url}/known"), 200)
+    Prometheus(gateway, stack.scrapes()).shows({"runs": [1, 3], "up": [1] * 4})
+    same(gateway.status_of(f"{gateway.access} -X DELETE {url}/known"), 202)
+    yield "with TLS and a password the gateway keeps its data, rejects anonymous clients, and is scraped"
 
     def audited() -> set[tuple[str, int, str]]:
         log = sh("make -f make/ops/pushgateway.mk pushgateway-logs LOGS_ARGS=--tail=-1")
@@ -86,21 +86,21 @@ def secured(place: Place, stack: Stack) -> Iterator[str]:
 
     wanted = {("push", 401, "anonymous"), ("push", 200, "user:batch"), ("delete", 202, "user:batch")}
     eventually(lambda: same(audited(), wanted))
-    run_now(place, "backup")
-    folder = place.get(f"pv {place.get('pvc pushgateway-backup')['spec']['volumeName']}")["spec"]["hostPath"]["path"]
+    run_now(gateway, "backup")
+    folder = gateway.get(f"pv {gateway.get('pvc pushgateway-backup')['spec']['volumeName']}")["spec"]["hostPath"]["path"]
     has(sh(f"quorumgate ctl snapshot inspect {folder}/*.snapshot | tr -s ' '"), "groups 1\n")
-    run_now(place, "cleanup", week="1s")
-    assert "push_time_seconds" not in place.scrape()
-    place.access = ""
-    yield "the audit log has each push and delete; backup and clean-up are let in"
+    run_now(gateway, "cleanup", week="1s")
+    assert "push_time_seconds" not in gateway.scrape()
+    gateway.access = ""
+    yield "the audit log has each push and delete; backup and clean-up can authenticate"
 
 
-def run_now(place: Place, cron_job: str, week: str = "7d") -> None:
-    """Runs the job of a CronJob, with another time in the place of seven days."""
-    spec = place.get(f"cronjob pushgateway-{cron_job}")["spec"]["jobTemplate"]["spec"]
+def run_now(gateway: Gateway, cron_job: str, week: str = "7d") -> None:
+    """Runs a CronJob's job immediately, with `week` instead of the argument 7d."""
+    spec = gateway.get(f"cronjob pushgateway-{cron_job}")["spec"]["jobTemplate"]["spec"]
     (container,) = spec["template"]["spec"]["containers"]
     container["args"] = [week if word == "7d" else word for word in container["args"]]
-    about = {"name": cron_job, "namespace": place.namespace}
-    apply({"apiVersion": "batch/v1", "kind": "Job", "metadata": about, "spec": spec})
-    eventually(lambda: same(place.get(f"job {cron_job}")["status"].get("succeeded"), 1))
-    place.kubectl(f"delete job {cron_job}")
+    metadata = {"name": cron_job, "namespace": gateway.namespace}
+    apply({"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": spec})
+    eventually(lambda: same(gateway.get(f"job {cron_job}")["status"].get("succeeded"), 1))
+    gateway.kubectl(f"delete job {cron_job}")

@@ -1,4 +1,4 @@
 apiVersion: v2
 name: before
-description: The original Pushgateway, for the charts and manifests that people come from
+description: The Pushgateway, as deployed by the charts and manifests that users migrate from
 version: 1.0.0
