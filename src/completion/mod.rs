@@ -1,5 +1,4 @@
-//! `quorumgate completion SHELL`: a script by which a shell completes commands and flags, made from the
-//! tables that they are read by.
+//! `quorumgate completion SHELL`: generates a shell completion script from the flag tables.
 
 use std::ffi::{OsStr, OsString};
 
@@ -13,8 +12,7 @@ use crate::{cli, drill};
 const HELP: &str = "\
 usage: quorumgate completion SHELL
 
-Print a script by which bash, zsh, fish, elvish or powershell completes commands
-and flags.
+Print a completion script for bash, zsh, fish, elvish or powershell.
 
 Examples:
   source <(quorumgate completion bash)
@@ -22,14 +20,14 @@ Examples:
   quorumgate completion fish > ~/.config/fish/completions/quorumgate.fish
 ";
 
-/// Whether the first argument asks for a script.
+/// Whether the first argument is the `completion` subcommand.
 pub fn is_command(first: &OsStr) -> bool {
     first == "completion"
 }
 
-/// The script for the shell that the arguments name; exit code 2 for bad usage.
+/// Generates the script for the shell named in `args`. Exit code 2 means bad usage.
 pub fn run(args: impl Iterator<Item = OsString>) -> Answer {
-    match text(args) {
+    match generate(args) {
         Ok(out) => Answer { out, ..Answer::default() },
         Err(why) => {
             let err = format!("quorumgate: error: {why}, try quorumgate completion --help\n");
@@ -38,7 +36,7 @@ pub fn run(args: impl Iterator<Item = OsString>) -> Answer {
     }
 }
 
-fn text(args: impl Iterator<Item = OsString>) -> Result<String, String> {
+fn generate(args: impl Iterator<Item = OsString>) -> Result<String, String> {
     let Split { words, help, .. } = flags::split::<()>(args, &[])?;
     if help {
         return Ok(HELP.to_owned());
@@ -48,18 +46,19 @@ fn text(args: impl Iterator<Item = OsString>) -> Result<String, String> {
     };
     let shell: Shell = shell.parse().map_err(|_| format!("unknown shell {shell:?}"))?;
     let mut script = Vec::new();
-    clap_complete::generate(shell, &mut program(), "quorumgate", &mut script);
+    clap_complete::generate(shell, &mut root_command(), "quorumgate", &mut script);
     Ok(String::from_utf8_lossy(&script).into_owned())
 }
 
-fn program() -> Command {
-    let of_server = cli::all_flags().chain([("version", "Show the version", true)]);
-    let of_server = of_server.map(|(name, help, is_switch)| {
+/// The `clap` description of all commands and flags; used only for completion.
+fn root_command() -> Command {
+    let server_flags = cli::all_flags().chain([("version", "Show the version", true)]);
+    let server_flags = server_flags.map(|(name, help, is_switch)| {
         let action = if is_switch { ArgAction::SetTrue } else { ArgAction::Append };
         Arg::new(name).long(name).help(first_sentence(help)).action(action)
     });
     let completion = flags::command("completion")
-        .about("Have a shell complete commands and flags")
+        .about("Print a shell completion script")
         .arg(Arg::new("SHELL").value_parser(value_parser!(Shell)));
-    tree::tree().args(of_server).subcommands([drill::command(), completion])
+    tree::tree().args(server_flags).subcommands([drill::command(), completion])
 }

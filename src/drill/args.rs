@@ -1,4 +1,4 @@
-//! The command line of the drill, read by one table of flags.
+//! Parses and validates the command line of `quorumgate drill`.
 
 use std::ffi::OsString;
 use std::time::Duration;
@@ -12,16 +12,16 @@ use crate::ctl::endpoint::Endpoint;
 use crate::ctl::flags::{self, Flag, Split};
 use crate::ctl::{Environment, one_line};
 
-/// What the command line asks for.
+/// What the command line requests: the help text, or a drill.
 #[derive(Debug)]
 pub(super) enum Asked {
     Help(String),
     Run(Box<Settings>),
 }
 
-const ENDPOINT: &str = "localhost:9091";
+const DEFAULT_ENDPOINT: &str = "localhost:9091";
 
-/// The drill as shells complete it.
+/// The `clap` description of `drill`, for shell completion.
 pub(crate) fn command() -> clap::Command {
     let faults = Fault::LOCAL.into_iter().chain([Fault::Manual]).map(Fault::name).chain(["all"]);
     flags::command("drill")
@@ -32,7 +32,7 @@ pub(crate) fn command() -> clap::Command {
         .mut_arg("--fault", |arg| arg.value_parser(faults.collect::<Vec<_>>()))
 }
 
-/// Reads the command line, the first word of which is `drill`.
+/// Parses the command line, whose first word is `drill`.
 pub(super) fn parse(
     args: impl Iterator<Item = OsString>,
     environment: &Environment,
@@ -42,8 +42,8 @@ pub(super) fn parse(
     if help {
         return Ok(Asked::Help(help::text()));
     }
-    if let Some(surplus) = words.get(1) {
-        return Err(format!("unexpected {surplus:?}"));
+    if let Some(extra) = words.get(1) {
+        return Err(format!("unexpected {extra:?}"));
     }
     let mut settings = Settings {
         endpoints: Vec::new(),
@@ -77,25 +77,25 @@ pub(super) fn parse(
     if settings.local.is_none() && settings.endpoints.is_empty() {
         settings.endpoints = Endpoint::from_environment(environment)?;
     }
-    settings.complete()?;
+    settings.finalize()?;
     Ok(Asked::Run(Box::new(settings)))
 }
 
 impl Settings {
-    /// Fills in what follows from the rest, and refuses what does not go together.
-    fn complete(&mut self) -> Result<(), String> {
+    /// Fills in defaults that depend on other flags, and rejects conflicting flags.
+    fn finalize(&mut self) -> Result<(), String> {
         if self.local.is_some() && !self.endpoints.is_empty() {
-            return Err("either --local or --endpoint: local replicas have their own".to_owned());
+            return Err("use either --local or --endpoint, not both".to_owned());
         }
         if self.local.is_some() && self.credentials != Credentials::default() {
             return Err("credentials are for a live cluster, not for --local".to_owned());
         }
         if self.local.is_none() && self.endpoints.is_empty() {
-            self.endpoints.push(Endpoint::parse(ENDPOINT)?);
+            self.endpoints.push(Endpoint::parse(DEFAULT_ENDPOINT)?);
         }
         if self.fault_command.is_some() {
             if self.faults.iter().any(|fault| *fault != Fault::Command) {
-                return Err("either --fault or --fault-command".to_owned());
+                return Err("use either --fault or --fault-command, not both".to_owned());
             }
             self.faults = vec![Fault::Command];
         }
@@ -104,12 +104,12 @@ impl Settings {
             self.faults.push(default);
         }
         self.check_faults()?;
-        // Each push has a group of its own, and its value tells the round, too.
+        // Each push needs its own group number, which must fit into the round's range of values.
         let seconds = (self.duration + self.wait * 2).as_secs();
         if seconds.saturating_mul(self.load.rate.into()) > GROUPS_MAX {
             return Err(format!(
-                "--rate times --duration and twice --wait makes more than {GROUPS_MAX} pushes in a \
-                 round: lower one of them"
+                "--rate x (--duration + 2 x --wait) exceeds {GROUPS_MAX} pushes per round: \
+                 lower one of them"
             ));
         }
         Ok(())
@@ -120,7 +120,7 @@ impl Settings {
             let name = fault.name();
             if fault.needs_local() && self.local.is_none() {
                 return Err(format!(
-                    "--fault {name} is for --local; use --fault-command or --fault manual here"
+                    "--fault {name} needs --local; otherwise use --fault-command or --fault manual"
                 ));
             }
             if fault.is_foreign() && self.local.is_some() {
@@ -137,12 +137,12 @@ impl Settings {
             return Err("--may-go-unnoticed needs --fault-command".to_owned());
         }
         if self.local.is_none() && !self.replica_flags.is_empty() {
-            return Err("--replica-flag is for --local".to_owned());
+            return Err("--replica-flag needs --local".to_owned());
         }
         Ok(())
     }
 
-    /// What the endpoints are called.
+    /// `local` or `live`: the kind of cluster, as named in the report.
     pub(super) fn kind(&self) -> &'static str {
         if self.local.is_some() { "local" } else { "live" }
     }

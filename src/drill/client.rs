@@ -1,4 +1,4 @@
-//! What a drill pushes and scrapes.
+//! The push and scrape requests of a drill.
 
 use http::{HeaderMap, Method, StatusCode};
 use tokio::time::Instant;
@@ -7,12 +7,12 @@ use super::record::{Outcome, Shown};
 use crate::api::error::{Effect, ErrorHeader};
 use crate::ctl::client::{Client, RequestError, Response};
 
-/// The job of all groups of all drills.
+/// The `job` label of every group that a drill pushes.
 pub(super) const JOB: &str = "quorumgate_drill";
 const METRIC: &str = "quorumgate_drill_push";
 
 impl Client {
-    /// Pushes a value to a group; how it ended, and if not well, why.
+    /// Pushes a value to a group. Returns the outcome and, unless acknowledged, the error.
     pub(super) async fn push(
         &mut self,
         run: &str,
@@ -22,28 +22,28 @@ impl Client {
         let body = format!("# TYPE {METRIC} gauge\n{METRIC} {value}\n");
         let path = group_path(run, group);
         match self.exchange(Method::PUT, &path, &[], body, deadline).await {
-            Ok(answer) if answer.status.is_success() => (Outcome::Acknowledged, None),
-            Ok(answer) => (judged(answer.status, &answer.headers), Some(answer.summary())),
+            Ok(response) if response.status.is_success() => (Outcome::Acknowledged, None),
+            Ok(response) => (judged(response.status, &response.headers), Some(response.summary())),
             Err(RequestError::NotSent(why)) => (Outcome::Failed, Some(why)),
             Err(RequestError::Unanswered(why)) => (Outcome::Unknown, Some(why)),
         }
     }
 
-    /// Scrapes everything; only what is as new as any acknowledged push will do.
+    /// Scrapes all groups. The read is linearizable, so it must include every acknowledged push.
     pub(super) async fn scrape(&mut self, deadline: Instant) -> Result<Response, String> {
-        let answer = self.exchange(Method::GET, "/metrics", &[], "", deadline).await;
-        let answer = answer.map_err(|err| err.to_string())?;
-        if answer.status == StatusCode::OK { Ok(answer) } else { Err(answer.summary()) }
+        let response = self.exchange(Method::GET, "/metrics", &[], "", deadline).await;
+        let response = response.map_err(|err| err.to_string())?;
+        if response.status == StatusCode::OK { Ok(response) } else { Err(response.summary()) }
     }
 }
 
-/// The path of a group.
+/// The URL path for pushing to, or deleting, a group of this run.
 pub(super) fn group_path(run: &str, group: u64) -> String {
     format!("/metrics/job/{JOB}/run/{run}/push/{group}")
 }
 
-/// Whether a push with this error response failed for certain. A proxy or an older replica sends no
-/// error header; then only the status decides.
+/// Classifies an error response as `Failed` (definitely not applied) or `Unknown`. A proxy or an
+/// older replica sends no error header; then only the status decides.
 pub(super) fn judged(status: StatusCode, headers: &HeaderMap) -> Outcome {
     let has_failed = match ErrorHeader::read(headers) {
         Some(error) => error.effect == Effect::NotApplied,
@@ -52,23 +52,23 @@ pub(super) fn judged(status: StatusCode, headers: &HeaderMap) -> Outcome {
     if has_failed { Outcome::Failed } else { Outcome::Unknown }
 }
 
-/// What the groups of a run show in a scrape.
+/// Extracts the value of each of this run's groups from a scrape body.
 pub(super) fn shown(body: &[u8], run: &str) -> Shown {
-    let of_run = format!("run=\"{run}\"");
+    let run_label = format!("run=\"{run}\"");
     let lines = body.split(|byte| *byte == b'\n');
     let ours = lines.filter(|line| line.starts_with(METRIC.as_bytes()));
     let ours = ours.filter_map(|line| std::str::from_utf8(line).ok());
-    ours.filter(|line| line.contains(&of_run)).filter_map(group_and_value).collect()
+    ours.filter(|line| line.contains(&run_label)).filter_map(parse_sample).collect()
 }
 
-fn group_and_value(line: &str) -> Option<(u64, u64)> {
+fn parse_sample(line: &str) -> Option<(u64, u64)> {
     let (_, rest) = line.split_once(",push=\"")?;
     let (group, rest) = rest.split_once('"')?;
     let value: f64 = rest.rsplit_once(' ')?.1.parse().ok()?;
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
-        reason = "what was pushed is a whole number far below 2^53; all else becomes another one"
+        reason = "pushed values are integers far below 2^53, so they convert exactly"
     )]
     let value = value as u64;
     Some((group.parse().ok()?, value))

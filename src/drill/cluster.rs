@@ -1,4 +1,4 @@
-//! The cluster as its replicas tell: whether it is whole, who leads, and whether all have the same.
+//! Queries the cluster under test: is it healthy, which replica leads, are all replicas identical?
 
 use std::time::Duration;
 
@@ -11,107 +11,113 @@ use crate::ctl::digest::{Samples, Verdict};
 use crate::ctl::endpoint::Endpoint;
 use crate::ctl::table::or_dash;
 
-const PAUSE: Duration = Duration::from_millis(100);
-/// How long a replica may take to say how it is.
-const LOOK: Duration = Duration::from_secs(2);
-/// How long replicas that should be the same are looked at.
-const COMPARE: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Timeout of one status or readiness request.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long to retry when comparing the digests or scrapes of replicas.
+const COMPARE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A cluster in which nothing is amiss.
+/// A healthy cluster: all members are reachable, and all endpoints agree on leader and term.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Whole {
     pub(super) cluster_id: String,
     pub(super) leader: String,
-    /// Where the other replicas reach the leader.
+    /// The leader's peer address.
     pub(super) leader_address: String,
     pub(super) term: u64,
     pub(super) voters: usize,
-    /// Who answered at each endpoint.
+    /// The name of the replica behind each endpoint.
     pub(super) names: Vec<String>,
     pub(super) version: String,
 }
 
-/// What each endpoint says, or why it does not.
+/// Fetches the cluster status from each endpoint.
 pub(super) async fn look(endpoints: &[Endpoint]) -> Vec<Result<ClusterInfo, String>> {
-    let asking = endpoints.iter().map(|endpoint| async {
-        fetch(endpoint, CLUSTER_PATH, LOOK).await?.data().map_err(|failure| failure.to_string())
+    let requests = endpoints.iter().map(|endpoint| async {
+        fetch(endpoint, CLUSTER_PATH, STATUS_TIMEOUT)
+            .await?
+            .data()
+            .map_err(|failure| failure.to_string())
     });
-    join_all(asking).await
+    join_all(requests).await
 }
 
-/// Whether the replicas at all endpoints say that nothing is amiss; else, what is.
-pub(super) fn whole(told: &[Result<ClusterInfo, String>]) -> Result<Whole, String> {
+/// Checks that these statuses describe one healthy cluster; the error is the first problem found.
+pub(super) fn whole(statuses: &[Result<ClusterInfo, String>]) -> Result<Whole, String> {
     let mut found: Option<Whole> = None;
-    for told in told {
-        let told = told.as_ref().map_err(Clone::clone)?;
-        let name = or_dash(&told.replica);
-        if !told.healthy || told.leader.is_empty() {
-            let why = told.waits_for.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
-            return Err(format!("{name} says that the cluster is not healthy{why}"));
+    for info in statuses {
+        let info = info.as_ref().map_err(Clone::clone)?;
+        let name = or_dash(&info.replica);
+        if !info.healthy || info.leader.is_empty() {
+            let why = info.waits_for.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+            return Err(format!("{name} reports an unhealthy status{why}"));
         }
-        if let Some(down) = told.members.iter().find(|member| !member.reachable) {
-            return Err(format!("{} does not answer {name}", down.name));
+        if let Some(down) = info.members.iter().find(|member| !member.reachable) {
+            return Err(format!("{} is unreachable from {name}", down.name));
         }
-        let leader = told.members.iter().find(|member| member.name == told.leader);
-        let seen = Whole {
-            cluster_id: told.cluster_id.clone(),
+        let leader = info.members.iter().find(|member| member.name == info.leader);
+        let current = Whole {
+            cluster_id: info.cluster_id.clone(),
             leader_address: leader.map_or_else(String::new, |member| or_dash(&member.address)),
             version: leader.map_or_else(String::new, |member| or_dash(&member.version)),
-            leader: told.leader.clone(),
-            term: told.term,
-            voters: told.voter_count(),
+            leader: info.leader.clone(),
+            term: info.term,
+            voters: info.voter_count(),
             names: Vec::new(),
         };
-        let first = found.get_or_insert_with(|| seen.clone());
-        if first.cluster_id != seen.cluster_id {
+        let first = found.get_or_insert_with(|| current.clone());
+        if first.cluster_id != current.cluster_id {
             return Err("the endpoints belong to different clusters".to_owned());
         }
-        if (&first.leader, &first.term) != (&seen.leader, &seen.term) {
-            return Err(format!("{name} follows {}, others {}", seen.leader, first.leader));
+        if (&first.leader, &first.term) != (&current.leader, &current.term) {
+            return Err(format!(
+                "{name} follows leader {}, but others follow {}",
+                current.leader, first.leader
+            ));
         }
         first.names.push(name);
     }
     found.ok_or_else(|| "there are no endpoints".to_owned())
 }
 
-async fn ready(endpoints: &[Endpoint]) -> Result<(), String> {
-    for answer in join_all(endpoints.iter().map(|e| fetch(e, "/-/ready", LOOK))).await {
-        let told = answer?;
-        if !told.status.is_success() {
-            return Err(format!("{} is not ready: {}", told.endpoint, told.first_line()));
+async fn check_ready(endpoints: &[Endpoint]) -> Result<(), String> {
+    for result in join_all(endpoints.iter().map(|e| fetch(e, "/-/ready", STATUS_TIMEOUT))).await {
+        let response = result?;
+        if !response.status.is_success() {
+            return Err(format!("{} is not ready: {}", response.endpoint, response.first_line()));
         }
     }
     Ok(())
 }
 
-/// Waits until nothing is amiss, twice in a row.
+/// Waits until the cluster is ready and healthy, with the same leader, in two consecutive polls.
 pub(super) async fn until_whole(endpoints: &[Endpoint], limit: Duration) -> Result<Whole, String> {
     let deadline = Instant::now() + limit;
     let mut before = None;
     loop {
-        let now = match ready(endpoints).await {
+        let now = match check_ready(endpoints).await {
             Ok(()) => whole(&look(endpoints).await),
             Err(why) => Err(why),
         };
         match (&now, &before) {
             (Ok(now), Some(before)) if now.leader == *before => return Ok(now.clone()),
             (Err(why), _) if Instant::now() > deadline => {
-                return Err(format!("the cluster is not whole: {why}"));
+                return Err(format!("the cluster is not healthy: {why}"));
             }
             _ => before = now.ok().map(|now| now.leader),
         }
-        sleep(PAUSE).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Waits until those who are left have a leader other than the victim, who led.
+/// Waits until an endpoint other than `victim` reports a leader other than `leader`.
 pub(super) async fn until_succeeded(
     endpoints: &[Endpoint],
     victim: usize,
     leader: &str,
     limit: Duration,
 ) -> Result<(), String> {
-    let left: Vec<Endpoint> = endpoints
+    let survivors: Vec<Endpoint> = endpoints
         .iter()
         .enumerate()
         .filter(|(at, _)| *at != victim)
@@ -119,30 +125,30 @@ pub(super) async fn until_succeeded(
         .collect();
     let deadline = Instant::now() + limit;
     loop {
-        let told = look(&left).await;
-        let mut healthy = told.iter().flatten().filter(|info| info.healthy);
+        let statuses = look(&survivors).await;
+        let mut healthy = statuses.iter().flatten().filter(|info| info.healthy);
         if healthy.any(|info| !info.leader.is_empty() && info.leader != leader) {
             return Ok(());
         }
         if Instant::now() > deadline {
-            return Err(format!("no leader without {leader} within {limit:?} (--wait)"));
+            return Err(format!("no new leader replaced {leader} within {limit:?} (--wait)"));
         }
-        sleep(PAUSE).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Whether replicas are the same in some respect.
+/// The result of comparing replicas: whether they are identical.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Same {
     Yes,
-    /// In what they differ.
+    /// They differ, as described.
     No(String),
-    /// Why that cannot be told.
+    /// They could not be compared, for this reason.
     Unknown(String),
 }
 
 impl Same {
-    /// As it is written.
+    /// The value shown in reports.
     pub(super) fn word(&self) -> &'static str {
         match self {
             Same::Yes => "yes",
@@ -159,13 +165,13 @@ impl Same {
     }
 }
 
-/// Whether all members have the same digest at the same log index; the index.
+/// Compares the state digests of all members at a common log index, and returns that index too.
 pub(super) async fn same_digest(endpoints: &[Endpoint]) -> (Same, u64) {
-    let deadline = Instant::now() + COMPARE;
+    let deadline = Instant::now() + COMPARE_TIMEOUT;
     let mut samples = Samples::default();
     loop {
-        for told in look(endpoints).await.into_iter().flatten() {
-            if let Err(why) = samples.add(&told) {
+        for info in look(endpoints).await.into_iter().flatten() {
+            if let Err(why) = samples.add(&info) {
                 return (Same::No(why), 0);
             }
         }
@@ -173,29 +179,31 @@ pub(super) async fn same_digest(endpoints: &[Endpoint]) -> (Same, u64) {
         match samples.verdict() {
             Verdict::Agree => return (Same::Yes, index),
             Verdict::Disagree(index) => {
-                let why = format!("digests differ at index {index}: keep all folders");
+                let why = format!(
+                    "digests differ at index {index}: keep all data directories for analysis"
+                );
                 return (Same::No(why), index);
             }
             Verdict::Incomplete(missing) if Instant::now() > deadline => {
-                let why = format!("no common index with {}", missing.join(", "));
+                let why = format!("no common log index with {}", missing.join(", "));
                 return (Same::Unknown(why), index);
             }
-            Verdict::Incomplete(_) => sleep(PAUSE).await,
+            Verdict::Incomplete(_) => sleep(POLL_INTERVAL).await,
         }
     }
 }
 
-/// Scrapes all endpoints; several times if that takes long.
+/// Scrapes all endpoints, retrying each for up to `COMPARE_TIMEOUT`.
 pub(super) async fn scrape_all(
     endpoints: &[Endpoint],
     timeout: Duration,
 ) -> Vec<Result<Response, String>> {
     let scraping = endpoints.iter().map(|endpoint| async move {
-        let deadline = Instant::now() + COMPARE;
+        let deadline = Instant::now() + COMPARE_TIMEOUT;
         loop {
             let mut client = Client::new(endpoint.clone());
             match client.scrape(Instant::now() + timeout).await {
-                Err(_) if Instant::now() < deadline => sleep(PAUSE).await,
+                Err(_) if Instant::now() < deadline => sleep(POLL_INTERVAL).await,
                 done => return done.map_err(|why| format!("{}: {why}", endpoint.shown)),
             }
         }
@@ -203,22 +211,26 @@ pub(super) async fn scrape_all(
     join_all(scraping).await
 }
 
-/// Whether these scrapes have the same bytes at the same log index.
+/// Checks that these scrapes were taken at the same log index and are byte-identical.
 pub(super) fn same_bytes(scrapes: &[Result<Response, String>]) -> Same {
     let mut first: Option<&Response> = None;
     for scrape in scrapes {
-        let answer = match scrape {
-            Ok(answer) => answer,
+        let response = match scrape {
+            Ok(response) => response,
             Err(why) => return Same::Unknown(why.clone()),
         };
-        let first = *first.get_or_insert(answer);
-        if answer.index().is_none() || first.index() != answer.index() {
-            return Same::Unknown("the scrapes stand at different log indexes".to_owned());
+        let first = *first.get_or_insert(response);
+        if response.index().is_none() || first.index() != response.index() {
+            return Same::Unknown("the scrapes were taken at different log indexes".to_owned());
         }
-        if first.body != answer.body {
-            let index = answer.index().unwrap_or_default();
+        if first.body != response.body {
+            let index = response.index().unwrap_or_default();
             return Same::No(format!("scrapes differ at index {index}"));
         }
     }
-    if scrapes.len() > 1 { Same::Yes } else { Same::Unknown("there is one endpoint".to_owned()) }
+    if scrapes.len() > 1 {
+        Same::Yes
+    } else {
+        Same::Unknown("only one endpoint was given".to_owned())
+    }
 }

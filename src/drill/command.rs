@@ -1,7 +1,7 @@
-//! The operator's commands, which bring a fault about and undo it.
+//! Runs the operator's `--fault-command` and `--heal-command`.
 //!
-//! Promises: they take turns, and what undoes a fault that is in force is not lost when the drill is
-//! interrupted, or when it fails.
+//! Guarantees: the commands run one at a time, and the heal command of an active fault still runs
+//! if the drill fails or is interrupted.
 
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
@@ -16,47 +16,47 @@ use tokio::time::timeout;
 use super::progress::Progress;
 use crate::ctl::one_line;
 
-/// The commands of one drill; whoever interrupts it has them, too.
+/// Runs the commands of one drill. Clones share state, so the interrupt handler can heal too.
 #[derive(Clone)]
 pub(super) struct Commands {
-    /// Undoes the fault that is in force.
+    /// The heal command of the active fault.
     undo: Arc<Mutex<Option<Command>>>,
-    turn: Arc<tokio::sync::Mutex<()>>,
+    lock: Arc<tokio::sync::Mutex<()>>,
     progress: Progress,
 }
 
-/// The command that runs has it, also when nobody waits for that any more.
-type Turn = OwnedMutexGuard<()>;
+/// Held until a command exits, even if the task that awaited the command was cancelled.
+type CommandGuard = OwnedMutexGuard<()>;
 
 impl Commands {
     pub(super) fn new(progress: Progress) -> Commands {
-        Commands { undo: Arc::default(), turn: Arc::default(), progress }
+        Commands { undo: Arc::default(), lock: Arc::default(), progress }
     }
 
-    async fn turn(&self) -> Turn {
-        Arc::clone(&self.turn).lock_owned().await
+    async fn acquire(&self) -> CommandGuard {
+        Arc::clone(&self.lock).lock_owned().await
     }
 
-    /// Brings a fault about, which `undo` undoes, even if only half of it has come about.
+    /// Runs the fault command. `undo` is registered first, so a partial fault is healed too.
     pub(super) async fn fault(
         &self,
         mut fault: Command,
         undo: Option<Command>,
     ) -> Result<(), String> {
-        let (turn, progress) = (self.turn().await, self.progress);
+        let (guard, progress) = (self.acquire().await, self.progress);
         *self.undo.lock() = undo;
-        blocking(Some(turn), move || run("fault", &mut fault, progress)).await
+        run_blocking(Some(guard), move || run("fault", &mut fault, progress)).await
     }
 
-    /// Undoes the fault that is in force, if a command does.
+    /// Runs the pending heal command, if any. A command that fails stays pending.
     pub(super) async fn heal(&self) -> Result<(), String> {
-        let turn = self.turn().await;
-        self.heal_in(Some(turn)).await
+        let guard = self.acquire().await;
+        self.heal_with_guard(Some(guard)).await
     }
 
-    async fn heal_in(&self, turn: Option<Turn>) -> Result<(), String> {
+    async fn heal_with_guard(&self, guard: Option<CommandGuard>) -> Result<(), String> {
         let Some(mut heal) = self.undo.lock().take() else { return Ok(()) };
-        // Ctrl-C is for the drill alone, which relies on this command.
+        // A separate process group keeps Ctrl-C from killing the heal command.
         heal.process_group(0);
         let commands = self.clone();
         let healing = move || {
@@ -66,46 +66,46 @@ impl Commands {
             }
             healed
         };
-        blocking(turn, healing).await
+        run_blocking(guard, healing).await
     }
 
-    /// Undoes what a drill that ends early has left in force; `why` it does, and what did not work.
-    /// Waits no longer than `wait` for any command.
+    /// Heals the active fault after the drill was aborted, waiting at most `wait` for each command.
+    /// Returns `why`, the reason for the abort, with any further errors appended.
     pub(super) async fn healed(&self, wait: Duration, why: String) -> String {
-        let late = || format!("a command still runs after {wait:?}");
-        // A fault that took effect after its end would stay; one that hangs is undone all the same.
-        let turn = timeout(wait, self.turn()).await.map_err(|_| late());
-        let hangs = turn.as_ref().err().cloned();
-        let healed = timeout(wait, self.heal_in(turn.ok())).await;
-        let failed = healed.unwrap_or_else(|_| Err(late())).err();
+        let timed_out = || format!("a command is still running after {wait:?}");
+        // Let the fault command finish, or its effect could follow the heal. If it hangs, heal anyway.
+        let guard = timeout(wait, self.acquire()).await.map_err(|_| timed_out());
+        let hangs = guard.as_ref().err().cloned();
+        let healed = timeout(wait, self.heal_with_guard(guard.ok())).await;
+        let failed = healed.unwrap_or_else(|_| Err(timed_out())).err();
         [Some(why), hangs, failed].into_iter().flatten().collect::<Vec<_>>().join("; ")
     }
 }
 
-/// Runs something to its end, whether or not somebody waits for it.
-async fn blocking(
-    turn: Option<Turn>,
+/// Runs `run` on a blocking thread, holding the lock until it ends even if the caller is cancelled.
+async fn run_blocking(
+    guard: Option<CommandGuard>,
     run: impl FnOnce() -> Result<(), String> + Send + 'static,
 ) -> Result<(), String> {
     let running = spawn_blocking(move || {
-        let ended = run();
-        drop(turn);
-        ended
+        let result = run();
+        drop(guard);
+        result
     });
     running.await.unwrap_or_else(|err| Err(err.to_string()))
 }
 
-/// Runs a command, and shows what it printed, however it ended.
+/// Runs a command and prints its output, whether or not it succeeds.
 fn run(kind: &str, shell: &mut Command, progress: Progress) -> Result<(), String> {
     let failed = |why: &str| format!("the {kind} command failed: {}", one_line(why));
     let output = shell.output().map_err(|err| failed(&err.to_string()))?;
-    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    let said = said.trim_end();
-    if !said.is_empty() {
-        progress.say(said);
+    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    let printed = printed.trim_end();
+    if !printed.is_empty() {
+        progress.say(printed);
     }
     if output.status.success() {
         return Ok(());
     }
-    Err(failed(&format!("{}: {}", output.status, said.lines().last().unwrap_or_default())))
+    Err(failed(&format!("{}: {}", output.status, printed.lines().last().unwrap_or_default())))
 }

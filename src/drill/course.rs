@@ -1,4 +1,4 @@
-//! The course of a drill: rounds, each of which ends with a look at what is there.
+//! Runs the rounds of a drill. Each round applies load, injects a fault, heals it and verifies.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,119 +22,119 @@ use super::signs::Told;
 use super::stage::{Scene, Stage, sweep};
 use super::watch::Watch;
 
-/// What happened in a round. Times count from its beginning.
+/// The record of one round. Times are relative to its start.
 #[derive(Debug, Clone)]
 pub(super) struct Round {
     pub(super) fault: Fault,
-    /// From 1, over all faults.
+    /// Counted from 1, across all faults.
     pub(super) number: usize,
-    /// The leader before and after.
+    /// The leader before and after the fault.
     pub(super) leaders: [String; 2],
-    /// How many endpoints there are.
+    /// The number of endpoints.
     pub(super) endpoints: usize,
-    /// Endpoints of replicas that were away.
+    /// Indexes of the endpoints whose replicas were down.
     pub(super) away: Vec<usize>,
     pub(super) fault_at: Duration,
     pub(super) healed_at: Option<Duration>,
-    /// When nothing was amiss any more.
+    /// When the cluster was healthy again, or the wait for that timed out.
     pub(super) whole_at: Duration,
     pub(super) end: Duration,
-    /// Why the fault or its end did not go as it was meant to.
+    /// Errors in injecting or healing the fault.
     pub(super) troubles: Vec<String>,
-    /// What the signs of health told, in the order of time.
+    /// The health signals that fired, in chronological order.
     pub(super) signs: Vec<Told>,
     pub(super) account: Account,
     pub(super) check: Check,
 }
 
 impl Round {
-    /// Whether a replica that went on serves at this endpoint.
+    /// Whether this endpoint counts as a survivor: its replica stayed up during the round.
     pub(super) fn survives(&self, endpoint: usize) -> bool {
-        // Where all were away, none is an exception.
+        // If all replicas were down, every endpoint is evaluated.
         self.away.len() >= self.endpoints || !self.away.contains(&endpoint)
     }
 
-    /// The longest time without a success at the survivors.
+    /// The longest interval in which no survivor acknowledged a push.
     pub(super) fn gap(&self) -> Gap {
         let at_survivors = self.account.pushes.iter().filter(|push| self.survives(push.endpoint));
         let successes = at_survivors.filter(|push| push.acknowledged()).map(|push| push.ended);
         longest_gap(successes, self.fault_at, self.end)
     }
 
-    /// The same at one endpoint.
+    /// The longest interval in which this endpoint acknowledged no push.
     pub(super) fn gap_at(&self, endpoint: usize) -> Gap {
-        let there = self.account.pushes.iter().filter(|push| push.endpoint == endpoint);
-        let successes = there.filter(|push| push.acknowledged()).map(|push| push.ended);
+        let at_endpoint = self.account.pushes.iter().filter(|push| push.endpoint == endpoint);
+        let successes = at_endpoint.filter(|push| push.acknowledged()).map(|push| push.ended);
         longest_gap(successes, self.fault_at, self.end)
     }
 
-    /// What the signs of health told since the fault, and how long after it.
+    /// The health signals that fired after the fault, each with its delay since the fault.
     pub(super) fn signs(&self) -> impl Iterator<Item = (Duration, &Told)> {
-        self.signs.iter().filter_map(|told| Some((told.at.checked_sub(self.fault_at)?, told)))
+        self.signs.iter().filter_map(|event| Some((event.at.checked_sub(self.fault_at)?, event)))
     }
 
-    /// Finds out when somebody else caused the fault, of which so far only a moment before is known:
-    /// from then on a replica that was hit has no success.
+    /// Refines `fault_at` for a manual fault, where only the last healthy probe is known. The fault
+    /// is taken to begin with the longest gap at any endpoint.
     pub(super) fn date_fault(&mut self) {
         let gaps = (0..self.endpoints).map(|endpoint| self.gap_at(endpoint));
-        let begun = gaps.max_by_key(|gap| gap.length()).map(|gap| gap.from);
-        // A longer gap that began later has another reason.
+        let start = gaps.max_by_key(|gap| gap.length()).map(|gap| gap.from);
+        // A gap that began after the first health signal has another cause.
         let in_time =
-            |begun: &Duration| self.signs().next().is_none_or(|(_, told)| *begun <= told.at);
-        self.fault_at = begun.filter(in_time).unwrap_or(self.fault_at);
+            |start: &Duration| self.signs().next().is_none_or(|(_, event)| *start <= event.at);
+        self.fault_at = start.filter(in_time).unwrap_or(self.fault_at);
     }
 
-    /// Why no other round may follow.
-    fn why_the_last(&self) -> Option<&String> {
+    /// The error, if any, that prevents further rounds.
+    fn stop_reason(&self) -> Option<&String> {
         self.troubles.first().or(self.check.not_whole.as_ref())
     }
 }
 
-/// What was found after a round.
+/// The result of verifying the cluster after a round.
 #[derive(Debug, Clone)]
 pub(super) struct Check {
-    /// Why the cluster did not become whole again.
+    /// Why the cluster did not become healthy again.
     pub(super) not_whole: Option<String>,
-    /// Acknowledged pushes, of this round and of those before, that some endpoint did not show.
+    /// Acknowledged pushes, of this or an earlier round, that at least one endpoint lacks.
     pub(super) missing: usize,
-    /// The same by endpoint; nothing of those that could not be read.
+    /// Missing pushes per endpoint; `None` if the endpoint could not be scraped.
     pub(super) missing_at: Vec<Option<usize>>,
-    /// Pushes that were refused and took effect all the same.
+    /// Pushes that were rejected but applied anyway.
     pub(super) refused_but_stored: usize,
-    /// Why endpoints could not be read.
+    /// Errors of the endpoints that could not be scraped.
     pub(super) unread: Vec<String>,
     pub(super) digests: Same,
     pub(super) index: u64,
     pub(super) bytes: Same,
 }
 
-/// All that was drilled.
+/// Everything recorded during a drill; the input of the report.
 #[derive(Debug, Default)]
 pub(super) struct Course {
     pub(super) run: String,
     pub(super) endpoints: Vec<String>,
-    /// Who answered there first.
+    /// The name of the replica behind each endpoint when the drill started.
     pub(super) names: Vec<String>,
     pub(super) cluster_id: String,
     pub(super) version: String,
-    /// Whether anything was pushed, so that there may be groups to remove.
+    /// Whether anything was pushed, so that there may be groups to delete.
     pub(super) pushed: bool,
     pub(super) rounds: Vec<Round>,
-    /// Why it is no success although its last round had ended well.
+    /// Errors outside any round, such as an interrupt or a failed cleanup. They fail the drill.
     pub(super) cut_short: Vec<String>,
-    /// Faults that are not possible here, and why.
+    /// Faults that this machine does not support, with the reason.
     pub(super) skipped: Vec<(Fault, String)>,
-    /// What else is to be said.
+    /// Notes for the report that do not affect the verdict.
     pub(super) remarks: Vec<String>,
 }
 
-/// Runs all rounds, and leaves in `course` what came of them so far, for whoever interrupts it; an
-/// error is why the drill could not be run.
+/// Runs all rounds. Updates `record` as it proceeds, so an interrupted drill keeps its finished
+/// rounds. An error means that the drill could not be run.
 pub(super) async fn run(
     settings: &Settings,
     run: &str,
     commands: &Commands,
-    course: &mut Course,
+    record: &mut Course,
     passed: impl Fn(&Course) -> bool,
 ) -> Result<(), String> {
     let progress = Progress { quiet: settings.quiet };
@@ -151,7 +151,7 @@ pub(super) async fn run(
         if possible.is_empty() {
             let why = skipped.iter().map(|(fault, why)| format!("{}: {why}", fault.name()));
             return Err(format!(
-                "nothing can be drilled here: {}",
+                "this machine supports none of the requested faults: {}",
                 why.collect::<Vec<_>>().join("; ")
             ));
         }
@@ -162,41 +162,43 @@ pub(super) async fn run(
         local = Some(started);
     }
     let (run_name, commands) = (Arc::from(run), commands.clone());
-    let mut stage = Stage { settings, endpoints, local, run: run_name, progress, commands };
-    let whole = stage.until_started().await?;
-    // What could not be found could not be removed either.
-    sweep(&stage.endpoints, run, stage.settings.load.timeout, Duration::ZERO).await?;
-    *course = Course {
+    let mut runner = Stage { settings, endpoints, local, run: run_name, progress, commands };
+    let cluster = runner.wait_for_startup().await?;
+    // Check before pushing that `/metrics` works: the cleanup needs it to find the groups.
+    sweep(&runner.endpoints, run, runner.settings.load.timeout, Duration::ZERO).await?;
+    *record = Course {
         run: run.to_owned(),
-        endpoints: stage.endpoints.iter().map(|endpoint| endpoint.shown.clone()).collect(),
-        names: whole.names,
-        cluster_id: whole.cluster_id,
-        version: whole.version,
+        endpoints: runner.endpoints.iter().map(|endpoint| endpoint.shown.clone()).collect(),
+        names: cluster.names,
+        cluster_id: cluster.cluster_id,
+        version: cluster.version,
         pushed: false,
         rounds: Vec::new(),
         cut_short: Vec::new(),
         skipped,
         remarks: Vec::new(),
     };
-    stage.all_rounds(course).await?;
-    // What a command failed to undo may be undone by now.
-    if let Err(why) = stage.commands.heal().await {
-        course.cut_short.push(why);
+    runner.run_rounds(record).await?;
+    // Retry a heal command that failed earlier.
+    if let Err(why) = runner.commands.heal().await {
+        record.cut_short.push(why);
     }
-    stage.clear_up(course).await;
-    if let Some(local) = stage.local.as_mut().filter(|_| !passed(course)) {
+    runner.clear_up(record).await;
+    if let Some(local) = runner.local.as_mut().filter(|_| !passed(record)) {
         local.keep();
-        course.remarks.push(format!("logs and folders are kept in {}", local.folder().display()));
+        record
+            .remarks
+            .push(format!("logs and data directories are kept in {}", local.folder().display()));
     }
     Ok(())
 }
 
 impl Stage {
-    /// Waits until the cluster is whole for the first time, unless a replica has died.
-    async fn until_started(&mut self) -> Result<Whole, String> {
+    /// Waits until the cluster is healthy for the first time. Fails early if a local replica exits.
+    async fn wait_for_startup(&mut self) -> Result<Whole, String> {
         let deadline = Instant::now() + self.settings.wait;
         loop {
-            let why = match until_whole(&self.endpoints, LOOK_AT_PROCESSES).await {
+            let why = match until_whole(&self.endpoints, PROCESS_POLL_INTERVAL).await {
                 Ok(whole) => return Ok(whole),
                 Err(why) => why,
             };
@@ -209,32 +211,32 @@ impl Stage {
         }
     }
 
-    /// Runs rounds until one goes wrong; an error is why there was not even a first fault.
-    async fn all_rounds(&mut self, course: &mut Course) -> Result<(), String> {
-        let mut left = Left::default();
+    /// Runs rounds until all are done or one goes wrong. An error means that the first could not run.
+    async fn run_rounds(&mut self, record: &mut Course) -> Result<(), String> {
+        let mut expected = Left::default();
         let total = self.settings.faults.len() * self.settings.rounds;
         for fault in self.settings.faults.clone() {
             for _ in 0..self.settings.rounds {
-                let number = course.rounds.len() + 1;
+                let number = record.rounds.len() + 1;
                 let name = fault.name();
                 self.progress.say(&format!("round {number} of {total}: {name}"));
                 let before = match until_whole(&self.endpoints, self.settings.wait).await {
                     Ok(before) => before,
                     Err(why) if number == 1 => return Err(why),
                     Err(why) => {
-                        self.progress.say(&format!("no more rounds: {why}"));
-                        course.cut_short.push(format!("round {number}: {why}"));
+                        self.progress.say(&format!("skipping the remaining rounds: {why}"));
+                        record.cut_short.push(format!("round {number}: {why}"));
                         return Ok(());
                     }
                 };
-                course.pushed = true;
-                let round = self.round((fault, number), &before, &mut left).await?;
-                let (gap, sign) = (ms(round.gap().length()), course.first_sign(&round));
-                self.progress.say(&format!("  gap {gap:.0} ms; first sign of health: {sign}"));
-                let over = round.why_the_last().cloned();
-                course.rounds.push(round);
-                if let Some(why) = over {
-                    self.progress.say(&format!("no more rounds: {why}"));
+                record.pushed = true;
+                let round = self.round((fault, number), &before, &mut expected).await?;
+                let (gap, signal) = (ms(round.gap().length()), record.first_sign(&round));
+                self.progress.say(&format!("  gap {gap:.0} ms; first health signal: {signal}"));
+                let stop_reason = round.stop_reason().cloned();
+                record.rounds.push(round);
+                if let Some(why) = stop_reason {
+                    self.progress.say(&format!("skipping the remaining rounds: {why}"));
                     return Ok(());
                 }
             }
@@ -246,83 +248,88 @@ impl Stage {
         &mut self,
         (fault, round): (Fault, usize),
         before: &Whole,
-        left: &mut Left,
+        expected: &mut Left,
     ) -> Result<Round, String> {
         let number = u64::try_from(round).unwrap_or(u64::MAX);
-        let ledger = Arc::new(Ledger::new(number, left.retired.clone()));
+        let ledger = Arc::new(Ledger::new(number, expected.retired.clone()));
         let load = Load::begin(&self.endpoints, &self.run, self.settings.load, &ledger);
-        let following = self.progress.follow(&ledger);
+        let reporter = self.progress.follow(&ledger);
         sleep(self.settings.duration / 5).await;
-        self.until_served(&ledger).await;
+        self.wait_for_first_acks(&ledger).await;
         let victim = self.victim(fault, before);
-        let scene = Scene { fault, round, before, victim };
-        let disturbed = self.disturb(&scene, &ledger).await;
-        if disturbed.is_ok() {
+        let context = Scene { fault, round, before, victim };
+        let outcome = self.run_fault(&context, &ledger).await;
+        if outcome.is_ok() {
             sleep(self.settings.duration * 3 / 10).await;
         }
         let end = ledger.now();
         load.end().await;
-        drop(following);
-        let (mut round, after) = disturbed?;
+        drop(reporter);
+        let (mut round, after) = outcome?;
         round.end = end;
         round.account = ledger.close();
         if fault == Fault::Manual {
             round.date_fault();
         }
-        left.add(number, &round.account);
-        round.check = self.check(&round, left, after.err()).await;
+        expected.add(number, &round.account);
+        round.check = self.check(&round, expected, after.err()).await;
         Ok(round)
     }
 
-    /// Waits until every endpoint has acknowledged something: before that, a fault proves nothing.
-    async fn until_served(&self, ledger: &Ledger) {
+    /// Waits until every endpoint has acknowledged a push; an earlier fault would prove nothing.
+    async fn wait_for_first_acks(&self, ledger: &Ledger) {
         let deadline = Instant::now() + self.settings.wait;
         while !ledger.acknowledged_at_all(self.endpoints.len()) && Instant::now() < deadline {
-            sleep(PAUSE).await;
+            sleep(ACK_POLL_INTERVAL).await;
         }
     }
 
-    /// The fault, until the cluster is whole again. An error is why there was none in the first round,
-    /// when nothing is proven yet; whatever goes wrong later belongs to the report.
-    async fn disturb(
+    /// Injects the fault, heals it and waits for recovery. Fails only if injection fails in the
+    /// first round, when there is nothing to report yet; later errors go into the report.
+    async fn run_fault(
         &mut self,
-        scene: &Scene<'_>,
+        context: &Scene<'_>,
         ledger: &Ledger,
     ) -> Result<(Round, Result<(), String>), String> {
-        let (watch, progress) = (Watch::begin(&self.endpoints, scene.before).await, self.progress);
+        let (monitor, progress) =
+            (Watch::begin(&self.endpoints, context.before).await, self.progress);
         let before = ledger.now();
-        let injected = self.inject(scene, &watch).await;
-        let fault_at = if scene.fault == Fault::Manual { ledger.at(watch.well()) } else { before };
+        let injected = self.inject(context, &monitor).await;
+        let fault_at =
+            if context.fault == Fault::Manual { ledger.at(monitor.well()) } else { before };
         let mut troubles = Vec::new();
-        let mut trouble = |done: Result<(), String>| {
+        let mut record_error = |done: Result<(), String>| {
             if let Err(why) = done {
                 progress.say(&format!("  {why}"));
                 troubles.push(why);
             }
         };
         let not_injected = injected.clone().err();
-        trouble(match injected {
-            Ok(()) => self.hold(scene).await,
+        record_error(match injected {
+            Ok(()) => self.hold(context).await,
             failed => failed,
         });
-        let healed_at = scene.fault.holds().then(|| ledger.now());
-        // What did not come about may have done half of its work.
-        trouble(self.heal(scene).await);
-        if let Some(why) = not_injected.filter(|_| scene.round == 1) {
+        let healed_at = context.fault.holds().then(|| ledger.now());
+        // Heal even if injection failed: the fault may be partly applied.
+        record_error(self.heal(context).await);
+        if let Some(why) = not_injected.filter(|_| context.round == 1) {
             return Err(why);
         }
         let after = until_whole(&self.endpoints, self.settings.wait).await;
         let whole_at = ledger.now();
-        let away = match scene.victim {
+        let away = match context.victim {
             Some(victim) => vec![victim],
-            None if scene.fault.is_foreign() => watch.away(),
+            None if context.fault.is_foreign() => monitor.away(),
             None => Vec::new(),
         };
         let leader = |whole: &Whole| whole.leader.clone();
         let round = Round {
-            fault: scene.fault,
-            number: scene.round,
-            leaders: [leader(scene.before), after.as_ref().map_or_else(|_| "-".to_owned(), leader)],
+            fault: context.fault,
+            number: context.round,
+            leaders: [
+                leader(context.before),
+                after.as_ref().map_or_else(|_| "-".to_owned(), leader),
+            ],
             endpoints: self.endpoints.len(),
             away,
             fault_at,
@@ -330,24 +337,24 @@ impl Stage {
             whole_at,
             end: whole_at,
             troubles,
-            signs: watch.signs(ledger),
+            signs: monitor.signs(ledger),
             account: Account::default(),
             check: Check::nothing(),
         };
         Ok((round, after.map(|_| ())))
     }
 
-    /// Lets the fault last, and longer until another leads if it befell the leader: if that came back
-    /// before, it might lead again, and nothing would be proven.
-    async fn hold(&self, scene: &Scene<'_>) -> Result<(), String> {
-        if !scene.fault.holds() {
+    /// Keeps the fault active for its share of `--duration`. If it hit the leader, also waits for a
+    /// new one: an old leader that returned earlier could be re-elected, which tests no failover.
+    async fn hold(&self, context: &Scene<'_>) -> Result<(), String> {
+        if !context.fault.holds() {
             sleep(self.settings.duration / 5).await;
             return Ok(());
         }
         sleep(self.settings.duration / 2).await;
-        let leader = &scene.before.leader;
-        let leads = |victim: &usize| scene.before.names.get(*victim) == Some(leader);
-        match scene.victim.filter(leads) {
+        let leader = &context.before.leader;
+        let leads = |victim: &usize| context.before.names.get(*victim) == Some(leader);
+        match context.victim.filter(leads) {
             Some(victim) => {
                 until_succeeded(&self.endpoints, victim, leader, self.settings.wait).await
             }
@@ -355,8 +362,8 @@ impl Stage {
         }
     }
 
-    /// Looks at all endpoints for what was pushed.
-    async fn check(&self, round: &Round, left: &mut Left, not_whole: Option<String>) -> Check {
+    /// Compares the replicas, and checks that every endpoint has all acknowledged pushes.
+    async fn check(&self, round: &Round, expected: &mut Left, not_whole: Option<String>) -> Check {
         let number = u64::try_from(round.number).unwrap_or(u64::MAX);
         let (digests, index) = same_digest(&self.endpoints).await;
         let deadline = Instant::now() + self.settings.wait.min(Duration::from_secs(20));
@@ -372,60 +379,60 @@ impl Stage {
         let mut missing = BTreeSet::new();
         let mut phantoms = BTreeSet::new();
         for scrape in &scrapes {
-            let answer = match scrape {
-                Ok(answer) => answer,
+            let response = match scrape {
+                Ok(response) => response,
                 Err(why) => {
                     check.unread.push(why.clone());
                     check.missing_at.push(None);
                     continue;
                 }
             };
-            let shown = shown(&answer.body, &self.run);
-            let missing_here = left.missing_in(&shown);
+            let values = shown(&response.body, &self.run);
+            let missing_here = expected.missing_in(&values);
             check.missing_at.push(Some(missing_here.len()));
             missing.extend(missing_here);
-            let is_shown = |group: &u64| shown.get(group) == Some(&value(number, *group));
-            phantoms.extend(round.account.groups_with(Outcome::Failed).filter(is_shown));
+            let is_stored = |group: &u64| values.get(group) == Some(&value(number, *group));
+            phantoms.extend(round.account.groups_with(Outcome::Failed).filter(is_stored));
         }
-        // What is missing once counts once.
-        left.stored.retain(|group, _| !missing.contains(group));
+        // Do not count a missing push again in later rounds.
+        expected.stored.retain(|group, _| !missing.contains(group));
         check.missing = missing.len();
         check.refused_but_stored = phantoms.len();
         check
     }
 
-    /// Removes all groups of a cluster that goes on.
-    pub(super) async fn clear_up(&self, course: &mut Course) {
+    /// Deletes the drill's groups from a live cluster.
+    pub(super) async fn clear_up(&self, record: &mut Course) {
         if self.local.is_some() {
             return;
         }
-        let unknown = course
+        let unknown = record
             .rounds
             .iter()
             .any(|round| round.account.groups_with(Outcome::Unknown).next().is_some());
         if unknown {
-            self.progress.say("waiting until no push can take effect any more");
-            sleep(STRAGGLERS).await;
+            self.progress.say("waiting for timed-out pushes to settle before the cleanup");
+            sleep(LATE_PUSH_WINDOW).await;
         }
         let (timeout, wait) = (self.settings.load.timeout, self.settings.wait);
         match sweep(&self.endpoints, &self.run, timeout, wait).await {
-            Ok(removed) => self.progress.say(&format!("removed {removed} groups")),
+            Ok(removed) => self.progress.say(&format!("deleted {removed} groups")),
             Err(why) => {
                 let (job, run) = (super::client::JOB, &self.run);
-                let why = format!("the groups of job {job}, run {run} are still there: {why}");
-                course.cut_short.push(why);
+                let why = format!("cannot delete the groups of job {job}, run {run}: {why}");
+                record.cut_short.push(why);
             }
         }
     }
 }
 
-/// Between two looks at what clients have seen.
-const PAUSE: Duration = Duration::from_millis(10);
-/// How often to look whether a replica has died while starting.
-const LOOK_AT_PROCESSES: Duration = Duration::from_millis(500);
+/// How often to check whether every endpoint has acknowledged a push.
+const ACK_POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// How often to check whether a local replica has exited during startup.
+const PROCESS_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A push whose client has given up may take effect for so long (`--limits.request-timeout`).
-const STRAGGLERS: Duration = Duration::from_secs(11);
+/// A timed-out push may still be applied for this long (see `--limits.request-timeout`).
+const LATE_PUSH_WINDOW: Duration = Duration::from_secs(11);
 
 impl Check {
     pub(super) fn nothing() -> Check {

@@ -1,13 +1,13 @@
-//! What can be done to a cluster in a drill.
+//! The faults that a drill can inject.
 
-/// A fault, and with it who causes it.
+/// A kind of fault, as selected by `--fault`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Fault {
-    /// The lead is handed over.
+    /// A leadership transfer.
     Transfer,
-    /// A person does something.
+    /// The operator injects the fault by hand.
     Manual,
-    /// A command of the operator does something.
+    /// `--fault-command` injects the fault.
     Command,
     /// SIGKILL.
     Kill,
@@ -15,14 +15,14 @@ pub(super) enum Fault {
     Stop,
     /// SIGTERM.
     Term,
-    /// The replica and the others do not reach each other; its clients reach it.
+    /// The replica is cut off from its peers, but clients still reach it.
     Partition,
-    /// What its disk was not told to keep is gone.
+    /// The replica is killed and loses all writes that were not fsynced.
     PowerCut,
 }
 
 impl Fault {
-    /// All that the drill does by itself to replicas that it has started.
+    /// The faults that the drill injects itself into local replicas (`--fault all`).
     pub(super) const LOCAL: [Fault; 6] =
         [Fault::Kill, Fault::Stop, Fault::Term, Fault::Partition, Fault::PowerCut, Fault::Transfer];
 
@@ -37,7 +37,7 @@ impl Fault {
         Fault::PowerCut,
     ];
 
-    /// As on the command line.
+    /// The value of `--fault`.
     pub(super) fn name(self) -> &'static str {
         match self {
             Fault::Transfer => "transfer",
@@ -51,44 +51,44 @@ impl Fault {
         }
     }
 
-    /// What happens, in words.
+    /// A short description for the HTML report.
     pub(super) fn sentence(self) -> &'static str {
         match self {
-            Fault::Transfer => "the leader hands the lead over",
-            Fault::Manual => "the operator does something to a replica",
-            Fault::Command => "a command does something to a replica",
-            Fault::Kill => "kill -9 of a replica, and a new start",
-            Fault::Stop => "a replica is frozen (SIGSTOP), and goes on",
-            Fault::Term => "a replica stops in order (SIGTERM), and starts again",
-            Fault::Partition => "a replica and the others do not reach each other",
-            Fault::PowerCut => "a replica loses power, and all that its disk was not told to keep",
+            Fault::Transfer => "the leader transfers leadership",
+            Fault::Manual => "the operator injects a fault by hand",
+            Fault::Command => "--fault-command injects a fault",
+            Fault::Kill => "a replica is killed (SIGKILL) and restarted",
+            Fault::Stop => "a replica is paused (SIGSTOP) and resumed",
+            Fault::Term => "a replica shuts down gracefully (SIGTERM) and is restarted",
+            Fault::Partition => "a replica is partitioned from its peers",
+            Fault::PowerCut => "a replica loses power, and with it all unsynced writes",
         }
     }
 
-    /// The fault of that name.
+    /// Parses a value of `--fault`.
     pub(super) fn parse(name: &str) -> Result<Fault, String> {
         let names = || Fault::ALL.map(Fault::name).join(", ");
         let found = Fault::ALL.into_iter().find(|fault| fault.name() == name);
         found.ok_or_else(|| format!("must be one of {}, or all", names()))
     }
 
-    /// Whether it takes a replica that the drill itself has started.
+    /// Whether the fault works only on replicas that the drill started (`--local`).
     pub(super) fn needs_local(self) -> bool {
         Fault::LOCAL.contains(&self) && self != Fault::Transfer
     }
 
-    /// Whether somebody else causes it, so that the drill has to look for who is away.
+    /// Whether the operator or a command injects it, so the drill must detect which replica is down.
     pub(super) fn is_foreign(self) -> bool {
         matches!(self, Fault::Manual | Fault::Command)
     }
 
-    /// Whether a replica is away until it is healed.
+    /// Whether the fault lasts until it is healed.
     pub(super) fn holds(self) -> bool {
         self != Fault::Transfer
     }
 }
 
-/// Who it is done to.
+/// The replica that a local fault hits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Target {
     Leader,
@@ -96,7 +96,7 @@ pub(super) enum Target {
 }
 
 impl Target {
-    /// As on the command line.
+    /// The value of `--target`.
     pub(super) fn name(self) -> &'static str {
         match self {
             Target::Leader => "leader",

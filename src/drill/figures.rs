@@ -1,8 +1,8 @@
-//! Gaps and percentiles. Pure.
+//! Statistics for the report: availability gaps and latency percentiles. No I/O.
 
 use std::time::Duration;
 
-/// A time without a success.
+/// An interval in which no push was acknowledged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Gap {
     pub(super) from: Duration,
@@ -15,8 +15,7 @@ impl Gap {
     }
 }
 
-/// The longest time without a success between the beginning of the load and its end that lasted at
-/// `fault` or began later.
+/// The longest interval between `successes`, from time zero to `end`, that ends after `fault`.
 pub(super) fn longest_gap(
     successes: impl Iterator<Item = Duration>,
     fault: Duration,
@@ -37,7 +36,7 @@ pub(super) fn longest_gap(
     longest
 }
 
-/// How long something took.
+/// A summary of request latencies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Latency {
     pub(super) count: usize,
@@ -47,7 +46,7 @@ pub(super) struct Latency {
 }
 
 impl Latency {
-    /// Of all these; `None` of nothing.
+    /// Summarizes the latencies; `None` if there are none.
     pub(super) fn of(times: impl Iterator<Item = Duration>) -> Option<Latency> {
         let mut times: Vec<Duration> = times.collect();
         times.sort_unstable();
@@ -60,20 +59,20 @@ impl Latency {
     }
 }
 
-/// The percentile of sorted times by the nearest rank.
+/// The nearest-rank percentile of sorted durations.
 pub(super) fn percentile(sorted: &[Duration], percent: usize) -> Option<Duration> {
     let rank = (sorted.len() * percent).div_ceil(100).max(1);
     sorted.get(rank - 1).copied()
 }
 
-/// The median of anything: the lower of the two in the middle.
+/// The median of unsorted durations; for an even count, the lower of the middle two.
 pub(super) fn median(times: &[Duration]) -> Option<Duration> {
     let mut times = times.to_vec();
     times.sort_unstable();
     percentile(&times, 50)
 }
 
-/// Milliseconds, as figures are shown and written.
+/// Converts to milliseconds, rounded to one decimal place.
 pub(super) fn ms(time: Duration) -> f64 {
     (time.as_secs_f64() * 1e4).round() / 10.0
 }

@@ -5,12 +5,12 @@ use crate::ctl::credentials::VARIABLES_HELP;
 use crate::ctl::help::{flags, wrap};
 
 const ABOUT: &str = "\
-Rehearse a failover: push and scrape at a steady rate, have a replica go away or the lead change, \
-and see what clients notice, and which sign of health tells first. Every push goes to a group of its own (job quorumgate_drill, removed \
-at the end) with a value of its own, and every acknowledged one is looked for afterwards, at every \
-endpoint.";
+Rehearse a failover: push and scrape at a steady rate, take a replica down or transfer leadership, \
+and report the impact on clients and which health signal detects the fault first. Every push \
+writes a unique value to its own group (job quorumgate_drill, deleted at the end). After each \
+round, every endpoint is checked for every acknowledged push.";
 
-/// Command lines to begin with.
+/// Example command lines, without the name of the binary.
 pub(super) const EXAMPLES: &[&str] = &[
     "drill --local 3 --fault kill --rounds 10 --html drill.html",
     "drill --endpoint gate-1:9091,gate-2:9091,gate-3:9091",
@@ -18,7 +18,7 @@ pub(super) const EXAMPLES: &[&str] = &[
     "drill --local 3 --fault all --json drill.json --max-gap 1s",
 ];
 
-const COMMAND: &str = "
+const FAULT_COMMAND_EXAMPLE: &str = "
   quorumgate drill --endpoint http://gate:9091 \\
     --fault-command 'kubectl delete pod \"$QUORUMGATE_DRILL_LEADER\" --force' \\
     --max-failed 100 --wait 5m --quiet --json drill.json
@@ -27,12 +27,12 @@ const COMMAND: &str = "
 const EXIT_CODES: &str = "\
 Exit codes:
   0  passed
-  1  failed: a threshold was exceeded, replicas are not what they should be,
+  1  failed: a threshold was exceeded, a consistency check failed,
      or a round after the first could not be run
   2  bad usage, or the drill could not be run
 ";
 
-/// All of it.
+/// Renders the help text.
 pub(super) fn text() -> String {
     let mut text = "usage: quorumgate drill [<flags>]\n\n".to_owned();
     wrap(&mut text, ABOUT, 0);
@@ -46,7 +46,7 @@ pub(super) fn text() -> String {
         text.push_str(example);
         text.push('\n');
     }
-    text.push_str(COMMAND.trim_start_matches('\n'));
+    text.push_str(FAULT_COMMAND_EXAMPLE.trim_start_matches('\n'));
     text.push('\n');
     text.push_str(EXIT_CODES);
     text

@@ -1,4 +1,4 @@
-//! Pushes and scrapes at a steady rate, whether or not those before have ended.
+//! The load generator: pushes at a fixed rate without waiting for earlier responses, and scrapes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,15 +15,15 @@ use super::settings::LoadSettings;
 use crate::ctl::client::Client;
 use crate::ctl::endpoint::Endpoint;
 
-/// A load that goes on until it is ended.
+/// A running load generator.
 pub(super) struct Load {
-    lanes: JoinSet<()>,
+    workers: JoinSet<()>,
     stop: CancellationToken,
 }
 
-/// What goes to one endpoint.
+/// Generates the load for one endpoint.
 #[derive(Clone)]
-struct Lane {
+struct Worker {
     at: usize,
     endpoint: Endpoint,
     run: Arc<str>,
@@ -33,18 +33,18 @@ struct Lane {
 }
 
 impl Load {
-    /// Begins to push and to scrape, at all endpoints in turns.
+    /// Starts pushing and scraping, spread evenly over the endpoints.
     pub(super) fn begin(
         endpoints: &[Endpoint],
         run: &str,
         settings: LoadSettings,
         ledger: &Arc<Ledger>,
     ) -> Load {
-        let (mut lanes, stop) = (JoinSet::new(), CancellationToken::new());
+        let (mut workers, stop) = (JoinSet::new(), CancellationToken::new());
         let count = u32::try_from(endpoints.len()).unwrap_or(u32::MAX).max(1);
         let period = Duration::from_secs(1) * count / settings.rate;
         for (at, endpoint) in endpoints.iter().enumerate() {
-            let lane = Lane {
+            let worker = Worker {
                 at,
                 endpoint: endpoint.clone(),
                 run: Arc::from(run),
@@ -52,22 +52,22 @@ impl Load {
                 ledger: Arc::clone(ledger),
                 stop: stop.clone(),
             };
-            // Neighbours push in turns, not at once.
+            // Stagger the endpoints, so that their pushes interleave.
             let offset = period * u32::try_from(at).unwrap_or(0) / count;
-            lanes.spawn(lane.clone().push(ticks(offset, period)));
+            workers.spawn(worker.clone().push(ticks(offset, period)));
             if settings.scrapes > 0 {
                 let period = Duration::from_secs(1) / settings.scrapes;
                 let offset = period * u32::try_from(at).unwrap_or(0) / count;
-                lanes.spawn(lane.scrape(ticks(offset, period)));
+                workers.spawn(worker.scrape(ticks(offset, period)));
             }
         }
-        Load { lanes, stop }
+        Load { workers, stop }
     }
 
-    /// Begins nothing any more, and waits for what is under way.
+    /// Stops sending requests, and waits for those in flight.
     pub(super) async fn end(mut self) {
         self.stop.cancel();
-        while self.lanes.join_next().await.is_some() {}
+        while self.workers.join_next().await.is_some() {}
     }
 }
 
@@ -77,11 +77,11 @@ fn ticks(offset: Duration, period: Duration) -> Interval {
     ticks
 }
 
-impl Lane {
+impl Worker {
     async fn push(self, mut ticks: Interval) {
         let slots = Arc::new(Semaphore::new(self.settings.clients));
         let idle: Arc<Mutex<Vec<Client>>> = Arc::default();
-        let mut under_way = JoinSet::new();
+        let mut in_flight = JoinSet::new();
         loop {
             let next = async {
                 let due = ticks.tick().await;
@@ -91,17 +91,17 @@ impl Lane {
                 () = self.stop.cancelled() => break,
                 next = next => next,
             };
-            let (lane, idle) = (self.clone(), Arc::clone(&idle));
-            under_way.spawn(async move {
+            let (worker, idle) = (self.clone(), Arc::clone(&idle));
+            in_flight.spawn(async move {
                 let client = idle.lock().pop();
-                let mut client = client.unwrap_or_else(|| Client::new(lane.endpoint.clone()));
-                lane.push_once(&mut client, due).await;
+                let mut client = client.unwrap_or_else(|| Client::new(worker.endpoint.clone()));
+                worker.push_once(&mut client, due).await;
                 idle.lock().push(client);
                 drop(slot);
             });
-            while under_way.try_join_next().is_some() {}
+            while in_flight.try_join_next().is_some() {}
         }
-        while under_way.join_next().await.is_some() {}
+        while in_flight.join_next().await.is_some() {}
     }
 
     async fn push_once(&self, client: &mut Client, due: Instant) {
@@ -135,7 +135,7 @@ impl Lane {
         let scraped = client.scrape(Instant::now() + self.settings.timeout).await;
         let ended = self.ledger.now();
         let stale = match &scraped {
-            Ok(answer) => self.ledger.not_shown(count, &shown(&answer.body, &self.run)),
+            Ok(response) => self.ledger.not_shown(count, &shown(&response.body, &self.run)),
             Err(_) => 0,
         };
         let scrape = Scrape {

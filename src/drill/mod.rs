@@ -1,9 +1,9 @@
-//! `quorumgate drill`: rehearses a failover and tells what clients noticed.
+//! `quorumgate drill`: rehearses a failover and reports its impact on clients.
 //!
-//! Promises: every acknowledged push is looked for at every endpoint after each round; a push whose
-//! fate is not known is never counted as failed; what the drill pushed, started, mounted or cut is
-//! gone when it ends, also by Ctrl-C. Must never do: touch groups that are not its own, or a replica
-//! of a live cluster but through its API.
+//! Guarantees: after each round, every endpoint is checked for every acknowledged push. A push with
+//! an unknown outcome never counts as failed. Groups, processes, mounts and partitions are cleaned
+//! up at the end, also after Ctrl-C. The drill never touches other groups, and acts on a live
+//! cluster only through its API.
 
 mod args;
 mod client;
@@ -40,122 +40,122 @@ use crate::ctl::{Answer, Environment, access, is_output, one_line};
 use crate::os::signals;
 use crate::time::clock::{Clock, UnixNanos};
 
-/// Whether the first argument asks for a drill.
+/// Whether the first argument is the `drill` subcommand.
 pub fn is_command(first: &OsStr) -> bool {
     first == "drill"
 }
 
-/// Does what the arguments say. Says how it goes on standard error, the rest is in the answer: exit
-/// code 0 passed, 1 failed, 2 bad usage or not run.
+/// Runs a drill, printing progress to standard error. Returns the report and the exit code:
+/// 0 passed, 1 failed, 2 bad usage or could not be run.
 pub fn run(args: impl Iterator<Item = OsString>, environment: &Environment) -> Answer {
     let mut settings = match args::parse(args, environment) {
         Ok(Asked::Help(out)) => return Answer { out, err: String::new(), code: 0 },
         Ok(Asked::Run(settings)) => settings,
-        Err(text) => return not_run(&format!("{text}, try quorumgate drill --help")),
+        Err(text) => return setup_error(&format!("{text}, try quorumgate drill --help")),
     };
-    let begun = Clock::System.now();
+    let start = Clock::System.now();
     let granted = match settings.local {
         Some(_) => Ok(()),
         None => access::grant(&mut settings.endpoints, &settings.credentials, environment, None),
     };
-    match granted.and_then(|()| drill(&settings, begun)) {
-        Ok(report) => written(&settings, &report),
+    match granted.and_then(|()| run_drill(&settings, start)) {
+        Ok(report) => write_reports(&settings, &report),
         Err(text) => {
-            no_result::write(&settings, begun, &format!("the drill could not be run: {text}"));
-            not_run(&text)
+            no_result::write(&settings, start, &format!("the drill could not be run: {text}"));
+            setup_error(&text)
         }
     }
 }
 
-fn not_run(text: &str) -> Answer {
+fn setup_error(text: &str) -> Answer {
     let err = format!("quorumgate: error: {}\n", one_line(text));
     Answer { out: String::new(), err, code: 2 }
 }
 
-fn drill(settings: &Settings, begun: UnixNanos) -> Result<Report, String> {
+fn run_drill(settings: &Settings, start: UnixNanos) -> Result<Report, String> {
     for path in [&settings.json, &settings.html].into_iter().flatten() {
-        writable(path)?;
+        check_writable(path)?;
     }
-    no_result::write(settings, begun, "the drill is under way, or was killed");
+    no_result::write(settings, start, "the drill is still running, or was killed");
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()
         .build()
         .map_err(|err| err.to_string())?;
-    let done = runtime.block_on(rehearse(settings, begun));
-    // A command that hangs, of which the answer tells, does not keep the process.
+    let result = runtime.block_on(run_until_interrupted(settings, start));
+    // Do not wait for a hung command; the result already reports it.
     runtime.shutdown_background();
-    done
+    result
 }
 
-async fn rehearse(settings: &Settings, begun: UnixNanos) -> Result<Report, String> {
-    let run = run_id(begun);
+async fn run_until_interrupted(settings: &Settings, start: UnixNanos) -> Result<Report, String> {
+    let run = run_id(start);
     let stop = signals::ending().map_err(|err| err.to_string())?;
-    let judge = |course: &Course| report::passes(settings, course);
+    let passes = |record: &Course| report::passes(settings, record);
     let commands = Commands::new(Progress { quiet: settings.quiet });
-    let mut course = Course::default();
-    let done = tokio::select! {
-        done = course::run(settings, &run, &commands, &mut course, judge) => done,
+    let mut record = Course::default();
+    let result = tokio::select! {
+        result = course::run(settings, &run, &commands, &mut record, passes) => result,
         _ = stop => Err("interrupted".to_owned()),
     };
-    if let Err(why) = done {
+    if let Err(why) = result {
         let why = commands.healed(settings.wait, why).await;
-        let why = abandoned(settings, &course, why).await;
-        if course.rounds.is_empty() {
+        let why = clean_up_after_abort(settings, &record, why).await;
+        if record.rounds.is_empty() {
             return Err(why);
         }
-        course.cut_short.push(format!("after round {}: {why}", course.rounds.len()));
+        record.cut_short.push(format!("after round {}: {why}", record.rounds.len()));
     }
-    Ok(Report::of(settings, course, begun))
+    Ok(Report::of(settings, record, start))
 }
 
-/// How long an abandoned drill may take to remove what it pushed.
-const CLEARING: Duration = Duration::from_secs(10);
+/// How long an aborted drill may spend deleting its groups.
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long pushes may be under way when nobody waits for them any more, in a cluster that is well.
-const ARRIVING: Duration = Duration::from_millis(500);
+/// How long cancelled pushes may still be in flight in a healthy cluster.
+const IN_FLIGHT_GRACE: Duration = Duration::from_millis(500);
 
-/// Clears up after a drill that did not get to its end; why it did not.
-async fn abandoned(settings: &Settings, course: &Course, why: String) -> String {
-    if settings.local.is_some() || !course.pushed {
+/// Deletes the groups of an aborted drill. Returns `why`, with a note if groups may remain.
+async fn clean_up_after_abort(settings: &Settings, record: &Course, why: String) -> String {
+    if settings.local.is_some() || !record.pushed {
         return why;
     }
-    let run = &course.run;
-    let sweep = || stage::sweep(&settings.endpoints, run, settings.load.timeout, CLEARING);
+    let run = &record.run;
+    let sweep = || stage::sweep(&settings.endpoints, run, settings.load.timeout, CLEANUP_TIMEOUT);
     let sweeping = async {
         sweep().await?;
-        // What was under way may have waited for the same leader.
-        tokio::time::sleep(ARRIVING).await;
+        // Pushes in flight may have waited for the same leader as the deletes; delete again.
+        tokio::time::sleep(IN_FLIGHT_GRACE).await;
         sweep().await
     };
-    match tokio::time::timeout(CLEARING, sweeping).await {
+    match tokio::time::timeout(CLEANUP_TIMEOUT, sweeping).await {
         Ok(Ok(_)) => why,
-        _ => format!("{why}; groups of job {}, run {run} may be left", client::JOB),
+        _ => format!("{why}; groups of job {}, run {run} may be left over", client::JOB),
     }
 }
 
-/// A name for a run: its time, and the process.
+/// A unique run id, made of the time and the process id.
 fn run_id(now: UnixNanos) -> String {
     let seconds = now.0 / 1_000_000_000;
     format!("{seconds:x}-{:x}", std::process::id())
 }
 
-fn writable(path: &std::path::Path) -> Result<(), String> {
+fn check_writable(path: &std::path::Path) -> Result<(), String> {
     if is_output(path) {
         return Ok(());
     }
     let opened = std::fs::OpenOptions::new().create(true).append(true).open(path);
-    opened.map(drop).map_err(|err| format!("{}: cannot be written: {err}", path.display()))
+    opened.map(drop).map_err(|err| format!("cannot write {}: {err}", path.display()))
 }
 
-/// Writes what was asked for.
-fn written(settings: &Settings, report: &Report) -> Answer {
+/// Writes the requested report files, and returns the standard output and exit code.
+fn write_reports(settings: &Settings, report: &Report) -> Answer {
     let json = report.json();
     let mut out = report.text();
     let mut failed = Vec::new();
     let mut save = |path: &std::path::Path, text: &str| {
         if let Err(err) = std::fs::write(path, text) {
-            failed.push(format!("{}: cannot be written: {err}", path.display()));
+            failed.push(format!("cannot write {}: {err}", path.display()));
         }
     };
     match &settings.json {
@@ -170,7 +170,7 @@ fn written(settings: &Settings, report: &Report) -> Answer {
         }
     }
     if let Some(why) = failed.first() {
-        return Answer { out, ..not_run(why) };
+        return Answer { out, ..setup_error(why) };
     }
     Answer { out, err: String::new(), code: u8::from(!report.passed()) }
 }

@@ -1,5 +1,5 @@
-//! What the files of a drill say while it has no result, so that an earlier verdict is not taken for its
-//! own.
+//! Placeholders for the report files while a drill has no result, so that the verdict of an earlier
+//! drill is not mistaken for this one's.
 
 use askama::Template;
 use serde_json::json;
@@ -14,19 +14,19 @@ struct Page<'a> {
     why: &'a str,
 }
 
-/// Has the files that are there say why.
-pub(super) fn write(settings: &Settings, begun: UnixNanos, why: &str) {
+/// Overwrites the existing report files with a placeholder that gives the reason, `why`.
+pub(super) fn write(settings: &Settings, start: UnixNanos, why: &str) {
     let document = table::json(&json!({
         "format": 1,
-        "begun": begun.as_seconds(),
+        "begun": start.as_seconds(),
         "not_run": true,
         "verdict": { "pass": false, "reasons": [why] },
     }));
     let page = Page { why }.render().unwrap_or_default();
     for (path, text) in [(&settings.json, document), (&settings.html, page)] {
-        // A pipe keeps nothing of yesterday, and is to get one document.
+        // Skip pipes: they hold no old report, and must receive exactly one document.
         if let Some(path) = path.as_ref().filter(|path| !is_output(path) && path.is_file()) {
-            // The exit code tells as well, and a report that cannot be written says so.
+            // Ignore errors: the exit code is still right, and writing the real report is checked.
             let _unwritten = std::fs::write(path, text);
         }
     }

@@ -1,4 +1,4 @@
-//! What is said while the drill runs.
+//! Progress output while the drill runs.
 
 use std::io::Write as _;
 use std::sync::Arc;
@@ -8,40 +8,40 @@ use tokio::task::AbortHandle;
 
 use super::record::Ledger;
 
-/// Speaks on standard error, or does not.
+/// Prints progress to standard error, unless `--quiet` is set.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Progress {
     pub(super) quiet: bool,
 }
 
 impl Progress {
-    /// What is nice to know.
+    /// Prints a line, unless `--quiet` is set.
     pub(super) fn say(self, line: &str) {
         if !self.quiet {
             Progress::insist(line);
         }
     }
 
-    /// What somebody waits for.
+    /// Prints a line even with `--quiet`; for prompts that the operator waits for.
     pub(super) fn insist(line: &str) {
-        // Nobody may be listening any more; that is no reason to stop.
+        // A closed standard error must not stop the drill.
         drop(writeln!(std::io::stderr(), "{line}"));
     }
 
-    /// Says once a second how a round goes, until the result is dropped.
+    /// Prints the round's push counts every second, until the returned guard is dropped.
     pub(super) fn follow(self, ledger: &Arc<Ledger>) -> Following {
         let ledger = Arc::clone(ledger);
         let task = tokio::spawn(async move {
             loop {
                 tokio::time::sleep(Duration::from_secs(1)).await;
-                self.say(&line(&ledger));
+                self.say(&status_line(&ledger));
             }
         });
         Following(task.abort_handle())
     }
 }
 
-fn line(ledger: &Ledger) -> String {
+fn status_line(ledger: &Ledger) -> String {
     let ([acknowledged, failed, unknown], last) = ledger.counts();
     let now = ledger.now();
     format!(
@@ -52,7 +52,7 @@ fn line(ledger: &Ledger) -> String {
     )
 }
 
-/// A round that is followed.
+/// Stops the periodic progress output when dropped.
 pub(super) struct Following(AbortHandle);
 
 impl Drop for Following {

@@ -1,4 +1,4 @@
-//! What happened in a round, as it is noted while it happens.
+//! Records the pushes and scrapes of a round, and tracks which values the cluster must hold.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -6,29 +6,29 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// Groups of one run, and so pushes of one round.
+/// The maximum number of groups in a run, and therefore of pushes in a round.
 pub(super) const GROUPS_MAX: u64 = 900_000;
-/// From the values of one round to those of the next.
-const VALUES_A_ROUND: u64 = 1_000_000;
-const _: () = assert!(GROUPS_MAX < VALUES_A_ROUND);
+/// The size of each round's range of values.
+const VALUES_PER_ROUND: u64 = 1_000_000;
+const _: () = assert!(GROUPS_MAX < VALUES_PER_ROUND);
 
-/// How a push ended for the client.
+/// The outcome of a push, as the client saw it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Outcome {
     Acknowledged,
-    /// It surely has no effect.
+    /// Definitely not applied.
     Failed,
-    /// It may have taken effect, or may still do so.
+    /// May have been applied, or may still be.
     Unknown,
 }
 
-/// One push. Times count from the beginning of the round.
+/// One push. Times are relative to the start of the round.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Push {
     pub(super) endpoint: usize,
-    /// The number in its grouping key.
+    /// The `push` label of its grouping key.
     pub(super) group: u64,
-    /// When it was to be begun; its latency counts from here.
+    /// The scheduled start. Latency is measured from here, so it includes queueing in the client.
     pub(super) due: Duration,
     pub(super) ended: Duration,
     pub(super) outcome: Outcome,
@@ -51,44 +51,44 @@ pub(super) struct Scrape {
     pub(super) due: Duration,
     pub(super) ended: Duration,
     pub(super) succeeded: bool,
-    /// Pushes that were acknowledged before it began and that it did not show.
+    /// How many pushes the scrape lacked that were acknowledged before it began.
     pub(super) stale: usize,
 }
 
-/// What the groups of a run show, by their numbers.
+/// The value of each group of a run, by group number.
 pub(super) type Shown = BTreeMap<u64, u64>;
 
-/// What the rounds so far have left in the groups of a run.
+/// What the cluster must hold after the rounds so far.
 #[derive(Debug, Default)]
 pub(super) struct Left {
-    /// What each group must show.
+    /// The last acknowledged value of each group.
     pub(super) stored: Shown,
-    /// Groups a push to which may still take effect.
+    /// Groups that are no longer used or checked, because a push to them had an unknown outcome.
     pub(super) retired: BTreeSet<u64>,
 }
 
 impl Left {
-    /// Adds what was pushed in the round of this number.
-    pub(super) fn add(&mut self, round: u64, account: &Account) {
-        let acknowledged = account.groups_with(Outcome::Acknowledged);
+    /// Updates the expected values with the pushes of a finished round.
+    pub(super) fn add(&mut self, round: u64, requests: &Account) {
+        let acknowledged = requests.groups_with(Outcome::Acknowledged);
         self.stored.extend(acknowledged.map(|group| (group, value(round, group))));
-        for group in account.groups_with(Outcome::Unknown) {
+        for group in requests.groups_with(Outcome::Unknown) {
             self.stored.remove(&group);
             self.retired.insert(group);
         }
     }
 
-    /// The groups that do not show what they must.
-    pub(super) fn missing_in(&self, shown: &Shown) -> Vec<u64> {
-        let differs = |(group, value): &(&u64, &u64)| shown.get(*group) != Some(*value);
+    /// The groups that are absent from `values`, or have an unexpected value there.
+    pub(super) fn missing_in(&self, values: &Shown) -> Vec<u64> {
+        let differs = |(group, value): &(&u64, &u64)| values.get(*group) != Some(*value);
         self.stored.iter().filter(differs).map(|(group, _)| *group).collect()
     }
 }
 
-/// The account of one round; clients write it at the same time.
+/// Records the requests of the running round; shared by all client tasks.
 #[derive(Debug)]
 pub(super) struct Ledger {
-    begun: Instant,
+    start: Instant,
     round: u64,
     inner: Mutex<Inner>,
 }
@@ -101,31 +101,30 @@ struct Inner {
     scrapes: Vec<Scrape>,
     /// Groups, in the order in which their pushes were acknowledged.
     acknowledged: Vec<u64>,
-    /// Why something failed, and how often.
+    /// Error messages and their counts.
     reasons: BTreeMap<String, usize>,
 }
 
-/// Reasons that are told apart.
+/// The maximum number of distinct error messages recorded per round.
 const REASONS_MAX: usize = 20;
 
 impl Ledger {
-    /// A ledger of the round of this number, which does not use the `retired` groups: a push to them
-    /// may still take effect.
+    /// Starts recording a round. It skips the `retired` groups, where a late push may still land.
     pub(super) fn new(round: u64, retired: BTreeSet<u64>) -> Ledger {
         let inner = Inner { retired, ..Inner::default() };
-        Ledger { begun: Instant::now(), round, inner: Mutex::new(inner) }
+        Ledger { start: Instant::now(), round, inner: Mutex::new(inner) }
     }
 
-    /// How far into the round a moment is.
+    /// The time from the start of the round to `moment`.
     pub(super) fn at(&self, moment: Instant) -> Duration {
-        moment.saturating_duration_since(self.begun)
+        moment.saturating_duration_since(self.start)
     }
 
     pub(super) fn now(&self) -> Duration {
         self.at(Instant::now())
     }
 
-    /// A group for the next push.
+    /// Allocates the group number for the next push.
     pub(super) fn take_group(&self) -> u64 {
         let mut inner = self.inner.lock();
         while inner.retired.contains(&inner.next_group) {
@@ -136,7 +135,7 @@ impl Ledger {
         group
     }
 
-    /// The value that is pushed to a group in this round.
+    /// The value to push to a group in this round.
     pub(super) fn value(&self, group: u64) -> u64 {
         value(self.round, group)
     }
@@ -147,7 +146,7 @@ impl Ledger {
             inner.acknowledged.push(push.group);
         }
         inner.pushes.push(push);
-        inner.note(reason);
+        inner.count_error(reason);
     }
 
     /// How many pushes were acknowledged so far.
@@ -155,27 +154,27 @@ impl Ledger {
         self.inner.lock().acknowledged.len()
     }
 
-    /// Whether a push was acknowledged at each of so many endpoints.
+    /// Whether each of the `endpoints` has acknowledged at least one push.
     pub(super) fn acknowledged_at_all(&self, endpoints: usize) -> bool {
         let inner = self.inner.lock();
         let at = |at| inner.pushes.iter().any(|push| push.endpoint == at && push.acknowledged());
         (0..endpoints).all(at)
     }
 
-    /// How many of the first `count` acknowledged pushes are not shown.
-    pub(super) fn not_shown(&self, count: usize, shown: &Shown) -> usize {
+    /// How many of the first `count` acknowledged pushes are missing from `values`.
+    pub(super) fn not_shown(&self, count: usize, values: &Shown) -> usize {
         let inner = self.inner.lock();
         let first = inner.acknowledged.iter().take(count);
-        first.filter(|group| shown.get(*group) != Some(&self.value(**group))).count()
+        first.filter(|group| values.get(*group) != Some(&self.value(**group))).count()
     }
 
     pub(super) fn scrape(&self, scrape: Scrape, reason: Option<String>) {
         let mut inner = self.inner.lock();
         inner.scrapes.push(scrape);
-        inner.note(reason);
+        inner.count_error(reason);
     }
 
-    /// Pushes acknowledged, failed and unknown so far, and when the last was acknowledged.
+    /// The counts of acknowledged, failed and unknown pushes, and the time of the last acknowledgement.
     pub(super) fn counts(&self) -> ([usize; 3], Duration) {
         let inner = self.inner.lock();
         let count = |outcome| inner.pushes.iter().filter(|push| push.outcome == outcome).count();
@@ -184,7 +183,7 @@ impl Ledger {
         (counts, last.map_or(Duration::ZERO, |push| push.ended))
     }
 
-    /// The account as it stands, when nothing is under way any more.
+    /// Takes the recorded requests. Call it when none is in flight any more.
     pub(super) fn close(&self) -> Account {
         let mut inner = self.inner.lock();
         Account {
@@ -196,7 +195,7 @@ impl Ledger {
 }
 
 impl Inner {
-    fn note(&mut self, reason: Option<String>) {
+    fn count_error(&mut self, reason: Option<String>) {
         let Some(reason) = reason else { return };
         if self.reasons.len() < REASONS_MAX || self.reasons.contains_key(&reason) {
             *self.reasons.entry(reason).or_default() += 1;
@@ -204,12 +203,12 @@ impl Inner {
     }
 }
 
-/// The value of a group in a round.
+/// The value pushed to a group in a round; unique within the run.
 pub(super) fn value(round: u64, group: u64) -> u64 {
-    round * VALUES_A_ROUND + group
+    round * VALUES_PER_ROUND + group
 }
 
-/// A closed ledger.
+/// The pushes, scrapes and error counts of a finished round.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Account {
     pub(super) pushes: Vec<Push>,
@@ -218,7 +217,7 @@ pub(super) struct Account {
 }
 
 impl Account {
-    /// Groups whose pushes have ended in this way.
+    /// The groups whose pushes had this outcome.
     pub(super) fn groups_with(&self, outcome: Outcome) -> impl Iterator<Item = u64> + '_ {
         self.pushes.iter().filter(move |push| push.outcome == outcome).map(|push| push.group)
     }

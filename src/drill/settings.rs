@@ -1,4 +1,4 @@
-//! What can be asked of a drill: the table of flags, and what they set.
+//! The settings of a drill, and the table of flags that set them.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -9,27 +9,27 @@ use crate::ctl::credentials::{self, Credentials};
 use crate::ctl::endpoint::Endpoint;
 use crate::ctl::flags::{Flag, enable};
 
-/// What is to be drilled.
+/// The settings of a drill.
 #[derive(Debug, Clone)]
 pub(super) struct Settings {
     pub(super) endpoints: Vec<Endpoint>,
     pub(super) credentials: Credentials,
-    /// Replicas that the drill starts itself.
+    /// The number of replicas to start on this machine; `None` for a live cluster.
     pub(super) local: Option<usize>,
     pub(super) faults: Vec<Fault>,
     pub(super) target: Target,
     pub(super) fault_command: Option<String>,
     pub(super) heal_command: Option<String>,
-    /// The fault command need not take anybody away.
+    /// Whether the fault command may leave all replicas up and the leader unchanged.
     pub(super) may_go_unnoticed: bool,
     pub(super) rounds: usize,
     pub(super) load: LoadSettings,
-    /// Of the load of one round, but for the wait until the cluster is whole again.
+    /// The length of a round, excluding the wait for the cluster to recover.
     pub(super) duration: Duration,
-    /// How long to wait for the cluster to be whole, or for a person.
+    /// How long to wait for a healthy cluster, or for the operator.
     pub(super) wait: Duration,
     pub(super) replica_flags: Vec<String>,
-    /// Where local replicas have their folders.
+    /// The parent of the data directories of local replicas.
     pub(super) storage_path: PathBuf,
     pub(super) json: Option<PathBuf>,
     pub(super) html: Option<PathBuf>,
@@ -37,31 +37,31 @@ pub(super) struct Settings {
     pub(super) thresholds: Thresholds,
 }
 
-/// How much is pushed and scraped.
+/// The push and scrape load.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct LoadSettings {
-    /// Pushes a second at all endpoints together.
+    /// Pushes per second, across all endpoints.
     pub(super) rate: u32,
-    /// Of each endpoint.
+    /// The maximum number of concurrent pushes per endpoint.
     pub(super) clients: usize,
-    /// A second, at each endpoint.
+    /// Scrapes per second, per endpoint.
     pub(super) scrapes: u32,
-    /// How long a client waits for an answer.
+    /// The timeout of one request.
     pub(super) timeout: Duration,
 }
 
-/// What makes a drill fail.
+/// Limits above which a drill fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Thresholds {
-    /// The longest time without a success at the survivors.
+    /// The longest interval in which no survivor acknowledged a push.
     pub(super) gap: Duration,
-    /// Pushes at survivors that were not acknowledged, and scrapes that failed there.
+    /// Unacknowledged pushes at survivors; also applies, separately, to their failed scrapes.
     pub(super) failed: usize,
-    /// Acknowledged pushes that are not there.
+    /// Acknowledged pushes that were lost.
     pub(super) missing: usize,
-    /// Latency of pushes at survivors during the fault.
+    /// The p99 latency of pushes at survivors during the fault.
     pub(super) p99: Option<Duration>,
-    /// Replicas that were away in a round.
+    /// Replicas that were down in one round.
     pub(super) away: usize,
 }
 
@@ -75,10 +75,10 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--endpoint",
         value: "URL",
-        help: "Where clients reach the cluster: `http://host:9091`, the address of a load balancer \
-               or those of all replicas, separated by commas or repeated. With those of all \
-               replicas the drill can tell who was away, and compares all of them. Default: \
-               QUORUMGATE_ENDPOINT; without it http://localhost:9091.",
+        help: "Client address of the cluster (`http://host:9091`): a load balancer, or all \
+               replicas, comma-separated or repeated. With all replicas, the drill detects which \
+               one is down and compares their state. Default: QUORUMGATE_ENDPOINT, or else \
+               http://localhost:9091.",
         set: |to, value| {
             to.endpoints.extend(Endpoint::parse_list(value)?);
             Ok(())
@@ -87,7 +87,7 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--local",
         value: "N",
-        help: "Start 3, 5 or 7 replicas of this program on this machine, and drill those.",
+        help: "Start 3, 5 or 7 replicas of this binary on this machine, and test those.",
         set: |to, value| {
             to.local = match value {
                 "3" => Some(3),
@@ -101,11 +101,11 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--fault",
         value: "FAULT",
-        help: "What happens in each round: `transfer` hands the lead over (default for a live \
-               cluster), `manual` asks you to kill, pause or \
-               isolate a replica and notices when you have; with --local also `kill` (its default), \
-               `stop`, `term`, `partition` (root and `ip`), `power-cut` (root, loop mounts, and \
-               perl or python3), or `all`. Several, separated by commas: each has all rounds.",
+        help: "Fault to inject in each round. `transfer` transfers leadership (default for a live \
+               cluster). `manual` prompts you to kill, pause or isolate a replica, and detects it. \
+               With --local: `kill` (default), `stop`, `term`, `partition` (needs root and `ip`), \
+               `power-cut` (needs root, loop mounts, and perl or python3), or `all`. With a \
+               comma-separated list, each fault runs for --rounds rounds.",
         set: |to, value| {
             if value == "all" {
                 to.faults.extend(Fault::LOCAL);
@@ -120,9 +120,9 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--fault-command",
         value: "CMD",
-        help: "Have `sh -c CMD` do it. It finds QUORUMGATE_DRILL_LEADER (a name), \
-               QUORUMGATE_DRILL_LEADER_ADDRESS, QUORUMGATE_DRILL_LEADER_ENDPOINT (if known), \
-               QUORUMGATE_DRILL_ROUND and QUORUMGATE_DRILL_RUN in its environment.",
+        help: "Inject the fault with `sh -c CMD`. Its environment has QUORUMGATE_DRILL_LEADER (a \
+               name), QUORUMGATE_DRILL_LEADER_ADDRESS, QUORUMGATE_DRILL_LEADER_ENDPOINT (if \
+               known), QUORUMGATE_DRILL_ROUND and QUORUMGATE_DRILL_RUN.",
         set: |to, value| {
             to.fault_command = Some(not_empty(value)?);
             Ok(())
@@ -131,8 +131,8 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--heal-command",
         value: "CMD",
-        help: "Have this command, with the same environment, undo it. Without one the cluster is \
-               expected to heal by itself.",
+        help: "Undo the fault with this command, which gets the same environment. Without it, the \
+               cluster is expected to recover by itself.",
         set: |to, value| {
             to.heal_command = Some(not_empty(value)?);
             Ok(())
@@ -141,14 +141,14 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--may-go-unnoticed",
         value: "",
-        help: "The fault command neither takes a replica away nor moves the lead, as one that only \
-               slows a network or a disk down. Without this flag such a round fails.",
+        help: "Allow a fault command that neither takes a replica down nor changes the leader, \
+               such as one that slows the network or a disk. Otherwise such a round fails.",
         set: |to, _| enable(&mut to.may_go_unnoticed),
     },
     Flag {
         name: "--target",
-        value: "WHOM",
-        help: "`leader` (default) or `follower`: who the faults of --local befall.",
+        value: "ROLE",
+        help: "Replica that the faults of --local hit: `leader` (default) or `follower`.",
         set: |to, value| {
             to.target = match value {
                 "leader" => Target::Leader,
@@ -161,7 +161,7 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--rounds",
         value: "N",
-        help: "How often. Default 1.",
+        help: "Number of rounds per fault. Default 1.",
         set: |to, value| {
             to.rounds = number(value, 1, 1000)?;
             Ok(())
@@ -170,19 +170,19 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--duration",
         value: "DURATION",
-        help: "Of the load of one round: a fifth before the fault, half until it is healed, and \
-               the rest once the cluster is whole again; that may take its own time. Default 10s.",
+        help: "Length of a round: 20% before the fault, 50% with the fault, and 30% after the \
+               cluster is healthy again. The recovery time is added. Default 10s.",
         set: |to, value| {
             to.duration = cli::timeout(value)?;
             let fits = to.duration >= Duration::from_secs(1);
-            if fits { Ok(()) } else { Err("must be 1s at least".to_owned()) }
+            if fits { Ok(()) } else { Err("must be at least 1s".to_owned()) }
         },
     },
     Flag {
         name: "--rate",
         value: "N",
-        help: "Pushes a second, at all endpoints together. A gap is measured to within the time \
-               between two of them. Default 200.",
+        help: "Pushes per second, across all endpoints. The interval between pushes is the \
+               resolution of the measured gaps. Default 200.",
         set: |to, value| {
             to.load.rate = number(value, 1, 5000)?;
             Ok(())
@@ -191,7 +191,7 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--clients",
         value: "N",
-        help: "Connections to each endpoint that push at once, at most. Default 256.",
+        help: "Maximum number of concurrent pushes per endpoint. Default 256.",
         set: |to, value| {
             to.load.clients = number(value, 1, 1024)?;
             Ok(())
@@ -200,7 +200,7 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--scrapes",
         value: "N",
-        help: "Scrapes a second of each endpoint, 0 for none but those that verify. Default 2.",
+        help: "Scrapes per second of each endpoint. With 0, scrape only to verify. Default 2.",
         set: |to, value| {
             to.load.scrapes = number(value, 0, 100)?;
             Ok(())
@@ -209,7 +209,7 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--timeout",
         value: "DURATION",
-        help: "How long a client waits for the answer to a push or scrape. Default 5s.",
+        help: "Timeout of a push or scrape. Default 5s.",
         set: |to, value| {
             to.load.timeout = cli::timeout(value)?;
             Ok(())
@@ -218,15 +218,15 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--wait",
         value: "DURATION",
-        help: "How long to wait for the cluster to be whole, for you (--fault manual), and after \
-               Ctrl-C for a command to end. Default 60s.",
+        help: "How long to wait for a healthy cluster, for you (--fault manual), and for a \
+               running command after Ctrl-C. Default 60s.",
         set: |to, value| cli::timeout(value).map(|parsed| to.wait = parsed),
     },
     Flag {
         name: "--replica-flag",
         value: "FLAG",
-        help: "A flag for the replicas of --local, as --replica-flag=--cluster.election-timeout=1s. \
-               May be repeated.",
+        help: "Flag to pass to the replicas of --local, for example \
+               --replica-flag=--cluster.election-timeout=1s. May be repeated.",
         set: |to, value| {
             to.replica_flags.push(not_empty(value)?);
             Ok(())
@@ -235,8 +235,8 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--storage.path",
         value: "DIR",
-        help: "Where the replicas of --local have their folders, which are removed unless the \
-               drill fails. Default: the folder for temporary files. It should be on a disk.",
+        help: "Directory for the data and logs of --local replicas, which are deleted unless the \
+               drill fails. Use a real disk, not tmpfs. Default: the temporary directory.",
         set: |to, value| {
             to.storage_path = PathBuf::from(not_empty(value)?);
             Ok(())
@@ -245,7 +245,7 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--max-gap",
         value: "DURATION",
-        help: "Fail when no push at the surviving replicas succeeded for longer. Default 2s.",
+        help: "Fail if no surviving replica acknowledges a push for longer than this. Default 2s.",
         set: |to, value| {
             to.thresholds.gap = cli::timeout(value)?;
             Ok(())
@@ -254,8 +254,8 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--max-failed",
         value: "N",
-        help: "Fail when more pushes at surviving replicas were not acknowledged, or more scrapes \
-               there failed. Default 0.",
+        help: "Fail if more than N pushes, or more than N scrapes, do not succeed at surviving \
+               replicas. Default 0.",
         set: |to, value| {
             to.thresholds.failed = number(value, 0, usize::MAX)?;
             Ok(())
@@ -264,7 +264,7 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--max-missing",
         value: "N",
-        help: "Fail when more acknowledged pushes are missing afterwards. Default 0.",
+        help: "Fail if more than N acknowledged pushes are lost. Default 0.",
         set: |to, value| {
             to.thresholds.missing = number(value, 0, usize::MAX)?;
             Ok(())
@@ -273,8 +273,8 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--max-p99",
         value: "DURATION",
-        help: "Fail when the 99th percentile of the latency of pushes that were begun at surviving \
-               replicas during the fault is longer. Default: any.",
+        help: "Fail if the p99 latency of pushes to surviving replicas during the fault exceeds \
+               this. Default: no limit.",
         set: |to, value| {
             to.thresholds.p99 = Some(cli::timeout(value)?);
             Ok(())
@@ -283,8 +283,8 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--max-away",
         value: "N",
-        help: "Fail when more replicas than these were away in a round, of which nothing else is \
-               expected. Default 1.",
+        help: "Fail if more than N replicas are down in a round. Replicas that are down are exempt \
+               from --max-gap, --max-failed and --max-p99. Default 1.",
         set: |to, value| {
             to.thresholds.away = number(value, 0, usize::MAX)?;
             Ok(())
@@ -293,7 +293,7 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--json",
         value: "FILE",
-        help: "Write all figures there; `-` for standard output, in place of the table.",
+        help: "Write the JSON report to FILE; `-` prints it instead of the text report.",
         set: |to, value| {
             to.json = Some(PathBuf::from(not_empty(value)?));
             Ok(())
@@ -302,7 +302,7 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--html",
         value: "FILE",
-        help: "Write a page with a timeline there; it needs no other file.",
+        help: "Write a self-contained HTML report with a timeline to FILE.",
         set: |to, value| {
             to.html = Some(PathBuf::from(not_empty(value)?));
             Ok(())
@@ -311,7 +311,7 @@ static FLAGS: &[Flag<Settings>] = &[
     Flag {
         name: "--quiet",
         value: "",
-        help: "Show no progress.",
+        help: "Do not print progress.",
         set: |to, _| enable(&mut to.quiet),
     },
 ];
@@ -325,7 +325,7 @@ where
     N: std::str::FromStr + PartialOrd + std::fmt::Display + Copy,
 {
     let number: Option<N> = value.parse().ok().filter(|number| (&min..=&max).contains(&number));
-    number.ok_or_else(|| format!("must be a whole number from {min} to {max}"))
+    number.ok_or_else(|| format!("must be an integer from {min} to {max}"))
 }
 
 impl AsMut<Credentials> for Settings {

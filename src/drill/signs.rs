@@ -1,4 +1,4 @@
-//! The signs of health, as whoever looks after a cluster gets them. Pure.
+//! Extracts health signals from what operators monitor: readiness, metrics and status. No I/O.
 
 use std::time::Duration;
 
@@ -6,43 +6,43 @@ use http::StatusCode;
 
 use crate::api::cluster::{ClusterInfo, Issue};
 
-/// Something that is amiss, as one of the signs tells.
+/// An indication that a replica or the cluster is unhealthy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Sign {
-    /// Where to look: a path, a metric or a command.
+    /// Where an operator sees the signal: a URL path, a metric or a command.
     pub(super) source: &'static str,
     pub(super) says: String,
 }
 
 impl Sign {
-    fn new(source: &'static str, says: impl Into<String>) -> Sign {
-        Sign { source, says: says.into() }
+    fn new(source: &'static str, detail: impl Into<String>) -> Sign {
+        Sign { source, says: detail.into() }
     }
 }
 
-/// A sign that was not there before.
+/// A health signal that began to fire.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Told {
-    /// Where it was seen.
+    /// The index of the endpoint that raised it.
     pub(super) endpoint: usize,
-    /// When, from the beginning of the round.
+    /// The time since the start of the round.
     pub(super) at: Duration,
     pub(super) sign: Sign,
 }
 
-/// What readiness tells, or that nobody answers.
-pub(super) fn of_readiness(answered: Option<StatusCode>) -> Option<Sign> {
-    let says = match answered {
+/// The signal, if any, for a `/-/ready` status. `None` as input means that there was no response.
+pub(super) fn of_readiness(status: Option<StatusCode>) -> Option<Sign> {
+    let detail = match status {
         Some(status) if status.is_success() => return None,
         Some(status) => status.as_u16().to_string(),
         None => "no answer".to_owned(),
     };
-    Some(Sign::new("/-/ready", says))
+    Some(Sign::new("/-/ready", detail))
 }
 
-/// What the metrics tell that alerts are made of.
+/// The signals in a replica's self-metrics: no leader, and each active health issue.
 pub(super) fn of_metrics(text: &str) -> Vec<Sign> {
-    let sign = |line: &str| {
+    let parse_line = |line: &str| {
         if line == "quorumgate_has_leader 0" {
             return Some(Sign::new("quorumgate_has_leader", "0"));
         }
@@ -52,10 +52,10 @@ pub(super) fn of_metrics(text: &str) -> Vec<Sign> {
             [values.next()?, values.next()?].map(|value| value.trim_matches('"'));
         Some(Sign::new("quorumgate_trouble", format!("{reason}, {severity}")))
     };
-    text.lines().filter_map(sign).collect()
+    text.lines().filter_map(parse_line).collect()
 }
 
-/// What the status of the cluster tells.
+/// A signal for each health issue in the cluster status.
 pub(super) fn of_status(cluster: &ClusterInfo) -> Vec<Sign> {
     let text = |issue: &Issue| format!("{}, {}", issue.reason, issue.severity);
     cluster.troubles.iter().map(|issue| Sign::new("ctl status", text(issue))).collect()

@@ -1,4 +1,4 @@
-//! Looks at a cluster while something happens to it: who goes away, and which signs of health tell.
+//! Monitors the cluster during a fault: which replicas go down, and which health signals fire.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,126 +18,127 @@ use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
 use crate::ctl::client::{Client, RequestError, Response};
 use crate::ctl::endpoint::Endpoint;
 
-/// Between two looks at a replica, each of which takes three requests.
-const PAUSE: Duration = Duration::from_millis(400);
-/// A replica that takes longer does not answer.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// The pause between two probes of a replica. Each probe makes three requests.
+const PROBE_INTERVAL: Duration = Duration::from_millis(400);
+/// A replica that takes longer to respond counts as down.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Looks at each endpoint by itself, so that one that hangs hides nothing; ends on drop.
+/// Probes each endpoint in its own task, so a hung one does not delay the others. Stops on drop.
 pub(super) struct Watch {
-    seen: Arc<Seen>,
-    _lanes: JoinSet<()>,
+    shared: Arc<Shared>,
+    _tasks: JoinSet<()>,
 }
 
-struct Seen {
+/// The state that the probe tasks share.
+struct Shared {
     before: Whole,
     noticed: Notify,
     inner: Mutex<Inner>,
 }
 
 struct Inner {
-    /// What each endpoint has said last of the cluster, or why not.
-    told: Vec<Result<ClusterInfo, String>>,
-    /// When each was asked for that.
-    asked: Vec<Instant>,
-    /// When somebody was asked last before anything had changed.
-    well: Instant,
+    /// The latest cluster status, or error, from each endpoint.
+    statuses: Vec<Result<ClusterInfo, String>>,
+    /// When the latest probe of each endpoint started.
+    probed_at: Vec<Instant>,
+    /// When the last probe started that found the cluster healthy and unchanged.
+    last_healthy: Instant,
     has_changed: bool,
     away: BTreeSet<usize>,
     signs: Vec<(usize, Instant, Sign)>,
 }
 
-/// One look at a replica.
-struct Look {
-    begun: Instant,
-    told: Result<ClusterInfo, String>,
+/// The result of probing one replica.
+struct Probe {
+    start: Instant,
+    status: Result<ClusterInfo, String>,
     signs: Vec<(Instant, Sign)>,
 }
 
 impl Watch {
-    /// Begins, once each replica was asked: what a sign says by then does not tell of what follows.
+    /// Starts monitoring after one baseline probe per replica, whose signals are not recorded.
     pub(super) async fn begin(endpoints: &[Endpoint], before: &Whole) -> Watch {
         let mut clients: Vec<Client> = endpoints.iter().cloned().map(Client::new).collect();
-        let first = join_all(clients.iter_mut().map(look)).await;
+        let first = join_all(clients.iter_mut().map(probe)).await;
         let inner = Inner {
-            told: first.iter().map(|look| look.told.clone()).collect(),
-            asked: first.iter().map(|look| look.begun).collect(),
-            well: Instant::now(),
+            statuses: first.iter().map(|probe| probe.status.clone()).collect(),
+            probed_at: first.iter().map(|probe| probe.start).collect(),
+            last_healthy: Instant::now(),
             has_changed: false,
             away: BTreeSet::new(),
             signs: Vec::new(),
         };
         let (before, noticed) = (before.clone(), Notify::new());
-        let seen = Arc::new(Seen { before, noticed, inner: Mutex::new(inner) });
-        let mut lanes = JoinSet::new();
+        let shared = Arc::new(Shared { before, noticed, inner: Mutex::new(inner) });
+        let mut tasks = JoinSet::new();
         for (at, (client, first)) in clients.into_iter().zip(first).enumerate() {
-            lanes.spawn(Arc::clone(&seen).follow(at, client, first));
+            tasks.spawn(Arc::clone(&shared).probe_loop(at, client, first));
         }
-        Watch { seen, _lanes: lanes }
+        Watch { shared, _tasks: tasks }
     }
 
-    /// Waits until a replica is away or another one leads, and has each of them asked after that: one
-    /// that is healed at once must have been seen before.
+    /// Waits until the cluster is unhealthy or in a new term, and then until every endpoint was
+    /// probed again, so that a replica is recorded as down even if it is healed right away.
     pub(super) async fn noticed(&self) {
-        self.seen.noticed.notified().await;
+        self.shared.noticed.notified().await;
         let now = Instant::now();
-        while self.seen.inner.lock().asked.iter().any(|asked| *asked < now) {
-            sleep(PAUSE / 8).await;
+        while self.shared.inner.lock().probed_at.iter().any(|time| *time < now) {
+            sleep(PROBE_INTERVAL / 8).await;
         }
     }
 
-    /// Until when nothing had happened, as far as anybody could tell.
+    /// The last time at which the cluster was seen healthy and unchanged.
     pub(super) fn well(&self) -> Instant {
-        self.seen.inner.lock().well
+        self.shared.inner.lock().last_healthy
     }
 
-    /// The endpoints of replicas that were away at some time.
+    /// The endpoint indexes of the replicas that were down at any time.
     pub(super) fn away(&self) -> Vec<usize> {
-        self.seen.inner.lock().away.iter().copied().collect()
+        self.shared.inner.lock().away.iter().copied().collect()
     }
 
-    /// What the signs told, in the order of time.
+    /// The health signals that fired, in chronological order.
     pub(super) fn signs(&self, ledger: &Ledger) -> Vec<Told> {
-        let inner = self.seen.inner.lock();
-        let told = |(endpoint, at, sign): &(usize, Instant, Sign)| Told {
+        let inner = self.shared.inner.lock();
+        let to_event = |(endpoint, at, sign): &(usize, Instant, Sign)| Told {
             endpoint: *endpoint,
             at: ledger.at(*at),
             sign: sign.clone(),
         };
-        let mut signs: Vec<Told> = inner.signs.iter().map(told).collect();
-        signs.sort_by_key(|told| told.at);
+        let mut signs: Vec<Told> = inner.signs.iter().map(to_event).collect();
+        signs.sort_by_key(|event| event.at);
         signs
     }
 }
 
-impl Seen {
-    async fn follow(self: Arc<Self>, at: usize, mut client: Client, mut before: Look) {
+impl Shared {
+    async fn probe_loop(self: Arc<Self>, at: usize, mut client: Client, mut before: Probe) {
         loop {
-            sleep(PAUSE).await;
-            let now = look(&mut client).await;
-            self.note(at, &now, &before);
+            sleep(PROBE_INTERVAL).await;
+            let now = probe(&mut client).await;
+            self.record(at, &now, &before);
             before = now;
         }
     }
 
-    fn note(&self, at: usize, now: &Look, before: &Look) {
+    fn record(&self, at: usize, now: &Probe, before: &Probe) {
         let mut inner = self.inner.lock();
         let is_new = |(_, sign): &&(Instant, Sign)| !before.signs.iter().any(|(_, s)| s == sign);
         let new = now.signs.iter().filter(is_new);
         inner.signs.extend(new.map(|(when, sign)| (at, *when, sign.clone())));
-        let Inner { told, asked, .. } = &mut *inner;
-        if let (Some(told), Some(asked)) = (told.get_mut(at), asked.get_mut(at)) {
-            told.clone_from(&now.told);
-            *asked = now.begun;
+        let Inner { statuses, probed_at, .. } = &mut *inner;
+        if let (Some(status), Some(time)) = (statuses.get_mut(at), probed_at.get_mut(at)) {
+            status.clone_from(&now.status);
+            *time = now.start;
         }
-        // One address for all replicas is nobody's.
-        if inner.told.len() > 1 {
-            let away = away(&inner.told, &self.before.names);
+        // A single endpoint may be a load balancer, so it does not identify a replica.
+        if inner.statuses.len() > 1 {
+            let away = down_endpoints(&inner.statuses, &self.before.names);
             inner.away.extend(away);
         }
-        if whole(&inner.told).is_ok_and(|now| now.term == self.before.term) {
+        if whole(&inner.statuses).is_ok_and(|now| now.term == self.before.term) {
             if !inner.has_changed {
-                inner.well = now.begun;
+                inner.last_healthy = now.start;
             }
         } else {
             inner.has_changed = true;
@@ -146,44 +147,45 @@ impl Seen {
     }
 }
 
-/// Asks a replica for all signs.
-async fn look(client: &mut Client) -> Look {
-    let begun = Instant::now();
+/// Reads a replica's readiness, self-metrics and cluster status.
+async fn probe(client: &mut Client) -> Probe {
+    let start = Instant::now();
     let mut signs = Vec::new();
-    let told = read(client, &mut signs).await.map_err(|err| err.to_string());
-    Look { begun, told, signs }
+    let status = read(client, &mut signs).await.map_err(|err| err.to_string());
+    Probe { start, status, signs }
 }
 
 async fn read(
     client: &mut Client,
     signs: &mut Vec<(Instant, Sign)>,
 ) -> Result<ClusterInfo, RequestError> {
-    let mut note = |found: Vec<Sign>| {
+    let mut add = |found: Vec<Sign>| {
         let now = Instant::now();
         signs.extend(found.into_iter().map(|sign| (now, sign)));
     };
     let ready = get(client, "/-/ready").await;
-    let status = ready.as_ref().ok().map(|answer| answer.status);
-    note(of_readiness(status).into_iter().collect());
+    let status = ready.as_ref().ok().map(|response| response.status);
+    add(of_readiness(status).into_iter().collect());
     ready?;
     let metrics = get(client, "/-/metrics").await?;
-    note(of_metrics(&String::from_utf8_lossy(&metrics.body)));
+    add(of_metrics(&String::from_utf8_lossy(&metrics.body)));
     let cluster = get(client, CLUSTER_PATH).await?.data().unwrap_or_default();
-    note(of_status(&cluster));
+    add(of_status(&cluster));
     Ok(cluster)
 }
 
 async fn get(client: &mut Client, path: &str) -> Result<Response, RequestError> {
-    client.exchange(Method::GET, path, &[], "", Instant::now() + PATIENCE).await
+    client.exchange(Method::GET, path, &[], "", Instant::now() + PROBE_TIMEOUT).await
 }
 
-/// Who does not answer, or is not reached by a replica with a quorum.
-fn away(told: &[Result<ClusterInfo, String>], names: &[String]) -> Vec<usize> {
-    let members = told.iter().flatten().filter(|info| info.healthy).flat_map(|info| &info.members);
+/// The endpoint indexes of replicas that do not respond, or that a healthy replica cannot reach.
+fn down_endpoints(statuses: &[Result<ClusterInfo, String>], names: &[String]) -> Vec<usize> {
+    let members =
+        statuses.iter().flatten().filter(|info| info.healthy).flat_map(|info| &info.members);
     let unreached: Vec<_> = members.filter(|m| !m.reachable).map(|m| &m.name).collect();
     let away = |at: &usize| {
-        let silent = told.get(*at).is_some_and(Result::is_err);
+        let silent = statuses.get(*at).is_some_and(Result::is_err);
         silent || names.get(*at).is_some_and(|name| unreached.contains(&name))
     };
-    (0..told.len()).filter(away).collect()
+    (0..statuses.len()).filter(away).collect()
 }

@@ -1,4 +1,4 @@
-//! Replicas that the drill starts on this machine, from its own binary, and what it does to them.
+//! The cluster of `--local`: replicas that run as child processes, and the faults injected into them.
 
 mod net;
 mod tool;
@@ -19,7 +19,7 @@ use super::fault::Fault;
 use super::settings::Settings;
 use crate::ctl::endpoint::Endpoint;
 
-/// Replicas of one cluster. Those that run are killed on drop, and their folders removed.
+/// A cluster of child processes. Dropping it kills them and, unless kept, deletes their data.
 pub(super) struct Local {
     folder: PathBuf,
     replicas: Vec<Replica>,
@@ -31,7 +31,7 @@ pub(super) struct Local {
 
 struct Replica {
     name: String,
-    /// For clients, and for the other replicas.
+    /// The listen address for clients; `peer` is the one for other replicas.
     web: String,
     peer: String,
     child: Option<Child>,
@@ -39,7 +39,7 @@ struct Replica {
 }
 
 impl Local {
-    /// Which of these faults this machine allows, and why not the others.
+    /// Splits `faults` into those that this machine supports and the others, each with the reason.
     pub(super) fn possible(faults: &[Fault]) -> (Vec<Fault>, Vec<(Fault, String)>) {
         let (mut possible, mut skipped) = (Vec::new(), Vec::new());
         for fault in faults {
@@ -56,15 +56,15 @@ impl Local {
         (possible, skipped)
     }
 
-    /// Starts replicas that form a cluster.
+    /// Starts `count` replicas of the current binary as one cluster.
     pub(super) fn start(count: usize, settings: &Settings, run: &str) -> Result<Local, String> {
         let program = std::env::current_exe()
-            .map_err(|err| format!("where this program is cannot be told: {err}"))?;
-        let folder = settings.storage_path.join(format!("quorumgate-drill-{run}"));
-        std::fs::create_dir_all(&folder)
-            .map_err(|err| format!("{}: cannot be made: {err}", folder.display()))?;
+            .map_err(|err| format!("cannot find the path of this binary: {err}"))?;
+        let dir = settings.storage_path.join(format!("quorumgate-drill-{run}"));
+        std::fs::create_dir_all(&dir)
+            .map_err(|err| format!("cannot create {}: {err}", dir.display()))?;
         let mut local = Local {
-            folder,
+            folder: dir,
             replicas: Vec::new(),
             net: None,
             program,
@@ -84,42 +84,42 @@ impl Local {
     fn make_replicas(&mut self, count: usize, with_volumes: bool) -> Result<(), String> {
         let addresses = match &self.net {
             Some(net) => net.addresses(),
-            None => loopback(count)?,
+            None => loopback_addresses(count)?,
         };
         for (at, (web, peer)) in addresses.into_iter().enumerate() {
             let name = format!("gate-{at}");
-            let folder = self.folder.join(&name);
-            std::fs::create_dir_all(&folder)
-                .map_err(|err| format!("{}: cannot be made: {err}", folder.display()))?;
-            let volume = with_volumes.then(|| Volume::new(&folder)).transpose()?;
+            let dir = self.folder.join(&name);
+            std::fs::create_dir_all(&dir)
+                .map_err(|err| format!("cannot create {}: {err}", dir.display()))?;
+            let volume = with_volumes.then(|| Volume::new(&dir)).transpose()?;
             self.replicas.push(Replica { name, web, peer, child: None, volume });
         }
         Ok(())
     }
 
-    /// Where all of them are.
+    /// The directory that holds the logs and data directories of all replicas.
     pub(super) fn folder(&self) -> &Path {
         &self.folder
     }
 
-    /// Leaves the folders in their place.
+    /// Keeps the logs and data directories on drop.
     pub(super) fn keep(&mut self) {
         self.keep = true;
     }
 
-    /// Where clients reach the replicas.
+    /// The client endpoints of the replicas.
     pub(super) fn endpoints(&self) -> Result<Vec<Endpoint>, String> {
         self.replicas.iter().map(|replica| Endpoint::parse(&replica.web)).collect()
     }
 
-    /// Which replica has stopped by itself, and what it said last.
+    /// Describes the first replica that has exited unexpectedly, including its last log line.
     pub(super) fn died(&mut self) -> Option<String> {
-        let folder = self.folder.clone();
+        let dir = self.folder.clone();
         self.replicas.iter_mut().find_map(|replica| {
             let status = replica.child.as_mut()?.try_wait().ok()??;
-            let said = std::fs::read_to_string(log(&folder, &replica.name)).unwrap_or_default();
-            let last = said.lines().last().unwrap_or_default();
-            Some(format!("{} stopped with {status}: {last}", replica.name))
+            let output = std::fs::read_to_string(log_path(&dir, &replica.name)).unwrap_or_default();
+            let last = output.lines().last().unwrap_or_default();
+            Some(format!("{} exited with {status}: {last}", replica.name))
         })
     }
 
@@ -136,13 +136,13 @@ impl Local {
         };
         let replica = self.replicas.get(at).ok_or("there is no such replica")?;
         if replica.child.is_some() {
-            // The fault that should have ended it did not come about.
+            // The replica is still running, because injecting the fault failed.
             return Ok(());
         }
-        let folder = self.folder.join(&replica.name);
-        let folder = replica.volume.as_ref().map_or(folder, Volume::mount_point);
+        let dir = self.folder.join(&replica.name);
+        let dir = replica.volume.as_ref().map_or(dir, Volume::mount_point);
         command
-            .arg(format!("--storage.path={}", folder.join("data").display()))
+            .arg(format!("--storage.path={}", dir.join("data").display()))
             .arg(format!("--web.listen-address={}", replica.web))
             .arg(format!("--cluster.listen-address={}", replica.peer))
             .arg(format!("--cluster.advertise-address={}", replica.peer))
@@ -152,15 +152,15 @@ impl Local {
             .args(&self.flags)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
-            .stderr(log_file(&log(&self.folder, &replica.name))?)
-            // Ctrl-C is for the drill, which then stops them.
+            .stderr(open_log(&log_path(&self.folder, &replica.name))?)
+            // A separate process group: Ctrl-C reaches only the drill, which stops the replicas.
             .process_group(0);
-        let child = command.spawn().map_err(|err| format!("{} cannot start: {err}", replica.name));
+        let child = command.spawn().map_err(|err| format!("cannot start {}: {err}", replica.name));
         self.replica(at)?.child = Some(child?);
         Ok(())
     }
 
-    /// Has a fault befall a replica.
+    /// Injects a fault into the replica with index `at`.
     pub(super) fn inject(&mut self, fault: Fault, at: usize) -> Result<(), String> {
         match fault {
             Fault::Kill => self.replica(at)?.kill(),
@@ -168,13 +168,13 @@ impl Local {
             Fault::Term => self.replica(at)?.signal(Signal::TERM),
             Fault::Partition => match &self.net {
                 Some(net) => net.isolate(at),
-                None => Err("there are no network namespaces".to_owned()),
+                None => Err("network namespaces were not set up".to_owned()),
             },
             Fault::PowerCut => {
                 let replica = self.replica(at)?;
                 match &replica.volume {
                     Some(volume) => volume.cut_power()?,
-                    None => return Err("there is no loop mount".to_owned()),
+                    None => return Err("the replica has no loop-mounted volume".to_owned()),
                 }
                 replica.kill()
             }
@@ -182,13 +182,13 @@ impl Local {
         }
     }
 
-    /// Undoes it.
+    /// Heals a fault of the replica with index `at`; `wait` limits a graceful shutdown.
     pub(super) fn heal(&mut self, fault: Fault, at: usize, wait: Duration) -> Result<(), String> {
         match fault {
             Fault::Kill => self.start_replica(at),
             Fault::Stop => self.replica(at)?.signal(Signal::CONT),
             Fault::Term => {
-                self.replica(at)?.until_stopped(wait)?;
+                self.replica(at)?.wait_for_exit(wait)?;
                 self.start_replica(at)
             }
             Fault::Partition => match &self.net {
@@ -210,30 +210,33 @@ impl Replica {
     fn kill(&mut self) -> Result<(), String> {
         let Some(mut child) = self.child.take() else { return Ok(()) };
         let killed = child.kill().and_then(|()| child.wait());
-        killed.map(|_| ()).map_err(|err| format!("{} cannot be killed: {err}", self.name))
+        killed.map(|_| ()).map_err(|err| format!("cannot kill {}: {err}", self.name))
     }
 
     fn signal(&self, signal: Signal) -> Result<(), String> {
-        let child = self.child.as_ref().ok_or_else(|| format!("{} does not run", self.name))?;
+        let child = self.child.as_ref().ok_or_else(|| format!("{} is not running", self.name))?;
         kill_process(Pid::from_child(child), signal)
-            .map_err(|err| format!("{} cannot be sent a signal: {err}", self.name))
+            .map_err(|err| format!("cannot send a signal to {}: {err}", self.name))
     }
 
-    fn until_stopped(&mut self, wait: Duration) -> Result<(), String> {
+    fn wait_for_exit(&mut self, wait: Duration) -> Result<(), String> {
         let Some(mut child) = self.child.take() else { return Ok(()) };
         let deadline = Instant::now() + wait;
         loop {
             match child.try_wait() {
                 Ok(Some(status)) if status.success() => return Ok(()),
                 Ok(Some(status)) => {
-                    return Err(format!("{} was to stop, and ended with {status}", self.name));
+                    return Err(format!("{} exited with {status} after SIGTERM", self.name));
                 }
                 Ok(None) if Instant::now() < deadline => {
                     std::thread::sleep(Duration::from_millis(20));
                 }
                 Ok(None) => {
                     self.child = Some(child);
-                    return Err(format!("{} has not stopped within {wait:?}", self.name));
+                    return Err(format!(
+                        "{} did not exit within {wait:?} of SIGTERM (--wait)",
+                        self.name
+                    ));
                 }
                 Err(err) => return Err(format!("{}: {err}", self.name)),
             }
@@ -244,7 +247,7 @@ impl Replica {
 impl Drop for Local {
     fn drop(&mut self) {
         for replica in &mut self.replicas {
-            // It may be gone already.
+            // The process may have exited already.
             drop(replica.kill());
             drop(replica.volume.take());
         }
@@ -255,22 +258,22 @@ impl Drop for Local {
     }
 }
 
-fn log(folder: &Path, name: &str) -> PathBuf {
-    folder.join(format!("{name}.log"))
+fn log_path(dir: &Path, name: &str) -> PathBuf {
+    dir.join(format!("{name}.log"))
 }
 
-fn log_file(path: &Path) -> Result<File, String> {
+fn open_log(path: &Path) -> Result<File, String> {
     let opened = OpenOptions::new().create(true).append(true).open(path);
-    opened.map_err(|err| format!("{}: cannot be written: {err}", path.display()))
+    opened.map_err(|err| format!("cannot write {}: {err}", path.display()))
 }
 
-/// Addresses of replicas in the loopback network: each has one of its own, so that nothing else takes
-/// its port while it is down.
-fn loopback(count: usize) -> Result<Vec<(String, String)>, String> {
+/// Picks a (client, peer) address pair for each replica. Each replica gets its own loopback IP
+/// address, so that no other process takes its ports while it is down.
+fn loopback_addresses(count: usize) -> Result<Vec<(String, String)>, String> {
     let process = std::process::id();
     for attempt in 0..100 {
         let seed = process.wrapping_add(attempt);
-        // Below the ports that outgoing connections are given.
+        // Below the ephemeral port range.
         let port = 20_000 + seed % 10_000;
         let hosts = (1..=count).map(|at| format!("127.2.{}.{at}", seed % 250));
         let addresses: Vec<(String, String)> =
@@ -282,5 +285,5 @@ fn loopback(count: usize) -> Result<Vec<(String, String)>, String> {
             return Ok(addresses);
         }
     }
-    Err("no free addresses in the loopback network (127.2.0.0/16)".to_owned())
+    Err("no free loopback addresses (127.2.0.0/16)".to_owned())
 }

@@ -1,41 +1,41 @@
-//! A network namespace for each replica, on a bridge that clients reach from here.
+//! Network partitions: each replica runs in its own network namespace, on a bridge to the host.
 
 use std::path::Path;
 use std::process::Command;
 
 use super::tool::{is_root, run};
 
-/// Where packets go that are to get lost.
-const NOBODY: &str = "02:00:00:00:00:01";
+/// An unused MAC address. Packets sent to it are silently dropped.
+const BLACKHOLE_MAC: &str = "02:00:00:00:00:01";
 const WEB_PORT: u16 = 9091;
 const PEER_PORT: u16 = 9092;
 
-/// Namespaces on a bridge; removed on drop.
+/// A bridge with one network namespace per replica; removed on drop.
 pub(super) struct Net {
     bridge: String,
-    /// The third byte of the addresses.
-    number: u32,
-    /// By replica.
-    spaces: Vec<String>,
+    /// The third octet of the subnet, 198.18.x.0/24.
+    subnet: u32,
+    /// The namespace of each replica.
+    namespaces: Vec<String>,
 }
 
 impl Net {
-    /// Whether this machine allows it.
+    /// Checks that this process can create bridges and network namespaces.
     pub(super) fn possible() -> Result<(), String> {
         is_root()?;
-        let probe = Net { bridge: name("p"), number: 0, spaces: vec![name("p0")] };
+        let probe = Net { bridge: name("p"), subnet: 0, namespaces: vec![name("p0")] };
         probe.add_bridge()?;
         run("ip", &["netns", "add", &name("p0")])
     }
 
     pub(super) fn new(count: usize) -> Result<Net, String> {
-        let number = std::process::id() % 256;
-        let mut net = Net { bridge: name("b"), number, spaces: Vec::new() };
+        let subnet = std::process::id() % 256;
+        let mut net = Net { bridge: name("b"), subnet, namespaces: Vec::new() };
         net.add_bridge()?;
-        run("ip", &["addr", "add", &format!("198.18.{number}.254/24"), "dev", &net.bridge])?;
+        run("ip", &["addr", "add", &format!("198.18.{subnet}.254/24"), "dev", &net.bridge])?;
         run("ip", &["link", "set", &net.bridge, "up"])?;
         for at in 0..count {
-            net.add_space(at)?;
+            net.add_namespace(at)?;
         }
         Ok(net)
     }
@@ -44,60 +44,63 @@ impl Net {
         run("ip", &["link", "add", &self.bridge, "type", "bridge"])
     }
 
-    fn add_space(&mut self, at: usize) -> Result<(), String> {
-        let space = name(&at.to_string());
-        run("ip", &["netns", "add", &space])?;
-        self.spaces.push(space.clone());
-        let (space, bridge) = (space.as_str(), self.bridge.as_str());
-        run("ip", &["link", "add", space, "type", "veth", "peer", "name", "eth0", "netns", space])?;
-        run("ip", &["link", "set", space, "master", bridge, "up"])?;
+    fn add_namespace(&mut self, at: usize) -> Result<(), String> {
+        let netns = name(&at.to_string());
+        run("ip", &["netns", "add", &netns])?;
+        self.namespaces.push(netns.clone());
+        let (netns, bridge) = (netns.as_str(), self.bridge.as_str());
+        run("ip", &["link", "add", netns, "type", "veth", "peer", "name", "eth0", "netns", netns])?;
+        run("ip", &["link", "set", netns, "master", bridge, "up"])?;
         let address = format!("{}/24", self.host(at));
-        run("ip", &["-n", space, "addr", "add", &address, "dev", "eth0"])?;
-        run("ip", &["-n", space, "link", "set", "eth0", "up"])?;
-        run("ip", &["-n", space, "link", "set", "lo", "up"])
+        run("ip", &["-n", netns, "addr", "add", &address, "dev", "eth0"])?;
+        run("ip", &["-n", netns, "link", "set", "eth0", "up"])?;
+        run("ip", &["-n", netns, "link", "set", "lo", "up"])
     }
 
     fn host(&self, at: usize) -> String {
-        format!("198.18.{}.{}", self.number, at + 1)
+        format!("198.18.{}.{}", self.subnet, at + 1)
     }
 
-    /// Where replicas serve clients, and each other.
+    /// The (client, peer) listen addresses of each replica.
     pub(super) fn addresses(&self) -> Vec<(String, String)> {
-        let hosts = (0..self.spaces.len()).map(|at| self.host(at));
+        let hosts = (0..self.namespaces.len()).map(|at| self.host(at));
         hosts.map(|host| (format!("{host}:{WEB_PORT}"), format!("{host}:{PEER_PORT}"))).collect()
     }
 
-    /// Runs a program where a replica is; it is the process that is started.
+    /// A command that runs `program` in a replica's namespace, with no wrapper process in between.
     pub(super) fn command(&self, at: usize, program: &Path) -> Command {
-        let space = self.spaces.get(at).map_or("", String::as_str);
-        // `ip netns exec` would give it mounts of its own, too.
+        let netns = self.namespaces.get(at).map_or("", String::as_str);
+        // Not `ip netns exec`, which also creates a mount namespace.
         let mut command = Command::new("nsenter");
-        command.arg(format!("--net=/run/netns/{space}")).arg("--").arg(program);
+        command.arg(format!("--net=/run/netns/{netns}")).arg("--").arg(program);
         command
     }
 
-    /// Loses all packets between a replica and the others, both ways.
+    /// Drops all packets between a replica and its peers, in both directions.
     pub(super) fn isolate(&self, at: usize) -> Result<(), String> {
-        self.links(at, |space, host| {
-            let lost = ["lladdr", NOBODY, "dev", "eth0", "nud", "permanent"];
-            run("ip", &[&["-n", space, "neigh", "replace", host], &lost[..]].concat())
+        self.for_each_link(at, |netns, host| {
+            let lost = ["lladdr", BLACKHOLE_MAC, "dev", "eth0", "nud", "permanent"];
+            run("ip", &[&["-n", netns, "neigh", "replace", host], &lost[..]].concat())
         })
     }
 
-    /// Undoes that.
+    /// Reconnects an isolated replica to its peers.
     pub(super) fn join(&self, at: usize) -> Result<(), String> {
-        self.links(at, |space, host| run("ip", &["-n", space, "neigh", "del", host, "dev", "eth0"]))
+        self.for_each_link(at, |netns, host| {
+            run("ip", &["-n", netns, "neigh", "del", host, "dev", "eth0"])
+        })
     }
 
-    fn links(
+    /// Calls `change(namespace, peer IP)` for both directions of each link of this replica.
+    fn for_each_link(
         &self,
         at: usize,
         change: impl Fn(&str, &str) -> Result<(), String>,
     ) -> Result<(), String> {
-        let here = self.spaces.get(at).ok_or("there is no such replica")?;
-        for (other, space) in self.spaces.iter().enumerate().filter(|(other, _)| *other != at) {
+        let here = self.namespaces.get(at).ok_or("there is no such replica")?;
+        for (other, netns) in self.namespaces.iter().enumerate().filter(|(other, _)| *other != at) {
             change(here, &self.host(other))?;
-            change(space, &self.host(at))?;
+            change(netns, &self.host(at))?;
         }
         Ok(())
     }
@@ -105,17 +108,17 @@ impl Net {
 
 impl Drop for Net {
     fn drop(&mut self) {
-        for space in &self.spaces {
-            // The link first: connections that still wait for a packet keep their namespace for minutes.
-            // What fails here is not there.
-            drop(run("ip", &["link", "del", space]));
-            drop(run("ip", &["netns", "del", space]));
+        for netns in &self.namespaces {
+            // Delete the link first: lingering connections keep their namespace alive for minutes.
+            // Errors are ignored, because the link or namespace may not exist.
+            drop(run("ip", &["link", "del", netns]));
+            drop(run("ip", &["netns", "del", netns]));
         }
         drop(run("ip", &["link", "del", &self.bridge]));
     }
 }
 
-/// A name for an interface or a namespace, which may have 15 characters.
-fn name(end: &str) -> String {
-    format!("qgd{}{end}", std::process::id())
+/// A name for an interface or namespace, unique to this process. Linux allows 15 characters.
+fn name(suffix: &str) -> String {
+    format!("qgd{}{suffix}", std::process::id())
 }

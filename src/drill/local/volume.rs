@@ -1,13 +1,13 @@
-//! A small file system of its own on a loop device, whose power can be cut.
+//! Simulated power loss, using a small file system on a loop device.
 
 use std::path::{Path, PathBuf};
 
 use super::tool::{first_of, is_root, run};
 
 const SIZE: &str = "1G";
-/// `EXT4_IOC_SHUTDOWN` with the flag NOLOGFLUSH: the journal is aborted without being written, which is
-/// what a disk holds after a power failure, given that it keeps what it was told to flush.
-const CUT: [(&str, &str); 2] = [
+/// Scripts that call `EXT4_IOC_SHUTDOWN` with NOLOGFLUSH, which aborts the journal without writing
+/// it. This leaves what a disk that honors flushes would hold after a power failure.
+const POWER_CUT_SCRIPTS: [(&str, &str); 2] = [
     (
         "perl",
         "open(my $f, '<', $ARGV[0]) or die \"$!\\n\"; \
@@ -23,25 +23,25 @@ const CUT: [(&str, &str); 2] = [
 
 /// A mounted ext4 file system in an image file; unmounted on drop.
 pub(super) struct Volume {
-    folder: PathBuf,
+    dir: PathBuf,
 }
 
 impl Volume {
-    /// Whether this machine allows it.
+    /// Checks that this process can create a volume, and has an interpreter to cut its power.
     pub(super) fn possible() -> Result<(), String> {
         is_root()?;
         first_of(&["perl", "python3"]).ok_or("needs perl or python3")?;
-        let folder = std::env::temp_dir().join(format!("quorumgate-drill-{}", std::process::id()));
-        let made = std::fs::create_dir_all(&folder).map_err(|err| err.to_string());
-        let tried = made.and_then(|()| Volume::new(&folder)).map(drop);
-        // It is in the folder for temporary files anyway.
-        drop(std::fs::remove_dir_all(&folder));
-        tried
+        let dir = std::env::temp_dir().join(format!("quorumgate-drill-{}", std::process::id()));
+        let created = std::fs::create_dir_all(&dir).map_err(|err| err.to_string());
+        let result = created.and_then(|()| Volume::new(&dir)).map(drop);
+        // A leftover in the temporary directory is harmless.
+        drop(std::fs::remove_dir_all(&dir));
+        result
     }
 
-    /// A file system in that folder.
-    pub(super) fn new(folder: &Path) -> Result<Volume, String> {
-        let volume = Volume { folder: folder.to_owned() };
+    /// Creates and mounts a file system in `dir`.
+    pub(super) fn new(dir: &Path) -> Result<Volume, String> {
+        let volume = Volume { dir: dir.to_owned() };
         std::fs::create_dir_all(volume.mount_point()).map_err(|err| err.to_string())?;
         let image = volume.image();
         run("truncate", &["-s", SIZE, &image])?;
@@ -51,40 +51,41 @@ impl Volume {
     }
 
     fn image(&self) -> String {
-        self.folder.join("image").display().to_string()
+        self.dir.join("image").display().to_string()
     }
 
     pub(super) fn mount_point(&self) -> PathBuf {
-        self.folder.join("disk")
+        self.dir.join("disk")
     }
 
-    fn mounted_at(&self) -> String {
+    fn mount_point_arg(&self) -> String {
         self.mount_point().display().to_string()
     }
 
     fn mount(&self) -> Result<(), String> {
-        run("mount", &["-o", "loop", &self.image(), &self.mounted_at()])
+        run("mount", &["-o", "loop", &self.image(), &self.mount_point_arg()])
     }
 
-    /// Loses everything that was not synced; the file system is unusable until `power_on`.
+    /// Discards all unsynced writes. The file system is unusable until `power_on`.
     pub(super) fn cut_power(&self) -> Result<(), String> {
-        let interpreters = CUT.map(|(program, _)| program);
+        let interpreters = POWER_CUT_SCRIPTS.map(|(program, _)| program);
         let found = first_of(&interpreters).ok_or("needs perl or python3")?;
-        let script = CUT.iter().find(|(program, _)| *program == found).map_or("", |(_, s)| s);
+        let script =
+            POWER_CUT_SCRIPTS.iter().find(|(program, _)| *program == found).map_or("", |(_, s)| s);
         let flag = if found == "perl" { "-e" } else { "-c" };
-        run(found, &[flag, script, &self.mounted_at()])
+        run(found, &[flag, script, &self.mount_point_arg()])
     }
 
     /// Mounts the file system again, replaying its journal.
     pub(super) fn power_on(&self) -> Result<(), String> {
-        run("umount", &[&self.mounted_at()])?;
+        run("umount", &[&self.mount_point_arg()])?;
         self.mount()
     }
 }
 
 impl Drop for Volume {
     fn drop(&mut self) {
-        // Lazily, so that nothing keeps the mount. It may not be mounted.
-        drop(run("umount", &["-l", &self.mounted_at()]));
+        // Unmount lazily, in case it is busy. This fails harmlessly if it is not mounted.
+        drop(run("umount", &["-l", &self.mount_point_arg()]));
     }
 }

@@ -1,4 +1,4 @@
-//! The report as one page without other files.
+//! The report as a self-contained HTML page.
 
 use askama::Template as _;
 use jiff::Timestamp;
@@ -31,7 +31,7 @@ struct Page<'a> {
     remarks: &'a [String],
 }
 
-/// A figure that is seen first.
+/// A headline number at the top of the page.
 struct Tile {
     name: &'static str,
     value: String,
@@ -40,7 +40,7 @@ struct Tile {
 }
 
 impl Report {
-    /// The whole page.
+    /// Renders the HTML report.
     pub(in super::super) fn html(&self) -> Result<String, String> {
         let worst = self.worst();
         let page = Page {
@@ -53,7 +53,7 @@ impl Report {
                 .map(|round| {
                     let [before, after] = &round.leaders;
                     let (number, what) = (round.number, round.fault.sentence());
-                    format!("Round {number}: {what}. Leader {before} before, {after} after.")
+                    format!("Round {number}: {what}. Leader before: {before}; after: {after}.")
                 })
                 .unwrap_or_default(),
             timeline: worst.map(|round| svg::timeline(&self.course, round)).unwrap_or_default(),
@@ -69,7 +69,7 @@ impl Report {
             skipped: self.course.skipped.iter().map(|(f, why)| (f.name(), why.as_str())).collect(),
             remarks: &self.course.remarks,
         };
-        page.render().map_err(|err| format!("the page cannot be made: {err}"))
+        page.render().map_err(|err| format!("cannot render the HTML report: {err}"))
     }
 
     fn time(&self) -> String {
@@ -87,15 +87,18 @@ impl Report {
             (
                 "load",
                 format!(
-                    "{} pushes a second over {} endpoints; {} scrapes a second of each; \
-                 a client waits {:?}",
+                    "{} pushes/s across {} endpoints; {} scrapes/s per endpoint; \
+                     request timeout {:?}",
                     load.rate,
                     self.course.endpoints.len(),
                     load.scrapes,
                     load.timeout
                 ),
             ),
-            ("round", format!("{:?}, and the time until the cluster is whole", settings.duration)),
+            (
+                "round",
+                format!("{:?}, plus the time until the cluster is healthy", settings.duration),
+            ),
         ]
     }
 
@@ -114,17 +117,17 @@ impl Report {
             Tile {
                 name: "longest gap at survivors",
                 value: format!("{:.0} ms", ms(gap)),
-                detail: format!("of {} rounds; at most {:?}", self.course.rounds.len(), limits.gap),
+                detail: format!("in {} rounds; limit {:?}", self.course.rounds.len(), limits.gap),
                 bad: gap > limits.gap,
             },
             Tile {
-                name: "pushes at survivors not acknowledged",
+                name: "unacknowledged pushes at survivors",
                 value: lost.to_string(),
                 detail: format!("of {}", self.at_survivors.tried),
                 bad: lost > limits.failed,
             },
             Tile {
-                name: "scrapes that failed at survivors",
+                name: "failed scrapes at survivors",
                 value: self.at_survivors.scrapes_failed.to_string(),
                 detail: format!(
                     "of {}; {} were stale",
@@ -135,25 +138,25 @@ impl Report {
             Tile {
                 name: "replicas identical afterwards",
                 value: digests.to_owned(),
-                detail: format!("by digest; bytes of a scrape: {bytes}"),
+                detail: format!("by digest; by scrape bytes: {bytes}"),
                 bad: digests == "no" || bytes == "no",
             },
         ]
     }
 
     fn fault_rows(&self) -> Vec<Vec<String>> {
-        let row = |figures: &super::FaultFigures| {
-            let counts = figures.at_survivors;
+        let row = |stats: &super::FaultFigures| {
+            let counts = stats.at_survivors;
             vec![
-                figures.fault.name().to_owned(),
-                figures.fault.sentence().to_owned(),
-                figures.gaps.len().to_string(),
-                format!("{:.0} ms", ms(figures.median_gap())),
-                format!("{:.0} ms", ms(figures.max_gap())),
+                stats.fault.name().to_owned(),
+                stats.fault.sentence().to_owned(),
+                stats.gaps.len().to_string(),
+                format!("{:.0} ms", ms(stats.median_gap())),
+                format!("{:.0} ms", ms(stats.max_gap())),
                 counts.tried.to_string(),
                 counts.failed.to_string(),
                 counts.unknown.to_string(),
-                figures.missing.to_string(),
+                stats.missing.to_string(),
             ]
         };
         self.faults.iter().map(row).collect()
@@ -161,9 +164,9 @@ impl Report {
 
     fn latency_rows(&self) -> Vec<Vec<String>> {
         let mut rows = Vec::new();
-        for figures in &self.faults {
-            for (phase, latency) in PHASES.iter().zip(figures.latency) {
-                let mut row = vec![figures.fault.name().to_owned(), (*phase).to_owned()];
+        for stats in &self.faults {
+            for (phase, latency) in PHASES.iter().zip(stats.latency) {
+                let mut row = vec![stats.fault.name().to_owned(), (*phase).to_owned()];
                 row.extend(latency_cells(latency));
                 rows.push(row);
             }
@@ -187,7 +190,7 @@ impl Report {
         self.endpoints.iter().map(row).collect()
     }
 
-    /// What all endpoints together come to, and those of replicas that went on.
+    /// The total rows of the endpoint table: all endpoints, and survivors only.
     fn total_rows(&self) -> Vec<(&'static str, [String; 5])> {
         let totals = [("All", self.total), ("At survivors", self.at_survivors)];
         totals.map(|(name, counts)| (name, count_cells(counts))).into()
@@ -215,7 +218,7 @@ impl Report {
     }
 }
 
-/// Pushes by how they ended, and scrapes.
+/// Table cells for the push counts by outcome, and for the failed scrapes.
 fn count_cells(counts: Counts) -> [String; 5] {
     [
         counts.tried.to_string(),

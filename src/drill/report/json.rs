@@ -1,4 +1,4 @@
-//! The report for programs.
+//! The JSON report. Its keys and enumerated values are a stable interface.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::{Counts, EndpointFigures, FaultFigures, PHASES, Report};
 use crate::ctl::table;
 
 impl Report {
-    /// All figures as one document.
+    /// Renders the JSON report.
     pub(in super::super) fn json(&self) -> String {
         let settings = &self.settings;
         let [digests, bytes] = self.identical();
@@ -88,43 +88,43 @@ fn latency(latency: Option<Latency>) -> Value {
     }
 }
 
-fn fault(figures: &FaultFigures) -> Value {
-    let phases = PHASES.iter().zip(figures.latency);
+fn fault(stats: &FaultFigures) -> Value {
+    let phases = PHASES.iter().zip(stats.latency);
     let latencies: Map<String, Value> =
         phases.map(|(phase, of_phase)| ((*phase).to_owned(), latency(of_phase))).collect();
     json!({
-        "fault": figures.fault.name(),
-        "rounds": figures.gaps.len(),
+        "fault": stats.fault.name(),
+        "rounds": stats.gaps.len(),
         "gap_ms": {
-            "median": ms(figures.median_gap()),
-            "max": ms(figures.max_gap()),
-            "all": figures.gaps.iter().map(|gap| ms(*gap)).collect::<Vec<_>>(),
+            "median": ms(stats.median_gap()),
+            "max": ms(stats.max_gap()),
+            "all": stats.gaps.iter().map(|gap| ms(*gap)).collect::<Vec<_>>(),
         },
         "latency_ms": latencies,
-        "pushes_at_survivors": pushes(figures.at_survivors),
-        "missing": figures.missing,
+        "pushes_at_survivors": pushes(stats.at_survivors),
+        "missing": stats.missing,
     })
 }
 
-fn endpoint(figures: &EndpointFigures) -> Value {
+fn endpoint(stats: &EndpointFigures) -> Value {
     json!({
-        "endpoint": figures.shown,
-        "replica": figures.name,
-        "rounds_away": figures.away,
-        "pushes": pushes(figures.counts),
-        "scrapes": scrapes(figures.counts),
-        "gap_ms": ms(figures.gap),
-        "gap_surviving_ms": figures.gap_surviving.map(ms),
-        "latency_ms": latency(figures.latency),
+        "endpoint": stats.shown,
+        "replica": stats.name,
+        "rounds_away": stats.away,
+        "pushes": pushes(stats.counts),
+        "scrapes": scrapes(stats.counts),
+        "gap_ms": ms(stats.gap),
+        "gap_surviving_ms": stats.gap_surviving.map(ms),
+        "latency_ms": latency(stats.latency),
     })
 }
 
-fn sign((after, told): (Duration, &Told)) -> Value {
+fn signal((after, event): (Duration, &Told)) -> Value {
     json!({
         "after_ms": ms(after),
-        "endpoint": told.endpoint,
-        "sign": told.sign.source,
-        "says": told.sign.says,
+        "endpoint": event.endpoint,
+        "sign": event.sign.source,
+        "says": event.sign.says,
     })
 }
 
@@ -143,8 +143,8 @@ fn round(round: &Round) -> Value {
         "end_ms": ms(round.end),
         "gap_ms": ms(round.gap().length()),
         "gap_from_ms": ms(round.gap().from),
-        "first_sign": round.signs().next().map(sign),
-        "signs": round.signs().map(sign).collect::<Vec<_>>(),
+        "first_sign": round.signs().next().map(signal),
+        "signs": round.signs().map(signal).collect::<Vec<_>>(),
         "missing": check.missing,
         "missing_at_endpoints": check.missing_at,
         "refused_but_stored": check.refused_but_stored,

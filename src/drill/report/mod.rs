@@ -1,4 +1,4 @@
-//! The figures of a drill and its verdict, and the forms in which they are written.
+//! The report of a drill: statistics and verdict, rendered as text, JSON or HTML.
 
 mod html;
 mod json;
@@ -17,25 +17,25 @@ use super::record::{Outcome, Push};
 use super::settings::Settings;
 use crate::time::clock::UnixNanos;
 
-/// A finished drill.
+/// The statistics and verdict of a finished drill.
 #[derive(Debug)]
 pub(super) struct Report {
     settings: Settings,
     course: Course,
     begun: UnixNanos,
-    /// Of all rounds.
+    /// Totals over all rounds and endpoints.
     total: Counts,
-    /// Of the endpoints of replicas that went on.
+    /// Totals over the endpoints whose replicas stayed up.
     at_survivors: Counts,
     faults: Vec<FaultFigures>,
     endpoints: Vec<EndpointFigures>,
-    /// Why something failed at all, and how often.
+    /// Client error messages and their counts.
     why: BTreeMap<String, usize>,
     /// Why the drill failed; empty if it passed.
     reasons: Vec<String>,
 }
 
-/// How many.
+/// Counts of pushes and scrapes, by outcome.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Counts {
     tried: usize,
@@ -47,16 +47,16 @@ struct Counts {
     scrapes_stale: usize,
 }
 
-/// The phases of a round.
+/// The phases of a round, relative to the fault.
 const PHASES: [&str; 3] = ["before", "during", "after"];
 
-/// What all rounds of one fault came to.
+/// Statistics over all rounds of one fault.
 #[derive(Debug, Clone)]
 struct FaultFigures {
     fault: Fault,
     /// The gap of each round.
     gaps: Vec<Duration>,
-    /// Of pushes at survivors, by phase.
+    /// The latency of acknowledged pushes at survivors, by phase.
     latency: [Option<Latency>; 3],
     at_survivors: Counts,
     missing: usize,
@@ -72,39 +72,39 @@ impl FaultFigures {
     }
 }
 
-/// What all rounds came to at one endpoint.
+/// Statistics of one endpoint over all rounds.
 #[derive(Debug, Clone)]
 struct EndpointFigures {
     shown: String,
     name: String,
     counts: Counts,
-    /// The longest gap of all rounds, and that of the rounds in which its replica was not away.
+    /// The longest gap in any round; `gap_surviving` counts only rounds in which it was a survivor.
     gap: Duration,
     gap_surviving: Option<Duration>,
     away: usize,
     latency: Option<Latency>,
 }
 
-/// Whether a drill passes.
-pub(super) fn passes(settings: &Settings, course: &Course) -> bool {
-    verdict::reasons(settings.thresholds, course, &fault_figures(course)).is_empty()
+/// Whether the recorded rounds meet all thresholds and checks.
+pub(super) fn passes(settings: &Settings, record: &Course) -> bool {
+    verdict::reasons(settings.thresholds, record, &fault_stats(record)).is_empty()
 }
 
 impl Report {
-    pub(super) fn of(settings: &Settings, course: Course, begun: UnixNanos) -> Report {
-        let faults = fault_figures(&course);
+    pub(super) fn of(settings: &Settings, record: Course, start: UnixNanos) -> Report {
+        let faults = fault_stats(&record);
         let mut why: BTreeMap<String, usize> = BTreeMap::new();
-        for (reason, count) in course.rounds.iter().flat_map(|round| &round.account.reasons) {
+        for (reason, count) in record.rounds.iter().flat_map(|round| &round.account.reasons) {
             *why.entry(reason.clone()).or_default() += count;
         }
-        let reasons = verdict::reasons(settings.thresholds, &course, &faults);
+        let reasons = verdict::reasons(settings.thresholds, &record, &faults);
         Report {
-            total: counted(&course.rounds, |_, _| true),
-            at_survivors: counted(&course.rounds, Round::survives),
-            endpoints: (0..course.endpoints.len()).map(|at| endpoint(&course, at)).collect(),
+            total: count_requests(&record.rounds, |_, _| true),
+            at_survivors: count_requests(&record.rounds, Round::survives),
+            endpoints: (0..record.endpoints.len()).map(|at| endpoint_stats(&record, at)).collect(),
             settings: settings.clone(),
-            course,
-            begun,
+            course: record,
+            begun: start,
             faults,
             why,
             reasons,
@@ -115,7 +115,7 @@ impl Report {
         self.reasons.is_empty()
     }
 
-    /// Acknowledged pushes that are not there.
+    /// The number of acknowledged pushes that were lost.
     fn missing(&self) -> usize {
         self.course.rounds.iter().map(|round| round.check.missing).sum()
     }
@@ -125,7 +125,7 @@ impl Report {
         self.course.rounds.iter().max_by_key(|round| round.gap().length())
     }
 
-    /// Whether all replicas had the same after each round: by digest, and by the bytes of a scrape.
+    /// Whether the replicas were identical after every round: by digest, and by scrape bytes.
     fn identical(&self) -> [&'static str; 2] {
         let worst = |words: Vec<&'static str>| {
             ["no", "not compared"].into_iter().find(|word| words.contains(word)).unwrap_or("yes")
@@ -136,13 +136,14 @@ impl Report {
     }
 }
 
-fn counted<'a>(
+/// Counts the requests at those endpoints of each round that `include` selects.
+fn count_requests<'a>(
     rounds: impl IntoIterator<Item = &'a Round>,
-    counts: impl Fn(&Round, usize) -> bool,
+    include: impl Fn(&Round, usize) -> bool,
 ) -> Counts {
     let mut sum = Counts::default();
     for round in rounds {
-        let pushes = round.account.pushes.iter().filter(|push| counts(round, push.endpoint));
+        let pushes = round.account.pushes.iter().filter(|push| include(round, push.endpoint));
         for push in pushes {
             sum.tried += 1;
             match push.outcome {
@@ -151,7 +152,7 @@ fn counted<'a>(
                 Outcome::Unknown => sum.unknown += 1,
             }
         }
-        let scrapes = round.account.scrapes.iter().filter(|scrape| counts(round, scrape.endpoint));
+        let scrapes = round.account.scrapes.iter().filter(|scrape| include(round, scrape.endpoint));
         for scrape in scrapes {
             sum.scrapes += 1;
             sum.scrapes_failed += usize::from(!scrape.succeeded);
@@ -161,25 +162,25 @@ fn counted<'a>(
     sum
 }
 
-fn fault_figures(course: &Course) -> Vec<FaultFigures> {
+fn fault_stats(record: &Course) -> Vec<FaultFigures> {
     let mut faults: Vec<Fault> = Vec::new();
-    for round in &course.rounds {
+    for round in &record.rounds {
         if !faults.contains(&round.fault) {
             faults.push(round.fault);
         }
     }
-    let figures = faults.into_iter().map(|fault| {
+    let stats = faults.into_iter().map(|fault| {
         let rounds: Vec<&Round> =
-            course.rounds.iter().filter(|round| round.fault == fault).collect();
+            record.rounds.iter().filter(|round| round.fault == fault).collect();
         FaultFigures {
             fault,
             gaps: rounds.iter().map(|round| round.gap().length()).collect(),
             latency: [0, 1, 2].map(|phase| Latency::of(latencies(&rounds, phase))),
-            at_survivors: counted(rounds.iter().copied(), Round::survives),
+            at_survivors: count_requests(rounds.iter().copied(), Round::survives),
             missing: rounds.iter().map(|round| round.check.missing).sum(),
         }
     });
-    figures.collect()
+    stats.collect()
 }
 
 /// The latencies of the pushes of a phase that were acknowledged at survivors.
@@ -192,7 +193,7 @@ fn latencies<'a>(rounds: &'a [&'a Round], phase: usize) -> impl Iterator<Item = 
     })
 }
 
-/// An index into [`PHASES`]. What was under way when the fault came belongs to the fault.
+/// The phase of a push, as an index into [`PHASES`]. One in flight at the fault counts as `during`.
 fn phase_of(round: &Round, push: &Push) -> usize {
     if push.ended <= round.fault_at {
         0
@@ -203,15 +204,15 @@ fn phase_of(round: &Round, push: &Push) -> usize {
     }
 }
 
-fn endpoint(course: &Course, at: usize) -> EndpointFigures {
-    let rounds = &course.rounds;
+fn endpoint_stats(record: &Course, at: usize) -> EndpointFigures {
+    let rounds = &record.rounds;
     let pushes = rounds.iter().flat_map(|round| &round.account.pushes);
     let pushes = pushes.filter(|push| push.endpoint == at && push.acknowledged());
     let surviving = rounds.iter().filter(|round| round.survives(at));
     EndpointFigures {
-        shown: course.endpoints.get(at).cloned().unwrap_or_default(),
-        name: course.names.get(at).cloned().unwrap_or_default(),
-        counts: counted(rounds, |_, endpoint| endpoint == at),
+        shown: record.endpoints.get(at).cloned().unwrap_or_default(),
+        name: record.names.get(at).cloned().unwrap_or_default(),
+        counts: count_requests(rounds, |_, endpoint| endpoint == at),
         gap: rounds.iter().map(|round| round.gap_at(at).length()).max().unwrap_or_default(),
         gap_surviving: surviving.map(|round| round.gap_at(at).length()).max(),
         away: rounds.iter().filter(|round| round.away.contains(&at)).count(),

@@ -1,4 +1,4 @@
-//! Which sign of health told of each fault first, and how soon.
+//! Detection time: which health signal fired first after each fault, and how soon.
 
 use std::time::Duration;
 
@@ -7,43 +7,45 @@ use super::super::fault::Fault;
 use super::super::figures::ms;
 use super::super::signs::Told;
 
-/// Said where the fault was over before there was anything to tell.
-const NONE: &str = "none told of it";
+/// Shown for a round in which no health signal fired.
+const NO_SIGNAL: &str = "none fired";
 
-/// Rounds of one fault of which the same sign told first.
-struct FirstSign {
+/// The rounds of one fault in which the same health signal fired first.
+struct Detection {
     fault: Fault,
     sign: String,
     rounds: usize,
-    /// The longest of them.
+    /// The longest gap in these rounds.
     gap: Duration,
-    /// The longest time from the fault to the sign; `None`: there was no sign.
+    /// The longest time from the fault to the signal; `None` if no signal fired.
     within: Option<Duration>,
 }
 
-/// What the rows of [`first_signs`] have.
+/// The column headers for [`detection_rows`].
 pub(super) const FIRST_SIGNS: [&str; 5] =
-    ["FAULT", "ROUNDS", "GAP MAX", "TOLD WITHIN", "FIRST SIGN OF HEALTH"];
+    ["FAULT", "ROUNDS", "GAP MAX", "DETECTED WITHIN", "FIRST HEALTH SIGNAL"];
 
-/// Of all rounds; those that went alike have one row.
+/// The detection time table. Rounds with the same fault and first signal share a row.
 pub(super) fn first_signs(rounds: &[Round]) -> Vec<Vec<String>> {
-    let mut all: Vec<FirstSign> = Vec::new();
+    let mut all: Vec<Detection> = Vec::new();
     for round in rounds {
         let (fault, gap, first) = (round.fault, round.gap().length(), round.signs().next());
         let within = first.map(|(after, _)| after);
-        let sign =
-            first.map_or_else(|| NONE.to_owned(), |(_, told)| sentence(told, place(round, told)));
+        let sign = first.map_or_else(
+            || NO_SIGNAL.to_owned(),
+            |(_, event)| describe(event, replica_role(round, event)),
+        );
         if let Some(known) = all.iter_mut().find(|known| known.fault == fault && known.sign == sign)
         {
             known.rounds += 1;
             known.gap = known.gap.max(gap);
             known.within = known.within.max(within);
         } else {
-            all.push(FirstSign { fault, sign, rounds: 1, gap, within });
+            all.push(Detection { fault, sign, rounds: 1, gap, within });
         }
     }
     let time = |time| format!("{:.0} ms", ms(time));
-    let row = |first: FirstSign| {
+    let row = |first: Detection| {
         vec![
             first.fault.name().to_owned(),
             first.rounds.to_string(),
@@ -55,16 +57,16 @@ pub(super) fn first_signs(rounds: &[Round]) -> Vec<Vec<String>> {
     all.into_iter().map(row).collect()
 }
 
-fn sentence(told: &Told, place: &str) -> String {
-    format!("{} of {place}: {}", told.sign.source, told.sign.says)
+fn describe(event: &Told, replica: &str) -> String {
+    format!("{} of {replica}: {}", event.sign.source, event.sign.says)
 }
 
-/// Whose sign it was, whatever its name.
-fn place(round: &Round, told: &Told) -> &'static str {
+/// Describes the replica that raised a signal by its role, so that rows can be merged across rounds.
+fn replica_role(round: &Round, event: &Told) -> &'static str {
     if round.endpoints == 1 {
         "the only endpoint"
-    } else if round.away.contains(&told.endpoint) {
-        "the replica that was away"
+    } else if round.away.contains(&event.endpoint) {
+        "the replica that was down"
     } else if round.away.is_empty() {
         "a replica"
     } else {
@@ -73,31 +75,33 @@ fn place(round: &Round, told: &Told) -> &'static str {
 }
 
 impl Course {
-    /// The first sign of a round, with the name of the replica.
+    /// Describes the first health signal of a round: its delay, and the replica that raised it.
     pub(in super::super) fn first_sign(&self, round: &Round) -> String {
         round.signs().next().map_or_else(
-            || NONE.to_owned(),
-            |(after, told)| format!("after {:.0} ms, {}", ms(after), self.named(told)),
+            || NO_SIGNAL.to_owned(),
+            |(after, event)| {
+                format!("after {:.0} ms, {}", ms(after), self.describe_with_name(event))
+            },
         )
     }
 
-    /// When each sign told first in a round, of replicas that were away and of others.
+    /// A (delay, description) row for the first firing of each signal, on down replicas and on others.
     pub(super) fn signs_of(&self, round: &Round) -> Vec<(String, String)> {
         let mut known = Vec::new();
         let mut rows = Vec::new();
-        for (after, told) in round.signs() {
-            let kind = (told.sign.source, round.away.contains(&told.endpoint));
+        for (after, event) in round.signs() {
+            let kind = (event.sign.source, round.away.contains(&event.endpoint));
             if !known.contains(&kind) {
                 known.push(kind);
-                rows.push((format!("{:.0} ms", ms(after)), self.named(told)));
+                rows.push((format!("{:.0} ms", ms(after)), self.describe_with_name(event)));
             }
         }
         rows
     }
 
-    fn named(&self, told: &Told) -> String {
-        // One address for all replicas is nobody's.
+    fn describe_with_name(&self, event: &Told) -> String {
+        // A single endpoint may be a load balancer, so show its address instead of a replica name.
         let names = if self.endpoints.len() > 1 { &self.names } else { &self.endpoints };
-        sentence(told, names.get(told.endpoint).map_or("-", String::as_str))
+        describe(event, names.get(event.endpoint).map_or("-", String::as_str))
     }
 }

@@ -1,6 +1,6 @@
-//! Pictures: the timeline of one round, and the gaps of all.
+//! SVG charts: the timeline of one round, and the gaps of all rounds.
 //!
-//! Colours and fonts come from the classes of the page, so that they follow its light or dark scheme.
+//! Colours and fonts come from the page's CSS classes, so they follow its light or dark scheme.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -14,33 +14,33 @@ use super::{Course, FaultFigures};
 const WIDTH: f64 = 1000.0;
 const LEFT: f64 = 62.0;
 const RIGHT: f64 = 14.0;
-/// Above the first band: the names of the moments.
+/// The margin above the first band, for the event labels.
 const TOP: f64 = 56.0;
-/// Above each band: the name of the endpoint.
+/// The space above each band, for the name of the endpoint.
 const TITLE: f64 = 22.0;
 const BAND: f64 = 104.0;
-/// Below the last band: the seconds.
+/// The margin below the last band, for the time axis.
 const BOTTOM: f64 = 40.0;
-/// The latency at the foot of a band, and at its head.
+/// The latency at the bottom of a band; `HIGH_MS` is at its top.
 const LOW_MS: f64 = 0.3;
 const HIGH_MS: f64 = 12_000.0;
-/// Dots are drawn once for each square of this side.
-const GRAIN: f64 = 1.5;
-/// The same for what is not a dot, and larger.
-const GRAIN_OF_MARKS: f64 = 5.0;
+/// At most one dot is drawn per grid cell of this size, to keep the file small.
+const DOT_GRID: f64 = 1.5;
+/// The grid cell size for the larger marks of failed and unknown pushes.
+const MARK_GRID: f64 = 5.0;
 
-/// Text within a picture.
-fn escaped(text: &str) -> String {
+/// Escapes text for use in SVG.
+fn escape(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
-/// Where things are in the timeline.
-struct Frame<'a> {
+/// The layout of the timeline, which has one horizontal band per endpoint.
+struct Layout<'a> {
     round: &'a Round,
     bands: usize,
 }
 
-impl Frame<'_> {
+impl Layout<'_> {
     fn height(&self) -> f64 {
         TOP + band_top(self.bands) - band_top(0) + BOTTOM
     }
@@ -51,51 +51,50 @@ impl Frame<'_> {
     }
 }
 
-/// The upper edge of a band.
+/// The y coordinate of a band's upper edge.
 fn band_top(at: usize) -> f64 {
-    TOP + TITLE + count(at) * (BAND + TITLE)
+    TOP + TITLE + to_f64(at) * (BAND + TITLE)
 }
 
-/// The height of a latency in a band.
-fn height_of(band: usize, latency: Duration) -> f64 {
+/// The y coordinate of a latency in a band, on a logarithmic scale.
+fn latency_y(band: usize, latency: Duration) -> f64 {
     let share = (latency.as_secs_f64() * 1e3).clamp(LOW_MS, HIGH_MS) / LOW_MS;
     band_top(band) + BAND * (1.0 - share.log10() / (HIGH_MS / LOW_MS).log10())
 }
 
-fn count(number: usize) -> f64 {
+fn to_f64(number: usize) -> f64 {
     f64::from(u32::try_from(number).unwrap_or(u32::MAX))
 }
 
-/// The timeline of a round: a band for each endpoint, a dot for each push at the time when it began
-/// and as high as it took long.
-pub(super) fn timeline(course: &Course, round: &Round) -> String {
-    let frame = Frame { round, bands: course.endpoints.len() };
-    let height = frame.height();
+/// Draws the timeline of a round: a band per endpoint, and a dot per push (x: start, y: latency).
+pub(super) fn timeline(record: &Course, round: &Round) -> String {
+    let layout = Layout { round, bands: record.endpoints.len() };
+    let height = layout.height();
     let mut svg = format!(
         "<svg viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" aria-label=\"timeline of round {}\">\n",
         round.number
     );
-    for band in 0..frame.bands {
-        let name = course.names.get(band).map_or("", String::as_str);
-        let endpoint = course.endpoints.get(band).map_or("", String::as_str);
-        let away = if round.away.contains(&band) { " (away)" } else { "" };
-        draw_band(&mut svg, &frame, band, &format!("{endpoint}  {name}{away}"));
+    for band in 0..layout.bands {
+        let name = record.names.get(band).map_or("", String::as_str);
+        let endpoint = record.endpoints.get(band).map_or("", String::as_str);
+        let away = if round.away.contains(&band) { " (down)" } else { "" };
+        draw_band(&mut svg, &layout, band, &format!("{endpoint}  {name}{away}"));
     }
-    draw_moments(&mut svg, &frame);
-    draw_seconds(&mut svg, &frame);
+    draw_events(&mut svg, &layout);
+    draw_time_axis(&mut svg, &layout);
     svg.push_str("</svg>");
     svg
 }
 
-/// Writing to a string cannot fail.
+/// Appends a line. Writing to a string cannot fail.
 fn put(svg: &mut String, line: std::fmt::Arguments<'_>) {
     svg.write_fmt(line).unwrap_or_default();
     svg.push('\n');
 }
 
-fn draw_band(svg: &mut String, frame: &Frame<'_>, band: usize, title: &str) {
+fn draw_band(svg: &mut String, layout: &Layout<'_>, band: usize, title: &str) {
     let (top, width) = (band_top(band), WIDTH - LEFT - RIGHT);
-    let title = escaped(title);
+    let title = escape(title);
     put(
         svg,
         format_args!("<text class=\"name\" x=\"{LEFT}\" y=\"{:.1}\">{title}</text>", top - 6.0),
@@ -109,7 +108,7 @@ fn draw_band(svg: &mut String, frame: &Frame<'_>, band: usize, title: &str) {
     for (grid_ms, label) in
         [(1, "1 ms"), (10, "10 ms"), (100, "100 ms"), (1000, "1 s"), (10_000, "10 s")]
     {
-        let y = height_of(band, Duration::from_millis(grid_ms));
+        let y = latency_y(band, Duration::from_millis(grid_ms));
         let (from, to) = (LEFT, WIDTH - RIGHT);
         put(svg, format_args!("<path class=\"grid\" d=\"M{from} {y:.1}H{to}\"/>"));
         put(
@@ -121,13 +120,13 @@ fn draw_band(svg: &mut String, frame: &Frame<'_>, band: usize, title: &str) {
             ),
         );
     }
-    draw_gap(svg, frame, band, frame.round.gap_at(band));
-    draw_scrapes(svg, frame, band);
-    draw_pushes(svg, frame, band);
+    draw_gap(svg, layout, band, layout.round.gap_at(band));
+    draw_scrapes(svg, layout, band);
+    draw_pushes(svg, layout, band);
 }
 
-fn draw_gap(svg: &mut String, frame: &Frame<'_>, band: usize, gap: Gap) {
-    let (from, to, top) = (frame.x(gap.from), frame.x(gap.to), band_top(band));
+fn draw_gap(svg: &mut String, layout: &Layout<'_>, band: usize, gap: Gap) {
+    let (from, to, top) = (layout.x(gap.from), layout.x(gap.to), band_top(band));
     let width = (to - from).max(1.0);
     let length = ms(gap.length());
     put(
@@ -136,7 +135,7 @@ fn draw_gap(svg: &mut String, frame: &Frame<'_>, band: usize, gap: Gap) {
             "<rect class=\"gap\" x=\"{from:.1}\" y=\"{top:.1}\" width=\"{width:.1}\" height=\"{BAND}\"/>"
         ),
     );
-    // Beside a gap that is too narrow for it.
+    // Put the label beside a gap that is too narrow to contain it.
     let (class, x) = if width > 60.0 {
         ("gaplabel mid", f64::midpoint(from, to))
     } else {
@@ -149,37 +148,37 @@ fn draw_gap(svg: &mut String, frame: &Frame<'_>, band: usize, gap: Gap) {
     );
 }
 
-fn draw_scrapes(svg: &mut String, frame: &Frame<'_>, band: usize) {
-    let foot = band_top(band) + BAND;
-    for scrape in frame.round.account.scrapes.iter().filter(|scrape| scrape.endpoint == band) {
+fn draw_scrapes(svg: &mut String, layout: &Layout<'_>, band: usize) {
+    let bottom = band_top(band) + BAND;
+    for scrape in layout.round.account.scrapes.iter().filter(|scrape| scrape.endpoint == band) {
         let class = if scrape.succeeded && scrape.stale == 0 { "scrape" } else { "scrape bad" };
-        // One may end after the load.
-        let (x, end) = (frame.x(scrape.due), frame.x(scrape.ended.min(frame.round.end)));
+        // A scrape may end after the round; clip it.
+        let (x, end) = (layout.x(scrape.due), layout.x(scrape.ended.min(layout.round.end)));
         let width = end - x;
         put(
             svg,
             format_args!(
                 "<rect class=\"{class}\" x=\"{x:.1}\" y=\"{:.1}\" width=\"{:.1}\" height=\"4\"/>",
-                foot - 4.0,
+                bottom - 4.0,
                 width.max(1.5)
             ),
         );
     }
 }
 
-fn draw_pushes(svg: &mut String, frame: &Frame<'_>, band: usize) {
+fn draw_pushes(svg: &mut String, layout: &Layout<'_>, band: usize) {
     let mut drawn = BTreeSet::new();
     let mut dots = String::new();
-    for push in frame.round.account.pushes.iter().filter(|push| push.endpoint == band) {
-        let (x, y) = (frame.x(push.due), height_of(band, push.latency()));
-        // As text they are what the picture shows, and compare.
-        let grain = if push.acknowledged() { GRAIN } else { GRAIN_OF_MARKS };
-        let place = (format!("{:.0}", x / grain), format!("{:.0}", y / grain), push.outcome as u8);
-        if !drawn.insert(place) {
+    for push in layout.round.account.pushes.iter().filter(|push| push.endpoint == band) {
+        let (x, y) = (layout.x(push.due), latency_y(band, push.latency()));
+        // Formatting rounds the floats to a grid cell, and makes them usable as a set key.
+        let grain = if push.acknowledged() { DOT_GRID } else { MARK_GRID };
+        let cell = (format!("{:.0}", x / grain), format!("{:.0}", y / grain), push.outcome as u8);
+        if !drawn.insert(cell) {
             continue;
         }
         match push.outcome {
-            // A line without length has round ends: the shortest dot there is.
+            // A zero-length line with round caps is the shortest markup for a dot.
             Outcome::Acknowledged => put(&mut dots, format_args!("M{x:.1} {y:.1}h0")),
             Outcome::Failed => {
                 put(
@@ -202,21 +201,21 @@ fn draw_pushes(svg: &mut String, frame: &Frame<'_>, band: usize) {
     put(svg, format_args!("<path class=\"dots\" d=\"{}\"/>", dots.replace('\n', "")));
 }
 
-fn draw_moments(svg: &mut String, frame: &Frame<'_>) {
-    let round = frame.round;
-    let foot = frame.height() - BOTTOM;
-    let moments = [
+fn draw_events(svg: &mut String, layout: &Layout<'_>) {
+    let round = layout.round;
+    let bottom = layout.height() - BOTTOM;
+    let events = [
         (Some(round.fault_at), "fault", 14.0),
-        (round.signs().next().map(|(_, told)| told.at), "first sign of health", 26.0),
+        (round.signs().next().map(|(_, event)| event.at), "first health signal", 26.0),
         (round.healed_at, "healing begins", 38.0),
-        (Some(round.whole_at).filter(|_| round.check.not_whole.is_none()), "whole again", 50.0),
+        (Some(round.whole_at).filter(|_| round.check.not_whole.is_none()), "healthy again", 50.0),
     ];
-    for (at, label, y) in moments {
-        let Some(x) = at.map(|at| frame.x(at)) else { continue };
-        // At the right end there is no room to the right.
+    for (at, label, y) in events {
+        let Some(x) = at.map(|at| layout.x(at)) else { continue };
+        // Near the right edge, put the label to the left of the line.
         let (anchor, shift) = if x > WIDTH - 120.0 { ("end", -4.0) } else { ("start", 4.0) };
         let begin = y - 9.0;
-        put(svg, format_args!("<path class=\"moment\" d=\"M{x:.1} {begin}V{foot:.1}\"/>"));
+        put(svg, format_args!("<path class=\"moment\" d=\"M{x:.1} {begin}V{bottom:.1}\"/>"));
         put(
             svg,
             format_args!(
@@ -227,15 +226,15 @@ fn draw_moments(svg: &mut String, frame: &Frame<'_>) {
     }
 }
 
-/// Seconds since the fault, at most a dozen of them.
-fn draw_seconds(svg: &mut String, frame: &Frame<'_>) {
-    let round = frame.round;
-    let whole = round.end.as_secs();
-    let step = [1, 2, 5, 10, 30, 60, 300].into_iter().find(|step| whole / step <= 12);
+/// Draws the time axis, in seconds since the fault, with about 12 ticks at most.
+fn draw_time_axis(svg: &mut String, layout: &Layout<'_>) {
+    let round = layout.round;
+    let seconds = round.end.as_secs();
+    let step = [1, 2, 5, 10, 30, 60, 300].into_iter().find(|step| seconds / step <= 12);
     let step = Duration::from_secs(step.unwrap_or(600));
-    let y = frame.height() - BOTTOM;
+    let y = layout.height() - BOTTOM;
     let mut tick = |at: Duration, label: String| {
-        let x = frame.x(at);
+        let x = layout.x(at);
         put(svg, format_args!("<path class=\"tick\" d=\"M{x:.1} {y:.1}v5\"/>"));
         put(
             svg,
@@ -269,21 +268,21 @@ const ROW: f64 = 34.0;
 const STRIP_LEFT: f64 = 90.0;
 const STRIP_RIGHT: f64 = 110.0;
 
-/// The gaps of all rounds: a row for each fault, a dot for each round, a stroke at the median.
+/// Draws the gaps of all rounds: a row per fault, a dot per round, and a bar at the median.
 pub(super) fn strips(faults: &[FaultFigures], limit: Duration) -> String {
     let longest = faults.iter().map(FaultFigures::max_gap).max().unwrap_or_default();
     let scale_ms = (longest.as_secs_f64() * 1.1e3).max(10.0);
     let x = |gap: Duration| {
         STRIP_LEFT + gap.as_secs_f64() * 1e3 / scale_ms * (WIDTH - STRIP_LEFT - STRIP_RIGHT)
     };
-    let foot = count(faults.len()) * ROW + 6.0;
-    let height = foot + 34.0;
+    let bottom = to_f64(faults.len()) * ROW + 6.0;
+    let height = bottom + 34.0;
     let mut svg = format!(
         "<svg viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" aria-label=\"gaps of all rounds\">\n"
     );
-    for (at, figures) in faults.iter().enumerate() {
-        let y = count(at) * ROW + ROW / 2.0 + 4.0;
-        let name = figures.fault.name();
+    for (at, stats) in faults.iter().enumerate() {
+        let y = to_f64(at) * ROW + ROW / 2.0 + 4.0;
+        let name = stats.fault.name();
         put(
             &mut svg,
             format_args!(
@@ -299,14 +298,14 @@ pub(super) fn strips(faults: &[FaultFigures], limit: Duration) -> String {
                 WIDTH - STRIP_RIGHT
             ),
         );
-        for gap in &figures.gaps {
+        for gap in &stats.gaps {
             let cx = x(*gap);
             put(
                 &mut svg,
                 format_args!("<circle class=\"round\" cx=\"{cx:.1}\" cy=\"{y:.1}\" r=\"5\"/>"),
             );
         }
-        let (median, top) = (x(figures.median_gap()), y - 11.0);
+        let (median, top) = (x(stats.median_gap()), y - 11.0);
         put(&mut svg, format_args!("<path class=\"median\" d=\"M{median:.1} {top:.1}v22\"/>"));
         put(
             &mut svg,
@@ -314,15 +313,15 @@ pub(super) fn strips(faults: &[FaultFigures], limit: Duration) -> String {
                 "<text class=\"label\" x=\"{:.1}\" y=\"{:.1}\">{:.0} / {:.0} ms</text>",
                 WIDTH - STRIP_RIGHT + 10.0,
                 y + 4.0,
-                ms(figures.median_gap()),
-                ms(figures.max_gap())
+                ms(stats.median_gap()),
+                ms(stats.max_gap())
             ),
         );
     }
-    draw_milliseconds(&mut svg, foot, scale_ms, x);
+    draw_gap_axis(&mut svg, bottom, scale_ms, x);
     if limit.as_secs_f64() * 1e3 <= scale_ms {
         let x = x(limit);
-        put(&mut svg, format_args!("<path class=\"limit\" d=\"M{x:.1} 2V{foot:.1}\"/>"));
+        put(&mut svg, format_args!("<path class=\"limit\" d=\"M{x:.1} 2V{bottom:.1}\"/>"));
         put(
             &mut svg,
             format_args!("<text class=\"axis\" x=\"{:.1}\" y=\"12\">--max-gap</text>", x + 4.0),
@@ -332,19 +331,19 @@ pub(super) fn strips(faults: &[FaultFigures], limit: Duration) -> String {
     svg
 }
 
-fn draw_milliseconds(svg: &mut String, foot: f64, scale_ms: f64, x: impl Fn(Duration) -> f64) {
+fn draw_gap_axis(svg: &mut String, bottom: f64, scale_ms: f64, x: impl Fn(Duration) -> f64) {
     let steps = [1_u32, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000, 60_000];
     let step = steps.into_iter().find(|step| scale_ms / f64::from(*step) <= 12.0);
     let step = Duration::from_millis(step.unwrap_or(600_000).into());
     let mut at = Duration::ZERO;
     while at.as_secs_f64() * 1e3 <= scale_ms {
         let x = x(at);
-        put(svg, format_args!("<path class=\"tick\" d=\"M{x:.1} {foot:.1}v5\"/>"));
+        put(svg, format_args!("<path class=\"tick\" d=\"M{x:.1} {bottom:.1}v5\"/>"));
         put(
             svg,
             format_args!(
                 "<text class=\"axis mid\" x=\"{x:.1}\" y=\"{:.1}\">{} ms</text>",
-                foot + 18.0,
+                bottom + 18.0,
                 at.as_millis()
             ),
         );

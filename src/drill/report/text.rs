@@ -1,4 +1,4 @@
-//! The report for a terminal.
+//! The plain text report.
 
 use super::super::figures::{Latency, ms};
 use super::signs::{FIRST_SIGNS, first_signs};
@@ -6,7 +6,7 @@ use super::{PHASES, Report};
 use crate::ctl::table::{columns, pairs};
 
 impl Report {
-    /// All that fits a terminal.
+    /// Renders the report for a terminal.
     pub(in super::super) fn text(&self) -> String {
         let (total, survivors) = (self.total, self.at_survivors);
         let [digests, bytes] = self.identical();
@@ -35,7 +35,7 @@ impl Report {
                     total.scrapes_stale
                 ),
             ),
-            ("identical after", format!("digests: {digests}; bytes: {bytes}")),
+            ("replicas identical", format!("digests: {digests}; bytes: {bytes}")),
         ]);
         text.push('\n');
         text.push_str(&self.fault_table());
@@ -57,20 +57,20 @@ impl Report {
 
     fn fault_table(&self) -> String {
         let header =
-            ["FAULT", "ROUNDS", "GAP MEDIAN", "GAP MAX", "NOT ACKNOWLEDGED", "OF", "MISSING"];
+            ["FAULT", "ROUNDS", "GAP MEDIAN", "GAP MAX", "NOT ACKNOWLEDGED", "PUSHES", "MISSING"];
         let rows: Vec<Vec<String>> = self
             .faults
             .iter()
-            .map(|figures| {
-                let counts = figures.at_survivors;
+            .map(|stats| {
+                let counts = stats.at_survivors;
                 vec![
-                    figures.fault.name().to_owned(),
-                    figures.gaps.len().to_string(),
-                    format!("{} ms", ms(figures.median_gap())),
-                    format!("{} ms", ms(figures.max_gap())),
+                    stats.fault.name().to_owned(),
+                    stats.gaps.len().to_string(),
+                    format!("{} ms", ms(stats.median_gap())),
+                    format!("{} ms", ms(stats.max_gap())),
                     (counts.failed + counts.unknown).to_string(),
                     counts.tried.to_string(),
-                    figures.missing.to_string(),
+                    stats.missing.to_string(),
                 ]
             })
             .collect();
@@ -79,9 +79,9 @@ impl Report {
 
     fn latency_table(&self) -> String {
         let mut rows = Vec::new();
-        for figures in &self.faults {
-            for (phase, latency) in PHASES.iter().zip(figures.latency) {
-                let mut row = vec![figures.fault.name().to_owned(), (*phase).to_owned()];
+        for stats in &self.faults {
+            for (phase, latency) in PHASES.iter().zip(stats.latency) {
+                let mut row = vec![stats.fault.name().to_owned(), (*phase).to_owned()];
                 row.extend(latency_cells(latency));
                 rows.push(row);
             }
@@ -90,7 +90,8 @@ impl Report {
     }
 
     fn endpoint_table(&self) -> String {
-        let header = ["ENDPOINT", "REPLICA", "AWAY", "TRIED", "FAILED", "UNKNOWN", "LONGEST GAP"];
+        let header =
+            ["ENDPOINT", "REPLICA", "ROUNDS DOWN", "PUSHES", "FAILED", "UNKNOWN", "LONGEST GAP"];
         let rows: Vec<Vec<String>> = self
             .endpoints
             .iter()
@@ -114,7 +115,7 @@ fn outcomes(tried: usize, acknowledged: usize, failed: usize, unknown: usize) ->
     format!("{tried} tried, {acknowledged} acknowledged, {failed} failed, {unknown} unknown")
 }
 
-/// Count, p50, p99 and maximum.
+/// Table cells for the count, p50, p99 and maximum.
 pub(super) fn latency_cells(latency: Option<Latency>) -> [String; 4] {
     match latency {
         None => ["0".to_owned(), "-".to_owned(), "-".to_owned(), "-".to_owned()],

@@ -1,59 +1,57 @@
-//! Why a drill fails. Pure.
+//! Decides whether a drill passes. No I/O.
 
 use super::super::cluster::Same;
 use super::super::course::{Course, Round};
 use super::super::settings::Thresholds;
 use super::FaultFigures;
 
-/// All reasons; none if it passes.
+/// All reasons why the drill fails; empty if it passes.
 pub(super) fn reasons(
     thresholds: Thresholds,
-    course: &Course,
+    record: &Course,
     faults: &[FaultFigures],
 ) -> Vec<String> {
     let mut reasons = Vec::new();
-    let missing: usize = faults.iter().map(|figures| figures.missing).sum();
+    let missing: usize = faults.iter().map(|stats| stats.missing).sum();
     if missing > thresholds.missing {
         let max = thresholds.missing;
         reasons.push(format!("{missing} acknowledged pushes are missing (--max-missing {max})"));
     }
-    let not_acknowledged: usize = faults
-        .iter()
-        .map(|figures| figures.at_survivors.failed + figures.at_survivors.unknown)
-        .sum();
+    let not_acknowledged: usize =
+        faults.iter().map(|stats| stats.at_survivors.failed + stats.at_survivors.unknown).sum();
     if not_acknowledged > thresholds.failed {
         reasons.push(format!(
             "{not_acknowledged} pushes at surviving replicas were not acknowledged (--max-failed {})",
             thresholds.failed
         ));
     }
-    let scrapes: usize = faults.iter().map(|figures| figures.at_survivors.scrapes_failed).sum();
+    let scrapes: usize = faults.iter().map(|stats| stats.at_survivors.scrapes_failed).sum();
     if scrapes > thresholds.failed {
         let max = thresholds.failed;
         reasons
             .push(format!("{scrapes} scrapes at surviving replicas failed (--max-failed {max})"));
     }
-    for figures in faults {
-        reasons.extend(of_fault(thresholds, figures));
+    for stats in faults {
+        reasons.extend(fault_failures(thresholds, stats));
     }
-    for round in &course.rounds {
-        reasons.extend(of_round(thresholds, course, round));
+    for round in &record.rounds {
+        reasons.extend(round_failures(thresholds, record, round));
     }
-    reasons.extend(course.cut_short.clone());
+    reasons.extend(record.cut_short.clone());
     reasons
 }
 
-fn of_fault(thresholds: Thresholds, figures: &FaultFigures) -> Vec<String> {
+fn fault_failures(thresholds: Thresholds, stats: &FaultFigures) -> Vec<String> {
     let mut reasons = Vec::new();
-    let name = figures.fault.name();
-    if figures.max_gap() > thresholds.gap {
+    let name = stats.fault.name();
+    if stats.max_gap() > thresholds.gap {
         reasons.push(format!(
-            "{name}: no success for {} ms (--max-gap {:?})",
-            figures.max_gap().as_millis(),
+            "{name}: no push was acknowledged for {} ms (--max-gap {:?})",
+            stats.max_gap().as_millis(),
             thresholds.gap
         ));
     }
-    let [_, during, _] = figures.latency;
+    let [_, during, _] = stats.latency;
     if let (Some(max), Some(during)) = (thresholds.p99, during)
         && during.p99 > max
     {
@@ -63,36 +61,36 @@ fn of_fault(thresholds: Thresholds, figures: &FaultFigures) -> Vec<String> {
     reasons
 }
 
-fn of_round(thresholds: Thresholds, course: &Course, round: &Round) -> Vec<String> {
+fn round_failures(thresholds: Thresholds, record: &Course, round: &Round) -> Vec<String> {
     let check = &round.check;
     let stale = round.account.scrapes.iter().filter(|scrape| scrape.stale > 0).count();
-    let quiet_before = |at: &usize| {
-        let mut there = round.account.pushes.iter().filter(|push| push.endpoint == *at);
-        !there.any(|push| push.acknowledged() && push.ended < round.fault_at)
+    let has_no_ack_before_fault = |at: &usize| {
+        let mut pushes = round.account.pushes.iter().filter(|push| push.endpoint == *at);
+        !pushes.any(|push| push.acknowledged() && push.ended < round.fault_at)
     };
     let mut reasons = round.troubles.clone();
     if let Some(why) = &check.not_whole {
         reasons.push(why.clone());
     }
-    if let Some(at) = (0..course.endpoints.len()).find(quiet_before) {
-        let at = course.endpoints.get(at).map_or("-", String::as_str);
-        reasons.push(format!("nothing was acknowledged at {at} before the fault"));
+    if let Some(at) = (0..record.endpoints.len()).find(has_no_ack_before_fault) {
+        let at = record.endpoints.get(at).map_or("-", String::as_str);
+        reasons.push(format!("{at} acknowledged no push before the fault"));
     }
     if round.away.len() > thresholds.away {
         let (count, max) = (round.away.len(), thresholds.away);
-        reasons.push(format!("{count} replicas were away (--max-away {max})"));
+        reasons.push(format!("{count} replicas were down (--max-away {max})"));
     }
     if stale > 0 {
-        reasons.push(format!("{stale} scrapes did not show what had been acknowledged before"));
+        reasons.push(format!("{stale} scrapes were stale: they lacked acknowledged pushes"));
     }
     if check.refused_but_stored > 0 {
         let count = check.refused_but_stored;
-        reasons.push(format!("{count} pushes that were refused took effect"));
+        reasons.push(format!("{count} rejected pushes were applied anyway"));
     }
-    reasons.extend(check.unread.iter().map(|why| format!("cannot be read afterwards: {why}")));
+    reasons.extend(check.unread.iter().map(|why| format!("the verification scrape failed: {why}")));
     match &check.digests {
         Same::No(why) => reasons.push(format!("replicas are not identical: {why}")),
-        Same::Unknown(why) if course.endpoints.len() > 1 => {
+        Same::Unknown(why) if record.endpoints.len() > 1 => {
             reasons.push(format!("replicas could not be compared: {why}"));
         }
         Same::Yes | Same::Unknown(_) => {}

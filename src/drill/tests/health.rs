@@ -1,0 +1,109 @@
+//! Cluster health, health signals and detection time.
+
+use http::StatusCode;
+use serde_json::{Value, json};
+
+use super::{LEADERLESS, ms, report, round, sign};
+use crate::drill::cluster::whole;
+use crate::drill::signs::{Sign, of_metrics, of_readiness, of_status};
+
+type Status = Result<crate::api::cluster::ClusterInfo, String>;
+
+#[expect(clippy::unnecessary_wraps, reason = "matches the input type of the health check")]
+fn status(name: &str, leader: &str, down: Option<&str>) -> Status {
+    let member = |name: &str| {
+        json!({ "name": name, "address": format!("{name}:1"), "voter": true,
+            "reachable": down != Some(name) })
+    };
+    let info = json!({ "cluster_id": "c", "replica": name, "leader": leader, "term": 2, "healthy": true,
+        "members": [member("a"), member("b")] });
+    Ok(serde_json::from_value(info).unwrap())
+}
+
+#[test]
+fn a_cluster_is_healthy_when_all_endpoints_agree() {
+    let found = whole(&[status("a", "b", None), status("b", "b", None)]).unwrap();
+    assert_eq!((found.leader.as_str(), found.leader_address.as_str()), ("b", "b:1"));
+    assert_eq!((found.names, found.voters), (vec!["a".to_owned(), "b".to_owned()], 2));
+    for (statuses, part) in [
+        (
+            vec![status("a", "b", None), status("b", "a", None)],
+            "b follows leader a, but others follow b",
+        ),
+        (vec![status("a", "b", Some("b"))], "b is unreachable from a"),
+        (vec![status("a", "", None)], "unhealthy"),
+        (vec![Err("http://a: refused".to_owned())], "refused"),
+    ] {
+        let why = whole(&statuses).unwrap_err();
+        assert!(why.contains(part), "{why}");
+    }
+}
+
+#[test]
+fn health_signals_are_parsed() {
+    let describe = |signs: &[Sign]| -> Vec<String> {
+        signs.iter().map(|sign| format!("{}: {}", sign.source, sign.says)).collect()
+    };
+    assert_eq!(of_readiness(Some(StatusCode::OK)), None);
+    let unready = [Some(StatusCode::SERVICE_UNAVAILABLE), None].map(|s| of_readiness(s).unwrap());
+    assert_eq!(describe(&unready), ["/-/ready: 503", "/-/ready: no answer"]);
+    let metrics = ["quorumgate_has_leader: 0", "quorumgate_trouble: no_leader, critical"];
+    assert_eq!(describe(&of_metrics(LEADERLESS)), metrics);
+    let trouble = json!({ "reason": "member_down", "severity": "warning", "text": "b is down" });
+    let status = of_status(&serde_json::from_value(json!({ "troubles": [trouble] })).unwrap());
+    assert_eq!(describe(&status), ["ctl status: member_down, warning"]);
+    assert_eq!(of_status(&serde_json::from_value(json!({ "healthy": true })).unwrap()), []);
+}
+
+#[test]
+fn the_report_shows_the_first_signal_after_the_fault() {
+    let mut with_early_signal = round();
+    with_early_signal.signs.insert(0, sign(1, 1999, of_metrics(LEADERLESS).remove(0)));
+    for round in [round(), with_early_signal] {
+        let report = report("drill", round);
+        let row = "kill   1       506 ms   100 ms           /-/ready of the replica that was down: no answer";
+        assert!(report.text().contains(row), "{}", report.text());
+        let json: Value = serde_json::from_str(&report.json()).unwrap();
+        let first =
+            json!({ "after_ms": 100.0, "endpoint": 0, "sign": "/-/ready", "says": "no answer" });
+        assert_eq!(json["rounds"][0]["first_sign"], first);
+        assert_eq!(json["rounds"][0]["signs"].as_array().unwrap().len(), 3);
+        let page = report.html().unwrap();
+        for part in [
+            "<td>after 100 ms, /-/ready of a: no answer</td>",
+            "<td>1200 ms</td><td>quorumgate_has_leader of b: 0</td>",
+            ">first health signal</text>",
+        ] {
+            assert!(page.contains(part), "{part} is missing");
+        }
+    }
+}
+
+#[test]
+fn the_report_shows_that_no_signal_fired() {
+    let mut quiet = round();
+    quiet.signs.clear();
+    let report = report("drill", quiet);
+    let row = "kill   1       506 ms   -                none fired";
+    assert!(report.text().contains(row), "{}", report.text());
+    let json: Value = serde_json::from_str(&report.json()).unwrap();
+    assert_eq!(json["rounds"][0]["first_sign"], Value::Null);
+    assert!(report.html().unwrap().contains("No health signal fired in this round"));
+}
+
+#[test]
+fn the_time_of_a_manual_fault_is_estimated_from_the_load() {
+    // The last healthy probe was 300 ms before the fault, or shortly after it.
+    for last_healthy in [1700, 2050] {
+        let mut round = round();
+        round.fault_at = ms(last_healthy);
+        round.date_fault();
+        assert_eq!(round.fault_at, ms(1994), "the last success of the replica that is down");
+    }
+    // If the gap began after the first signal, the time of the probe is kept.
+    let mut unaffected = round();
+    unaffected.fault_at = ms(1700);
+    unaffected.signs[0].at = ms(1900);
+    unaffected.date_fault();
+    assert_eq!(unaffected.fault_at, ms(1700));
+}

@@ -1,0 +1,105 @@
+//! Unit tests of the drill, and the fixtures that they share.
+
+mod args;
+mod cleanup;
+mod health;
+mod measurement;
+mod verdict;
+
+use std::ffi::OsString;
+use std::time::Duration;
+
+use crate::ctl::Environment;
+use crate::drill::args::{Asked, parse};
+use crate::drill::cluster::Same;
+use crate::drill::course::{Check, Course, Round};
+use crate::drill::fault::Fault;
+use crate::drill::record::{Account, Outcome, Push, Scrape};
+use crate::drill::report::Report;
+use crate::drill::settings::Settings;
+use crate::drill::signs::{Sign, Told, of_metrics, of_readiness};
+use crate::time::clock::UnixNanos;
+
+fn settings(line: &str) -> Settings {
+    match parse(line.split_whitespace().map(OsString::from), &Environment::default()) {
+        Ok(Asked::Run(settings)) => *settings,
+        other => panic!("{line}: {other:?}"),
+    }
+}
+
+fn ms(ms: u64) -> Duration {
+    Duration::from_millis(ms)
+}
+
+fn push(endpoint: usize, group: u64, due: u64, outcome: Outcome) -> Push {
+    Push { endpoint, group, due: ms(due), ended: ms(due + 4), outcome }
+}
+
+const LEADERLESS: &str = "# TYPE quorumgate_has_leader gauge\nquorumgate_has_leader 0\n\
+    quorumgate_trouble{reason=\"behind\",severity=\"warning\"} 0\n\
+    quorumgate_trouble{reason=\"no_leader\",severity=\"critical\"} 1\n";
+
+fn sign(endpoint: usize, at: u64, sign: Sign) -> Told {
+    Told { endpoint, at: ms(at), sign }
+}
+
+/// A 10 s round with two endpoints. The first replica is down from 2 s to 6 s; the second
+/// acknowledges nothing from 2 s to 2.5 s.
+fn round() -> Round {
+    let mut account = Account::default();
+    for group in 0..1000 {
+        let due = group * 10;
+        let out = (2000..6000).contains(&due);
+        let failed = if out { Outcome::Failed } else { Outcome::Acknowledged };
+        account.pushes.push(push(0, group * 2, due, failed));
+        let held = (2000..2500).contains(&due);
+        let ended = if held { 2500 } else { due + 4 };
+        let there = push(1, group * 2 + 1, due, Outcome::Acknowledged);
+        account.pushes.push(Push { ended: ms(ended), ..there });
+    }
+    let scrape = Scrape { endpoint: 1, due: ms(1), ended: ms(2), succeeded: true, stale: 0 };
+    account.scrapes.push(scrape);
+    Round {
+        fault: Fault::Kill,
+        number: 1,
+        leaders: ["a".to_owned(), "b".to_owned()],
+        endpoints: 2,
+        away: vec![0],
+        fault_at: ms(2000),
+        healed_at: Some(ms(5000)),
+        whole_at: ms(6000),
+        end: ms(10_000),
+        troubles: Vec::new(),
+        signs: vec![
+            sign(0, 2100, of_readiness(None).unwrap()),
+            sign(1, 3200, of_metrics(LEADERLESS).remove(0)),
+            sign(1, 3250, of_metrics(LEADERLESS).remove(1)),
+        ],
+        account,
+        check: Check {
+            missing_at: vec![Some(0), Some(0)],
+            digests: Same::Yes,
+            bytes: Same::Yes,
+            ..Check::nothing()
+        },
+    }
+}
+
+fn course(rounds: Vec<Round>) -> Course {
+    Course {
+        run: "run".to_owned(),
+        endpoints: vec!["http://a<&\">".to_owned(), "http://b".to_owned()],
+        names: vec!["a".to_owned(), "b".to_owned()],
+        cluster_id: "c".to_owned(),
+        version: "1".to_owned(),
+        pushed: true,
+        rounds,
+        cut_short: Vec::new(),
+        skipped: vec![(Fault::PowerCut, "needs root".to_owned())],
+        remarks: Vec::new(),
+    }
+}
+
+fn report(line: &str, round: Round) -> Report {
+    Report::of(&settings(line), course(vec![round]), UnixNanos(0))
+}

@@ -1,0 +1,142 @@
+//! The verdict and the rendered reports.
+
+use serde_json::{Value, json};
+
+use super::{course, ms, report, round, settings};
+use crate::drill::cluster::Same;
+use crate::drill::course::{Course, Round};
+use crate::drill::report::Report;
+use crate::time::clock::UnixNanos;
+
+#[test]
+fn only_survivors_count_for_the_verdict() {
+    let report = report("drill", round());
+    assert!(report.passed(), "{}", report.text());
+    let json: Value = serde_json::from_str(&report.json()).unwrap();
+    assert_eq!(
+        json["pushes"],
+        json!({ "tried": 2000, "acknowledged": 1600, "failed": 400, "unknown": 0 })
+    );
+    assert_eq!(json["pushes_at_survivors"]["failed"], 0);
+    assert_eq!(json["faults"][0]["gap_ms"]["max"], 506.0);
+    assert_eq!(json["endpoints"][0]["gap_ms"], 4010.0);
+    assert_eq!(json["endpoints"][0]["gap_surviving_ms"], Value::Null);
+    assert_eq!(json["faults"][0]["latency_ms"]["before"]["max"], 4.0);
+    assert_eq!(json["faults"][0]["latency_ms"]["during"]["max"], 500.0);
+    assert_eq!(json["faults"][0]["latency_ms"]["after"]["count"], 400);
+    assert_eq!(json["verdict"]["pass"], true);
+}
+
+/// Modifies a passing round.
+type Change = Box<dyn Fn(&mut Round)>;
+
+#[test]
+fn each_threshold_and_each_finding_fails_a_drill() {
+    let cases: Vec<(&str, Change, &str)> = vec![
+        (
+            "drill --max-gap 500ms",
+            Box::new(|_| {}),
+            "kill: no push was acknowledged for 506 ms (--max-gap 500ms)",
+        ),
+        ("drill --max-p99 100ms", Box::new(|_| {}), "p99 during the fault is"),
+        ("drill", Box::new(|round| round.check.missing = 1), "1 acknowledged pushes are missing"),
+        ("drill", Box::new(|round| round.away.clear()), "400 pushes at surviving replicas"),
+        (
+            "drill --max-failed 400",
+            Box::new(|round| round.away.clear()),
+            "no push was acknowledged for",
+        ),
+        ("drill", Box::new(|round| round.account.scrapes[0].stale = 1), "1 scrapes were stale"),
+        (
+            "drill",
+            Box::new(|round| {
+                round.account.scrapes.iter_mut().for_each(|scrape| scrape.succeeded = false);
+            }),
+            "scrapes at surviving replicas failed (--max-failed 0)",
+        ),
+        ("drill", Box::new(|round| round.check.refused_but_stored = 2), "2 rejected pushes"),
+        (
+            "drill",
+            Box::new(|round| round.check.not_whole = Some("b is down".to_owned())),
+            "b is down",
+        ),
+        (
+            "drill",
+            Box::new(|round| round.check.unread.push("b: x".to_owned())),
+            "scrape failed: b: x",
+        ),
+        ("drill", Box::new(|round| round.check.digests = Same::No("d".to_owned())), "identical: d"),
+        ("drill", Box::new(|round| round.check.bytes = Same::No("e".to_owned())), "identical: e"),
+        (
+            "drill",
+            Box::new(|round| round.check.digests = Same::Unknown("f".to_owned())),
+            "compared: f",
+        ),
+        (
+            "drill",
+            Box::new(|round| round.fault_at = ms(1)),
+            "acknowledged no push before the fault",
+        ),
+        ("drill", Box::new(|round| round.away = vec![0, 1]), "2 replicas were down (--max-away 1)"),
+        (
+            "drill",
+            Box::new(|round| round.troubles.push("no leader".to_owned())),
+            "round 1: no leader",
+        ),
+    ];
+    for (line, change, part) in cases {
+        let mut round = round();
+        change(&mut round);
+        if line.contains("--max-failed") {
+            // Only the endpoints together have gaps.
+            round.account.pushes.retain(|push| push.endpoint == 0);
+        }
+        let report = report(line, round);
+        let text = report.text();
+        assert!(!report.passed() && text.contains(part), "{part}: {text}");
+        assert!(text.ends_with("verdict: FAIL\n"), "{text}");
+    }
+    let mut missing = round();
+    missing.check.missing = 1;
+    assert!(report("drill --max-missing 1", missing).passed());
+    let cut_short = vec!["round 2: b is down".to_owned()];
+    let course = Course { cut_short, ..course(vec![round()]) };
+    let text = Report::of(&settings("drill"), course, UnixNanos(0)).text();
+    assert!(text.contains("FAILED: round 2: b is down"), "{text}");
+}
+
+#[test]
+fn all_endpoints_count_if_all_replicas_were_down() {
+    let mut all = round();
+    all.away = vec![0, 1];
+    assert!(all.survives(0) && all.survives(1));
+    let mut some = round();
+    some.away = vec![1];
+    assert!(some.survives(0) && !some.survives(1));
+    assert_eq!(some.gap().length(), ms(4010));
+}
+
+#[test]
+fn the_html_report_is_self_contained_and_well_formed() {
+    let page = report("drill", round()).html().unwrap();
+    for part in
+        ["passed", "Skipped power-cut: needs root", "506 ms", "4010 ms", "fault", "healthy again"]
+    {
+        assert!(page.contains(part), "{part} is missing");
+    }
+    assert!(page.contains("http://a&lt;&amp;&quot;&gt;"), "endpoints are escaped in charts");
+    assert!(!page.contains("http://a<"), "endpoints are escaped");
+    for total in [[2000, 1600, 400, 0], [1000, 1000, 0, 0]] {
+        let cells = total.map(|count| format!("<td>{count}</td>")).concat();
+        assert!(page.contains(&format!("</th>{cells}")), "{total:?} is missing");
+    }
+    for foreign in ["src=", "href=", "url(", "@import", "<script", "<link"] {
+        assert!(!page.contains(foreign), "the page has an external reference: {foreign}");
+    }
+    for tag in ["svg", "figure", "table", "div", "text"] {
+        let opened =
+            page.matches(&format!("<{tag} ")).count() + page.matches(&format!("<{tag}>")).count();
+        assert_eq!(opened, page.matches(&format!("</{tag}>")).count(), "{tag}");
+    }
+    assert!(!page.contains("NaN") && !page.contains("inf "), "no number is out of bounds");
+}
