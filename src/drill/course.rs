@@ -199,7 +199,7 @@ impl Stage {
         let deadline = Instant::now() + self.settings.wait;
         loop {
             let why = match until_whole(&self.endpoints, PROCESS_POLL_INTERVAL).await {
-                Ok(whole) => return Ok(whole),
+                Ok(cluster) => return Ok(cluster),
                 Err(why) => why,
             };
             if let Some(died) = self.local.as_mut().and_then(Local::died) {
@@ -322,7 +322,7 @@ impl Stage {
             None if context.fault.is_foreign() => monitor.away(),
             None => Vec::new(),
         };
-        let leader = |whole: &Whole| whole.leader.clone();
+        let leader = |cluster: &Whole| cluster.leader.clone();
         let round = Round {
             fault: context.fault,
             number: context.round,
