@@ -1,5 +1,5 @@
-//! Reads the credentials, and binds them to the endpoints that the user has named. Nothing that a server
-//! says, neither a redirect nor a member's address, makes an endpoint, so nobody else gets them.
+//! Loads credentials and attaches them to the endpoints that the user named. Redirects and member
+//! addresses never become endpoints, so a server cannot divert a password or token to another host.
 
 use std::io::Read;
 
@@ -14,32 +14,32 @@ use crate::limits::SECRET_BYTES_MAX;
 use crate::reload::text_of;
 use crate::tls::client::{ClientFlags, ClientTls};
 
-/// Gives the endpoints their credentials. `served` is the container's server, if they stand for it.
+/// Attaches the credentials to `endpoints`. `server` is set if they are the container's server.
 pub(crate) fn grant(
     endpoints: &mut [Endpoint],
     flags: &Credentials,
     environment: &Environment,
-    served: Option<&Served>,
+    server: Option<&Served>,
 ) -> Result<(), String> {
-    let all = flags.or(environment)?;
-    let authorization = authorization(flags, &all, environment)?;
-    let proof = all.cluster.check()?.map(|settings| settings.proof);
-    let proof = proof.or_else(|| served?.proof.clone());
-    let own = served.map(Served::certificate).transpose()?.flatten();
+    let merged = flags.or(environment)?;
+    let authorization = authorization(flags, &merged, environment)?;
+    let proof = merged.cluster.check()?.map(|settings| settings.proof);
+    let proof = proof.or_else(|| server?.proof.clone());
+    let server_cert = server.map(Served::certificate).transpose()?.flatten();
     let wants_tls =
-        if served.is_some() { own.is_some() } else { all.tls != ClientFlags::default() };
+        if server.is_some() { server_cert.is_some() } else { merged.tls != ClientFlags::default() };
     for endpoint in endpoints.iter_mut().filter(|endpoint| endpoint.scheme == Scheme::Unsaid) {
         if wants_tls {
             *endpoint = Endpoint::parse(&endpoint.shown.replacen("http", "https", 1))?;
-        } else if authorization.is_some() && served.is_none() && !endpoint.is_loopback() {
+        } else if authorization.is_some() && server.is_none() && !endpoint.is_loopback() {
             return Err(format!(
-                "{}: write https:// in front, or http:// to send the password or token unencrypted",
+                "{}: the URL has no scheme; use https://, or http:// to send the password or token unencrypted",
                 endpoint.authority
             ));
         }
     }
     let needs_tls = endpoints.iter().any(|endpoint| endpoint.scheme == Scheme::Https);
-    let tls = needs_tls.then(|| ClientTls::read(&all.tls, own)).transpose()?;
+    let tls = needs_tls.then(|| ClientTls::read(&merged.tls, server_cert)).transpose()?;
     let access = Access { tls, authorization, proof };
     for endpoint in endpoints {
         endpoint.access = access.clone();
@@ -47,16 +47,20 @@ pub(crate) fn grant(
     Ok(())
 }
 
-/// Where flags choose between password and token, the variables of the other do not count.
+/// Builds the `Authorization` header. If flags select basic or bearer authentication, the
+/// environment variables of the other method are ignored.
 fn authorization(
     flags: &Credentials,
-    all: &Credentials,
+    merged: &Credentials,
     environment: &Environment,
 ) -> Result<Option<HeaderValue>, String> {
-    let kinds = |of: &Credentials| {
-        (!of.user.is_empty() || !of.password_file.is_empty(), !of.token_file.is_empty())
+    let kinds = |credentials: &Credentials| {
+        (
+            !credentials.user.is_empty() || !credentials.password_file.is_empty(),
+            !credentials.token_file.is_empty(),
+        )
     };
-    let (basic, bearer) = match (kinds(flags), kinds(all)) {
+    let (basic, bearer) = match (kinds(flags), kinds(merged)) {
         ((false, false), (basic, bearer)) => (
             basic || environment.get(PASSWORD)?.is_some(),
             bearer || environment.get(TOKEN)?.is_some(),
@@ -65,22 +69,26 @@ fn authorization(
     };
     let value = match (basic, bearer) {
         (false, false) => return Ok(None),
-        (true, true) => return Err("either a user with a password or a token".to_owned()),
+        (true, true) => {
+            return Err("use either a user with a password or a token, not both".to_owned());
+        }
         (false, true) => format!(
             "Bearer {}",
-            secret(&all.token_file, TOKEN, environment)?.unwrap_or_default().trim()
+            secret(&merged.token_file, TOKEN, environment)?.unwrap_or_default().trim()
         ),
-        _ if all.user.is_empty() => {
+        _ if merged.user.is_empty() => {
             return Err("a password needs --user or QUORUMGATE_USER".to_owned());
         }
-        _ if all.user.contains(':') => {
-            return Err(format!("--user takes a name alone: use --password-file or {PASSWORD}"));
+        _ if merged.user.contains(':') => {
+            return Err(format!(
+                "--user must not contain a colon: pass the password with --password-file or {PASSWORD}"
+            ));
         }
         (true, false) => {
-            let password = secret(&all.password_file, PASSWORD, environment)?;
+            let password = secret(&merged.password_file, PASSWORD, environment)?;
             let password =
                 password.ok_or_else(|| format!("--user needs --password-file or {PASSWORD}"))?;
-            format!("Basic {}", STANDARD.encode(format!("{}:{password}", all.user)))
+            format!("Basic {}", STANDARD.encode(format!("{}:{password}", merged.user)))
         }
     };
     let mut value = HeaderValue::try_from(value).map_err(|_| "the token has control characters")?;
@@ -88,7 +96,7 @@ fn authorization(
     Ok(Some(value))
 }
 
-/// What the file holds if one is named, else the variable.
+/// Reads a secret from `file`, or from the environment variable if `file` is empty.
 fn secret(file: &str, variable: &str, environment: &Environment) -> Result<Option<String>, String> {
     if file.is_empty() {
         return environment
@@ -103,7 +111,7 @@ pub(super) fn line_of(file: &str) -> Result<String, String> {
     line(std::fs::File::open(file).map_err(|err| format!("{file}: {err}"))?, file)
 }
 
-/// The only line of a file or a pipe, without what editors put around it.
+/// Reads a single line from a file or pipe, without its byte order mark and line ending.
 pub(super) fn line(source: impl Read, name: &str) -> Result<String, String> {
     let mut bytes = Vec::new();
     let mut source = source.take(SECRET_BYTES_MAX + 1);
@@ -124,14 +132,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_secret_is_read_as_editors_and_powershell_save_it() {
+    fn secret_files_may_have_a_bom_crlf_or_utf16() {
         for saved in [&b"ab\n"[..], b"\xef\xbb\xbfab\r\n", b"\xff\xfea\0b\0\r\0\n\0"] {
             assert_eq!(line(saved, "file").as_deref(), Ok("ab"));
         }
     }
 
     #[test]
-    fn a_token_leaves_the_machine_unencrypted_only_when_that_is_written_out() {
+    fn plaintext_token_to_a_remote_host_requires_an_explicit_http_scheme() {
         let environment = [(TOKEN.into(), "hunter2".into())].into_iter().collect();
         for (url, is_granted) in [
             ("gate:9091", false),

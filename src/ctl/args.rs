@@ -1,4 +1,4 @@
-//! The command line of the tools, read by the tables of verbs and of flags.
+//! Parses the command line of `ctl` and `recover` against the subcommand and flag tables.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -12,31 +12,31 @@ use super::invocation::{Invocation, Order, all_flags};
 use super::verbs::{Action, Operand, VERBS, Verb};
 use super::{help, tree};
 
-const TIMEOUT: Duration = Duration::from_secs(15);
-const DRAIN: Duration = Duration::from_secs(10);
-const ENDPOINT: &str = "localhost:9091";
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(15);
+const DEFAULT_DRAIN: Duration = Duration::from_secs(10);
+const DEFAULT_ENDPOINT: &str = "localhost:9091";
 
-/// What the command line asks for.
+/// A parsed command line.
 #[derive(Debug)]
 pub(super) enum Asked {
     Help(String),
     Run(Box<Invocation>),
 }
 
-/// Why the command line cannot be followed.
+/// A command-line error (exit code 2).
 #[derive(Debug)]
 pub(super) struct Usage {
     pub(super) text: String,
-    /// The command line that helps.
+    /// The `--help` command to suggest.
     pub(super) help: String,
 }
 
-/// Reads the command line, without the program's name.
+/// Parses the arguments that follow the binary's name.
 ///
-/// `served` is the container's server, used when neither a flag nor `environment` names an endpoint.
+/// `server` is the container's server, used when neither a flag nor `environment` names an endpoint.
 pub(super) fn parse(
     args: impl Iterator<Item = OsString>,
-    served: Option<Served>,
+    server: Option<Served>,
     environment: &Environment,
 ) -> Result<Asked, Usage> {
     let usage = |text: String, words: &str| Usage {
@@ -45,9 +45,11 @@ pub(super) fn parse(
     };
     let Split { words, flags, help } =
         flags::split(args, &all_flags()).map_err(|text| usage(text, "ctl"))?;
-    let verb = VERBS.iter().find(|verb| is_prefix(verb.words, &words));
-    let Some(verb) = verb else {
-        let known = VERBS.iter().any(|verb| is_prefix(&words.join(" "), &split_words(verb.words)));
+    let subcommand = VERBS.iter().find(|subcommand| is_prefix(subcommand.words, &words));
+    let Some(subcommand) = subcommand else {
+        let known = VERBS
+            .iter()
+            .any(|subcommand| is_prefix(&words.join(" "), &split_words(subcommand.words)));
         let known = known.then(|| words.join(" "));
         if help {
             return Ok(Asked::Help(help::of_group(known.as_deref().unwrap_or("ctl"))));
@@ -59,10 +61,10 @@ pub(super) fn parse(
         return Err(usage(text, "ctl"));
     };
     if help {
-        return Ok(Asked::Help(help::of_verb(verb)));
+        return Ok(Asked::Help(help::of_verb(subcommand)));
     }
-    let invocation = invocation(verb, &words, &flags, served, environment);
-    let invocation = invocation.map_err(|text| usage(text, verb.words))?;
+    let invocation = invocation(subcommand, &words, &flags, server, environment);
+    let invocation = invocation.map_err(|text| usage(text, subcommand.words))?;
     Ok(Asked::Run(Box::new(invocation)))
 }
 
@@ -70,38 +72,38 @@ fn split_words(words: &str) -> Vec<String> {
     words.split(' ').map(str::to_owned).collect()
 }
 
-/// Whether `words` begin with those of `prefix`.
+/// Whether `words` starts with the space-separated words of `prefix`.
 fn is_prefix(prefix: &str, words: &[String]) -> bool {
     let mut words = words.iter();
     prefix.split(' ').all(|word| words.next().is_some_and(|given| given == word))
 }
 
 fn invocation(
-    verb: &Verb,
+    subcommand: &Verb,
     words: &[String],
     flags: &[Given<Invocation>],
-    served: Option<Served>,
+    server: Option<Served>,
     environment: &Environment,
 ) -> Result<Invocation, String> {
-    let operands = words.get(verb.words.split(' ').count()..).unwrap_or_default();
-    let operand = match (verb.operand, operands) {
+    let operands = words.get(subcommand.words.split(' ').count()..).unwrap_or_default();
+    let operand = match (subcommand.operand, operands) {
         (Operand::None | Operand::Maybe(_), []) => String::new(),
         (Operand::One(_) | Operand::Maybe(_), [one]) if !one.is_empty() => one.clone(),
         (Operand::One(name), [] | [_]) => {
-            return Err(format!("`{}` needs an operand: {name}", verb.words));
+            return Err(format!("`{}` needs an operand: {name}", subcommand.words));
         }
         (_, [.., surplus]) => return Err(format!("unexpected {surplus:?}")),
     };
     let mut invocation = Invocation {
-        action: verb.action,
+        action: subcommand.action,
         operand,
         endpoints: Vec::new(),
         credentials: Credentials::default(),
         served: None,
         order: Order::default(),
-        timeout: TIMEOUT,
+        timeout: DEFAULT_TIMEOUT,
         metrics_at: None,
-        drain: DRAIN,
+        drain: DEFAULT_DRAIN,
         keep: None,
         json: false,
         storage_path: PathBuf::new(),
@@ -120,25 +122,28 @@ fn invocation(
         stale: false,
     };
     for (flag, value) in flags {
-        if !verb.takes(flag.name) {
-            return Err(format!("`{}` has no flag {}", verb.words, flag.name));
+        if !subcommand.takes(flag.name) {
+            return Err(format!("`{}` has no flag {}", subcommand.words, flag.name));
         }
         flag.apply(&mut invocation, value)?;
     }
-    // As from a variable that is not set: the default endpoint may belong to another cluster.
+    // Probably an unset shell variable. The default endpoint may belong to another cluster.
     let names_endpoint = flags.iter().any(|(flag, _)| flag.name == "--endpoint");
-    if names_endpoint && invocation.endpoints.is_empty() && verb.takes("--dry-run") {
-        return Err(format!("--endpoint contains no URL, and `{}` does not guess one", verb.words));
+    if names_endpoint && invocation.endpoints.is_empty() && subcommand.takes("--dry-run") {
+        return Err(format!(
+            "--endpoint contains no URL, and `{}` does not guess one",
+            subcommand.words
+        ));
     }
     let is_offline = !invocation.storage_path.as_os_str().is_empty();
-    match (is_offline, verb.takes("--endpoint")) {
+    match (is_offline, subcommand.takes("--endpoint")) {
         (true, _) if invocation.stale || !invocation.endpoints.is_empty() => {
             let why =
                 "--storage.path reads a stopped replica; --endpoint and --stale need a running one";
             return Err(why.to_owned());
         }
-        (false, true) => default_endpoints(&mut invocation, served, environment)?,
-        (false, false) if verb.takes("--storage.path") => {
+        (false, true) => default_endpoints(&mut invocation, server, environment)?,
+        (false, false) if subcommand.takes("--storage.path") => {
             return Err("--storage.path is missing".to_owned());
         }
         _ => {}
@@ -146,10 +151,10 @@ fn invocation(
     Ok(invocation)
 }
 
-/// Without `--endpoint`, uses the variable, then the container's server, then localhost.
+/// Without `--endpoint`, uses `QUORUMGATE_ENDPOINT`, then the container's server, then localhost.
 fn default_endpoints(
     invocation: &mut Invocation,
-    served: Option<Served>,
+    server: Option<Served>,
     environment: &Environment,
 ) -> Result<(), String> {
     if invocation.endpoints.is_empty() {
@@ -158,8 +163,8 @@ fn default_endpoints(
     if invocation.endpoints.is_empty() {
         let is_probe =
             matches!(invocation.action, Action::Health(_)) || invocation.metrics_at.is_some();
-        invocation.served = if is_probe { served.map(Served::for_probes) } else { served };
-        let url = invocation.served.as_ref().map_or(ENDPOINT, |served| &served.url);
+        invocation.served = if is_probe { server.map(Served::for_probes) } else { server };
+        let url = invocation.served.as_ref().map_or(DEFAULT_ENDPOINT, |server| &server.url);
         invocation.endpoints.push(Endpoint::parse(url)?);
     }
     Ok(())

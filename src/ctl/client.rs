@@ -251,12 +251,12 @@ impl Response {
         Err(self.failure(match status {
             StatusCode::OK => match serde_json::from_slice(&self.body) {
                 Ok(SuccessBody { data }) => return Ok(data),
-                Err(err) => format!("its answer is not quorumgate's: {err}"),
+                Err(err) => format!("not a quorumgate API response: {err}"),
             },
             StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED => format!(
-                "answered {status}: the URL lacks its route prefix, or this is no quorumgate or only its \
-                 internal listener; what an original Pushgateway has stored is in its \
-                 --persistence.file, which `ctl snapshot restore` takes"
+                "HTTP {status}: the URL lacks its route prefix, or points to the internal listener or a \
+                 server other than quorumgate; to migrate from a Pushgateway, pass its \
+                 --persistence.file to `ctl snapshot restore`"
             ),
             _ => format!("answered {status}: {}", self.first_line()),
         }))
@@ -276,10 +276,10 @@ impl Response {
     /// Converts an error response of the admin API. `why` explains why the peer port was not used.
     pub(super) fn to_admin_failure(&self, why: &str) -> Failure {
         self.failure(match self.status {
-            StatusCode::FORBIDDEN => format!("{why}, and the admin API refuses: {}", self.first_line()),
+            StatusCode::FORBIDDEN => format!("{why}, and the admin API rejected the request: {}", self.first_line()),
             StatusCode::NOT_FOUND => format!(
-                "{why}, and the admin API is off there: run this beside a replica, or start the replica with \
-                 --web.enable-admin-api (or the URL lacks its route prefix)"
+                "{why}, and the admin API is disabled: run this command on a replica's host, or start the \
+                 replica with --web.enable-admin-api (or the URL lacks its route prefix)"
             ),
             _ => return self.to_failure(),
         })
@@ -315,14 +315,14 @@ pub(crate) async fn fetch(
 
 /// Sends a GET request to each endpoint until one responds. Skips a 503, except from the last one.
 pub(super) async fn get(
-    asked: &Invocation,
+    args: &Invocation,
     path: &str,
     headers: Headers<'_>,
 ) -> Result<ResponseStream, Failure> {
     let mut errors = Vec::new();
-    for (at, endpoint) in asked.endpoints.iter().enumerate() {
-        let is_last = at + 1 == asked.endpoints.len();
-        match open(endpoint, &Method::GET, path, headers, Bytes::new(), asked.timeout).await {
+    for (index, endpoint) in args.endpoints.iter().enumerate() {
+        let is_last = index + 1 == args.endpoints.len();
+        match open(endpoint, &Method::GET, path, headers, Bytes::new(), args.timeout).await {
             Ok(stream)
                 if is_last || stream.response.status() != StatusCode::SERVICE_UNAVAILABLE =>
             {
@@ -339,8 +339,8 @@ pub(super) async fn get(
 }
 
 /// Like [`get`], but also reads the body.
-pub(super) async fn read(asked: &Invocation, path: &str) -> Result<Response, Failure> {
-    get(asked, path, &[]).await?.read().await.map_err(Failure::NoAnswer)
+pub(super) async fn read(args: &Invocation, path: &str) -> Result<Response, Failure> {
+    get(args, path, &[]).await?.read().await.map_err(Failure::NoAnswer)
 }
 
 /// Sends a change at most once: tries the next endpoint only if the request was not sent.

@@ -8,18 +8,18 @@ use super::table::{cell, columns, or_dash, pairs};
 use super::{Done, Failure, client, table};
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo, Member, Upgrade, UpgradeState};
 
-/// A number of voters, with the wanted number if there is one.
+/// Formats a voter count, with the target count if there is one: "2 of 3".
 pub(super) fn voters_of(voters: usize, wanted: usize) -> String {
     if wanted == 0 { voters.to_string() } else { format!("{voters} of {wanted}") }
 }
 
-pub(super) async fn status(asked: &Invocation) -> Result<Done, Failure> {
-    let response = client::read(asked, CLUSTER_PATH).await?;
+pub(super) async fn status(args: &Invocation) -> Result<Done, Failure> {
+    let response = client::read(args, CLUSTER_PATH).await?;
     let cluster: ClusterInfo = response.data()?;
-    let out = if asked.json { table::json(&response.data()?) } else { status_text(&cluster) };
+    let out = if args.json { table::json(&response.data()?) } else { status_text(&cluster) };
     let worst = cluster.troubles.first().map(|issue| &issue.text);
     if cluster.healthy {
-        return Ok(match worst.filter(|_| asked.check) {
+        return Ok(match worst.filter(|_| args.check) {
             Some(text) => Done::but(out, 5, &format!("the cluster needs attention: {text}")),
             None => Done::well(out),
         });
@@ -39,7 +39,7 @@ fn yes_no(value: bool) -> String {
 fn status_text(cluster: &ClusterInfo) -> String {
     let mut rows = vec![
         ("cluster", or_dash(&cluster.cluster_id)),
-        ("told by", or_dash(&cluster.replica)),
+        ("reported by", or_dash(&cluster.replica)),
         ("leader", or_dash(&cluster.leader)),
         ("term", cluster.term.to_string()),
         ("applied index", cluster.applied_index.to_string()),
@@ -101,9 +101,9 @@ struct RawMembers {
     members: Vec<Value>,
 }
 
-pub(super) async fn members(asked: &Invocation) -> Result<Done, Failure> {
-    let response = client::read(asked, CLUSTER_PATH).await?;
-    if asked.json {
+pub(super) async fn members(args: &Invocation) -> Result<Done, Failure> {
+    let response = client::read(args, CLUSTER_PATH).await?;
+    if args.json {
         return Ok(Done::well(table::json(&response.data::<RawMembers>()?.members.into())));
     }
     Ok(Done::well(member_table(&response.data::<ClusterInfo>()?.members)))

@@ -1,4 +1,4 @@
-//! Whom a tool trusts and who it says it is, as flags and variables tell: shared by all tools.
+//! TLS and authentication settings from flags and environment variables, for `ctl` and `drill`.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -10,11 +10,11 @@ use crate::tls::peers::PeerFlags;
 pub(super) const PASSWORD: &str = "QUORUMGATE_PASSWORD";
 pub(super) const TOKEN: &str = "QUORUMGATE_TOKEN";
 
-/// Follows the flags in a help.
-pub(crate) const VARIABLES_HELP: &str = "Each flag of TLS and of who asks is also a variable, such as \
-    QUORUMGATE_TLS_CA_FILE. QUORUMGATE_PASSWORD and QUORUMGATE_TOKEN hold the secret itself.";
+/// Printed after the flags in `--help`.
+pub(crate) const VARIABLES_HELP: &str = "Each TLS and authentication flag can also be set by an environment \
+    variable, such as QUORUMGATE_TLS_CA_FILE. QUORUMGATE_PASSWORD and QUORUMGATE_TOKEN hold the secret itself.";
 
-/// The variables of the process.
+/// The environment variables of the process.
 #[derive(Default)]
 pub struct Environment(BTreeMap<OsString, OsString>);
 
@@ -25,14 +25,14 @@ impl FromIterator<(OsString, OsString)> for Environment {
 }
 
 impl Environment {
-    /// An empty one counts as not set, which is what templates make of a missing value.
+    /// Returns a variable. Empty counts as unset, since templates render missing values that way.
     pub(super) fn get(&self, name: &str) -> Result<Option<&str>, String> {
         let value = self.0.get(&OsString::from(name)).filter(|value| !value.is_empty());
         value.map(|value| value.to_str().ok_or_else(|| format!("{name} is not UTF-8"))).transpose()
     }
 }
 
-/// What the flags say; empty: nothing. No secret is among it.
+/// The TLS and authentication flags; an empty string means unset. Holds paths, never secrets.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Credentials {
     pub(super) tls: ClientFlags,
@@ -49,38 +49,38 @@ impl AsMut<Credentials> for Credentials {
 }
 
 impl Credentials {
-    /// The same, with the variables in place of flags that were not given.
+    /// Returns a copy in which environment variables fill in the unset flags.
     pub(super) fn or(&self, environment: &Environment) -> Result<Credentials, String> {
-        let mut set = Credentials::default();
+        let mut from_env = Credentials::default();
         for flag in flags::<Credentials>() {
             let name = flag.name.trim_start_matches('-').replace(['.', '-'], "_").to_uppercase();
             if let Some(value) = environment.get(&format!("QUORUMGATE_{name}"))? {
-                flag.apply(&mut set, value)?;
+                flag.apply(&mut from_env, value)?;
             }
         }
-        let mut all = self.clone();
+        let mut merged = self.clone();
         for (flag, variable) in [
-            (&mut all.tls.ca_file, set.tls.ca_file),
-            (&mut all.tls.cert_file, set.tls.cert_file),
-            (&mut all.tls.key_file, set.tls.key_file),
-            (&mut all.tls.server_name, set.tls.server_name),
-            (&mut all.user, set.user),
-            (&mut all.password_file, set.password_file),
-            (&mut all.token_file, set.token_file),
+            (&mut merged.tls.ca_file, from_env.tls.ca_file),
+            (&mut merged.tls.cert_file, from_env.tls.cert_file),
+            (&mut merged.tls.key_file, from_env.tls.key_file),
+            (&mut merged.tls.server_name, from_env.tls.server_name),
+            (&mut merged.user, from_env.user),
+            (&mut merged.password_file, from_env.password_file),
+            (&mut merged.token_file, from_env.token_file),
         ] {
             if flag.is_empty() {
                 *flag = variable;
             }
         }
-        // As a whole: a secret by flag is not to clash with a certificate by variables.
-        if all.cluster == PeerFlags::default() {
-            all.cluster = set.cluster;
+        // All or nothing, so that a secret from a flag cannot conflict with a certificate from variables.
+        if merged.cluster == PeerFlags::default() {
+            merged.cluster = from_env.cluster;
         }
-        Ok(all)
+        Ok(merged)
     }
 }
 
-/// Whether a flag is one of these.
+/// Whether `name` is a TLS or authentication flag.
 pub(super) fn has_flag(name: &str) -> bool {
     flags::<Credentials>().iter().any(|flag| flag.name == name)
 }
@@ -95,48 +95,62 @@ const fn name<T>(name: &'static str, help: &'static str, set: Set<T>) -> Flag<T>
     Flag { name, value: "NAME", help, set }
 }
 
-fn put(to: &mut String, value: &str) -> Result<(), String> {
+fn set_non_empty(to: &mut String, value: &str) -> Result<(), String> {
     value.clone_into(to);
     if value.is_empty() { Err("must not be empty".to_owned()) } else { Ok(()) }
 }
 
-/// The flags, for the settings of any tool.
+/// The TLS and authentication flags, for any settings type that contains [`Credentials`].
 pub(crate) const fn flags<T: AsMut<Credentials>>() -> [Flag<T>; 12] {
     [
-        file("--tls.ca-file", "The CAs of https endpoints. Default: the system's.", |to, v| {
-            put(&mut to.as_mut().tls.ca_file, v)
+        file(
+            "--tls.ca-file",
+            "CA certificates for https endpoints. Default: the system's.",
+            |to, v| set_non_empty(&mut to.as_mut().tls.ca_file, v),
+        ),
+        file("--tls.cert-file", "Client certificate for https endpoints.", |to, v| {
+            set_non_empty(&mut to.as_mut().tls.cert_file, v)
         }),
-        file("--tls.cert-file", "A client certificate for https endpoints.", |to, v| {
-            put(&mut to.as_mut().tls.cert_file, v)
+        file("--tls.key-file", "Private key of --tls.cert-file.", |to, v| {
+            set_non_empty(&mut to.as_mut().tls.key_file, v)
         }),
-        file("--tls.key-file", "The key of --tls.cert-file.", |to, v| {
-            put(&mut to.as_mut().tls.key_file, v)
+        name(
+            "--tls.server-name",
+            "Name expected in the server certificate. Default: the host.",
+            |to, v| set_non_empty(&mut to.as_mut().tls.server_name, v),
+        ),
+        name("--user", "User name for basic authentication.", |to, v| {
+            set_non_empty(&mut to.as_mut().user, v)
         }),
-        name("--tls.server-name", "The name in their certificates. Default: the host.", |to, v| {
-            put(&mut to.as_mut().tls.server_name, v)
+        file("--password-file", "File that contains the password.", |to, v| {
+            set_non_empty(&mut to.as_mut().password_file, v)
         }),
-        name("--user", "Who asks, by basic authentication.", |to, v| put(&mut to.as_mut().user, v)),
-        file("--password-file", "Holds the password.", |to, v| {
-            put(&mut to.as_mut().password_file, v)
+        file(
+            "--token-file",
+            "File that contains a bearer token, instead of a user and password.",
+            |to, v| set_non_empty(&mut to.as_mut().token_file, v),
+        ),
+        file(
+            "--cluster.secret-file",
+            "File that contains the shared secret of the peer port.",
+            |to, v| set_non_empty(&mut to.as_mut().cluster.secret_file, v),
+        ),
+        file("--cluster.tls.ca-file", "CA certificates for the peer port.", |to, v| {
+            set_non_empty(&mut to.as_mut().cluster.ca_file, v)
         }),
-        file("--token-file", "Holds a bearer token, in place of user and password.", |to, v| {
-            put(&mut to.as_mut().token_file, v)
+        file("--cluster.tls.cert-file", "Client certificate for the peer port.", |to, v| {
+            set_non_empty(&mut to.as_mut().cluster.cert_file, v)
         }),
-        file("--cluster.secret-file", "The secret of the port between replicas.", |to, v| {
-            put(&mut to.as_mut().cluster.secret_file, v)
+        file("--cluster.tls.key-file", "Private key of --cluster.tls.cert-file.", |to, v| {
+            set_non_empty(&mut to.as_mut().cluster.key_file, v)
         }),
-        file("--cluster.tls.ca-file", "The CAs of the port between replicas.", |to, v| {
-            put(&mut to.as_mut().cluster.ca_file, v)
-        }),
-        file("--cluster.tls.cert-file", "A certificate that replicas take for theirs.", |to, v| {
-            put(&mut to.as_mut().cluster.cert_file, v)
-        }),
-        file("--cluster.tls.key-file", "The key of --cluster.tls.cert-file.", |to, v| {
-            put(&mut to.as_mut().cluster.key_file, v)
-        }),
-        name("--cluster.tls.allowed-name", "As the server's flag of that name.", |to, v| {
-            to.as_mut().cluster.allowed_names.push(v.to_owned());
-            Ok(())
-        }),
+        name(
+            "--cluster.tls.allowed-name",
+            "Name to accept in peer certificates, as on the server.",
+            |to, v| {
+                to.as_mut().cluster.allowed_names.push(v.to_owned());
+                Ok(())
+            },
+        ),
     ]
 }

@@ -1,6 +1,6 @@
-//! Whether all replicas have the same state: digests can be compared at the same applied index only,
-//! so everybody is asked until they have met at one. Where writes go on they may never do so when they
-//! are asked; therefore each endpoint also tells of an earlier index that all of them pass.
+//! `ctl digest`: checks that all replicas have the same state. Digests are comparable only at the same
+//! applied index, so the endpoints are polled until they report a common one. Under constant writes
+//! that may never happen, so each endpoint also reports its digest at an earlier checkpoint index.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,34 +14,34 @@ use super::table::{columns, or_dash};
 use super::{Done, Failure, client, table};
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo, StateDigest};
 
-const PAUSE: Duration = Duration::from_millis(250);
-/// Rounds after which nobody waits any more for a member that does not answer anybody.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// Polling rounds after which the command stops waiting for unreachable members and endpoints.
 const ROUNDS_MIN: u32 = 8;
 
-/// What is known so far.
+/// The digests collected so far.
 #[derive(Default)]
 pub(crate) struct Samples {
     cluster: Option<String>,
-    /// By id.
+    /// Member names by id.
     names: BTreeMap<String, String>,
-    /// Members that answer somebody.
-    there: BTreeSet<String>,
-    /// By applied index, then by id.
+    /// The ids of members that at least one endpoint reported as reachable.
+    reachable: BTreeSet<String>,
+    /// Digests by applied index, then by member id.
     digests: BTreeMap<u64, BTreeMap<String, String>>,
 }
 
-/// What comparing came to.
+/// The result of comparing digests.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Agree,
-    /// At this index.
+    /// Digests differ at this index.
     Disagree(u64),
     /// These members were not compared.
     Incomplete(Vec<String>),
 }
 
 impl Samples {
-    /// Takes what one endpoint tells.
+    /// Records the digests in one endpoint's cluster status. Fails if it is from another cluster.
     pub(crate) fn add(&mut self, cluster: &ClusterInfo) -> Result<(), String> {
         let id = or_dash(&cluster.cluster_id);
         let first = self.cluster.get_or_insert_with(|| id.clone());
@@ -64,7 +64,7 @@ impl Samples {
                 if let Some(StateDigest { applied_index, digest }) = &member.applied {
                     self.sample(&id, *applied_index, digest);
                 }
-                self.there.insert(id);
+                self.reachable.insert(id);
             }
         }
         Ok(())
@@ -78,20 +78,21 @@ impl Samples {
         }
     }
 
-    /// The index at which most have met, the newest of several.
+    /// The index with the most digests, and those digests. The highest index wins a tie.
     pub(crate) fn best(&self) -> Option<(u64, &BTreeMap<String, String>)> {
-        let most = self.digests.iter().max_by_key(|(index, met)| (met.len(), **index));
-        most.map(|(index, met)| (*index, met))
+        let most = self.digests.iter().max_by_key(|(index, digests)| (digests.len(), **index));
+        most.map(|(index, digests)| (*index, digests))
     }
 
     pub(crate) fn verdict(&self) -> Verdict {
-        let differs =
-            |met: &BTreeMap<String, String>| met.values().collect::<BTreeSet<_>>().len() > 1;
-        if let Some((index, _)) = self.digests.iter().find(|(_, met)| differs(met)) {
+        let differs = |digests: &BTreeMap<String, String>| {
+            digests.values().collect::<BTreeSet<_>>().len() > 1
+        };
+        if let Some((index, _)) = self.digests.iter().find(|(_, digests)| differs(digests)) {
             return Verdict::Disagree(*index);
         }
-        let met = self.best().map(|(_, met)| met);
-        let compared = |id: &String| met.is_some_and(|met| met.contains_key(id));
+        let digests = self.best().map(|(_, digests)| digests);
+        let compared = |id: &String| digests.is_some_and(|digests| digests.contains_key(id));
         let missing = self.names.iter().filter(|(id, _)| !compared(id));
         let mut missing: Vec<_> = missing.map(|(_, name)| name.clone()).collect();
         missing.sort();
@@ -102,54 +103,62 @@ impl Samples {
         }
     }
 
-    /// Whether all that answer anybody have met.
-    fn only_silent_missing(&self) -> bool {
-        let met = self.best().map(|(_, met)| met);
-        self.there.iter().all(|id| met.is_some_and(|met| met.contains_key(id)))
+    /// Whether all reachable members have a digest at a common index.
+    fn all_reachable_compared(&self) -> bool {
+        let digests = self.best().map(|(_, digests)| digests);
+        self.reachable.iter().all(|id| digests.is_some_and(|digests| digests.contains_key(id)))
     }
 }
 
-pub(super) async fn digest(asked: &Invocation) -> Result<Done, Failure> {
-    let deadline = Instant::now() + asked.timeout;
+pub(super) async fn digest(args: &Invocation) -> Result<Done, Failure> {
+    let deadline = Instant::now() + args.timeout;
     let mut samples = Samples::default();
     let mut rounds = 0;
     loop {
-        let asking = asked.endpoints.iter().map(|e| client::fetch(e, CLUSTER_PATH, asked.timeout));
-        let answers = join_all(asking).await;
-        let mut silent = Vec::new();
-        for answer in answers {
-            match answer {
+        let requests = args.endpoints.iter().map(|e| client::fetch(e, CLUSTER_PATH, args.timeout));
+        let responses = join_all(requests).await;
+        let mut errors = Vec::new();
+        for result in responses {
+            match result {
                 Ok(response) => samples.add(&response.data()?).map_err(Failure::Here)?,
-                Err(why) => silent.push(why),
+                Err(why) => errors.push(why),
             }
         }
         if samples.cluster.is_none() {
-            return Err(Failure::NoAnswer(silent.join("; ")));
+            return Err(Failure::NoAnswer(errors.join("; ")));
         }
         rounds += 1;
         let verdict = samples.verdict();
-        let over = match &verdict {
-            Verdict::Agree => silent.is_empty() || rounds >= ROUNDS_MIN,
+        let is_done = match &verdict {
+            Verdict::Agree => errors.is_empty() || rounds >= ROUNDS_MIN,
             Verdict::Disagree(_) => true,
-            Verdict::Incomplete(_) => rounds >= ROUNDS_MIN && samples.only_silent_missing(),
+            Verdict::Incomplete(_) => rounds >= ROUNDS_MIN && samples.all_reachable_compared(),
         };
-        if over || Instant::now() + PAUSE > deadline {
-            return Ok(told(asked, &samples, &verdict, &silent));
+        if is_done || Instant::now() + POLL_INTERVAL > deadline {
+            return Ok(render_output(args, &samples, &verdict, &errors));
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-fn told(asked: &Invocation, samples: &Samples, verdict: &Verdict, silent: &[String]) -> Done {
-    let met = match verdict {
-        Verdict::Disagree(index) => samples.digests.get_key_value(index).map(|(i, met)| (*i, met)),
+fn render_output(
+    args: &Invocation,
+    samples: &Samples,
+    verdict: &Verdict,
+    errors: &[String],
+) -> Done {
+    let digests = match verdict {
+        Verdict::Disagree(index) => {
+            samples.digests.get_key_value(index).map(|(i, digests)| (*i, digests))
+        }
         _ => samples.best(),
     };
-    let (index, met) = met.map_or((0, BTreeMap::new()), |(index, met)| (index, met.clone()));
+    let (index, digests) =
+        digests.map_or((0, BTreeMap::new()), |(index, digests)| (index, digests.clone()));
     let name = |id: &str| samples.names.get(id).cloned().unwrap_or_else(|| id.to_owned());
-    let mut met: Vec<(String, String, String)> =
-        met.into_iter().map(|(id, digest)| (name(&id), id, digest)).collect();
-    met.sort();
+    let mut digests: Vec<(String, String, String)> =
+        digests.into_iter().map(|(id, digest)| (name(&id), id, digest)).collect();
+    digests.sort();
     let (code, text) = match verdict {
         Verdict::Agree => {
             (0, format!("all {} replicas agree at index {index}", samples.names.len()))
@@ -161,24 +170,24 @@ fn told(asked: &Invocation, samples: &Samples, verdict: &Verdict, silent: &[Stri
             3,
             format!(
                 "{} of {} replicas agree at index {index}; not compared: {}",
-                met.len(),
+                digests.len(),
                 samples.names.len(),
                 missing.join(", ")
             ),
         ),
     };
-    let out = if asked.json {
-        let rows: Vec<Value> = met
+    let out = if args.json {
+        let rows: Vec<Value> = digests
             .iter()
             .map(|(name, id, digest)| json!({ "id": id, "name": name, "digest": digest }))
             .collect();
         let agree = *verdict == Verdict::Agree;
         let document = json!({
-            "agree": agree, "index": index, "replicas": rows, "summary": text, "silent": silent,
+            "agree": agree, "index": index, "replicas": rows, "summary": text, "silent": errors,
         });
         table::json(&document)
     } else {
-        let rows: Vec<Vec<String>> = met
+        let rows: Vec<Vec<String>> = digests
             .iter()
             .map(|(name, _, digest)| vec![name.clone(), index.to_string(), digest.clone()])
             .collect();

@@ -1,4 +1,4 @@
-//! Where a replica serves, as operators write it, and the one way to get there.
+//! Endpoint URLs, and how to connect and authenticate to them.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -15,45 +15,45 @@ use crate::tls::client::ClientTls;
 use crate::tls::peers::Proof;
 use crate::tls::{Wire, client};
 
-/// Stands for `--endpoint` when that flag is not given.
+/// The environment variable that is used when `--endpoint` is not given.
 const VARIABLE: &str = "QUORUMGATE_ENDPOINT";
-/// How long a connection that has failed may take to say why.
-const ENDING: Duration = Duration::from_secs(1);
+/// How long to wait for the task of a failed connection to return its error.
+const DRIVER_EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What a URL begins with.
+/// The scheme of an endpoint URL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scheme {
     Http,
     Https,
-    /// Plain, unless the flags speak of TLS.
+    /// The URL has no scheme: HTTP, unless TLS is configured.
     Unsaid,
 }
 
-/// What an endpoint is asked with.
+/// The credentials and TLS settings for an endpoint.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Access {
     pub(super) tls: Option<ClientTls>,
     /// Marked as sensitive, which keeps it out of `Debug`.
     pub(super) authorization: Option<HeaderValue>,
-    /// For the port between replicas; read only by who goes there.
+    /// Credentials for the peer port. Their files are read only when that port is used.
     pub(super) proof: Option<Proof>,
 }
 
-/// Where a replica serves.
+/// The HTTP address of a replica, with the credentials to use there.
 #[derive(Debug, Clone)]
 pub(crate) struct Endpoint {
-    /// As it was given, for people.
+    /// The URL, for messages.
     pub(crate) shown: String,
     /// `host:port`.
     pub(crate) authority: String,
-    /// In front of every path.
+    /// The route prefix, prepended to every request path.
     pub(crate) prefix: String,
     pub(super) scheme: Scheme,
     pub(super) access: Access,
 }
 
 impl Endpoint {
-    /// Reads `https://host:port/prefix`; the scheme, the port and the prefix may be left out.
+    /// Parses `https://host:port/prefix`. The scheme, port and prefix are optional.
     pub(crate) fn parse(url: &str) -> Result<Endpoint, String> {
         let (scheme, rest) = match url.split_once("://") {
             Some(("http", rest)) => (Scheme::Http, rest),
@@ -62,14 +62,14 @@ impl Endpoint {
             None => (Scheme::Unsaid, url),
         };
         if rest.split('/').next().is_some_and(|authority| authority.contains('@')) {
-            return Err("must have no user in it: use --user and --password-file".to_owned());
+            return Err("must not contain credentials: use --user and --password-file".to_owned());
         }
         let (name, port) = if scheme == Scheme::Https { ("https", 443) } else { ("http", 80) };
         let shown = format!("{name}://{rest}");
         let parsed: http::Uri = shown.parse().map_err(|err| format!("{err}"))?;
         let authority =
             parsed.authority().filter(|a| parsed.query().is_none() && !a.host().is_empty());
-        let authority = authority.ok_or("must be like http://host:9091")?;
+        let authority = authority.ok_or("must be a URL such as http://host:9091")?;
         Ok(Endpoint {
             shown,
             authority: format!("{}:{}", authority.host(), authority.port_u16().unwrap_or(port)),
@@ -79,7 +79,7 @@ impl Endpoint {
         })
     }
 
-    /// Reads URLs that are separated by commas.
+    /// Parses a comma-separated list of URLs.
     pub(crate) fn parse_list(urls: &str) -> Result<Vec<Endpoint>, String> {
         urls.split(',').map(str::trim).filter(|url| !url.is_empty()).map(Endpoint::parse).collect()
     }
@@ -103,14 +103,14 @@ impl Endpoint {
         self.host() == "localhost" || self.host().parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
     }
 
-    /// A new connection, on which nothing has been said.
+    /// Opens a TCP connection.
     pub(super) async fn dial(&self) -> Result<TcpStream, String> {
         let stream = TcpStream::connect(&self.authority).await.map_err(|err| err.to_string())?;
         stream.set_nodelay(true).map_err(|err| err.to_string())?;
         Ok(stream)
     }
 
-    /// Makes it ready for requests.
+    /// Performs the TLS handshake, if the scheme is `https`.
     pub(super) async fn secure(&self, stream: TcpStream) -> Result<Wire, String> {
         if self.scheme != Scheme::Https {
             return Ok(Box::new(stream));
@@ -118,7 +118,7 @@ impl Endpoint {
         self.access.tls.as_ref().ok_or("no CA is trusted")?.connect(stream, self.host()).await
     }
 
-    /// The beginning of a request, which says who asks.
+    /// Starts a request, with the route prefix and the `Host` and `Authorization` headers.
     pub(super) fn request(&self, method: &Method, path: &str) -> request::Builder {
         let request = Request::builder()
             .method(method)
@@ -130,16 +130,17 @@ impl Endpoint {
         }
     }
 
-    /// What to do about an answer, if it turns away who asks.
+    /// Advice for the user if `status` is 401.
     pub(super) fn turned_away(&self, status: StatusCode) -> Option<&'static str> {
         (status == StatusCode::UNAUTHORIZED).then_some(match self.access.authorization {
             Some(_) => "the user, password or token is not accepted",
-            None => "say who asks, with --user and --password-file, or with --token-file",
+            None => "authentication required: use --user and --password-file, or --token-file",
         })
     }
 }
 
-/// Why a connection broke. TLS 1.3 refuses a client's certificate only after the handshake, so here.
+/// Describes a connection error. TLS 1.3 rejects a client certificate only after the handshake, so
+/// that error surfaces here.
 pub(super) fn broken(err: &hyper::Error) -> String {
     let source = std::error::Error::source(err);
     let mut causes = std::iter::successors(source, |cause| (*cause).source());
@@ -149,13 +150,13 @@ pub(super) fn broken(err: &hyper::Error) -> String {
     })
 }
 
-/// What drives a connection, and ends it when it is dropped.
+/// The task that drives a connection. Dropping it closes the connection.
 pub(super) type Driver = AbortOnDropHandle<hyper::Result<()>>;
 
-/// Why a request has no answer. If the connection had ended before, only its driver knows.
+/// Describes why a request failed. If the connection had already closed, `driver` has the cause.
 pub(super) async fn lost(err: &hyper::Error, driver: Driver) -> String {
     if err.is_canceled()
-        && let Ok(Ok(Err(cause))) = timeout(ENDING, driver).await
+        && let Ok(Ok(Err(cause))) = timeout(DRIVER_EXIT_TIMEOUT, driver).await
     {
         return broken(&cause);
     }

@@ -1,4 +1,4 @@
-//! Flags in a table, and the command line split by it: shared by all tools.
+//! Table-driven flag parsing, shared by `ctl`, `drill` and `completion`.
 
 use std::ffi::OsString;
 
@@ -8,7 +8,7 @@ use clap::{Arg, ArgAction, Command, ValueHint};
 const HELP: &str = "help";
 const WORDS: &str = "words";
 
-/// A flag: its name, its value if it takes one, what it does, and the setting that it moves.
+/// A flag: its name, value placeholder (empty for a switch), help text, and setter on `T`.
 pub(crate) struct Flag<T> {
     pub(crate) name: &'static str,
     pub(crate) value: &'static str,
@@ -33,7 +33,7 @@ impl<T> Flag<T> {
         }
     }
 
-    /// The flag as clap knows it. Each may be repeated, and its value may look like a flag.
+    /// The clap definition. Every flag may be repeated, and its value may start with a dash.
     pub(crate) fn arg(&self) -> Arg {
         let arg = Arg::new(self.name)
             .long(self.name.trim_start_matches('-'))
@@ -45,9 +45,9 @@ impl<T> Flag<T> {
         valued(arg, self.value).action(ArgAction::Append).allow_hyphen_values(true)
     }
 
-    /// Moves the setting, or says why the value will not do.
+    /// Applies `value` to the settings. An error names the flag and the invalid value.
     pub(crate) fn apply(&self, to: &mut T, value: &str) -> Result<(), String> {
-        // What stands before the host may be a password.
+        // Redact the user info of a URL: it may contain a password.
         let shown = match value.rsplit_once('@') {
             Some((_, host)) if self.value == "URL" => format!("...@{host}"),
             _ => value.to_owned(),
@@ -62,23 +62,23 @@ pub(crate) fn first_sentence(help: &str) -> &str {
     help.split(". ").next().unwrap_or_default().trim_end_matches('.')
 }
 
-/// A flag as given, with its value.
+/// A flag from the command line, with its value.
 pub(crate) type Given<T> = (&'static Flag<T>, String);
 
-/// The command line in its parts.
+/// A command line, split into positional words and flags.
 pub(crate) struct Split<T: 'static> {
     pub(crate) words: Vec<String>,
     pub(crate) flags: Vec<Given<T>>,
     pub(crate) help: bool,
 }
 
-/// A command that has `--help`, and leaves its text to us.
+/// A clap command with a `--help` flag that the caller handles.
 pub(crate) fn command(name: &'static str) -> Command {
     let help = Arg::new(HELP).long(HELP).short('h').help("Show help").action(ArgAction::Count);
     Command::new(name).disable_help_flag(true).disable_help_subcommand(true).arg(help)
 }
 
-/// An argument with a value, whose name tells a shell what to offer.
+/// Sets an argument's value name, and the shell completion hint that matches it.
 pub(super) fn valued(arg: Arg, value: &'static str) -> Arg {
     arg.value_name(value).value_hint(match value {
         "FILE" | "SOURCE" => ValueHint::AnyPath,
@@ -87,8 +87,8 @@ pub(super) fn valued(arg: Arg, value: &'static str) -> Arg {
     })
 }
 
-/// Splits a command line by the flags that there are. The words are no subcommands to clap here, since
-/// a flag may stand in front of the verb that it belongs to.
+/// Splits a command line using the `known` flags. Subcommands are parsed as positional words,
+/// because a flag may precede the subcommand that it belongs to.
 pub(crate) fn split<T>(
     args: impl Iterator<Item = OsString>,
     known: &[&'static Flag<T>],
@@ -97,49 +97,53 @@ pub(crate) fn split<T>(
         arg.into_string().map_err(|arg| format!("argument \"{}\" is not UTF-8", arg.display()))
     });
     let args: Vec<String> = args.collect::<Result<_, _>>()?;
-    let found = command("quorumgate")
+    let matches = command("quorumgate")
         .no_binary_name(true)
         .args(known.iter().map(|flag| flag.arg()))
         .arg(Arg::new(WORDS).action(ArgAction::Append))
         .try_get_matches_from(&args)
-        .map_err(|err| refusal(&err, &args, known))?;
-    let values = |id| found.get_many::<String>(id).into_iter().flatten().cloned();
+        .map_err(|err| error_line(&err, &args, known))?;
+    let values = |id| matches.get_many::<String>(id).into_iter().flatten().cloned();
     let mut flags = Vec::new();
     for &flag in known {
         if !flag.value.is_empty() {
             flags.extend(values(flag.name).map(|value| (flag, value)));
-        } else if found.get_count(flag.name) > 0 {
+        } else if matches.get_count(flag.name) > 0 {
             flags.push((flag, String::new()));
         }
     }
-    Ok(Split { words: values(WORDS).collect(), flags, help: found.get_count(HELP) > 0 })
+    Ok(Split { words: values(WORDS).collect(), flags, help: matches.get_count(HELP) > 0 })
 }
 
-/// What clap has found, in one line: its own text has several.
-fn refusal<T>(err: &clap::Error, args: &[String], known: &[&Flag<T>]) -> String {
-    let wrong = context(err, ContextKind::InvalidArg).unwrap_or_default();
-    let name = wrong.split(' ').next().unwrap_or_default().trim_end_matches('.');
+/// Formats a clap error as one line; clap's own message has several.
+fn error_line<T>(err: &clap::Error, args: &[String], known: &[&Flag<T>]) -> String {
+    let invalid = context(err, ContextKind::InvalidArg).unwrap_or_default();
+    let name = invalid.split(' ').next().unwrap_or_default().trim_end_matches('.');
     match (err.kind(), known.iter().find(|flag| flag.name == name)) {
-        (ErrorKind::UnknownArgument, _) if wrong.starts_with("--") => {
-            format!("unknown flag {wrong:?}{}", meant(context(err, ContextKind::SuggestedArg)))
+        (ErrorKind::UnknownArgument, _) if invalid.starts_with("--") => {
+            format!("unknown flag {invalid:?}{}", meant(context(err, ContextKind::SuggestedArg)))
         }
-        // Of a long flag with one dash, clap names a single letter.
+        // For a long flag written with one dash, clap reports only a single letter.
         (ErrorKind::UnknownArgument, _) => {
             let names = args.iter().filter_map(|arg| arg.split('=').next());
             let mut short = names.filter(|name| name.starts_with('-') && !name.starts_with("--"));
-            let name = short.find(|name| name.contains(wrong.trim_start_matches('-')));
+            let name = short.find(|name| name.contains(invalid.trim_start_matches('-')));
             let long = known.iter().find(|flag| flag.name.strip_prefix('-') == name);
-            format!("unknown flag {:?}{}", name.unwrap_or(wrong), meant(long.map(|flag| flag.name)))
+            format!(
+                "unknown flag {:?}{}",
+                name.unwrap_or(invalid),
+                meant(long.map(|flag| flag.name))
+            )
         }
         (ErrorKind::TooManyValues, _) => format!("flag {name} takes no value"),
         (ErrorKind::InvalidValue, Some(flag)) => {
             format!("flag {name} needs a value: {}", flag.value)
         }
-        (kind, _) => format!("{wrong:?}: {kind}"),
+        (kind, _) => format!("{invalid:?}: {kind}"),
     }
 }
 
-/// A part of what clap has found; of several suggestions, the best.
+/// Extracts one context value from a clap error; of several suggestions, the best.
 pub(super) fn context(err: &clap::Error, kind: ContextKind) -> Option<&str> {
     match err.get(kind)? {
         ContextValue::String(one) => Some(one),
@@ -148,7 +152,7 @@ pub(super) fn context(err: &clap::Error, kind: ContextKind) -> Option<&str> {
     }
 }
 
-/// What follows a word that is not known.
+/// Formats the "did you mean" suffix, or returns an empty string.
 pub(super) fn meant(suggestion: Option<&str>) -> String {
     suggestion.map(|word| format!(" (did you mean {word:?}?)")).unwrap_or_default()
 }

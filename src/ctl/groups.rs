@@ -1,4 +1,4 @@
-//! Groups by selector: listing and deleting them.
+//! `ctl group list` and `ctl group delete`.
 
 use http::{Method, StatusCode};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
@@ -11,12 +11,12 @@ use crate::api::groups::{GroupEntry, GroupList};
 use crate::exposition::goquote::quote;
 use crate::exposition::name::is_legacy_label_name;
 
-/// A million groups with long labels.
+/// The response size limit: enough for a million groups with long labels.
 const LIST_BYTES_MAX: usize = 1 << 30;
 
-pub(super) async fn list(asked: &Invocation) -> Result<Done, Failure> {
-    let response = read(client::get(asked, &path(asked), &[]).await?, Failure::NoAnswer).await?;
-    if asked.json {
+pub(super) async fn list(args: &Invocation) -> Result<Done, Failure> {
+    let response = read(client::get(args, &path(args), &[]).await?, Failure::NoAnswer).await?;
+    if args.json {
         return Ok(Done::well(table::json(&response.data()?)));
     }
     let time = |exact: &Option<String>| {
@@ -41,39 +41,40 @@ pub(super) async fn list(asked: &Invocation) -> Result<Done, Failure> {
     )))
 }
 
-pub(super) async fn delete(asked: &Invocation) -> Result<Done, Failure> {
-    let path = path(asked);
-    let stream = client::send_once(&asked.endpoints, Method::DELETE, &path, asked.timeout).await?;
+pub(super) async fn delete(args: &Invocation) -> Result<Done, Failure> {
+    let path = path(args);
+    let stream = client::send_once(&args.endpoints, Method::DELETE, &path, args.timeout).await?;
     let response = read(stream, Failure::Unknown).await?;
-    if asked.json {
+    if args.json {
         return Ok(Done::well(table::json(&response.data()?)));
     }
     let list: GroupList = response.data()?;
     let groups = list.groups.iter().flatten();
-    let mut lines: Vec<_> = groups.map(|group| selector(group) + &mark(group)).collect();
-    let verb = if asked.dry_run { "would delete" } else { "deleted" };
+    let mut lines: Vec<_> =
+        groups.map(|group| selector(group) + &schedule_comment(group)).collect();
+    let verb = if args.dry_run { "would delete" } else { "deleted" };
     lines.push(match (list.warning.as_deref(), lines.len()) {
         (Some(warning), _) => warning.to_owned(),
         (None, 1) => format!("{verb} 1 group"),
         (None, count) => format!("{verb} {count} groups"),
     });
     let out = lines.join("\n") + "\n";
-    Ok(match note(&list) {
-        Some(note) => Done::but(out, 0, &note),
+    Ok(match schedule_note(&list) {
+        Some(schedule_note) => Done::but(out, 0, &schedule_note),
         None => Done::well(out),
     })
 }
 
-/// Why `--keep-scheduled` would keep a group of a dry run.
-fn mark(group: &GroupEntry) -> String {
+/// The comment after a group in a dry run: the settings for which `--keep-scheduled` would keep it.
+fn schedule_comment(group: &GroupEntry) -> String {
     let ttl = group.ttl.iter().map(|ttl| format!("TTL {ttl}"));
     let every = group.expect_every.iter().map(|every| format!("push expected every {every}"));
     let settings: Vec<_> = ttl.chain(every).collect();
     if settings.is_empty() { String::new() } else { format!("  # {}", settings.join(", ")) }
 }
 
-/// What there is to say about scheduled groups.
-fn note(list: &GroupList) -> Option<String> {
+/// A note on scheduled groups that were kept, or that `--keep-scheduled` would keep.
+fn schedule_note(list: &GroupList) -> Option<String> {
     let marked = list.groups.iter().flatten().filter(|group| group.scheduled).count();
     match (list.summary.kept.filter(|kept| *kept > 0), list.summary.kept_until_upgraded) {
         (Some(kept), Some(others)) => Some(format!(
@@ -87,12 +88,12 @@ fn note(list: &GroupList) -> Option<String> {
     }
 }
 
-fn path(asked: &Invocation) -> String {
-    let operand = Some(&asked.operand).filter(|operand| !operand.is_empty());
-    let pairs = (operand.into_iter().chain(&asked.selectors).map(|text| ("match", &**text)))
-        .chain(asked.older_than.as_deref().map(|age| ("older_than", age)))
-        .chain(asked.keep_scheduled.then_some(("keep_scheduled", "true")))
-        .chain(asked.dry_run.then_some(("dry_run", "true")))
+fn path(args: &Invocation) -> String {
+    let operand = Some(&args.operand).filter(|operand| !operand.is_empty());
+    let pairs = (operand.into_iter().chain(&args.selectors).map(|text| ("match", &**text)))
+        .chain(args.older_than.as_deref().map(|age| ("older_than", age)))
+        .chain(args.keep_scheduled.then_some(("keep_scheduled", "true")))
+        .chain(args.dry_run.then_some(("dry_run", "true")))
         .map(|(name, value)| format!("{name}={}", utf8_percent_encode(value, NON_ALPHANUMERIC)));
     format!("/api/v1/groups?{}", pairs.collect::<Vec<_>>().join("&"))
 }
@@ -107,7 +108,7 @@ async fn read(
     let error = match response.status {
         StatusCode::OK => None,
         StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED => Some(
-            "it knows no selectors: it is an older version, or the URL lacks its route prefix"
+            "selectors are not supported: the server is an older version, or the URL lacks its route prefix"
                 .into(),
         ),
         _ => serde_json::from_slice(&response.body).ok().map(|ErrorBody { error }| error),
@@ -115,7 +116,7 @@ async fn read(
     error.map(|text| response.failure(text)).map_or(Ok(response), Err)
 }
 
-/// A group's labels, the job first, as they can be typed again.
+/// Formats a grouping key as a selector that can be pasted into a command, with `job` first.
 fn selector(group: &GroupEntry) -> String {
     let mut labels: Vec<_> = group.labels.iter().collect();
     labels.sort_by_key(|(name, _)| *name != "job");

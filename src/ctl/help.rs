@@ -1,4 +1,4 @@
-//! The texts of `--help`, derived from the tables.
+//! Generates `--help` from the subcommand and flag tables.
 
 use std::fmt::Write as _;
 
@@ -10,39 +10,39 @@ use super::verbs::{Operand, VERBS, Verb};
 const WIDTH: usize = 80;
 const EXIT_CODES: &str = "\
 Exit codes:
-  0  done, and all is well
-  1  failed or refused; one line on standard error says why
-  2  bad usage
-  3  done, but not for all, or the cluster is not healthy
-  4  replicas disagree about what is stored
+  0  success
+  1  failed or rejected; the reason is on standard error
+  2  invalid usage
+  3  partial success, or the cluster is not healthy
+  4  replicas disagree about the stored state
   5  the cluster works, but needs attention (status --check)
 ";
 
-/// Help for all verbs that begin with some words.
+/// Help that lists all subcommands starting with `words`.
 pub(super) fn of_group(words: &str) -> String {
     let mut text = format!("usage: quorumgate {words} <command> [<flags>]\n\nCommands:\n");
-    for verb in VERBS {
-        if verb.words.starts_with(words) || words == "ctl" {
-            entry(&mut text, &synopsis(verb), first_sentence(verb.help));
+    for subcommand in VERBS {
+        if subcommand.words.starts_with(words) || words == "ctl" {
+            entry(&mut text, &synopsis(subcommand), first_sentence(subcommand.help));
         }
     }
-    text.push_str("\nEach has a --help of its own, with examples.\n\n");
+    text.push_str("\nRun a command with --help for its flags and examples.\n\n");
     text.push_str(EXIT_CODES);
     text
 }
 
-/// Help for one verb.
-pub(super) fn of_verb(verb: &Verb) -> String {
-    let mut text = format!("usage: quorumgate {} [<flags>]\n\n", synopsis(verb));
-    wrap(&mut text, verb.help, 0);
+/// Help for one subcommand.
+pub(super) fn of_verb(subcommand: &Verb) -> String {
+    let mut text = format!("usage: quorumgate {} [<flags>]\n\n", synopsis(subcommand));
+    wrap(&mut text, subcommand.help, 0);
     text.push_str("\nFlags:\n");
-    flags(&mut text, all_flags().into_iter().filter(|flag| verb.takes(flag.name)));
-    if verb.takes("--endpoint") {
+    flags(&mut text, all_flags().into_iter().filter(|flag| subcommand.takes(flag.name)));
+    if subcommand.takes("--endpoint") {
         text.push('\n');
         wrap(&mut text, VARIABLES_HELP, 0);
     }
     text.push_str("\nExamples:\n");
-    for example in verb.examples {
+    for example in subcommand.examples {
         text.push_str("  quorumgate ");
         text.push_str(example);
         text.push('\n');
@@ -52,7 +52,7 @@ pub(super) fn of_verb(verb: &Verb) -> String {
     text
 }
 
-/// An entry for each flag, and one for `--help`.
+/// Appends an entry for each flag, and one for `--help`.
 pub(crate) fn flags<T: 'static>(text: &mut String, flags: impl Iterator<Item = &'static Flag<T>>) {
     for flag in flags {
         let short = flag.short().map(|letter| format!("-{letter}, ")).unwrap_or_default();
@@ -62,11 +62,11 @@ pub(crate) fn flags<T: 'static>(text: &mut String, flags: impl Iterator<Item = &
     entry(text, "-h, --help", "Show this help.");
 }
 
-fn synopsis(verb: &Verb) -> String {
-    match verb.operand {
-        Operand::None => verb.words.to_owned(),
-        Operand::One(name) => format!("{} {name}", verb.words),
-        Operand::Maybe(name) => format!("{} [{name}]", verb.words),
+fn synopsis(subcommand: &Verb) -> String {
+    match subcommand.operand {
+        Operand::None => subcommand.words.to_owned(),
+        Operand::One(name) => format!("{} {name}", subcommand.words),
+        Operand::Maybe(name) => format!("{} [{name}]", subcommand.words),
     }
 }
 
@@ -76,7 +76,7 @@ fn entry(text: &mut String, form: &str, help: &str) {
     wrap(text, help, 8);
 }
 
-/// Breaks words into lines.
+/// Appends `words` to `text`, indented and wrapped at `WIDTH` columns.
 pub(crate) fn wrap(text: &mut String, words: &str, indent: usize) {
     let mut column = 0;
     for word in words.split_whitespace() {

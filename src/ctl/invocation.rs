@@ -1,4 +1,4 @@
-//! What a command line can ask of the tools: the table of flags, and what they set.
+//! The flags of `ctl` and `recover`, and the [`Invocation`] that they fill in.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::cli;
 use crate::time::period;
 use crate::tls::issue::{CA_DAYS, Holder};
 
-/// All flags, in the order of the help.
+/// All flags, in the order of `--help`.
 pub(super) fn all_flags() -> Vec<&'static Flag<Invocation>> {
     static SHARED: &[Flag<Invocation>] = &credentials::flags();
     FLAGS.iter().chain(SHARED).collect()
@@ -24,10 +24,10 @@ static FLAGS: &[Flag<Invocation>] = &[
     Flag {
         name: "--endpoint",
         value: "URL",
-        help: "Where a replica serves: `http://host:9091` or https, with its route prefix if it has one. \
-               Several, separated by commas or repeated: the next is tried when one does not \
-               answer. Default: QUORUMGATE_ENDPOINT; without it http://localhost:9091, or in a \
-               container the address of its server.",
+        help: "URL of a replica, such as `http://host:9091`, with its route prefix if it has one. \
+               Repeat the flag or separate URLs with commas to fail over to the next one. Default: \
+               QUORUMGATE_ENDPOINT, else the server's address in a container, else \
+               http://localhost:9091.",
         set: |to, value| {
             to.endpoints.extend(Endpoint::parse_list(value)?);
             Ok(())
@@ -36,20 +36,19 @@ static FLAGS: &[Flag<Invocation>] = &[
     Flag {
         name: "--timeout",
         value: "DURATION",
-        help: "How long an endpoint may take to answer, and between two pieces of an answer. \
-               Default 15s.",
+        help: "How long to wait for a response, and for each further part of its body. Default 15s.",
         set: |to, value| cli::timeout(value).map(|parsed| to.timeout = parsed),
     },
     Flag {
         name: "--check",
         value: "",
-        help: "For cron jobs: exit code 5 when the cluster works and something needs attention.",
+        help: "Exit with code 5 if the cluster works but needs attention. Useful in cron jobs.",
         set: |to, _| enable(&mut to.check),
     },
     Flag {
         name: "--own",
         value: "",
-        help: "The replica's own metrics instead of the pushed ones.",
+        help: "Print the replica's self-metrics instead of the pushed metrics.",
         set: |to, _| {
             to.metrics_at = Some("/-/metrics");
             Ok(())
@@ -58,26 +57,26 @@ static FLAGS: &[Flag<Invocation>] = &[
     Flag {
         name: "--drain",
         value: "DURATION",
-        help: "How long members that are about to go still serve: longer than a load balancer takes to \
-               notice that they are not ready. Default 10s.",
+        help: "How long members keep serving before they are removed. Set it longer than the load \
+               balancer takes to notice that they are not ready. Default 10s.",
         set: |to, value| cli::timeout(value).map(|parsed| to.drain = parsed),
     },
     Flag {
         name: "--allow-absent",
         value: "",
-        help: "Succeed when there is no cluster, as before a first installation.",
+        help: "Succeed if there is no cluster, for example before the first installation.",
         set: |to, _| enable(&mut to.allow_absent),
     },
     Flag {
         name: "--replace",
         value: "",
-        help: "Push also the groups that the cluster has, in place of what it has of them.",
+        help: "Replace groups that already exist in the cluster instead of skipping them.",
         set: |to, _| enable(&mut to.replace),
     },
     Flag {
         name: "--match",
         value: "SELECTOR",
-        help: "One more selector; may be repeated. A group has to match any one of them.",
+        help: "An additional selector; may be repeated. A group must match at least one selector.",
         set: |to, value| {
             to.selectors.push(value.to_owned());
             Ok(())
@@ -86,13 +85,13 @@ static FLAGS: &[Flag<Invocation>] = &[
     Flag {
         name: "--older-than",
         value: "DURATION",
-        help: "Only groups without a push for this long, such as 7d.",
+        help: "Select only groups that have had no push for this long, such as 7d.",
         set: |to, value| period::parse(value).map(|_| to.older_than = Some(value.to_owned())),
     },
     Flag {
         name: "--keep-scheduled",
         value: "",
-        help: "Leave out groups that have their own TTL (also never) or an expected push.",
+        help: "Exclude groups that have their own TTL (including `never`) or an expected push.",
         set: |to, _| enable(&mut to.keep_scheduled),
     },
     Flag {
@@ -104,8 +103,8 @@ static FLAGS: &[Flag<Invocation>] = &[
     Flag {
         name: "--keep",
         value: "COUNT",
-        help: "How many of the files that `ctl snapshot save` has named by the time stay in the folder, \
-               which is to be this cluster's alone; older ones are deleted. Default: all.",
+        help: "Keep this many timestamped snapshots in the directory and delete older ones. Use a \
+               separate directory for each cluster. Default: keep all.",
         set: |to, value| {
             let count = value.parse().ok().filter(|count| *count > 0);
             to.keep = Some(count.ok_or("must be a number above 0")?);
@@ -115,14 +114,14 @@ static FLAGS: &[Flag<Invocation>] = &[
     Flag {
         name: "--stale",
         value: "",
-        help: "Save the state that the endpoint's replica has, without a quorum. It may lack \
+        help: "Save the local state of the endpoint's replica, without a quorum. It may lack \
                acknowledged pushes.",
         set: |to, _| enable(&mut to.stale),
     },
     Flag {
         name: "--storage.path",
         value: "DIR",
-        help: "The storage folder, as the server's flag of that name.",
+        help: "The replica's data directory, as on the server.",
         set: |to, value| {
             to.storage_path = PathBuf::from(value);
             if value.is_empty() { Err("must not be empty".to_owned()) } else { Ok(()) }
@@ -131,7 +130,7 @@ static FLAGS: &[Flag<Invocation>] = &[
     Flag {
         name: "--cluster.name",
         value: "NAME",
-        help: "What the replica is called. Default: as the machine.",
+        help: "The replica's name. Default: the host name.",
         set: |to, value| {
             to.name = Some(value.to_owned()).filter(|name| !name.is_empty());
             Ok(())
@@ -146,8 +145,8 @@ static FLAGS: &[Flag<Invocation>] = &[
     Flag {
         name: "--if-new",
         value: "",
-        help: "Succeed and do nothing when the folder is that of a replica already, as in a step before \
-               each start.",
+        help: "Succeed without changes if the data directory already holds a replica's data. Useful \
+               in a step that runs before every start.",
         set: |to, _| enable(&mut to.if_new),
     },
     Flag {
@@ -161,13 +160,13 @@ static FLAGS: &[Flag<Invocation>] = &[
     Flag {
         name: "--force-new-cluster",
         value: "",
-        help: "Yes, the quorum is gone for good.",
+        help: "Confirm that the quorum is permanently lost, and create the new cluster.",
         set: |to, _| enable(&mut to.force_new_cluster),
     },
     Flag {
         name: "--output",
         value: "FORMAT",
-        help: "`table` (the default) or `json`.",
+        help: "Output format: `table` (the default) or `json`.",
         set: |to, value| {
             to.json = match value {
                 "table" => false,
@@ -180,7 +179,7 @@ static FLAGS: &[Flag<Invocation>] = &[
     Flag {
         name: "--server",
         value: "HOST,...",
-        help: "Make server.crt, for the port that clients reach by these names and addresses.",
+        help: "Create server.crt for the web listener, valid for these DNS names and IP addresses.",
         set: |to, value| {
             let mut hosts: Vec<_> = value.split(',').map(|host| host.trim().to_owned()).collect();
             for host in &hosts {
@@ -197,19 +196,19 @@ static FLAGS: &[Flag<Invocation>] = &[
     Flag {
         name: "--client",
         value: "NAME",
-        help: "Make client-NAME.crt, for a client of that name.",
+        help: "Create client-NAME.crt for a client with this name.",
         set: |to, value| {
-            DnsName::try_from(value).map_err(|_| "must be like a DNS name, such as ci-runner")?;
+            DnsName::try_from(value).map_err(|_| "must be a valid DNS name, such as ci-runner")?;
             match std::mem::replace(&mut to.order.holder, Holder::Client(value.to_owned())) {
                 Holder::Cluster => Ok(()),
-                _ => Err("one certificate is made at a time".to_owned()),
+                _ => Err("only one certificate can be created at a time".to_owned()),
             }
         },
     },
     Flag {
         name: "--days",
         value: "COUNT",
-        help: "How long the certificate is valid. Default 730.",
+        help: "How many days the certificate is valid. Default 730.",
         set: |to, value| {
             let days = value.parse().ok().filter(|days| (1..=CA_DAYS).contains(days));
             to.order.days = Some(days.ok_or_else(|| format!("must be from 1 to {CA_DAYS}"))?);
@@ -218,30 +217,30 @@ static FLAGS: &[Flag<Invocation>] = &[
     },
 ];
 
-/// Which certificate is wanted.
+/// The certificate that `ctl certs` is to issue.
 #[derive(Debug, Default)]
 pub(super) struct Order {
     pub(super) holder: Holder,
     pub(super) days: Option<u32>,
 }
 
-/// What is to be done.
+/// A subcommand with its operand and flags.
 #[derive(Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a flag of its own")]
+#[expect(clippy::struct_excessive_bools, reason = "one per command-line switch")]
 pub(super) struct Invocation {
     pub(super) action: Action,
     /// The operand, empty if there is none.
     pub(super) operand: String,
     pub(super) endpoints: Vec<Endpoint>,
     pub(super) credentials: Credentials,
-    /// The server of this container, where no endpoint was given.
+    /// The container's server, if it is used as the default endpoint.
     pub(super) served: Option<Served>,
     pub(super) order: Order,
     pub(super) timeout: Duration,
-    /// Where the metrics are that are asked for; `None`: where the pushed ones are.
+    /// The path that `ctl metrics` reads; `None` means the server's telemetry path.
     pub(super) metrics_at: Option<&'static str>,
     pub(super) drain: Duration,
-    /// How many saved files stay.
+    /// `--keep`: how many timestamped snapshots to retain.
     pub(super) keep: Option<usize>,
     pub(super) json: bool,
     pub(super) storage_path: PathBuf,

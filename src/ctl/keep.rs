@@ -1,4 +1,4 @@
-//! `ctl member keep`: sets the wanted number of voters, and drains and removes all other members.
+//! `ctl member keep`: sets the target voter count, then drains and removes all other members.
 
 use std::collections::BTreeSet;
 use std::io::Write;
@@ -15,48 +15,48 @@ use super::removal::Removal;
 use super::{Done, Failure, one_line, table};
 use crate::api::cluster::Member;
 use crate::pb::v1;
-use crate::pb::v1::change_members_request::Change as Asked;
+use crate::pb::v1::change_members_request::Change as MemberChange;
 use crate::raft::Lane;
 
-/// How much longer than its clients need a replica stays out of service that is about to be removed.
-const LEAVE_MARGIN: Duration = Duration::from_secs(30);
+/// How long after `--drain` a member stays unready, which leaves time to remove it.
+const DRAIN_MARGIN: Duration = Duration::from_secs(30);
 
-/// Prints the plan, checks it, and carries it out.
-pub(super) async fn keep(asked: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
-    let mut cluster = match patiently_found(asked).await {
-        Err(Failure::NoAnswer(why) | Failure::NoCluster(why)) if asked.allow_absent => {
-            let text = format!("nobody is there ({why})\n");
+/// Prints the plan, checks it, and executes it.
+pub(super) async fn keep(args: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
+    let mut cluster = match find_with_retry(args).await {
+        Err(Failure::NoAnswer(why) | Failure::NoCluster(why)) if args.allow_absent => {
+            let text = format!("no cluster found ({why})\n");
             let document = json!({ "removed": [] });
-            return Ok(Done::well(if asked.json { table::json(&document) } else { text }));
+            return Ok(Done::well(if args.json { table::json(&document) } else { text }));
         }
         found => found?,
     };
-    let names = asked.operand.split(',').map(str::trim).filter(|name| !name.is_empty());
+    let names = args.operand.split(',').map(str::trim).filter(|name| !name.is_empty());
     let names: BTreeSet<&str> = names.collect();
     let plan = Removal::of_all_but(&cluster, &names);
-    plan.print(asked, out);
+    plan.print(args, out);
     plan.check_quorum()?;
-    if !asked.force {
+    if !args.force {
         plan.check_names()?;
     }
-    if asked.dry_run {
-        return Ok(plan.dry_run(asked));
+    if args.dry_run {
+        return Ok(plan.dry_run(args));
     }
     if plan.remove.is_empty() {
-        let remark = want(&cluster, &names).await;
+        let remark = set_target_voters(&cluster, &names).await;
         return Ok(Done {
             remark,
-            ..plan.done(asked, "nobody to remove", json!({ "removed": [] }))
+            ..plan.done(args, "no members to remove", json!({ "removed": [] }))
         });
     }
-    // A removed member would not find the leader.
+    // Call only members that stay: a removed member could not forward to the leader.
     cluster.ask_only(&plan.keep);
     // Before any removal, or a learner would be promoted to fill the gap.
-    let remark = want(&cluster, &names).await;
-    drain_and_remove(&cluster, &plan, asked.drain).await?;
+    let remark = set_target_voters(&cluster, &names).await;
+    drain_and_remove(&cluster, &plan, args.drain).await?;
     let removed = plan.removed_names();
     let text = format!("removed {}", removed.join(", "));
-    Ok(Done { remark, ..plan.done(asked, &text, json!({ "removed": removed })) })
+    Ok(Done { remark, ..plan.done(args, &text, json!({ "removed": removed })) })
 }
 
 async fn drain_and_remove(
@@ -64,29 +64,29 @@ async fn drain_and_remove(
     plan: &Removal,
     drain: Duration,
 ) -> Result<(), Failure> {
-    lead_among(cluster, &plan.keep, &plan.remove).await;
-    if leave(cluster, &plan.remove, drain + LEAVE_MARGIN).await {
+    transfer_to_kept_member(cluster, &plan.keep, &plan.remove).await;
+    if set_draining(cluster, &plan.remove, drain + DRAIN_MARGIN).await {
         sleep(drain).await;
     }
     for member in &plan.remove {
-        let failure = match submit(cluster, &Asked::Remove(member.id)).await {
+        let failure = match submit(cluster, &MemberChange::Remove(member.id)).await {
             Ok(()) => continue,
             Err(Shut::Failed(failure)) => failure,
             Err(Shut::Unreachable(why)) => Failure::NoAnswer(why),
         };
         // The members that were not removed must serve again.
-        leave(cluster, &plan.remove, Duration::ZERO).await;
+        set_draining(cluster, &plan.remove, Duration::ZERO).await;
         return Err(failure);
     }
     Ok(())
 }
 
-/// Has the cluster want so many voters. What there is to say if it does not is no failure: an older
-/// version knows no such number, and nothing must keep a cluster that is down from being mended.
-async fn want(cluster: &Cluster, names: &BTreeSet<&str>) -> Option<(u8, String)> {
+/// Sets the target voter count. A failure is only returned as a warning: older versions have no
+/// target count, and a cluster that is down must not block the rollout that repairs it.
+async fn set_target_voters(cluster: &Cluster, names: &BTreeSet<&str>) -> Option<(u8, String)> {
     let voters = u32::try_from(names.len()).unwrap_or(u32::MAX);
     let request = v1::ChangeMembersRequest {
-        change: Some(Asked::WantVoters(voters)),
+        change: Some(MemberChange::WantVoters(voters)),
         label: String::new(),
         keep: names.iter().map(|name| (*name).to_owned()).collect(),
     };
@@ -95,17 +95,14 @@ async fn want(cluster: &Cluster, names: &BTreeSet<&str>) -> Option<(u8, String)>
         Err(Shut::Failed(failure)) => failure.to_string(),
         Err(Shut::Unreachable(why)) => why,
     };
-    Some((
-        0,
-        one_line(&format!("the cluster was not told that it is to have {voters} voters: {why}")),
-    ))
+    Some((0, one_line(&format!("failed to set the target voter count to {voters}: {why}"))))
 }
 
-/// The cluster, also when all endpoints are just being restarted.
-async fn patiently_found(asked: &Invocation) -> Result<Cluster, Failure> {
-    let deadline = Instant::now() + asked.timeout;
+/// Finds the cluster, retrying until `--timeout` in case all endpoints are restarting.
+async fn find_with_retry(args: &Invocation) -> Result<Cluster, Failure> {
+    let deadline = Instant::now() + args.timeout;
     loop {
-        match Cluster::find(&asked.endpoints, asked.timeout).await {
+        match Cluster::find(&args.endpoints, args.timeout).await {
             Err(Failure::NoAnswer(_) | Failure::NoCluster(_)) if Instant::now() < deadline => {
                 sleep(RETRY_PAUSE).await;
             }
@@ -114,28 +111,28 @@ async fn patiently_found(asked: &Invocation) -> Result<Cluster, Failure> {
     }
 }
 
-/// Gives the lead to a member that stays, if one that goes has it: it would pass from one to the next.
-/// Where nobody takes it, each that leads gives it away when it is removed.
-async fn lead_among(cluster: &Cluster, stay: &[Member], go: &[Member]) {
-    if go.iter().all(|member| member.name != cluster.info.leader) {
+/// Moves leadership to a member that stays, so that it does not pass between those being removed.
+/// If no transfer succeeds, each leader transfers leadership when it is removed.
+async fn transfer_to_kept_member(cluster: &Cluster, keep: &[Member], remove: &[Member]) {
+    if remove.iter().all(|member| member.name != cluster.info.leader) {
         return;
     }
-    for member in stay.iter().filter(|member| member.reachable && member.voter) {
-        if submit(cluster, &Asked::TransferLeader(member.id)).await.is_ok() {
+    for member in keep.iter().filter(|member| member.reachable && member.voter) {
+        if submit(cluster, &MemberChange::TransferLeader(member.id)).await.is_ok() {
             return;
         }
     }
 }
 
-/// Has members send their clients elsewhere for this time; none: no more. Whether any does: an older
-/// version cannot.
-async fn leave(cluster: &Cluster, members: &[Member], time: Duration) -> bool {
-    let for_ms = u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
-    let asked = members.iter().filter(|member| member.reachable).map(|member| async move {
+/// Makes members report unready for `duration`; zero cancels that. Returns whether any member
+/// accepted the request, which older versions do not support.
+async fn set_draining(cluster: &Cluster, members: &[Member], duration: Duration) -> bool {
+    let for_ms = u32::try_from(duration.as_millis()).unwrap_or(u32::MAX);
+    let requests = members.iter().filter(|member| member.reachable).map(|member| async move {
         let mut call = cluster.call();
         call.route.to = member.id;
-        let there = cluster.connect(Lane::Control, &member.address);
-        there.leave(call, v1::LeaveRequest { for_ms }).await.is_ok()
+        let peer = cluster.connect(Lane::Control, &member.address);
+        peer.leave(call, v1::LeaveRequest { for_ms }).await.is_ok()
     });
-    join_all(asked).await.contains(&true)
+    join_all(requests).await.contains(&true)
 }

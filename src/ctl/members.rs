@@ -1,4 +1,4 @@
-//! Changing who belongs to the cluster, and who leads it.
+//! Membership changes and leadership transfers, over the peer port or else the admin API.
 
 use std::io::Write;
 use std::time::Duration;
@@ -15,54 +15,54 @@ use super::removal::Removal;
 use super::verbs::{Change, LEAD, REMOVE, What};
 use super::{Done, Failure, client, table};
 use crate::pb::v1;
-use crate::pb::v1::change_members_request::Change as Asked;
+use crate::pb::v1::change_members_request::Change as MemberChange;
 use crate::raft::{Lane, Peer as _};
 
-/// Pause before a change is asked for again that could not be made at that moment.
+/// The delay before retrying a change that was rejected temporarily.
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
-/// Has the membership changed.
-pub(super) async fn change(asked: &Invocation, change: &Change) -> Result<Done, Failure> {
-    let operand = asked.operand.as_str();
-    let cluster = Cluster::find(&asked.endpoints, asked.timeout).await?;
+/// Runs `ctl member add`, `ctl member promote` or `ctl leader transfer`.
+pub(super) async fn change(args: &Invocation, change: &Change) -> Result<Done, Failure> {
+    let operand = args.operand.as_str();
+    let cluster = Cluster::find(&args.endpoints, args.timeout).await?;
     let before = cluster.info.leader.clone();
-    let endpoint = make(cluster, &asked.endpoints, asked.timeout, change, operand).await?;
-    let successor = if operand.is_empty() { successor(asked, &before).await } else { None };
-    let text = match successor.as_deref().unwrap_or(operand) {
+    let endpoint = make(cluster, &args.endpoints, args.timeout, change, operand).await?;
+    let next_leader = if operand.is_empty() { next_leader(args, &before).await } else { None };
+    let text = match next_leader.as_deref().unwrap_or(operand) {
         "" => change.done_bare.to_owned(),
         operand => change.done.replace("{}", operand),
     };
-    if asked.json {
+    if args.json {
         return Ok(Done::well(table::json(&json!({ "done": text, "endpoint": endpoint }))));
     }
     Ok(Done::well(format!("{text}\n")))
 }
 
 /// Prints the plan, checks it, and removes one member.
-pub(super) async fn remove(asked: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
-    let cluster = Cluster::find(&asked.endpoints, asked.timeout).await?;
-    let plan = Removal::of_member(&cluster, cluster.member(&asked.operand)?.id);
-    plan.print(asked, out);
-    if asked.dry_run {
+pub(super) async fn remove(args: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
+    let cluster = Cluster::find(&args.endpoints, args.timeout).await?;
+    let plan = Removal::of_member(&cluster, cluster.member(&args.operand)?.id);
+    plan.print(args, out);
+    if args.dry_run {
         // A real run leaves this check to the leader, whose view is newer.
         plan.check_quorum()?;
     }
-    if !asked.force {
+    if !args.force {
         plan.check_not_the_wrong_voter()?;
     }
-    if asked.dry_run {
-        return Ok(plan.dry_run(asked));
+    if args.dry_run {
+        return Ok(plan.dry_run(args));
     }
-    let endpoint = make(cluster, &asked.endpoints, asked.timeout, &REMOVE, &asked.operand).await?;
-    let text = REMOVE.done.replace("{}", &asked.operand);
-    Ok(plan.done(asked, &text, json!({ "done": text, "endpoint": endpoint })))
+    let endpoint = make(cluster, &args.endpoints, args.timeout, &REMOVE, &args.operand).await?;
+    let text = REMOVE.done.replace("{}", &args.operand);
+    Ok(plan.done(args, &text, json!({ "done": text, "endpoint": endpoint })))
 }
 
-/// Who leads in the place of `before`; an endpoint may hear of it a moment later than the leader.
-async fn successor(asked: &Invocation, before: &str) -> Option<String> {
-    let heard = async {
+/// Waits for a leader other than `before`: an endpoint may learn of it shortly after the transfer.
+async fn next_leader(args: &Invocation, before: &str) -> Option<String> {
+    let new_leader = async {
         loop {
-            let info = Cluster::find(&asked.endpoints, asked.timeout).await.ok()?.info;
+            let info = Cluster::find(&args.endpoints, args.timeout).await.ok()?.info;
             if info.leader != before && info.members.iter().any(|member| member.name == info.leader)
             {
                 return Some(info.leader);
@@ -70,10 +70,10 @@ async fn successor(asked: &Invocation, before: &str) -> Option<String> {
             sleep(RETRY_PAUSE).await;
         }
     };
-    tokio::time::timeout(asked.timeout, heard).await.ok().flatten()
+    tokio::time::timeout(args.timeout, new_leader).await.ok().flatten()
 }
 
-/// Has another voter lead.
+/// Transfers leadership to any other voter.
 pub(crate) async fn transfer_lead(
     endpoints: &[Endpoint],
     timeout: Duration,
@@ -82,7 +82,7 @@ pub(crate) async fn transfer_lead(
     make(cluster, endpoints, timeout, &LEAD, "").await.map(drop)
 }
 
-/// Has a change made. Who told where.
+/// Executes a change. Returns the URL of the endpoint that was used.
 pub(super) async fn make(
     cluster: Cluster,
     endpoints: &[Endpoint],
@@ -90,14 +90,14 @@ pub(super) async fn make(
     change: &Change,
     operand: &str,
 ) -> Result<String, Failure> {
-    let changed = match wanted(&cluster, change.what, operand).await {
-        Ok(wanted) => submit(&cluster, &wanted).await,
-        Err(shut) => Err(shut),
+    let changed = match peer_change(&cluster, change.what, operand).await {
+        Ok(peer_change) => submit(&cluster, &peer_change).await,
+        Err(err) => Err(err),
     };
     match changed {
         Ok(()) => Ok(cluster.endpoint),
         Err(Shut::Failed(failure)) => Err(failure),
-        // For who cannot reach the port between replicas.
+        // The peer port is unreachable: fall back to the admin API.
         Err(Shut::Unreachable(why)) => {
             let path = path(change, operand);
             let stream = client::send_once(endpoints, Method::PUT, &path, timeout).await?;
@@ -110,7 +110,7 @@ pub(super) async fn make(
     }
 }
 
-/// The request of the admin API that stands for a change.
+/// The admin API path and query for a change.
 fn path(change: &Change, operand: &str) -> String {
     if operand.is_empty() {
         return change.path.to_owned();
@@ -119,58 +119,59 @@ fn path(change: &Change, operand: &str) -> String {
     format!("{}?{}={operand}", change.path, change.parameter)
 }
 
-/// The change in the words of the replicas.
-async fn wanted(cluster: &Cluster, what: What, operand: &str) -> Result<Asked, Shut> {
+/// Converts a change to its peer protocol form.
+async fn peer_change(cluster: &Cluster, what: What, operand: &str) -> Result<MemberChange, Shut> {
     let member = || cluster.member(operand).map(|member| member.id).map_err(Shut::Failed);
     Ok(match what {
-        What::Add => Asked::Join(invited(cluster, operand).await?),
-        What::Remove => Asked::Remove(member()?),
-        What::Promote => Asked::Promote(member()?),
-        What::FinishUpgrade => Asked::FinishUpgrade(true),
-        What::Unfence => Asked::Unfence(cluster.info.fence.as_ref().map_or(0, |fence| fence.id)),
-        What::Lead if operand.is_empty() => Asked::TransferLeader(0),
-        What::Lead => Asked::TransferLeader(member()?),
+        What::Add => MemberChange::Join(identify_joiner(cluster, operand).await?),
+        What::Remove => MemberChange::Remove(member()?),
+        What::Promote => MemberChange::Promote(member()?),
+        What::FinishUpgrade => MemberChange::FinishUpgrade(true),
+        What::Unfence => {
+            MemberChange::Unfence(cluster.info.fence.as_ref().map_or(0, |fence| fence.id))
+        }
+        What::Lead if operand.is_empty() => MemberChange::TransferLeader(0),
+        What::Lead => MemberChange::TransferLeader(member()?),
     })
 }
 
-/// Who waits at an address to become a member.
-async fn invited(cluster: &Cluster, address: &str) -> Result<v1::Member, Shut> {
-    let there = cluster.connect(Lane::Control, address);
-    let who = there.identify(cluster.call(), v1::IdentifyRequest::default()).await;
-    let who = who.map_err(|err| {
-        Shut::Unreachable(format!("no replica answers at {address} ({})", err.at_first_call()))
+/// Identifies the replica at `address`, which must not belong to a cluster yet.
+async fn identify_joiner(cluster: &Cluster, address: &str) -> Result<v1::Member, Shut> {
+    let peer = cluster.connect(Lane::Control, address);
+    let identity = peer.identify(cluster.call(), v1::IdentifyRequest::default()).await;
+    let identity = identity.map_err(|err| {
+        Shut::Unreachable(format!("no replica responds at {address} ({})", err.at_first_call()))
     })?;
-    if who.initialized {
-        let text = format!("{} at {address} belongs to a cluster already", who.name);
+    if identity.initialized {
+        let text = format!("{} at {address} already belongs to a cluster", identity.name);
         return Err(Shut::Failed(Failure::Here(text)));
     }
-    let v1::IdentifyResponse { node_id, name, address, .. } = who;
+    let v1::IdentifyResponse { node_id, name, address, .. } = identity;
     Ok(v1::Member { node_id, name, address, ..v1::Member::default() })
 }
 
-/// Asks for a change until it is made, refused for good, or out of time.
-pub(super) async fn submit(cluster: &Cluster, change: &Asked) -> Result<(), Shut> {
+/// Submits a change, retrying temporary rejections until the timeout.
+pub(super) async fn submit(cluster: &Cluster, change: &MemberChange) -> Result<(), Shut> {
     let request = v1::ChangeMembersRequest { change: Some(change.clone()), ..Default::default() };
     submit_request(cluster, &request).await
 }
 
-/// The same for a request with more than the change.
+/// Like [`submit`], but takes a complete request.
 pub(super) async fn submit_request(
     cluster: &Cluster,
     request: &v1::ChangeMembersRequest,
 ) -> Result<(), Shut> {
-    // Each question may take all of that time: whoever gives up too early cannot know whether it was
-    // done.
+    // Each attempt gets the full timeout: giving up early would leave the outcome unknown.
     let call = cluster.call();
     let deadline = Instant::now() + call.timeout;
     loop {
-        let answer =
-            cluster.ask(Lane::Control, |door| door.change_members(call, request.clone())).await?;
-        if answer.refused.is_empty() {
+        let response =
+            cluster.ask(Lane::Control, |peer| peer.change_members(call, request.clone())).await?;
+        if response.refused.is_empty() {
             return Ok(());
         }
-        if !answer.retry || Instant::now() + RETRY_PAUSE >= deadline {
-            let (endpoint, text) = (cluster.endpoint.clone(), answer.refused);
+        if !response.retry || Instant::now() + RETRY_PAUSE >= deadline {
+            let (endpoint, text) = (cluster.endpoint.clone(), response.refused);
             return Err(Shut::Failed(Failure::Refused { endpoint, text }));
         }
         sleep(RETRY_PAUSE).await;

@@ -1,10 +1,10 @@
-//! The operators' tools: `quorumgate ctl …` asks replicas, over HTTP and at the port between them;
-//! `quorumgate recover` and some verbs of `ctl` work on files while no replica runs.
+//! Operator commands. `quorumgate ctl …` calls replicas over HTTP and the peer port;
+//! `quorumgate recover` and some `ctl` subcommands work on the files of a stopped replica.
 //!
-//! Promises: what goes wrong is one line on standard error and an exit code; a verb that was sent to
-//! a replica and may have been followed is not sent to another one, unless it has a key by which it is
-//! followed once; nothing is deleted, and no file gets its name before it is whole and durable. Must
-//! never do: print or exit by itself, or look at another environment than it is given.
+//! Guarantees: an error is one line on standard error and an exit code. A change that may have been
+//! applied is not resent to another replica, unless it has an idempotency key. Replica data is moved,
+//! never deleted, and a file is renamed into place only once it is complete and durable. This module
+//! never prints or exits by itself, and reads only the environment that it is given.
 
 pub(crate) mod access;
 mod args;
@@ -54,35 +54,34 @@ use crate::raft::offline;
 /// The last line of a dry run.
 const DRY_RUN: &str = "dry run: nothing was changed";
 
-/// What the process says, and its exit code.
+/// The output and exit code of a command.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Answer {
-    /// For standard output.
+    /// Text for standard output.
     pub out: String,
-    /// For standard error.
+    /// Text for standard error.
     pub err: String,
-    /// 0 done; 1 failed or refused; 2 bad usage; 3 the cluster is not as it should be; 4 replicas
-    /// disagree.
+    /// 0: success; 1: failed or rejected; 2: invalid usage; 3: partial success or unhealthy cluster;
+    /// 4: replicas disagree; 5: the cluster needs attention.
     pub code: u8,
 }
 
-/// Whether the first argument asks for one of these tools.
+/// Whether the first argument is `ctl` or `recover`.
 pub fn is_command(first: &OsStr) -> bool {
     first == "ctl" || first == "recover"
 }
 
-/// Does what the arguments say, the first of which is one of [`is_command`]. `first_process` is the
-/// command line of process 1, which in a container says where the server is. What may be long goes to
-/// `out` as it comes.
+/// Runs a command; the first of `args` must satisfy [`is_command`]. `pid1_cmdline` is the content of
+/// `/proc/1/cmdline`, which locates the server in a container. Long output is streamed to `out`.
 pub fn run(
     args: impl Iterator<Item = OsString>,
-    first_process: &[u8],
+    pid1_cmdline: &[u8],
     environment: &Environment,
     out: &mut dyn Write,
 ) -> Answer {
-    match args::parse(args, container::Served::by(first_process), environment) {
+    match args::parse(args, container::Served::by(pid1_cmdline), environment) {
         Ok(Asked::Help(out)) => Answer { out, err: String::new(), code: 0 },
-        Ok(Asked::Run(mut invocation)) => follow(&mut invocation, environment, out),
+        Ok(Asked::Run(mut invocation)) => execute(&mut invocation, environment, out),
         Err(usage) => {
             let err = format!("quorumgate: error: {}, try {}\n", usage.text, usage.help);
             Answer { out: String::new(), err, code: 2 }
@@ -90,8 +89,8 @@ pub fn run(
     }
 }
 
-fn follow(asked: &mut Invocation, environment: &Environment, out: &mut dyn Write) -> Answer {
-    match introduce(asked, environment).and_then(|()| perform(asked, out)) {
+fn execute(args: &mut Invocation, environment: &Environment, out: &mut dyn Write) -> Answer {
+    match load_credentials(args, environment).and_then(|()| dispatch(args, out)) {
         Ok(Done { out, remark }) => {
             let (err, code) = match remark {
                 None => (String::new(), 0),
@@ -99,7 +98,7 @@ fn follow(asked: &mut Invocation, environment: &Environment, out: &mut dyn Write
             };
             Answer { out, err, code }
         }
-        // Whoever has read enough, such as `head`, closes the pipe.
+        // A reader such as `head` closed the pipe; that is not an error.
         Err(Failure::Output(err)) if err.kind() == io::ErrorKind::BrokenPipe => Answer::default(),
         Err(failure) => {
             let err = format!("quorumgate: error: {}\n", one_line(&failure.to_string()));
@@ -108,52 +107,52 @@ fn follow(asked: &mut Invocation, environment: &Environment, out: &mut dyn Write
     }
 }
 
-/// Reads the credentials, unless the verb asks nobody, or only the internal listener.
-fn introduce(asked: &mut Invocation, environment: &Environment) -> Result<(), Failure> {
-    let Invocation { endpoints, credentials, served, .. } = asked;
-    if endpoints.is_empty() || served.as_ref().is_some_and(|served| served.is_internal) {
+/// Loads the credentials, unless the subcommand uses no endpoint or only the internal listener.
+fn load_credentials(args: &mut Invocation, environment: &Environment) -> Result<(), Failure> {
+    let Invocation { endpoints, credentials, served: server, .. } = args;
+    if endpoints.is_empty() || server.as_ref().is_some_and(|server| server.is_internal) {
         return Ok(());
     }
-    access::grant(endpoints, credentials, environment, served.as_ref()).map_err(Failure::Here)
+    access::grant(endpoints, credentials, environment, server.as_ref()).map_err(Failure::Here)
 }
 
-fn perform(asked: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
-    // Connections have a thread of their own: this one may wait for a disk or a pipe.
+fn dispatch(args: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
+    // Connections run on a worker thread, because this thread may block on a disk or a pipe.
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
     let runtime = runtime.map_err(|err| Failure::Here(err.to_string()))?;
     runtime.block_on(async {
-        match &asked.action {
-            Action::Status => cluster::status(asked).await,
-            Action::Health(path) => serving::health(asked, path).await,
-            Action::Metrics => serving::metrics(asked, out).await,
-            Action::Check => serving::check(asked).await,
-            Action::Members => cluster::members(asked).await,
-            Action::Keep => keep::keep(asked, out).await,
-            Action::Remove => members::remove(asked, out).await,
-            Action::Change(change) => members::change(asked, change).await,
-            Action::FinishUpgrade => upgrade::finish(asked).await,
-            Action::Unfence => unfence::unfence(asked).await,
-            Action::Digest => digest::digest(asked).await,
-            Action::ListGroups => groups::list(asked).await,
-            Action::DeleteGroups => groups::delete(asked).await,
-            Action::Import => import::import(asked).await,
-            Action::Save => backup::save(asked, out).await,
-            Action::Inspect => snapshot::inspect(asked),
-            Action::Restore => snapshot::restore(asked),
-            Action::Recover => recover::recover(asked),
-            Action::Certs => certs::make(asked).map_err(Failure::Here),
+        match &args.action {
+            Action::Status => cluster::status(args).await,
+            Action::Health(path) => serving::health(args, path).await,
+            Action::Metrics => serving::metrics(args, out).await,
+            Action::Check => serving::check(args).await,
+            Action::Members => cluster::members(args).await,
+            Action::Keep => keep::keep(args, out).await,
+            Action::Remove => members::remove(args, out).await,
+            Action::Change(change) => members::change(args, change).await,
+            Action::FinishUpgrade => upgrade::finish(args).await,
+            Action::Unfence => unfence::unfence(args).await,
+            Action::Digest => digest::digest(args).await,
+            Action::ListGroups => groups::list(args).await,
+            Action::DeleteGroups => groups::delete(args).await,
+            Action::Import => import::import(args).await,
+            Action::Save => backup::save(args, out).await,
+            Action::Inspect => snapshot::inspect(args),
+            Action::Restore => snapshot::restore(args),
+            Action::Recover => recover::recover(args),
+            Action::Certs => certs::make(args).map_err(Failure::Here),
             Action::Secret => secrets::secret().map_err(Failure::Here),
-            Action::Token => secrets::token(asked).map_err(Failure::Here),
-            Action::Password => secrets::password(asked).map_err(Failure::Here),
+            Action::Token => secrets::token(args).map_err(Failure::Here),
+            Action::Password => secrets::password(args).map_err(Failure::Here),
         }
     })
 }
 
-/// What was done.
+/// The result of a subcommand that ran to its end.
 struct Done {
     out: String,
-    /// An exit code other than 0, and why.
+    /// An exit code (0 for a mere notice) and a line for standard error.
     remark: Option<(u8, String)>,
 }
 
@@ -167,41 +166,41 @@ impl Done {
     }
 }
 
-/// Why something was not done.
+/// Why a subcommand failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
-    /// No endpoint answered.
-    #[error("no answer: {0}")]
+    /// No endpoint responded.
+    #[error("no response: {0}")]
     NoAnswer(String),
-    /// Those that answered have no cluster yet.
+    /// The replicas that responded have not joined a cluster yet.
     #[error("no cluster yet: {0}")]
     NoCluster(String),
-    /// It may have been done.
+    /// The request was sent, and may or may not have been applied.
     #[error(
-        "{0}; it is unknown whether it was done: look at `quorumgate ctl status`, for groups at `ctl group list`"
+        "{0}; the change may or may not have been applied: check `quorumgate ctl status`, or `ctl group list` for groups"
     )]
     Unknown(String),
-    /// A replica refused.
+    /// A replica or a safety check rejected the request.
     #[error("{endpoint}: {text}")]
     Refused { endpoint: String, text: String },
-    /// It failed on this side.
+    /// A client-side error.
     #[error("{0}")]
     Here(String),
-    /// What was to be said cannot be.
+    /// Writing to standard output failed.
     #[error("standard output: {0}")]
     Output(io::Error),
-    /// A file or folder is not as it should be.
+    /// A snapshot file or data directory could not be used.
     #[error(transparent)]
     Offline(#[from] offline::Error),
 }
 
-/// Keeps a text on one line, whoever wrote it.
+/// Joins the lines of `text` with spaces.
 pub(crate) fn one_line(text: &str) -> String {
     let words: Vec<&str> = text.split(['\n', '\r']).map(str::trim).collect();
     words.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
-/// An id of a cluster, as everywhere else.
+/// Formats a cluster id as 32 hex digits, as the API does.
 fn cluster_id(id: [u8; 16]) -> String {
     format!("{:032x}", u128::from_be_bytes(id))
 }

@@ -13,7 +13,7 @@ use crate::raft::offline::{self, Facts, Inspected};
 #[derive(Default)]
 pub(super) struct Overwrite {
     replace: Option<PathBuf>,
-    /// Because of `--keep`.
+    /// Old backups that `--keep` deletes.
     delete: Vec<PathBuf>,
     /// How many backups `--keep` does not delete, because they are protected.
     spared: usize,
@@ -22,14 +22,14 @@ pub(super) struct Overwrite {
 impl Overwrite {
     /// Plans to save to `target`, which is in `directory` if the operator named one.
     pub(super) fn plan(
-        asked: &Invocation,
+        args: &Invocation,
         target: &Path,
         directory: Option<&Path>,
     ) -> io::Result<Overwrite> {
-        if !asked.force && offline::is_pushgateway_file(target) {
-            return Err(refusal("it is the persistence file of a Pushgateway"));
+        if !args.force && offline::is_pushgateway_file(target) {
+            return Err(not_replaced("it is the persistence file of a Pushgateway"));
         }
-        let delete = match directory.zip(asked.keep) {
+        let delete = match directory.zip(args.keep) {
             Some((directory, count)) => saved::surplus(directory, target, count)?,
             None => Vec::new(),
         };
@@ -37,7 +37,7 @@ impl Overwrite {
     }
 
     /// After a cluster has lost its disks and started empty, the old backups are the only copy of its
-    /// data. Refuses to replace such a backup with the `new` snapshot, and exempts it from `--keep`.
+    /// data. Fails if the `new` snapshot would replace such a backup, and exempts it from `--keep`.
     pub(super) fn protect_backups(&mut self, new: &Facts) -> io::Result<()> {
         let is_protected = |path: &Path| {
             new.groups == 0
@@ -45,7 +45,7 @@ impl Overwrite {
                     .is_ok_and(|old| old.facts.groups > 0 && old.facts.cluster != new.cluster)
         };
         if self.replace.as_deref().is_some_and(is_protected) {
-            return Err(refusal(
+            return Err(not_replaced(
                 "it holds groups of another cluster, and the new snapshot is empty",
             ));
         }
@@ -60,9 +60,9 @@ impl Overwrite {
     }
 
     /// The result of `--dry-run`.
-    pub(super) fn dry_run(&self, asked: &Invocation, target: &Path) -> Done {
+    pub(super) fn dry_run(&self, args: &Invocation, target: &Path) -> Done {
         let file = target.display().to_string();
-        if asked.json {
+        if args.json {
             return Done::well(self.json(json!({ "dry_run": true, "file": file })));
         }
         let lines = self.lines("would replace", "would delete");
@@ -70,8 +70,8 @@ impl Overwrite {
     }
 
     /// The result of a real run.
-    pub(super) fn done(&self, asked: &Invocation, target: &Path, new: &Inspected) -> Done {
-        let out = if asked.json {
+    pub(super) fn done(&self, args: &Invocation, target: &Path, new: &Inspected) -> Done {
+        let out = if args.json {
             self.json(snapshot::file_document(target, new))
         } else {
             let lines = self.lines("replaced", "deleted");
@@ -106,7 +106,7 @@ impl Overwrite {
     }
 }
 
-fn refusal(why: &str) -> io::Error {
+fn not_replaced(why: &str) -> io::Error {
     io::Error::other(format!(
         "not replaced: {why}; to load the file use `ctl snapshot restore`, to replace it use --force"
     ))

@@ -1,5 +1,5 @@
-//! The way to the port between replicas, which changes members and hands out what is stored without
-//! the admin API: whoever serves clients says where it is.
+//! The client of the peer port, which changes members and exports snapshots without the admin API.
+//! Its addresses come from the cluster status of an HTTP endpoint.
 
 use std::time::Duration;
 
@@ -14,90 +14,90 @@ use crate::pb::v1;
 use crate::raft::{Answer, Call, CallError, Lane, Peer as _, Route};
 use crate::tls::peers::Proof;
 
-/// A cluster, as one of its replicas tells.
+/// A cluster as reported by one replica, and a client of its peer ports.
 pub(super) struct Cluster {
     pub(super) info: ClusterInfo,
-    /// Who told it, for people.
+    /// The URL of the reporting endpoint, for messages.
     pub(super) endpoint: String,
     id: [u8; 16],
-    /// Where its replicas listen for each other, the leader first.
-    doors: Vec<String>,
-    /// What opens them.
+    /// The peer addresses to try, the leader's first.
+    peer_addrs: Vec<String>,
+    /// The credentials for the peer port.
     proof: Option<Proof>,
-    /// How long each may take to answer.
+    /// The timeout of each call.
     timeout: Duration,
 }
 
-/// Why nothing was done by this way.
+/// Why a call over the peer port failed.
 pub(super) enum Shut {
-    /// Nobody was asked, even, for this reason: there may be another way.
+    /// No replica accepted the call, so the caller may fall back to the admin API.
     Unreachable(String),
-    /// Somebody was.
+    /// The request was rejected or its outcome is unknown; the caller must not fall back.
     Failed(Failure),
 }
 
 impl Cluster {
-    /// Asks one endpoint after the other for its cluster. One that has none yet is passed over.
+    /// Fetches the cluster status from the first endpoint that responds and belongs to a cluster.
     pub(super) async fn find(
         endpoints: &[Endpoint],
         timeout: Duration,
     ) -> Result<Cluster, Failure> {
-        let (mut silent, mut waiting) = (Vec::new(), Vec::new());
+        let (mut errors, mut waiting) = (Vec::new(), Vec::new());
         for endpoint in endpoints {
-            let answer = match client::fetch(endpoint, CLUSTER_PATH, timeout).await {
-                Ok(answer) if answer.status == StatusCode::SERVICE_UNAVAILABLE => {
-                    silent.push(format!("{}: {}", endpoint.shown, answer.first_line()));
+            let response = match client::fetch(endpoint, CLUSTER_PATH, timeout).await {
+                Ok(response) if response.status == StatusCode::SERVICE_UNAVAILABLE => {
+                    errors.push(format!("{}: {}", endpoint.shown, response.first_line()));
                     continue;
                 }
-                Ok(answer) => answer,
+                Ok(response) => response,
                 Err(why) => {
-                    silent.push(why);
+                    errors.push(why);
                     continue;
                 }
             };
-            let info: ClusterInfo = answer.data()?;
+            let info: ClusterInfo = response.data()?;
             if !info.members.is_empty() {
                 return Ok(Cluster::of(info, endpoint, timeout));
             }
             waiting.push(format!("{}: {}", endpoint.shown, cell(info.waits_for)));
         }
         if waiting.is_empty() {
-            return Err(Failure::NoAnswer(silent.join("; ")));
+            return Err(Failure::NoAnswer(errors.join("; ")));
         }
-        waiting.append(&mut silent);
+        waiting.append(&mut errors);
         Err(Failure::NoCluster(waiting.join("; ")))
     }
 
     pub(super) fn of(info: ClusterInfo, endpoint: &Endpoint, timeout: Duration) -> Cluster {
         let id = u128::from_str_radix(&info.cluster_id, 16).unwrap_or(0).to_be_bytes();
-        let doors = match &info.socket {
+        let peer_addrs = match &info.socket {
             Some(socket) => vec![format!("unix:{socket}")],
-            None => doors(&info),
+            None => peer_addrs(&info),
         };
         let proof = endpoint.access.proof.clone();
-        Cluster { info, endpoint: endpoint.shown.clone(), id, doors, proof, timeout }
+        Cluster { info, endpoint: endpoint.shown.clone(), id, peer_addrs, proof, timeout }
     }
 
-    /// A connection to the port between replicas at this address.
+    /// Returns a connection to the peer port at `address`.
     pub(super) fn connect(&self, lane: Lane, address: &str) -> Connection {
         Connection::of_tool(lane, address, self.proof.as_ref())
     }
 
-    /// Asks these members only from now on.
+    /// Restricts later calls to the reachable ones of `members`.
     pub(super) fn ask_only(&mut self, members: &[Member]) {
         let members = members.iter().filter(|member| member.reachable);
-        self.doors = members.map(|member| member.address.clone()).collect();
+        self.peer_addrs = members.map(|member| member.address.clone()).collect();
     }
 
-    /// Asks only the replica that described the cluster from now on.
+    /// Restricts later calls to the replica that reported the cluster status.
     pub(super) fn ask_only_the_endpoint(&mut self) {
         let others = self.info.members.iter().filter(|member| member.name != self.info.replica);
-        self.doors.retain(|door| others.clone().all(|other| other.address != *door));
+        self.peer_addrs.retain(|address| others.clone().all(|other| other.address != *address));
     }
 
-    /// The one member of that name or id.
+    /// Finds a member by name or id. Fails unless exactly one matches.
     pub(super) fn member(&self, wanted: &str) -> Result<&Member, Failure> {
-        let refused = |text| Failure::Refused { endpoint: self.endpoint.clone(), text };
+        let rejected = |text| Failure::Refused { endpoint: self.endpoint.clone(), text };
         let members = self.info.members.iter();
         let names: Vec<_> = members.clone().map(|member| member.name.as_str()).collect();
         let is_wanted =
@@ -105,58 +105,60 @@ impl Cluster {
         let mut matching = members.filter(is_wanted);
         match (matching.next(), matching.next()) {
             (Some(one), None) => Ok(one),
-            (None, _) => Err(refused(format!(
-                "{wanted}: no member has this name or id; there are: {}",
+            (None, _) => Err(rejected(format!(
+                "{wanted}: no member has this name or id; the members are: {}",
                 names.join(", ")
             ))),
-            _ => Err(refused(format!("{wanted}: several members have this name; use an id"))),
+            _ => Err(rejected(format!("{wanted}: several members have this name; use an id"))),
         }
     }
 
-    /// How a call to whoever is there is made.
+    /// The route and timeout for a call to any replica of this cluster.
     pub(super) fn call(&self) -> Call {
         let route = Route { cluster: self.id, ..Route::default() };
         Call { route, timeout: self.timeout }
     }
 
-    /// Asks one replica after the other, until one can be reached.
+    /// Sends a request to the first replica that can be reached.
     pub(super) async fn ask<T>(
         &self,
         lane: Lane,
-        question: impl Fn(&Connection) -> Answer<T>,
+        send: impl Fn(&Connection) -> Answer<T>,
     ) -> Result<T, Shut> {
-        let mut silent = Vec::new();
-        for door in &self.doors {
-            let there = self.connect(Lane::Control, door);
-            // Whoever does not even say who it is has not done what it was asked for either.
-            if let Err(err) = there.identify(self.call(), v1::IdentifyRequest::default()).await {
-                silent.push(format!("{door}: {err}"));
+        let mut errors = Vec::new();
+        for address in &self.peer_addrs {
+            let peer = self.connect(Lane::Control, address);
+            // Probe first: if this fails, the request was not sent and can safely go to the next replica.
+            if let Err(err) = peer.identify(self.call(), v1::IdentifyRequest::default()).await {
+                errors.push(format!("{address}: {err}"));
                 continue;
             }
-            let there = if lane == Lane::Control { there } else { self.connect(lane, door) };
-            let failure = match question(&there).await {
-                Ok(answer) => return Ok(answer),
+            let peer = if lane == Lane::Control { peer } else { self.connect(lane, address) };
+            let failure = match send(&peer).await {
+                Ok(response) => return Ok(response),
                 Err(CallError::Unreachable(text) | CallError::Refused(text)) => {
-                    silent.push(format!("{door}: {text}"));
+                    errors.push(format!("{address}: {text}"));
                     continue;
                 }
                 Err(err @ (CallError::Lost(_) | CallError::Timeout)) => {
-                    Failure::Unknown(format!("{door}: {err}"))
+                    Failure::Unknown(format!("{address}: {err}"))
                 }
-                Err(CallError::Failed(text)) => Failure::Refused { endpoint: door.clone(), text },
+                Err(CallError::Failed(text)) => {
+                    Failure::Refused { endpoint: address.clone(), text }
+                }
             };
             return Err(Shut::Failed(failure));
         }
-        if silent.is_empty() {
-            silent.push("no replica says where it is".to_owned());
+        if errors.is_empty() {
+            errors.push("no replica reported a peer address".to_owned());
         }
-        let why = silent.join("; ");
-        Err(Shut::Unreachable(format!("the port between replicas is out of reach ({why})")))
+        let why = errors.join("; ");
+        Err(Shut::Unreachable(format!("the peer port is unreachable ({why})")))
     }
 }
 
-/// Where the replicas are that answer, the leader first.
-fn doors(info: &ClusterInfo) -> Vec<String> {
+/// The peer addresses of the reachable members, the leader's first.
+fn peer_addrs(info: &ClusterInfo) -> Vec<String> {
     let mut members: Vec<&Member> = info.members.iter().collect();
     members.retain(|member| member.reachable && !member.address.is_empty());
     members.sort_by_key(|member| member.name != info.leader);

@@ -1,4 +1,4 @@
-//! A cluster of its own out of what is left of one replica's disk.
+//! `quorumgate recover`: creates a new one-member cluster from a stopped replica's data directory.
 
 use serde_json::json;
 
@@ -9,39 +9,39 @@ use super::{DRY_RUN, Done, Failure, table};
 use crate::raft::offline::{Remains, Sight};
 
 const WARNING: &str = "\
-WARNING: this is for a cluster whose quorum is gone for good.
-  - What only the lost replicas had, acknowledged or not, is lost.
-  - Entries of this log that were never acknowledged become part of the state.
-  - The other old members belong to the old cluster: never to this one. Move their
-    data directories away before they start again, and keep those: they may hold
-    pushes that this disk lacks.
-  - Do this on ONE replica: the one with the highest term below, and of several the
-    one with the highest index.
-  - Save this disk first: `quorumgate ctl snapshot save FILE --storage.path DIR`.
+WARNING: use this only if the cluster has permanently lost its quorum.
+- Writes that only the lost replicas had are lost, even if acknowledged.
+- Entries of this log that were never acknowledged become part of the state.
+- The other old members cannot join the new cluster with their data. Move their
+  data directories away before they start again, and keep them: they may hold
+  pushes that this disk lacks.
+- Run this on ONE replica: the one with the highest term below or, if terms are
+  equal, the highest index.
+- Back up this disk first: `quorumgate ctl snapshot save FILE --storage.path DIR`.
 ";
 
-pub(super) fn recover(asked: &Invocation) -> Result<Done, Failure> {
-    if asked.dry_run {
-        let plan = described(asked, Sight::of(&asked.storage_path)?.remains());
-        return Ok(Done::well(if asked.json { plan } else { format!("{plan}\n{DRY_RUN}\n") }));
+pub(super) fn recover(args: &Invocation) -> Result<Done, Failure> {
+    if args.dry_run {
+        let plan = render_plan(args, Sight::of(&args.storage_path)?.remains());
+        return Ok(Done::well(if args.json { plan } else { format!("{plan}\n{DRY_RUN}\n") }));
     }
-    if !asked.force_new_cluster {
-        let sight = Sight::of(&asked.storage_path)?;
-        let why = "nothing was changed: --force-new-cluster makes it a cluster of its own";
-        return Ok(Done::but(described(asked, sight.remains()), 2, why));
+    if !args.force_new_cluster {
+        let data_dir = Sight::of(&args.storage_path)?;
+        let why = "nothing was changed: add --force-new-cluster to create the new cluster";
+        return Ok(Done::but(render_plan(args, data_dir.remains()), 2, why));
     }
-    let remains = Remains::read(&asked.storage_path)?;
-    let found = described(asked, &remains);
+    let remains = Remains::read(&args.storage_path)?;
+    let plan = render_plan(args, &remains);
     let made = remains.force_new_cluster()?;
-    let made = shown(asked, &made, None);
-    Ok(Done::well(if asked.json { made } else { format!("{found}\n{made}") }))
+    let made = shown(args, &made, None);
+    Ok(Done::well(if args.json { made } else { format!("{plan}\n{made}") }))
 }
 
-fn described(asked: &Invocation, remains: &Remains) -> String {
+fn render_plan(args: &Invocation, remains: &Remains) -> String {
     let Remains { identity, facts, committed, term, .. } = remains;
     let others = facts.members.iter().filter(|member| member.id != identity.node);
     let others: Vec<&str> = others.map(|member| member.name.as_str()).collect();
-    if asked.json {
+    if args.json {
         let document = table::with(
             document(facts),
             [
@@ -55,7 +55,7 @@ fn described(asked: &Invocation, remains: &Remains) -> String {
         return table::json(&document);
     }
     let mut rows = vec![
-        ("storage path", asked.storage_path.display().to_string()),
+        ("storage path", args.storage_path.display().to_string()),
         ("replica", format!("{} (node {:016x})", identity.name, identity.node)),
     ];
     rows.extend(facts_rows(facts));

@@ -10,7 +10,7 @@ use super::peers::Cluster;
 use super::{Done, Failure, table};
 use crate::api::cluster::Member;
 
-/// Which members stay and which are removed, by one replica's view of the cluster.
+/// Which members stay and which are removed, according to one replica's view of the cluster.
 pub(super) struct Removal {
     cluster_id: String,
     endpoint: String,
@@ -19,7 +19,7 @@ pub(super) struct Removal {
     pub(super) remove: Vec<Member>,
     /// Names that the operator wants to keep and that no member has.
     unknown: Vec<String>,
-    /// The wanted number of voters afterwards; 0: any number, or the replica does not report it.
+    /// The target voter count afterwards; 0 if there is none or the replica does not report it.
     wanted: usize,
 }
 
@@ -66,31 +66,31 @@ impl Removal {
         names(&self.remove, |member| member.voter && member.reachable)
     }
 
-    fn refuse(&self, text: String) -> Result<(), Failure> {
+    fn reject(&self, text: String) -> Result<(), Failure> {
         Err(Failure::Refused { endpoint: self.endpoint.clone(), text })
     }
 
-    /// Refuses a removal after which the cluster would have no quorum.
+    /// Rejects a removal that would leave the cluster without a quorum.
     pub(super) fn check_quorum(&self) -> Result<(), Failure> {
         match self.voters_left() {
             _ if self.remove.is_empty() => Ok(()),
-            (_, 0) => self.refuse(
-                "none of the members that are to stay votes: nobody would be left".to_owned(),
+            (_, 0) => self.reject(
+                "none of the remaining members is a voter; keep at least one voter".to_owned(),
             ),
             (up, all) if up > all / 2 => Ok(()),
-            (up, all) => self.refuse(format!(
-                "{up} of the {all} voters that are to stay answer: nothing would be accepted any more"
+            (up, all) => self.reject(format!(
+                "only {up} of the {all} remaining voters are reachable, so the cluster would lose its quorum; start the others first"
             )),
         }
     }
 
-    /// Refuses to remove reachable voters for a list of names that looks mistyped.
+    /// Rejects removing reachable voters if the list of names looks mistyped.
     pub(super) fn check_names(&self) -> Result<(), Failure> {
         let (known, removed) = (self.wanted - self.unknown.len(), self.reachable_voters_removed());
         if removed.is_empty() || known > self.wanted / 2 {
             return Ok(());
         }
-        self.refuse(format!(
+        self.reject(format!(
             "only {known} of the {} names are members (unknown: {}), and reachable voters would be \
              removed ({}); correct the names, or use --force",
             self.wanted,
@@ -99,7 +99,7 @@ impl Removal {
         ))
     }
 
-    /// Refuses to use up the failure tolerance on a reachable voter while another voter is down: the
+    /// Rejects using up the failure tolerance on a reachable voter while another voter is down: the
     /// operator probably meant the one that is down.
     pub(super) fn check_not_the_wrong_voter(&self) -> Result<(), Failure> {
         let ((up, all), removed) = (self.voters_left(), self.reachable_voters_removed());
@@ -107,7 +107,7 @@ impl Removal {
         if removed.is_empty() || down.is_empty() || up != all / 2 + 1 {
             return Ok(());
         }
-        self.refuse(format!(
+        self.reject(format!(
             "{} is a reachable voter, and one more failure would end the quorum without it; first start \
              or remove the voters that are down ({}), or use --force",
             removed.join(", "),
@@ -116,8 +116,8 @@ impl Removal {
     }
 
     /// Prints the plan before anything is changed. With `-o json` it is part of the result instead.
-    pub(super) fn print(&self, asked: &Invocation, out: &mut dyn Write) {
-        if !asked.json {
+    pub(super) fn print(&self, args: &Invocation, out: &mut dyn Write) {
+        if !args.json {
             // A closed pipe must not cancel the command. Other errors recur when the result is written.
             writeln!(out, "{}", self.text()).and_then(|()| out.flush()).unwrap_or(());
         }
@@ -125,15 +125,15 @@ impl Removal {
 
     fn text(&self) -> String {
         let mut rows = vec![("cluster", format!("{} at {}", self.cluster_id, self.endpoint))];
-        rows.extend(self.keep.iter().map(|member| ("keep", described(member))));
-        rows.extend(self.remove.iter().map(|member| ("remove", described(member))));
+        rows.extend(self.keep.iter().map(|member| ("keep", describe_member(member))));
+        rows.extend(self.remove.iter().map(|member| ("remove", describe_member(member))));
         rows.extend(self.unknown.iter().map(|name| ("not a member", name.clone())));
         let (_, voters) = self.voters_left();
         rows.push(("voters afterwards", super::cluster::voters_of(voters, self.wanted)));
         let mut text = table::pairs(&rows);
         if voters < self.wanted && self.unknown.is_empty() && !self.remove.is_empty() {
             text.push_str(
-                "The cluster warns until it has as many voters as it wants; `ctl member keep` sets that \
+                "The cluster warns until it reaches its target voter count; `ctl member keep` sets that \
                  number.\n",
             );
         }
@@ -141,13 +141,13 @@ impl Removal {
     }
 
     /// The result of `--dry-run`.
-    pub(super) fn dry_run(&self, asked: &Invocation) -> Done {
-        self.done(asked, super::DRY_RUN, json!({ "dry_run": true }))
+    pub(super) fn dry_run(&self, args: &Invocation) -> Done {
+        self.done(args, super::DRY_RUN, json!({ "dry_run": true }))
     }
 
     /// The result: a line of text below the plan, or `document` with the plan added.
-    pub(super) fn done(&self, asked: &Invocation, text: &str, document: Value) -> Done {
-        if !asked.json {
+    pub(super) fn done(&self, args: &Invocation, text: &str, document: Value) -> Done {
+        if !args.json {
             return Done::well(format!("{text}\n"));
         }
         let plan = json!({
@@ -166,7 +166,7 @@ fn names(members: &[Member], selects: impl Fn(&Member) -> bool) -> Vec<&str> {
     members.iter().filter(|member| selects(member)).map(|member| member.name.as_str()).collect()
 }
 
-fn described(member: &Member) -> String {
+fn describe_member(member: &Member) -> String {
     let role = if member.voter { "voter" } else { "learner" };
     let state = if member.reachable { "reachable" } else { "unreachable" };
     format!("{} ({role}, {state})", member.name)

@@ -1,4 +1,4 @@
-//! New secrets, and the hashes by which a replica knows them.
+//! `ctl secret`, `ctl token` and `ctl password`: generate secrets and their hashes.
 
 use std::io::{IsTerminal as _, stdin};
 
@@ -9,9 +9,9 @@ use serde_json::json;
 use super::invocation::Invocation;
 use super::{Done, access, table};
 
-/// What a replica pays for each wrong password doubles with each step.
+/// Each increment doubles the CPU time that a replica spends on a wrong password.
 const BCRYPT_COST: u32 = 10;
-/// bcrypt ignores what comes after.
+/// bcrypt ignores any further bytes.
 const PASSWORD_BYTES_MAX: usize = 72;
 
 fn hex(bytes: &[u8]) -> String {
@@ -21,26 +21,26 @@ fn hex(bytes: &[u8]) -> String {
 
 fn random() -> Result<String, String> {
     let bytes = generate::<[u8; 32]>(&SystemRandom::new());
-    Ok(hex(&bytes.map_err(|_| "the system gives no random numbers")?.expose()))
+    Ok(hex(&bytes.map_err(|_| "the system's random number generator failed")?.expose()))
 }
 
 pub(super) fn secret() -> Result<Done, String> {
     Ok(Done::well(random()? + "\n"))
 }
 
-pub(super) fn token(asked: &Invocation) -> Result<Done, String> {
+pub(super) fn token(args: &Invocation) -> Result<Done, String> {
     let token = random()?;
     let hash = hex(digest(&SHA256, token.as_bytes()).as_ref());
-    Ok(Done::well(if asked.json {
+    Ok(Done::well(if args.json {
         table::json(&json!({ "token": token, "token_sha256": hash }))
     } else {
         table::pairs(&[("token", token), ("token_sha256", hash)])
     }))
 }
 
-/// Not from the variable: that holds the operator's own password, and this is mostly somebody else's.
-pub(super) fn password(asked: &Invocation) -> Result<Done, String> {
-    let password = match asked.credentials.password_file.as_str() {
+/// Hashes a password. Ignores `QUORUMGATE_PASSWORD`, which holds the operator's own password.
+pub(super) fn password(args: &Invocation) -> Result<Done, String> {
+    let password = match args.credentials.password_file.as_str() {
         "" if stdin().is_terminal() => {
             return Err(
                 "a terminal would show the password: use --password-file, or a pipe".to_owned()
@@ -50,7 +50,9 @@ pub(super) fn password(asked: &Invocation) -> Result<Done, String> {
         file => access::line_of(file)?,
     };
     if password.len() > PASSWORD_BYTES_MAX {
-        return Err(format!("bcrypt takes no more than {PASSWORD_BYTES_MAX} bytes of a password"));
+        return Err(format!(
+            "the password is too long: bcrypt allows at most {PASSWORD_BYTES_MAX} bytes"
+        ));
     }
     Ok(Done::well(bcrypt::hash(password, BCRYPT_COST).map_err(|err| err.to_string())? + "\n"))
 }

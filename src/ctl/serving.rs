@@ -1,4 +1,4 @@
-//! What a replica serves to clients, for who has no other tool at hand, such as in its container.
+//! `ctl healthy`, `ready`, `metrics` and `check`: client requests for containers without curl.
 
 use std::io::Write;
 
@@ -15,97 +15,97 @@ use super::{Done, Failure, table};
 use crate::api::ServerStatus;
 use crate::time::clock::Clock;
 
-/// Asks a health endpoint, which says why when it is not well.
-pub(super) async fn health(asked: &Invocation, path: &str) -> Result<Done, Failure> {
-    let told = client::read(asked, path).await?;
-    let text = String::from_utf8_lossy(&told.body);
-    if told.status.is_success() {
+/// Queries a health endpoint. On failure, the response body is the error message.
+pub(super) async fn health(args: &Invocation, path: &str) -> Result<Done, Failure> {
+    let response = client::read(args, path).await?;
+    let text = String::from_utf8_lossy(&response.body);
+    if response.status.is_success() {
         return Ok(Done::well(format!("{}\n", text.trim_end())));
     }
-    Err(told.failure(text.into_owned()))
+    Err(response.failure(text.into_owned()))
 }
 
-/// What Prometheus would see, as it comes: the server may have little memory to spare beside it.
-pub(super) async fn metrics(asked: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
-    let path = match asked.metrics_at {
+/// Streams a scrape to `out` without buffering: `ctl` may share the server's memory limit.
+pub(super) async fn metrics(args: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
+    let path = match args.metrics_at {
         Some(path) => path.to_owned(),
-        None => server_status(asked).await?.telemetry_path().to_owned(),
+        None => server_status(args).await?.telemetry_path().to_owned(),
     };
-    let mut opened = client::get(asked, &path, &[]).await?;
-    if !opened.response.status().is_success() {
-        return Err(opened.read().await.map_err(Failure::NoAnswer)?.to_failure());
+    let mut stream = client::get(args, &path, &[]).await?;
+    if !stream.response.status().is_success() {
+        return Err(stream.read().await.map_err(Failure::NoAnswer)?.to_failure());
     }
-    let shown = opened.endpoint.clone();
-    let silent = |why| Failure::NoAnswer(format!("{shown}: {why}"));
-    while let Some(text) = opened.next().await.map_err(silent)? {
+    let url = stream.endpoint.clone();
+    let read_error = |why| Failure::NoAnswer(format!("{url}: {why}"));
+    while let Some(text) = stream.next().await.map_err(read_error)? {
         out.write_all(&text).map_err(Failure::Output)?;
     }
     Ok(Done::well(String::new()))
 }
 
-pub(super) async fn server_status(asked: &Invocation) -> Result<ServerStatus, Failure> {
-    client::read(asked, "/api/v1/status").await?.data()
+pub(super) async fn server_status(args: &Invocation) -> Result<ServerStatus, Failure> {
+    client::read(args, "/api/v1/status").await?.data()
 }
 
-/// The job whose group is pushed and deleted again.
+/// The job of the temporary group that `ctl check` pushes.
 const JOB: &str = "quorumgate_check";
 
-/// Pushes a group to the first endpoint, reads it at every one, and deletes it.
-pub(super) async fn check(asked: &Invocation) -> Result<Done, Failure> {
-    let Some(first) = asked.endpoints.first() else { return Ok(Done::well(String::new())) };
-    let here = rustix::system::uname().nodename().to_string_lossy().into_owned();
-    // Of this call alone, also when several run at once.
-    let instance = format!("{here}-{}-{}", std::process::id(), Clock::System.now().0);
+/// Pushes a group to the first endpoint, reads it back from every endpoint, and deletes it.
+pub(super) async fn check(args: &Invocation) -> Result<Done, Failure> {
+    let Some(first) = args.endpoints.first() else { return Ok(Done::well(String::new())) };
+    let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    // Unique to this run, so that concurrent checks do not interfere.
+    let instance = format!("{hostname}-{}-{}", std::process::id(), Clock::System.now().0);
     let escaped = utf8_percent_encode(&instance, NON_ALPHANUMERIC);
     let group = format!("/metrics/job/{JOB}/instance/{escaped}");
     let sample = format!("{JOB}{{instance=\"{instance}\",job=\"{JOB}\"}} 1");
-    let server = server_status(asked).await?;
-    let pushed = change(first, Method::PUT, &group, format!("{JOB} 1\n"), asked).await;
+    let server = server_status(args).await?;
+    let pushed = send_change(first, Method::PUT, &group, format!("{JOB} 1\n"), args).await;
     let mut rows = Vec::new();
     if pushed.is_ok() {
-        for endpoint in &asked.endpoints {
-            rows.push(read_back(endpoint, server.telemetry_path(), &sample, asked).await);
+        for endpoint in &args.endpoints {
+            rows.push(read_back(endpoint, server.telemetry_path(), &sample, args).await);
         }
     }
-    // Also after a push without an answer, which may have been made.
-    let deleted = change(first, Method::DELETE, &group, String::new(), asked).await;
+    // Delete even if the push failed: without a response, it may have been applied.
+    let deleted = send_change(first, Method::DELETE, &group, String::new(), args).await;
     pushed.and(deleted)?;
-    Ok(told(asked, &rows))
+    Ok(render_output(args, &rows))
 }
 
-async fn change(
+async fn send_change(
     endpoint: &Endpoint,
     method: Method,
     group: &str,
     body: String,
-    asked: &Invocation,
+    args: &Invocation,
 ) -> Result<(), Failure> {
-    let stream = client::open(endpoint, &method, group, &[], body.into(), asked.timeout).await;
+    let stream = client::open(endpoint, &method, group, &[], body.into(), args.timeout).await;
     let stream = stream.map_err(|err| Failure::NoAnswer(err.to_string()))?;
     let response = stream.read().await.map_err(Failure::NoAnswer)?;
     if response.status.is_success() { Ok(()) } else { Err(response.to_failure()) }
 }
 
-/// What one endpoint had of the push.
-struct Found {
+/// The result of reading the test push back from one endpoint.
+struct ReadBack {
     endpoint: String,
     replica: String,
-    /// What is wrong, if anything is.
+    /// The error, or `None` if the push was found.
     fault: Option<String>,
 }
 
-async fn read_back(endpoint: &Endpoint, path: &str, sample: &str, asked: &Invocation) -> Found {
-    let found = |replica, fault| Found { endpoint: endpoint.shown.clone(), replica, fault };
-    let opened = client::open(endpoint, &Method::GET, path, &[], Bytes::new(), asked.timeout);
-    let mut opened = match opened.await {
-        Ok(opened) => opened,
+async fn read_back(endpoint: &Endpoint, path: &str, sample: &str, args: &Invocation) -> ReadBack {
+    let found = |replica, fault| ReadBack { endpoint: endpoint.shown.clone(), replica, fault };
+    let stream = client::open(endpoint, &Method::GET, path, &[], Bytes::new(), args.timeout);
+    let mut stream = match stream.await {
+        Ok(stream) => stream,
         Err(err) => return found(String::new(), Some(err.to_string())),
     };
-    let (replica, status) = (opened.replica(), opened.response.status());
+    let (replica, status) = (stream.replica(), stream.response.status());
     if !status.is_success() {
         return found(replica, Some(format!("answered {status}")));
     }
-    let fault = match opened.has_line(|line| line == sample.as_bytes()).await {
+    let fault = match stream.has_line(|line| line == sample.as_bytes()).await {
         Ok(true) => None,
         Ok(false) => Some("the push is not there".to_owned()),
         Err(why) => Some(why),
@@ -113,20 +113,20 @@ async fn read_back(endpoint: &Endpoint, path: &str, sample: &str, asked: &Invoca
     found(replica, fault)
 }
 
-fn told(asked: &Invocation, rows: &[Found]) -> Done {
-    let out = if asked.json {
-        let rows = rows.iter().map(|found| {
-            json!({ "endpoint": found.endpoint, "replica": found.replica, "fault": found.fault })
+fn render_output(args: &Invocation, rows: &[ReadBack]) -> Done {
+    let out = if args.json {
+        let rows = rows.iter().map(|result| {
+            json!({ "endpoint": result.endpoint, "replica": result.replica, "fault": result.fault })
         });
         table::json(&Value::Array(rows.collect()))
     } else {
-        let row = |found: &Found| {
-            let fault = found.fault.clone().unwrap_or_else(|| "ok".to_owned());
-            vec![found.endpoint.clone(), or_dash(&found.replica), fault]
+        let row = |result: &ReadBack| {
+            let fault = result.fault.clone().unwrap_or_else(|| "ok".to_owned());
+            vec![result.endpoint.clone(), or_dash(&result.replica), fault]
         };
         columns(&["ENDPOINT", "REPLICA", "PUSH"], &rows.iter().map(row).collect::<Vec<_>>())
     };
-    let faulty = rows.iter().filter(|found| found.fault.is_some()).count();
+    let faulty = rows.iter().filter(|result| result.fault.is_some()).count();
     match faulty {
         0 => Done::well(out),
         _ => Done::but(out, 3, &format!("{faulty} of {} endpoints lack the push", rows.len())),

@@ -1,4 +1,4 @@
-//! Snapshot files: looked into, made into a replica.
+//! `ctl snapshot inspect` and `ctl snapshot restore`.
 
 use std::path::{Path, PathBuf};
 
@@ -9,17 +9,17 @@ use super::table::{columns, pairs};
 use super::{DRY_RUN, Done, Failure, cluster_id, saved, table};
 use crate::raft::offline::{self, Facts, Inspected, Made, RestoreOptions};
 
-pub(super) fn inspect(asked: &Invocation) -> Result<Done, Failure> {
-    let file = Path::new(&asked.operand);
+pub(super) fn inspect(args: &Invocation) -> Result<Done, Failure> {
+    let file = Path::new(&args.operand);
     let inspected = offline::inspect(file)?;
-    Ok(Done::well(if asked.json {
+    Ok(Done::well(if args.json {
         table::json(&file_document(file, &inspected))
     } else {
         file_table(file, &inspected)
     }))
 }
 
-/// What is in a file, as a document.
+/// The summary of a snapshot file, as JSON.
 pub(super) fn file_document(file: &Path, Inspected { facts, bytes, .. }: &Inspected) -> Value {
     table::with(
         document(facts),
@@ -27,14 +27,14 @@ pub(super) fn file_document(file: &Path, Inspected { facts, bytes, .. }: &Inspec
     )
 }
 
-/// What is in a file, as a table.
+/// The summary of a snapshot file, as a table.
 pub(super) fn file_table(file: &Path, Inspected { facts, bytes, .. }: &Inspected) -> String {
     let mut rows = vec![("file", file.display().to_string()), ("bytes", bytes.to_string())];
     rows.extend(facts_rows(facts));
     format!("{}\n{}", pairs(&rows), members(facts))
 }
 
-/// A state as names and values.
+/// The summary of a state, as rows of name and value.
 pub(super) fn facts_rows(facts: &Facts) -> Vec<(&'static str, String)> {
     let unknown = || "unknown, so the digest was not compared".to_owned();
     vec![
@@ -63,7 +63,7 @@ pub(super) fn members(facts: &Facts) -> String {
     columns(&["NAME", "ID", "VOTER", "ADDRESS"], &rows)
 }
 
-/// A state as a document.
+/// The summary of a state, as JSON.
 pub(super) fn document(facts: &Facts) -> Value {
     let members: Vec<Value> = facts
         .members
@@ -88,44 +88,44 @@ pub(super) fn document(facts: &Facts) -> Value {
     })
 }
 
-pub(super) fn restore(asked: &Invocation) -> Result<Done, Failure> {
-    let name = asked.name.clone();
+pub(super) fn restore(args: &Invocation) -> Result<Done, Failure> {
+    let name = args.name.clone();
     let name =
         name.unwrap_or_else(|| rustix::system::uname().nodename().to_string_lossy().into_owned());
     let is_used = |path| {
-        if asked.dry_run { offline::would_set_aside(path, true) } else { offline::is_used(path) }
+        if args.dry_run { offline::would_set_aside(path, true) } else { offline::is_used(path) }
     };
-    if asked.if_new && is_used(&asked.storage_path)? {
-        let path = asked.storage_path.display();
+    if args.if_new && is_used(&args.storage_path)? {
+        let path = args.storage_path.display();
         return Ok(Done::but(
             String::new(),
             0,
-            &format!("{path} holds data already: nothing to do"),
+            &format!("{path} already holds data: nothing to do"),
         ));
     }
-    let file = file(asked)?;
-    if asked.dry_run {
-        return plan_restore(asked, &file, &name);
+    let file = file(args)?;
+    if args.dry_run {
+        return plan_restore(args, &file, &name);
     }
-    let options = RestoreOptions { force: asked.force, replace_cluster: asked.replace_cluster };
-    let made = offline::restore(&file, &asked.storage_path, &name, options)?;
-    let out = shown(asked, &made, Some(&file));
-    if asked.json || asked.name.is_some() {
+    let options = RestoreOptions { force: args.force, replace_cluster: args.replace_cluster };
+    let made = offline::restore(&file, &args.storage_path, &name, options)?;
+    let out = shown(args, &made, Some(&file));
+    if args.json || args.name.is_some() {
         return Ok(Done::well(out));
     }
     Ok(Done::well(format!(
-        "{out}It is called {name}, as this machine, whatever --cluster.name it is started with. For\n\
-         another name, restore again with --force and --cluster.name.\n"
+        "{out}The replica is named {name}, after this host, regardless of --cluster.name at startup.\n\
+         For another name, restore again with --force and --cluster.name.\n"
     )))
 }
 
 /// Verifies the file and checks the data directory, without changing either.
-fn plan_restore(asked: &Invocation, file: &Path, name: &str) -> Result<Done, Failure> {
+fn plan_restore(args: &Invocation, file: &Path, name: &str) -> Result<Done, Failure> {
     let view = offline::Stored::read(file)?.view;
-    let sets_aside = offline::would_set_aside(&asked.storage_path, asked.force)?;
-    let [file, path] = [file, &asked.storage_path].map(|path| path.display().to_string());
+    let sets_aside = offline::would_set_aside(&args.storage_path, args.force)?;
+    let [file, path] = [file, &args.storage_path].map(|path| path.display().to_string());
     let (groups, series) = (view.group_count(), view.series_count());
-    if asked.json {
+    if args.json {
         return Ok(Done::well(table::json(&json!({
             "dry_run": true,
             "file": file,
@@ -133,7 +133,7 @@ fn plan_restore(asked: &Invocation, file: &Path, name: &str) -> Result<Done, Fai
             "name": name,
             "groups": groups,
             "series": series,
-            "plan": { "set_aside": sets_aside, "replace_cluster": asked.replace_cluster },
+            "plan": { "set_aside": sets_aside, "replace_cluster": args.replace_cluster },
         }))));
     }
     let existing = if sets_aside { "would be moved to set-aside-N" } else { "none" };
@@ -144,30 +144,32 @@ fn plan_restore(asked: &Invocation, file: &Path, name: &str) -> Result<Done, Fai
         ("groups", groups.to_string()),
         ("series", series.to_string()),
         ("existing data", existing.to_owned()),
-        ("old cluster", if asked.replace_cluster { "replaced" } else { "not replaced" }.to_owned()),
+        ("old cluster", if args.replace_cluster { "replaced" } else { "not replaced" }.to_owned()),
     ];
     Ok(Done::well(format!("{}\n{DRY_RUN}\n", pairs(&rows))))
 }
 
-/// The file that is meant.
-fn file(asked: &Invocation) -> Result<PathBuf, Failure> {
-    let path = PathBuf::from(&asked.operand);
+/// The file to restore: the operand or, if that is a directory, its newest timestamped snapshot.
+fn file(args: &Invocation) -> Result<PathBuf, Failure> {
+    let path = PathBuf::from(&args.operand);
     if !path.is_dir() {
         return Ok(path);
     }
     let newest = saved::newest(&path).map_err(|err| err.to_string());
     let newest = newest.and_then(|newest| {
-        newest.ok_or_else(|| "no file in it was named by `ctl snapshot save`".to_owned())
+        newest.ok_or_else(|| {
+            "the directory has no timestamped snapshot from `ctl snapshot save`".to_owned()
+        })
     });
     newest.map_err(|why| Failure::Here(format!("{}: {why}", path.display())))
 }
 
-/// A replica that was made, from `file` if it was restored.
-pub(super) fn shown(asked: &Invocation, made: &Made, file: Option<&Path>) -> String {
+/// Formats the result of a restore or recovery. `file` is the restored snapshot, if any.
+pub(super) fn shown(args: &Invocation, made: &Made, file: Option<&Path>) -> String {
     let file = file.map(|file| file.display().to_string());
-    let path = asked.storage_path.display().to_string();
+    let path = args.storage_path.display().to_string();
     let aside = made.aside.as_ref().map(|aside| aside.display().to_string());
-    if asked.json {
+    if args.json {
         let document = table::with(
             document(&made.facts),
             [
@@ -187,11 +189,11 @@ pub(super) fn shown(asked: &Invocation, made: &Made, file: Option<&Path>) -> Str
     rows.extend(facts_rows(&made.facts));
     rows.extend(file.map(|file| ("file", file)));
     if let Some(aside) = aside {
-        rows.push(("set aside", aside));
+        rows.push(("old data", aside));
     }
     format!(
         "{}\nThis is the only member of a new cluster. Start it with the usual flags, and let others\n\
-         join it with empty folders.\n",
+         join it with empty data directories.\n",
         pairs(&rows)
     )
 }

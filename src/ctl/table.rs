@@ -1,14 +1,14 @@
-//! Tables and documents for the terminal.
+//! Formats output as aligned tables or JSON.
 
 use serde_json::Value;
 
-/// Rows under a header, in columns.
+/// Formats rows as aligned columns under a header.
 pub(crate) fn columns(header: &[&str], rows: &[Vec<String>]) -> String {
     let header: Vec<String> = header.iter().map(|name| (*name).to_owned()).collect();
     aligned(std::iter::once(&header).chain(rows))
 }
 
-/// Names with their values.
+/// Formats name-value pairs as two aligned columns.
 pub(crate) fn pairs(pairs: &[(&str, String)]) -> String {
     let rows: Vec<Vec<String>> =
         pairs.iter().map(|(name, value)| vec![(*name).to_owned(), value.clone()]).collect();
@@ -32,12 +32,12 @@ fn aligned<'a>(rows: impl Iterator<Item = &'a Vec<String>> + Clone) -> String {
     text
 }
 
-/// A document.
+/// Pretty-prints JSON, with a final newline.
 pub(crate) fn json(value: &Value) -> String {
     format!("{value:#}\n")
 }
 
-/// An object with more fields.
+/// Adds fields to a JSON object.
 pub(crate) fn with<const N: usize>(mut object: Value, more: [(&str, Value); N]) -> Value {
     if let Value::Object(fields) = &mut object {
         fields.extend(more.map(|(name, value)| (name.to_owned(), value)));

@@ -1,4 +1,4 @@
-//! Where a snapshot goes that is taken home.
+//! The destination of `ctl snapshot save`, and atomic replacement of the destination file.
 
 use std::ffi::OsStr;
 use std::fs::{self, File, Metadata, OpenOptions, Permissions};
@@ -12,20 +12,20 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::saved;
 
-/// Stands for the standard output.
+/// The path that means standard output.
 const OUTPUT: &str = "-";
-/// As many links may lead to a file as Linux follows.
+/// The longest symlink chain to follow; the same limit as in Linux.
 const LINKS_MAX: usize = 40;
-/// An unfinished file that is so much older than a new one is written by nobody any more.
+/// A temporary file that has not been written for this long counts as abandoned.
 const ABANDONED_AFTER: Duration = Duration::from_hours(1);
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Target {
-    /// The standard output, by whatever name.
+    /// Standard output, under any of its names.
     Output,
     /// A device or a pipe: it can be written to, but not replaced.
     Stream(PathBuf),
-    /// A file, whether it is there already or not.
+    /// A regular file, which may not exist yet.
     File(PathBuf),
 }
 
@@ -36,21 +36,23 @@ impl Target {
         }
         match fs::metadata(path) {
             Ok(found) if !found.is_file() => Ok(Target::Stream(path.to_path_buf())),
-            Ok(_) if crate::raft::offline::is_stored(&fs::canonicalize(path)?) => Err(
-                io::Error::other("it is a part of a replica's storage folder: name another file"),
-            ),
+            Ok(_) if crate::raft::offline::is_stored(&fs::canonicalize(path)?) => {
+                Err(io::Error::other(
+                    "the file is part of a replica's data directory: choose another path",
+                ))
+            }
             Err(err) if err.kind() != io::ErrorKind::NotFound => Err(err),
             _ => behind_links(path).map(Target::File),
         }
     }
 }
 
-/// Whether a path names the standard output of this process, as `-`, `/dev/stdout` or the file that it
-/// was sent to.
+/// Whether `path` is this process's standard output: `-`, `/dev/stdout`, or the file that it is
+/// redirected to.
 pub(crate) fn is_output(path: &Path) -> bool {
-    let here = |path| Ok::<_, io::Error>((fs::metadata(path)?, output()?));
+    let both_metadata = |path| Ok::<_, io::Error>((fs::metadata(path)?, output()?));
     path == OsStr::new(OUTPUT)
-        || here(path)
+        || both_metadata(path)
             .is_ok_and(|(named, output)| [named.dev(), named.ino()] == [output.dev(), output.ino()])
 }
 
@@ -58,24 +60,24 @@ fn output() -> io::Result<Metadata> {
     File::from(io::stdout().as_fd().try_clone_to_owned()?).metadata()
 }
 
-/// The file that a link leads to, there or not: a link is to go on leading there.
+/// Follows symlinks to the final path, which need not exist, so that a rename keeps the links intact.
 pub(super) fn behind_links(path: &Path) -> io::Result<PathBuf> {
     let mut path = path.to_path_buf();
     for _ in 0..LINKS_MAX {
         let Ok(to) = fs::read_link(&path) else { return Ok(path) };
         path = path.parent().unwrap_or_else(|| Path::new("")).join(to);
     }
-    Err(io::Error::other("too many links lead from one to the next"))
+    Err(io::Error::other("too many levels of symbolic links"))
 }
 
-/// What a signal is to remove: the one file that this process has not finished.
+/// The temporary file that is being written, to be removed if a signal ends the process.
 static UNFINISHED: Mutex<Option<PathBuf>> = Mutex::new(None);
 
 fn unfinished() -> MutexGuard<'static, Option<PathBuf>> {
     UNFINISHED.lock()
 }
 
-/// Removes what this process has begun to save and not finished: for who is about to end it.
+/// Removes this process's unfinished temporary files. Call it before exiting on a signal.
 pub fn drop_unfinished() {
     crate::raft::offline::drop_scratch();
     if let Some(path) = unfinished().take() {
@@ -83,16 +85,17 @@ pub fn drop_unfinished() {
     }
 }
 
-/// A file under a temporary name; removed unless it gets its own.
+/// A temporary file that is removed on drop, unless [`Self::publish`] has renamed it.
 pub(super) struct Part {
     pub(super) file: File,
     pub(super) path: PathBuf,
 }
 
 impl Part {
-    /// Begins a file that is to take the place of `target`, for the same readers.
+    /// Creates a temporary file next to `target`, with the owner and mode of `target` if that exists.
     pub(super) fn beside(target: &Path) -> io::Result<Part> {
-        let name = target.file_name().ok_or_else(|| io::Error::other("it names no file"))?;
+        let name =
+            target.file_name().ok_or_else(|| io::Error::other("the path has no file name"))?;
         let mut part = name.to_owned();
         part.push(format!("{PART}{}", std::process::id()));
         let path = target.with_file_name(part);
@@ -114,25 +117,25 @@ impl Part {
         Ok(part)
     }
 
-    /// Removes what others were killed over, each as long as the state: of this file, or of those that
-    /// are named by the time.
+    /// Removes temporary files left by killed processes, since each can be as large as a snapshot:
+    /// those for `name` and, if `name` is timestamped, those for any timestamped snapshot.
     fn drop_abandoned(&self, name: &OsStr) -> io::Result<()> {
-        let begun = self.file.metadata()?.modified()?;
-        let by_time = saved::is_saved(name);
+        let now = self.file.metadata()?.modified()?;
+        let timestamped = saved::is_saved(name);
         for entry in fs::read_dir(folder_of(&self.path))? {
             let entry = entry?;
             let (other, written) = (entry.file_name(), entry.metadata()?.modified()?);
             let is_ours = finished_name(&other)
-                .is_some_and(|other| other == name || by_time && saved::is_saved(other));
-            let silent = begun.duration_since(written).unwrap_or_default();
-            if is_ours && silent > ABANDONED_AFTER {
+                .is_some_and(|other| other == name || timestamped && saved::is_saved(other));
+            let idle = now.duration_since(written).unwrap_or_default();
+            if is_ours && idle > ABANDONED_AFTER {
                 fs::remove_file(entry.path())?;
             }
         }
         Ok(())
     }
 
-    /// Gives the file its name, durably.
+    /// Renames the file to `target` and syncs the directory.
     pub(super) fn publish(&self, target: &Path) -> io::Result<()> {
         fs::rename(&self.path, target)?;
         File::open(folder_of(target))?.sync_all()
@@ -141,15 +144,15 @@ impl Part {
 
 /// Gives a file the owner and the mode of the one that it replaces.
 pub(super) fn give_to_readers_of(file: &File, replaced: &Metadata) -> io::Result<()> {
-    // Only root may give files away; to who may not, the file belonged already, or will.
+    // Only root can change the owner. For other users this fails, and the file stays theirs.
     fchown(file, Some(replaced.uid()), Some(replaced.gid())).unwrap_or(());
     file.set_permissions(Permissions::from_mode(replaced.mode()))
 }
 
-/// Between the name of a file and the process that writes it.
+/// Separates the final name from the process id in a temporary file's name.
 const PART: &str = ".part-";
 
-/// What a file is to be called that has a temporary name.
+/// The final name of a temporary file, or `None` if `name` is not a temporary name.
 fn finished_name(name: &OsStr) -> Option<&OsStr> {
     let (finished, process) = name.to_str()?.rsplit_once(PART)?;
     process.bytes().all(|byte| byte.is_ascii_digit()).then_some(OsStr::new(finished))
@@ -161,7 +164,7 @@ pub(super) fn folder_of(path: &Path) -> &Path {
 
 impl Drop for Part {
     fn drop(&mut self) {
-        // Gone already if it was renamed.
+        // After `publish`, the temporary path no longer exists.
         drop_unfinished();
     }
 }
@@ -174,8 +177,8 @@ mod tests {
 
     #[test]
     fn links_are_followed_and_streams_are_not_files() {
-        let folder = tempfile::tempdir().unwrap();
-        let at = |name: &str| folder.path().join(name);
+        let dir = tempfile::tempdir().unwrap();
+        let at = |name: &str| dir.path().join(name);
         fs::write(at("file"), "").unwrap();
         symlink("file", at("link")).unwrap();
         symlink(at("link"), at("second")).unwrap();
@@ -199,22 +202,22 @@ mod tests {
     }
 
     #[test]
-    fn what_a_replica_has_stored_is_not_written_over() {
-        let folder = tempfile::tempdir().unwrap();
-        let at = |name: &str| folder.path().join(name);
+    fn files_of_a_data_directory_are_not_overwritten() {
+        let dir = tempfile::tempdir().unwrap();
+        let at = |name: &str| dir.path().join(name);
         fs::create_dir(at("raft-log")).unwrap();
-        for (name, is_taken) in
+        for (name, is_allowed) in
             [("NOTES", true), ("IDENTITY", false), ("raft-log/1", false), ("backup", true)]
         {
             fs::write(at(name), "").unwrap();
-            assert_eq!(Target::of(&at(name)).is_ok(), is_taken, "{name}");
+            assert_eq!(Target::of(&at(name)).is_ok(), is_allowed, "{name}");
         }
     }
 
     #[test]
-    fn a_file_keeps_its_mode_and_what_was_abandoned_is_removed() {
-        let folder = tempfile::tempdir().unwrap();
-        let at = |name: &str| folder.path().join(name);
+    fn the_mode_is_kept_and_abandoned_temp_files_are_removed() {
+        let dir = tempfile::tempdir().unwrap();
+        let at = |name: &str| dir.path().join(name);
         fs::write(at("file"), "old").unwrap();
         fs::set_permissions(at("file"), Permissions::from_mode(0o600)).unwrap();
         let time = "quorumgate-2020-01-01T00-00-00Z.snapshot";
@@ -223,9 +226,9 @@ mod tests {
             let before = file.metadata().unwrap().modified().unwrap() - 2 * ABANDONED_AFTER;
             file.set_modified(before).unwrap();
         }
-        fs::write(at("file.part-2"), "of one that is at it").unwrap();
+        fs::write(at("file.part-2"), "still being written").unwrap();
         let names = || {
-            let entries = fs::read_dir(folder.path()).unwrap();
+            let entries = fs::read_dir(dir.path()).unwrap();
             let mut names: Vec<_> =
                 entries.map(|e| e.unwrap().file_name().into_string().unwrap()).collect();
             names.sort();
@@ -237,8 +240,8 @@ mod tests {
         assert_eq!(fs::metadata(at("file")).unwrap().mode() & 0o7777, 0o600);
         assert_eq!(fs::read(at("file")).unwrap(), b"");
         let left = ["file", "file.part-2", "file.part-x", "other.part-1"].map(str::to_owned);
-        let by_time = format!("{time}.part-7");
-        assert_eq!(names(), [&left[..], &[by_time]].concat());
+        let timestamped = format!("{time}.part-7");
+        assert_eq!(names(), [&left[..], &[timestamped]].concat());
 
         let next = "quorumgate-2020-01-02T00-00-00Z.snapshot";
         drop(Part::beside(&at(next)).unwrap());

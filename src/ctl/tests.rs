@@ -1,4 +1,4 @@
-//! The command line, the texts, and the comparison of digests.
+//! Tests of argument parsing, help texts and digest comparison.
 
 use serde_json::json;
 
@@ -17,19 +17,19 @@ fn invocation(line: &str) -> Invocation {
     }
 }
 
-fn answer(line: &str) -> Answer {
+fn run_line(line: &str) -> Answer {
     run(line.split_whitespace().map(OsString::from), b"", &Environment::default(), &mut io::sink())
 }
 
 #[test]
-fn reads_flags_wherever_they_stand() {
-    let asked = invocation("ctl -o json member remove --timeout=2s gate-1 --endpoint a:1,b:2");
-    assert_eq!(asked.operand, "gate-1");
-    assert!(asked.json && asked.action == Action::Remove);
-    assert_eq!(asked.timeout.as_secs(), 2);
-    assert_eq!(asked.endpoints.len(), 2);
-    let asked = invocation("ctl status --endpoint a:1 --endpoint http://b:2/x/");
-    assert_eq!(asked.endpoints[1].shown, "http://b:2/x/");
+fn flags_are_accepted_in_any_position() {
+    let args = invocation("ctl -o json member remove --timeout=2s gate-1 --endpoint a:1,b:2");
+    assert_eq!(args.operand, "gate-1");
+    assert!(args.json && args.action == Action::Remove);
+    assert_eq!(args.timeout.as_secs(), 2);
+    assert_eq!(args.endpoints.len(), 2);
+    let args = invocation("ctl status --endpoint a:1 --endpoint http://b:2/x/");
+    assert_eq!(args.endpoints[1].shown, "http://b:2/x/");
     assert!(!invocation("ctl status -o=json --check --output table --check").json);
     assert_eq!(invocation("recover --storage.path --help").storage_path.as_os_str(), "--help");
     assert_eq!(invocation("ctl leader transfer").operand, "");
@@ -42,11 +42,11 @@ fn reads_flags_wherever_they_stand() {
 fn the_endpoint_variable_ranks_between_the_flag_and_the_container() {
     let endpoints = |line: &str, variable: &str| {
         let environment = [("QUORUMGATE_ENDPOINT".into(), variable.into())].into_iter().collect();
-        let served = container::Served::by(b"quorumgate\0--web.listen-address=:80\0");
-        match parse(line.split(' ').map(OsString::from), served, &environment) {
-            Ok(Asked::Run(asked)) => {
-                let hosts: Vec<_> = asked.endpoints.iter().map(|e| e.authority.as_str()).collect();
-                (hosts.join(" "), asked.served.is_some())
+        let server = container::Served::by(b"quorumgate\0--web.listen-address=:80\0");
+        match parse(line.split(' ').map(OsString::from), server, &environment) {
+            Ok(Asked::Run(args)) => {
+                let hosts: Vec<_> = args.endpoints.iter().map(|e| e.authority.as_str()).collect();
+                (hosts.join(" "), args.served.is_some())
             }
             other => panic!("{line}: {other:?}"),
         }
@@ -84,7 +84,10 @@ fn bad_usage_is_one_line_and_code_2() {
         ("ctl status --timeout 5", "missing unit"),
         ("ctl status --timeout", "needs a value: DURATION"),
         ("ctl status --timeout 0s", "above 0s"),
-        ("ctl status --endpoint https://me:pw@a", "\"...@a\" for --endpoint: must have no user"),
+        (
+            "ctl status --endpoint https://me:pw@a",
+            "\"...@a\" for --endpoint: must not contain credentials",
+        ),
         ("ctl status --endpoint ftp://a", "http://"),
         ("ctl snapshot restore f", "--storage.path is missing"),
         ("ctl snapshot restore f --storage.path d --force=yes", "flag --force takes no value"),
@@ -93,7 +96,7 @@ fn bad_usage_is_one_line_and_code_2() {
         ("recover", "--storage.path is missing"),
         ("recover x --storage.path d", "unexpected \"x\""),
     ] {
-        let Answer { out, err, code } = answer(line);
+        let Answer { out, err, code } = run_line(line);
         assert_eq!((out.as_str(), code), ("", 2), "{line}");
         assert!(err.starts_with("quorumgate: error: ") && err.contains(part), "{line}: {err}");
         assert!(err.trim_end().ends_with("--help") && err.lines().count() == 1, "{line}: {err}");
@@ -101,28 +104,28 @@ fn bad_usage_is_one_line_and_code_2() {
 }
 
 #[test]
-fn every_verb_explains_itself() {
-    for verb in VERBS {
-        let Answer { out, err, code } = answer(&format!("{} --help", verb.words));
+fn every_subcommand_has_help_with_valid_examples() {
+    for subcommand in VERBS {
+        let Answer { out, err, code } = run_line(&format!("{} --help", subcommand.words));
         assert_eq!((code, err.as_str()), (0, ""));
-        assert!(out.starts_with(&format!("usage: quorumgate {}", verb.words)), "{out}");
+        assert!(out.starts_with(&format!("usage: quorumgate {}", subcommand.words)), "{out}");
         assert!(out.lines().all(|line| line.len() <= 80), "{out}");
-        for part in verb.examples.iter().chain(verb.flags) {
+        for part in subcommand.examples.iter().chain(subcommand.flags) {
             assert!(out.contains(part), "{part} is missing: {out}");
         }
-        for example in verb.examples {
+        for example in subcommand.examples {
             invocation(example);
         }
         for group in ["ctl --help", "ctl nope --help"] {
-            assert!(answer(group).out.contains(verb.words), "{}", verb.words);
+            assert!(run_line(group).out.contains(subcommand.words), "{}", subcommand.words);
         }
     }
-    let members = answer("ctl member -h").out;
+    let members = run_line("ctl member -h").out;
     assert!(members.contains("ctl member add") && !members.contains("snapshot"), "{members}");
 }
 
 #[test]
-fn endpoints_may_leave_out_what_is_usual() {
+fn scheme_port_and_prefix_are_optional() {
     for (url, shown) in [
         ("localhost:9091", "http://localhost:9091"),
         ("http://[::1]:9091", "http://[::1]:9091"),
@@ -137,7 +140,7 @@ fn endpoints_may_leave_out_what_is_usual() {
 }
 
 fn cluster(
-    teller: &str,
+    reporter: &str,
     index: u64,
     digest: &str,
     members: &[(&str, Option<(u64, &str)>)],
@@ -151,7 +154,7 @@ fn cluster(
         ..Member::default()
     });
     let info =
-        json!({ "cluster_id": "c", "replica": teller, "applied_index": index, "digest": digest });
+        json!({ "cluster_id": "c", "replica": reporter, "applied_index": index, "digest": digest });
     ClusterInfo { members: members.collect(), ..serde_json::from_value(info).unwrap() }
 }
 
@@ -169,16 +172,16 @@ fn digests_are_compared_at_the_same_index_only() {
         samples.add(&ClusterInfo { cluster_id: "other".into(), ..Default::default() }).is_err()
     );
 
-    // Met where both have been before.
+    // Under constant writes, the replicas are compared at their common checkpoint.
     let mut busy = Samples::default();
-    for (teller, index) in [("a", 131), ("b", 140)] {
-        let mut told = cluster(teller, index, teller, &[("a", at(0, "0")), ("b", None)]);
-        told.checkpoint = Some(StateDigest { applied_index: 128, digest: "x".into() });
-        busy.add(&told).unwrap();
+    for (reporter, index) in [("a", 131), ("b", 140)] {
+        let mut info = cluster(reporter, index, reporter, &[("a", at(0, "0")), ("b", None)]);
+        info.checkpoint = Some(StateDigest { applied_index: 128, digest: "x".into() });
+        busy.add(&info).unwrap();
     }
     assert_eq!(busy.verdict(), Verdict::Agree);
 
-    let mut silent = Samples::default();
-    silent.add(&cluster("a", 7, "x", &[("a", at(7, "x")), ("b", None)])).unwrap();
-    assert_eq!(silent.verdict(), Verdict::Incomplete(vec!["b".to_owned()]));
+    let mut unreachable = Samples::default();
+    unreachable.add(&cluster("a", 7, "x", &[("a", at(7, "x")), ("b", None)])).unwrap();
+    assert_eq!(unreachable.verdict(), Verdict::Incomplete(vec!["b".to_owned()]));
 }

@@ -1,4 +1,4 @@
-//! The verbs as a tree of commands: for shells to complete, and to tell which one was meant.
+//! The subcommands as a clap command tree, for shell completion and "did you mean" suggestions.
 
 use clap::error::ContextKind;
 use clap::{Arg, Command};
@@ -7,35 +7,37 @@ use super::flags::{self, command, first_sentence};
 use super::invocation::all_flags;
 use super::verbs::{Operand, VERBS, Verb};
 
-/// The program with all verbs below it.
+/// The root command with all subcommands.
 pub(crate) fn tree() -> Command {
-    VERBS.iter().fold(command("quorumgate"), |root, verb| with_verb(root, verb.words, verb))
+    VERBS.iter().fold(command("quorumgate"), |root, subcommand| {
+        with_subcommand(root, subcommand.words, subcommand)
+    })
 }
 
-fn with_verb(parent: Command, words: &'static str, verb: &Verb) -> Command {
+fn with_subcommand(parent: Command, words: &'static str, subcommand: &Verb) -> Command {
     match words.split_once(' ') {
-        None => parent.subcommand(leaf(words, verb)),
+        None => parent.subcommand(leaf(words, subcommand)),
         Some((group, rest)) if parent.find_subcommand(group).is_some() => {
-            parent.mut_subcommand(group, |group| with_verb(group, rest, verb))
+            parent.mut_subcommand(group, |group| with_subcommand(group, rest, subcommand))
         }
-        Some((group, rest)) => parent.subcommand(with_verb(command(group), rest, verb)),
+        Some((group, rest)) => parent.subcommand(with_subcommand(command(group), rest, subcommand)),
     }
 }
 
-fn leaf(word: &'static str, verb: &Verb) -> Command {
-    let own = all_flags().into_iter().filter(|flag| verb.takes(flag.name));
-    let own = own.map(|flag| match flag.name {
+fn leaf(word: &'static str, subcommand: &Verb) -> Command {
+    let flag_args = all_flags().into_iter().filter(|flag| subcommand.takes(flag.name));
+    let flag_args = flag_args.map(|flag| match flag.name {
         "--output" => flag.arg().value_parser(["table", "json"]),
         _ => flag.arg(),
     });
-    let operand = match verb.operand {
+    let operand = match subcommand.operand {
         Operand::None => None,
         Operand::One(name) | Operand::Maybe(name) => Some(flags::valued(Arg::new(name), name)),
     };
-    command(word).about(first_sentence(verb.help)).args(own).args(operand)
+    command(word).about(first_sentence(subcommand.help)).args(flag_args).args(operand)
 }
 
-/// What to add to the news that these words are no verb.
+/// The "did you mean" suffix for an unknown subcommand, or an empty string.
 pub(super) fn meant(words: &[String]) -> String {
     let err = tree().no_binary_name(true).try_get_matches_from(words).err();
     flags::meant(err.as_ref().and_then(|err| flags::context(err, ContextKind::SuggestedSubcommand)))

@@ -13,13 +13,13 @@ use super::{DRY_RUN, Done, Failure, client};
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
 
 /// Lifts the fence of the first endpoint that has one.
-pub(super) async fn unfence(asked: &Invocation) -> Result<Done, Failure> {
-    let (mut silent, mut unfenced) = (Vec::new(), Vec::new());
-    for endpoint in &asked.endpoints {
-        let status: ClusterInfo = match client::fetch(endpoint, CLUSTER_PATH, asked.timeout).await {
-            Ok(answer) => answer.data()?,
+pub(super) async fn unfence(args: &Invocation) -> Result<Done, Failure> {
+    let (mut errors, mut unfenced) = (Vec::new(), Vec::new());
+    for endpoint in &args.endpoints {
+        let status: ClusterInfo = match client::fetch(endpoint, CLUSTER_PATH, args.timeout).await {
+            Ok(response) => response.data()?,
             Err(why) => {
-                silent.push(why);
+                errors.push(why);
                 continue;
             }
         };
@@ -28,20 +28,20 @@ pub(super) async fn unfence(asked: &Invocation) -> Result<Done, Failure> {
             continue;
         }
         let (replica, reason) = (status.replica.clone(), cell(status.waits_for.as_ref()));
-        if !asked.dry_run {
-            let cluster = Cluster::of(status, endpoint, asked.timeout);
-            make(cluster, slice::from_ref(endpoint), asked.timeout, &UNFENCE, "").await?;
+        if !args.dry_run {
+            let cluster = Cluster::of(status, endpoint, args.timeout);
+            make(cluster, slice::from_ref(endpoint), args.timeout, &UNFENCE, "").await?;
         }
-        return Ok(Done::well(if asked.json {
-            table::json(&json!({ "replica": replica, "reason": reason, "dry_run": asked.dry_run }))
-        } else if asked.dry_run {
+        return Ok(Done::well(if args.json {
+            table::json(&json!({ "replica": replica, "reason": reason, "dry_run": args.dry_run }))
+        } else if args.dry_run {
             format!("{replica} is fenced: {reason}\n{DRY_RUN}\n")
         } else {
             format!("lifted the fence of {replica}\n")
         }));
     }
     if unfenced.is_empty() {
-        return Err(Failure::NoAnswer(silent.join("; ")));
+        return Err(Failure::NoAnswer(errors.join("; ")));
     }
     let text = "no fence to lift; `quorumgate ctl status` shows what a replica waits for";
     Err(Failure::Refused { endpoint: unfenced.join(", "), text: text.to_owned() })

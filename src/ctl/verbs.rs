@@ -1,25 +1,25 @@
-//! What the tools can do: each verb with its words, its flags and its help.
+//! The table of subcommands, with their flags, help texts and examples.
 
-/// What a verb does.
+/// What a subcommand does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Action {
     Status,
-    /// Asks a health endpoint.
+    /// Queries the health endpoint at this path.
     Health(&'static str),
     Metrics,
     Check,
     Members,
-    /// Removes all members but some.
+    /// Removes all members except the named ones.
     Keep,
     /// Removes one member.
     Remove,
-    /// Asks for a change of the membership.
+    /// Requests a membership or leadership change.
     Change(Change),
     /// Ends the downgrade window.
     FinishUpgrade,
     Unfence,
     Digest,
-    /// Pushes what another gateway has stored.
+    /// Pushes the groups that another gateway has stored.
     Import,
     ListGroups,
     DeleteGroups,
@@ -33,7 +33,7 @@ pub(super) enum Action {
     Password,
 }
 
-/// What is to be done with the membership.
+/// The kind of a cluster change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum What {
     Add,
@@ -44,20 +44,20 @@ pub(super) enum What {
     Unfence,
 }
 
-/// A change of the membership, and the request of the admin API that stands for it.
+/// A change to the cluster, with its admin API request and its success message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Change {
     pub(super) what: What,
     pub(super) path: &'static str,
-    /// The parameter that the operand becomes.
+    /// The query parameter that carries the operand.
     pub(super) parameter: &'static str,
-    /// What is said when it is done; `{}` is the operand.
+    /// The success message; `{}` stands for the operand.
     pub(super) done: &'static str,
-    /// The same without an operand.
+    /// The success message if there is no operand.
     pub(super) done_bare: &'static str,
 }
 
-/// Hands the lead over.
+/// Transfers leadership.
 pub(super) const LEAD: Change = Change {
     what: What::Lead,
     path: "/api/v1/admin/leader/transfer",
@@ -93,7 +93,7 @@ pub(super) const UNFENCE: Change = Change {
     done_bare: "",
 };
 
-/// A verb: its words, its operand, its flags beside those that all of its kind have.
+/// A subcommand: its words (such as `ctl member add`), operand, flags and help.
 pub(super) struct Verb {
     pub(super) words: &'static str,
     pub(super) operand: Operand,
@@ -104,14 +104,14 @@ pub(super) struct Verb {
 }
 
 impl Verb {
-    /// Whether it has this flag: whoever asks an endpoint may have to say who asks.
+    /// Whether it accepts `flag`. `--endpoint` implies the TLS and authentication flags.
     pub(super) fn takes(&self, flag: &str) -> bool {
         self.flags.contains(&flag)
             || self.flags.contains(&"--endpoint") && super::credentials::has_flag(flag)
     }
 }
 
-/// What follows the words of a verb.
+/// The positional argument of a subcommand, with its placeholder in `--help`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Operand {
     None,
@@ -119,18 +119,18 @@ pub(super) enum Operand {
     Maybe(&'static str),
 }
 
-const ONLINE: &[&str] = &["--endpoint", "--timeout", "--output"];
-/// Of verbs whose answer is that of a replica, as it is.
-const PLAIN: &[&str] = &["--endpoint", "--timeout"];
+const ONLINE_FLAGS: &[&str] = &["--endpoint", "--timeout", "--output"];
+/// The flags of subcommands that print a replica's response unchanged.
+const PASSTHROUGH_FLAGS: &[&str] = &["--endpoint", "--timeout"];
 
-/// All verbs, in the order of the help.
+/// All subcommands, in the order of `--help`.
 pub(super) static VERBS: &[Verb] = &[
     Verb {
         words: "ctl status",
         operand: Operand::None,
         flags: &["--endpoint", "--timeout", "--output", "--check"],
-        help: "Show the cluster as one replica sees it, and what to do where something is wrong. Exit \
-               code 3 when it is not healthy, that is when it accepts no push.",
+        help: "Show the cluster status as one replica sees it, with advice for each health issue. \
+               Exits with code 3 if the cluster is not healthy, meaning that it accepts no pushes.",
         examples: &[
             "ctl status",
             "ctl status --endpoint http://a:9091,http://b:9091 -o json",
@@ -141,18 +141,18 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         words: "ctl healthy",
         operand: Operand::None,
-        flags: PLAIN,
-        help: "Ask whether the process and its disk work, as a liveness probe does. Exit code 1 when \
-               not.",
+        flags: PASSTHROUGH_FLAGS,
+        help: "Check that the process and its disk work, like a liveness probe. Exits with code 1 \
+               if they do not.",
         examples: &["ctl healthy"],
         action: Action::Health("/-/healthy"),
     },
     Verb {
         words: "ctl ready",
         operand: Operand::None,
-        flags: PLAIN,
-        help: "Ask whether requests should be sent to this replica. Exit code 1 when not, with the \
-               reason.",
+        flags: PASSTHROUGH_FLAGS,
+        help: "Check that the replica is ready for requests, like a readiness probe. Prints the \
+               reason and exits with code 1 if it is not.",
         examples: &["ctl ready"],
         action: Action::Health("/-/ready"),
     },
@@ -160,33 +160,33 @@ pub(super) static VERBS: &[Verb] = &[
         words: "ctl metrics",
         operand: Operand::None,
         flags: &["--endpoint", "--timeout", "--own"],
-        help: "Print the pushed metrics as Prometheus scrapes them, or the replica's own.",
+        help: "Print the pushed metrics as Prometheus scrapes them, or the replica's self-metrics.",
         examples: &["ctl metrics", "ctl metrics --own"],
         action: Action::Metrics,
     },
     Verb {
         words: "ctl check",
         operand: Operand::None,
-        flags: ONLINE,
-        help: "Push a group to the first endpoint, read it back at every one, and delete it. Exit \
-               code 3 when one lacks it.",
+        flags: ONLINE_FLAGS,
+        help: "Push a test group to the first endpoint, read it back from every endpoint, and delete \
+               it. Exits with code 3 if an endpoint does not return it.",
         examples: &["ctl check", "ctl check --endpoint http://gate:9091,http://gate-1:9091"],
         action: Action::Check,
     },
     Verb {
         words: "ctl member list",
         operand: Operand::None,
-        flags: ONLINE,
-        help: "List the members.",
+        flags: ONLINE_FLAGS,
+        help: "List the cluster's members.",
         examples: &["ctl member list"],
         action: Action::Members,
     },
     Verb {
         words: "ctl member add",
         operand: Operand::One("ADDRESS"),
-        flags: ONLINE,
-        help: "Take in the replica that waits at this address (its --cluster.advertise-address). \
-               It becomes a voter by itself once it has caught up.",
+        flags: ONLINE_FLAGS,
+        help: "Add the replica that is waiting to join at ADDRESS (its --cluster.advertise-address). \
+               It is promoted to voter automatically once it has caught up.",
         examples: &["ctl member add gate-4:9092"],
         action: Action::Change(Change {
             what: What::Add,
@@ -200,10 +200,10 @@ pub(super) static VERBS: &[Verb] = &[
         words: "ctl member remove",
         operand: Operand::One("NAME-OR-ID"),
         flags: &["--endpoint", "--timeout", "--dry-run", "--force", "--output"],
-        help: "Remove a member, running or not. Refused when the other voters would have no quorum. \
-               Refused without --force when the member is a reachable voter, another voter is down, \
-               and one more failure would then end the quorum. The cluster wants as many voters as \
-               before; to scale down, use `ctl member keep`.",
+        help: "Remove a member, whether or not it is running. Fails if the remaining voters would \
+               have no quorum. Needs --force if the member is a reachable voter, another voter is \
+               down, and one more failure would then lose the quorum. The target voter count stays \
+               the same; to scale down, use `ctl member keep`.",
         examples: &["ctl member remove gate-3 --dry-run", "ctl member remove 5a0c6ae1f3b2d907"],
         action: Action::Remove,
     },
@@ -219,11 +219,10 @@ pub(super) static VERBS: &[Verb] = &[
             "--force",
             "--output",
         ],
-        help: "Set the wanted number of voters to the number of names, and remove all other members. \
-               Run it before scaling up or down. Members that are removed report that they are not \
-               ready and keep serving for --drain, so that no client notices. Refused without --force \
-               when it would remove a reachable voter and fewer than a majority of the names are \
-               members.",
+        help: "Set the target voter count to the number of names, and remove all other members. Run \
+               it before scaling up or down. Before their removal, members report that they are not \
+               ready and keep serving for --drain, so that clients see no errors. Needs --force if it \
+               would remove a reachable voter and fewer than a majority of the names are members.",
         examples: &[
             "ctl member keep gate-1,gate-2,gate-3 --dry-run",
             "ctl member keep gate-1,gate-2,gate-3,gate-4,gate-5",
@@ -233,8 +232,8 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         words: "ctl member promote",
         operand: Operand::One("NAME-OR-ID"),
-        flags: ONLINE,
-        help: "Make a learner a voter now. Refused while it does not answer or has not caught up.",
+        flags: ONLINE_FLAGS,
+        help: "Promote a learner to voter now. Fails if it is unreachable or has not caught up.",
         examples: &["ctl member promote gate-4"],
         action: Action::Change(Change {
             what: What::Promote,
@@ -247,8 +246,8 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         words: "ctl leader transfer",
         operand: Operand::Maybe("NAME-OR-ID"),
-        flags: ONLINE,
-        help: "Hand the lead to this voter, or to the one that knows most.",
+        flags: ONLINE_FLAGS,
+        help: "Transfer leadership to the given voter, or to the most up-to-date one.",
         examples: &["ctl leader transfer", "ctl leader transfer gate-1"],
         action: Action::Change(LEAD),
     },
@@ -257,7 +256,7 @@ pub(super) static VERBS: &[Verb] = &[
         operand: Operand::None,
         flags: &["--endpoint", "--timeout", "--dry-run", "--output"],
         help: "End the downgrade window now: the cluster starts to write the newest log format, and the \
-               previous version can no longer open its data. Refused unless every member runs this \
+               previous version can no longer open its data. Fails unless every member runs this \
                version. `ctl status` shows the format in use and the end of the window.",
         examples: &["ctl upgrade finish --dry-run", "ctl upgrade finish"],
         action: Action::FinishUpgrade,
@@ -266,10 +265,10 @@ pub(super) static VERBS: &[Verb] = &[
         words: "ctl unfence",
         operand: Operand::None,
         flags: &["--endpoint", "--timeout", "--dry-run", "--output"],
-        help: "Lift a fence that was a mistake, on the first endpoint that is fenced; members that the \
-               same cluster has fenced follow. The cluster then serves again with its own data, so stop the \
-               other cluster first if clients reach both. Give a replica's own address, not that of a \
-               load balancer.",
+        help: "Lift a mistaken fence on the first fenced endpoint. Other members that the same \
+               cluster fenced are unfenced too. The cluster then serves its own data again, so stop \
+               the other cluster first if clients can reach both. Use a replica's own address, not a \
+               load balancer's.",
         examples: &["ctl unfence --dry-run", "ctl unfence --endpoint http://gate-1:9091"],
         action: Action::Unfence,
     },
@@ -284,9 +283,9 @@ pub(super) static VERBS: &[Verb] = &[
             "--keep-scheduled",
             "--output",
         ],
-        help: "List groups with their last push, when they expire (X-Pushgateway-TTL), and when their \
-               next push is due or overdue (X-Pushgateway-Expect-Every). SELECTOR is one of \
-               Prometheus, on the labels of the grouping key.",
+        help: "List groups with their last push, expiry time (X-Pushgateway-TTL) and next expected \
+               push (X-Pushgateway-Expect-Every). SELECTOR is a Prometheus label selector, matched \
+               against the grouping key.",
         examples: &[
             "ctl group list",
             r#"ctl group list '{job=~"ci-.*"}' --older-than 7d --keep-scheduled"#,
@@ -305,8 +304,8 @@ pub(super) static VERBS: &[Verb] = &[
             "--dry-run",
             "--output",
         ],
-        help: "Delete at once all groups that match, and list them. It needs a selector, an age or \
-               both, and does not ask: try it with --dry-run.",
+        help: "Delete all matching groups at once, and list them. Needs a selector, --older-than or \
+               both. There is no confirmation prompt: preview with --dry-run.",
         examples: &[
             r#"ctl group delete '{job="ci",instance=~"runner-.*"}' --dry-run"#,
             "ctl group delete --older-than 7d --keep-scheduled",
@@ -317,13 +316,13 @@ pub(super) static VERBS: &[Verb] = &[
         words: "ctl group import",
         operand: Operand::One("SOURCE"),
         flags: &["--endpoint", "--timeout", "--replace", "--dry-run", "--output"],
-        help: "Push to the cluster all groups that another gateway has stored. SOURCE is the storage \
-               folder of a stopped replica, a file of `ctl snapshot save`, or the persistence file of \
-               a Pushgateway; it stays as it is. A group that the cluster has already is skipped. \
-               Groups keep their TTL and expected interval, both of which count from the import. \
-               push_time_seconds becomes the time of the import, and push_failure_time_seconds \
-               begins at 0. Temporary errors are retried for --timeout. Exit code 3 when some groups \
-               were refused; the others are there.",
+        help: "Import the groups of another gateway into the cluster. SOURCE is the data directory \
+               of a stopped replica, a file from `ctl snapshot save`, or a Pushgateway persistence \
+               file; it is not modified. Groups that already exist are skipped. Groups keep their TTL \
+               and expected interval, both counted from the import. push_time_seconds becomes the \
+               time of the import, and push_failure_time_seconds starts at 0. Temporary errors are \
+               retried for --timeout. Exits with code 3 if some groups were rejected; the others are \
+               still imported.",
         examples: &[
             "ctl group import /var/lib/quorumgate --endpoint http://gate-1:9091",
             "ctl group import backup.snapshot --dry-run",
@@ -343,13 +342,13 @@ pub(super) static VERBS: &[Verb] = &[
             "--force",
             "--output",
         ],
-        help: "Write all that is stored to a file, not older than any push acknowledged before. \
-               The file is verified before it gets its name. In a folder it is named by the time; \
-               `-` is the standard output. A device or a pipe is written to as it stands, and \
-               verified at its end only. Without a quorum, use --stale for a running replica or \
-               --storage.path for a stopped one. Without --force, a Pushgateway's persistence file is \
-               never replaced, and an empty snapshot neither replaces nor deletes a backup that holds \
-               groups of another cluster.",
+        help: "Save a snapshot that includes every push acknowledged so far. The file is verified \
+               before it is renamed into place. If FILE is a directory, the snapshot gets a \
+               timestamped name in it; `-` is standard output. A device or pipe is written directly, \
+               and only the snapshot's end is checked. Without a quorum, use --stale for a running \
+               replica or --storage.path for a stopped one. Without --force, a Pushgateway \
+               persistence file is never replaced, and an empty snapshot neither replaces nor deletes \
+               a backup that holds groups of another cluster.",
         examples: &[
             "ctl snapshot save backup.snapshot",
             "ctl snapshot save /backup/ --keep 7",
@@ -363,7 +362,7 @@ pub(super) static VERBS: &[Verb] = &[
         words: "ctl snapshot inspect",
         operand: Operand::One("FILE"),
         flags: &["--output"],
-        help: "Verify a snapshot file from its first byte to its last, and show what is in it.",
+        help: "Verify an entire snapshot file and show a summary of its contents.",
         examples: &["ctl snapshot inspect backup.snapshot -o json"],
         action: Action::Inspect,
     },
@@ -379,11 +378,11 @@ pub(super) static VERBS: &[Verb] = &[
             "--replace-cluster",
             "--output",
         ],
-        help: "Make an empty storage folder that of a replica whose state is the file's: the only \
-               member of a new cluster. Start it with the usual flags, and let others join. The \
-               persistence file of a Pushgateway will do, too; of a folder, the newest file that \
-               `ctl snapshot save` has named. A data directory that holds data is refused; --force \
-               moves that data to set-aside-N inside it. For disaster recovery, add --replace-cluster.",
+        help: "Restore a snapshot into an empty data directory, as a new one-member cluster. Start \
+               the replica with the usual flags, then let others join. FILE may also be a Pushgateway \
+               persistence file, or a directory, whose newest timestamped snapshot is used. If the \
+               data directory holds data, the command fails; --force moves that data to set-aside-N \
+               inside it. For disaster recovery, add --replace-cluster.",
         examples: &[
             "ctl snapshot restore backup.snapshot --storage.path data",
             "ctl snapshot restore /backup/ --storage.path data --replace-cluster",
@@ -393,10 +392,10 @@ pub(super) static VERBS: &[Verb] = &[
     Verb {
         words: "ctl digest",
         operand: Operand::None,
-        flags: ONLINE,
-        help: "Compare the state of all replicas at the same applied index. Exit code 4 when any \
-               two disagree, 3 when some could not be compared within --timeout. One endpoint is \
-               enough when nothing is pushed meanwhile; else give those of all replicas.",
+        flags: ONLINE_FLAGS,
+        help: "Compare the state of all replicas at the same applied index. Exits with code 4 if \
+               any two disagree, and 3 if some could not be compared within --timeout. One endpoint \
+               is enough for an idle cluster; while clients push, list all replicas.",
         examples: &["ctl digest", "ctl digest --endpoint http://a:9091,http://b:9091"],
         action: Action::Digest,
     },
@@ -404,9 +403,9 @@ pub(super) static VERBS: &[Verb] = &[
         words: "ctl certs",
         operand: Operand::One("DIR"),
         flags: &["--server", "--client", "--days", "--dry-run", "--force", "--output"],
-        help: "Make a certificate with its key, and a CA if the folder has none. Without --server and \
-               --client it is the one that all replicas of a cluster show each other; each cluster \
-               needs a folder of its own. --force renews a certificate, and never touches the CA.",
+        help: "Create a certificate and key, and a CA if DIR has none. Without --server or --client, \
+               creates the peer certificate that all replicas of a cluster share; use a separate \
+               directory for each cluster. --force renews a certificate, but never changes the CA.",
         examples: &[
             "ctl certs pki",
             "ctl certs pki --server gate.example.com,10.0.0.7",
@@ -434,8 +433,8 @@ pub(super) static VERBS: &[Verb] = &[
         words: "ctl password",
         operand: Operand::None,
         flags: &["--password-file"],
-        help: "Print the bcrypt hash of a password, for --web.config.file. The password comes from \
-               --password-file, or else from a pipe.",
+        help: "Print the bcrypt hash of a password, for --web.config.file. Reads the password from \
+               --password-file, or else from a pipe on standard input.",
         examples: &["ctl password --password-file password.txt"],
         action: Action::Password,
     },
@@ -443,10 +442,10 @@ pub(super) static VERBS: &[Verb] = &[
         words: "recover",
         operand: Operand::None,
         flags: &["--storage.path", "--force-new-cluster", "--dry-run", "--output"],
-        help: "For a cluster that has lost its quorum for good: make one stopped replica's folder \
-               a new cluster of its own, with all that its log holds. Pushes that only the others \
-               had are lost, and some that were never acknowledged may appear. Without \
-               --force-new-cluster it only prints the plan, and exits with 2 unless --dry-run is given.",
+        help: "Recover from a permanently lost quorum: turn one stopped replica's data directory \
+               into a new one-member cluster, with everything in its log. Pushes that only the other \
+               replicas had are lost, and some unacknowledged pushes may appear. Without \
+               --force-new-cluster, only prints the plan and exits with code 2 (0 with --dry-run).",
         examples: &[
             "recover --storage.path data --dry-run",
             "recover --force-new-cluster --storage.path data",

@@ -1,4 +1,4 @@
-//! Pushing groups, one at a time.
+//! Pushes imported groups one at a time, with retries and failover.
 
 use std::time::Duration;
 
@@ -20,47 +20,47 @@ use crate::group::{Deadlines, Group, PUSH_FAILURE_TIME, PUSH_TIME, drop_repeated
 use crate::time::clock::Clock;
 use crate::time::period;
 
-/// Between two tries.
+/// The delay between two attempts.
 pub(super) const PAUSE: Duration = Duration::from_millis(200);
 const IDEMPOTENCY_KEY: HeaderName = HeaderName::from_static("idempotency-key");
 const IMPORT: HeaderName = HeaderName::from_static("x-quorumgate-import");
 const TTL: HeaderName = HeaderName::from_static("x-pushgateway-ttl");
 const EXPECT_EVERY: HeaderName = HeaderName::from_static("x-pushgateway-expect-every");
-/// The only form that has all that is stored: text knows no native histograms.
+/// The only format that preserves all stored data: the text format has no native histograms.
 const PROTOBUF: Format =
     Format { encoding: Encoding::ProtoDelimited, escaping: Escaping::AllowUtf8 };
 
-/// Pushes to the first endpoint until that fails, then to the next.
+/// One import worker. Pushes to the first endpoint until that fails, then to the next.
 pub(super) struct Carrier {
-    /// With what people call them. The one in use is the first.
+    /// Endpoint URLs and their clients. The first is the one in use.
     clients: Vec<(String, Client)>,
-    /// How long a group may take.
+    /// The time limit for one group, including retries.
     timeout: Duration,
-    /// Names its pushes, so that one that is repeated is taken once. Another run has other names: else
-    /// it would get the answers of this one, and a group that was deleted meanwhile would stay away.
+    /// The idempotency key, so that a retried push is applied once. Unique per run: otherwise a later
+    /// run would get this run's cached responses and not restore a group deleted in between.
     key: String,
     /// The value of [`IMPORT`].
     mode: &'static str,
-    /// Whether a group has waited in vain for the end of an upgrade, so that no other one waits.
+    /// Whether a group timed out waiting for an upgrade to finish. Later groups then do not wait.
     is_upgrading: bool,
-    /// Whether a replica has taken an import for an ordinary push.
+    /// Whether an older replica handled an import as an ordinary push.
     pub(super) met_older_version: bool,
 }
 
 impl Carrier {
-    pub(super) fn new(asked: &Invocation) -> Carrier {
+    pub(super) fn new(args: &Invocation) -> Carrier {
         let client = |endpoint: &Endpoint| (endpoint.shown.clone(), Client::new(endpoint.clone()));
         Carrier {
-            clients: asked.endpoints.iter().map(client).collect(),
-            timeout: asked.timeout,
+            clients: args.endpoints.iter().map(client).collect(),
+            timeout: args.timeout,
             key: format!("import-{}-{}", std::process::id(), Clock::System.now().0),
-            mode: if asked.replace { "replace" } else { "if-absent" },
+            mode: if args.replace { "replace" } else { "if-absent" },
             is_upgrading: false,
             met_older_version: false,
         }
     }
 
-    /// Pushes a group. Fails when nobody could take any.
+    /// Pushes a group. Fails only if no endpoint accepts pushes within the timeout.
     pub(super) async fn carry(&mut self, group: &Group, utf8_names: bool) -> Result<Fate, String> {
         let path = format!("/{}", group.key().push_path(utf8_names));
         let (body, content_type) = (Bytes::from(body_of(group)), PROTOBUF.content_type());
@@ -74,34 +74,36 @@ impl Carrier {
         headers.extend(ttl.as_deref().map(|ttl| (TTL, ttl)));
         headers.extend(every.as_deref().map(|every| (EXPECT_EVERY, every)));
         let deadline = Instant::now() + self.timeout;
-        // One that hangs leaves time for the others.
-        let share = self.timeout / u32::try_from(self.clients.len()).unwrap_or(u32::MAX).max(1);
+        // Split the timeout, so that a hanging endpoint leaves time for the others.
+        let attempt_timeout =
+            self.timeout / u32::try_from(self.clients.len()).unwrap_or(u32::MAX).max(1);
         loop {
             let Some((endpoint, client)) = self.clients.first_mut() else {
                 return Err("no endpoint".to_owned());
             };
-            let until = deadline.min(Instant::now() + share);
-            let answer = client.exchange(Method::PUT, &path, &headers, body.clone(), until).await;
+            let until = deadline.min(Instant::now() + attempt_timeout);
+            let response = client.exchange(Method::PUT, &path, &headers, body.clone(), until).await;
             let is_late = Instant::now() + PAUSE >= deadline;
-            let why = match answer {
-                Ok(answer) if answer.status.is_success() => {
-                    self.met_older_version |= !answer.headers.contains_key(IMPORT);
+            let why = match response {
+                Ok(response) if response.status.is_success() => {
+                    self.met_older_version |= !response.headers.contains_key(IMPORT);
                     return Ok(Fate::Taken);
                 }
-                Ok(answer) if answer.status == StatusCode::PRECONDITION_FAILED => {
+                Ok(response) if response.status == StatusCode::PRECONDITION_FAILED => {
                     return Ok(Fate::EXISTS);
                 }
-                Ok(answer) if is_about_group(&answer) => {
-                    return Ok(Fate::Refused(answer.summary()));
+                Ok(response) if is_permanent_rejection(&response) => {
+                    return Ok(Fate::Refused(response.summary()));
                 }
                 // Groups that need no newer log format can be imported meanwhile.
-                Ok(answer)
-                    if answer.status == StatusCode::CONFLICT && (is_late || self.is_upgrading) =>
+                Ok(response)
+                    if response.status == StatusCode::CONFLICT
+                        && (is_late || self.is_upgrading) =>
                 {
                     self.is_upgrading = true;
-                    return Ok(Fate::Postponed(format!("{endpoint}: {}", answer.summary())));
+                    return Ok(Fate::Postponed(format!("{endpoint}: {}", response.summary())));
                 }
-                Ok(answer) => answer.summary(),
+                Ok(response) => response.summary(),
                 Err(err) => err.to_string(),
             };
             if is_late {
@@ -113,10 +115,10 @@ impl Carrier {
     }
 }
 
-/// Whether an error is about the group, and not about the moment or the endpoint.
-fn is_about_group(answer: &Response) -> bool {
-    let is_lasting = matches!(
-        answer.status,
+/// Whether an error is permanent and specific to the group, so that a retry cannot help.
+fn is_permanent_rejection(response: &Response) -> bool {
+    let is_permanent = matches!(
+        response.status,
         StatusCode::BAD_REQUEST
             | StatusCode::FORBIDDEN
             | StatusCode::PAYLOAD_TOO_LARGE
@@ -124,10 +126,10 @@ fn is_about_group(answer: &Response) -> bool {
             | StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE
             | StatusCode::INSUFFICIENT_STORAGE
     );
-    is_lasting && !answer.headers.contains_key(RETRY_AFTER)
+    is_permanent && !response.headers.contains_key(RETRY_AFTER)
 }
 
-/// All that was pushed to a group, as one push.
+/// Encodes all pushed metrics of a group as one push body.
 pub(super) fn body_of(group: &Group) -> Vec<u8> {
     let mut body = Vec::new();
     let pushed = |name: &str| ![PUSH_TIME, PUSH_FAILURE_TIME].contains(&name);

@@ -1,4 +1,4 @@
-//! Which groups the cluster lacks, by a scrape: each group shows one series of push times.
+//! Finds the groups that the cluster lacks by scraping it: each has one `push_time_seconds` series.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,48 +16,48 @@ use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::text::render::write_samples;
 use crate::group::{Group, PUSH_TIME};
 
-/// How old a look at the cluster may get.
-const FRESH: Duration = Duration::from_secs(2);
-/// Of a large cluster it may get so many times older than it took, so that looking is not most of the
-/// work.
-const FRESH_PER_LOOK: u32 = 10;
-/// Names as they are, so that no two groups look the same.
+/// The minimum time between two scrapes.
+const SCRAPE_INTERVAL_MIN: Duration = Duration::from_secs(2);
+/// A scrape is also reused for this multiple of its duration, so that scraping a large cluster
+/// does not dominate the import.
+const SCRAPE_INTERVAL_FACTOR: u32 = 10;
+/// Names are not escaped, so that distinct groups have distinct series.
 const TEXT: Format = Format { encoding: Encoding::Text, escaping: Escaping::AllowUtf8 };
 
-/// The groups that are to be brought and that the cluster lacked when it was looked at last.
+/// The groups to import that the cluster lacked at the last scrape.
 pub(super) struct Missing {
     series: BTreeSet<Arc<str>>,
-    /// When, and how long it took.
-    looked: Option<(Instant, Duration)>,
+    /// The time and duration of the last scrape.
+    last_scrape: Option<(Instant, Duration)>,
 }
 
 impl Missing {
     pub(super) fn new(series: impl Iterator<Item = Arc<str>>) -> Missing {
-        Missing { series: series.collect(), looked: None }
+        Missing { series: series.collect(), last_scrape: None }
     }
 
     pub(super) fn has(&self, series: &str) -> bool {
         self.series.contains(series)
     }
 
-    /// Looks at the cluster, unless that was done just now.
+    /// Scrapes the cluster, unless the last scrape is recent. Retries until `--timeout`.
     pub(super) async fn look(
         &mut self,
-        asked: &Invocation,
+        args: &Invocation,
         server: &ServerStatus,
     ) -> Result<(), Failure> {
         let is_fresh = |(at, took): (Instant, Duration)| {
-            at.elapsed() < FRESH.max(took.saturating_mul(FRESH_PER_LOOK))
+            at.elapsed() < SCRAPE_INTERVAL_MIN.max(took.saturating_mul(SCRAPE_INTERVAL_FACTOR))
         };
-        if self.looked.is_some_and(is_fresh) {
+        if self.last_scrape.is_some_and(is_fresh) {
             return Ok(());
         }
-        let deadline = Instant::now() + asked.timeout;
+        let deadline = Instant::now() + args.timeout;
         loop {
-            let began = Instant::now();
-            match self.scrape(asked, server).await {
+            let start = Instant::now();
+            match self.scrape(args, server).await {
                 Ok(()) => {
-                    self.looked = Some((Instant::now(), began.elapsed()));
+                    self.last_scrape = Some((Instant::now(), start.elapsed()));
                     return Ok(());
                 }
                 Err(failure) if Instant::now() + PAUSE >= deadline => return Err(failure),
@@ -66,36 +66,36 @@ impl Missing {
         }
     }
 
-    async fn scrape(&mut self, asked: &Invocation, server: &ServerStatus) -> Result<(), Failure> {
+    async fn scrape(&mut self, args: &Invocation, server: &ServerStatus) -> Result<(), Failure> {
         let path = format!("{}?consistency=linearizable", server.telemetry_path());
-        let mut opened = client::get(asked, &path, &[(ACCEPT, &TEXT.content_type())]).await?;
-        if !opened.response.status().is_success() {
-            return Err(opened.read().await.map_err(Failure::NoAnswer)?.to_failure());
+        let mut stream = client::get(args, &path, &[(ACCEPT, &TEXT.content_type())]).await?;
+        if !stream.response.status().is_success() {
+            return Err(stream.read().await.map_err(Failure::NoAnswer)?.to_failure());
         }
-        let shown = opened.endpoint.clone();
-        let mut begun = false;
-        // Families come one after the other, so the first line after theirs is the end.
-        let end = opened.has_line(|line| {
-            let Some((series, value)) = push_time(line) else { return begun };
-            begun = true;
-            // A group that has seen failures only has nothing that could be lost.
+        let url = stream.endpoint.clone();
+        let mut in_family = false;
+        // A family's samples are contiguous, so stop at the first line after the push times.
+        let end = stream.has_line(|line| {
+            let Some((series, value)) = push_time(line) else { return in_family };
+            in_family = true;
+            // A push time of 0 means only failed pushes: that group has no data to lose.
             if value != "0" {
                 self.series.remove(series);
             }
             false
         });
-        end.await.map_err(|why| Failure::NoAnswer(format!("{shown}: {why}")))?;
+        end.await.map_err(|why| Failure::NoAnswer(format!("{url}: {why}")))?;
         Ok(())
     }
 }
 
-/// The labels and the value of a line that shows when a group was pushed.
+/// Parses a `push_time_seconds` sample into its label set and value.
 pub(super) fn push_time(line: &[u8]) -> Option<(&str, &str)> {
     let sample = std::str::from_utf8(line).ok()?.strip_prefix(PUSH_TIME)?;
     sample.rsplit_once(' ').filter(|(series, _)| series.starts_with('{'))
 }
 
-/// The labels under which a scrape shows a group.
+/// The label set of a group's `push_time_seconds` series, as it appears in a scrape.
 pub(super) fn series_of(group: &Group) -> Arc<str> {
     let mut text = Vec::new();
     if let Some(times) = group.families().find(|family| family.name() == PUSH_TIME) {

@@ -1,4 +1,4 @@
-//! What is decided without a cluster, and what a group looks like on its way.
+//! Tests of the import steps that need no cluster: encoding groups and skipping them.
 
 use super::carrier::body_of;
 use super::missing::push_time;
@@ -24,7 +24,7 @@ fn pushed(key: &GroupingKey, families: Vec<MetricFamily>) -> Change {
     prepare_push(key.clone(), PushMode::Replace, families, &RULES)
 }
 
-fn after(change: Change) -> View {
+fn view_after(change: Change) -> View {
     let mut store = GroupStore::new([0; 16]);
     let mutations = vec![Mutation { id: RequestId([1; 16]), change }];
     let at = UnixNanos(1_700_000_000_000_000_000);
@@ -33,11 +33,11 @@ fn after(change: Change) -> View {
 }
 
 #[test]
-fn a_group_becomes_the_push_that_it_came_from() {
+fn an_encoded_group_equals_the_original_push() {
     let key = key(&[("job", "a/b"), ("zone", "")]);
     let parsed = parse_text(TEXT.as_bytes(), &ParseRules::UNLIMITED).unwrap();
     let change = pushed(&key, parsed);
-    let view = after(change.clone());
+    let view = view_after(change.clone());
     let body = body_of(view.group(&key).unwrap());
     let again = pushed(&key, parse_protobuf(&body, &ParseRules::UNLIMITED).unwrap());
     assert!(matches!(&again, Change::Push { families, .. } if families.len() == 5));
@@ -45,12 +45,12 @@ fn a_group_becomes_the_push_that_it_came_from() {
 }
 
 #[test]
-fn groups_are_told_apart_as_a_scrape_shows_them() {
+fn groups_are_identified_by_their_scraped_labels() {
     for (labels, series) in [
         (&[("job", "a")][..], r#"{instance="",job="a"}"#),
         (&[("job", "a } 1"), ("é.x", "\"\n")], r#"{instance="",job="a } 1","é.x"="\"\n"}"#),
     ] {
-        let view = after(pushed(&key(labels), Vec::new()));
+        let view = view_after(pushed(&key(labels), Vec::new()));
         assert_eq!(&*series_of(view.groups().next().unwrap()), series);
     }
     let line = br#"push_time_seconds{instance="",job="a } 1"} 1.7e+09"#;
@@ -61,16 +61,16 @@ fn groups_are_told_apart_as_a_scrape_shows_them() {
 }
 
 #[test]
-fn some_groups_need_no_push() {
-    let (plain, foreign) = (key(&[("job", "a")]), key(&[("job", "a"), ("x.y", "")]));
+fn some_groups_are_skipped_or_rejected_without_a_push() {
+    let (plain, utf8) = (key(&[("job", "a")]), key(&[("job", "a"), ("x.y", "")]));
     let failed = Change::FailedPush { key: plain.clone(), reason: String::new(), schedule: None };
-    let fate = |change, is_there, utf8_names| {
-        decided(after(change).groups().next().unwrap(), is_there, utf8_names)
+    let outcome = |change, exists, utf8_names| {
+        decided(view_after(change).groups().next().unwrap(), exists, utf8_names)
     };
-    let fine = |key: &GroupingKey| pushed(key, Vec::new());
-    assert_eq!(fate(fine(&plain), false, false), None);
-    assert_eq!(fate(fine(&foreign), false, true), None);
-    assert!(matches!(fate(fine(&foreign), false, false), Some(Fate::Refused(_))));
-    assert!(matches!(fate(fine(&plain), true, false), Some(Fate::Skipped(_))));
-    assert!(matches!(fate(failed, false, false), Some(Fate::Skipped(_))));
+    let valid = |key: &GroupingKey| pushed(key, Vec::new());
+    assert_eq!(outcome(valid(&plain), false, false), None);
+    assert_eq!(outcome(valid(&utf8), false, true), None);
+    assert!(matches!(outcome(valid(&utf8), false, false), Some(Fate::Refused(_))));
+    assert!(matches!(outcome(valid(&plain), true, false), Some(Fate::Skipped(_))));
+    assert!(matches!(outcome(failed, false, false), Some(Fate::Skipped(_))));
 }
