@@ -1,4 +1,4 @@
-//! What the command line asks for.
+//! Parses the command line.
 
 use std::path::PathBuf;
 
@@ -6,13 +6,13 @@ use crate::plans::{self, Plan};
 use crate::say;
 use crate::workload::Kind;
 
-/// What is to be done.
+/// A subcommand.
 pub(crate) enum Command {
-    /// Nothing of ours was named: the self tests, with whatever the test runner passes on.
+    /// No subcommand: runs the self-tests with the test runner's arguments.
     SelfTest(Vec<String>),
-    /// Cleans up after a process once that is gone.
+    /// Internal: cleans up after the process with this id exits.
     Guard(u32),
-    /// Alters packets in the namespace that it is started in.
+    /// Internal: alters packets in the current network namespace.
     Alter(String),
     List,
     Short {
@@ -22,18 +22,18 @@ pub(crate) enum Command {
         seed: Option<u64>,
         seconds: u64,
     },
-    /// A crash at each place of a first start.
+    /// Crashes the replicas at each failpoint of cluster bootstrap.
     FirstStarts {
         seed: Option<u64>,
     },
     Soak {
         seed: Option<u64>,
         hours: f64,
-        /// Of each run.
+        /// Duration of each run.
         seconds: u64,
     },
     Run(Choice),
-    /// Deliberate bugs: those named, or all.
+    /// Injects the named bugs, or all of them.
     Ledger {
         bugs: Vec<String>,
         seed: Option<u64>,
@@ -42,7 +42,7 @@ pub(crate) enum Command {
     Replay(PathBuf),
 }
 
-/// One run, by name.
+/// The arguments of `run`.
 pub(crate) struct Choice {
     pub(crate) plan: &'static Plan,
     pub(crate) kind: Kind,
@@ -51,23 +51,23 @@ pub(crate) struct Choice {
     pub(crate) replicas: usize,
 }
 
-/// Seconds of faults at most: each scrape is kept with all of its groups, and of both there are ever
-/// more, so memory and the time to judge grow with the square.
+/// Longest fault phase. The history keeps every scrape with all its groups, so memory and checking
+/// time grow quadratically.
 const SECONDS_MAX: u64 = 180;
 
 const USAGE: &str = "\
 usage: cargo test [--release] --test jepsen-like -- COMMAND
-  list                                  the nemeses and the workloads
+  list                                  lists nemeses and workloads
   short [--seed N]                      the most productive faults, at most 4 minutes
   run --nemesis NAME [--workload NAME] [--seed N] [--seconds N] [--replicas 3|5]
   each [--seed N] [--seconds N]         every nemesis on its own
-  first-starts [--seed N]               crashes at each place of a first start, with `trials`
+  first-starts [--seed N]               crashes at each bootstrap failpoint; needs `trials`
   soak --hours N [--seed N] [--seconds N]  overlapping faults, one seed after the other
-  ledger [--bug NAME]... [--seed N]     every deliberate bug, with the feature `trials`
-  check --history FILE-OR-FOLDER        judges what an earlier run has left
-  replay --schedule FILE                makes the same run again
---seconds is for the faults of one run, at most 180
-without a command: the tests of the checkers";
+  ledger [--bug NAME]... [--seed N]     injects every known bug; needs the feature `trials`
+  check --history FILE-OR-DIR           checks the artifacts of an earlier run
+  replay --schedule FILE                repeats the faults of an earlier run
+--seconds is the duration of a run's fault phase, at most 180
+without a command: runs the checkers' self-tests";
 
 const COMMANDS: [&str; 11] = [
     "guard",
@@ -122,7 +122,9 @@ impl Options {
         let mut pairs = Vec::new();
         let mut args = args.iter();
         while let Some(arg) = args.next() {
-            let name = arg.strip_prefix("--").ok_or_else(|| format!("{arg}?\n{USAGE}"))?;
+            let name = arg
+                .strip_prefix("--")
+                .ok_or_else(|| format!("unexpected argument {arg}\n{USAGE}"))?;
             let (name, value) = match name.split_once('=') {
                 Some((name, value)) => (name, value.to_owned()),
                 None => (name, args.next().ok_or_else(|| format!("{arg} needs a value"))?.clone()),
@@ -132,7 +134,7 @@ impl Options {
                 "schedule", "bug",
             ];
             if !known.contains(&name) {
-                return Err(format!("--{name}?\n{USAGE}"));
+                return Err(format!("unknown option --{name}\n{USAGE}"));
             }
             pairs.push((name.to_owned(), value));
         }
@@ -153,11 +155,11 @@ impl Options {
         value.map_err(|_| format!("--{name} needs a number"))
     }
 
-    /// How long the faults of a run come, within the limit.
-    fn seconds(&self, usual: u64) -> Result<u64, String> {
-        let wanted = self.number("seconds")?.unwrap_or(usual);
+    /// The duration of the fault phase, capped at `SECONDS_MAX`.
+    fn seconds(&self, default: u64) -> Result<u64, String> {
+        let wanted = self.number("seconds")?.unwrap_or(default);
         if wanted > SECONDS_MAX {
-            say(&format!("{wanted} s of one run would not fit in memory: it gets {SECONDS_MAX} s"));
+            say(&format!("a history of {wanted} s would not fit in memory: using {SECONDS_MAX} s"));
         }
         Ok(wanted.min(SECONDS_MAX))
     }
@@ -168,12 +170,14 @@ impl Options {
 
     fn choice(&self, seed: Option<u64>) -> Result<Choice, String> {
         let name = self.get("nemesis").ok_or_else(|| format!("--nemesis is missing\n{USAGE}"))?;
-        let plan = plans::named(name).ok_or_else(|| format!("no nemesis {name}: see `list`"))?;
+        let plan =
+            plans::named(name).ok_or_else(|| format!("unknown nemesis {name}: see `list`"))?;
         let workload = self.get("workload").unwrap_or("puts");
-        let kind = Kind::from_name(workload).ok_or_else(|| format!("no workload {workload}"))?;
+        let kind =
+            Kind::from_name(workload).ok_or_else(|| format!("unknown workload {workload}"))?;
         let replicas = self.number("replicas")?.unwrap_or(plan.replicas as u64);
         if ![3, 5].contains(&replicas) || replicas < plan.replicas as u64 {
-            return Err(format!("{name} cannot be had among {replicas} replicas"));
+            return Err(format!("{name} cannot run with {replicas} replicas"));
         }
         let seconds = self.seconds(30)?;
         let replicas = usize::try_from(replicas).unwrap();

@@ -1,4 +1,4 @@
-//! What a run leaves behind when it has failed.
+//! The files that a failed run leaves for inspection.
 
 use std::path::{Path, PathBuf};
 
@@ -10,34 +10,34 @@ use crate::schedule::Schedule;
 use crate::support::root;
 use crate::support::tools::copy_folder;
 
-/// Where the suite keeps what it needs while it runs, and what a failed run leaves.
+/// The directory for the suite's working files and artifacts.
 pub(crate) fn workshop() -> PathBuf {
     Path::new(env!("CARGO_TARGET_TMPDIR")).join("jepsen-like")
 }
 
-/// The folder of a run: new, and empty.
+/// Creates an empty artifact directory for a run.
 pub(crate) fn folder(schedule: &Schedule) -> PathBuf {
     let Schedule { nemesis, workload, seed, .. } = schedule;
     let stem = format!("{nemesis}-{workload}-{seed}");
-    let folders = workshop().join("runs");
+    let runs = workshop().join("runs");
     let names = (0..).map(|n| if n == 0 { stem.clone() } else { format!("{stem}-{n}") });
-    let mut free = names.map(|name| folders.join(name)).filter(|folder| !folder.exists());
-    let folder = free.next().unwrap();
-    std::fs::create_dir_all(&folder).unwrap();
-    folder
+    let mut free = names.map(|name| runs.join(name)).filter(|dir| !dir.exists());
+    let dir = free.next().unwrap();
+    std::fs::create_dir_all(&dir).unwrap();
+    dir
 }
 
-/// Keeps a copy of a replica's data.
-pub(crate) fn keep_data(data: &Path, name: &str, folder: &Path) {
-    let kept = folder.join("data");
+/// Copies a replica's data directory into the artifacts.
+pub(crate) fn keep_data(data: &Path, name: &str, dir: &Path) {
+    let kept = dir.join("data");
     if data.exists() && std::fs::create_dir_all(&kept).is_ok() {
-        let _said = copy_folder(data, &kept.join(name)).map_err(|why| say(&why));
+        let _logged = copy_folder(data, &kept.join(name)).map_err(|why| say(&why));
     }
 }
 
-/// The commands that look at it again.
-pub(crate) fn how_to_go_on(schedule: &Schedule, folder: &Path) -> String {
-    let folder = folder.strip_prefix(root()).unwrap_or(folder).display();
+/// The commands that recheck or replay a failed run.
+pub(crate) fn how_to_go_on(schedule: &Schedule, dir: &Path) -> String {
+    let dir = dir.strip_prefix(root()).unwrap_or(dir).display();
     let profile = if cfg!(debug_assertions) { "" } else { "--release " };
     let features = if places::KNOWN { "--features trials " } else { "" };
     let command = format!("cargo test {profile}{features}--test jepsen-like --");
@@ -45,9 +45,9 @@ pub(crate) fn how_to_go_on(schedule: &Schedule, folder: &Path) -> String {
         std::env::var(name).map_or_else(|_| String::new(), |value| format!("{name}={value} "))
     });
     format!(
-        "  kept: {folder} (seed {})\n  \
-         judge it again:       {command} check --history {folder}\n  \
-         do the same again:    {}{command} replay --schedule {folder}/schedule.json",
+        "  artifacts: {dir} (seed {})\n  \
+         recheck:   {command} check --history {dir}\n  \
+         replay:    {}{command} replay --schedule {dir}/schedule.json",
         schedule.seed,
         set.concat()
     )

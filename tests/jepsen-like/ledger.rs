@@ -1,8 +1,7 @@
-//! The suite against deliberate bugs: a suite that misses one proves nothing by finding nothing.
+//! Tests the suite itself by injecting known bugs into the product.
 //!
-//! Each bug has a scenario that gives it what it takes to bite. The scenario is run, with one seed
-//! after the other, until a checker notices or the time is up. Then the same scenarios are run
-//! without a bug, and must pass: else what was noticed was not the bug.
+//! Each bug has a scenario that triggers it, which runs with new seeds until a checker detects the bug
+//! or time runs out. As a control, the scenario must then pass without the bug.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -19,27 +18,27 @@ use crate::say;
 use crate::schedule::{Schedule, Step};
 use crate::workload::Kind;
 
-/// How long a bug may stay unnoticed.
+/// Time limit for detecting one bug.
 const TIME_LIMIT: Duration = Duration::from_mins(4);
 const SECONDS: u64 = 12;
-/// Operations a second where a bug bites only what is under way at one moment.
-const MANY: u32 = 200;
-/// Entries after which a snapshot is taken where the log must be purged faster than the state
-/// database is written, which spares a replica the snapshot.
-const FEW: u32 = 5;
+/// Operations per second for bugs that affect only in-flight requests.
+const HIGH_RATE: u32 = 200;
+/// Snapshot interval in entries, short enough that log compaction outruns the state database, which
+/// would otherwise make the snapshot unnecessary.
+const SHORT_SNAPSHOT_INTERVAL: u32 = 5;
 
-/// When which faults strike.
+/// The fault schedule of a scenario.
 #[derive(Clone, Copy)]
 enum Faults {
-    /// As the plan of this name has it.
+    /// Generated from the plan with this name.
     Plan(&'static str),
-    /// As laid down here.
+    /// Written by hand.
     Steps(fn(&mut Random) -> Vec<Step>),
 }
 
 struct Scenario {
     bug: &'static str,
-    /// The properties that it breaks: one of them has to notice, whoever else does.
+    /// The checkers whose property the bug violates; at least one of them must fail.
     breaks: &'static [&'static str],
     kind: Kind,
     seconds: u64,
@@ -48,12 +47,12 @@ struct Scenario {
     faults: Faults,
 }
 
-/// Reads that are older than what was acknowledged.
-const OLD_READS: &[&str] = &["order_by_index", "zones", "monotone_reads", "minority"];
-/// Entries that were acknowledged and are gone.
-const LOST: &[&str] = &["no_lost_push", "order_by_index", "zones"];
-/// Replicas that make different things of the same log.
-const DIFFERENT: &[&str] = &["same_bytes", "same_digest", "push_times"];
+/// The checkers that detect stale reads.
+const STALE_READS: &[&str] = &["order_by_index", "zones", "monotone_reads", "minority"];
+/// The checkers that detect lost acknowledged writes.
+const LOST_WRITES: &[&str] = &["no_lost_push", "order_by_index", "zones"];
+/// The checkers that detect replicas diverging on the same log.
+const DIVERGENCE: &[&str] = &["same_bytes", "same_digest", "push_times"];
 
 const fn scenario(
     bug: &'static str,
@@ -72,19 +71,19 @@ const fn scenario(
     }
 }
 
-/// What it takes for each bug to bite; `src/instrument/fault_injection.rs` says it in words.
+/// One scenario for each bug described in `src/instrument/fault_injection.rs`.
 const SCENARIOS: [Scenario; 14] = [
-    scenario("local-read", OLD_READS, Kind::Puts, Faults::Plan("isolate-any")),
+    scenario("local-read", STALE_READS, Kind::Puts, Faults::Plan("isolate-any")),
     Scenario {
         bug: "ack-before-fsync",
-        breaks: LOST,
+        breaks: LOST_WRITES,
         kind: Kind::Set,
         seconds: SECONDS,
-        ops_per_second: Some(MANY),
+        ops_per_second: Some(HIGH_RATE),
         snapshot_entries: None,
         faults: Faults::Steps(cut_while_syncing),
     },
-    scenario("bare-sled-flush", LOST, Kind::Set, Faults::Plan("power-cut-all")),
+    scenario("bare-sled-flush", LOST_WRITES, Kind::Set, Faults::Plan("power-cut-all")),
     scenario("vote-not-stored", &["raft_order"], Kind::Puts, Faults::Steps(restarted_candidates)),
     scenario(
         "no-dedupe",
@@ -92,10 +91,10 @@ const SCENARIOS: [Scenario; 14] = [
         Kind::Retries,
         Faults::Plan("kill-leader"),
     ),
-    scenario("apply-local-time", DIFFERENT, Kind::Puts, Faults::Plan("transfer")),
-    scenario("hash-order", DIFFERENT, Kind::Puts, Faults::Plan("transfer")),
-    scenario("snapshot-forgets", DIFFERENT, Kind::Inconsistent, Faults::Plan("wipe")),
-    scenario("lease-read", OLD_READS, Kind::Puts, Faults::Plan("pause-leader")),
+    scenario("apply-local-time", DIVERGENCE, Kind::Puts, Faults::Plan("transfer")),
+    scenario("hash-order", DIVERGENCE, Kind::Puts, Faults::Plan("transfer")),
+    scenario("snapshot-forgets", DIVERGENCE, Kind::Inconsistent, Faults::Plan("wipe")),
+    scenario("lease-read", STALE_READS, Kind::Puts, Faults::Plan("pause-leader")),
     scenario(
         "wiped-node-votes",
         &["no_lost_push", "order_by_index", "no_phantom", "same_digest"],
@@ -104,10 +103,10 @@ const SCENARIOS: [Scenario; 14] = [
     ),
     Scenario {
         bug: "fsync-error-ignored",
-        breaks: LOST,
+        breaks: LOST_WRITES,
         kind: Kind::Set,
         seconds: SECONDS,
-        ops_per_second: Some(MANY),
+        ops_per_second: Some(HIGH_RATE),
         snapshot_entries: None,
         faults: Faults::Steps(failing_then_cut),
     },
@@ -116,8 +115,8 @@ const SCENARIOS: [Scenario; 14] = [
         breaks: &["heals"],
         kind: Kind::Set,
         seconds: SECONDS,
-        ops_per_second: Some(MANY),
-        snapshot_entries: Some(FEW),
+        ops_per_second: Some(HIGH_RATE),
+        snapshot_entries: Some(SHORT_SNAPSHOT_INTERVAL),
         faults: Faults::Plan("power-cut-all"),
     },
     Scenario {
@@ -141,7 +140,7 @@ fn aim(whom: Whom) -> Aim {
     Aim { whom, draw: 0 }
 }
 
-/// The power fails everywhere while each fsync takes long, so that much is on its way to the disk.
+/// Cuts the power everywhere during slow fsyncs, while much data is not yet durable.
 fn cut_while_syncing(random: &mut Random) -> Vec<Step> {
     let mut steps = Vec::new();
     for start in [2500, 8000] {
@@ -153,7 +152,7 @@ fn cut_while_syncing(random: &mut Random) -> Vec<Step> {
     steps
 }
 
-/// Nobody hears anybody, so that all stand for election, and then all start again.
+/// Isolates all replicas so that they become candidates, then restarts them.
 fn restarted_candidates(random: &mut Random) -> Vec<Step> {
     let mut steps = Vec::new();
     for start in [2500, 7500] {
@@ -165,8 +164,8 @@ fn restarted_candidates(random: &mut Random) -> Vec<Step> {
     steps
 }
 
-/// One replica is away for some time; when it comes back, another one has lost its disk, and the
-/// third, which has everything, is away. The two must not go on without it.
+/// A lagging replica returns when a second has lost its disk and the only up-to-date one is down.
+/// The first two must not form a quorum.
 fn wiped_beside_a_laggard(_: &mut Random) -> Vec<Step> {
     vec![
         at(3000, 3200, Fault::Kill { aim: aim(Whom::Number(0)) }),
@@ -175,8 +174,8 @@ fn wiped_beside_a_laggard(_: &mut Random) -> Vec<Step> {
     ]
 }
 
-/// Disks fail, and a moment later the power does: whoever went on meanwhile has nothing on its disk.
-/// Who stopped at once is not there any more to be hit.
+/// Fails fsync, then cuts the power. A replica that ignored the error loses acknowledged data; one
+/// that exited at once does not.
 fn failing_then_cut(random: &mut Random) -> Vec<Step> {
     let cut = random.between(3250, 3450);
     vec![
@@ -185,7 +184,7 @@ fn failing_then_cut(random: &mut Random) -> Vec<Step> {
     ]
 }
 
-/// One disk is made a cluster of its own, though the others go on.
+/// Recovers one disk as a new cluster while the old cluster keeps running.
 fn recovered_beside_the_others(random: &mut Random) -> Vec<Step> {
     let on = vec![usize::try_from(random.below(3)).unwrap()];
     vec![
@@ -194,7 +193,7 @@ fn recovered_beside_the_others(random: &mut Random) -> Vec<Step> {
     ]
 }
 
-/// One replica is left, for long enough to say so.
+/// Kills a majority for long enough that the remaining replica must report the outage.
 fn without_a_quorum(_: &mut Random) -> Vec<Step> {
     vec![at(2500, 9000, Fault::Kill { aim: aim(Whom::Majority) })]
 }
@@ -205,7 +204,7 @@ impl Scenario {
             Faults::Plan(name) => (name, None),
             Faults::Steps(steps) => ("kill-any", Some(steps(&mut Random::new(seed)))),
         };
-        let plan = plans::named(name).ok_or_else(|| format!("no nemesis {name}"))?;
+        let plan = plans::named(name).ok_or_else(|| format!("unknown nemesis {name}"))?;
         let mut schedule = Schedule::new(plan, self.kind, seed, self.seconds, plan.replicas);
         if let Some(steps) = steps {
             schedule.nemesis = format!("for-{}", self.bug);
@@ -218,31 +217,31 @@ impl Scenario {
         Ok(schedule)
     }
 
-    /// Runs it until the bug is noticed or the time is up.
-    fn hunt(&self, random: &mut Random) -> Result<Row, String> {
-        let begun = Instant::now();
+    /// Runs the scenario until the bug is detected or time runs out.
+    fn detect(&self, random: &mut Random) -> Result<Row, String> {
+        let start = Instant::now();
         let mut row =
             Row { bug: self.bug, caught_by: BTreeSet::new(), runs: 0, took: Duration::ZERO };
-        while !self.is_broken(&row.caught_by) && begun.elapsed() < TIME_LIMIT {
+        while !self.is_detected(&row.caught_by) && start.elapsed() < TIME_LIMIT {
             let report = run::run(&self.schedule(random.next() >> 32, Some(self.bug))?);
             row.runs += 1;
-            row.took = begun.elapsed();
+            row.took = start.elapsed();
             row.caught_by = report.caught_by();
         }
-        if !self.is_broken(&row.caught_by) {
-            say(&format!("noticed by {:?}, and by none of {:?}", row.caught_by, self.breaks));
+        if !self.is_detected(&row.caught_by) {
+            say(&format!("detected by {:?}, but by none of {:?}", row.caught_by, self.breaks));
             row.caught_by.clear();
         }
         say(&row.line());
         Ok(row)
     }
 
-    /// Whether one of those has noticed whose property the bug breaks.
-    fn is_broken(&self, caught_by: &BTreeSet<String>) -> bool {
+    /// Whether one of the expected checkers detected the bug.
+    fn is_detected(&self, caught_by: &BTreeSet<String>) -> bool {
         self.breaks.iter().any(|property| caught_by.contains(*property))
     }
 
-    /// Runs it without the bug, as often as it took to find it; whether all was well.
+    /// Whether the scenario passes without the bug, in as many runs as detection took.
     fn is_clean(&self, runs: u32, random: &mut Random) -> Result<bool, String> {
         for _ in 0..runs.max(1) {
             if run::run(&self.schedule(random.next() >> 32, None)?).end() == End::Failed {
@@ -253,7 +252,7 @@ impl Scenario {
     }
 }
 
-/// What came of one bug.
+/// The result for one bug.
 struct Row {
     bug: &'static str,
     caught_by: BTreeSet<String>,
@@ -270,14 +269,14 @@ impl Row {
     }
 }
 
-/// The first of these that is no bug of the ledger, with those that are.
+/// An error message for the first name that is not a known bug.
 pub(crate) fn unknown(bugs: &[String]) -> Option<String> {
     let names = SCENARIOS.map(|scenario| scenario.bug);
-    let odd = bugs.iter().find(|bug| !names.contains(&bug.as_str()))?;
-    Some(format!("no bug {odd}; there are {}", names.join(", ")))
+    let name = bugs.iter().find(|bug| !names.contains(&bug.as_str()))?;
+    Some(format!("unknown bug {name}; choose from {}", names.join(", ")))
 }
 
-/// Hunts every bug, or those named; whether all were caught and the controls are clean.
+/// Injects the named bugs, or all. Returns whether all were detected and the control runs passed.
 pub(crate) fn keep(only: &[String], seed: Option<u64>) -> bool {
     if !places::KNOWN {
         say(&format!("the ledger needs {}", places::FEATURE));
@@ -293,31 +292,33 @@ pub(crate) fn keep(only: &[String], seed: Option<u64>) -> bool {
     say(&format!("seed {seed}"));
     let mut random = Random::new(seed);
     let mut rows = Vec::new();
-    let mut unclean = Vec::new();
+    let mut problems = Vec::new();
     for scenario in &scenarios {
         say(&format!("--- {}", scenario.bug));
-        match scenario.hunt(&mut random) {
+        match scenario.detect(&mut random) {
             Ok(row) => rows.push(row),
-            Err(why) => unclean.push(format!("{}: {why}", scenario.bug)),
+            Err(why) => problems.push(format!("{}: {why}", scenario.bug)),
         }
     }
     for scenario in scenarios {
-        say(&format!("--- control: the scenario of {} without it", scenario.bug));
+        say(&format!("--- control: the scenario of {} without the bug", scenario.bug));
         let runs = rows.iter().find(|row| row.bug == scenario.bug).map_or(1, |row| row.runs);
         match scenario.is_clean(runs, &mut random) {
             Ok(true) => {}
-            Ok(false) => unclean.push(format!("the scenario of {} fails without it", scenario.bug)),
-            Err(why) => unclean.push(format!("{}: {why}", scenario.bug)),
+            Ok(false) => {
+                problems.push(format!("the scenario of {} fails without the bug", scenario.bug))
+            }
+            Err(why) => problems.push(format!("{}: {why}", scenario.bug)),
         }
     }
     say(&format!("{:<22} {:>6} {:>5}  caught by", "bug", "s", "runs"));
     for row in &rows {
         say(&row.line());
     }
-    for text in &unclean {
+    for text in &problems {
         say(&format!("FAILED: {text}"));
     }
     let missed = rows.iter().filter(|row| row.caught_by.is_empty()).count();
-    say(&format!("{} caught, {missed} missed, {} problems", rows.len() - missed, unclean.len()));
-    missed == 0 && unclean.is_empty()
+    say(&format!("{} caught, {missed} missed, {} problems", rows.len() - missed, problems.len()));
+    missed == 0 && problems.is_empty()
 }

@@ -1,9 +1,9 @@
-//! Tries to break quorumgate as Jepsen would: see README.md in this folder.
+//! Jepsen-style fault injection tests of the real binary; see README.md in this directory.
 
 #![expect(
     clippy::unwrap_used,
     clippy::indexing_slicing,
-    reason = "a harness that cannot go on stops, and its guard cleans up"
+    reason = "the harness may panic, and its guard cleans up"
 )]
 
 mod args;
@@ -39,7 +39,7 @@ use place::{alter, sweep};
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
     let good = match Command::parse(&args) {
-        Ok(command) => obey(command),
+        Ok(command) => execute(command),
         Err(why) => {
             say(&why);
             return ExitCode::from(2);
@@ -48,13 +48,13 @@ fn main() -> ExitCode {
     if good { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Speaks to whoever runs the suite.
+/// Prints a line of the report.
 fn say(line: &str) {
-    // Nobody may be listening any more; that is no reason to fail.
+    // A closed stdout must not fail the run.
     drop(writeln!(std::io::stdout(), "{line}"));
 }
 
-fn obey(command: Command) -> bool {
+fn execute(command: Command) -> bool {
     match command {
         Command::SelfTest(args) => selftest::run(&args),
         Command::Guard(pid) => {

@@ -1,12 +1,12 @@
-//! The places in the code at which a binary with the feature `trials` can be made to crash.
+//! The failpoints at which a binary with the feature `trials` can be made to crash.
 
-/// Whether this binary has them.
+/// Whether the binary has failpoints.
 pub(crate) const KNOWN: bool = cfg!(feature = "trials");
 
-/// What a machine lacks that has a binary without them.
+/// The missing prerequisite to report if the binary has no failpoints.
 pub(crate) const FEATURE: &str = "a binary with the feature `trials`";
 
-/// A place, and whether only a replica with an empty disk comes there.
+/// Each failpoint, and whether only a replica with an empty disk reaches it.
 pub(crate) const ALL: &[(&str, bool)] = &[
     ("snapshot-build", false),
     ("log-fsync-before", false),
@@ -31,7 +31,7 @@ pub(crate) const ALL: &[(&str, bool)] = &[
     ("identity-write-after", true),
 ];
 
-/// Places to which replicas come when they form their cluster.
+/// The failpoints that replicas reach during cluster bootstrap.
 pub(crate) const FIRST: &[&str] = &[
     "initialize-before",
     "initialize-after",

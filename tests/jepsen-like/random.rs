@@ -1,8 +1,8 @@
-//! Random numbers that depend on the seed only, whatever version of whatever crate is used.
+//! Random numbers that depend only on the seed, not on any crate's version.
 
 use std::io::Read as _;
 
-/// A seed that nobody chose.
+/// A seed from the operating system.
 pub(crate) fn fresh_seed() -> u64 {
     let mut bytes = [0; 4];
     let mut source = std::fs::File::open("/dev/urandom").unwrap();
@@ -19,7 +19,7 @@ impl Random {
         Random(seed)
     }
 
-    /// One of many generators that have a seed in common.
+    /// One of many independent generators for the same seed.
     pub(crate) fn stream(seed: u64, stream: u64) -> Random {
         let mut random = Random(seed ^ stream.wrapping_mul(0xd134_2543_de82_ef95));
         random.next();
@@ -34,38 +34,38 @@ impl Random {
         z ^ (z >> 31)
     }
 
-    /// Less than `limit`, which is not 0.
+    /// A number in `0..limit`, or 0 if `limit` is 0.
     pub(crate) fn below(&mut self, limit: u64) -> u64 {
         self.next() % limit.max(1)
     }
 
-    /// At least `from`, less than `to`.
+    /// A number in `from..to`.
     pub(crate) fn between(&mut self, from: u64, to: u64) -> u64 {
         from + self.below(to - from)
     }
 
-    pub(crate) fn pick<'a, T>(&mut self, of: &'a [T]) -> &'a T {
-        &of[usize::try_from(self.below(of.len() as u64)).unwrap()]
+    pub(crate) fn pick<'a, T>(&mut self, items: &'a [T]) -> &'a T {
+        &items[usize::try_from(self.below(items.len() as u64)).unwrap()]
     }
 
-    pub(crate) fn shuffle<T>(&mut self, of: &mut [T]) {
-        for at in (1..of.len()).rev() {
-            of.swap(at, usize::try_from(self.below(at as u64 + 1)).unwrap());
+    pub(crate) fn shuffle<T>(&mut self, items: &mut [T]) {
+        for at in (1..items.len()).rev() {
+            items.swap(at, usize::try_from(self.below(at as u64 + 1)).unwrap());
         }
     }
 
-    /// True so many times in a hundred.
+    /// True with a probability of `times` in 100.
     pub(crate) fn percent(&mut self, times: u64) -> bool {
         self.below(100) < times
     }
 
-    /// True so many times in a thousand.
+    /// True with a probability of `times` in 1000.
     pub(crate) fn per_mille(&mut self, times: u64) -> bool {
         self.below(1000) < times
     }
 
     /// A number between 0 and 1.
-    #[expect(clippy::cast_precision_loss, reason = "53 bits are what there is")]
+    #[expect(clippy::cast_precision_loss, reason = "53 bits fit an f64")]
     pub(crate) fn fraction(&mut self) -> f64 {
         (self.next() >> 11) as f64 / (1_u64 << 53) as f64
     }

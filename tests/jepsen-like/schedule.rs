@@ -1,4 +1,4 @@
-//! What happens when: made from a seed, stored as JSON, replayed from it.
+//! The fault schedule: generated from a seed, and stored as JSON for replay.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -19,7 +19,7 @@ pub(crate) struct Step {
     pub(crate) fault: Fault,
 }
 
-/// A whole run, but for chance in the replicas, the kernel and the clients' threads.
+/// Everything that determines a run, except the timing of replicas, kernel and client threads.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Schedule {
     pub(crate) nemesis: String,
@@ -30,19 +30,19 @@ pub(crate) struct Schedule {
     pub(crate) operations_per_second: u32,
     pub(crate) clients: u32,
     pub(crate) steps: Vec<Step>,
-    /// A deliberate mistake that all replicas make, which takes a binary with the feature `trials`.
+    /// The bug to inject into all replicas; needs a binary with the feature `trials`.
     #[serde(default)]
     pub(crate) bug: Option<String>,
-    /// Another number of entries after which a snapshot is taken.
+    /// Overrides the number of entries between snapshots.
     #[serde(default)]
     pub(crate) snapshot_entries: Option<u32>,
 }
 
-/// Before the first fault: what is pushed until then must survive all of them.
+/// The time before the first fault, so that some pushes must survive all faults.
 const CALM_MS: u64 = 2500;
 
 impl Schedule {
-    /// The schedule of a plan.
+    /// Generates the schedule of a plan.
     pub(crate) fn new(
         plan: &Plan,
         kind: Kind,
@@ -50,7 +50,7 @@ impl Schedule {
         seconds: u64,
         replicas: usize,
     ) -> Schedule {
-        // Runs of other plans with the same seed have nothing in common.
+        // Mix in the plan's name, so that plans with the same seed are independent.
         let name =
             plan.name.bytes().fold(0_u64, |sum, byte| sum.wrapping_mul(131) + u64::from(byte));
         let mut random = Random::new(seed ^ name);
@@ -83,7 +83,7 @@ impl Schedule {
         }
     }
 
-    /// The places in the code at which somebody is to crash.
+    /// The failpoints at which the schedule crashes a replica.
     pub(crate) fn places(&self) -> Vec<String> {
         let place = |step: &Step| match &step.fault {
             Fault::PowerCutAt { place, .. } => Some(place.clone()),
@@ -102,7 +102,7 @@ impl Schedule {
         serde_json::from_slice(&text).map_err(|err| format!("{}: {err}", path.display()))
     }
 
-    /// The steps, one a line.
+    /// Prints the schedule, one step per line.
     pub(crate) fn print(&self) {
         let Schedule { nemesis, workload, seed, seconds, replicas, .. } = self;
         say(&format!(

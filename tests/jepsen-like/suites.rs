@@ -1,4 +1,4 @@
-//! Which runs are made: one, a few that find much in little time, every nemesis, or hours of them.
+//! The suites: a single run, the short CI suite, every nemesis, or a soak test.
 
 use std::time::{Duration, Instant};
 
@@ -13,16 +13,15 @@ use crate::say;
 use crate::schedule::Schedule;
 use crate::workload::Kind;
 
-/// What a change must pass: nemesis, workload, seconds of faults.
+/// The runs of the short suite: nemesis, workload, and seconds of faults.
 const SHORT: [(&str, Kind, u64); 4] = [
     ("pause-leader", Kind::Reads, 24),
     ("isolate-leader", Kind::Expiry, 26),
     ("power-cut-all", Kind::Set, 24),
     ("rolling-wipe", Kind::Retries, 28),
 ];
-/// The seed chooses one of these: pairs that have found mistakes of the server, and such as are unlike
-/// all others.
-const IN_TURN: [(&str, Kind, u64); 8] = [
+/// The seed adds one of these to the short suite. They have found bugs, or are unlike the others.
+const ROTATING: [(&str, Kind, u64); 8] = [
     ("kill-leader", Kind::Mix, 26),
     ("kill-any", Kind::Large, 22),
     ("halves", Kind::Reads, 24),
@@ -33,7 +32,7 @@ const IN_TURN: [(&str, Kind, u64); 8] = [
     ("read-error", Kind::Set, 24),
 ];
 const SHORT_SECONDS: u64 = 240;
-/// How long the load lasts after a first start.
+/// The duration of the workload after a bootstrap crash.
 const FIRST_SECONDS: u64 = 5;
 
 pub(crate) fn make(command: Command) -> bool {
@@ -86,26 +85,26 @@ fn short(seed: Option<u64>) -> bool {
     let seed = seed_or_fresh(seed);
     let start = Instant::now();
     let mut reports = Vec::new();
-    let turn = usize::try_from(seed % IN_TURN.len() as u64).unwrap();
-    for (name, kind, seconds) in [IN_TURN[turn]].into_iter().chain(SHORT) {
+    let turn = usize::try_from(seed % ROTATING.len() as u64).unwrap();
+    for (name, kind, seconds) in [ROTATING[turn]].into_iter().chain(SHORT) {
         let plan = plans::named(name).unwrap();
         reports.push(one_of_many(plan, kind, seed, seconds));
     }
-    // How long it takes is the machine's business: it is said, and fails nothing.
-    say(&format!("took {} s, {} s are meant", start.elapsed().as_secs(), SHORT_SECONDS));
+    // The duration depends on the machine, so exceeding the target is only reported.
+    say(&format!("took {} s, the target is {} s", start.elapsed().as_secs(), SHORT_SECONDS));
     summary(&reports)
 }
 
 fn each(seed: Option<u64>, seconds: u64) -> bool {
     let seed = seed_or_fresh(seed);
     let kinds: Vec<Kind> = Kind::all().collect();
-    // Another workload for each nemesis, and other pairs for another seed.
+    // Rotate the workloads, so that each seed pairs them differently with the nemeses.
     let shift = usize::try_from(seed % kinds.len() as u64).unwrap();
     let pairs = plans::all().into_iter().enumerate();
     let reports: Vec<Report> = pairs
         .map(|(number, plan)| {
             let kind = kinds[(number + shift) % kinds.len()];
-            // Every third one among five, and another third for the next seed.
+            // A third of the runs, chosen by the seed, use five replicas.
             let many = (number as u64 + seed).is_multiple_of(3);
             let replicas = if many { 5 } else { plan.replicas };
             run::run(&Schedule::new(plan, kind, seed, seconds, replicas))
@@ -114,7 +113,7 @@ fn each(seed: Option<u64>, seconds: u64) -> bool {
     summary(&reports)
 }
 
-/// One run for each place at which replicas can crash while they form their cluster.
+/// One run for each bootstrap failpoint.
 fn first_starts(seed: Option<u64>) -> bool {
     let seed = seed_or_fresh(seed);
     let plan = plans::named("crash-first-start").unwrap();
@@ -140,7 +139,7 @@ fn soak(seed: Option<u64>, hours: f64, seconds: u64) -> bool {
     let (mut ends, mut good) = (Vec::new(), false);
     while Instant::now() < end {
         let seed = random.next() >> 32;
-        // One run of three is of a single nemesis: what overlaps hides as much as it shows.
+        // Every third run uses a single nemesis, because overlapping faults can mask bugs.
         let plan = if ends.len() % 3 == 2 { *random.pick(&plans::all()) } else { chaos };
         let kind = *random.pick(&kinds);
         let replicas = if random.percent(30) { 5 } else { plan.replicas };
@@ -150,7 +149,7 @@ fn soak(seed: Option<u64>, hours: f64, seconds: u64) -> bool {
     good
 }
 
-/// Prints the table; whether all is good.
+/// Prints the table of runs. Returns whether the suite passed.
 fn summary(reports: &[Report]) -> bool {
     if reports.len() > 1 {
         say(&Report::heading());
@@ -161,11 +160,11 @@ fn summary(reports: &[Report]) -> bool {
     tally(&reports.iter().map(Report::end).collect::<Vec<_>>())
 }
 
-/// Says how many runs ended in which way; whether all is good.
+/// Prints the number of runs by result. Returns whether the suite passed.
 fn tally(ends: &[End]) -> bool {
     let count = |end: End| ends.iter().filter(|one| **one == end).count();
     let (passed, failed, skipped) = (count(End::Passed), count(End::Failed), count(End::Skipped));
     say(&format!("{passed} passed, {failed} failed, {skipped} skipped"));
-    // A run that is skipped proves nothing.
+    // A skipped run proves nothing.
     failed == 0 && passed > 0
 }

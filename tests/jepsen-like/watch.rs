@@ -1,4 +1,4 @@
-//! Asks every replica again and again how it sees the cluster, and reads its signs of health.
+//! Polls every replica's cluster status and health signals.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -13,16 +13,16 @@ use crate::replica::status::{self, Status};
 use crate::world::{Life, World};
 
 const PERIOD: Duration = Duration::from_millis(100);
-/// Signs are read less often: all metrics are among them.
-const SIGNS_PERIOD: Duration = Duration::from_millis(250);
+/// Health signals are polled less often, because that fetches all self-metrics.
+const HEALTH_PERIOD: Duration = Duration::from_millis(250);
 
 pub(crate) struct Watch {
     stop: Arc<AtomicBool>,
-    seen: Arc<Mutex<Seen>>,
+    samples: Arc<Mutex<Seen>>,
     threads: Vec<JoinHandle<()>>,
 }
 
-/// All that replicas said, each in order of time.
+/// All samples, in chronological order.
 #[derive(Default)]
 pub(crate) struct Seen {
     pub(crate) sightings: Vec<Sighting>,
@@ -36,13 +36,13 @@ struct Watcher {
     web: SocketAddr,
     lives: Arc<Vec<Life>>,
     epoch: Instant,
-    /// Whether it asks who is ready as well.
+    /// Whether to sample readiness too.
     operated: bool,
 }
 
 impl Watch {
     pub(crate) fn start(world: &World) -> Watch {
-        let (stop, seen) = (Arc::<AtomicBool>::default(), Arc::<Mutex<Seen>>::default());
+        let (stop, samples) = (Arc::<AtomicBool>::default(), Arc::<Mutex<Seen>>::default());
         let threads = (0..world.count()).flat_map(|number| {
             let watcher = Watcher {
                 number,
@@ -52,48 +52,47 @@ impl Watch {
                 epoch: world.epoch,
                 operated: world.operated,
             };
-            let (stop, seen) = (Arc::clone(&stop), Arc::clone(&seen));
-            let (reader, until, read) = (watcher.clone(), Arc::clone(&stop), Arc::clone(&seen));
+            let (stop, samples) = (Arc::clone(&stop), Arc::clone(&samples));
+            let (reader, until, read) = (watcher.clone(), Arc::clone(&stop), Arc::clone(&samples));
             [
-                std::thread::spawn(move || watcher.watch(&stop, &seen)),
-                std::thread::spawn(move || reader.read_signs(&until, &read)),
+                std::thread::spawn(move || watcher.watch(&stop, &samples)),
+                std::thread::spawn(move || reader.poll_health(&until, &read)),
             ]
         });
         let threads = threads.collect();
-        Watch { stop, seen, threads }
+        Watch { stop, samples, threads }
     }
 
-    /// Ends it; what was seen.
+    /// Stops polling and returns the samples.
     pub(crate) fn stop(mut self) -> Seen {
         self.stop.store(true, Ordering::Relaxed);
         for thread in std::mem::take(&mut self.threads) {
             thread.join().unwrap();
         }
-        let mut seen = std::mem::take(&mut *self.seen.lock().unwrap());
-        seen.sightings.sort_by_key(|sighting| sighting.at);
-        seen.signs.sort_by_key(|sign| sign.asked);
-        seen
+        let mut samples = std::mem::take(&mut *self.samples.lock().unwrap());
+        samples.sightings.sort_by_key(|sample| sample.at);
+        samples.signs.sort_by_key(|sample| sample.asked);
+        samples
     }
 }
 
 impl Drop for Watch {
-    /// A run that panics leaves nobody behind who goes on asking.
+    /// Stops the threads if the run panics.
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
     }
 }
 
 impl Watcher {
-    fn watch(&self, stop: &AtomicBool, seen: &Mutex<Seen>) {
+    fn watch(&self, stop: &AtomicBool, samples: &Mutex<Seen>) {
         while !stop.load(Ordering::Relaxed) {
             let life = &self.lives[self.number];
             let (disk, start) = life.read();
             if let Ok(status) = Status::of(self.web) {
                 let ready = self.operated && status::ready(self.web).is_ok();
-                // An answer from the time of a change may be about either side of it, and one that
-                // has no term yet says nothing.
+                // Discard a response that raced with a restart or disk change, or that has no term yet.
                 if (disk, start) == life.read() && status.term > 0 {
-                    seen.lock().unwrap().sightings.push(Sighting {
+                    samples.lock().unwrap().sightings.push(Sighting {
                         at: nanos(self.epoch.elapsed()),
                         replica: self.name.clone(),
                         disk,
@@ -116,7 +115,7 @@ impl Watcher {
         }
     }
 
-    fn read_signs(&self, stop: &AtomicBool, seen: &Mutex<Seen>) {
+    fn poll_health(&self, stop: &AtomicBool, samples: &Mutex<Seen>) {
         while !stop.load(Ordering::Relaxed) {
             for board in signs::BOARDS {
                 let (_, start) = self.lives[self.number].read();
@@ -124,19 +123,19 @@ impl Watcher {
                 let Some((light, reasons)) = signs::read(self.web, board) else { continue };
                 let told = nanos(self.epoch.elapsed());
                 let replica = self.name.clone();
-                let sign = Sign { replica, start, board, asked, told, light, reasons };
-                seen.lock().unwrap().signs.push(sign);
+                let sample = Sign { replica, start, board, asked, told, light, reasons };
+                samples.lock().unwrap().signs.push(sample);
             }
-            std::thread::sleep(SIGNS_PERIOD);
+            std::thread::sleep(HEALTH_PERIOD);
         }
     }
 }
 
-/// How often another replica came to lead, or the same one in a later term.
-pub(crate) fn leader_changes(seen: &[Sighting]) -> u64 {
-    let led = seen.iter().filter(|sighting| !sighting.leader.is_empty());
+/// The number of leader changes, including reelections in a later term.
+pub(crate) fn leader_changes(samples: &[Sighting]) -> u64 {
+    let led = samples.iter().filter(|sample| !sample.leader.is_empty());
     let leads: BTreeSet<(u64, &str)> =
-        led.map(|sighting| (sighting.term, sighting.leader.as_str())).collect();
+        led.map(|sample| (sample.term, sample.leader.as_str())).collect();
     (leads.len() as u64).saturating_sub(1)
 }
 

@@ -1,5 +1,4 @@
-//! Whoever asks for what makes sense gets it, or is told that the cluster cannot serve just now; no
-//! other answer is one that faults excuse.
+//! A valid request either succeeds or gets 503 or 507. No fault excuses any other response.
 
 use super::Finding;
 use super::case::Case;
@@ -7,22 +6,21 @@ use crate::history::{Op, Outcome};
 
 pub(super) const NAME: &str = "answers";
 
-/// No quorum or no room in time, and a disk that is nearly full.
+/// Unavailable or overloaded, and disk nearly full.
 const EXCUSED: [u16; 2] = [503, 507];
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
-    match case.history.ops.iter().find_map(wrong) {
+    match case.history.ops.iter().find_map(unexpected_response) {
         Some(text) => Finding::Fail(text),
         None => Finding::Pass,
     }
 }
 
-/// What a replica should not have said. A success is among it that could not be read, or that does
-/// not say where in the log it stands.
-fn wrong(op: &Op) -> Option<String> {
-    let (Outcome::Rejected(refusal) | Outcome::Unknown(refusal)) = &op.outcome else {
+/// Describes an unexpected response. That includes a 200 that is unparsable or has no log position.
+fn unexpected_response(op: &Op) -> Option<String> {
+    let (Outcome::Rejected(error) | Outcome::Unknown(error)) = &op.outcome else {
         return None;
     };
-    let status = refusal.status.filter(|status| !EXCUSED.contains(status))?;
-    Some(format!("{}: {status} {}", op.name(), refusal.detail))
+    let status = error.status.filter(|status| !EXCUSED.contains(status))?;
+    Some(format!("{}: {status} {}", op.name(), error.detail))
 }

@@ -1,4 +1,4 @@
-//! A history made ready for the checkers: changes by group, reads by index, writers by value.
+//! A history indexed for the checkers: writes by group, reads by log index, writers by value.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,32 +18,32 @@ impl<'a> Read<'a> {
         self.picture.groups.get(group)
     }
 
-    /// What it says of a group, in the terms of the model.
+    /// The group's state in this scrape, as the model represents it.
     pub(super) fn state(&self, group: &str) -> Option<&'a Cells> {
         self.shown(group).map(|shown| &shown.cells)
     }
 }
 
-/// What all checkers look at.
+/// The input of every checker.
 pub(super) struct Case<'a> {
     pub(super) history: &'a History,
     pub(super) evidence: &'a Evidence,
-    /// All requests for changes, in the order of their calls.
+    /// All write requests, in invocation order.
     pub(super) requests: Vec<Request<'a>>,
-    /// All scrapes that succeeded, by index, then by call.
+    /// All successful scrapes, by log index, then by invocation.
     pub(super) reads: Vec<Read<'a>>,
     by_group: BTreeMap<&'a Group, Vec<usize>>,
     wipes: Vec<usize>,
     writers: BTreeMap<u64, usize>,
-    sightings: BTreeMap<u64, Sighted>,
+    first_reads: BTreeMap<u64, Sighted>,
 }
 
-/// The first reads that showed a value.
+/// When a value was first read.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Sighted {
     /// The lowest index of a read that shows it.
     pub(super) index: u64,
-    /// The earliest return of one.
+    /// The earliest completion time of a read that shows it.
     pub(super) returned: u64,
 }
 
@@ -68,18 +68,18 @@ impl<'a> Case<'a> {
             .filter_map(|op| op.read().map(|(stamp, picture)| Read { op, stamp, picture }))
             .collect();
         reads.sort_by_key(|read| (read.stamp.index, read.op.called, read.op.id));
-        let sightings = sightings(&reads);
-        Case { history, evidence, requests, reads, by_group, wipes, writers, sightings }
+        let first_reads = first_reads(&reads);
+        Case { history, evidence, requests, reads, by_group, wipes, writers, first_reads }
     }
 
-    /// When something that the request pushed was first seen.
+    /// When any value that the request pushed was first read.
     pub(super) fn sighted(&self, request: &Request<'_>) -> Option<Sighted> {
         let cells = request.op.action.cells()?;
-        let all = cells.values().filter_map(|cell| self.sightings.get(&cell.value).copied());
+        let all = cells.values().filter_map(|cell| self.first_reads.get(&cell.value).copied());
         all.reduce(Sighted::min)
     }
 
-    /// Says which operation on a group cannot be explained.
+    /// Describes an operation on a group that no order explains.
     pub(super) fn misfit(&self, group: &Group, id: u64) -> String {
         let op = self.history.ops.iter().find(|op| op.id == id);
         let shown = match op.and_then(Op::read) {
@@ -90,36 +90,36 @@ impl<'a> Case<'a> {
             None => String::new(),
         };
         let name = op.map(Op::name).unwrap_or_default();
-        format!("group {group}: no order of the changes explains {name}{shown}")
+        format!("group {group}: no order of the writes explains {name}{shown}")
     }
 
-    /// Whether a change that was acknowledged must be there in the end, unless another one hid it.
+    /// Whether an acknowledged write must survive to the end, unless another write replaces it.
     pub(super) fn keeps(&self, request: &Request<'_>) -> bool {
         let estate = self.evidence.estate.as_ref();
         estate.is_none_or(|estate| estate.keeps(request, &self.evidence.sightings))
     }
 
-    /// When a change had its effect at the latest. A request that was repeated may have had one in each
-    /// of several clusters.
+    /// The latest time at which a write can have taken effect. A retried request may have taken
+    /// effect once in each of several clusters.
     pub(super) fn done_by(&self, request: &Request<'_>) -> u64 {
         let founded = self.evidence.estate.as_ref().is_some_and(Estate::has_founded);
         if founded && request.attempts > 1 { u64::MAX } else { request.returned }
     }
 
-    /// Whether there was one cluster all the time, and all that it acknowledged is kept.
+    /// Whether there was only ever one cluster, and all its acknowledged writes must survive.
     pub(super) fn is_one_line(&self) -> bool {
         let Some(estate) = &self.evidence.estate else { return true };
         let mut changed = self.requests.iter().filter(|request| request.index().is_some());
         !estate.has_founded() && changed.all(|request| self.keeps(request))
     }
 
-    /// Every group that was changed or seen.
+    /// Every group that was written or read.
     pub(super) fn groups(&self) -> BTreeSet<&'a Group> {
         let seen = self.reads.iter().flat_map(|read| read.picture.groups.keys());
         self.by_group.keys().copied().chain(seen).collect()
     }
 
-    /// The requests that can have changed a group, in the order of their calls.
+    /// The requests that may have changed a group, in invocation order.
     pub(super) fn changes(&self, group: &Group) -> Vec<&Request<'a>> {
         let own = self.by_group.get(group).into_iter().flatten();
         let mut all: Vec<usize> = own.chain(&self.wipes).copied().collect();
@@ -133,12 +133,12 @@ impl<'a> Case<'a> {
         self.writers.get(&value).and_then(|at| self.requests.get(*at))
     }
 
-    /// The reads after the end, by the replica that gave them.
+    /// The final reads, made at each replica after the workload.
     pub(super) fn last_reads(&self) -> impl Iterator<Item = &Read<'a>> {
         self.reads.iter().filter(|read| read.op.last)
     }
 
-    /// A moment of the history as seconds since 1970, as the clients' clock has it.
+    /// Converts a history timestamp to Unix seconds on the clients' clock.
     #[expect(clippy::cast_precision_loss, reason = "microseconds are enough")]
     pub(super) fn wall(&self, ns: u64) -> f64 {
         (self.history.started.saturating_add(ns)) as f64 / 1e9
@@ -152,7 +152,7 @@ impl Sighted {
     }
 }
 
-fn sightings(reads: &[Read<'_>]) -> BTreeMap<u64, Sighted> {
+fn first_reads(reads: &[Read<'_>]) -> BTreeMap<u64, Sighted> {
     let mut all: BTreeMap<u64, Sighted> = BTreeMap::new();
     for read in reads {
         let new = Sighted { index: read.stamp.index, returned: read.op.returned };

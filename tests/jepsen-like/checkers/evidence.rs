@@ -1,4 +1,4 @@
-//! What the runner saw of the replicas themselves, beside what the clients saw.
+//! What the runner observed of the replicas, in addition to the clients' history.
 //!
 //! Times are nanoseconds since the epoch of the history.
 
@@ -11,58 +11,55 @@ use serde::{Deserialize, Serialize};
 use super::Estate;
 use crate::history::sweeps::Sweep;
 
-/// Everything that a verdict needs and the history does not have. What the runner does not know it
-/// leaves empty, and the property that needs it is skipped.
+/// The checkers' input besides the history. A checker is skipped if the field it needs is empty.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Evidence {
-    /// How many replicas there are.
+    /// The number of replicas.
     pub(crate) replicas: usize,
-    /// Asked of every replica after the faults were taken away and the load had stopped.
+    /// Read from every replica after the faults were healed and the workload had stopped.
     pub(crate) digests: Vec<Digest>,
-    /// From the moment the last fault began to end until every replica answered pushes and scrapes and
-    /// had the same leader, and then, without load, until all had applied the same; `None` if that did
-    /// not come to pass, or was not tried.
+    /// Time from the start of healing the last fault until all replicas served pushes and scrapes under
+    /// one leader and then, without load, reached one index. `None` if they did not, or it was not tried.
     pub(crate) healed_after: Option<u64>,
-    /// Who acknowledged a push and answered a scrape of the runner's own before that.
+    /// The replicas that served the runner's own push and scrape after healing.
     pub(crate) served: Vec<String>,
-    /// Whether healing was waited for.
+    /// Whether the runner waited for healing.
     pub(crate) heal_tried: bool,
     pub(crate) faults: Vec<Fault>,
-    /// Which replicas ran but could not reach a majority, from when this was in force until just
-    /// before it ended.
+    /// The periods in which a running replica could not reach a majority.
     pub(crate) cut_off: Vec<CutOff>,
-    /// What the replicas used before the faults and some time after.
+    /// Resource usage before the faults and after healing.
     pub(crate) resources: Vec<Resources>,
     pub(crate) leader_changes: u64,
     pub(crate) snapshots_installed: u64,
-    /// A replica without a quorum has to answer within this time: the larger of the timeouts of
-    /// reads and changes that it was started with. 0: not known.
+    /// The larger of the read and write timeouts, within which a replica without a quorum must
+    /// respond. 0 if unknown.
     pub(crate) deadline: u64,
-    /// How far the clock of a replica was moved from the clients' at most.
+    /// The largest offset of a replica's clock from the clients' clock.
     pub(crate) clock_skew: u64,
-    /// From here on all clocks were right again.
+    /// When the last clock offset was removed.
     #[serde(default)]
     pub(crate) clocks_right_from: u64,
-    /// What the replicas said of themselves while it ran.
+    /// The cluster status reported by the replicas during the run.
     pub(crate) sightings: Vec<Sighting>,
-    /// What their signs of health said meanwhile, in order of time for each replica.
+    /// The health signals read during the run, in chronological order for each replica.
     #[serde(default)]
     pub(crate) signs: Vec<Sign>,
-    /// What the clients beside the load did and saw.
+    /// The operations of the expiry and delete-by-selector clients.
     #[serde(default)]
     pub(crate) sweeps: Vec<Sweep>,
-    /// What a run of this kind must have had to prove anything.
+    /// The coverage that the run needs to be meaningful.
     pub(crate) due: Due,
-    /// Of a run in which an operator was at work.
+    /// Set in runs of the `operator` nemesis.
     #[serde(default)]
     pub(crate) estate: Option<Estate>,
-    /// What the runner had against the run, whatever the clients saw.
+    /// Failures that the runner found itself, independently of the history.
     #[serde(default)]
     pub(crate) problems: Vec<String>,
 }
 
 /// The digest of a replica's state.
-#[expect(clippy::struct_field_names, reason = "it is what the replica calls it")]
+#[expect(clippy::struct_field_names, reason = "named as in the cluster status")]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Digest {
     pub(crate) replica: String,
@@ -70,7 +67,7 @@ pub(crate) struct Digest {
     pub(crate) digest: String,
 }
 
-/// One fault, from when it was in force until just before it ended.
+/// A fault that took effect, from its injection until just before it was healed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Fault {
     pub(crate) name: String,
@@ -78,7 +75,7 @@ pub(crate) struct Fault {
     pub(crate) to: u64,
 }
 
-/// A replica that runs without a majority.
+/// A period in which a running replica cannot reach a majority.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct CutOff {
     pub(crate) replica: String,
@@ -86,7 +83,7 @@ pub(crate) struct CutOff {
     pub(crate) to: u64,
 }
 
-/// What one replica uses, before and after.
+/// A replica's resource usage before and after the faults.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Resources {
     pub(crate) replica: String,
@@ -94,7 +91,7 @@ pub(crate) struct Resources {
     pub(crate) after: Usage,
 }
 
-/// What a process uses.
+/// The resource usage of a process.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Usage {
     pub(crate) rss_bytes: u64,
@@ -103,87 +100,87 @@ pub(crate) struct Usage {
     pub(crate) log_bytes: u64,
 }
 
-/// What a replica said of itself at some time.
+/// The cluster status that a replica reported at one time.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Sighting {
     pub(crate) at: u64,
     pub(crate) replica: String,
-    /// Counts the disks that the replica was given: a wiped one begins anew.
+    /// How often its disk was replaced; Raft state starts over on a new disk.
     pub(crate) disk: u32,
-    /// Counts the starts of its process: what was applied before may have to be applied again.
+    /// How often its process was started; a new process may apply entries again.
     pub(crate) start: u32,
     pub(crate) term: u64,
     pub(crate) applied: u64,
     /// The leader that it follows in this term; empty if none.
     pub(crate) leader: String,
-    /// That leader's node id, in as many digits as any; empty if none.
+    /// The leader's node id, of fixed width so that ids compare as strings; empty if none.
     #[serde(default)]
     pub(crate) leader_id: String,
-    /// Of its state at `applied`; empty if it was not asked for.
+    /// The state digest at `applied`; empty if it was not requested.
     #[serde(default)]
     pub(crate) digest: String,
-    /// An earlier index, one that all replicas pass, and the digest there.
+    /// An earlier index at which all replicas record a digest, and that digest.
     #[serde(default)]
     pub(crate) checkpoint: Option<(u64, String)>,
     #[serde(default)]
     pub(crate) log: Option<LogIndexes>,
     #[serde(default)]
     pub(crate) cluster: String,
-    /// Its own node id, and how many voters there are, if it is one of them.
+    /// Its node id and the number of voters, if it is a voter.
     #[serde(default)]
     pub(crate) votes: Option<(String, usize)>,
-    /// Whether it takes requests, if that was asked.
+    /// Whether it is ready; only sampled in runs of the `operator` nemesis.
     #[serde(default)]
     pub(crate) ready: bool,
-    /// Which replicas it was told of, a bit for each.
+    /// Bit mask of the replicas in its `--cluster.join`.
     #[serde(default)]
     pub(crate) knows: u32,
 }
 
-/// Where a replica says how it is.
+/// An interface through which a replica reports its health.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Board {
-    /// `quorumgate_trouble` and `quorumgate_has_leader`, by which alerts go.
+    /// `quorumgate_trouble` and `quorumgate_has_leader`, which alerts use.
     Alert,
     /// What `ctl status` prints.
     Status,
-    /// `/-/ready`, by which load balancers go.
+    /// `/-/ready`, which load balancers use.
     Ready,
 }
 
-/// What somebody reads there.
+/// The health that a signal reports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Light {
     /// Pushes are accepted.
     Green,
-    /// Nobody leads, or not all is well, and no trouble says that nothing is accepted.
+    /// Leaderless or unhealthy, but without a critical health issue.
     Yellow,
-    /// Nothing is accepted; of `Ready`: requests had better go elsewhere.
+    /// No pushes are accepted. For `Ready`: requests should go to another replica.
     Red,
 }
 
-/// One look at one of them. Who does not answer gives no sign: that is one by itself.
+/// One reading of a health signal. A replica that does not respond yields no sample.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Sign {
     pub(crate) replica: String,
-    /// Counts the starts of its process.
+    /// How often its process was started.
     pub(crate) start: u32,
     pub(crate) board: Board,
     pub(crate) asked: u64,
     pub(crate) told: u64,
     pub(crate) light: Light,
-    /// The reasons of all troubles; of `Ready`, the checks that fail.
+    /// The reasons of all health issues; for `Ready`, the failing checks.
     pub(crate) reasons: Vec<String>,
 }
 
-/// How far the log of a replica has come.
+/// The positions of a replica's Raft log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LogIndexes {
-    /// Up to here nothing is kept.
+    /// The last index removed by log compaction.
     pub(crate) purged: u64,
-    /// What its newest snapshot stands for; 0: it has none.
+    /// The index of the newest snapshot; 0 if there is none.
     pub(crate) snapshot: u64,
     pub(crate) committed: u64,
     pub(crate) last: u64,
@@ -191,37 +188,37 @@ pub(crate) struct LogIndexes {
     pub(crate) vote_term: u64,
 }
 
-/// What a run must have had, at least or at most.
+/// The bounds that the `coverage` checker enforces.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Due {
-    /// Changes that were acknowledged.
+    /// Minimum number of acknowledged writes.
     pub(crate) acknowledged: u64,
-    /// For so long at most none was, while there was load; 0: that is not asked for.
+    /// Longest allowed time under load without an acknowledged write; 0 disables the check.
     #[serde(default)]
     pub(crate) standstill_max: u64,
-    /// Changes are acknowledged in the second half of each fault that lasts at least so long, since an
-    /// election may take the first; 0: that is not asked for.
+    /// A fault that lasts this long must see an acknowledged write in its second half (an election
+    /// may take the first); 0 disables the check.
     #[serde(default)]
     pub(crate) goes_on_after: u64,
-    /// The same for scrapes.
+    /// Like `goes_on_after`, for successful scrapes.
     #[serde(default)]
     pub(crate) scraped_after: u64,
-    /// Scrapes that succeeded under load.
+    /// Minimum number of successful scrapes under load.
     pub(crate) scrapes: u64,
-    /// Pushes that contradict themselves and are on record as failed.
+    /// Minimum number of inconsistent pushes that were recorded as failed.
     #[serde(default)]
     pub(crate) failed_pushes: u64,
     pub(crate) faults: u64,
     pub(crate) leader_changes: u64,
-    /// More changes of leader than this are too many.
+    /// Maximum number of leader changes.
     pub(crate) leader_changes_max: Option<u64>,
     pub(crate) snapshots_installed: u64,
-    /// Places in the code, at each of which some fault had somebody crash.
+    /// Failpoints at each of which a replica must have crashed.
     pub(crate) places: Vec<String>,
 }
 
 impl Evidence {
-    /// Writes it as JSON.
+    /// Writes the evidence as JSON.
     pub(crate) fn write(&self, path: &Path) -> io::Result<()> {
         Ok(serde_json::to_writer_pretty(BufWriter::new(File::create(path)?), self)?)
     }

@@ -1,4 +1,4 @@
-//! When the faults are gone, every replica takes pushes and scrapes again within ten seconds.
+//! Every replica serves pushes and scrapes again within 10 s after the faults end.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,13 +13,13 @@ const HEAL_MAX: Duration = Duration::from_secs(10);
 pub(super) fn check(case: &Case<'_>) -> Finding {
     let evidence = case.evidence;
     if !evidence.heal_tried {
-        return Finding::Skipped("healing was not waited for".to_owned());
+        return Finding::Skipped("the runner did not wait for healing".to_owned());
     }
     let Some(after) = evidence.healed_after.map(Duration::from_nanos) else {
         return Finding::Fail("the replicas did not heal".to_owned());
     };
     if after > HEAL_MAX {
-        return Finding::Fail(format!("it took {after:?}"));
+        return Finding::Fail(format!("healing took {after:?}"));
     }
     let served = evidence.served.iter().map(String::as_str).collect();
     let read = case.last_reads().map(|read| read.op.replica.as_str()).collect();
@@ -27,7 +27,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
         let (some, all) = (by.len(), evidence.replicas);
         (some < all).then(|| Finding::Fail(format!("only {some} of {all} replicas {what}")))
     };
-    lacks("took a push and a scrape after the faults", served)
-        .or_else(|| lacks("answered a scrape at the end", read))
+    lacks("served a push and a scrape after the faults", served)
+        .or_else(|| lacks("served the final read", read))
         .unwrap_or(Finding::Pass)
 }

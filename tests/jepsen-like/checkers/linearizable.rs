@@ -1,8 +1,8 @@
-//! Linearizability of single groups, whatever is done to them, by searching for an order: a black
-//! box check that trusts nothing that the replicas say of themselves.
+//! Checks the linearizability of each group by searching for an order. A black-box check: it ignores
+//! the log indexes that the replicas report.
 //!
-//! What overlaps is tried in every order, so the budget is limited, and spent means undecided.
-//! Groups that `zones` decides are left to it.
+//! Concurrent operations are tried in every order, so the search has a budget; exhausting it means
+//! undecided. Groups that `zones` can decide are skipped.
 
 use std::time::{Duration, Instant};
 
@@ -14,16 +14,16 @@ use crate::history::Group;
 
 pub(super) const NAME: &str = "linearizable";
 
-/// For all groups together.
+/// Time budget for all groups together.
 const TIME_MAX: Duration = Duration::from_mins(1);
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
-    let begun = Instant::now();
+    let start = Instant::now();
     let (mut checked, mut undecided) = (0, Vec::new());
     let groups: Vec<&Group> =
         case.groups().into_iter().filter(|g| !zones::is_register(&case.changes(g))).collect();
     for group in groups.iter().copied() {
-        if begun.elapsed() > TIME_MAX {
+        if start.elapsed() > TIME_MAX {
             undecided.push(group);
             continue;
         }
@@ -39,7 +39,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
             let count = undecided.len();
             Finding::Undecided(format!("{count} of {} groups, such as {first}", groups.len()))
         }
-        None if checked == 0 => Finding::Skipped("zones decide all groups".to_owned()),
+        None if checked == 0 => Finding::Skipped("`zones` decides all groups".to_owned()),
         None => Finding::Pass,
     }
 }
@@ -49,7 +49,7 @@ fn check_group(case: &Case<'_>, group: &Group) -> End {
     let families = model::families(&requests);
     let mut changes = Vec::with_capacity(requests.len());
     for request in requests {
-        let seen = case.sighted(request).map_or(NEVER, |sighted| sighted.returned);
+        let seen = case.sighted(request).map_or(NEVER, |first| first.returned);
         let to = request.returned.min(seen);
         if to == NEVER && model::leaves_no_trace(&request.op.action, &families) {
             continue;
@@ -57,14 +57,14 @@ fn check_group(case: &Case<'_>, group: &Group) -> End {
         let action = &request.op.action;
         changes.push(Change { id: request.op.id, from: request.called, to, action });
     }
-    // Before its first change a group must be absent, which is most of what is seen of it.
+    // Most reads precede the group's first write and show it absent; they constrain nothing.
     let first_call = changes.iter().map(|change| change.from).min().unwrap_or(NEVER);
-    let says_something =
+    let is_relevant =
         |read: &&Read<'_>| read.op.returned >= first_call || read.state(group).is_some();
-    let looks: Vec<Look<'_>> = case
+    let observations: Vec<Look<'_>> = case
         .reads
         .iter()
-        .filter(says_something)
+        .filter(is_relevant)
         .map(|read| Look {
             id: read.op.id,
             from: read.op.called,
@@ -73,5 +73,5 @@ fn check_group(case: &Case<'_>, group: &Group) -> End {
         })
         .collect();
     let mut budget = search::BUDGET;
-    search::search(&changes, &looks, &mut budget)
+    search::search(&changes, &observations, &mut budget)
 }

@@ -1,8 +1,7 @@
-//! Judges a history: one file per property.
+//! The checkers, one file per property.
 //!
-//! A checker is a pure function of what the clients saw and what the runner saw. It passes, fails
-//! with an example, cannot decide, or says why the run was not meant to show its property. Only a
-//! pass is a pass.
+//! A checker is a pure function of the history and the runner's evidence. It passes, fails with a
+//! counterexample, is undecided, or is skipped because the run does not exercise its property.
 
 mod answers;
 mod at_most_once;
@@ -43,7 +42,7 @@ pub(crate) use verdict::{Finding, Verdict};
 use crate::history::History;
 use case::Case;
 
-/// How the check of one group ended.
+/// The result of checking one group.
 enum Checked {
     Good,
     Bad(String),
@@ -52,7 +51,7 @@ enum Checked {
 
 type Checker = fn(&Case<'_>) -> Finding;
 
-/// All checkers, the ones that say most first.
+/// All checkers, the most informative first.
 const CHECKERS: [(&str, Checker); 21] = [
     (no_lost_push::NAME, no_lost_push::check),
     (one_truth::NAME, one_truth::check),
@@ -77,8 +76,8 @@ const CHECKERS: [(&str, Checker); 21] = [
     (coverage::NAME, coverage::check),
 ];
 
-/// What holds as well where an operator has made several clusters, or had pushes lost.
-const HOLD_ALWAYS: [&str; 7] = [
+/// The checkers that apply even if the operator may have created several clusters or lost pushes.
+const ALWAYS_APPLICABLE: [&str; 7] = [
     no_lost_push::NAME,
     one_truth::NAME,
     one_cluster::NAME,
@@ -88,15 +87,17 @@ const HOLD_ALWAYS: [&str; 7] = [
     coverage::NAME,
 ];
 
-/// Judges one run by every property.
+/// Runs every checker on one run.
 pub(crate) fn judge(history: &History, evidence: &Evidence) -> Vec<Verdict> {
     let case = Case::new(history, evidence);
-    let is_one_line = case.is_one_line();
+    let is_single_lineage = case.is_one_line();
     let result = |property: &str, check: &Checker| {
-        if is_one_line || HOLD_ALWAYS.contains(&property) {
+        if is_single_lineage || ALWAYS_APPLICABLE.contains(&property) {
             return check(&case);
         }
-        Finding::Skipped("the operator may have made several clusters, or lost pushes".to_owned())
+        Finding::Skipped(
+            "the operator may have created several clusters, or lost pushes".to_owned(),
+        )
     };
     let verdict = |(property, check): &(&'static str, Checker)| Verdict {
         property,

@@ -1,13 +1,13 @@
-//! What each change does to one group: the sequential specification.
+//! The sequential specification: what each write does to one group.
 
 use std::collections::BTreeSet;
 
 use crate::history::{Action, Cells, Family, Request};
 
-/// A group: `None` if it does not exist, without cells if nothing but failures was pushed.
+/// A group's state: `None` if it does not exist, empty if it only had failed pushes.
 pub(super) type State = Option<Cells>;
 
-/// The state after a change. A change of another group must not be asked about.
+/// The group's state after `action`, which must not target another group.
 pub(super) fn after(state: Option<&Cells>, action: &Action) -> State {
     match action {
         Action::Put { cells, .. } => Some(cells.clone()),
@@ -28,12 +28,12 @@ pub(super) fn families<'a>(requests: &[&'a Request<'_>]) -> BTreeSet<&'a Family>
     cells.flat_map(Cells::keys).collect()
 }
 
-/// Whether a change that nobody has seen can be left out of account: all it does is to set registers
-/// to values of its own, so if it happened, something hid it before anybody looked.
+/// Whether an indeterminate write that no read saw can be ignored: it only sets unique values, so if
+/// it happened, another write replaced them before any read.
 pub(super) fn leaves_no_trace(action: &Action, families: &BTreeSet<&Family>) -> bool {
     match action {
         Action::Post { .. } | Action::Scrape => true,
-        // Families that it does not name become absent, which can be seen.
+        // A PUT removes the families that it omits, which a read could see.
         Action::Put { cells, .. } => cells.len() == families.len(),
         Action::Delete { .. } | Action::Inconsistent { .. } | Action::Wipe => false,
     }

@@ -1,4 +1,4 @@
-//! A client never sees less than it has seen or done before, whichever replicas it asks.
+//! A client never reads an older state than it has read or written before, at any replica.
 
 use std::collections::BTreeMap;
 

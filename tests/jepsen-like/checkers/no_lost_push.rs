@@ -1,5 +1,5 @@
-//! No acknowledged push is lost: the reads after the end show it at every replica, unless something
-//! that did not surely come before it can have replaced or removed it. Trusts no headers.
+//! No acknowledged push is lost: every replica's final read shows it, unless a later or concurrent
+//! write may have replaced or removed it. Ignores the reported log indexes.
 
 use super::case::{Case, Read};
 use super::{Finding, model};
@@ -10,18 +10,18 @@ pub(super) const NAME: &str = "no_lost_push";
 pub(super) fn check(case: &Case<'_>) -> Finding {
     let reads: Vec<&Read<'_>> = case.last_reads().collect();
     if reads.is_empty() && case.evidence.estate.is_some() {
-        return Finding::Skipped("nobody is ready after the operator's work".to_owned());
+        return Finding::Skipped("no replica is ready after the operator's actions".to_owned());
     }
     if reads.is_empty() {
-        return Finding::Undecided("no replica was read after the end".to_owned());
+        return Finding::Undecided("there are no final reads".to_owned());
     }
     let mut lost = Lost::default();
     for group in case.groups() {
         let changes = case.changes(group);
         for family in model::families(&changes) {
-            let register = Register::of(case, &changes, family);
+            let register = Register::new(case, &changes, family);
             for read in &reads {
-                if let Some(text) = register.contradicts(case, group, family, read) {
+                if let Some(text) = register.violation(case, group, family, read) {
                     lost.add(text);
                 }
             }
@@ -52,16 +52,16 @@ impl Lost {
     }
 }
 
-/// What is known of one family of one group.
+/// The write history of one family of one group.
 struct Register<'a> {
-    /// Of the acknowledged changes to it, the one that was called last.
+    /// The acknowledged write that was invoked last.
     newest: Option<&'a Request<'a>>,
-    /// Until when something that removes it was under way at the latest.
+    /// The latest time at which a removal may have taken effect.
     removed: u64,
 }
 
 impl<'a> Register<'a> {
-    fn of(case: &Case<'_>, changes: &[&'a Request<'a>], family: &Family) -> Register<'a> {
+    fn new(case: &Case<'_>, changes: &[&'a Request<'a>], family: &Family) -> Register<'a> {
         let mut register = Register { newest: None, removed: 0 };
         for request in changes {
             let (sets, removes) = effect(request.action(), family);
@@ -77,8 +77,8 @@ impl<'a> Register<'a> {
         register
     }
 
-    /// Why the read cannot be what is left in the end.
-    fn contradicts(
+    /// Describes why the read is not a possible final state, if it is not.
+    fn violation(
         &self,
         case: &Case<'_>,
         group: &Group,
@@ -89,7 +89,7 @@ impl<'a> Register<'a> {
         let cell = read.state(group).and_then(|cells| cells.get(family));
         let (until, shows) = match cell {
             None => (self.removed, "nothing".to_owned()),
-            // A value that nobody pushed is another checker's find.
+            // `no_phantom` reports values that were never pushed.
             Some(cell) => {
                 let writer = case.writer(cell.value)?;
                 (case.done_by(writer), writer.op.name())
@@ -97,12 +97,12 @@ impl<'a> Register<'a> {
         };
         (until < newest.called).then(|| {
             let (at, kept) = (&read.op.replica, newest.op.name());
-            format!("{at} shows for {group} {family}: {shows}; but later: {kept}")
+            format!("{at} shows for {group} {family}: {shows}; lost write: {kept}")
         })
     }
 }
 
-/// Whether a change gives the family a value, and whether it takes the value away.
+/// Whether the action sets the family, and whether it removes the family.
 fn effect(action: &Action, family: &Family) -> (bool, bool) {
     match action {
         Action::Put { cells, .. } => (cells.contains_key(family), !cells.contains_key(family)),

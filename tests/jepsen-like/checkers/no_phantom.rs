@@ -1,6 +1,5 @@
-//! Nothing comes from nowhere: each value that is seen was pushed to this family of this group, as a
-//! whole, by one request that was called before and not surely refused. And one log index has one
-//! term, which never falls.
+//! Every value read was pushed to that family and group, in full, by a request that was invoked
+//! earlier and did not definitely fail. Also, each log index has one term, and terms never decrease.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +13,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
     for read in &case.reads {
         for (group, shown) in &read.picture.groups {
             for (family, cell) in &shown.cells {
-                if let Some(why) = fault(case, read, group, family, *cell) {
+                if let Some(why) = violation(case, read, group, family, *cell) {
                     let name = read.op.name();
                     return Finding::Fail(format!(
                         "{name} shows {group} {family}={}: {why}",
@@ -24,10 +23,10 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
             }
         }
     }
-    terms(case)
+    check_terms(case)
 }
 
-fn fault(
+fn violation(
     case: &Case<'_>,
     read: &Read<'_>,
     group: &Group,
@@ -37,7 +36,9 @@ fn fault(
     if cell.value == MIXED {
         return Some("its series have several values".to_owned());
     }
-    let Some(writer) = case.writer(cell.value) else { return Some("nobody pushed it".to_owned()) };
+    let Some(writer) = case.writer(cell.value) else {
+        return Some("no client pushed it".to_owned());
+    };
     let name = writer.op.name();
     let pushed = writer.action().cells().and_then(|cells| cells.get(family));
     if writer.action().group() != Some(group) || pushed.is_none() {
@@ -47,13 +48,13 @@ fn fault(
         return Some(format!("{} series are shown, not all of {name}", cell.series));
     }
     if !writer.possible() {
-        return Some(format!("it was refused: {name}"));
+        return Some(format!("its push was rejected: {name}"));
     }
     (read.op.returned < writer.called).then(|| format!("it was pushed later: {name}"))
 }
 
-/// The terms of changes, by index. A scrape's term is that of who led when it was read.
-fn terms(case: &Case<'_>) -> Finding {
+/// Checks the terms of writes by index. Scrapes are excluded: they report the current leader's term.
+fn check_terms(case: &Case<'_>) -> Finding {
     let changes = case.history.ops.iter().filter(|op| op.action != Action::Scrape);
     let mut by_index: BTreeMap<u64, (u64, String)> = BTreeMap::new();
     for op in changes {
@@ -62,7 +63,7 @@ fn terms(case: &Case<'_>) -> Finding {
         if known.0 != stamp.term {
             let (term, other) = known;
             return Finding::Fail(format!(
-                "index {} is of term {term} for {other}, of term {} for {}",
+                "index {} has term {term} for {other}, but term {} for {}",
                 stamp.index,
                 stamp.term,
                 op.name()
@@ -73,7 +74,7 @@ fn terms(case: &Case<'_>) -> Finding {
     for (index, (term, name)) in by_index {
         if term < highest {
             return Finding::Fail(format!(
-                "index {index} is of term {term} after one of term {highest}: {name}"
+                "index {index} has term {term}, after an index with term {highest}: {name}"
             ));
         }
         highest = term;

@@ -1,5 +1,5 @@
-//! No new cluster serves beside a live one whose replicas it knows, but for the time that it takes to
-//! notice. Two clusters that began apart both keep serving.
+//! Split-brain protection: a new cluster stops serving soon if it lists, and is listed by, replicas
+//! of a live cluster. Two clusters that started out of each other's reach both keep serving.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,29 +9,29 @@ use super::{Finding, Sighting};
 
 pub(super) const NAME: &str = "one_cluster";
 
-/// How long two clusters may go on side by side, and how long a machine with much to do may take more.
+/// How long two clusters may serve side by side, including a margin for a busy machine.
 const NOTICED_WITHIN: u64 = 12_000_000_000;
-/// Who has not been seen for longer may have ended.
+/// A replica without a sample for this long may have exited.
 const FRESH: u64 = 2_000_000_000;
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
     let Some(estate) = &case.evidence.estate else {
-        return Finding::Skipped("no operator was at work".to_owned());
+        return Finding::Skipped("not a run of the `operator` nemesis".to_owned());
     };
-    // In the order in which the others know them.
+    // The replica's bit in the `knows` mask.
     let number = |replica: &str| replica.strip_prefix('g')?.parse::<u32>().ok()?.checked_sub(1);
     let mut last: BTreeMap<u32, &Sighting> = BTreeMap::new();
     let mut since: BTreeMap<(u32, u32), u64> = BTreeMap::new();
-    let mut begun: BTreeSet<&str> = BTreeSet::new();
-    for now in case.evidence.sightings.iter().filter(|seen| seen.at < estate.put_right) {
+    let mut clusters: BTreeSet<&str> = BTreeSet::new();
+    for now in case.evidence.sightings.iter().filter(|sample| sample.at < estate.put_right) {
         let Some(me) = number(&now.replica) else { continue };
         last.insert(me, now);
-        let is_new = now.ready && begun.insert(&now.cluster);
-        for (other, seen) in last.iter().filter(|(other, _)| **other != me) {
+        let is_new = now.ready && clusters.insert(&now.cluster);
+        for (other, sample) in last.iter().filter(|(other, _)| **other != me) {
             let pair = (me.min(*other), me.max(*other));
-            let know = now.knows >> other & seen.knows >> me & 1 == 1;
-            let fresh = now.at - seen.at < FRESH;
-            if !(know && fresh && now.ready && seen.ready && now.cluster != seen.cluster) {
+            let are_peers = now.knows >> other & sample.knows >> me & 1 == 1;
+            let fresh = now.at - sample.at < FRESH;
+            if !(are_peers && fresh && now.ready && sample.ready && now.cluster != sample.cluster) {
                 since.remove(&pair);
                 continue;
             }
@@ -43,7 +43,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
                 let [from, to] = [first, now.at].map(Duration::from_nanos);
                 return Finding::Fail(format!(
                     "from {from:.1?} to {to:.1?} {} was ready in cluster {}, and {} in {}",
-                    now.replica, now.cluster, seen.replica, seen.cluster
+                    now.replica, now.cluster, sample.replica, sample.cluster
                 ));
             }
         }

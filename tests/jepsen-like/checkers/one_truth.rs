@@ -1,6 +1,6 @@
-//! After an operator's work, when everybody runs with the flags that all have: the ready replicas of a
-//! cluster show the same, with every push that one of them takes, and pushes are taken if a majority of
-//! the disks of the last cluster is whole.
+//! After the operator has restored the correct flags, the ready replicas of a cluster serve the same
+//! data, including every push that one of them accepts. Pushes are accepted if a majority of the last
+//! cluster's disks is intact.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,51 +10,52 @@ use super::{Estate, Finding, Sighting, Stand};
 pub(super) const NAME: &str = "one_truth";
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
-    let Some(estate) = &case.evidence.estate else {
-        return Finding::Skipped("no operator was at work".to_owned());
+    let Some(operator_log) = &case.evidence.estate else {
+        return Finding::Skipped("not a run of the `operator` nemesis".to_owned());
     };
-    let ready: Vec<&Stand> = estate.stands.iter().filter(|stand| stand.ready).collect();
+    let ready: Vec<&Stand> = operator_log.stands.iter().filter(|state| state.ready).collect();
     for one in &ready {
         let is_elsewhere = |name: &&String| {
             ready.iter().any(|other| other.replica == **name && other.cluster != one.cluster)
         };
-        if let Some(taker) = one.lacks.iter().find(|name| !is_elsewhere(name)) {
+        if let Some(acceptor) = one.lacks.iter().find(|name| !is_elsewhere(name)) {
             let replica = &one.replica;
             return Finding::Fail(format!(
-                "{replica} is ready and lacks what was taken by {taker}"
+                "{replica} is ready but lacks the push accepted by {acceptor}"
             ));
         }
         let mut members = ready.iter().filter(|other| other.cluster == one.cluster);
         if let Some(other) = members.find(|other| other.bytes != one.bytes) {
             let (a, b) = (&one.replica, &other.replica);
-            return Finding::Fail(format!("{a} and {b} are ready, and show different things"));
+            return Finding::Fail(format!("{a} and {b} are ready but serve different data"));
         }
     }
-    if estate.stands.iter().any(|stand| stand.takes) {
+    if operator_log.stands.iter().any(|state| state.takes) {
         return Finding::Pass;
     }
-    match whole(estate, &case.evidence.sightings) {
-        Some((whole, voters)) if whole * 2 > voters => Finding::Fail(format!(
-            "nobody takes a push, though {whole} of {voters} disks of the last cluster are whole"
+    match count_intact(operator_log, &case.evidence.sightings) {
+        Some((intact, voters)) if intact * 2 > voters => Finding::Fail(format!(
+            "no replica accepts a push, though {intact} of {voters} disks of the last cluster are intact"
         )),
         _ => Finding::Pass,
     }
 }
 
-/// How many disks of the cluster that took requests last are as they were, and of how many.
-fn whole(estate: &Estate, sightings: &[Sighting]) -> Option<(usize, usize)> {
-    let last = sightings.iter().rfind(|seen| seen.ready && seen.votes.is_some())?;
-    let of_it = sightings.iter().filter(|seen| seen.cluster == last.cluster);
-    let newest: BTreeMap<&str, &Sighting> = of_it.map(|seen| (&*seen.replica, seen)).collect();
-    let is_whole = |seen: &&&Sighting| {
-        let mut stands = estate.stands.iter();
-        stands.any(|stand| stand.replica == seen.replica && stand.disk == seen.disk)
+/// The number of intact disks of the cluster that served last, and its number of voters.
+fn count_intact(operator_log: &Estate, samples: &[Sighting]) -> Option<(usize, usize)> {
+    let last = samples.iter().rfind(|sample| sample.ready && sample.votes.is_some())?;
+    let members = samples.iter().filter(|sample| sample.cluster == last.cluster);
+    let newest: BTreeMap<&str, &Sighting> =
+        members.map(|sample| (&*sample.replica, sample)).collect();
+    let is_intact = |sample: &&&Sighting| {
+        let mut stands = operator_log.stands.iter();
+        stands.any(|state| state.replica == sample.replica && state.disk == sample.disk)
     };
     // A disk and its copy are one voter.
     let nodes: BTreeSet<&str> = newest
         .values()
-        .filter(is_whole)
-        .filter_map(|seen| seen.votes.as_ref().map(|(node, _)| node.as_str()))
+        .filter(is_intact)
+        .filter_map(|sample| sample.votes.as_ref().map(|(node, _)| node.as_str()))
         .collect();
     Some((nodes.len(), last.votes.as_ref()?.1))
 }

@@ -1,12 +1,11 @@
-//! Strict serializability by index witness: the log indexes that the answers name are an order of
-//! all changes and whole scrapes that respects real time and explains everything that was seen.
+//! Strict serializability: the log indexes in the responses order all writes and full scrapes in a
+//! way that respects real time and explains every read.
 //!
-//! Accepting is a proof. Rejecting says that the order which the replicas themselves claim is wrong.
+//! A pass is a proof. A failure means that the order which the replicas report is wrong.
 //!
-//! A change that was repeated inside the cluster because an answer was lost is answered with the
-//! index of the repetition, though it took effect before. So a change may take effect anywhere
-//! between what was acknowledged before it was called and the index that it was answered with. The
-//! claimed index is tried first, which is all that is ever needed unless answers were lost.
+//! If the cluster retries a write internally after a lost response, the client gets the retry's index
+//! although the write took effect earlier. So a write may take effect anywhere between the highest
+//! index acknowledged before its invocation and its reported index. The reported index is tried first.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,13 +16,13 @@ use super::zones::{self, Use};
 use super::{Checked, Finding};
 use crate::history::{Action, Group, Op, Request};
 
-/// Changes of one group in one log entry whose orders are all tried.
+/// The most writes to one group in one log entry for which all orders are tried.
 const TIES_MAX: usize = 12;
 
 pub(super) const NAME: &str = "order_by_index";
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
-    let Known { floors, violation } = Known::of(case);
+    let Floors { floors, violation } = Floors::new(case);
     if let Some(text) = violation {
         return Finding::Fail(text);
     }
@@ -37,24 +36,26 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
             Checked::Good => {}
             Checked::Bad(text) => return Finding::Fail(text),
             Checked::OutOfBudget => {
-                undecided.get_or_insert_with(|| format!("group {group}: too much overlaps"));
+                undecided.get_or_insert_with(|| {
+                    format!("group {group}: too many concurrent operations")
+                });
             }
         }
     }
     undecided.map_or(Finding::Pass, Finding::Undecided)
 }
 
-/// What was acknowledged before each operation was called.
-struct Known {
-    /// By the id of an operation, the highest index known when it was called.
+/// The real-time lower bounds on the operations' log indexes.
+struct Floors {
+    /// By operation id, the highest index acknowledged before its invocation.
     floors: BTreeMap<u64, u64>,
     violation: Option<String>,
 }
 
-impl Known {
-    /// Goes through calls and returns in order of time: a change must get a higher index than all
-    /// that is known, a scrape may get the same.
-    fn of(case: &Case<'_>) -> Known {
+impl Floors {
+    /// Scans invocations and completions chronologically: a write must get a higher index than any
+    /// acknowledged so far, a scrape may get the same.
+    fn new(case: &Case<'_>) -> Floors {
         let ops = &case.history.ops;
         let mut calls: Vec<_> = ops.iter().collect();
         calls.sort_by_key(|op| op.called);
@@ -75,14 +76,14 @@ impl Known {
             let least = if op.action == Action::Scrape { known } else { known + 1 };
             if stamp.index < least && violation.is_none() {
                 let before = by.map(Op::name).unwrap_or_default();
-                violation = Some(format!("{} was called after {before} had returned", op.name()));
+                violation = Some(format!("{} was invoked after {before} had completed", op.name()));
             }
         }
-        Known { floors, violation }
+        Floors { floors, violation }
     }
 }
 
-/// A change and the indexes at which it can have taken effect.
+/// A write and the range of indexes at which it can have taken effect.
 #[derive(Clone, Copy)]
 struct Span<'a> {
     request: &'a Request<'a>,
@@ -101,12 +102,12 @@ fn spans<'a>(
     let mut spans = Vec::with_capacity(changes.len());
     for request in changes {
         let low = floors.get(&request.op.id).copied().unwrap_or_default() + 1;
-        let seen = case.sighted(request).map_or(NEVER, |sighted| sighted.index);
+        let seen = case.sighted(request).map_or(NEVER, |first| first.index);
         let high = request.index().unwrap_or(NEVER).min(seen);
         if high < low {
             let name = request.op.name();
             return Err(format!(
-                "{name} was seen at index {high}, but {} was known when it was called",
+                "{name} took effect by index {high}, but {} was acknowledged before its invocation",
                 low - 1
             ));
         }
@@ -122,7 +123,7 @@ fn check_group(case: &Case<'_>, group: &Group, spans: &[Span<'_>]) -> Checked {
     if replays(case, group, spans) {
         return Checked::Good;
     }
-    // Within one index: changes may begin to take effect, then must have, then it is looked at.
+    // The steps within one index: write ranges open, write ranges close, reads happen.
     let point = |index: u64, step: u64| index.saturating_mul(4).saturating_add(step);
     let requests: Vec<&Request<'_>> = spans.iter().map(|span| span.request).collect();
     if zones::is_register(&requests) {
@@ -153,7 +154,7 @@ fn check_group(case: &Case<'_>, group: &Group, spans: &[Span<'_>]) -> Checked {
             action: &span.request.op.action,
         })
         .collect();
-    let mut looks: Vec<Look<'_>> = case
+    let mut observations: Vec<Look<'_>> = case
         .reads
         .iter()
         .map(|read| Look {
@@ -163,17 +164,17 @@ fn check_group(case: &Case<'_>, group: &Group, spans: &[Span<'_>]) -> Checked {
             state: read.state(group),
         })
         .collect();
-    // Hundreds of scrapes may speak for one index.
-    looks.dedup_by(|one, other| one.from == other.from && one.state == other.state);
+    // Hundreds of scrapes may report the same index.
+    observations.dedup_by(|one, other| one.from == other.from && one.state == other.state);
     let mut budget = search::BUDGET;
-    match search::search(&changes, &looks, &mut budget) {
+    match search::search(&changes, &observations, &mut budget) {
         End::Legal => Checked::Good,
         End::OutOfBudget => Checked::OutOfBudget,
         End::Illegal(id) => Checked::Bad(case.misfit(group, id)),
     }
 }
 
-/// Whether applying each change at its highest index explains what was seen.
+/// Whether applying each write at its highest possible index explains all reads.
 fn replays(case: &Case<'_>, group: &Group, spans: &[Span<'_>]) -> bool {
     let mut order: Vec<&Span<'_>> = spans.iter().filter(|span| span.high != NEVER).collect();
     order.sort_by_key(|span| (span.high, span.request.called));
@@ -198,7 +199,7 @@ fn replays(case: &Case<'_>, group: &Group, spans: &[Span<'_>]) -> bool {
     true
 }
 
-/// The states that the changes of one log entry can lead to, in any order.
+/// The states that the writes of one log entry can produce, in any order.
 fn after_entry(before: &BTreeSet<State>, entry: &[&Span<'_>]) -> BTreeSet<State> {
     if let [only] = entry {
         return before.iter().map(|s| model::after(s.as_ref(), only.request.action())).collect();
@@ -212,10 +213,10 @@ fn after_entry(before: &BTreeSet<State>, entry: &[&Span<'_>]) -> BTreeSet<State>
             ends.insert(state);
             continue;
         }
-        for (place, span) in entry.iter().enumerate() {
-            if mask & (1 << place) == 0 {
+        for (bit, span) in entry.iter().enumerate() {
+            if mask & (1 << bit) == 0 {
                 let next = model::after(state.as_ref(), span.request.action());
-                reached.insert((mask | (1 << place), next));
+                reached.insert((mask | (1 << bit), next));
             }
         }
     }

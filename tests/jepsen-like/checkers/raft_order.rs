@@ -1,6 +1,5 @@
-//! What replicas say of themselves obeys Raft: neither the vote of one disk nor an index of one process
-//! falls, nothing is purged that no snapshot has, and a leader has all that it has applied or committed
-//! in its log.
+//! The replicas' status obeys Raft: a disk's vote and a process's indexes never decrease, compaction
+//! stays behind the snapshot, and a leader's log holds all that it has committed or applied.
 //!
 //! openraft orders votes by term and node id, so a term may have two leaders, the one with the higher
 //! id after the other.
@@ -14,74 +13,74 @@ use super::{Finding, LogIndexes, Sighting};
 pub(super) const NAME: &str = "raft_order";
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
-    let mut sightings: Vec<&Sighting> = case.evidence.sightings.iter().collect();
-    if sightings.is_empty() {
-        return Finding::Skipped("nobody watched".to_owned());
+    let mut samples: Vec<&Sighting> = case.evidence.sightings.iter().collect();
+    if samples.is_empty() {
+        return Finding::Skipped("there are no status samples".to_owned());
     }
-    sightings.sort_by_key(|sighting| sighting.at);
+    samples.sort_by_key(|sample| sample.at);
     let mut disks: BTreeMap<(&str, u32), &Sighting> = BTreeMap::new();
     let mut processes: BTreeMap<_, Process<'_>> = BTreeMap::new();
-    for now in sightings {
-        if !is_chain(now) {
-            return Finding::Fail(Told(now).to_string());
+    for now in samples {
+        if !has_ordered_indexes(now) {
+            return Finding::Fail(Describe(now).to_string());
         }
         let disk = (now.replica.as_str(), now.disk);
-        // An older version tells nothing of its log.
+        // Older versions do not report their log indexes.
         let forgot = match now.log {
             Some(_) => disks.insert(disk, now).filter(|before| vote(now) < vote(before)),
             None => None,
         };
         let new = Process { first: now, last: now, followed: now };
         let process = processes.entry((disk, now.start)).or_insert(new);
-        if let Some(before) = forgot.or_else(|| process.goes_back(now)) {
-            return Finding::Fail(format!("{}, and then {}", Told(before), Told(now)));
+        if let Some(before) = forgot.or_else(|| process.regression(now)) {
+            return Finding::Fail(format!("{}, and then {}", Describe(before), Describe(now)));
         }
     }
     Finding::Pass
 }
 
-/// What must outlive the process.
-fn vote(sighting: &Sighting) -> Option<u64> {
-    sighting.log.map(|log| log.vote_term)
+/// The term of the persisted vote, which must survive restarts.
+fn vote(sample: &Sighting) -> Option<u64> {
+    sample.log.map(|log| log.vote_term)
 }
 
-/// Whether each of the indexes follows from those behind it.
-fn is_chain(sighting: &Sighting) -> bool {
-    let Some(LogIndexes { purged, snapshot, committed, last, .. }) = sighting.log else {
+/// Whether the indexes of one sample are in a valid order.
+fn has_ordered_indexes(sample: &Sighting) -> bool {
+    let Some(LogIndexes { purged, snapshot, committed, last, .. }) = sample.log else {
         return true;
     };
-    // A follower's may be in a snapshot that is being installed.
-    let leads = sighting.leader == sighting.replica;
-    let whole = !leads || sighting.applied.max(committed) <= last;
-    whole && purged.max(snapshot) <= sighting.applied
+    // A follower's committed entries may be in a snapshot that it is installing.
+    let is_leader = sample.leader == sample.replica;
+    let is_complete = !is_leader || sample.applied.max(committed) <= last;
+    is_complete && purged.max(snapshot) <= sample.applied
 }
 
-/// What one process has said.
+/// The samples of one process.
 struct Process<'a> {
     first: &'a Sighting,
     last: &'a Sighting,
-    /// The last with a leader.
+    /// The latest sample with a leader.
     followed: &'a Sighting,
 }
 
 impl<'a> Process<'a> {
-    /// What was said before, if `now` goes back behind it.
-    fn goes_back(&mut self, now: &'a Sighting) -> Option<&'a Sighting> {
+    /// Records `now`, and returns the earlier sample that it regresses from, if any.
+    fn regression(&mut self, now: &'a Sighting) -> Option<&'a Sighting> {
         let before = std::mem::replace(&mut self.last, now);
         let followed = match now.leader_id.as_str() {
             "" => self.followed,
             _ => std::mem::replace(&mut self.followed, now),
         };
-        if falls(before, now) || self.purges_too_much(now) {
+        if decreases(before, now) || self.purges_too_much(now) {
             return Some(before);
         }
-        // Votes are higher by term, then by node id.
+        // Votes are ordered by term, then by node id.
         let lower = now.term == followed.term && now.leader_id < followed.leader_id;
         (lower && !now.leader_id.is_empty()).then_some(followed)
     }
 
-    /// Whether it has purged what its newest snapshot does not have. At its start the newest may have
-    /// been damaged, and the state database have the rest.
+    /// Whether the process compacted its log beyond its newest snapshot. That is allowed at startup:
+    /// the newest snapshot may have been corrupt, with the state database holding the rest.
     fn purges_too_much(&self, now: &Sighting) -> bool {
         self.first
             .log
@@ -90,20 +89,19 @@ impl<'a> Process<'a> {
     }
 }
 
-/// Whether an index of one process is lower than before, or its term. What is at the end of the log
-/// may be, when another leader's entries take its place.
-fn falls(before: &Sighting, now: &Sighting) -> bool {
+/// Whether the term or an index decreased. The last log index may, when a new leader truncates the log.
+fn decreases(before: &Sighting, now: &Sighting) -> bool {
     let indexes = |log: LogIndexes| [log.purged, log.snapshot, log.committed];
     let mut logs = before.log.zip(now.log).into_iter().flat_map(|(before, now)| {
         std::iter::zip(indexes(before), indexes(now)).map(|(before, now)| now < before)
     });
-    now.term < before.term || now.applied < before.applied || logs.any(|falls| falls)
+    now.term < before.term || now.applied < before.applied || logs.any(|decreases| decreases)
 }
 
-/// A sighting, for people.
-struct Told<'a>(&'a Sighting);
+/// Formats a sample for a verdict.
+struct Describe<'a>(&'a Sighting);
 
-impl fmt::Display for Told<'_> {
+impl fmt::Display for Describe<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Sighting { replica, term, applied, leader, leader_id, log, .. } = self.0;
         write!(f, "{replica} followed {leader} ({leader_id}) in term {term}")?;

@@ -1,20 +1,19 @@
-//! What a replica uses returns to what it used before the faults.
+//! A replica's resource usage returns to its level before the faults.
 
 use super::case::Case;
 use super::{Finding, Usage};
 
 pub(super) const NAME: &str = "resources";
 
-/// Allocators keep some memory, caches fill, and the load itself leaves groups behind.
+/// Allocators retain memory, caches fill, and the workload leaves groups behind.
 const RSS_FACTOR: u64 = 2;
 const RSS_MORE: u64 = 96 << 20;
-/// Connections of a scrape or a peer that come and go.
+/// Allows for short-lived scrape and peer connections.
 const FDS_MORE: u64 = 24;
-/// Threads for blocking work live for ten seconds, and there are as many as requests came at once after
-/// an outage.
+/// Blocking threads linger for 10 s, and a burst of requests after an outage starts many.
 const THREADS_MORE: u64 = 128;
-/// What is kept for two snapshots, each of which is due after 16 MiB and may take a while; files of the
-/// log go 32 MiB at a time.
+/// The log is kept for two snapshots, each due after 16 MiB and slow to build, and is deleted in
+/// 32 MiB files.
 const LOG_MORE: u64 = 128 << 20;
 
 pub(super) fn check(case: &Case<'_>) -> Finding {

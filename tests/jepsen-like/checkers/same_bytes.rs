@@ -1,4 +1,4 @@
-//! All replicas answer a scrape at the same log index with the same bytes.
+//! Scrapes at the same log index return the same bytes at all replicas.
 
 use std::collections::BTreeMap;
 

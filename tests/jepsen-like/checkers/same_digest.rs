@@ -1,5 +1,4 @@
-//! At the same index all replicas have the same digest of their whole state, at any time, and after
-//! healing they are at the same index.
+//! All replicas have the same state digest at the same index, and reach the same index after healing.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +13,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
     }
     let digests = &case.evidence.digests;
     let Some(first) = digests.first() else {
-        return Finding::Skipped("no replica was asked".to_owned());
+        return Finding::Skipped("no digests were collected".to_owned());
     };
     // Replicas at different indexes may differ; at the same one they must not.
     for (at, one) in digests.iter().enumerate() {
@@ -34,23 +33,24 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
     }
     if digests.len() < case.evidence.replicas {
         let (some, all) = (digests.len(), case.evidence.replicas);
-        return Finding::Undecided(format!("only {some} of {all} replicas told theirs"));
+        return Finding::Undecided(format!("only {some} of {all} replicas reported a digest"));
     }
     Finding::Pass
 }
 
-/// Two replicas, or two times, that differ about the state at one index while it ran.
+/// Describes two samples from the run that have different digests at one index.
 fn fork(case: &Case<'_>) -> Option<String> {
     let mut known: BTreeMap<u64, (&str, &str)> = BTreeMap::new();
-    for seen in &case.evidence.sightings {
-        let checkpoint = seen.checkpoint.as_ref().map(|(index, digest)| (*index, digest.as_str()));
-        let told = [(seen.applied, seen.digest.as_str())].into_iter().chain(checkpoint);
-        for (index, digest) in told.filter(|(_, digest)| !digest.is_empty()) {
-            let (replica, first) = *known.entry(index).or_insert((&seen.replica, digest));
+    for sample in &case.evidence.sightings {
+        let checkpoint =
+            sample.checkpoint.as_ref().map(|(index, digest)| (*index, digest.as_str()));
+        let digests = [(sample.applied, sample.digest.as_str())].into_iter().chain(checkpoint);
+        for (index, digest) in digests.filter(|(_, digest)| !digest.is_empty()) {
+            let (replica, first) = *known.entry(index).or_insert((&sample.replica, digest));
             if first != digest {
                 return Some(format!(
                     "at index {index} {replica} had {first}, {} had {digest}",
-                    seen.replica
+                    sample.replica
                 ));
             }
         }

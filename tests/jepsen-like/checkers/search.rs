@@ -1,16 +1,15 @@
-//! Looks for an order of changes that explains what was seen of one group: just-in-time
-//! linearization. Exact; takes time that is exponential in what overlaps, hence the budget.
+//! Searches for an order of writes that explains the reads of one group (just-in-time
+//! linearization). Exact, but exponential in the number of concurrent operations, hence the budget.
 //!
-//! The axis is time for the black-box check, and the log index where the answers' claims are
-//! checked. Whatever the axis, a change takes effect at one point of its span, and a look shows the
-//! state at one point of its.
+//! The axis is real time for the black-box check, and the log index when checking reported indexes.
+//! Each write takes effect, and each read observes the state, at one point of its interval.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::model::{self, State};
 use crate::history::{Action, Cells};
 
-/// A change and where it can have taken effect.
+/// A write and the interval in which it can have taken effect.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Change<'a> {
     pub(super) id: u64,
@@ -20,7 +19,7 @@ pub(super) struct Change<'a> {
     pub(super) action: &'a Action,
 }
 
-/// A state that was seen, and where.
+/// The state that a read returned, and its interval.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Look<'a> {
     pub(super) id: u64,
@@ -29,24 +28,24 @@ pub(super) struct Look<'a> {
     pub(super) state: Option<&'a Cells>,
 }
 
-/// The end of a change that need not come to pass.
+/// The interval end of an indeterminate write, which may never take effect.
 pub(super) const NEVER: u64 = u64::MAX;
 
-/// States considered for one group.
+/// The most states considered for one group.
 pub(super) const BUDGET: u64 = 20_000_000;
 
-/// How a search ended.
+/// The result of a search.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum End {
-    /// There is such an order.
+    /// A valid order exists.
     Legal,
-    /// There is none: the operation with this id cannot be fitted in.
+    /// No valid order includes the operation with this id.
     Illegal(u64),
-    /// The budget was spent, or too much was open at once.
+    /// The budget ran out, or too many operations were concurrent.
     OutOfBudget,
 }
 
-/// A bit of a mask stands for an operation that is open.
+/// One bit per open operation.
 type Mask = u128;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,19 +64,19 @@ enum Item<'a> {
 struct Search<'a> {
     states: Vec<State>,
     numbers: BTreeMap<State, u32>,
-    /// The state after a change, by the state before and the change's place.
+    /// Caches the next state by previous state and item index.
     after: BTreeMap<(u32, usize), u32>,
     items: Vec<Item<'a>>,
-    /// Which item has which bit.
+    /// The item that each mask bit stands for.
     slots: Vec<Option<usize>>,
-    /// Bits of changes that need not come to pass.
+    /// The bits of indeterminate writes.
     optional: Mask,
     configs: BTreeSet<Config>,
     budget: &'a mut u64,
 }
 
-/// Whether the looks can be explained. Spends the budget, one for each state considered.
-pub(super) fn search(changes: &[Change<'_>], looks: &[Look<'_>], budget: &mut u64) -> End {
+/// Searches for an order that explains the reads. Each state considered costs one unit of `budget`.
+pub(super) fn search(changes: &[Change<'_>], reads: &[Look<'_>], budget: &mut u64) -> End {
     let mut search = Search {
         states: Vec::new(),
         numbers: BTreeMap::new(),
@@ -90,7 +89,7 @@ pub(super) fn search(changes: &[Change<'_>], looks: &[Look<'_>], budget: &mut u6
     };
     let start = search.number(None);
     search.configs.insert(Config { state: start, done: 0 });
-    // What opens where something else closes overlaps with it.
+    // Intervals that touch count as overlapping.
     let mut events: Vec<(u64, bool, usize)> = Vec::new();
     for change in changes {
         events.push((change.from, false, search.items.len()));
@@ -99,11 +98,11 @@ pub(super) fn search(changes: &[Change<'_>], looks: &[Look<'_>], budget: &mut u6
         }
         search.items.push(Item::Change(*change));
     }
-    for look in looks {
-        events.push((look.from, false, search.items.len()));
-        events.push((look.to, true, search.items.len()));
-        let state = search.number(look.state.cloned());
-        search.items.push(Item::Look { id: look.id, state });
+    for read in reads {
+        events.push((read.from, false, search.items.len()));
+        events.push((read.to, true, search.items.len()));
+        let state = search.number(read.state.cloned());
+        search.items.push(Item::Look { id: read.id, state });
     }
     events.sort_unstable();
     for (_, closes, item) in events {
@@ -150,7 +149,7 @@ impl Search<'_> {
         None
     }
 
-    /// By now the operation must have taken effect.
+    /// Ends the operation's interval, keeping only configurations in which it has taken effect.
     fn close(&mut self, item: usize) -> Option<End> {
         let slot = self.slots.iter().position(|slot| *slot == Some(item))?;
         let bit: Mask = 1 << slot;
@@ -184,7 +183,7 @@ impl Search<'_> {
         None
     }
 
-    /// The configurations that one more change leads to.
+    /// The configurations reached by applying one more open write.
     fn successors(&mut self, config: Config) -> Vec<Config> {
         let mut all = Vec::new();
         for slot in 0..self.slots.len() {
@@ -194,7 +193,7 @@ impl Search<'_> {
                 continue;
             }
             let state = self.next(config.state, item, change.action);
-            let done = config.done | (1 << slot) | self.looks_at(state);
+            let done = config.done | (1 << slot) | self.reads_of(state);
             all.push(Config { state, done });
         }
         all
@@ -211,8 +210,8 @@ impl Search<'_> {
         number
     }
 
-    /// The open looks that saw this state.
-    fn looks_at(&self, state: u32) -> Mask {
+    /// The open reads that returned this state.
+    fn reads_of(&self, state: u32) -> Mask {
         let mut mask = 0;
         for (slot, item) in self.slots.iter().enumerate() {
             let item = item.and_then(|item| self.items.get(item));
@@ -223,8 +222,7 @@ impl Search<'_> {
         mask
     }
 
-    /// Drops configurations that another one can do everything for: the same, with fewer of the
-    /// optional changes used up.
+    /// Drops each configuration that equals another except for using more indeterminate writes.
     fn without_dominated(&self, configs: BTreeSet<Config>) -> BTreeSet<Config> {
         if self.optional == 0 {
             return configs;

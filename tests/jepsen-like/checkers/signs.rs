@@ -1,5 +1,5 @@
-//! The signs of health say what clients meet: where pushes fail, the alert, the status and soon
-//! `/-/ready` say so; where they work, none says that nothing is accepted.
+//! Health signals match what clients experience: while pushes fail, the alert, the status and soon
+//! `/-/ready` report it; while pushes succeed, no signal reports an outage.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,26 +11,25 @@ use crate::history::{Action, Op};
 pub(super) const NAME: &str = "signs";
 
 const SECOND: u64 = 1_000_000_000;
-/// Pushes fail for two seconds, which an election may take, and within three more it is said.
-const TOLD_WITHIN: u64 = 5 * SECOND;
-/// The same for `/-/ready`, which gives an election five seconds.
+/// An outage must be reported within 2 s for an election plus 3 s.
+const REPORTED_WITHIN: u64 = 5 * SECOND;
+/// The reporting limit for `/-/ready`, which allows 5 s for an election.
 const UNREADY_WITHIN: u64 = 7 * SECOND;
-/// For so long pushes may work, and a sign say that they do not.
-const TAKEN_BACK_WITHIN: u64 = 3 * SECOND;
-/// A sign knows so much earlier than clients what is about to begin or to end.
+/// How long a signal may still report an outage after pushes succeed again.
+const CLEARED_WITHIN: u64 = 3 * SECOND;
+/// How long before the clients a signal may notice the start or end of an outage.
 const AHEAD: u64 = 2 * SECOND;
-/// Nobody knows what was between two moments that are farther apart.
+/// A longer gap between two observations ends a span.
 const SILENCE_MAX: u64 = SECOND;
-/// Scrapes and the pushes of others count for a sign if they are so recent.
-const LATELY: u64 = 2 * SECOND;
+/// How recent an operation must be to count for a sample.
+const RECENT: u64 = 2 * SECOND;
 
-/// Checks of `/-/ready` that fail although pushes work: it has them sent to somebody else who is better
-/// off, or who will still be there.
-const ELSEWHERE: [&str; 4] = ["stopping", "caught-up", "disk", "member"];
-/// Troubles of one replica with which others have no trouble.
-const OWN: [&str; 2] = ["disk_full", "behind"];
+/// `/-/ready` checks that may fail while pushes succeed, to divert traffic to healthier replicas.
+const DIVERTING_CHECKS: [&str; 4] = ["stopping", "caught-up", "disk", "member"];
+/// Health issues that affect only the reporting replica.
+const LOCAL_ISSUES: [&str; 2] = ["disk_full", "behind"];
 
-/// A stretch of time.
+/// A time interval.
 #[derive(Debug, Clone, Copy)]
 struct Span {
     from: u64,
@@ -43,20 +42,20 @@ impl Span {
     }
 }
 
-/// Something that was observed between two moments, and whether it was so.
-type Moment = (Span, bool);
+/// The interval of an observation, and whether the condition held.
+type Observation = (Span, bool);
 
-/// The stretches in which it was always so: from when that was known until it was last looked at.
-fn lasting(moments: impl Iterator<Item = Moment>) -> Vec<Span> {
+/// The spans in which the condition held throughout, from its first confirmation to its last check.
+fn true_spans(observations: impl Iterator<Item = Observation>) -> Vec<Span> {
     let mut spans = Vec::new();
     let mut current: Option<Span> = None;
     let mut known = 0;
-    for (seen, is_so) in moments {
-        if !is_so || seen.from > known + SILENCE_MAX {
+    for (seen, holds) in observations {
+        if !holds || seen.from > known + SILENCE_MAX {
             spans.extend(current.take());
         }
         known = known.max(seen.to);
-        if is_so {
+        if holds {
             let from = current.map_or(known, |span| span.from);
             current = Some(Span { from, to: seen.from });
         }
@@ -65,23 +64,23 @@ fn lasting(moments: impl Iterator<Item = Moment>) -> Vec<Span> {
     spans
 }
 
-/// What clients met at one replica.
-struct Clients {
+/// When pushes at one replica were failing, and when they were succeeding.
+struct PushOutcomes {
     failing: Vec<Span>,
     working: Vec<Span>,
 }
 
-impl Clients {
-    fn of(replica: &str, case: &Case<'_>) -> Clients {
+impl PushOutcomes {
+    fn new(replica: &str, case: &Case<'_>) -> PushOutcomes {
         let pushes = || {
             let ops = case.history.ops.iter().filter(|op| op.replica == replica && is_push(op));
             ops.map(|op| (Span { from: op.called, to: op.returned }, op.stamp().is_some()))
         };
-        let mut pushes: Vec<Moment> = pushes().collect();
+        let mut pushes: Vec<Observation> = pushes().collect();
         pushes.sort_by_key(|(span, _)| span.from);
-        let working = lasting(pushes.iter().copied());
-        let failing = lasting(pushes.iter().map(|(span, works)| (*span, !works)));
-        Clients { failing, working }
+        let working = true_spans(pushes.iter().copied());
+        let failing = true_spans(pushes.iter().map(|(span, works)| (*span, !works)));
+        PushOutcomes { failing, working }
     }
 }
 
@@ -91,112 +90,119 @@ fn is_push(op: &Op) -> bool {
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
     let mut by_replica: BTreeMap<&str, Vec<&Sign>> = BTreeMap::new();
-    for sign in &case.evidence.signs {
-        by_replica.entry(&sign.replica).or_default().push(sign);
+    for sample in &case.evidence.signs {
+        by_replica.entry(&sample.replica).or_default().push(sample);
     }
-    let mut judged = 0;
-    for (replica, signs) in by_replica {
-        let clients = Clients::of(replica, case);
+    let mut checked = 0;
+    for (replica, samples) in by_replica {
+        let clients = PushOutcomes::new(replica, case);
         for board in [Board::Alert, Board::Status, Board::Ready] {
-            let own = signs.iter().copied().filter(|sign| sign.board == board);
-            match check_board(case, &clients, own) {
-                Ok(count) => judged += count,
+            let own = samples.iter().copied().filter(|sample| sample.board == board);
+            match check_signal(case, &clients, own) {
+                Ok(count) => checked += count,
                 Err(why) => return Finding::Fail(why),
             }
         }
-        if let Some(why) = ready_all_the_same(&signs) {
+        if let Some(why) = ready_despite_local_issue(&samples) {
             return Finding::Fail(why);
         }
     }
-    match judged {
-        0 => Finding::Skipped("nobody looked while pushes worked or failed for long".to_owned()),
+    match checked {
+        0 => Finding::Skipped(
+            "no samples during a long period of successful or failing pushes".to_owned(),
+        ),
         _ => Finding::Pass,
     }
 }
 
-/// How many signs clients have something to say about; what is wrong with the first that is wrong.
-fn check_board<'a>(
+/// Returns how many samples could be compared with the history, or describes the first wrong one.
+fn check_signal<'a>(
     case: &Case<'_>,
-    clients: &Clients,
-    signs: impl Iterator<Item = &'a Sign>,
+    clients: &PushOutcomes,
+    samples: impl Iterator<Item = &'a Sign>,
 ) -> Result<u64, String> {
-    let mut judged = 0;
+    let mut checked = 0;
     let mut last: Option<&Sign> = None;
     let (mut since, mut last_red) = (0, 0);
-    let mut dark_since = None;
-    for sign in signs {
-        // Who was not there, or did not answer, has had no time to find out.
-        let went_on = |last: &Sign| {
-            last.start == sign.start && sign.asked <= last.told.saturating_add(SILENCE_MAX)
+    let mut unhealthy_since = None;
+    for sample in samples {
+        // After a restart or a gap in its responses, the replica needs time to notice an outage.
+        let is_continuous = |last: &Sign| {
+            last.start == sample.start && sample.asked <= last.told.saturating_add(SILENCE_MAX)
         };
-        if !last.is_some_and(went_on) {
-            since = sign.told;
+        if !last.is_some_and(is_continuous) {
+            since = sample.told;
         }
-        last = Some(sign);
-        // A quorum may come back for a moment, too short for a push, and then the sign has its time anew.
-        if sign.light == Light::Red {
-            last_red = sign.told;
+        last = Some(sample);
+        // A quorum may return too briefly for a push to succeed; the grace period then restarts.
+        if sample.light == Light::Red {
+            last_red = sample.told;
         }
-        // Between two leaders there is none for some milliseconds, in which pushes wait.
-        dark_since = dark_since.or(Some(sign.asked)).filter(|_| sign.light != Light::Green);
-        let is_dark = dark_since.is_some_and(|dark| sign.asked >= dark + SECOND);
+        // A leader change leaves a few milliseconds without a leader, during which pushes wait.
+        unhealthy_since =
+            unhealthy_since.or(Some(sample.asked)).filter(|_| sample.light != Light::Green);
+        let is_unhealthy = unhealthy_since.is_some_and(|start| sample.asked >= start + SECOND);
         let within = |spans: &[Span], grace: u64| {
-            let asked = sign.asked.saturating_sub(grace);
-            asked >= since && spans.iter().any(|span| span.has(asked, sign.told + AHEAD))
+            let asked = sample.asked.saturating_sub(grace);
+            asked >= since && spans.iter().any(|span| span.has(asked, sample.told + AHEAD))
         };
-        let grace = if sign.board == Board::Ready { UNREADY_WITHIN } else { TOLD_WITHIN };
-        if within(&clients.failing, grace) && !may_stay_ready(case, sign) {
-            judged += 1;
-            if sign.light != Light::Red && sign.asked >= last_red + grace {
-                return Err(told("pushes fail", sign));
+        let grace = if sample.board == Board::Ready { UNREADY_WITHIN } else { REPORTED_WITHIN };
+        if within(&clients.failing, grace) && !may_stay_ready(case, sample) {
+            checked += 1;
+            if sample.light != Light::Red && sample.asked >= last_red + grace {
+                return Err(describe("pushes fail", sample));
             }
-        } else if within(&clients.working, TAKEN_BACK_WITHIN) {
-            judged += 1;
-            if is_dark && !sends_elsewhere(sign) {
-                return Err(told("pushes work", sign));
+        } else if within(&clients.working, CLEARED_WITHIN) {
+            checked += 1;
+            if is_unhealthy && !is_diverting(sample) {
+                return Err(describe("pushes succeed", sample));
             }
         }
     }
-    Ok(judged)
+    Ok(checked)
 }
 
-fn told(clients: &str, sign: &Sign) -> String {
-    let (at, reasons) = (Duration::from_nanos(sign.asked), sign.reasons.join(", "));
-    let Sign { replica, board, light, .. } = sign;
+fn describe(clients: &str, sample: &Sign) -> String {
+    let (at, reasons) = (Duration::from_nanos(sample.asked), sample.reasons.join(", "));
+    let Sign { replica, board, light, .. } = sample;
     format!("at {at:.1?} {clients} at {replica}, and its {board:?} is {light:?} ({reasons})")
 }
 
-/// Whether scrapes still work there, and nobody else takes pushes either: then nothing is won by taking
-/// it out of service.
-fn may_stay_ready(case: &Case<'_>, sign: &Sign) -> bool {
-    if sign.board != Board::Ready {
+/// Whether scrapes still succeed at the replica and no other replica accepts pushes either, so that
+/// taking it out of service would gain nothing.
+fn may_stay_ready(case: &Case<'_>, sample: &Sign) -> bool {
+    if sample.board != Board::Ready {
         return false;
     }
-    let lately = |op: &&Op| op.returned + LATELY >= sign.asked && op.called <= sign.told;
-    let ops: Vec<&Op> = case.history.ops.iter().filter(lately).collect();
-    let is_taken = |op: &&Op| op.replica != sign.replica && is_push(op) && op.stamp().is_some();
-    let is_scrape = |op: &&&Op| op.replica == sign.replica && op.action == Action::Scrape;
+    let is_recent = |op: &&Op| op.returned + RECENT >= sample.asked && op.called <= sample.told;
+    let ops: Vec<&Op> = case.history.ops.iter().filter(is_recent).collect();
+    let is_accepted =
+        |op: &&Op| op.replica != sample.replica && is_push(op) && op.stamp().is_some();
+    let is_scrape = |op: &&&Op| op.replica == sample.replica && op.action == Action::Scrape;
     let mut scrapes = ops.iter().filter(is_scrape).peekable();
     let scrapes_fail = scrapes.peek().is_some() && scrapes.all(|op| op.stamp().is_none());
-    !scrapes_fail && !ops.iter().any(is_taken)
+    !scrapes_fail && !ops.iter().any(is_accepted)
 }
 
-fn sends_elsewhere(sign: &Sign) -> bool {
-    let mut reasons = sign.reasons.iter().map(String::as_str);
-    sign.board == Board::Ready && reasons.all(|reason| ELSEWHERE.contains(&reason))
+fn is_diverting(sample: &Sign) -> bool {
+    let mut reasons = sample.reasons.iter().map(String::as_str);
+    sample.board == Board::Ready && reasons.all(|reason| DIVERTING_CHECKS.contains(&reason))
 }
 
-/// A replica that says that it lags, or has a full disk while another one has room, and is ready.
-fn ready_all_the_same(signs: &[&Sign]) -> Option<String> {
-    let is_hindered = |sign: &Sign| sign.reasons.iter().any(|r| OWN.contains(&r.as_str()));
-    let status = signs.iter().filter(|sign| sign.board == Board::Status);
-    let spans =
-        lasting(status.map(|sign| (Span { from: sign.asked, to: sign.told }, is_hindered(sign))));
-    let is_late = |sign: &&&Sign| {
-        let asked = sign.asked.saturating_sub(TAKEN_BACK_WITHIN);
-        spans.iter().any(|span| span.has(asked, sign.told))
+/// Finds a replica that stays ready while it reports lagging, or a full disk while others have space.
+fn ready_despite_local_issue(samples: &[&Sign]) -> Option<String> {
+    let has_local_issue =
+        |sample: &Sign| sample.reasons.iter().any(|r| LOCAL_ISSUES.contains(&r.as_str()));
+    let status = samples.iter().filter(|sample| sample.board == Board::Status);
+    let spans = true_spans(
+        status
+            .map(|sample| (Span { from: sample.asked, to: sample.told }, has_local_issue(sample))),
+    );
+    let is_late = |sample: &&&Sign| {
+        let asked = sample.asked.saturating_sub(CLEARED_WITHIN);
+        spans.iter().any(|span| span.has(asked, sample.told))
     };
-    let ready = |sign: &&&Sign| sign.board == Board::Ready && sign.light == Light::Green;
-    let sign = signs.iter().filter(ready).find(is_late)?;
-    Some(told("the status names a trouble of its own", sign))
+    let ready = |sample: &&&Sign| sample.board == Board::Ready && sample.light == Light::Green;
+    let sample = samples.iter().filter(ready).find(is_late)?;
+    Some(describe("the status reports a local health issue", sample))
 }

@@ -1,4 +1,4 @@
-//! Groups go by their deadlines and by selectors: not early, all at once, everywhere, and for good.
+//! Expiry and deletion by selector are never early, and are atomic, replicated and permanent.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,14 +7,14 @@ use super::{Evidence, Finding};
 use crate::history::sweeps::{Deed, Member, Sweep};
 
 pub(super) const NAME: &str = "sweeps";
-/// A clock that is off by less than a second is not told from a right one.
+/// Replicas cannot detect a clock skew below 1 s.
 const CLOCKS_APART: u64 = 1_100_000_000;
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
     if case.evidence.sweeps.is_empty() {
-        return Finding::Skipped("nobody has asked for deadlines".to_owned());
+        return Finding::Skipped("the workload sets no TTLs".to_owned());
     }
-    Model::of(case.evidence).check().map_or_else(Finding::Fail, |()| Finding::Pass)
+    Model::new(case.evidence).check().map_or_else(Finding::Fail, |()| Finding::Pass)
 }
 
 type List<'a> = (&'a Sweep, &'a BTreeSet<Member>);
@@ -24,24 +24,24 @@ struct Model<'a> {
     pushes: BTreeMap<Member, Vec<&'a Sweep>>,
     ttls: BTreeMap<Member, u64>,
     deletes: BTreeMap<u64, &'a Sweep>,
-    /// By their indexes.
+    /// Sorted by log index.
     lists: Vec<List<'a>>,
-    /// How early a group may go; `None`: most clocks may have been wrong at once.
+    /// How early a group may expire; `None` if a majority of clocks may have been wrong at once.
     slack: Option<u64>,
 }
 
-fn must(holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), String> {
+fn ensure(holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), String> {
     if holds { Ok(()) } else { Err(otherwise()) }
 }
 
-/// Whether the first has surely taken effect before the second.
+/// Whether `first` definitely took effect before `second`.
 fn precedes(first: &Sweep, second: &Sweep) -> bool {
     first.index.is_some() && first.returned < second.called
 }
 
 impl<'a> Model<'a> {
-    fn of(evidence: &'a Evidence) -> Model<'a> {
-        // Clocks jump at the leader, so with one leader a single one is wrong.
+    fn new(evidence: &'a Evidence) -> Model<'a> {
+        // The nemesis shifts the leader's clock, so without a leader change only one clock is wrong.
         let is_sure = evidence.clock_skew <= CLOCKS_APART || evidence.leader_changes == 0;
         let slack = is_sure.then(|| CLOCKS_APART.min(2 * evidence.clock_skew));
         let mut model = Model { slack, ..Model::default() };
@@ -63,20 +63,21 @@ impl<'a> Model<'a> {
 
     fn check(&self) -> Result<(), String> {
         for (batch, op) in &self.deletes {
-            op.listed.iter().try_for_each(|went| self.deletion(*batch, op, went))?;
+            op.listed.iter().try_for_each(|deleted| self.deletion(*batch, op, deleted))?;
         }
         self.lists.iter().try_for_each(|list| self.list(*list))?;
         self.lists.windows(2).try_for_each(|pair| self.step(pair[0], pair[1]))?;
         let expired =
             self.lists.iter().flat_map(|list| list.1).any(|it| self.ttls.contains_key(it));
-        let deleted = self.deletes.values().flat_map(|op| &op.listed).any(|went| went.len() > 1);
+        let deleted =
+            self.deletes.values().flat_map(|op| &op.listed).any(|deleted| deleted.len() > 1);
         let ended = self.lists.iter().any(|(op, _)| op.deed == Deed::LastList);
-        must(expired && deleted && ended, || {
-            "too little has succeeded to prove anything".to_owned()
+        ensure(expired && deleted && ended, || {
+            "too few operations succeeded to prove anything".to_owned()
         })
     }
 
-    /// Whether it is there for this request unless it was deleted.
+    /// Whether the group must exist at the time of `at`, unless it was deleted.
     fn is_alive(&self, group: Member, at: &Sweep) -> bool {
         let lasts = |push: &Sweep, ttl| {
             self.slack.is_some_and(|slack| at.returned + slack < push.called + ttl)
@@ -87,7 +88,7 @@ impl<'a> Model<'a> {
         self.pushes[&group].iter().any(keeps)
     }
 
-    /// Whether no push of it can come after this request.
+    /// Whether all pushes of the group definitely precede `at`.
     fn is_settled(&self, group: Member, at: &Sweep) -> bool {
         self.pushes.get(&group).into_iter().flatten().all(|push| precedes(push, at))
     }
@@ -96,28 +97,30 @@ impl<'a> Model<'a> {
         self.pushes.range((batch, 0)..(batch + 1, 0)).map(|(group, _)| *group)
     }
 
-    fn deletion(&self, batch: u64, op: &Sweep, went: &BTreeSet<Member>) -> Result<(), String> {
-        must(went.iter().all(|it| it.0 == batch), || format!("more went than matches: {op:?}"))?;
-        let unlisted = self.batch(batch).find(|it| self.is_alive(*it, op) && !went.contains(it));
-        must(unlisted.is_none(), || format!("{unlisted:?} is not among what went: {op:?}"))
+    fn deletion(&self, batch: u64, op: &Sweep, deleted: &BTreeSet<Member>) -> Result<(), String> {
+        ensure(deleted.iter().all(|it| it.0 == batch), || {
+            format!("deleted more than the selector matches: {op:?}")
+        })?;
+        let unlisted = self.batch(batch).find(|it| self.is_alive(*it, op) && !deleted.contains(it));
+        ensure(unlisted.is_none(), || format!("{unlisted:?} is not listed as deleted: {op:?}"))
     }
 
-    fn list(&self, (op, there): List<'_>) -> Result<(), String> {
+    fn list(&self, (op, listed): List<'_>) -> Result<(), String> {
         for group in self.pushes.keys().copied() {
             let wrong = |what: &str| format!("{group:?} {what} at index {:?}", op.index);
             let delete = self.deletes.get(&group.0).filter(|delete| delete.called < op.returned);
-            if !there.contains(&group) {
-                must(delete.is_some() || !self.is_alive(group, op), || wrong("has gone early"))?;
+            if !listed.contains(&group) {
+                ensure(delete.is_some() || !self.is_alive(group, op), || wrong("expired early"))?;
                 continue;
             }
             let is_due =
                 op.deed == Deed::LastList && self.slack.is_some() && self.ttls.contains_key(&group);
-            must(!is_due, || wrong("has still not expired"))?;
+            ensure(!is_due, || wrong("has still not expired"))?;
             if let Some(delete) = delete.filter(|delete| self.is_settled(group, delete)) {
-                must(!precedes(delete, op), || wrong("has outlived its deletion"))?;
-                let is_whole =
-                    self.batch(group.0).all(|it| there.contains(&it) || !self.is_alive(it, op));
-                must(is_whole, || wrong("is left of half a deletion"))?;
+                ensure(!precedes(delete, op), || wrong("survived its deletion"))?;
+                let is_complete =
+                    self.batch(group.0).all(|it| listed.contains(&it) || !self.is_alive(it, op));
+                ensure(is_complete, || wrong("survived a partial deletion"))?;
             }
         }
         Ok(())
@@ -125,8 +128,10 @@ impl<'a> Model<'a> {
 
     fn step(&self, (first, before): List<'_>, (next, after): List<'_>) -> Result<(), String> {
         let at = next.index;
-        must(first.index != at || before == after, || format!("two lists differ at index {at:?}"))?;
+        ensure(first.index != at || before == after, || {
+            format!("two lists differ at index {at:?}")
+        })?;
         let back = after.difference(before).find(|group| self.is_settled(**group, first));
-        must(back.is_none(), || format!("{back:?} has come back at index {at:?}"))
+        ensure(back.is_none(), || format!("{back:?} reappeared at index {at:?}"))
     }
 }

@@ -1,8 +1,8 @@
-//! How a check can end.
+//! The results of checkers.
 
 use std::fmt;
 
-/// What a checker says of one property.
+/// One checker's result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Verdict {
     /// The name of the checker, such as `order_by_index`.
@@ -10,20 +10,19 @@ pub(crate) struct Verdict {
     pub(crate) result: Finding,
 }
 
-/// The end of one check. Only `Pass` is a pass; `Skipped` says that the run was not meant to show
-/// this property.
+/// The result of a check. `Skipped` is not a pass: the run does not exercise the property.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Finding {
     Pass,
-    /// The property was violated; the text says by what.
+    /// The property was violated; holds a counterexample.
     Fail(String),
-    /// The check did not come to an end within its budget.
+    /// The check ran out of budget or lacked data.
     Undecided(String),
     Skipped(String),
 }
 
 impl Verdict {
-    /// Whether a run with this verdict is not good.
+    /// Whether this verdict fails the run.
     pub(crate) fn is_bad(&self) -> bool {
         matches!(self.result, Finding::Fail(_) | Finding::Undecided(_))
     }

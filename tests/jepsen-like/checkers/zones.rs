@@ -1,10 +1,9 @@
-//! Linearizability of groups that are only ever replaced as a whole, by values that no two requests
-//! share: zones after Gibbons and Korach. Exact, O(n log n), and trusts nothing that the replicas
-//! say of themselves.
+//! Checks the linearizability of groups that are only ever fully replaced with unique values, using
+//! the zones of Gibbons and Korach. Exact, O(n log n), and ignores the reported log indexes.
 //!
-//! All operations on one value must follow each other. A value whose first return comes before its
-//! last call has a forward zone in which it, and it alone, was the value; other values have a
-//! backward zone somewhere in which their moment can be placed.
+//! All operations on one value must be consecutive. If the first of them completes before the last is
+//! invoked, the value has a forward zone, throughout which it was current. Otherwise it has a
+//! backward zone, and was current at some point within it.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +32,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
     Finding::Pass
 }
 
-/// Whether every change replaces the same families.
+/// Whether every write is a PUT of the same families.
 pub(super) fn is_register(changes: &[&Request<'_>]) -> bool {
     let mut families = changes.iter().map(|change| match change.action() {
         Action::Put { cells, .. } => Some(cells.keys().collect::<Vec<_>>()),
@@ -43,8 +42,8 @@ pub(super) fn is_register(changes: &[&Request<'_>]) -> bool {
     first.is_some() && families.all(|other| other == first)
 }
 
-/// An operation on a register, and where on an axis it can have had its moment: in time, or among the
-/// indexes of the log. The axis begins at 1, and a change that need not come to pass never ends.
+/// A register operation and its interval on an axis (real time or log index). The axis starts at 1,
+/// and the interval of an indeterminate write never ends.
 pub(super) struct Use<'a> {
     pub(super) op: &'a Op,
     /// The state that it sets or shows.
@@ -53,10 +52,10 @@ pub(super) struct Use<'a> {
     pub(super) to: u64,
 }
 
-/// The part of an axis in which all operations on one value were under way.
+/// The interval between the first completion and the last invocation of the operations on one value.
 #[derive(Clone, Copy)]
 struct Zone {
-    /// The value; `None` is that before the first PUT, which was written at 0.
+    /// The value; `None` is the initial state, written at 0.
     value: Option<u64>,
     first_return: u64,
     last_call: u64,
@@ -85,12 +84,11 @@ fn check_group(case: &Case<'_>, group: &Group, changes: &[&Request<'_>]) -> Chec
     decide(puts, reads, |at| format!("{} ms", at / 1_000_000))
 }
 
-/// Whether there is an order in which each read shows the PUT before it. `place` is what a point of
-/// the axis is called.
+/// Checks for an order in which each read returns the preceding PUT. `label` formats an axis point.
 pub(super) fn decide<'a>(
     puts: impl Iterator<Item = Use<'a>>,
     reads: impl Iterator<Item = Use<'a>>,
-    place: impl Fn(u64) -> String,
+    label: impl Fn(u64) -> String,
 ) -> Checked {
     let start = Zone { value: None, first_return: 0, last_call: 0, written: 0 };
     let mut zones = BTreeMap::from([(None, start)]);
@@ -102,36 +100,36 @@ pub(super) fn decide<'a>(
     for read in reads {
         let value = read.state.map(value_of);
         let Some(zone) = zones.get_mut(&value.flatten()).filter(|_| value != Some(None)) else {
-            return Checked::Bad(format!("{} shows what nobody pushed", read.op.name()));
+            return Checked::Bad(format!("{} shows a value that was never pushed", read.op.name()));
         };
         zone.first_return = zone.first_return.min(read.to);
         zone.last_call = zone.last_call.max(read.from);
         if read.to < zone.written {
-            return Checked::Bad(format!("{} shows what was pushed later", read.op.name()));
+            return Checked::Bad(format!("{} shows a value that was pushed later", read.op.name()));
         }
     }
-    // Nobody has seen it and nobody knows that it happened.
+    // Ignore indeterminate writes that no read saw.
     zones.retain(|_, zone| zone.first_return != u64::MAX);
-    overlaps(&zones.into_values().collect::<Vec<_>>(), place)
+    overlaps(&zones.into_values().collect::<Vec<_>>(), label)
 }
 
-/// The one value of all families, if it is one.
+/// The value of all families, if they have the same.
 fn value_of(cells: &Cells) -> Option<u64> {
     let mut values = cells.values().map(|cell| cell.value);
     let first = values.next()?;
     values.all(|value| value == first).then_some(first)
 }
 
-fn overlaps(zones: &[Zone], place: impl Fn(u64) -> String) -> Checked {
+fn overlaps(zones: &[Zone], label: impl Fn(u64) -> String) -> Checked {
     let mut forward: Vec<&Zone> = zones.iter().filter(|zone| zone.is_forward()).collect();
     forward.sort_by_key(|zone| zone.first_return);
     for (one, next) in forward.iter().zip(forward.iter().skip(1)) {
         if next.first_return < one.last_call {
             return Checked::Bad(format!(
                 "{} and {} were both the value at {}",
-                shown(one.value),
-                shown(next.value),
-                place(next.first_return)
+                format_value(one.value),
+                format_value(next.value),
+                label(next.first_return)
             ));
         }
     }
@@ -142,16 +140,16 @@ fn overlaps(zones: &[Zone], place: impl Fn(u64) -> String) -> Checked {
         if let Some(around) = around.filter(|around| zone.first_return < around.last_call) {
             return Checked::Bad(format!(
                 "{} was set from {} to {}, while {} was the value throughout",
-                shown(zone.value),
-                place(zone.last_call),
-                place(zone.first_return),
-                shown(around.value)
+                format_value(zone.value),
+                label(zone.last_call),
+                label(zone.first_return),
+                format_value(around.value)
             ));
         }
     }
     Checked::Good
 }
 
-fn shown(value: Option<u64>) -> String {
+fn format_value(value: Option<u64>) -> String {
     value.map_or_else(|| "nothing".to_owned(), |value| value.to_string())
 }

@@ -1,4 +1,4 @@
-//! Sends operations and says what became of them.
+//! Sends operations to a replica and classifies their outcome as ok, fail or info.
 
 mod scrape;
 
@@ -9,18 +9,17 @@ use std::time::Duration;
 use crate::history::{Action, Cells, Outcome, Picture, Refusal, Stamp};
 use crate::support::http::{self, Lost, Response};
 
-/// Bytes that pad each series of a large family, so that bodies are large and parsing is not all.
+/// Padding per series of a large family, so that the cost of a large body is not all parsing.
 const PADDING: usize = 360;
 
-/// How refusals begin that were made before anything was proposed. Any other 503 says nothing about
-/// the fate of a change.
+/// `CODE; applied=no|unknown|yes`; see `docs/errors.md`.
+const ERROR_HEADER: &str = "X-Quorumgate-Error";
+
+/// Release f562ca8 sends no `X-Quorumgate-Error`. These prefixes mark its 503s for requests that
+/// were never proposed.
 const NOT_PROPOSED: [&str; 2] = ["no quorum: ", "this replica is not part of a cluster yet: "];
-/// The same for refusals of a replica that is busy.
-const BUSY: [&str; 3] = [
-    "requests are being served already",
-    "the bodies of all current requests",
-    "too much memory is in use for request bodies",
-];
+/// Fragments of release f562ca8's overload responses, which also mean that nothing was proposed.
+const BUSY: [&str; 2] = ["requests are being served already", "the bodies of all current requests"];
 
 /// Performs one action at one replica.
 pub(crate) fn perform(
@@ -28,12 +27,12 @@ pub(crate) fn perform(
     action: &Action,
     key: Option<&str>,
     job: &str,
-    patience: Duration,
+    timeout: Duration,
 ) -> (Outcome, Option<Arc<Picture>>) {
     let path = |group: &str| format!("/metrics/job/{job}/group/{group}");
     let (method, target, body) = match action {
-        Action::Put { group, cells } => ("PUT", path(group), body_of(cells)),
-        Action::Post { group, cells } => ("POST", path(group), body_of(cells)),
+        Action::Put { group, cells } => ("PUT", path(group), render_body(cells)),
+        Action::Post { group, cells } => ("POST", path(group), render_body(cells)),
         Action::Delete { group } => ("DELETE", path(group), String::new()),
         Action::Inconsistent { group } => ("POST", path(group), "twice 1\ntwice 2\n".to_owned()),
         Action::Wipe => ("PUT", "/api/v1/admin/wipe".to_owned(), String::new()),
@@ -41,19 +40,19 @@ pub(crate) fn perform(
     };
     let key: Vec<_> = key.iter().map(|key| ("Idempotency-Key", *key)).collect();
     let request = http::request(method, &target, &key, body.as_bytes());
-    match http::exchange(to, &request, patience) {
-        Ok(answer) => told(action, &answer, job),
-        Err(Lost::NotSent(err)) => (Outcome::Rejected(without_answer(&err)), None),
-        Err(Lost::Sent(err)) => (Outcome::Unknown(without_answer(&err)), None),
+    match http::exchange(to, &request, timeout) {
+        Ok(response) => classify(action, &response, job),
+        Err(Lost::NotSent(err)) => (Outcome::Rejected(transport_error(&err)), None),
+        Err(Lost::Sent(err)) => (Outcome::Unknown(transport_error(&err)), None),
     }
 }
 
-fn without_answer(err: &std::io::Error) -> Refusal {
+fn transport_error(err: &std::io::Error) -> Refusal {
     Refusal { status: None, detail: err.to_string() }
 }
 
-/// A push in the text format. All series of a family have its value.
-fn body_of(cells: &Cells) -> String {
+/// Renders a push in the text format. All series of a family have the same value.
+fn render_body(cells: &Cells) -> String {
     let mut body = String::new();
     let pad = "x".repeat(PADDING);
     for (family, cell) in cells {
@@ -68,47 +67,68 @@ fn body_of(cells: &Cells) -> String {
     body
 }
 
-/// What an answer means.
-fn told(action: &Action, answer: &Response, job: &str) -> (Outcome, Option<Arc<Picture>>) {
-    let detail: String = answer.text().trim_end().chars().take(200).collect();
-    let refusal = |detail| Refusal { status: Some(answer.status), detail };
+/// Classifies a response.
+fn classify(action: &Action, response: &Response, job: &str) -> (Outcome, Option<Arc<Picture>>) {
+    let detail: String = response.text().trim_end().chars().take(200).collect();
+    let error = |detail| Refusal { status: Some(response.status), detail };
     let success = match action {
         Action::Scrape | Action::Put { .. } | Action::Post { .. } => 200,
         Action::Delete { .. } | Action::Wipe => 202,
         Action::Inconsistent { .. } => 400,
     };
-    if answer.status == success {
-        let Some(stamp) = stamp(answer) else {
-            // A 400 without a position was not committed.
-            let refused = answer.status == 400;
-            let outcome = if refused { Outcome::Rejected } else { Outcome::Unknown };
-            return (outcome(refusal(detail)), None);
-        };
+    if response.status == success {
+        let Some(stamp) = stamp(response) else { return (failure(response, detail), None) };
         if *action != Action::Scrape {
             return (Outcome::Ok(stamp), None);
         }
-        return match scrape::parse(&answer.body, job) {
+        return match scrape::parse(&response.body, job) {
             Ok(picture) => (Outcome::Ok(stamp), Some(Arc::new(picture))),
-            Err(text) => (Outcome::Unknown(refusal(text)), None),
+            Err(text) => (Outcome::Unknown(error(text)), None),
         };
     }
-    let begins = |texts: &[&str]| texts.iter().any(|text| detail.starts_with(text));
-    let busy = BUSY.iter().any(|text| detail.contains(text));
-    let sure = match answer.status {
-        503 => begins(&NOT_PROPOSED) || busy,
-        // Nothing was proposed, or what was proposed was over a limit and changed nothing.
-        400..=499 | 507 => true,
-        _ => false,
-    };
-    let outcome = if sure { Outcome::Rejected } else { Outcome::Unknown };
-    (outcome(refusal(detail)), None)
+    // A write that was applied despite a 503 is ok, so that the checkers require its effect.
+    let is_applied = response.status == 503 && applied(response) == Some("yes");
+    match stamp(response) {
+        Some(stamp) if is_applied && *action != Action::Scrape => (Outcome::Ok(stamp), None),
+        _ => (failure(response, detail), None),
+    }
 }
 
-fn stamp(answer: &Response) -> Option<Stamp> {
-    let number = |name: &str| answer.header(name)?.parse().ok();
+/// Decides between fail and info. `applied=no` always means fail, so that the checkers verify it.
+fn failure(response: &Response, detail: String) -> Outcome {
+    let is_definite = if response.header(ERROR_HEADER).is_some() {
+        applied(response) == Some("no")
+    } else {
+        is_legacy_rejection(response.status, &detail)
+    };
+    let error = Refusal { status: Some(response.status), detail };
+    if is_definite { Outcome::Rejected(error) } else { Outcome::Unknown(error) }
+}
+
+/// The `applied` parameter of the error header.
+fn applied(response: &Response) -> Option<&str> {
+    let mut parameters = response.header(ERROR_HEADER)?.split(';').skip(1);
+    parameters.find_map(|parameter| parameter.trim().strip_prefix("applied="))
+}
+
+/// Whether a response without the error header means that the request definitely had no effect.
+fn is_legacy_rejection(status: u16, text: &str) -> bool {
+    match status {
+        503 => {
+            NOT_PROPOSED.iter().any(|prefix| text.starts_with(prefix))
+                || BUSY.iter().any(|fragment| text.contains(fragment))
+        }
+        // Nothing was proposed, or the proposal exceeded a limit and changed nothing.
+        400..=499 | 507 => true,
+        _ => false,
+    }
+}
+
+fn stamp(response: &Response) -> Option<Stamp> {
+    let number = |name: &str| response.header(name)?.parse().ok();
     Some(Stamp {
         index: number("X-Quorumgate-Index")?,
         term: number("X-Quorumgate-Term")?,
-        replica: answer.header("X-Quorumgate-Replica")?.to_owned(),
+        replica: response.header("X-Quorumgate-Replica")?.to_owned(),
     })
 }

@@ -1,4 +1,4 @@
-//! Reads of a scrape what a load has pushed: the groups of its job.
+//! Parses the workload's groups out of a scrape.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hasher};
@@ -6,23 +6,23 @@ use std::sync::Arc;
 
 use crate::history::{Cell, Group, MIXED, Picture, Shown};
 
-/// The families of pushes and of failures, which every group has.
+/// The timestamp families that every group has.
 const PUSH_TIME: &str = "push_time_seconds";
 const FAILURE_TIME: &str = "push_failure_time_seconds";
 const BUILD: &str = "\npushgateway_build_info{";
 
-/// What a scrape shows of a job. An error is a line that is no sample.
+/// Extracts the groups of `job`. Fails on a line that is not a valid sample.
 pub(crate) fn parse(body: &[u8], job: &str) -> Result<Picture, String> {
     let text = str::from_utf8(body).map_err(|err| err.to_string())?;
     let mut hasher = DefaultHasher::new();
-    // All but the version of who answers: two of them may work side by side.
+    // Leave the build info out of the hash, since two versions may run side by side.
     let (before, rest) = text.split_once(BUILD).unwrap_or((text, ""));
     hasher.write(before.as_bytes());
     hasher.write(rest.split_once('\n').map_or("", |(_, after)| after).as_bytes());
-    let of_job = format!("job=\"{job}\"");
+    let job_label = format!("job=\"{job}\"");
     let mut groups: BTreeMap<Group, Shown> = BTreeMap::new();
-    for line in text.lines().filter(|line| !line.starts_with('#') && line.contains(&of_job)) {
-        let sample = sample(line).ok_or_else(|| format!("no sample: {line}"))?;
+    for line in text.lines().filter(|line| !line.starts_with('#') && line.contains(&job_label)) {
+        let sample = sample(line).ok_or_else(|| format!("invalid sample: {line}"))?;
         let shown = match groups.get_mut(sample.group) {
             Some(shown) => shown,
             None => groups.entry(Arc::from(sample.group)).or_default(),
@@ -30,7 +30,7 @@ pub(crate) fn parse(body: &[u8], job: &str) -> Result<Picture, String> {
         match sample.family {
             PUSH_TIME => shown.pushed = sample.value,
             FAILURE_TIME => shown.failed = sample.value,
-            family => add(shown, family, whole(sample.value)),
+            family => add(shown, family, to_integer(sample.value)),
         }
     }
     Ok(Picture { bytes: hasher.finish(), groups })
@@ -50,13 +50,13 @@ fn sample(line: &str) -> Option<Sample<'_>> {
     Some(Sample { family, group, value: value.parse().ok()? })
 }
 
-/// The value of a push; one that no client pushes if it is no whole number.
+/// Converts a sample value; a negative or fractional one becomes `MIXED`, which no client pushes.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
-    reason = "values are below 2^53, and any other is a find"
+    reason = "values are below 2^53, and the checkers report any other"
 )]
-fn whole(value: f64) -> u64 {
+fn to_integer(value: f64) -> u64 {
     if value.fract() == 0.0 && value >= 0.0 { value as u64 } else { MIXED }
 }
 

@@ -1,4 +1,4 @@
-//! Damage to the files of a replica that does not run.
+//! Corrupts the files of a stopped replica.
 
 use std::path::{Path, PathBuf};
 
@@ -7,53 +7,53 @@ use serde::{Deserialize, Serialize};
 use crate::random::Random;
 use crate::support::files_below;
 
-/// Which files.
+/// The files to corrupt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Part {
     Log,
-    /// The newest entries of the log, which a replica that lags does not have.
+    /// The newest log entries, which a lagging replica does not have.
     LogEnd,
     State,
     Snapshots,
 }
 
-/// What is done to one of them.
+/// How a file is corrupted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Harm {
-    /// One bit is another one.
+    /// One bit is flipped.
     BitFlip,
-    /// A page of 4 KiB holds zeroes.
+    /// A 4 KiB page is zeroed.
     ZeroedPage,
-    /// Up to 4 KiB of the end are missing.
+    /// The file is truncated by up to 4 KiB.
     CutTail,
 }
 
-/// So much of the log is its end.
+/// The size of `Part::LogEnd`.
 const END_BYTES: u64 = 16 << 10;
 
-/// Damages one file of the data; which and where. `None`: there is nothing to damage.
+/// Corrupts one file and describes the change; `None` if there was nothing to corrupt.
 pub(crate) fn harm(data: &Path, part: Part, harm: Harm, draw: u64) -> Option<String> {
-    let folder = data.join(match part {
+    let dir = data.join(match part {
         Part::Log | Part::LogEnd => "raft-log",
         Part::State => "state",
         Part::Snapshots => "snapshots",
     });
     let mut random = Random::new(draw);
-    let mut files = files_below(&folder);
+    let mut files = files_below(&dir);
     if part == Part::LogEnd {
         files.retain(|file| file.extension().is_some_and(|ending| ending == "raftlog"));
         files.drain(..files.len().saturating_sub(1));
     }
-    // Files are made longer than what they hold: damage where nothing is proves nothing.
+    // Files are preallocated, and corrupting their unused space would prove nothing.
     let files: Vec<(PathBuf, u64)> = files.iter().map(|file| (file.clone(), used(file))).collect();
     let total: u64 = files.iter().map(|(_, used)| used).sum();
     if total == 0 {
         return None;
     }
     let from = if part == Part::LogEnd { total.saturating_sub(END_BYTES) } else { 0 };
-    // Any byte from there on is as likely as any other, in whichever file.
+    // Choose a byte uniformly across all files.
     let mut at = random.between(from, total);
     let (file, used) = files.into_iter().find(|(_, used)| {
         let here = at < *used;
@@ -83,7 +83,7 @@ pub(crate) fn harm(data: &Path, part: Part, harm: Harm, draw: u64) -> Option<Str
     Some(format!("{harm:?} in {name} near byte {at} of {used}"))
 }
 
-/// Bytes up to the last that is not zero.
+/// The file's length without trailing zeroes.
 fn used(file: &Path) -> u64 {
     let bytes = std::fs::read(file).unwrap_or_default();
     bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last as u64 + 1)

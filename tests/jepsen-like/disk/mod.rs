@@ -1,5 +1,4 @@
-//! Where a replica keeps its data: a file system of its own on a loop device where that can be had,
-//! else a plain folder.
+//! A replica's disk: its own file system on a loop device if possible, else a plain directory.
 
 pub(crate) mod damage;
 
@@ -12,32 +11,32 @@ use crate::artifacts;
 use crate::support::disk::{self, Frozen};
 use crate::support::tools;
 
-/// Large enough for what a run stores; what is not written takes no space.
+/// Size of the sparse image; enough for any run.
 const MEBIBYTES: u64 = 1024;
 const FILLER: &str = "filler";
-/// A disk that is to stay full is filled again when so much of it is free.
+/// A disk that must stay full is refilled once this much is free.
 const REFILL_BYTES: u64 = 1 << 20;
 
 /// The disk of one replica.
 pub(crate) struct Disk {
-    folder: PathBuf,
-    // Before the file system, which cannot be unmounted while it is frozen.
+    dir: PathBuf,
+    // Declared, and so dropped, before the file system, which cannot be unmounted while frozen.
     frozen: Option<Frozen>,
     mounted: Option<disk::Disk>,
-    /// How often it was filled, if it is to stay full.
+    /// How often the disk was refilled; `None` unless it must stay full.
     refills: Option<u32>,
 }
 
 impl Disk {
-    /// A new disk at `folder`, on a file system of its own if `mounted`.
-    pub(crate) fn new(folder: &Path, mounted: bool) -> Result<Disk, String> {
-        std::fs::create_dir_all(folder).map_err(|err| err.to_string())?;
-        let image = folder.with_extension("img");
-        let mounted = mounted.then(|| disk::Disk::new(&image, folder, MEBIBYTES)).transpose()?;
-        Ok(Disk { folder: folder.to_owned(), frozen: None, mounted, refills: None })
+    /// Creates a disk at `dir`, on its own file system if `mounted`.
+    pub(crate) fn new(dir: &Path, mounted: bool) -> Result<Disk, String> {
+        std::fs::create_dir_all(dir).map_err(|err| err.to_string())?;
+        let image = dir.with_extension("img");
+        let mounted = mounted.then(|| disk::Disk::new(&image, dir, MEBIBYTES)).transpose()?;
+        Ok(Disk { dir: dir.to_owned(), frozen: None, mounted, refills: None })
     }
 
-    /// Whether file systems can be mounted here.
+    /// Checks that file systems can be mounted; the error names the missing prerequisite.
     pub(crate) fn can_mount() -> Result<(), String> {
         static TRIED: OnceLock<Result<(), String>> = OnceLock::new();
         TRIED.get_or_init(Disk::try_mount).clone()
@@ -57,22 +56,22 @@ impl Disk {
         Disk::new(&trial, true).map(drop)
     }
 
-    /// The folder that `--storage.path` names.
+    /// The data directory (`--storage.path`).
     pub(crate) fn data(&self) -> PathBuf {
-        self.folder.join("data")
+        self.dir.join("data")
     }
 
-    /// A file beside the data, on the same disk.
+    /// A path on this disk, outside the data directory.
     pub(crate) fn beside(&self, name: &str) -> PathBuf {
-        self.folder.join(name)
+        self.dir.join(name)
     }
 
-    /// A place for a copy of the data, on another disk.
+    /// The path for a backup of the data directory, on another disk.
     pub(crate) fn elsewhere(&self) -> PathBuf {
-        self.folder.with_extension("copy")
+        self.dir.with_extension("copy")
     }
 
-    /// Deletes what replicas that began anew have left for inspection, if space becomes short.
+    /// Deletes quarantined data if the disk is at least half full.
     pub(crate) fn tidy(&self) {
         if self.mounted.is_none() || self.free_bytes() > MEBIBYTES << 19 {
             return;
@@ -87,7 +86,7 @@ impl Disk {
 
     /// `major:minor` of the loop device.
     pub(crate) fn device(&self) -> Option<String> {
-        let device = std::fs::metadata(&self.folder).ok()?.dev();
+        let device = std::fs::metadata(&self.dir).ok()?.dev();
         Some(format!("{}:{}", device >> 8, device & 0xff))
     }
 
@@ -96,47 +95,47 @@ impl Disk {
         self.mounted.as_ref().map_or(Ok(()), disk::Disk::power_on)
     }
 
-    /// Takes all the space that is left.
+    /// Uses up all free space.
     pub(crate) fn fill(&mut self) -> Result<(), String> {
-        // Whoever writes to a frozen disk waits for ever if nobody else would unfreeze it.
+        // Writing to a frozen disk would block forever.
         self.unfreeze();
-        disk::fill(&self.folder.join(FILLER), 0).map_err(|err| err.to_string())
+        disk::fill(&self.dir.join(FILLER), 0).map_err(|err| err.to_string())
     }
 
-    /// The same, and until `unfill` all that becomes free.
+    /// Fills the disk and keeps it full until `unfill`.
     pub(crate) fn fill_for_good(&mut self) -> Result<(), String> {
         self.fill()?;
         self.refills = Some(0);
         Ok(())
     }
 
-    /// Takes what has become free on a disk that is to stay full.
+    /// Refills a disk that must stay full.
     pub(crate) fn stay_full(&mut self) {
         let Some(refills) = self.refills.filter(|_| !self.is_frozen()) else { return };
         if self.free_bytes() >= REFILL_BYTES {
-            // What is not taken now is taken the next time.
-            drop(disk::fill(&self.folder.join(format!("{FILLER}-{refills}")), 0));
+            // On failure, the next call tries again.
+            drop(disk::fill(&self.dir.join(format!("{FILLER}-{refills}")), 0));
             self.refills = Some(refills + 1);
         }
     }
 
     pub(crate) fn free_bytes(&self) -> u64 {
-        disk::free_bytes(&self.folder)
+        disk::free_bytes(&self.dir)
     }
 
     pub(crate) fn unfill(&mut self) {
         self.unfreeze();
         for refill in 0..self.refills.take().unwrap_or(0) {
-            drop(std::fs::remove_file(self.folder.join(format!("{FILLER}-{refill}"))));
+            drop(std::fs::remove_file(self.dir.join(format!("{FILLER}-{refill}"))));
         }
-        // Not there if it could not be made.
-        if std::fs::remove_file(self.folder.join(FILLER)).is_ok() {
-            // Else a power cut would bring it back.
-            drop(File::open(&self.folder).and_then(|folder| folder.sync_all()));
+        // The filler is missing if creating it failed.
+        if std::fs::remove_file(self.dir.join(FILLER)).is_ok() {
+            // Without the fsync, a power cut would bring the filler back.
+            drop(File::open(&self.dir).and_then(|dir| dir.sync_all()));
         }
     }
 
-    /// Makes every write wait until `unfreeze`.
+    /// Blocks all writes until `unfreeze`.
     pub(crate) fn freeze(&mut self) -> Result<(), String> {
         let mounted = self.mounted.as_ref().ok_or("a disk of its own")?;
         self.frozen = Some(mounted.freeze()?);
@@ -151,7 +150,7 @@ impl Disk {
         self.frozen = None;
     }
 
-    /// Throws the data away, and leaves the disk.
+    /// Deletes the data directory.
     pub(crate) fn wipe(&self) -> Result<(), String> {
         let data = self.data();
         if !data.exists() {

@@ -1,4 +1,4 @@
-//! Histories as files: JSON lines, the first one about the whole.
+//! Stores a history as JSON lines: a header, then one line per operation.
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Write};
@@ -16,7 +16,7 @@ struct Head {
 }
 
 impl History {
-    /// Writes everything to one file.
+    /// Writes the history to a file.
     pub(crate) fn write(&self, path: &Path) -> io::Result<()> {
         let mut file = BufWriter::new(File::create(path)?);
         let mut line = |text: serde_json::Result<String>| writeln!(file, "{}", text?);
@@ -40,11 +40,11 @@ impl History {
     }
 }
 
-/// Numbers as text, so that what is read is what was written to the last digit.
+/// Serializes an `f64` as a string, so that it round-trips exactly.
 pub(super) mod exact {
     use serde::{Deserialize, Deserializer, Serializer, de};
 
-    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde calls it so")]
+    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde requires this signature")]
     pub(in crate::history) fn serialize<S: Serializer>(
         number: &f64,
         serializer: S,

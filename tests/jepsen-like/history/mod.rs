@@ -1,8 +1,7 @@
-//! What clients asked, what they were told, and when: the only thing that checkers believe.
+//! The history: every client operation with its invocation time, completion time and outcome.
 //!
-//! Times are nanoseconds since the epoch of the run, an `Instant` that all clients share. An
-//! operation is `Ok` when its answer says so, `Rejected` only where it surely had no effect, and
-//! `Unknown` otherwise: it may have taken effect, or may take effect at any later time.
+//! Times are nanoseconds since the run's epoch, an `Instant` that all clients share. The outcomes
+//! `Ok`, `Rejected` and `Unknown` are Jepsen's ok, fail and info.
 
 mod file;
 mod request;
@@ -15,26 +14,26 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-/// The name of a group, as its label `group` has it.
+/// The value of a group's `group` label.
 pub(crate) type Group = Arc<str>;
-/// The name of a family of metrics.
+/// The name of a metric family.
 pub(crate) type Family = Arc<str>;
-/// What a family holds: a value that one attempt only pushes, and the number of its series.
+/// The contents of a group, by family.
 pub(crate) type Cells = BTreeMap<Family, Cell>;
 
-/// The value of a family whose series do not all have the same: no attempt pushes it.
+/// Marks a family whose series have different values. No client pushes it.
 pub(crate) const MIXED: u64 = u64::MAX;
 
-/// What one family of one group holds.
+/// The contents of one family of one group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct Cell {
-    /// Pushed by one attempt only, in the whole run; the same in all series of the family.
+    /// Unique to one request in the run, and equal in all series of the family.
     pub(crate) value: u64,
     /// How many series the family has.
     pub(crate) series: u32,
 }
 
-/// What was asked for.
+/// What an operation requests.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Action {
     /// Replaces all families of the group.
@@ -43,8 +42,8 @@ pub(crate) enum Action {
     Post { group: Group, cells: Cells },
     /// Removes the group.
     Delete { group: Group },
-    /// A push that contradicts itself: refused with 400, and yet an effect, since it sets
-    /// `push_failure_time_seconds` and creates the group if need be.
+    /// An inconsistent push. It is rejected with 400, but still sets `push_failure_time_seconds` and
+    /// creates the group if needed.
     Inconsistent { group: Group },
     /// Removes all groups.
     Wipe,
@@ -53,7 +52,7 @@ pub(crate) enum Action {
 }
 
 impl Action {
-    /// The one group that is changed.
+    /// The group that the action writes, if it writes exactly one.
     pub(crate) fn group(&self) -> Option<&Group> {
         match self {
             Action::Put { group, .. }
@@ -64,7 +63,7 @@ impl Action {
         }
     }
 
-    /// What is pushed.
+    /// The pushed contents.
     pub(crate) fn cells(&self) -> Option<&Cells> {
         match self {
             Action::Put { cells, .. } | Action::Post { cells, .. } => Some(cells),
@@ -73,30 +72,30 @@ impl Action {
     }
 }
 
-/// Where in the log an answer stands, and who gave it: what its headers say.
+/// The log position and replica name in a response's headers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Stamp {
-    /// Of a change: where it was applied, or found to be applied before. Of a scrape: what it shows.
+    /// For a write, the index at which it was applied or deduplicated. For a scrape, the index it shows.
     pub(crate) index: u64,
     pub(crate) term: u64,
     pub(crate) replica: String,
 }
 
-/// How an operation ended for the client.
+/// How an operation completed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Outcome {
-    /// It took effect, or was read.
+    /// Jepsen's ok: the write took effect, or the read succeeded.
     Ok(Stamp),
-    /// It surely had no effect: no byte was sent, or the answer says that nothing was proposed.
+    /// Jepsen's fail: definitely no effect. Nothing was sent, or the response reports "not applied".
     Rejected(Refusal),
-    /// It may have had an effect, or may yet have one.
+    /// Jepsen's info: the operation may have taken effect, or may do so at any later time.
     Unknown(Refusal),
 }
 
 /// Why an operation did not succeed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Refusal {
-    /// The status of the answer, if there was one.
+    /// The HTTP status, if there was a response.
     pub(crate) status: Option<u16>,
     pub(crate) detail: String,
 }
@@ -113,7 +112,7 @@ pub(crate) struct Shown {
     pub(crate) failed: f64,
 }
 
-/// Everything that one scrape shows.
+/// The contents of one scrape.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Picture {
     /// A hash of the bytes of the body.
@@ -121,29 +120,29 @@ pub(crate) struct Picture {
     pub(crate) groups: BTreeMap<Group, Shown>,
 }
 
-/// One request and its end.
+/// One operation: an HTTP request and its outcome.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Op {
     pub(crate) id: u64,
-    /// A sequence of operations of which at most one is under way; ends with the first unknown one.
+    /// Jepsen's process: it runs one operation at a time, and is retired after an `Unknown` outcome.
     pub(crate) client: u64,
-    /// The replica that was asked.
+    /// The replica that the request was sent to.
     pub(crate) replica: String,
     pub(crate) called: u64,
-    /// When the client had its answer, or gave up.
+    /// When the client got the response or gave up.
     pub(crate) returned: u64,
     pub(crate) action: Action,
-    /// `Idempotency-Key`: operations with the same one are attempts at the same request.
+    /// The `Idempotency-Key`; operations that share one are attempts at the same request.
     pub(crate) key: Option<String>,
     pub(crate) outcome: Outcome,
-    /// What a scrape that succeeded shows.
+    /// The contents of a successful scrape.
     pub(crate) picture: Option<Arc<Picture>>,
-    /// Whether this is one of the reads after the end, of every replica.
+    /// Whether this is a final read, made at each replica after the workload.
     pub(crate) last: bool,
 }
 
 impl Op {
-    /// Where the answer stands, if the operation succeeded.
+    /// The log position, if the operation succeeded.
     pub(crate) fn stamp(&self) -> Option<&Stamp> {
         match &self.outcome {
             Outcome::Ok(stamp) => Some(stamp),
@@ -151,12 +150,12 @@ impl Op {
         }
     }
 
-    /// A scrape that succeeded: where it stands and what it shows.
+    /// The log position and contents, if this is a successful scrape.
     pub(crate) fn read(&self) -> Option<(&Stamp, &Picture)> {
         Some((self.stamp()?, self.picture.as_deref()?))
     }
 
-    /// How a verdict names it.
+    /// Describes the operation for a verdict.
     pub(crate) fn name(&self) -> String {
         let ms = |ns: u64| ns / 1_000_000;
         let what = match &self.action {
@@ -169,8 +168,8 @@ impl Op {
         };
         let end = match &self.outcome {
             Outcome::Ok(stamp) => format!("index {}", stamp.index),
-            Outcome::Rejected(_) => "rejected".to_owned(),
-            Outcome::Unknown(_) => "unknown".to_owned(),
+            Outcome::Rejected(_) => "fail".to_owned(),
+            Outcome::Unknown(_) => "info".to_owned(),
         };
         let Op { id, client, replica, called, returned, .. } = self;
         format!(
@@ -181,7 +180,7 @@ impl Op {
     }
 }
 
-/// Cells as `a=1 b=2`.
+/// Formats cells as `a=1 b=2`.
 pub(crate) fn values(cells: &Cells) -> String {
     let cells = cells.iter().map(|(family, cell)| match cell.value {
         MIXED => format!("{family}=(mixed)"),
@@ -190,14 +189,14 @@ pub(crate) fn values(cells: &Cells) -> String {
     cells.collect::<Vec<_>>().join(" ")
 }
 
-/// All that clients did and saw in one run.
+/// All client operations of one run.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct History {
-    /// The wall clock at the epoch, in nanoseconds since 1970, as the clients' machine has it.
+    /// The epoch in Unix nanoseconds, on the clients' clock.
     pub(crate) started: u64,
-    /// How long clients wait for an answer, in nanoseconds.
+    /// The client timeout, in nanoseconds.
     pub(crate) patience: u64,
-    /// The job of all groups, by which scrapes are told from what else is stored.
+    /// The `job` label that distinguishes the workload's groups from other stored groups.
     pub(crate) job: String,
     pub(crate) ops: Vec<Op>,
 }

@@ -1,13 +1,13 @@
-//! Attempts with the same `Idempotency-Key` are one request; every other operation is one of its own.
+//! Merges write operations with the same `Idempotency-Key` into one request.
 
 use std::collections::BTreeMap;
 
 use super::{Action, History, Op, Outcome};
 
-/// What the clients know about a request that changes something.
+/// The combined outcome of all attempts at a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fate {
-    /// It took effect, at this log index or, if an answer was lost, before.
+    /// It took effect at this log index, or earlier if a response was lost.
     Ok { index: u64 },
     /// It may have taken effect, or may yet.
     Unknown,
@@ -15,7 +15,7 @@ pub(crate) enum Fate {
     Rejected,
 }
 
-/// A request for a change, with all attempts at it.
+/// A write request with all its attempts.
 #[derive(Debug, Clone)]
 pub(crate) struct Request<'a> {
     /// The first attempt.
@@ -23,7 +23,7 @@ pub(crate) struct Request<'a> {
     pub(crate) attempts: u32,
     /// When the first attempt was sent.
     pub(crate) called: u64,
-    /// When the first success was known; `u64::MAX` if none was.
+    /// When the first successful attempt completed; `u64::MAX` if none did.
     pub(crate) returned: u64,
     pub(crate) fate: Fate,
 }
@@ -33,12 +33,12 @@ impl Request<'_> {
         &self.op.action
     }
 
-    /// Whether it can have had an effect.
+    /// Whether the request may have taken effect.
     pub(crate) fn possible(&self) -> bool {
         self.fate != Fate::Rejected
     }
 
-    /// The log index that its first success named.
+    /// The lowest log index of a successful attempt.
     pub(crate) fn index(&self) -> Option<u64> {
         match self.fate {
             Fate::Ok { index } => Some(index),
@@ -47,7 +47,7 @@ impl Request<'_> {
     }
 }
 
-/// All requests for changes, in the order of their first attempts' calls.
+/// All write requests, in the order of their first invocation.
 pub(crate) fn requests(history: &History) -> Vec<Request<'_>> {
     let mut all: Vec<Request<'_>> = Vec::new();
     let mut by_key: BTreeMap<&str, usize> = BTreeMap::new();
@@ -77,7 +77,7 @@ fn single(op: &Op) -> Request<'_> {
     Request { op, attempts: 1, called: op.called, returned, fate }
 }
 
-/// Takes a further attempt into account: the effect is one, at the lowest index known.
+/// Adds a retry to a request, which takes effect once, at the lowest reported index.
 fn merge(request: &mut Request<'_>, attempt: &Request<'_>) {
     request.attempts += 1;
     request.called = request.called.min(attempt.called);

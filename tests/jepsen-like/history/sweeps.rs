@@ -1,31 +1,31 @@
-//! What clients did and saw whose groups go without being named: by deadlines, and by selectors.
+//! The history of the clients that exercise expiry and deletion by selector.
 
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-/// A group: the batch that a selector finds it by, and its place in that.
+/// Identifies a group by its batch, which a selector matches, and its position in the batch.
 pub(crate) type Member = (u64, u64);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Deed {
-    /// With a time to live in nanoseconds, the same for all pushes of a group.
+    /// Pushes a group with an optional TTL in nanoseconds, the same for all its pushes.
     Push(Member, Option<u64>),
-    /// Deletes a batch. None is asked for twice.
+    /// Deletes a batch by selector. No batch is deleted twice.
     Delete(u64),
     List,
-    /// The same after the faults, when every deadline has had its time.
+    /// Lists the groups after the faults, once every TTL has passed.
     LastList,
 }
 
-/// One request.
+/// One operation of these clients.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Sweep {
     pub(crate) deed: Deed,
     pub(crate) called: u64,
     pub(crate) returned: u64,
-    /// `None`: it has not succeeded, and may take effect at any time.
+    /// The log index; `None` if the operation did not succeed and may take effect at any time.
     pub(crate) index: Option<u64>,
-    /// What is there, or what went.
+    /// The groups that were listed or deleted.
     pub(crate) listed: Option<BTreeSet<Member>>,
 }

@@ -1,11 +1,11 @@
-//! A wall clock that is off: only the times of pushes may show it.
+//! Shifts a replica's wall clock, which must affect nothing but push times.
 
 use super::whom::Hit;
 use super::{Nemesis, Struck, Trouble};
 use crate::replica::status;
 use crate::world::World;
 
-/// Smaller shifts do not show in a header that counts seconds, nor do those into the past.
+/// Smaller or negative shifts do not show in the `Date` header.
 const VISIBLE_MS: i64 = 3000;
 
 pub(super) struct Shift {
@@ -33,10 +33,10 @@ impl Nemesis for Shift {
         let maps = world.replicas[number].pid().map(|pid| format!("/proc/{pid}/maps"));
         let maps = maps.and_then(|maps| std::fs::read_to_string(maps).ok()).unwrap_or_default();
         if !maps.contains("libfaketime") {
-            return Err(format!("{} has not loaded the library", world.name(number)));
+            return Err(format!("{} has not loaded libfaketime", world.name(number)));
         }
         if self.milliseconds < VISIBLE_MS {
-            // The header counts seconds, and does not go back.
+            // The header has a resolution of 1 s and never goes backwards.
             return Ok(format!("set for {}", world.name(number)));
         }
         let wall = jiff::Timestamp::now().as_second();

@@ -1,5 +1,5 @@
-//! Files that change while the replica is stopped. It may go on, or take the disk for lost and join
-//! anew, or refuse with one line; what it must never do is serve something else.
+//! Corrupts a stopped replica's files. The replica may continue, discard its disk and rejoin, or exit
+//! with an error; it must never serve wrong data.
 
 use std::process::ExitStatus;
 use std::time::Duration;
@@ -11,10 +11,10 @@ use crate::replica::{Holder, status};
 use crate::support::eventually;
 use crate::world::World;
 
-/// The exit status of a refusal.
+/// The exit status of a replica that rejects its disk or flags.
 pub(crate) const REFUSED: i32 = 1;
-/// How long a replica has to say whether it goes on.
-const DECISION: Duration = Duration::from_secs(8);
+/// How long a replica may take to become ready or exit.
+const STARTUP_LIMIT: Duration = Duration::from_secs(8);
 
 pub(super) struct Damage {
     hit: Hit,
@@ -30,63 +30,63 @@ impl Damage {
     }
 }
 
-/// Starts a replica with a damaged disk; how much it had said before.
+/// Starts a replica on a corrupt disk. Returns the length of its log before the start.
 pub(super) fn wake(world: &mut World, holder: Holder, number: usize) -> usize {
-    let said_before = world.replicas[number].said().len();
+    let log_offset = world.replicas[number].said().len();
     world.excuse(holder, &[number]);
-    // It may take the disk for lost and begin anew.
+    // The replica may discard the disk and rejoin.
     world.new_disk(number);
     world.revive(holder, &[number]);
-    said_before
+    log_offset
 }
 
-/// Waits until such a replica is ready or has refused, and gives one that refuses an empty disk.
+/// Waits until the replica is ready or has exited; after an exit, restarts it on an empty disk.
 pub(super) fn settle(
     world: &mut World,
     holder: Holder,
     number: usize,
-    said_before: usize,
+    log_offset: usize,
 ) -> Result<(), String> {
     let web = world.place.web(number);
-    let decided = eventually(DECISION, || {
+    let decided = eventually(STARTUP_LIMIT, || {
         world.tend();
         (!world.replicas[number].runs() || status::ready(web).is_ok()).then_some(())
     });
-    // Whoever is ready has taken its disk for good, or begun anew.
+    // A ready replica has accepted its disk or rejoined, so a later exit is not excused.
     match decided {
         Some(()) if world.replicas[number].runs() => world.no_aftermath(holder),
         _ => world.no_excuse(holder),
     }
     if decided.is_some() && !world.replicas[number].runs() {
         let replica = &world.replicas[number];
-        let (kept_down, said) = (!replica.down.is_empty(), replica.said());
+        let (kept_down, log) = (!replica.down.is_empty(), replica.said());
         let exit = world.exits.iter().rev().find(|exit| exit.replica == number);
-        let said = said.get(said_before..).unwrap_or_default();
-        for misdeed in misdeeds(kept_down, said, exit.map(|exit| exit.status)) {
-            world.complain(format!("{} {misdeed}", world.name(number)));
+        let log = log.get(log_offset..).unwrap_or_default();
+        for violation in misdeeds(kept_down, log, exit.map(|exit| exit.status)) {
+            world.complain(format!("{} {violation}", world.name(number)));
         }
-        // What the refusal tells the operator to do.
+        // Do what the error message advises.
         world.wipe(number)?;
         world.launch(number);
     }
     Ok(())
 }
 
-/// What was wrong with a refusal, by what the replica said and how it ended. One that another fault
-/// keeps down has not looked at its disk.
-pub(crate) fn misdeeds(kept_down: bool, said: &str, ended: Option<ExitStatus>) -> Vec<String> {
+/// Checks the log output and exit status of a replica that rejected its disk. A replica that another
+/// fault keeps down has not read its disk.
+pub(crate) fn misdeeds(kept_down: bool, log: &str, exit: Option<ExitStatus>) -> Vec<String> {
     if kept_down {
         return Vec::new();
     }
-    let mut misdeeds = Vec::new();
-    if !said.contains("level=error") {
-        misdeeds.push("refuses its disk without a line that says why".to_owned());
+    let mut violations = Vec::new();
+    if !log.contains("level=error") {
+        violations.push("rejected its disk without logging an error".to_owned());
     }
-    // An invariant that stops the process has noticed the damage too late.
-    if let Some(status) = ended.filter(|status| status.code() != Some(REFUSED)) {
-        misdeeds.push(format!("does not refuse its disk, it ends with {status}"));
+    // An abort on a broken invariant means that the corruption was detected too late.
+    if let Some(status) = exit.filter(|status| status.code() != Some(REFUSED)) {
+        violations.push(format!("did not reject its disk cleanly: it exited with {status}"));
     }
-    misdeeds
+    violations
 }
 
 impl Nemesis for Damage {
@@ -104,12 +104,12 @@ impl Nemesis for Damage {
     }
 
     fn fired(&mut self, _world: &mut World) -> Result<String, String> {
-        self.done.clone().ok_or_else(|| format!("{:?} has nothing to damage", self.part))
+        self.done.clone().ok_or_else(|| format!("{:?} has nothing to corrupt", self.part))
     }
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
         let number = self.hit.on[0];
-        let said_before = wake(world, self.hit.holder, number);
-        settle(world, self.hit.holder, number, said_before)
+        let log_offset = wake(world, self.hit.holder, number);
+        settle(world, self.hit.holder, number, log_offset)
     }
 }

@@ -1,11 +1,11 @@
-//! A disk that is full, for a while or for good, and one that does nothing for a while.
+//! Fills a disk, once or continuously, or freezes it.
 
 use super::whom::Hit;
 use super::{Nemesis, Struck, Trouble};
 use crate::random::Random;
 use crate::world::World;
 
-/// What may be left of a full disk: less than one more piece of the log needs.
+/// A disk with less free space counts as full: the log cannot grow.
 const FULL_BYTES: u64 = 1 << 20;
 
 pub(super) struct Full {
@@ -45,15 +45,15 @@ impl Nemesis for Full {
     }
 }
 
-/// A disk that stays full and a replica that is away: among three, what is left takes no pushes.
+/// Keeps one disk full while another replica is down, so that a cluster of three accepts no pushes.
 pub(super) struct FullForGood {
     hit: Hit,
-    away: Vec<usize>,
+    down: Vec<usize>,
 }
 
 impl FullForGood {
     pub(super) fn new(hit: Hit) -> FullForGood {
-        FullForGood { hit, away: Vec::new() }
+        FullForGood { hit, down: Vec::new() }
     }
 }
 
@@ -68,34 +68,34 @@ impl Nemesis for FullForGood {
             return Err(Trouble::Nobody);
         }
         let mut random = Random::new(self.hit.aim.draw);
-        self.away = vec![*random.pick(&others)];
+        self.down = vec![*random.pick(&others)];
         world.excuse(self.hit.holder, &[full]);
-        // Either may come first.
-        let is_first_away = random.percent(50);
-        if is_first_away {
-            world.kill(self.hit.holder, &self.away);
+        // Randomize the order of the two faults.
+        let kills_first = random.percent(50);
+        if kills_first {
+            world.kill(self.hit.holder, &self.down);
         }
         world.replicas[full].disk.fill_for_good()?;
-        if !is_first_away {
-            world.kill(self.hit.holder, &self.away);
+        if !kills_first {
+            world.kill(self.hit.holder, &self.down);
         }
-        Ok(Struck::on(vec![full, self.away[0]]))
+        Ok(Struck::on(vec![full, self.down[0]]))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
-        if let Some(back) = self.away.iter().find(|number| world.replicas[**number].runs()) {
-            return Err(format!("{} runs", world.name(*back)));
+        if let Some(back) = self.down.iter().find(|number| world.replicas[**number].runs()) {
+            return Err(format!("{} is running", world.name(*back)));
         }
-        let (away, free) =
-            (world.names(&self.away), world.replicas[self.hit.on[0]].disk.free_bytes());
-        let text = format!("{free} bytes are free, and {away} is away");
+        let (down, free) =
+            (world.names(&self.down), world.replicas[self.hit.on[0]].disk.free_bytes());
+        let text = format!("{free} bytes are free, and {down} is down");
         if free < FULL_BYTES { Ok(text) } else { Err(text) }
     }
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
         world.replicas[self.hit.on[0]].disk.unfill();
         world.no_excuse(self.hit.holder);
-        world.revive(self.hit.holder, &self.away);
+        world.revive(self.hit.holder, &self.down);
         world.launch(self.hit.on[0]);
         Ok(())
     }
@@ -117,7 +117,7 @@ impl Nemesis for Hung {
         world.needs_disks().map_err(Trouble::Lacking)?;
         self.hit.choose(world)?;
         for number in &self.hit.on {
-            // One that is frozen already is somebody else's.
+            // A disk that is already frozen belongs to another fault.
             if world.replicas[*number].disk.freeze().is_ok() {
                 self.frozen.push(*number);
             }

@@ -1,5 +1,5 @@
-//! A storage folder that somebody deletes while a replica works there. The process has to end and say
-//! why; whoever starts it again gives it a disk that is new to the others.
+//! Deletes a running replica's data directory. The process must exit and log why; it then restarts
+//! with an empty disk.
 
 use std::time::Duration;
 
@@ -9,20 +9,20 @@ use crate::support::eventually;
 use crate::world::World;
 
 /// How long a process may take to notice.
-const END_LIMIT: Duration = Duration::from_secs(5);
-/// The process goes on making files meanwhile, so that not every attempt succeeds.
+const EXIT_LIMIT: Duration = Duration::from_secs(5);
+/// Deletion is retried for this long, because the process keeps creating files.
 const DELETE_LIMIT: Duration = Duration::from_secs(2);
 const REASON: &str = "was removed, moved or replaced";
 
 pub(super) struct Gone {
     hit: Hit,
-    /// How much it had said before.
-    said_before: usize,
+    /// The length of the replica's log output before the fault.
+    log_offset: usize,
 }
 
 impl Gone {
     pub(super) fn new(hit: Hit) -> Gone {
-        Gone { hit, said_before: 0 }
+        Gone { hit, log_offset: 0 }
     }
 }
 
@@ -32,31 +32,32 @@ impl Nemesis for Gone {
         let number = self.hit.on[0];
         world.disk_to_spare()?;
         world.excuse(self.hit.holder, &[number]);
-        self.said_before = world.replicas[number].said().len();
+        self.log_offset = world.replicas[number].said().len();
         let disk = &world.replicas[number].disk;
-        eventually(DELETE_LIMIT, || disk.wipe().ok()).ok_or_else(|| "it stays".to_owned())?;
+        eventually(DELETE_LIMIT, || disk.wipe().ok())
+            .ok_or_else(|| "cannot delete the data directory".to_owned())?;
         Ok(Struck::on(vec![number]))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
         let number = self.hit.on[0];
         let name = world.name(number).to_owned();
-        // One that is stopped, or waits for a frozen disk, cannot end.
+        // A process that is paused or blocked on a frozen disk cannot exit.
         world.replicas[number].disk.unfreeze();
         if !world.replicas[number].paused.is_empty() {
-            return Err(format!("{name} is stopped"));
+            return Err(format!("{name} is paused"));
         }
-        let ended = eventually(END_LIMIT, || {
+        let exited = eventually(EXIT_LIMIT, || {
             world.tend();
             (!world.replicas[number].runs()).then_some(())
         });
-        let said = world.replicas[number].said();
-        if ended.is_none() {
-            world.complain(format!("{name} goes on without its folder"));
-        } else if !said.get(self.said_before..).unwrap_or_default().contains(REASON) {
-            world.complain(format!("{name} does not say that its folder is gone"));
+        let log = world.replicas[number].said();
+        if exited.is_none() {
+            world.complain(format!("{name} keeps running without its data directory"));
+        } else if !log.get(self.log_offset..).unwrap_or_default().contains(REASON) {
+            world.complain(format!("{name} did not log that its data directory was removed"));
         }
-        Ok(format!("the folder of {name} was deleted"))
+        Ok(format!("the data directory of {name} was deleted"))
     }
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {

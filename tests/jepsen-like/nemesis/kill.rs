@@ -1,4 +1,4 @@
-//! kill -9, and a start some time later.
+//! Kills replicas with SIGKILL and restarts them later.
 
 use super::whom::Hit;
 use super::{Nemesis, Struck, Trouble};
@@ -25,7 +25,7 @@ impl Nemesis for Kill {
     fn fired(&mut self, _world: &mut World) -> Result<String, String> {
         match self.killed {
             0 => Err("no process was killed".to_owned()),
-            killed => Ok(format!("{killed} processes ended by signal 9")),
+            killed => Ok(format!("{killed} processes killed by signal 9")),
         }
     }
 

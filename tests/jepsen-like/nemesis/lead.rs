@@ -1,4 +1,4 @@
-//! The lead is handed over, as an operator asks for it.
+//! Transfers leadership through the admin API.
 
 use std::time::Duration;
 
@@ -8,42 +8,44 @@ use crate::world::World;
 
 const LIMIT: Duration = Duration::from_secs(5);
 
-/// Has this replica lead.
+/// Makes this replica the leader.
 pub(super) fn hand_to(world: &World, number: usize) -> Result<(), String> {
     let target = format!("/api/v1/admin/leader/transfer?member={}", world.name(number));
-    let mut said = "nobody leads".to_owned();
+    let mut last_response = "there is no leader".to_owned();
     let leads = eventually(LIMIT, || {
         let leader = world.leader()?;
         if leader == number {
             return Some(());
         }
         match http::ask(world.place.web(leader), "PUT", &target, b"", LIMIT) {
-            Ok(answer) => said = format!("{} {}", answer.status, answer.text().trim()),
-            Err(err) => said = err,
+            Ok(response) => {
+                last_response = format!("{} {}", response.status, response.text().trim())
+            }
+            Err(err) => last_response = err,
         }
         None
     });
-    leads.ok_or_else(|| format!("{} does not lead: {said}", world.name(number)))
+    leads.ok_or_else(|| format!("{} did not become leader: {last_response}", world.name(number)))
 }
 
 #[derive(Default)]
 pub(super) struct Transfer {
     from: usize,
-    said: String,
+    last_response: String,
 }
 
 impl Nemesis for Transfer {
     fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
         self.from = world.await_leader(LIMIT).ok_or(Trouble::Nobody)?;
-        let answer = http::ask(
+        let response = http::ask(
             world.place.web(self.from),
             "PUT",
             "/api/v1/admin/leader/transfer",
             b"",
             LIMIT,
         );
-        self.said = match answer {
-            Ok(answer) => format!("{} {}", answer.status, answer.text().trim()),
+        self.last_response = match response {
+            Ok(response) => format!("{} {}", response.status, response.text().trim()),
             Err(err) => err,
         };
         Ok(Struck::on(vec![self.from]))
@@ -52,8 +54,12 @@ impl Nemesis for Transfer {
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
         let to = eventually(LIMIT, || world.leader().filter(|leader| *leader != self.from));
         match to {
-            Some(to) => Ok(format!("{} leads after {}", world.name(to), world.name(self.from))),
-            None => Err(format!("{} still leads: {}", world.name(self.from), self.said)),
+            Some(to) => Ok(format!("{} took over from {}", world.name(to), world.name(self.from))),
+            None => Err(format!(
+                "{} is still the leader: {}",
+                world.name(self.from),
+                self.last_response
+            )),
         }
     }
 

@@ -1,4 +1,4 @@
-//! Members go, come, and are replaced, under load.
+//! Removes, adds and replaces members under load.
 
 use std::time::Duration;
 
@@ -10,36 +10,36 @@ use crate::world::World;
 
 const CHANGE_LIMIT: Duration = Duration::from_secs(15);
 
-/// Has a member removed by another one, and then ends its process: until then a majority may need it.
+/// Removes a member, and only then kills its process, which a majority may need until then.
 fn remove(world: &mut World, holder: Holder, number: usize) -> Result<(), String> {
-    let mut said = String::new();
+    let mut response = String::new();
     let gone = eventually(CHANGE_LIMIT, || {
         world.tend();
-        said = world.ask_to_remove(number)?;
+        response = world.ask_to_remove(number)?;
         world.agrees(number, false).then_some(())
     });
-    gone.ok_or_else(|| format!("{} is not removed: {said}", world.name(number)))?;
+    gone.ok_or_else(|| format!("{} was not removed: {response}", world.name(number)))?;
     world.kill(holder, &[number]);
     Ok(())
 }
 
-/// Has a replica with an empty disk join; whether it votes in time.
+/// Joins a replica with an empty disk, and waits until it is a voter.
 fn join(world: &mut World, holder: Holder, number: usize) -> Result<(), String> {
     world.kill(holder, &[number]);
     world.wipe(number)?;
     world.replicas[number].leaves = false;
     world.revive(holder, &[number]);
-    let mut said = None;
+    let mut response = None;
     let votes = eventually(CHANGE_LIMIT, || {
         world.tend();
-        // With it there may be more voters than founders, which only an operator wants.
+        // It may exceed the target voter count, which requires an explicit promotion.
         if !world.agrees(number, true) {
-            said = world.ask_to_promote(number);
+            response = world.ask_to_promote(number);
             return None;
         }
         Some(())
     });
-    votes.ok_or_else(|| format!("{} does not become a voter: {said:?}", world.name(number)))
+    votes.ok_or_else(|| format!("{} did not become a voter: {response:?}", world.name(number)))
 }
 
 pub(super) struct Remove {
@@ -55,7 +55,7 @@ impl Remove {
 impl Nemesis for Remove {
     fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
         self.hit.choose(world)?;
-        // It comes back without its disk.
+        // The replica will rejoin with an empty disk.
         world.disk_to_spare()?;
         world.excuse(self.hit.holder, &self.hit.on);
         for number in self.hit.on.clone() {
@@ -65,7 +65,7 @@ impl Nemesis for Remove {
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
-        Ok(format!("{} is no member", world.names(&self.hit.on)))
+        Ok(format!("{} is no longer a member", world.names(&self.hit.on)))
     }
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
@@ -77,20 +77,20 @@ impl Nemesis for Remove {
     }
 }
 
-/// The replica that is not one of the founders.
+/// The number of the spare replica, which is not a founder.
 fn spare(world: &World) -> usize {
     world.founders
 }
 
-/// The same, if it is free: another fault may have it, or have failed to remove it.
+/// The spare replica, unless another fault is using it or failed to remove it.
 fn free_spare(world: &World) -> Result<usize, Trouble> {
     let spare = spare(world);
     let free = !world.replicas[spare].runs() && world.agrees(spare, false);
     if free { Ok(spare) } else { Err(Trouble::Nobody) }
 }
 
-/// Removes the spare replica, or leaves that to others; the next step may start it again.
-fn dismiss(world: &mut World, holder: Holder, spare: usize) -> Result<(), String> {
+/// Removes the spare replica, or marks it for later removal. The next step may start it again.
+fn remove_spare(world: &mut World, holder: Holder, spare: usize) -> Result<(), String> {
     world.excuse(holder, &[spare]);
     let removed = remove(world, holder, spare);
     world.replicas[spare].leaves = removed.is_err();
@@ -122,7 +122,7 @@ impl Nemesis for Add {
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
         let spare = spare(world);
-        dismiss(world, self.holder, spare)
+        remove_spare(world, self.holder, spare)
     }
 }
 
@@ -140,7 +140,7 @@ impl Nemesis for Replace {
     fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
         self.hit.choose(world)?;
         let (spare, gone) = (free_spare(world)?, self.hit.on[0]);
-        // It comes back without its disk.
+        // The replica will rejoin with an empty disk.
         world.disk_to_spare()?;
         world.kill(self.hit.holder, &[gone]);
         join(world, self.hit.holder, spare)?;
@@ -149,12 +149,12 @@ impl Nemesis for Replace {
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
-        Ok(format!("{} votes for {}", world.name(spare(world)), world.names(&self.hit.on)))
+        Ok(format!("{} replaced {}", world.name(spare(world)), world.names(&self.hit.on)))
     }
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
         let (spare, gone) = (spare(world), self.hit.on[0]);
         let joined = join(world, self.hit.holder, gone);
-        dismiss(world, self.hit.holder, spare).and(joined)
+        remove_spare(world, self.hit.holder, spare).and(joined)
     }
 }

@@ -1,5 +1,5 @@
-//! Two versions side by side: each replica in turn goes on with its data under another binary, and
-//! later back. Every mixture of the two is led by either of them for a while.
+//! Rolls the replicas to another binary and back, keeping their data. In every mix of the two
+//! versions, each version leads for a while.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -13,29 +13,29 @@ use crate::support::http;
 use crate::support::process::program;
 use crate::world::World;
 
-/// Names the other binary.
+/// The environment variable with the path of the other binary.
 pub(crate) const VARIABLE: &str = "QUORUMGATE_OTHER";
-/// What a machine lacks on which nobody named one.
+/// The missing prerequisite to report if `VARIABLE` is unset.
 pub(crate) const OTHER: &str = "another binary, named by QUORUMGATE_OTHER";
 
-/// Of a hundred replicas, so many are killed, the rest is asked to stop.
+/// The share of restarts that use SIGKILL rather than SIGTERM.
 const KILLED_PERCENT: u64 = 40;
-/// A replica is away until the others have gone on by so many entries, from and to.
-const AWAY: (u64, u64) = (0, 100);
-const AWAY_LIMIT: Duration = Duration::from_secs(6);
-/// Entries under one leader before the next one is to lead.
+/// The range of log entries that a replica misses while it is down.
+const MISSED_ENTRIES: (u64, u64) = (0, 100);
+const DOWNTIME_LIMIT: Duration = Duration::from_secs(6);
+/// The entries to write under one leader before transferring leadership.
 const LED_ENTRIES: u64 = 5;
 const LED_LIMIT: Duration = Duration::from_secs(6);
-const WELL_LIMIT: Duration = Duration::from_secs(15);
+const HEALTHY_LIMIT: Duration = Duration::from_secs(15);
 const LEAD_LIMIT: Duration = Duration::from_secs(10);
-const ASK_LIMIT: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) struct Mixed {
     holder: Holder,
     random: Random,
     other: PathBuf,
     killed: usize,
-    /// How many replicas were of the other version, and whether one of them led.
+    /// The mixes exercised: how many replicas ran the other version, and whether one of them led.
     led: BTreeSet<(usize, bool)>,
 }
 
@@ -45,25 +45,25 @@ impl Mixed {
         Mixed { holder, random, other: PathBuf::new(), killed: 0, led: BTreeSet::new() }
     }
 
-    /// Has all replicas go on with a program, one after the other.
-    fn exchange_all(&mut self, world: &mut World, program: Option<&Path>) -> Result<(), String> {
+    /// Restarts the replicas one by one with `program`; `None` is the binary under test.
+    fn switch_all(&mut self, world: &mut World, program: Option<&Path>) -> Result<(), String> {
         let mut order: Vec<usize> = (0..world.founders).collect();
         self.random.shuffle(&mut order);
-        // The first one on each way needs a snapshot of the other version.
+        // The first replica in each direction is wiped, so that it needs the other version's snapshot.
         let mut empty = true;
         for number in order {
             if world.replicas[number].program.as_deref() == program {
                 world.revive(self.holder, &[number]);
                 continue;
             }
-            self.exchange(world, number, program, empty)?;
+            self.switch_binary(world, number, program, empty)?;
             self.lead_in_turn(world);
             empty = false;
         }
         Ok(())
     }
 
-    fn exchange(
+    fn switch_binary(
         &mut self,
         world: &mut World,
         number: usize,
@@ -80,16 +80,21 @@ impl Mixed {
         if empty {
             world.wipe(number)?;
         }
-        let _gone_on = await_entries(world, self.random.between(AWAY.0, AWAY.1), AWAY_LIMIT);
+        let _advanced = await_entries(
+            world,
+            self.random.between(MISSED_ENTRIES.0, MISSED_ENTRIES.1),
+            DOWNTIME_LIMIT,
+        );
         world.revive(self.holder, &[number]);
-        let well = world.await_well(WELL_LIMIT);
+        let healthy = world.await_well(HEALTHY_LIMIT);
         stopped?;
-        let version = if program.is_some() { "the other version" } else { "its own version" };
-        well.map(drop).map_err(|why| format!("{} with {version}: {why}", world.name(number)))
+        let version =
+            if program.is_some() { "the other version" } else { "the version under test" };
+        healthy.map(drop).map_err(|why| format!("{} with {version}: {why}", world.name(number)))
     }
 
-    /// Where two versions are mixed, has one of each lead until entries are written. Under a load of
-    /// large bodies a hand-over may come to nothing; what has led is counted.
+    /// In a mixed cluster, makes each version lead until entries are written. With large bodies a
+    /// transfer may fail, so only successful turns are recorded.
     fn lead_in_turn(&mut self, world: &World) {
         let is_other = |number: usize| world.replicas[number].program.is_some();
         let (others, own): (Vec<usize>, Vec<usize>) =
@@ -99,52 +104,52 @@ impl Mixed {
         }
         let Some(leader) = world.await_leader(LEAD_LIMIT) else { return };
         let next = *self.random.pick(if is_other(leader) { &own } else { &others });
-        for leads in [leader, next] {
-            let written =
-                hand_over(world, leads).and_then(|()| await_entries(world, LED_ENTRIES, LED_LIMIT));
+        for candidate in [leader, next] {
+            let written = transfer_leadership(world, candidate)
+                .and_then(|()| await_entries(world, LED_ENTRIES, LED_LIMIT));
             if written.is_some() {
-                self.led.insert((others.len(), is_other(leads)));
+                self.led.insert((others.len(), is_other(candidate)));
             }
         }
     }
 }
 
-/// Takes a cluster that the other binary has founded to this one. Only an upgraded cluster has a way back:
-/// a new one writes the newest format at once.
+/// Upgrades a cluster bootstrapped by the other binary to this one. Only an upgraded cluster can be
+/// rolled back: a new one writes the newest log format immediately.
 pub(crate) fn upgrade(world: &mut World) -> Result<(), String> {
     const UPGRADE: Holder = Holder::MAX - 1;
-    http::ask(world.place.web(0), "DELETE", "/metrics/job/none", b"", ASK_LIMIT)
+    http::ask(world.place.web(0), "DELETE", "/metrics/job/none", b"", REQUEST_TIMEOUT)
         .map_err(|err| format!("the first entry: {err}"))?;
     for number in 0..world.founders {
         rolling::stop(world, UPGRADE, number)?;
         world.replicas[number].program = None;
         world.revive(UPGRADE, &[number]);
-        world.await_well(WELL_LIMIT)?;
+        world.await_well(HEALTHY_LIMIT)?;
     }
     Ok(())
 }
 
-/// Waits until so many entries more are applied than now.
+/// Waits until the leader has applied `entries` more entries.
 fn await_entries(world: &World, entries: u64, limit: Duration) -> Option<()> {
     let applied = || world.status(world.leader()?).ok().map(|view| view.applied);
     let goal = eventually(limit, applied)? + entries;
     eventually(limit, || applied().filter(|applied| *applied >= goal).map(drop))
 }
 
-/// Has this replica lead; `None`: it does not come to that.
-fn hand_over(world: &World, to: usize) -> Option<()> {
+/// Makes this replica the leader; `None` on timeout.
+fn transfer_leadership(world: &World, to: usize) -> Option<()> {
     let target = format!("/api/v1/admin/leader/transfer?member={}", world.name(to));
     eventually(LEAD_LIMIT, || {
         let leader = world.leader()?;
         if leader != to {
-            // Refused or not: who leads then is what counts.
-            drop(http::ask(world.place.web(leader), "PUT", &target, b"", ASK_LIMIT));
+            // Ignore the response; the next iteration checks the leader.
+            drop(http::ask(world.place.web(leader), "PUT", &target, b"", REQUEST_TIMEOUT));
         }
         (leader == to).then_some(())
     })
 }
 
-/// The other binary, which must not be the one under test.
+/// Finds the other binary, which must differ from the one under test.
 pub(super) fn find_other() -> Result<PathBuf, Trouble> {
     let named = std::env::var_os(VARIABLE).filter(|path| !path.is_empty());
     let named = PathBuf::from(named.ok_or_else(|| Trouble::Lacking(OTHER.to_owned()))?);
@@ -154,16 +159,16 @@ pub(super) fn find_other() -> Result<PathBuf, Trouble> {
     if read(&named)? == read(&program())? {
         return Err(Trouble::Failed(format!("{VARIABLE} is the binary that is under test")));
     }
-    // As the kernel will tell it.
+    // Canonical, for comparison with `/proc/PID/exe`.
     named.canonicalize().map_err(|err| Trouble::Failed(err.to_string()))
 }
 
 impl Nemesis for Mixed {
     fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
         self.other = find_other()?;
-        world.await_well(WELL_LIMIT)?;
+        world.await_well(HEALTHY_LIMIT)?;
         let other = self.other.clone();
-        self.exchange_all(world, Some(&other))?;
+        self.switch_all(world, Some(&other))?;
         Ok(Struck::on((0..world.founders).collect()))
     }
 
@@ -176,7 +181,7 @@ impl Nemesis for Mixed {
         }
         let mixtures = (world.founders - 1) * 2;
         let text = format!(
-            "all have the other binary, {} were killed for it; {} of {mixtures} mixtures were led",
+            "all run the other binary, {} after SIGKILL; {} of {mixtures} version and leader combinations covered",
             self.killed,
             self.led.len()
         );
@@ -185,6 +190,6 @@ impl Nemesis for Mixed {
     }
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
-        self.exchange_all(world, None)
+        self.switch_all(world, None)
     }
 }

@@ -1,5 +1,5 @@
-//! What goes wrong. A fault is data, so that a schedule can be stored and replayed; a nemesis brings
-//! it about, proves that it took effect, and ends it.
+//! Faults and their nemeses. A fault is plain data, so that a schedule can be stored and replayed; its
+//! nemesis injects it, verifies that it took effect, and heals it.
 
 mod clock;
 pub(crate) mod damage;
@@ -35,92 +35,92 @@ use operator::Act;
 use partition::Split;
 use whom::Aim;
 
-/// One fault, as it stands in a schedule.
+/// One fault of a schedule.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub(crate) enum Fault {
-    /// kill -9; started again at the end.
+    /// SIGKILL; healed by a restart.
     Kill { aim: Aim },
-    /// SIGSTOP; SIGCONT at the end.
+    /// SIGSTOP; healed by SIGCONT.
     Pause { aim: Aim },
     /// Links between replicas are cut.
     Partition { split: Split, draw: u64 },
-    /// Clients do not reach some replicas; the replicas reach each other.
+    /// Clients cannot reach some replicas, which still reach each other.
     NoClients { aim: Aim },
-    /// Connections of other replicas are answered with resets.
+    /// Peer connections get TCP resets.
     Reset { aim: Aim },
-    /// What replicas send to others is delayed, lost, repeated, reordered or throttled.
+    /// Peer traffic is delayed, dropped, duplicated, reordered or throttled.
     Network { aim: Aim, shape: Shape },
     /// The wall clock is off.
     Clock { aim: Aim, milliseconds: i64 },
-    /// A share of one processor is all there is.
+    /// The process is limited to a share of one CPU.
     Cpu { aim: Aim, percent: u32 },
-    /// A process that takes more memory than so much more is killed by the kernel.
+    /// The kernel kills the process if it allocates more than this much additional memory.
     Memory { aim: Aim, mebibytes: u32 },
     /// The disk has no space left.
     FullDisk { aim: Aim },
-    /// The same, whatever the replica gives back, while another replica is away.
+    /// The disk stays full whatever the replica frees, while another replica is down.
     FullForGood { aim: Aim },
-    /// The storage folder is deleted under a replica that works there; started again at the end.
+    /// A running replica's data directory is deleted; healed by a restart.
     GoneFolder { aim: Aim },
-    /// A read of the log fails once, after so many that succeed, when the replica starts.
+    /// One log read fails at startup, after `after` successful reads.
     ReadError { aim: Aim, after: u64 },
     /// fsync fails.
     SyncError { aim: Aim },
     /// fsync takes longer.
     SlowSync { aim: Aim, milliseconds: u64 },
-    /// The disk does so many writes in a second.
+    /// The disk is limited to this many writes per second.
     SlowDisk { aim: Aim, writes: u32 },
-    /// The disk does nothing.
+    /// The disk blocks all writes.
     HungDisk { aim: Aim },
-    /// What was not synced is lost, and the process with it.
+    /// The process dies and its unsynced data is lost.
     PowerCut { aim: Aim },
-    /// The process dies at a certain place in the code, and what it did not sync is lost.
+    /// The process dies at the failpoint `place`, and its unsynced data is lost.
     PowerCutAt { aim: Aim, place: String, empty_disk: bool },
-    /// The leader dies amid a change of the members, and what it did not sync is lost.
+    /// The leader dies during a membership change, and its unsynced data is lost.
     PowerCutInChange,
-    /// All replicas died at a certain place when they were started for the first time.
+    /// All replicas die at the failpoint `place` during cluster bootstrap.
     FirstStart { place: String },
-    /// The lead is handed over.
+    /// Leadership is transferred.
     Transfer,
-    /// SIGTERM to the leader; started again at the end.
+    /// SIGTERM to the leader; healed by a restart.
     StopLeader,
-    /// SIGTERM and a start, one replica after the other.
+    /// A rolling restart with SIGTERM.
     Rolling,
-    /// Replicas speak mutual TLS, and get certificates of a new CA.
+    /// The CA for mutual TLS between replicas is rotated.
     Rotate,
-    /// A member is removed; at the end it joins again with an empty disk.
+    /// A member is removed; healed by rejoining with an empty disk.
     Remove { aim: Aim },
-    /// Another replica joins; at the end it is removed.
+    /// A spare replica joins; healed by removing it.
     Add,
-    /// A new replica takes the place of one whose machine is gone.
+    /// A spare replica replaces a permanently lost one.
     Replace { aim: Aim },
     /// A replica starts with an empty disk.
     Wipe { aim: Aim },
     /// A replica starts with an older copy of its disk.
     OldDisk { aim: Aim },
-    /// Bytes of a replica's files change while it is stopped.
+    /// A stopped replica's files are corrupted.
     Damage { aim: Aim, part: Part, harm: Harm, draw: u64 },
-    /// The same while those that have everything are away and the others lag.
+    /// An up-to-date replica's log is corrupted while the others are down or lagging.
     DamagedWinner { aim: Aim, part: Part, harm: Harm, draw: u64 },
-    /// Another version takes the place of each replica in turn; at the end they go back.
+    /// The replicas are rolled to another version; healed by rolling back.
     MixedVersions { draw: u64 },
-    /// An operator does something to some replicas, right or wrong.
+    /// An operator action, correct or mistaken.
     Operate { act: Act, on: Vec<usize>, draw: u64 },
-    /// A byte of each snapshot that is sent to a replica with an empty disk changes on the way.
+    /// Each snapshot sent to a wiped replica is corrupted in transit.
     CorruptSnapshot { aim: Aim },
 }
 
-/// Whom a fault has hit.
+/// The replicas that a fault affected.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Struck {
     pub(crate) on: Vec<usize>,
-    /// Those that cannot reach a majority because of it.
+    /// The replicas that the fault cuts off from a majority.
     pub(crate) minority: Vec<usize>,
 }
 
 impl Struck {
-    /// These are gone; if they are so many that the others are no majority, those are cut off.
+    /// For replicas that are down. The running ones are cut off if they are no majority.
     pub(crate) fn gone(on: Vec<usize>, world: &World) -> Struck {
         let left = (0..world.founders).filter(|number| world.replicas[*number].runs());
         let left: Vec<usize> = left.collect();
@@ -133,14 +133,14 @@ impl Struck {
     }
 }
 
-/// Why a fault is not in force.
+/// Why a fault was not injected.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Trouble {
-    /// This machine lacks what it takes.
+    /// This machine lacks the named prerequisite.
     Lacking(String),
-    /// There is nobody to hit at the moment; nothing was begun, so there is nothing to take back.
+    /// No replica is a suitable target now. Nothing was changed, so nothing needs healing.
     Nobody,
-    /// The harness could not do it.
+    /// The injection failed.
     Failed(String),
 }
 
@@ -150,18 +150,18 @@ impl From<String> for Trouble {
     }
 }
 
-/// Brings one fault about and ends it.
+/// Injects one fault and heals it.
 pub(crate) trait Nemesis {
     fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble>;
 
-    /// Whether the fault took effect, asked just before it ends: what shows it, or what is missing.
+    /// Verifies, just before healing, that the fault took effect. Returns the proof or what is missing.
     fn fired(&mut self, world: &mut World) -> Result<String, String>;
 
     fn heal(&mut self, world: &mut World) -> Result<(), String>;
 }
 
 impl Fault {
-    /// What can bring it about. `holder` is the number of its step.
+    /// Creates the nemesis for this fault. `holder` is the number of its step.
     pub(crate) fn nemesis(&self, holder: Holder) -> Box<dyn Nemesis> {
         use whom::Hit;
         let hit = |aim: &Aim| Hit::new(*aim, holder);
@@ -218,7 +218,7 @@ impl Fault {
         }
     }
 
-    /// Adds what it needs to what a run sets up.
+    /// Adds this fault's prerequisites to the run's setup.
     pub(crate) fn prepare(&self, setup: &mut Setup) {
         match self {
             Fault::Clock { .. } => setup.clock = true,

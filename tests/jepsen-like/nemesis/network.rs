@@ -1,4 +1,4 @@
-//! Links that work badly: late, lost, repeated, out of order, narrow, or reset.
+//! Degrades peer links: delay, loss, duplication, reordering, throttling and resets.
 
 use super::whom::Hit;
 use super::{Nemesis, Struck, Trouble};
@@ -34,8 +34,8 @@ impl Nemesis for Spoil {
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
         match self.hit.on.iter().map(|number| world.place.shaped(*number)).sum::<u64>() {
-            0 => Err("no packet was touched".to_owned()),
-            packets => Ok(format!("{packets} packets touched")),
+            0 => Err("no packet was affected".to_owned()),
+            packets => Ok(format!("{packets} packets affected")),
         }
     }
 
@@ -47,7 +47,7 @@ impl Nemesis for Spoil {
     }
 }
 
-/// Whoever wants to talk to these is answered with a reset.
+/// Responds to peer traffic for the targets with TCP resets.
 pub(super) struct Reset {
     hit: Hit,
 }

@@ -1,6 +1,5 @@
-//! An operator who stops and starts replicas, copies disks, puts old ones back, empties them, runs
-//! the tools for emergencies, and gives flags that do not fit: each step for itself may be right,
-//! and all of them together are what a bad day looks like.
+//! Simulates an operator who stops and starts replicas, copies, rolls back and empties disks, runs the
+//! disaster recovery tools, and sets mismatched flags, in any order.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,7 +10,7 @@ use crate::replica::manner::Manner;
 use crate::support::tools;
 use crate::world::World;
 
-/// What is done to some replicas, while they are stopped unless it says otherwise.
+/// An operator action. The targets are stopped for it unless noted otherwise.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Act {
@@ -19,20 +18,20 @@ pub(crate) enum Act {
     Stop,
     /// SIGKILL, and a start later.
     Kill,
-    /// Nothing is done: everybody runs as usual, for long enough to settle.
+    /// No action: all replicas run with their normal flags for long enough to settle.
     Rest,
-    /// Their disks are copied as they are at one moment, while they run.
+    /// Takes a point-in-time copy of each running target's disk.
     BackUp,
-    /// The copy takes the place of the disk.
+    /// Replaces the disk with its backup.
     PutBack,
     /// A copy of the disk is started beside the original.
     Clone,
     Empty,
     /// `recover --force-new-cluster`
     Recover,
-    /// `ctl snapshot save`, and `ctl snapshot restore` into an empty folder.
+    /// `ctl snapshot save`, then `ctl snapshot restore` into an empty directory.
     Restore,
-    /// From here on: started with flags that are not those of the others, and later as usual.
+    /// Another `--cluster.name`. This and the following actions change flags until they are healed.
     Rename,
     Move,
     /// Another `--cluster.join`.
@@ -56,30 +55,30 @@ impl Operator {
         Operator { act, on: on.to_vec(), draw, holder, done: Vec::new() }
     }
 
-    /// Only flags change, and the replicas run meanwhile.
-    fn is_of_flags(&self) -> bool {
+    /// Whether the action only changes flags, so that the targets run during the fault.
+    fn changes_flags(&self) -> bool {
         matches!(self.act, Act::Rename | Act::Move | Act::Relist | Act::Unflag | Act::Expect)
     }
 
     fn manner(&self, world: &World, number: usize) -> Manner {
         let one_of = |count: u64| usize::try_from(self.draw % count).unwrap();
-        let usual = Manner::default();
+        let default = Manner::default();
         match self.act {
-            Act::Rename => Manner { name: Some(format!("other-{}", number + 1)), ..usual },
-            Act::Move => Manner { moved: true, ..usual },
+            Act::Rename => Manner { name: Some(format!("other-{}", number + 1)), ..default },
+            Act::Move => Manner { moved: true, ..default },
             Act::Relist => {
                 let others = (0..world.founders).filter(|other| *other != number);
                 let lists = [vec![number], others.take(1).collect(), (0..world.count()).collect()];
-                Manner { knows: Some(lists[one_of(3)].clone()), ..usual }
+                Manner { knows: Some(lists[one_of(3)].clone()), ..default }
             }
-            Act::Unflag => Manner { alone: true, ..usual },
-            Act::Expect => Manner { expects: Some([1, 2, 5, 0][one_of(4)]), ..usual },
-            _ => usual,
+            Act::Unflag => Manner { alone: true, ..default },
+            Act::Expect => Manner { expects: Some([1, 2, 5, 0][one_of(4)]), ..default },
+            _ => default,
         }
     }
 
-    /// Does it to the disk of a replica that does not run; what came of it.
-    fn treat(&self, world: &mut World, number: usize) -> Result<String, String> {
+    /// Applies the action to a stopped replica's disk, and describes the result.
+    fn apply_to_disk(&self, world: &mut World, number: usize) -> Result<String, String> {
         let name = world.name(number).to_owned();
         Ok(match self.act {
             Act::PutBack => {
@@ -96,9 +95,9 @@ impl Operator {
                 format!("{name} has an empty disk")
             }
             Act::Recover => {
-                let said = world.recover(number)?;
+                let output = world.recover(number)?;
                 world.did(What::Founded, number);
-                format!("{name} is a cluster of its own: {said}")
+                format!("{name} was recovered as a new cluster: {output}")
             }
             Act::Restore => {
                 world.wipe(number)?;
@@ -116,14 +115,14 @@ impl Nemesis for Operator {
         world.note_level();
         if self.act == Act::Rest {
             world.rest();
-            self.done.push("everybody had time to settle".to_owned());
+            self.done.push("all replicas had time to settle".to_owned());
             return Ok(Struck::default());
         }
         let has_disk = |number: &usize| world.replicas[*number].disk.data().exists();
         let has_copy = |number: &usize| world.replicas[*number].disk.elsewhere().exists();
         self.on.retain(|number| *number < world.founders || has_disk(number));
         if self.on.is_empty() {
-            // The copy that was meant has not been started yet.
+            // The targeted clone has not been started yet.
             self.on.push(usize::try_from(self.draw).unwrap() % world.founders);
         }
         match self.act {
@@ -150,14 +149,14 @@ impl Nemesis for Operator {
             _ => {
                 world.stop(self.holder, &self.on);
                 for number in self.on.clone() {
-                    // A tool that refuses a disk has its reasons.
-                    let done = self.treat(world, number).unwrap_or_else(|refusal| refusal);
+                    // The tool may legitimately reject the disk.
+                    let done = self.apply_to_disk(world, number).unwrap_or_else(|error| error);
                     world.replicas[number].note(&done);
                     self.done.push(done);
                 }
             }
         }
-        if self.is_of_flags() {
+        if self.changes_flags() {
             for number in &self.on {
                 world.replicas[*number].manner = self.manner(world, *number);
             }
@@ -175,7 +174,7 @@ impl Nemesis for Operator {
         if self.act == Act::Rest {
             return Ok(());
         }
-        if self.is_of_flags() {
+        if self.changes_flags() {
             world.stop(self.holder, &self.on);
             for number in &self.on {
                 world.replicas[*number].manner = Manner::default();

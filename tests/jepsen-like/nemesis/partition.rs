@@ -1,4 +1,4 @@
-//! Links that are cut between replicas, in shapes that are known to have broken others.
+//! Network partitions, in topologies that are known to have broken other systems.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,24 +9,24 @@ use crate::random::Random;
 use crate::replica::Holder;
 use crate::world::World;
 
-/// Which links.
+/// The topology of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Split {
-    /// Nothing reaches the leader, and nothing comes from it.
+    /// The leader is cut off in both directions.
     IsolateLeader,
     IsolateAny,
     /// A minority on one side and a majority on the other.
     Halves,
-    /// Two halves that do not see each other, and one replica that sees all.
+    /// Two halves that cannot reach each other, and one replica that reaches all.
     Bridge,
-    /// Each sees only its two neighbours.
+    /// Each replica reaches only its two neighbours.
     Ring,
-    /// The leader hears the others, and they do not hear it.
+    /// The leader's outgoing traffic is dropped.
     LeaderUnheard,
-    /// The others hear the leader, and it does not hear them.
+    /// The leader's incoming traffic is dropped.
     LeaderDeaf,
-    /// Nobody sees anybody.
+    /// Every replica is isolated.
     All,
 }
 
@@ -49,7 +49,7 @@ impl Partition {
         let count = world.founders;
         let mut order: Vec<usize> = (0..count).collect();
         Random::new(self.draw).shuffle(&mut order);
-        let place = |replica: usize| order.iter().position(|at| *at == replica).unwrap();
+        let position = |replica: usize| order.iter().position(|at| *at == replica).unwrap();
         let leader = match self.split {
             Split::IsolateLeader | Split::LeaderUnheard | Split::LeaderDeaf => {
                 self.aim(Whom::Leader, world)?
@@ -63,20 +63,20 @@ impl Partition {
             Split::IsolateLeader | Split::IsolateAny => from == leader || to == leader,
             Split::LeaderUnheard => from == leader,
             Split::LeaderDeaf => to == leader,
-            Split::Halves => (place(from) < half) != (place(to) < half),
+            Split::Halves => (position(from) < half) != (position(to) < half),
             Split::Bridge => {
-                let side = |replica: usize| place(replica).cmp(&half);
-                place(from) != half && place(to) != half && side(from) != side(to)
+                let side = |replica: usize| position(replica).cmp(&half);
+                position(from) != half && position(to) != half && side(from) != side(to)
             }
             Split::Ring => {
-                let apart = place(from).abs_diff(place(to));
+                let apart = position(from).abs_diff(position(to));
                 apart != 1 && apart != count - 1
             }
             Split::All => true,
         };
-        // A replica that is not a founder is on the side of the first.
-        let everybody = 0..world.count();
-        let links = everybody.clone().flat_map(|from| everybody.clone().map(move |to| (from, to)));
+        // A spare replica shares the side of the last founder in `order`.
+        let all = 0..world.count();
+        let links = all.clone().flat_map(|from| all.clone().map(move |to| (from, to)));
         let as_founder = |replica: usize| if replica < count { replica } else { order[count - 1] };
         let cuts = links
             .filter(|(from, to)| {
@@ -88,7 +88,7 @@ impl Partition {
     }
 }
 
-/// Those that do not exchange messages both ways with a majority.
+/// The replicas that have no two-way links to a majority.
 pub(crate) fn minority(cuts: &[Cut], founders: usize) -> Vec<usize> {
     let cut = |from: usize, to: usize| cuts.contains(&Cut::Link { from, to });
     let sees =
@@ -99,7 +99,7 @@ pub(crate) fn minority(cuts: &[Cut], founders: usize) -> Vec<usize> {
 impl Nemesis for Partition {
     fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
         let cuts = self.cuts(world)?;
-        // Among three, each is the neighbour of both others.
+        // A ring of three has no links to cut.
         if cuts.is_empty() {
             return Err(Trouble::Nobody);
         }
@@ -116,8 +116,8 @@ impl Nemesis for Partition {
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
         match world.held_back(self.holder) {
-            0 => Err("nothing was held back".to_owned()),
-            packets => Ok(format!("{packets} packets held back")),
+            0 => Err("no packet was blocked".to_owned()),
+            packets => Ok(format!("{packets} packets blocked")),
         }
     }
 
@@ -127,7 +127,7 @@ impl Nemesis for Partition {
     }
 }
 
-/// Clients do not reach some replicas.
+/// Blocks client traffic to the targets.
 pub(super) struct NoClients {
     hit: Hit,
 }
@@ -148,8 +148,8 @@ impl Nemesis for NoClients {
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
         match world.held_back(self.hit.holder) {
-            0 => Err("nothing was held back".to_owned()),
-            packets => Ok(format!("{packets} packets held back")),
+            0 => Err("no packet was blocked".to_owned()),
+            packets => Ok(format!("{packets} packets blocked")),
         }
     }
 

@@ -1,4 +1,4 @@
-//! SIGSTOP and SIGCONT: a process that wakes up and does not know that time has passed.
+//! Pauses replicas with SIGSTOP; after SIGCONT they act on stale state.
 
 use super::whom::Hit;
 use super::{Nemesis, Struck, Trouble};

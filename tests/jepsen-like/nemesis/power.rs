@@ -1,4 +1,4 @@
-//! The power fails: whatever was not synced is lost, and every process with it.
+//! Power cuts: the process dies and its unsynced data is lost.
 
 use std::time::Duration;
 
@@ -10,12 +10,12 @@ use crate::replica::Holder;
 use crate::support::eventually;
 use crate::world::World;
 
-/// How long a process has to come to the place where it is to die.
-const PLACE_WAIT: Duration = Duration::from_secs(15);
+/// How long a process may take to reach its failpoint.
+const FAILPOINT_WAIT: Duration = Duration::from_secs(15);
 const OTHERS_WAIT: Duration = Duration::from_millis(1500);
 
-/// Cuts the power of these at one moment and puts it back, without starting anybody; how many file
-/// systems were seen to be dead in between.
+/// Cuts and restores the power of these replicas without restarting them. Returns how many file
+/// systems rejected a write in between.
 fn cut(world: &mut World, holder: Holder, on: &[usize]) -> Result<usize, String> {
     for number in on {
         world.replicas[*number].disk.unfreeze();
@@ -31,18 +31,18 @@ fn cut(world: &mut World, holder: Holder, on: &[usize]) -> Result<usize, String>
     Ok(dead)
 }
 
-/// Starts these, waits until they die at a place in their code, and cuts their power; how many died
-/// there. `provoke` does what brings them there, if they do not come by themselves.
+/// Starts these replicas, waits until they die at a failpoint, and cuts their power. Returns how many
+/// died there. `provoke` triggers a failpoint that the replicas would not reach by themselves.
 pub(crate) fn crash_at(
     world: &mut World,
     holder: Holder,
     on: &[usize],
-    place: &str,
+    failpoint: &str,
     provoke: impl FnOnce(&mut World) -> Result<(), String>,
 ) -> Result<usize, String> {
     world.excuse(holder, on);
     for number in on {
-        let variable = ("FAILPOINTS".to_owned(), format!("{place}=panic"));
+        let variable = ("FAILPOINTS".to_owned(), format!("{failpoint}=panic"));
         world.replicas[*number].environment.push(variable);
     }
     world.revive(holder, on);
@@ -51,9 +51,9 @@ pub(crate) fn crash_at(
         world.tend();
         on.iter().filter(|number| !world.replicas[**number].runs()).count()
     };
-    let mut count = eventually(PLACE_WAIT, || Some(died(world)).filter(|died| *died > 0));
+    let mut count = eventually(FAILPOINT_WAIT, || Some(died(world)).filter(|died| *died > 0));
     if count.is_some() {
-        // Others may come there a little later, or only the first one ever.
+        // The others may reach the failpoint a little later, or never.
         eventually(OTHERS_WAIT, || (died(world) == on.len()).then_some(()));
         count = Some(died(world));
     }
@@ -91,8 +91,8 @@ impl Nemesis for PowerCut {
 
     fn fired(&mut self, _world: &mut World) -> Result<String, String> {
         match self.dead {
-            0 => Err("no file system went dead".to_owned()),
-            dead => Ok(format!("{dead} file systems refused writes")),
+            0 => Err("no file system lost power".to_owned()),
+            dead => Ok(format!("{dead} file systems rejected writes")),
         }
     }
 
@@ -102,17 +102,17 @@ impl Nemesis for PowerCut {
     }
 }
 
-/// The process dies at a place in its code that the binary knows by name, and then the power fails.
+/// Crashes the process at a failpoint, then cuts the power.
 pub(super) struct PowerCutAt {
     hit: Hit,
-    place: String,
+    failpoint: String,
     empty_disk: bool,
     died: usize,
 }
 
 impl PowerCutAt {
-    pub(super) fn new(hit: Hit, place: String, empty_disk: bool) -> PowerCutAt {
-        PowerCutAt { hit, place, empty_disk, died: 0 }
+    pub(super) fn new(hit: Hit, failpoint: String, empty_disk: bool) -> PowerCutAt {
+        PowerCutAt { hit, failpoint, empty_disk, died: 0 }
     }
 }
 
@@ -130,14 +130,14 @@ impl Nemesis for PowerCutAt {
         if self.empty_disk {
             self.hit.on.iter().try_for_each(|number| world.wipe(*number))?;
         }
-        self.died = crash_at(world, self.hit.holder, &self.hit.on, &self.place, |_| Ok(()))?;
+        self.died = crash_at(world, self.hit.holder, &self.hit.on, &self.failpoint, |_| Ok(()))?;
         Ok(Struck::on(self.hit.on.clone()))
     }
 
     fn fired(&mut self, _world: &mut World) -> Result<String, String> {
         match self.died {
-            0 => Err(format!("nobody came to {}", self.place)),
-            died => Ok(format!("{died} processes died at {}", self.place)),
+            0 => Err(format!("no replica reached {}", self.failpoint)),
+            died => Ok(format!("{died} processes died at {}", self.failpoint)),
         }
     }
 
@@ -147,7 +147,7 @@ impl Nemesis for PowerCutAt {
     }
 }
 
-/// The replicas died at a place in their code when they formed their cluster, and the power failed.
+/// Reports the failpoint crash and power cut that `World::new` injected during bootstrap.
 pub(super) struct FirstStart;
 
 impl Nemesis for FirstStart {
@@ -161,8 +161,8 @@ impl Nemesis for FirstStart {
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
         match world.first_crash {
-            0 => Err("nobody came there".to_owned()),
-            died => Ok(format!("{died} processes died there at their first start")),
+            0 => Err("no replica reached the failpoint".to_owned()),
+            died => Ok(format!("{died} processes died at the failpoint during bootstrap")),
         }
     }
 
@@ -171,11 +171,11 @@ impl Nemesis for FirstStart {
     }
 }
 
-/// The leader dies while it applies a change of the members that it has made, and its power fails.
+/// Crashes the leader while it applies a membership change, then cuts its power.
 pub(super) struct PowerCutInChange {
     holder: Holder,
     leader: usize,
-    /// Lost its disk, and joins anew: that is the change.
+    /// The replica that is wiped and rejoins, which causes the change.
     joining: usize,
     died: usize,
 }
@@ -199,7 +199,7 @@ impl Nemesis for PowerCutInChange {
         (self.leader, self.joining) = (leader, joining);
         world.kill(holder, &[leader]);
         self.died = crash_at(world, holder, &[leader], "membership-apply", |world| {
-            world.await_well(PLACE_WAIT)?;
+            world.await_well(FAILPOINT_WAIT)?;
             lead::hand_to(world, leader)?;
             world.kill(holder, &[joining]);
             world.wipe(joining)?;

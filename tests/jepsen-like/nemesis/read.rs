@@ -1,5 +1,5 @@
-//! A read of the log that fails once while a replica starts. What the disk did not give is not damaged:
-//! the process ends with one line, and the next one has all that was acknowledged.
+//! Fails one log read at startup. A read error is not corruption: the process must exit with an error,
+//! and have all acknowledged data after the next start.
 
 use std::time::Duration;
 
@@ -9,20 +9,20 @@ use super::{Nemesis, Struck, Trouble};
 use crate::support::eventually;
 use crate::world::World;
 
-/// How long a replica has to say whether it goes on.
-const DECISION: Duration = Duration::from_secs(5);
+/// How long a replica may take to load its log or exit.
+const STARTUP_LIMIT: Duration = Duration::from_secs(5);
 
 pub(super) struct Failing {
     hit: Hit,
-    /// So many reads succeed before.
+    /// The number of reads that succeed first.
     after: u64,
-    /// How much each had said before.
-    said_before: Vec<usize>,
+    /// The length of each target's log output before the fault.
+    log_offset: Vec<usize>,
 }
 
 impl Failing {
     pub(super) fn new(hit: Hit, after: u64) -> Failing {
-        Failing { hit, after, said_before: Vec::new() }
+        Failing { hit, after, log_offset: Vec::new() }
     }
 }
 
@@ -33,7 +33,7 @@ impl Nemesis for Failing {
         world.kill(self.hit.holder, &self.hit.on);
         world.excuse(self.hit.holder, &self.hit.on);
         for number in &self.hit.on {
-            self.said_before.push(world.replicas[*number].said().len());
+            self.log_offset.push(world.replicas[*number].said().len());
             world.switch(*number).on(&format!("read {}", self.after));
         }
         world.revive(self.hit.holder, &self.hit.on);
@@ -42,9 +42,9 @@ impl Nemesis for Failing {
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
         let mut failed = 0;
-        for (number, said_before) in self.hit.on.iter().copied().zip(self.said_before.clone()) {
-            // Whoever tells of its log has read it.
-            let decided = eventually(DECISION, || {
+        for (number, log_offset) in self.hit.on.iter().copied().zip(self.log_offset.clone()) {
+            // A replica that reports log indexes has read its log.
+            let decided = eventually(STARTUP_LIMIT, || {
                 world.tend();
                 let has_log = world.status(number).is_ok_and(|status| status.log.is_some());
                 (!world.replicas[number].runs() || has_log).then_some(())
@@ -57,11 +57,11 @@ impl Nemesis for Failing {
             if decided.is_none() || replica.runs() {
                 continue;
             }
-            let (kept_down, said) = (!replica.down.is_empty(), replica.said());
+            let (kept_down, log) = (!replica.down.is_empty(), replica.said());
             let exit = world.exits.iter().rev().find(|exit| exit.replica == number);
-            let said = said.get(said_before..).unwrap_or_default();
-            for misdeed in misdeeds(kept_down, said, exit.map(|exit| exit.status)) {
-                world.complain(format!("{} {misdeed}", world.name(number)));
+            let log = log.get(log_offset..).unwrap_or_default();
+            for violation in misdeeds(kept_down, log, exit.map(|exit| exit.status)) {
+                world.complain(format!("{} {violation}", world.name(number)));
             }
         }
         match failed {

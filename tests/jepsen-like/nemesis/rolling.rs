@@ -1,4 +1,4 @@
-//! Orderly stops: of the leader, and of one replica after the other, as for a new version.
+//! Graceful shutdowns: of the leader, and as a rolling restart.
 
 use std::time::Duration;
 
@@ -10,20 +10,20 @@ use crate::world::World;
 const STOP_LIMIT: Duration = Duration::from_secs(25);
 const READY_LIMIT: Duration = Duration::from_secs(10);
 
-/// Asks a replica to stop and insists that it does, with status 0.
+/// Sends SIGTERM to a replica, which must exit with status 0.
 pub(super) fn stop(world: &mut World, holder: Holder, number: usize) -> Result<(), String> {
     world.replicas[number].down.insert(holder);
     let status = world.replicas[number].stop(STOP_LIMIT);
     let name = world.name(number).to_owned();
     match status {
         Some(status) if status.success() => return Ok(()),
-        Some(status) => world.complain(format!("{name} was to stop, and ended with {status}")),
+        Some(status) => world.complain(format!("{name} exited with {status} after SIGTERM")),
         None => {
             world.complain(format!("{name} did not stop within {STOP_LIMIT:?}"));
             world.kill(holder, &[number]);
         }
     }
-    Err(format!("{name} did not stop in order"))
+    Err(format!("{name} did not shut down cleanly"))
 }
 
 pub(super) struct StopLeader {
@@ -87,7 +87,7 @@ impl Nemesis for Rolling {
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
         match self.restarted.len() {
-            0 => Err("nobody was restarted".to_owned()),
+            0 => Err("no replica was restarted".to_owned()),
             _ => Ok(format!("{} restarted", world.names(&self.restarted))),
         }
     }

@@ -1,4 +1,4 @@
-//! The CA of the replicas is replaced while they run, which ends every connection between them.
+//! Rotates the cluster CA while the replicas run, which closes all peer connections.
 
 use std::time::Duration;
 
@@ -15,24 +15,24 @@ pub(super) struct Rotate {
     closed_before: usize,
 }
 
-fn times_said(world: &World, text: &str) -> usize {
+fn count_in_logs(world: &World, text: &str) -> usize {
     world.replicas.iter().map(|replica| replica.said().matches(text).count()).sum()
 }
 
-/// Changes the files of all replicas, and waits until those that run have taken them.
+/// Changes the TLS files of all replicas, and waits until the running ones have reloaded them.
 fn step(world: &World, change: impl Fn(usize) -> Result<(), String>) -> Result<(), String> {
-    let goal = times_said(world, RELOADED) + world.running().len();
+    let goal = count_in_logs(world, RELOADED) + world.running().len();
     (0..world.count()).try_for_each(change)?;
-    let taken = eventually(LIMIT, || (times_said(world, RELOADED) >= goal).then_some(()));
-    taken.ok_or_else(|| "a replica has not taken its new files".to_owned())
+    let reloaded = eventually(LIMIT, || (count_in_logs(world, RELOADED) >= goal).then_some(()));
+    reloaded.ok_or_else(|| "a replica did not reload its TLS files".to_owned())
 }
 
 impl Nemesis for Rotate {
     fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        // One that is just starting would read the new files without a word.
+        // A replica that is still starting would read the new files without logging a reload.
         let all_listen = || world.running().into_iter().all(|number| world.status(number).is_ok());
         eventually(LIMIT, || all_listen().then_some(())).ok_or(Trouble::Nobody)?;
-        self.closed_before = times_said(world, CLOSED);
+        self.closed_before = count_in_logs(world, CLOSED);
         let files = world.certificates.as_mut().unwrap();
         let (old, new) = (files.newest, files.new_authority()?);
         let files = world.certificates.as_ref().unwrap();
@@ -44,8 +44,8 @@ impl Nemesis for Rotate {
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
         let closed =
-            || Some(times_said(world, CLOSED) - self.closed_before).filter(|count| *count > 0);
-        let closed = eventually(LIMIT, closed).ok_or("connections outlive their CA")?;
+            || Some(count_in_logs(world, CLOSED) - self.closed_before).filter(|count| *count > 0);
+        let closed = eventually(LIMIT, closed).ok_or("connections of the old CA stayed open")?;
         Ok(format!("{closed} connections of the old CA were closed"))
     }
 

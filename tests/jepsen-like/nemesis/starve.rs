@@ -1,5 +1,4 @@
-//! Too little of what a process needs: processor time, memory, writes per second. By control groups
-//! of version 1.
+//! Limits CPU time, memory or disk writes per second with cgroups v1.
 
 use std::path::{Path, PathBuf};
 
@@ -8,18 +7,18 @@ use super::{Nemesis, Struck, Trouble};
 use crate::place::sweep::run_name;
 use crate::world::World;
 
-/// The group of one replica under one controller.
-struct Group(PathBuf);
+/// One replica's cgroup under one controller.
+struct Cgroup(PathBuf);
 
-impl Group {
-    fn new(controller: &str, number: usize) -> Result<Group, Trouble> {
+impl Cgroup {
+    fn new(controller: &str, number: usize) -> Result<Cgroup, Trouble> {
         let root = Path::new("/sys/fs/cgroup").join(controller);
         if !root.join("cgroup.procs").exists() || !root.join("release_agent").exists() {
-            return Err(Trouble::Lacking(format!("the control group `{controller}`, version 1")));
+            return Err(Trouble::Lacking(format!("the cgroup v1 controller `{controller}`")));
         }
         let group = root.join(format!("{}-{}", run_name(std::process::id()), number + 1));
         std::fs::create_dir_all(&group).map_err(|err| Trouble::Lacking(err.to_string()))?;
-        Ok(Group(group))
+        Ok(Cgroup(group))
     }
 
     fn set(&self, file: &str, value: &str) -> Result<(), String> {
@@ -30,23 +29,23 @@ impl Group {
         std::fs::read_to_string(self.0.join(file)).unwrap_or_default()
     }
 
-    fn admit(&self, world: &World, number: usize) -> Result<(), String> {
-        let pid = world.replicas[number].pid().ok_or("the process is gone")?;
+    fn add_process(&self, world: &World, number: usize) -> Result<(), String> {
+        let pid = world.replicas[number].pid().ok_or("the process is not running")?;
         self.set("cgroup.procs", &pid.to_string())
     }
 
-    /// Gives whoever is in it back to the root group.
+    /// Moves the cgroup's processes back to the root cgroup, and removes it.
     fn release(&self) {
         for pid in self.get("cgroup.procs").lines() {
-            // It may have ended meanwhile.
+            // The process may have exited.
             drop(std::fs::write(self.0.with_file_name("cgroup.procs"), pid));
         }
         drop(std::fs::remove_dir(&self.0));
     }
 }
 
-fn groups(controller: &str, on: &[usize]) -> Result<Vec<Group>, Trouble> {
-    on.iter().map(|number| Group::new(controller, *number)).collect()
+fn cgroups(controller: &str, on: &[usize]) -> Result<Vec<Cgroup>, Trouble> {
+    on.iter().map(|number| Cgroup::new(controller, *number)).collect()
 }
 
 pub(super) struct Cpu {
@@ -63,26 +62,26 @@ impl Cpu {
 impl Nemesis for Cpu {
     fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
         self.hit.choose(world)?;
-        for (group, number) in groups("cpu", &self.hit.on)?.iter().zip(&self.hit.on) {
+        for (group, number) in cgroups("cpu", &self.hit.on)?.iter().zip(&self.hit.on) {
             group.set("cpu.cfs_period_us", "100000")?;
             group.set("cpu.cfs_quota_us", &(self.percent * 1000).to_string())?;
-            group.admit(world, *number)?;
+            group.add_process(world, *number)?;
         }
         Ok(Struck::on(self.hit.on.clone()))
     }
 
     fn fired(&mut self, _world: &mut World) -> Result<String, String> {
-        let group = Group::new("cpu", self.hit.on[0]).map_err(|_| "no group")?;
+        let group = Cgroup::new("cpu", self.hit.on[0]).map_err(|_| "no cgroup")?;
         let stat = group.get("cpu.stat");
         let throttled = stat.lines().find_map(|line| line.strip_prefix("nr_throttled "));
         match throttled.and_then(|count| count.parse::<u64>().ok()).unwrap_or(0) {
-            0 => Err("the process was never held back".to_owned()),
-            periods => Ok(format!("held back in {periods} periods of 100 ms")),
+            0 => Err("the process was never throttled".to_owned()),
+            periods => Ok(format!("throttled in {periods} periods of 100 ms")),
         }
     }
 
     fn heal(&mut self, _world: &mut World) -> Result<(), String> {
-        groups("cpu", &self.hit.on).into_iter().flatten().for_each(|group| group.release());
+        cgroups("cpu", &self.hit.on).into_iter().flatten().for_each(|group| group.release());
         Ok(())
     }
 }
@@ -102,33 +101,33 @@ impl Nemesis for Memory {
     fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
         self.hit.choose(world)?;
         world.excuse(self.hit.holder, &self.hit.on);
-        for (group, number) in groups("memory", &self.hit.on)?.iter().zip(&self.hit.on) {
+        for (group, number) in cgroups("memory", &self.hit.on)?.iter().zip(&self.hit.on) {
             group.set("memory.limit_in_bytes", &format!("{}M", self.mebibytes))?;
-            group.admit(world, *number)?;
+            group.add_process(world, *number)?;
         }
         Ok(Struck::on(self.hit.on.clone()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
         world.tend();
-        let group = Group::new("memory", self.hit.on[0]).map_err(|_| "no group")?;
-        let refused: u64 = group.get("memory.failcnt").trim().parse().unwrap_or(0);
+        let group = Cgroup::new("memory", self.hit.on[0]).map_err(|_| "no cgroup")?;
+        let hits: u64 = group.get("memory.failcnt").trim().parse().unwrap_or(0);
         let killed = self.hit.on.iter().filter(|number| !world.replicas[**number].runs()).count();
-        if refused == 0 && killed == 0 {
+        if hits == 0 && killed == 0 {
             return Err("the limit was never reached".to_owned());
         }
-        Ok(format!("the limit was reached {refused} times, {killed} processes killed"))
+        Ok(format!("the limit was reached {hits} times, {killed} processes killed"))
     }
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
-        groups("memory", &self.hit.on).into_iter().flatten().for_each(|group| group.release());
+        cgroups("memory", &self.hit.on).into_iter().flatten().for_each(|group| group.release());
         world.no_excuse(self.hit.holder);
         self.hit.on.iter().for_each(|number| world.launch(*number));
         Ok(())
     }
 }
 
-/// So many writes a second reach the disk.
+/// Limits the disk writes per second.
 pub(super) struct SlowDisk {
     hit: Hit,
     writes: u32,
@@ -144,30 +143,30 @@ impl Nemesis for SlowDisk {
     fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
         world.needs_disks().map_err(Trouble::Lacking)?;
         self.hit.choose(world)?;
-        for (group, number) in groups("blkio", &self.hit.on)?.iter().zip(&self.hit.on) {
+        for (group, number) in cgroups("blkio", &self.hit.on)?.iter().zip(&self.hit.on) {
             let device =
                 world.replicas[*number].disk.device().ok_or_else(|| "no device".to_owned())?;
             let limit = format!("{device} {}", self.writes);
             group.set("blkio.throttle.write_iops_device", &limit)?;
-            group.admit(world, *number)?;
+            group.add_process(world, *number)?;
         }
         Ok(Struck::on(self.hit.on.clone()))
     }
 
     fn fired(&mut self, _world: &mut World) -> Result<String, String> {
-        let group = Group::new("blkio", self.hit.on[0]).map_err(|_| "no group")?;
+        let group = Cgroup::new("blkio", self.hit.on[0]).map_err(|_| "no cgroup")?;
         let served = group.get("blkio.throttle.io_serviced");
         let writes = served.lines().find_map(|line| line.split(" Write ").nth(1));
         let writes = writes.and_then(|count| count.parse::<u64>().ok()).unwrap_or(0);
-        // Fewer than a second's worth were not held back.
+        // Less than one second's worth of writes was not throttled.
         if writes < u64::from(self.writes) {
-            return Err(format!("only {writes} writes came to the limit of {}/s", self.writes));
+            return Err(format!("only {writes} writes, below the limit of {}/s", self.writes));
         }
         Ok(format!("{writes} writes under the limit"))
     }
 
     fn heal(&mut self, _world: &mut World) -> Result<(), String> {
-        groups("blkio", &self.hit.on).into_iter().flatten().for_each(|group| group.release());
+        cgroups("blkio", &self.hit.on).into_iter().flatten().for_each(|group| group.release());
         Ok(())
     }
 }

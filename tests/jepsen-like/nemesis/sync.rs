@@ -1,4 +1,4 @@
-//! An fsync that fails, which must end the process, and one that takes long.
+//! Makes fsync fail, after which the process must exit, or makes it slow.
 
 use std::time::Duration;
 
@@ -7,8 +7,8 @@ use super::{Nemesis, Struck, Trouble};
 use crate::support::eventually;
 use crate::world::World;
 
-/// How long a process may take to end after an fsync has failed.
-const END_LIMIT: Duration = Duration::from_secs(5);
+/// How long a process may take to exit after a failed fsync.
+const EXIT_LIMIT: Duration = Duration::from_secs(5);
 
 pub(super) struct Failing {
     hit: Hit,
@@ -38,19 +38,20 @@ impl Nemesis for Failing {
             return Err("no fsync failed".to_owned());
         }
         for number in self.hit.on.clone() {
-            // One that is stopped cannot end.
+            // A paused process cannot exit.
             if world.switch(number).fired().is_empty() || !world.replicas[number].paused.is_empty()
             {
                 continue;
             }
-            // Nor can one that waits for a frozen disk.
+            // A process that is blocked on a frozen disk cannot exit.
             world.replicas[number].disk.unfreeze();
-            let ended = eventually(END_LIMIT, || {
+            let exited = eventually(EXIT_LIMIT, || {
                 world.tend();
                 (!world.replicas[number].runs()).then_some(())
             });
-            if ended.is_none() {
-                world.complain(format!("{} goes on after a failed fsync", world.name(number)));
+            if exited.is_none() {
+                world
+                    .complain(format!("{} keeps running after a failed fsync", world.name(number)));
             }
         }
         Ok(format!("{failed} calls failed"))

@@ -1,4 +1,4 @@
-//! Whom a fault hits: said by role in the schedule, found out when it happens.
+//! Fault targets: named by role in the schedule, and resolved to replicas at injection time.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::random::Random;
 use crate::replica::Holder;
 use crate::world::World;
 
-/// How long a fault that is for the leader waits for one.
+/// How long a fault that targets the leader waits for one.
 const LEADER_WAIT: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,16 +18,16 @@ pub(crate) enum Whom {
     Leader,
     Follower,
     Any,
-    /// Fewer than half, as many as can be.
+    /// The largest minority.
     Minority,
-    /// More than half, as few as can be, with the leader.
+    /// The smallest majority, including the leader.
     Majority,
     All,
-    /// This one, whatever it is.
+    /// The replica with this number.
     Number(usize),
 }
 
-/// By role, and by a number where the role leaves a choice.
+/// Selects replicas by role; `draw` seeds the choice among replicas with that role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Aim {
     pub(crate) whom: Whom,
@@ -35,7 +35,7 @@ pub(crate) struct Aim {
 }
 
 impl Aim {
-    /// The founders meant, of those that run.
+    /// The running founders that this selector matches.
     pub(crate) fn resolve(self, world: &World) -> Result<Vec<usize>, Trouble> {
         let mut running: Vec<usize> =
             world.running().into_iter().filter(|number| *number < world.founders).collect();
@@ -48,7 +48,7 @@ impl Aim {
             Whom::Any | Whom::Minority | Whom::All | Whom::Number(_) => None,
         };
         let leader = leader.filter(|number| *number < founders);
-        // In an order that depends on the draw only.
+        // The order depends only on `draw`.
         Random::new(self.draw).shuffle(&mut running);
         let chosen = match self.whom {
             Whom::Leader => leader.into_iter().collect(),
@@ -69,7 +69,7 @@ impl Aim {
     }
 }
 
-/// What most nemeses keep: whom they are for, in whose name, and whom they hit.
+/// The state that most nemeses share: the selector, the schedule step, and the resolved targets.
 pub(crate) struct Hit {
     pub(crate) aim: Aim,
     pub(crate) holder: Holder,
@@ -81,7 +81,7 @@ impl Hit {
         Hit { aim, holder, on: Vec::new() }
     }
 
-    /// Has the disks of those it has hit work again, and starts them.
+    /// Turns off the targets' injected I/O errors, and starts them.
     pub(super) fn mend_disks(&self, world: &mut World) {
         for number in &self.on {
             world.switch(*number).off();
@@ -92,7 +92,7 @@ impl Hit {
         }
     }
 
-    /// Finds out whom it hits.
+    /// Resolves the selector.
     pub(crate) fn choose(&mut self, world: &World) -> Result<(), Trouble> {
         self.on = self.aim.resolve(world)?;
         Ok(())

@@ -1,7 +1,6 @@
-//! Damage to a replica that would win the next election. Some lag behind, one that has everything is
-//! killed and its log damaged, and it comes back beside those that lag while all others that have
-//! everything are away. One that trusts such a log leads, or votes for a leader, without pushes that
-//! were acknowledged.
+//! Corrupts the log of the replica that would win the next election, then restarts it with only
+//! lagging replicas for a quorum. If it trusted that log, it would lead, or elect a leader, without
+//! some acknowledged pushes.
 
 use std::time::Duration;
 
@@ -14,9 +13,9 @@ use crate::replica::status;
 use crate::support::eventually;
 use crate::world::World;
 
-/// How many entries the others are to be behind, from and to.
+/// The range of entries by which the lagging replicas fall behind.
 const BEHIND: (u64, u64) = (30, 250);
-/// How long that may take. Where few pushes are made, fewer entries have to do.
+/// How long to wait for that lag. At low push rates a smaller lag is accepted.
 const BEHIND_LIMIT: Duration = Duration::from_secs(5);
 
 pub(super) struct Winner {
@@ -24,32 +23,32 @@ pub(super) struct Winner {
     part: Part,
     harm: Harm,
     draw: u64,
-    /// Who has everything, and is away.
-    away: Vec<usize>,
-    /// What was done to the log, and how far behind the others were.
+    /// The other up-to-date replicas, which are kept down.
+    down: Vec<usize>,
+    /// Describes the corruption and the lag.
     done: Option<String>,
-    said_before: usize,
+    log_offset: usize,
 }
 
 impl Winner {
     pub(super) fn new(hit: Hit, part: Part, harm: Harm, draw: u64) -> Winner {
-        Winner { hit, part, harm, draw, away: Vec::new(), done: None, said_before: 0 }
+        Winner { hit, part, harm, draw, down: Vec::new(), done: None, log_offset: 0 }
     }
 
-    /// Chooses who is to lag: as many followers as leave a quorum, and make one with the winner. All
-    /// others are to be away.
+    /// Chooses the followers that will lag: few enough to leave a quorum, and enough to form one with
+    /// the winner. The remaining replicas will be kept down.
     fn choose_behind(&mut self, world: &World) -> Result<Vec<usize>, Trouble> {
         let winner = self.hit.on[0];
         let leader = world.leader().ok_or(Trouble::Nobody)?;
         let mut others: Vec<usize> = (0..world.founders).filter(|n| *n != winner).collect();
         Random::new(self.draw).shuffle(&mut others);
-        // The leader last, since it is to go on.
+        // Sort the leader last, so that it is not cut off.
         others.sort_by_key(|number| *number == leader);
-        self.away = others.split_off((world.founders - 1) / 2);
+        self.down = others.split_off((world.founders - 1) / 2);
         Ok(others)
     }
 
-    /// Waits until these are behind the winner; by how many entries.
+    /// Waits until these replicas lag behind the winner, and returns the lag in entries.
     fn await_behind(&self, world: &World, behind: &[usize]) -> Result<u64, Trouble> {
         let wanted = Random::new(self.draw).between(BEHIND.0, BEHIND.1);
         let mut distance = 0;
@@ -74,9 +73,9 @@ impl Nemesis for Winner {
         self.hit.choose(world)?;
         let (holder, winner) = (self.hit.holder, self.hit.on[0]);
         let behind = self.choose_behind(world)?;
-        let everybody = 0..world.count();
+        let all = 0..world.count();
         let cut_off = behind.iter().flat_map(|one| {
-            let others = everybody.clone().filter(move |other| other != one);
+            let others = all.clone().filter(move |other| other != one);
             others.flat_map(move |other| {
                 [Cut::Link { from: *one, to: other }, Cut::Link { from: other, to: *one }]
             })
@@ -86,23 +85,23 @@ impl Nemesis for Winner {
         world.kill(holder, &[winner]);
         let data = world.replicas[winner].disk.data();
         let done = files::harm(&data, self.part, self.harm, self.draw)
-            .ok_or_else(|| format!("{:?} has nothing to damage", self.part))?;
+            .ok_or_else(|| format!("{:?} has nothing to corrupt", self.part))?;
         world.replicas[winner].note(&done);
         self.done = Some(format!("{done}, {distance} entries ahead of {}", world.names(&behind)));
-        world.kill(holder, &self.away);
+        world.kill(holder, &self.down);
         world.mend(holder);
-        self.said_before = damage::wake(world, holder, winner);
-        Ok(Struck::on([self.hit.on.clone(), self.away.clone()].concat()))
+        self.log_offset = damage::wake(world, holder, winner);
+        Ok(Struck::on([self.hit.on.clone(), self.down.clone()].concat()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
-        let done = self.done.clone().ok_or("nothing was damaged")?;
+        let done = self.done.clone().ok_or("nothing was corrupted")?;
         let winner = self.hit.on[0];
-        // Who leads is not asked: the one that lags may take the last one that it heard of for it.
+        // Check readiness, not the leader: a lagging replica may still report the previous leader.
         let then = match status::ready(world.place.web(winner)) {
-            Ok(()) => "it goes on",
-            Err(_) if world.replicas[winner].runs() => "it waits",
-            Err(_) => "it refuses",
+            Ok(()) => "it is ready",
+            Err(_) if world.replicas[winner].runs() => "it is not ready",
+            Err(_) => "it exited",
         };
         Ok(format!("{}: {done}; {then}", world.name(winner)))
     }
@@ -110,10 +109,10 @@ impl Nemesis for Winner {
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
         let (holder, winner) = (self.hit.holder, self.hit.on.first().copied());
         world.mend(holder);
-        world.revive(holder, &self.away);
+        world.revive(holder, &self.down);
         match winner {
             Some(winner) if self.done.is_some() => {
-                damage::settle(world, holder, winner, self.said_before)
+                damage::settle(world, holder, winner, self.log_offset)
             }
             _ => {
                 world.revive(holder, &self.hit.on);

@@ -1,4 +1,4 @@
-//! A disk that is new, a disk that is old, and a snapshot that is altered on its way to a new disk.
+//! Empty disks, rolled-back disks, and snapshots corrupted in transit.
 
 use super::whom::{Hit, Whom};
 use super::{Nemesis, Struck, Trouble};
@@ -19,7 +19,7 @@ impl Wipe {
 impl Nemesis for Wipe {
     fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
         self.hit.choose(world)?;
-        // A schedule that names a replica means it, whatever else is away.
+        // A schedule that names a replica wipes it even if other replicas are down.
         if !matches!(self.hit.aim.whom, Whom::Number(_)) {
             world.disk_to_spare()?;
         }
@@ -44,7 +44,7 @@ impl Nemesis for Wipe {
     }
 }
 
-/// A copy is taken, time passes, the copy takes the place of the disk, and the replica starts.
+/// Copies a disk, and later restarts the replica from that stale copy.
 pub(super) struct OldDisk {
     hit: Hit,
     copied_at: u64,
@@ -72,13 +72,13 @@ impl Nemesis for OldDisk {
         Ok(Struck::on(vec![number]))
     }
 
-    /// Only now does it strike: what is not there yet when the time is up never was.
+    /// Performs the rollback, now that the replica has had the fault's duration to advance.
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
         let number = self.hit.on[0];
         let name = world.name(number).to_owned();
         let now = world.status(number)?.applied;
         if now <= self.copied_at {
-            return Err(format!("{name} has not gone on since the copy"));
+            return Err(format!("{name} has applied nothing since the copy"));
         }
         world
             .disk_to_spare()
@@ -87,9 +87,9 @@ impl Nemesis for OldDisk {
         world.wipe(number)?;
         let disk = &world.replicas[number].disk;
         tools::copy_folder(&disk.elsewhere(), &disk.data())?;
-        // As whoever puts it there does; else a power cut leaves empty files.
+        // Sync as an operator would; otherwise a power cut leaves empty files.
         tools::run("sync", &["-f", &disk.data().display().to_string()])?;
-        Ok(format!("{name} goes back from index {now} to {}", self.copied_at))
+        Ok(format!("{name} was rolled back from index {now} to {}", self.copied_at))
     }
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
@@ -98,7 +98,7 @@ impl Nemesis for OldDisk {
     }
 }
 
-/// A replica begins with an empty disk while what the others send spoils every snapshot.
+/// Wipes a replica and corrupts every snapshot that the others send.
 pub(super) struct CorruptSnapshot {
     hit: Hit,
 }

@@ -1,8 +1,8 @@
-//! A process inside a namespace through which the kernel passes packets: it delays, drops, reorders
-//! and alters them. When it ends, packets pass by themselves again.
+//! A helper process that delays, drops, reorders and corrupts the packets of a network namespace
+//! through NFQUEUE. When it exits, packets pass unchanged again.
 //!
-//! It is this program once more, in a process of its own: the kernel's end of a queue is inherited by
-//! every process that is started while it is open, and would outlive its reader.
+//! It is a separate process of this binary because child processes inherit an open queue socket, which
+//! would then outlive its reader.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -18,15 +18,15 @@ use super::shape::Shape;
 use super::sweep::MARK;
 use crate::random::Random;
 
-/// How often the number of touched packets is told.
-const TELL: Duration = Duration::from_millis(50);
-/// What the process says once packets come to it.
+/// How often the helper reports the number of affected packets.
+const REPORT_INTERVAL: Duration = Duration::from_millis(50);
+/// The line that the helper prints once it receives packets.
 const READY: &str = "ready";
-/// How often delayed packets are looked at.
+/// How often delayed packets are checked for release.
 const TICK: Duration = Duration::from_micros(500);
-/// The number that the rules in the namespace send packets to.
+/// The NFQUEUE number that the namespace's rules use.
 pub(super) const QUEUE: u16 = 7;
-/// With this a snapshot file begins.
+/// The first bytes of a snapshot file.
 const SNAPSHOT_MAGIC: &[u8] = b"QG-SNAP";
 
 pub(crate) struct Alter {
@@ -35,7 +35,7 @@ pub(crate) struct Alter {
 }
 
 impl Alter {
-    /// Starts the process in this namespace.
+    /// Starts the helper in the namespace `space`.
     pub(crate) fn start(space: &str, shape: &Shape) -> Result<Alter, String> {
         let shape = serde_json::to_string(shape).map_err(|err| err.to_string())?;
         let program = std::env::current_exe().map_err(|err| err.to_string())?;
@@ -49,10 +49,10 @@ impl Alter {
             .spawn()
             .map_err(|err| err.to_string())?;
         let touched = Arc::<AtomicU64>::default();
-        let (said, count) = (process.stdout.take(), Arc::clone(&touched));
+        let (output, count) = (process.stdout.take(), Arc::clone(&touched));
         let (first, ready) = sync_channel(1);
         std::thread::spawn(move || {
-            let mut lines = said.into_iter().flat_map(|said| BufReader::new(said).lines());
+            let mut lines = output.into_iter().flat_map(|output| BufReader::new(output).lines());
             drop(first.send(lines.next().and_then(Result::ok).unwrap_or_default()));
             for line in lines.map_while(Result::ok) {
                 count.store(line.parse().unwrap_or(0), Ordering::Relaxed);
@@ -61,11 +61,11 @@ impl Alter {
         let alter = Alter { process, touched };
         match ready.recv() {
             Ok(line) if line == READY => Ok(alter),
-            said => Err(format!("a packet queue: {}", said.unwrap_or_default())),
+            output => Err(format!("a packet queue: {}", output.unwrap_or_default())),
         }
     }
 
-    /// Packets that were not simply passed on.
+    /// The number of packets delayed, dropped or corrupted.
     pub(crate) fn touched(&self) -> u64 {
         self.touched.load(Ordering::Relaxed)
     }
@@ -73,23 +73,23 @@ impl Alter {
 
 impl Drop for Alter {
     fn drop(&mut self) {
-        // What it holds back is let through at the end of its input.
+        // Closing stdin makes the helper release its delayed packets and exit.
         drop(self.process.stdin.take());
         drop(self.process.wait());
     }
 }
 
-/// What the process does; whether it did so to the end of its input.
+/// The helper's main function. Returns whether it ran until stdin was closed.
 pub(crate) fn alter(shape: &str) -> bool {
     let mut out = std::io::stdout();
-    let mut tell = |line: &str| writeln!(out, "{line}").and_then(|()| out.flush()).is_ok();
+    let mut report = |line: &str| writeln!(out, "{line}").and_then(|()| out.flush()).is_ok();
     let queue = serde_json::from_str(shape)
         .map_err(|err| err.to_string())
         .and_then(|shape| Ok((shape, open().map_err(|err| err.to_string())?)));
     let (shape, queue): (Shape, Queue) = match queue {
         Ok(both) => both,
         Err(why) => {
-            tell(&why);
+            report(&why);
             return false;
         }
     };
@@ -99,7 +99,7 @@ pub(crate) fn alter(shape: &str) -> bool {
         drop(std::io::stdin().read_to_end(&mut Vec::new()));
         stopped.store(true, Ordering::Relaxed);
     });
-    tell(READY) && pass(queue, &shape, &stop, |touched| tell(&touched.to_string()))
+    report(READY) && forward(queue, &shape, &stop, |touched| report(&touched.to_string()))
 }
 
 fn open() -> std::io::Result<Queue> {
@@ -109,22 +109,22 @@ fn open() -> std::io::Result<Queue> {
     Ok(queue)
 }
 
-/// Passes packets on until it is to stop, or nobody listens to the number of those it has touched.
-fn pass(
+/// Forwards packets until `stop` is set or reporting the packet count fails.
+fn forward(
     mut queue: Queue,
     shape: &Shape,
     stop: &AtomicBool,
-    mut tell: impl FnMut(u64) -> bool,
+    mut report: impl FnMut(u64) -> bool,
 ) -> bool {
-    let (mut touched, mut told) = (0, Instant::now());
+    let (mut touched, mut reported) = (0, Instant::now());
     let mut random = Random::new(7);
     let mut waiting: BTreeMap<(Instant, u64), Message> = BTreeMap::new();
     let mut number = 0;
     while !stop.load(Ordering::Relaxed) {
         let now = Instant::now();
-        if now.duration_since(told) >= TELL {
-            told = now;
-            if !tell(touched) {
+        if now.duration_since(reported) >= REPORT_INTERVAL {
+            reported = now;
+            if !report(touched) {
                 return false;
             }
         }
@@ -170,8 +170,8 @@ fn delay(shape: &Shape, random: &mut Random) -> Duration {
     Duration::from_millis(millis)
 }
 
-/// Changes a byte of the file in a packet that begins one, and makes the checksum right again: only
-/// the snapshot's own checksums can tell.
+/// Flips a bit in a packet that starts a snapshot file and fixes the TCP checksum, so that only the
+/// snapshot's own checksums can detect it.
 fn corrupt(message: &mut Message, random: &mut Random) -> bool {
     let mut packet = message.get_payload().to_vec();
     let magic = packet.windows(SNAPSHOT_MAGIC.len()).position(|bytes| bytes == SNAPSHOT_MAGIC);
@@ -187,7 +187,7 @@ fn corrupt(message: &mut Message, random: &mut Random) -> bool {
     true
 }
 
-/// The TCP checksum of an IPv4 packet.
+/// Recomputes the TCP checksum of an IPv4 packet.
 pub(crate) fn set_checksum(packet: &mut [u8]) {
     let header = usize::from(packet[0] & 0xf) * 4;
     let length = packet.len() - header;

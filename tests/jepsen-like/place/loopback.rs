@@ -1,5 +1,5 @@
-//! All replicas on loopback, each behind two proxies of ours: one for the other replicas, one for
-//! clients. A cut direction passes nothing on and keeps the connection, as a network would.
+//! Runs all replicas on loopback, each behind a peer proxy and a client proxy. A cut direction stalls
+//! without closing the connection, like a real partition.
 
 use std::collections::BTreeSet;
 use std::io::ErrorKind::{Interrupted, WouldBlock};
@@ -12,7 +12,7 @@ use std::time::Duration;
 use super::Cut;
 use crate::support::sockets;
 
-/// How often a held-back piece is tried again, and a closed place noticed.
+/// How often blocked data is retried and shutdown is checked.
 const TICK: Duration = Duration::from_millis(10);
 
 pub(crate) struct Loopback {
@@ -25,7 +25,7 @@ struct State {
     cuts: Mutex<BTreeSet<Cut>>,
     held_back: AtomicU64,
     closed: AtomicBool,
-    /// The process of each replica, as far as it is known.
+    /// Each replica's process id, if known.
     pids: Mutex<Vec<Option<u32>>>,
 }
 
@@ -33,22 +33,23 @@ impl Loopback {
     pub(super) fn new(replicas: usize) -> Loopback {
         let state = Arc::new(State::default());
         state.pids.lock().unwrap().resize(replicas, None);
-        let place = Loopback { base: std::process::id() % 50_000, state };
+        let network = Loopback { base: std::process::id() % 50_000, state };
         for replica in 0..replicas {
             for (front, back, for_peers) in [
-                (place.peer(replica), place.peer_listen(replica), true),
-                (place.web(replica), place.web_listen(replica), false),
+                (network.peer(replica), network.peer_listen(replica), true),
+                (network.web(replica), network.web_listen(replica), false),
             ] {
                 let listener = TcpListener::bind(front).unwrap();
                 listener.set_nonblocking(true).unwrap();
-                let proxy = Proxy { to: replica, back, for_peers, state: Arc::clone(&place.state) };
+                let proxy =
+                    Proxy { to: replica, back, for_peers, state: Arc::clone(&network.state) };
                 std::thread::spawn(move || proxy.accept(&listener));
             }
         }
-        place
+        network
     }
 
-    /// Every run has addresses of its own, and every replica one for its proxies and one for itself.
+    /// Addresses are unique per run; each replica has one for its proxies and one (`behind`) for itself.
     fn address(&self, replica: usize, behind: bool, port: u16) -> SocketAddr {
         let [.., high, low] = self.base.to_be_bytes();
         let last = u8::try_from(replica + 1).unwrap() + if behind { 100 } else { 0 };
@@ -80,7 +81,7 @@ impl Loopback {
         *self.state.cuts.lock().unwrap() = cuts.iter().copied().collect();
     }
 
-    /// The cuts are not told apart: more than nothing was held back, or nothing.
+    /// Counts across all cuts, so only zero or nonzero is meaningful.
     pub(super) fn held_back(&self, _cuts: &[Cut]) -> u64 {
         self.state.held_back.load(Ordering::Relaxed)
     }
@@ -89,7 +90,7 @@ impl Loopback {
 impl Drop for Loopback {
     fn drop(&mut self) {
         self.state.closed.store(true, Ordering::Relaxed);
-        // Its listeners are gone before another run takes the same addresses.
+        // Let the listeners close before another run binds the same addresses.
         std::thread::sleep(TICK * 5);
     }
 }
@@ -99,7 +100,7 @@ impl State {
         self.closed.load(Ordering::Relaxed)
     }
 
-    /// Waits until nothing is in the way; false once the place is closed.
+    /// Blocks while `cut` is active. Returns false once the network is shut down.
     fn wait_for(&self, cut: Cut) -> bool {
         let mut counted = false;
         while self.cuts.lock().unwrap().contains(&cut) {
@@ -114,7 +115,7 @@ impl State {
         !self.closed()
     }
 
-    /// Whose connection this is: of the process that holds its other end.
+    /// The replica whose process owns the other end of this connection.
     fn source(&self, front: &TcpStream, from: SocketAddr) -> Option<usize> {
         let inode = sockets::inode(from, front.local_addr().ok()?)?;
         let pids = self.pids.lock().unwrap().clone();
@@ -138,7 +139,7 @@ impl Proxy {
                     let proxy = Arc::clone(&proxy);
                     std::thread::spawn(move || proxy.connect(&front, from));
                 }
-                Err(_nobody_yet) => std::thread::sleep(TICK),
+                Err(_would_block) => std::thread::sleep(TICK),
             }
         }
     }
@@ -156,36 +157,36 @@ impl Proxy {
         let Ok(target) = TcpStream::connect_timeout(&self.back, Duration::from_secs(1)) else {
             return;
         };
-        let (Ok(answers), Ok(client)) = (target.try_clone(), front.try_clone()) else { return };
+        let (Ok(responses), Ok(client)) = (target.try_clone(), front.try_clone()) else { return };
         let state = Arc::clone(&self.state);
-        std::thread::spawn(move || pump(&answers, &client, back, &state));
+        std::thread::spawn(move || pump(&responses, &client, back, &state));
         pump(front, &target, Some(there), &self.state);
     }
 }
 
-/// Passes on what comes, until one of the two ends is gone.
+/// Copies data until either end closes.
 fn pump(mut from: &TcpStream, mut to: &TcpStream, cut: Option<Cut>, state: &State) {
-    let quiet = |stream: &TcpStream| {
+    let configure = |stream: &TcpStream| {
         stream.set_nonblocking(false).is_ok()
             && stream.set_nodelay(true).is_ok()
             && stream.set_read_timeout(Some(Duration::from_millis(200))).is_ok()
     };
-    if !quiet(from) || !quiet(to) {
+    if !configure(from) || !configure(to) {
         return;
     }
-    let mut piece = vec![0; 64 * 1024];
+    let mut buffer = vec![0; 64 * 1024];
     while !state.closed() {
-        let got = match from.read(&mut piece) {
+        let got = match from.read(&mut buffer) {
             Ok(0) => break,
             Ok(got) => got,
             Err(err) if matches!(err.kind(), WouldBlock | Interrupted) => continue,
             Err(_broken) => break,
         };
-        if cut.is_some_and(|cut| !state.wait_for(cut)) || to.write_all(&piece[..got]).is_err() {
+        if cut.is_some_and(|cut| !state.wait_for(cut)) || to.write_all(&buffer[..got]).is_err() {
             break;
         }
     }
-    // Already shut if the other direction was first.
+    // The other direction may have shut them down already.
     drop(from.shutdown(Shutdown::Both));
     drop(to.shutdown(Shutdown::Both));
 }

@@ -1,6 +1,6 @@
-//! Where the replicas run: each in a network namespace of its own on a bridge, or, without root, on
-//! loopback behind proxies. Links between replicas can be cut in each direction on its own; the
-//! clients, in the root namespace, reach every replica all the while unless `Cut::Clients` says no.
+//! The replicas' network: one namespace each on a bridge or, without root, loopback with proxies.
+//! Each direction of a peer link can be cut separately. Clients run in the root namespace and reach
+//! every replica, except under `Cut::Clients`.
 
 pub(crate) mod alter;
 mod loopback;
@@ -16,36 +16,36 @@ use loopback::Loopback;
 use netns::Netns;
 use shape::Shape;
 
-/// Where every replica serves clients.
+/// Every replica's client port.
 pub(crate) const WEB_PORT: u16 = 9091;
-/// Where every replica listens to the others.
+/// Every replica's peer port.
 pub(crate) const PEER_PORT: u16 = 9092;
 
-/// Names the place that the replicas are to have.
+/// The environment variable that selects the network type.
 pub(crate) const WISH: &str = "QUORUMGATE_PLACE";
 
-/// Whether the replicas are to run on loopback although namespaces can be had.
+/// Whether loopback is requested even if namespaces are available.
 pub(crate) fn wants_loopback() -> bool {
     std::env::var(WISH).is_ok_and(|place| place == "loopback")
 }
 
-/// One thing that does not get through.
+/// A blocked direction of traffic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Cut {
-    /// What one replica sends to another.
+    /// Traffic from one replica to another.
     Link { from: usize, to: usize },
-    /// What clients send to a replica.
+    /// Traffic from clients to a replica.
     Clients { to: usize },
 }
 
-/// Where the replicas run.
+/// The network that the replicas run in.
 pub(crate) enum Place {
     Netns(Netns),
     Loopback(Loopback),
 }
 
 impl Place {
-    /// Room for so many replicas: namespaces where they can be had, else loopback, and why.
+    /// Uses namespaces if possible; otherwise uses loopback and also returns the missing prerequisite.
     pub(crate) fn new(run: &str, replicas: usize) -> (Place, Option<String>) {
         let netns = if wants_loopback() {
             Err(format!("network namespaces, since {WISH} asks for loopback"))
@@ -82,7 +82,7 @@ impl Place {
         }
     }
 
-    /// Where a replica listens for the others.
+    /// Where a replica listens for peers.
     pub(crate) fn peer_listen(&self, replica: usize) -> SocketAddr {
         match self {
             Place::Netns(netns) => netns.address(replica, PEER_PORT),
@@ -90,7 +90,7 @@ impl Place {
         }
     }
 
-    /// A program that is to run where this replica is.
+    /// A command that runs `program` in this replica's network.
     pub(crate) fn command(&self, replica: usize, program: &Path) -> Command {
         match self {
             Place::Netns(netns) => netns.command(replica, program),
@@ -98,14 +98,14 @@ impl Place {
         }
     }
 
-    /// Tells which process is which replica.
+    /// Registers a replica's process, so that the proxies can attribute its connections.
     pub(crate) fn runs(&self, replica: usize, pid: u32) {
         if let Place::Loopback(loopback) = self {
             loopback.runs(replica, pid);
         }
     }
 
-    /// Cuts exactly this.
+    /// Replaces the set of active cuts.
     pub(crate) fn cut(&mut self, cuts: &[Cut]) -> Result<(), String> {
         match self {
             Place::Netns(netns) => netns.cut(cuts),
@@ -116,7 +116,7 @@ impl Place {
         }
     }
 
-    /// How much each of the present cuts has held back so far: packets, or pieces on loopback.
+    /// The total of packets (on loopback, chunks) that these cuts have blocked.
     pub(crate) fn held_back(&self, cuts: &[Cut]) -> u64 {
         match self {
             Place::Netns(netns) => netns.held_back(cuts),
@@ -124,8 +124,7 @@ impl Place {
         }
     }
 
-    /// Has what a replica sends to others delayed, lost and so on, or no more. Skipped with a
-    /// reason where that cannot be had.
+    /// Sets or clears traffic shaping for a replica's outgoing peer traffic. Needs namespaces.
     pub(crate) fn shape(&mut self, replica: usize, shape: Option<&Shape>) -> Result<(), String> {
         match self {
             Place::Netns(netns) => netns.shape(replica, shape),
@@ -133,7 +132,7 @@ impl Place {
         }
     }
 
-    /// Packets that the present shape has touched.
+    /// The number of packets affected by the current shaping.
     pub(crate) fn shaped(&self, replica: usize) -> u64 {
         match self {
             Place::Netns(netns) => netns.shaped(replica),
@@ -141,7 +140,7 @@ impl Place {
         }
     }
 
-    /// Has a replica's namespace answer peers with resets, or no more.
+    /// Turns TCP resets for a replica's incoming peer traffic on or off.
     pub(crate) fn reset(&mut self, replica: usize, on: bool) -> Result<(), String> {
         match self {
             Place::Netns(netns) => netns.reset(replica, on),
@@ -149,7 +148,7 @@ impl Place {
         }
     }
 
-    /// Packets that were answered with a reset so far.
+    /// The number of packets that got a reset.
     pub(crate) fn resets(&self, replica: usize) -> u64 {
         match self {
             Place::Netns(netns) => netns.resets(replica),

@@ -11,7 +11,7 @@ use super::{Cut, PEER_PORT, WEB_PORT};
 use crate::support::tools;
 
 pub(crate) struct Netns {
-    /// The beginning of every name that this run gives to something of the kernel's.
+    /// The prefix of the names of this run's kernel objects.
     run: String,
     subnet: (u8, u8),
     altering: Vec<Option<Alter>>,
@@ -29,31 +29,31 @@ impl Netns {
         }
         let subnet = free_subnet()?;
         let altering = (0..replicas).map(|_| None).collect();
-        let place = Netns { run: run.to_owned(), subnet, altering };
-        let (bridge, gateway) = (place.bridge(), place.ip(253));
+        let netns = Netns { run: run.to_owned(), subnet, altering };
+        let (bridge, gateway) = (netns.bridge(), netns.ip(253));
         let mut host = format!(
             "link add {bridge} type bridge\nlink set {bridge} up\naddr add {gateway}/24 dev {bridge}\n"
         );
         for replica in 0..replicas {
-            let (space, port) = (place.space(replica), place.port(replica));
+            let (space, port) = (netns.space(replica), netns.port(replica));
             tools::run("ip", &["netns", "add", &space])?;
             let _ = writeln!(host, "link add {port} type veth peer name eth0 netns {space}");
             let _ = writeln!(host, "link set {port} master {bridge} up");
         }
         tools::feed("ip", &["-batch", "-"], &host)?;
         for replica in 0..replicas {
-            let ip = place.ip(replica);
+            let ip = netns.ip(replica);
             let inside = format!("addr add {ip}/24 dev eth0\nlink set eth0 up\nlink set lo up\n");
-            tools::feed("ip", &["-netns", &place.space(replica), "-batch", "-"], &inside)?;
+            tools::feed("ip", &["-netns", &netns.space(replica), "-batch", "-"], &inside)?;
         }
-        // A rule for what replicas say to each other, and one for what clients say to them.
+        // One chain for peer traffic, and one for client traffic.
         let table = format!(
             "table bridge {run} {{\n\
              chain links {{ type filter hook forward priority 0; }}\n\
              chain clients {{ type filter hook output priority 0; }}\n}}\n"
         );
         tools::feed("nft", &["-f", "-"], &table)?;
-        Ok(place)
+        Ok(netns)
     }
 
     fn bridge(&self) -> String {
@@ -77,7 +77,7 @@ impl Netns {
     }
 
     pub(super) fn command(&self, replica: usize, program: &Path) -> Command {
-        // Not `ip netns exec`, which would give the process mounts of its own.
+        // `ip netns exec` would also give the process its own mount namespace.
         let mut command = Command::new("nsenter");
         command.arg(format!("--net=/run/netns/{}", self.space(replica))).arg(program);
         command
@@ -116,7 +116,7 @@ impl Netns {
         counts.sum()
     }
 
-    /// Puts a shape in place of the one before; if that cannot be done, there is none.
+    /// Replaces the current shaping. On failure, no shaping remains.
     pub(super) fn shape(&mut self, replica: usize, shape: Option<&Shape>) -> Result<(), String> {
         self.unshape(replica);
         let Some(shape) = shape else { return Ok(()) };
@@ -125,7 +125,7 @@ impl Netns {
 
     fn unshape(&mut self, replica: usize) {
         self.altering[replica] = None;
-        // None of them is there unless the shape needed it.
+        // Each of these exists only if the shaping needed it.
         let _gone = self.inside(replica, "tc", &["qdisc", "del", "dev", "eth0", "root"]);
         let _gone = self.inside(replica, "iptables", &["-F", "OUTPUT"]);
         let _gone = self.inside(replica, "nft", &["delete", "table", "ip", "again"]);
@@ -213,12 +213,12 @@ impl Drop for Netns {
     }
 }
 
-/// The counter in a rule as nft lists it.
+/// The packet counter of a rule in `nft list` output.
 fn packets(rule: &str) -> Option<u64> {
     rule.split("packets ").nth(1)?.split(' ').next()?.parse().ok()
 }
 
-/// A network that nobody here uses, beginning with one that is likely to be this run's alone.
+/// Finds an unused /24 subnet, starting from one derived from the process id.
 fn free_subnet() -> Result<(u8, u8), String> {
     let routes = tools::run("ip", &["-o", "-4", "addr"])?;
     let pid = std::process::id();
@@ -227,5 +227,5 @@ fn free_subnet() -> Result<(u8, u8), String> {
         (u8::try_from(100 + at / 250).unwrap(), u8::try_from(at % 250).unwrap())
     });
     let mut free = candidates.filter(|(a, b)| !routes.contains(&format!(" 10.{a}.{b}.")));
-    free.next().ok_or_else(|| "a free network".to_owned())
+    free.next().ok_or_else(|| "a free subnet".to_owned())
 }

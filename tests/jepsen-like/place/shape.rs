@@ -1,4 +1,4 @@
-//! What can be wrong with the packets that a replica sends to the others.
+//! Traffic shaping for the packets that a replica sends to its peers.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 #[serde(default)]
 pub(crate) struct Shape {
     pub(crate) delay_ms: u64,
-    /// More or less than the delay, by chance; that also changes the order.
+    /// Random deviation from the delay, which also reorders packets.
     pub(crate) jitter_ms: u64,
     pub(crate) loss_percent: u64,
-    /// Packets that are held back until others have passed.
+    /// The share of packets that are delayed behind later ones.
     pub(crate) reorder_percent: u64,
     pub(crate) repeat_percent: u64,
     pub(crate) kilobits: Option<u64>,
-    /// One byte of each packet that begins a snapshot file is another one.
+    /// Flips a bit in each packet that starts a snapshot file.
     pub(crate) corrupt_snapshots: bool,
 }
 

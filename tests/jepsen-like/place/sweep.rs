@@ -1,5 +1,5 @@
-//! Removes what runs leave in the kernel: namespaces, bridges, rules, mounts, control groups and
-//! processes. Everything carries the process id of its run in its name, so it is told whose it is.
+//! Removes a run's namespaces, bridges, rules, mounts, cgroups and processes. Their names contain the
+//! run's process id, which identifies the owner.
 
 use std::io::Read as _;
 use std::os::unix::process::CommandExt as _;
@@ -10,29 +10,29 @@ use crate::artifacts;
 use crate::say;
 use crate::support::{process, tools};
 
-/// In the environment of every process that a run starts.
+/// The environment variable that marks every process that a run starts.
 pub(crate) const MARK: &str = "QUORUMGATE_TRIAL";
-/// The controllers that runs use.
+/// The cgroup controllers that runs use.
 pub(crate) const CONTROLLERS: [&str; 3] = ["cpu", "memory", "blkio"];
 
-/// What a run calls its things.
+/// The prefix of the names of a run's kernel objects.
 pub(crate) fn run_name(pid: u32) -> String {
     format!("qg{pid}")
 }
 
-/// The folder of a run's disks and control files.
+/// The directory with a run's disks and control files.
 pub(crate) fn work_folder(pid: u32) -> PathBuf {
     artifacts::workshop().join(format!("work-{pid}"))
 }
 
-/// Cleans up after this process once it is gone, however it went.
+/// A child process that cleans up after this process exits, even on SIGKILL.
 pub(crate) struct Guard(Child);
 
 impl Guard {
     pub(crate) fn start() -> Guard {
         let mut command = Command::new(std::env::current_exe().unwrap());
         command.args(["guard", &std::process::id().to_string()]);
-        // In a group of its own, so that Ctrl-C does not end it as well.
+        // A separate process group keeps Ctrl-C from killing the guard too.
         command.stdin(Stdio::piped()).stdout(Stdio::null()).process_group(0);
         Guard(command.spawn().unwrap())
     }
@@ -45,14 +45,14 @@ impl Drop for Guard {
     }
 }
 
-/// What the guard does: waits until nobody holds the other end of its input any more.
+/// The guard's main function: waits until the parent closes stdin, then cleans up.
 pub(crate) fn guard(pid: u32) {
     let mut nothing = Vec::new();
     drop(std::io::stdin().read_to_end(&mut nothing));
     sweep(pid);
 }
 
-/// Removes what dead runs have left.
+/// Cleans up after runs whose process no longer exists.
 pub(crate) fn sweep_leftovers() {
     let mut found: Vec<u32> = Vec::new();
     let listed = tools::run("ip", &["-o", "link"]).unwrap_or_default()
@@ -75,15 +75,15 @@ pub(crate) fn sweep_leftovers() {
     }
 }
 
-/// Removes everything of one run.
+/// Removes everything that one run created.
 pub(crate) fn sweep(pid: u32) {
-    let folder = work_folder(pid);
-    let below = |path: &str| Path::new(path).starts_with(&folder);
+    let dir = work_folder(pid);
+    let below = |path: &str| Path::new(path).starts_with(&dir);
     let mounts = std::fs::read_to_string("/proc/mounts").unwrap_or_default();
     let mounts: Vec<&str> =
         mounts.lines().filter_map(|line| line.split(' ').nth(1)).filter(|m| below(m)).collect();
     for mount in &mounts {
-        // Fails unless it is frozen; a process that waits for it could not be killed.
+        // A process that is blocked on a frozen file system cannot be killed. Fails if not frozen.
         let _thawed = tools::run("fsfreeze", &["-u", mount]);
     }
     process::signal("KILL", &processes_of(pid));
@@ -94,10 +94,10 @@ pub(crate) fn sweep(pid: u32) {
     for controller in CONTROLLERS {
         remove_groups(&Path::new("/sys/fs/cgroup").join(controller), &run_name(pid));
     }
-    drop(std::fs::remove_dir_all(folder));
+    drop(std::fs::remove_dir_all(dir));
 }
 
-/// The processes that carry a run's mark.
+/// The processes that have this run's `MARK`.
 fn processes_of(pid: u32) -> Vec<u32> {
     let mark = format!("{MARK}={pid}");
     let processes = std::fs::read_dir("/proc").into_iter().flatten().flatten();
@@ -109,9 +109,9 @@ fn processes_of(pid: u32) -> Vec<u32> {
     marked.collect()
 }
 
-/// Removes the namespaces, the bridge and the rules of a run, as far as they are there.
+/// Removes a run's namespaces, bridge and rules, if they exist.
 pub(crate) fn remove_network(run: &str) {
-    // A namespace that is deleted goes away some time later, a link at once.
+    // Delete the links first: namespaces disappear asynchronously.
     let links = tools::run("ip", &["-o", "link"]).unwrap_or_default();
     let names = links.lines().filter_map(|line| line.split(": ").nth(1)?.split('@').next());
     let port = format!("{run}v");

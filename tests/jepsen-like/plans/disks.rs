@@ -1,4 +1,4 @@
-//! Disks that are full, fail, hang, lose the power, or hold something else than they should.
+//! Plans with disk faults: full, failing, hung, without power, or corrupt.
 
 use super::{PLAIN, Plan, aim, damage};
 use crate::disk::damage::Part;
@@ -14,7 +14,7 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "power-cut-majority",
-        about: "a power cut of the leader and as many others as make a majority",
+        about: "a power cut of a majority that includes the leader",
         fault: |r, _| Fault::PowerCut { aim: aim(r, Whom::Majority) },
         moves_lead: true,
         goes_on: false,
@@ -54,7 +54,7 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "full-for-good",
-        about: "a disk stays full, whatever is deleted there, while another replica is away",
+        about: "a disk stays full, whatever is freed, while another replica is down",
         hold_ms: (8000, 12_000),
         fault: |r, round| {
             let whom = if round.is_multiple_of(2) { Whom::Leader } else { Whom::Follower };
@@ -65,7 +65,7 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "gone-folder",
-        about: "the storage folder of a running replica is deleted, and it starts with an empty disk",
+        about: "the data directory of a running replica is deleted, and it starts with an empty disk",
         hold_ms: (0, 2000),
         gap_ms: (3500, 5000),
         fault: |r, _| Fault::GoneFolder { aim: aim(r, Whom::Any) },
@@ -109,7 +109,7 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "hung-disk",
-        about: "the leader's disk does nothing for up to 8 s",
+        about: "the leader's disk blocks all writes for up to 8 s",
         hold_ms: (3000, 8000),
         fault: |r, _| Fault::HungDisk { aim: aim(r, Whom::Leader) },
         ..PLAIN
@@ -133,7 +133,7 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "damage-log",
-        about: "a bit, a page or the end of a stopped replica's log is another one",
+        about: "a stopped replica's log is corrupted or truncated",
         hold_ms: (100, 1500),
         gap_ms: (3000, 5000),
         fault: |r, round| damage(r, Part::Log, round),
@@ -141,7 +141,7 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "damage-state",
-        about: "a bit, a page or the end of a stopped replica's state database is another one",
+        about: "a stopped replica's state database is corrupted or truncated",
         hold_ms: (100, 1500),
         gap_ms: (3000, 5000),
         fault: |r, round| damage(r, Part::State, round),
@@ -149,7 +149,7 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "damage-snapshot",
-        about: "a bit, a page or the end of a stopped replica's snapshot is another one",
+        about: "a stopped replica's snapshot is corrupted or truncated",
         hold_ms: (100, 1500),
         gap_ms: (3000, 5000),
         fault: |r, round| damage(r, Part::Snapshots, round),
@@ -157,7 +157,7 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "corrupt-snapshot",
-        about: "a byte of each snapshot changes on its way to a replica with an empty disk",
+        about: "each snapshot is corrupted in transit to a replica with an empty disk",
         hold_ms: (2500, 4000),
         gap_ms: (4000, 6000),
         fault: |r, _| Fault::CorruptSnapshot { aim: aim(r, Whom::Follower) },

@@ -1,4 +1,4 @@
-//! Members that come and go, crashes at places in the code, and everything at once.
+//! Plans with membership changes, failpoint crashes, and overlapping faults.
 
 use super::{NEVER_MS, PLAIN, Plan, aim};
 use crate::nemesis::Fault;
@@ -27,7 +27,7 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "member-replace",
-        about: "another replica takes the place of one whose machine is gone",
+        about: "another replica replaces a permanently lost one",
         gap_ms: (2000, 3000),
         fault: |r, _| Fault::Replace { aim: aim(r, Whom::Any) },
         sends_snapshot: true,
@@ -48,16 +48,16 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "crash-places",
-        about: "a crash at a place in the code, and a power cut",
+        about: "a crash at a failpoint, and a power cut",
         hold_ms: (0, 1000),
         fault: |r, round| {
             let (place, empty_disk) = places::ALL[round % places::ALL.len()];
             let whom = match place {
-                // Whoever comes back as a follower of the leader after it saves a vote.
+                // A restarted leader saves a vote when it follows its successor.
                 "vote-save-before" | "vote-save-after" => Whom::Leader,
-                // Only a follower forwards, and a leader that comes back may lead again at once.
+                // Only a follower forwards, and a restarted leader may be reelected at once.
                 "forward-before" | "forward-after" => Whom::Follower,
-                // Only a leader is waited for, and one of all becomes it.
+                // Only the leader reaches this failpoint, and any replica may become the leader.
                 "respond" => Whom::All,
                 _ => Whom::Any,
             };
@@ -68,7 +68,7 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "crash-in-change",
-        about: "the leader crashes while it applies a change of the members, and its power fails",
+        about: "the leader crashes while it applies a membership change, and its power fails",
         hold_ms: (0, 1000),
         gap_ms: (3500, 5000),
         fault: |_, _| Fault::PowerCutInChange,
@@ -78,7 +78,7 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "crash-first-start",
-        about: "all replicas crash at a place in the code while they form their cluster, then the power fails",
+        about: "all replicas crash at a failpoint during bootstrap, then the power fails",
         hold_ms: (0, 100),
         gap_ms: (NEVER_MS, NEVER_MS + 1),
         fault: |_, round| {

@@ -1,5 +1,4 @@
-//! The named nemeses: which faults, how long, how far apart, and what a run with them must have
-//! shown to prove anything.
+//! Plans, which the command line calls nemeses: the faults, their timing, and the required coverage.
 
 mod disks;
 mod members;
@@ -20,30 +19,30 @@ use crate::workload::Kind;
 pub(crate) struct Plan {
     pub(crate) name: &'static str,
     pub(crate) about: &'static str,
-    /// The fewest replicas among which it makes sense.
+    /// The minimum cluster size.
     pub(crate) replicas: usize,
-    /// How long a fault lasts, from and to.
+    /// The range of a fault's duration.
     pub(crate) hold_ms: (u64, u64),
-    /// How long nothing happens after it.
+    /// The range of the pause after a fault.
     pub(crate) gap_ms: (u64, u64),
-    /// Sequences of faults side by side.
+    /// The number of concurrent fault sequences.
     pub(crate) lanes: u32,
-    /// The faults, one for each round.
+    /// Generates the fault of a round.
     pub(crate) fault: fn(&mut Random, usize) -> Fault,
-    /// Whether the leader has to change.
+    /// Whether the leader must change during the run.
     pub(crate) moves_lead: bool,
-    /// How often the leader may change, where the faults are no reason for it.
+    /// The most leader changes allowed, for faults that should not cause any.
     pub(crate) leader_changes_max: Option<u64>,
-    /// Whether pushes are acknowledged while a fault lasts, since a majority is left.
+    /// Whether a majority remains, so that pushes must be acknowledged during a fault.
     pub(crate) goes_on: bool,
-    /// Whether a replica has to be brought up to date with a snapshot.
+    /// Whether a replica must catch up from a snapshot.
     pub(crate) sends_snapshot: bool,
 }
 
 /// Longer than any run.
 const NEVER_MS: u64 = 1 << 40;
 
-/// A plan of faults that come one at a time.
+/// The defaults: one fault at a time.
 const PLAIN: Plan = Plan {
     name: "",
     about: "",
@@ -86,13 +85,12 @@ const SHAPE: Shape = Shape {
     corrupt_snapshots: false,
 };
 
-/// The plans of one kind of fault each.
+/// The plans with a single kind of fault.
 fn singles() -> Vec<&'static Plan> {
     [processes::ALL, network::ALL, disks::ALL].iter().flat_map(|plans| plans.iter()).collect()
 }
 
-/// The plans whose faults may come while others last: not those that need all replicas to be well
-/// while they go through their steps.
+/// The plans whose faults may overlap with others, because they do not need a healthy cluster.
 fn overlapping() -> Vec<&'static Plan> {
     let mut plans = singles();
     let member = |plan: &&Plan| match plan.name {
@@ -114,8 +112,8 @@ pub(crate) fn named(name: &str) -> Option<&'static Plan> {
     all().into_iter().find(|plan| plan.name == name)
 }
 
-/// How many operations a second from how many clients: small ones are many, large ones few, and fewer
-/// where five replicas have to keep up on one machine. What it cannot do would tell nothing of healing.
+/// The operations per second and the number of clients. Large bodies get a low rate, lower still with
+/// five replicas, because an overloaded machine would distort healing times.
 pub(crate) fn load_of(kind: Kind, replicas: usize) -> (u32, u32) {
     match kind {
         Kind::Large if replicas > 3 => (2, 4),

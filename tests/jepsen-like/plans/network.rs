@@ -1,4 +1,4 @@
-//! Links between replicas, and to clients, that are cut or work badly.
+//! Plans with network partitions and degraded links.
 
 use super::{PLAIN, Plan, SHAPE, aim, split, spoil};
 use crate::nemesis::Fault;
@@ -9,7 +9,7 @@ use crate::place::shape::Shape;
 pub(super) const ALL: &[Plan] = &[
     Plan {
         name: "isolate-leader",
-        about: "the leader sees no other replica",
+        about: "the leader is isolated",
         hold_ms: (1000, 5000),
         fault: |r, _| split(r, Split::IsolateLeader),
         moves_lead: true,
@@ -17,35 +17,35 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "isolate-any",
-        about: "one replica sees no other",
+        about: "one replica is isolated",
         hold_ms: (1000, 5000),
         fault: |r, _| split(r, Split::IsolateAny),
         ..PLAIN
     },
     Plan {
         name: "halves",
-        about: "a minority and a majority that do not see each other",
+        about: "a minority and a majority that cannot reach each other",
         hold_ms: (1000, 5000),
         fault: |r, _| split(r, Split::Halves),
         ..PLAIN
     },
     Plan {
         name: "apart",
-        about: "no replica sees another",
+        about: "every replica is isolated",
         fault: |r, _| split(r, Split::All),
         goes_on: false,
         ..PLAIN
     },
     Plan {
         name: "bridge",
-        about: "two halves that do not see each other, and one replica that sees all",
+        about: "two halves that cannot reach each other, and one replica that reaches all",
         hold_ms: (2000, 5000),
         fault: |r, _| split(r, Split::Bridge),
         ..PLAIN
     },
     Plan {
         name: "ring",
-        about: "each replica sees its two neighbours only",
+        about: "each replica reaches only its two neighbours",
         replicas: 5,
         hold_ms: (2000, 5000),
         fault: |r, _| split(r, Split::Ring),
@@ -53,7 +53,7 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "leader-unheard",
-        about: "the leader hears the others, and they do not hear it",
+        about: "the leader's outgoing peer traffic is dropped",
         hold_ms: (1500, 5000),
         fault: |r, _| split(r, Split::LeaderUnheard),
         moves_lead: true,
@@ -61,7 +61,7 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "leader-deaf",
-        about: "the others hear the leader, and it does not hear them",
+        about: "the leader's incoming peer traffic is dropped",
         hold_ms: (1500, 5000),
         fault: |r, _| split(r, Split::LeaderDeaf),
         moves_lead: true,
@@ -75,23 +75,23 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "reset",
-        about: "whoever calls the leader from another replica is answered with a reset",
+        about: "peer connections to the leader get TCP resets",
         fault: |r, _| Fault::Reset { aim: aim(r, Whom::Leader) },
         ..PLAIN
     },
     Plan {
         name: "delay",
-        about: "what replicas send to others takes 25 ± 15 ms",
+        about: "peer traffic is delayed by 25 ± 15 ms",
         hold_ms: (3000, 6000),
         fault: |r, _| spoil(r, Whom::All, Shape { delay_ms: 25, jitter_ms: 15, ..SHAPE }),
         ..PLAIN
     },
     Plan {
         name: "far",
-        about: "what replicas send to others takes 75 ± 50 ms",
+        about: "peer traffic is delayed by 75 ± 50 ms",
         hold_ms: (3000, 6000),
         fault: |r, _| spoil(r, Whom::All, Shape { delay_ms: 75, jitter_ms: 50, ..SHAPE }),
-        // Farther than the default timing is for: the lead may change at any time.
+        // This latency exceeds what the default timeouts allow, so the leader may change at any time.
         goes_on: false,
         ..PLAIN
     },
@@ -103,25 +103,25 @@ pub(super) const ALL: &[Plan] = &[
             let loss_percent = r.between(5, 31);
             spoil(r, Whom::All, Shape { loss_percent, ..SHAPE })
         },
-        // TCP may wait longer than the fault lasts.
+        // TCP's retransmission backoff may outlast the fault.
         goes_on: false,
         ..PLAIN
     },
     Plan {
         name: "duplicate",
-        about: "a quarter of the packets come twice",
+        about: "25 percent of the packets are duplicated",
         fault: |r, _| spoil(r, Whom::All, Shape { repeat_percent: 25, ..SHAPE }),
         ..PLAIN
     },
     Plan {
         name: "reorder",
-        about: "a quarter of the packets come after later ones",
+        about: "25 percent of the packets are reordered",
         fault: |r, _| spoil(r, Whom::All, Shape { reorder_percent: 25, jitter_ms: 2, ..SHAPE }),
         ..PLAIN
     },
     Plan {
         name: "narrow",
-        about: "a quarter of a megabit a second from the leader",
+        about: "the leader's outgoing traffic is limited to 250 kbit/s",
         hold_ms: (3000, 6000),
         fault: |r, _| spoil(r, Whom::Leader, Shape { kilobits: Some(250), ..SHAPE }),
         goes_on: false,

@@ -1,14 +1,14 @@
-//! An operator on a bad day: replicas, disks and flags, in any order.
+//! The plan with random operator actions on replicas, disks and flags.
 
 use super::{PLAIN, Plan};
 use crate::nemesis::Fault;
 use crate::nemesis::operator::Act;
 use crate::random::Random;
 
-/// The founders of the smallest cluster; one more is the copy that runs beside them.
+/// The founders of the smallest cluster. The next replica number is the clone.
 const FOUNDERS: usize = 3;
 
-/// What is done how often, in a hundred.
+/// The actions and their relative weights.
 const ACTS: [(Act, u64); 14] = [
     (Act::Rest, 6),
     (Act::Stop, 12),
@@ -28,13 +28,13 @@ const ACTS: [(Act, u64); 14] = [
 
 pub(super) const ALL: &[Plan] = &[Plan {
     name: "operator",
-    about: "disks copied, put back, emptied and recovered, and flags that do not fit",
+    about: "disks copied, rolled back, emptied and recovered, and mismatched flags",
     hold_ms: (200, 6000),
     gap_ms: (300, 4000),
     lanes: 2,
     fault: |random, _| Fault::Operate {
         act: act(random),
-        on: whom(random),
+        on: targets(random),
         draw: random.next() >> 32,
     },
     goes_on: false,
@@ -51,8 +51,8 @@ fn act(random: &mut Random) -> Act {
     chosen.map_or(Act::Stop, |(act, _)| *act)
 }
 
-/// Mostly one, sometimes two, and now and then all at once.
-fn whom(random: &mut Random) -> Vec<usize> {
+/// Chooses the targets: usually one, sometimes two, occasionally all founders.
+fn targets(random: &mut Random) -> Vec<usize> {
     let mut all: Vec<usize> = (0..=FOUNDERS).collect();
     random.shuffle(&mut all);
     match random.below(10) {

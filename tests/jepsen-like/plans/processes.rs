@@ -1,4 +1,4 @@
-//! Processes that die, stop, hang and starve, and clocks that are wrong.
+//! Plans that kill, stop, pause or throttle processes, or shift their clocks.
 
 use super::{PLAIN, Plan, aim};
 use crate::nemesis::Fault;
@@ -16,7 +16,7 @@ pub(super) const ALL: &[Plan] = &[
     Plan { name: "kill-any", about: "kill -9 of any replica", hold_ms: (0, 5000), ..PLAIN },
     Plan {
         name: "kill-majority",
-        about: "kill -9 of the leader and as many others as make a majority",
+        about: "kill -9 of a majority that includes the leader",
         fault: |r, _| Fault::Kill { aim: aim(r, Whom::Majority) },
         moves_lead: true,
         goes_on: false,
@@ -48,7 +48,7 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "rolling",
-        about: "SIGTERM and a start, one replica after the other",
+        about: "a rolling restart with SIGTERM",
         hold_ms: (0, 100),
         fault: |_, _| Fault::Rolling,
         moves_lead: true,
@@ -63,7 +63,7 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "transfer",
-        about: "the lead is handed over",
+        about: "leadership is transferred",
         hold_ms: (0, 500),
         gap_ms: (500, 2500),
         fault: |_, _| Fault::Transfer,
@@ -72,7 +72,7 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "cpu",
-        about: "8 percent of one processor for the leader",
+        about: "8 percent of one CPU for the leader",
         hold_ms: (3000, 6000),
         fault: |r, _| Fault::Cpu { aim: aim(r, Whom::Leader), percent: 8 },
         goes_on: false,
@@ -98,7 +98,7 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "clock-flap",
-        about: "wall clocks that are off by less than half a second, now ahead, now behind",
+        about: "wall clocks that are off by less than half a second, alternately ahead and behind",
         hold_ms: (100, 600),
         gap_ms: (0, 100),
         lanes: 2,

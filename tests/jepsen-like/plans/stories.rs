@@ -1,4 +1,4 @@
-//! Faults of several steps that only make sense in their order, and take all replicas.
+//! Plans with multi-step faults that involve all replicas.
 
 use super::{PLAIN, Plan, aim};
 use crate::disk::damage::{Harm, Part};
@@ -8,7 +8,7 @@ use crate::nemesis::whom::Whom;
 pub(super) const ALL: &[Plan] = &[
     Plan {
         name: "damaged-winner",
-        about: "the log of the one that would win is damaged, beside one that lags, the third away",
+        about: "the would-be leader's log is corrupted while one replica lags and the third is down",
         hold_ms: (4000, 7000),
         gap_ms: (3000, 5000),
         fault: |r, round| Fault::DamagedWinner {
@@ -18,7 +18,7 @@ pub(super) const ALL: &[Plan] = &[
             draw: r.next() >> 32,
         },
         moves_lead: true,
-        // The one that lags may be the only one left.
+        // The lagging replica may be the only one left.
         goes_on: false,
         ..PLAIN
     },
@@ -35,9 +35,9 @@ pub(super) const ALL: &[Plan] = &[
     },
     Plan {
         name: "mixed-versions",
-        about: "another binary in place of one replica after the other, and back",
+        about: "a rolling switch to another binary, and back",
         hold_ms: (2500, 4000),
-        // The way back takes as long as the way there, and is over before the next one begins.
+        // Rolling back takes as long as rolling forward, and must finish before the next round.
         gap_ms: (12_000, 16_000),
         fault: |r, _| Fault::MixedVersions { draw: r.next() >> 32 },
         moves_lead: true,

@@ -1,14 +1,14 @@
-//! How an operator has a replica started, where that is not as the others are.
+//! Per-replica flag changes made by the `operator` nemesis.
 
-/// What differs from the flags that all have.
+/// How a replica's flags differ from the normal ones.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Manner {
     pub(crate) name: Option<String>,
-    /// Whether it is where the others do not look for it.
+    /// Whether it listens on a peer address that the others do not know.
     pub(crate) moved: bool,
-    /// Whom it is told of.
+    /// The replicas in its `--cluster.join`.
     pub(crate) knows: Option<Vec<usize>>,
     pub(crate) expects: Option<usize>,
-    /// Whether it is told nothing of a cluster.
+    /// Whether it has no `--cluster.*` flags.
     pub(crate) alone: bool,
 }

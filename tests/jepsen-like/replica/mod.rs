@@ -1,4 +1,4 @@
-//! One replica: its process, its disk, and what it said.
+//! One replica: its process, its disk and its log output.
 
 pub(crate) mod manner;
 pub(crate) mod signs;
@@ -16,20 +16,20 @@ use crate::disk::Disk;
 use crate::support::process::{self, Process};
 use manner::Manner;
 
-/// Whatever keeps a replica from running: the number of a step of the schedule, or of nobody's.
+/// Identifies the schedule step that holds a fault on a replica. The harness uses the highest values.
 pub(crate) type Holder = usize;
 
-/// With this the server's panic hook begins, in `src/telemetry/panic.rs`.
+/// The message of the server's panic hook in `src/telemetry/panic.rs`.
 pub(crate) const PANIC: &str = "broken invariant";
 
-/// With one of these a panic tells of a fault, rightly: a place to fail at, an fsync of raft-engine that
-/// failed, a folder that was deleted.
-const OF_FAULTS: [&str; 3] = ["failpoint", "fdatasync", "was removed, moved or replaced"];
+/// Fragments of panics that faults explain: a failpoint, a failed fsync in raft-engine, and a deleted
+/// data directory.
+const EXPECTED_PANICS: [&str; 3] = ["failpoint", "fdatasync", "was removed, moved or replaced"];
 
-/// The lines that tell of panics which no fault explains.
-pub(crate) fn panics(said: &str) -> impl Iterator<Item = &str> {
-    let explained = |line: &&str| OF_FAULTS.iter().any(|word| line.contains(word));
-    said.lines().filter(|line| line.contains(PANIC)).filter(move |line| !explained(line))
+/// The log lines with panics that no fault explains.
+pub(crate) fn panics(log: &str) -> impl Iterator<Item = &str> {
+    let explained = |line: &&str| EXPECTED_PANICS.iter().any(|word| line.contains(word));
+    log.lines().filter(|line| line.contains(PANIC)).filter(move |line| !explained(line))
 }
 
 pub(crate) struct Replica {
@@ -37,15 +37,15 @@ pub(crate) struct Replica {
     pub(crate) disk: Disk,
     process: Option<Process>,
     log: File,
-    /// Whether it is to be removed as soon as that is possible.
+    /// Whether it must be removed from the cluster as soon as possible.
     pub(crate) leaves: bool,
-    /// Who wants it not to run.
+    /// The steps that keep it down.
     pub(crate) down: BTreeSet<Holder>,
-    /// Who wants it not to move.
+    /// The steps that keep it paused.
     pub(crate) paused: BTreeSet<Holder>,
     /// Added to its environment at each start.
     pub(crate) environment: Vec<(String, String)>,
-    /// Started in place of the binary under test.
+    /// The binary to start instead of the one under test.
     pub(crate) program: Option<PathBuf>,
     /// How often it was started.
     pub(crate) starts: usize,
@@ -70,7 +70,7 @@ impl Replica {
         }
     }
 
-    /// Starts its process, which must not run.
+    /// Starts the process, which must not be running.
     pub(crate) fn start(&mut self, mut command: Command) -> std::io::Result<()> {
         self.starts += 1;
         self.note(&format!("start {}", self.starts));
@@ -83,7 +83,7 @@ impl Replica {
         self.process.as_ref().map(Process::pid)
     }
 
-    /// The file that its process was started from.
+    /// The binary that the process is running.
     pub(crate) fn executable(&self) -> Option<PathBuf> {
         std::fs::read_link(format!("/proc/{}/exe", self.pid()?)).ok()
     }
@@ -92,22 +92,22 @@ impl Replica {
         self.process.is_some()
     }
 
-    /// How the process has ended, if it has done so by itself since this was asked last.
+    /// The exit status, if the process has exited by itself since the last call.
     pub(crate) fn ended(&mut self) -> Option<ExitStatus> {
         let status = self.process.as_mut()?.ended()?;
         self.process = None;
         Some(status)
     }
 
-    /// Ends the process the hard way; whether there was one that this ended.
+    /// Sends SIGKILL. Returns whether that killed a process.
     pub(crate) fn kill(&mut self) -> bool {
         let Some(mut process) = self.process.take() else { return false };
-        // One that waits for a frozen disk cannot be killed.
+        // A process that is blocked on a frozen disk cannot be killed.
         self.disk.unfreeze();
         process.kill().signal() == Some(9)
     }
 
-    /// Asks the process to stop and waits for it; `None`: it does not.
+    /// Sends SIGTERM and waits for the exit; `None` on timeout.
     pub(crate) fn stop(&mut self, limit: Duration) -> Option<ExitStatus> {
         process::signal("TERM", &[self.pid()?]);
         let status = self.process.as_mut()?.wait(limit)?;
@@ -115,30 +115,29 @@ impl Replica {
         Some(status)
     }
 
-    /// The state that the kernel shows: `T` is stopped.
+    /// The process state in `/proc`; `T` means stopped.
     pub(crate) fn kernel_state(&self) -> Option<char> {
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.pid()?)).ok()?;
         stat.rsplit_once(") ")?.1.chars().next()
     }
 
-    /// All that it has said, over all its starts.
+    /// The log output of all its starts.
     pub(crate) fn said(&self) -> String {
         process::said(&self.log)
     }
 
-    /// A remark of the harness in its log.
+    /// Appends a note from the harness to the log output.
     pub(crate) fn note(&self, text: &str) {
         drop(writeln!(&self.log, "--- {text}"));
     }
 
-    /// Resident bytes, open files and threads, if it runs.
+    /// Resident bytes, open files and threads, if the process is running.
     pub(crate) fn resources(&self) -> Option<(u64, u64, u64)> {
         let pid = self.pid()?;
         let memory = std::fs::read_to_string(format!("/proc/{pid}/statm")).ok()?;
         let pages: u64 = memory.split(' ').nth(1)?.parse().ok()?;
-        let entries = |folder: &str| {
-            Some(std::fs::read_dir(format!("/proc/{pid}/{folder}")).ok()?.count() as u64)
-        };
+        let entries =
+            |dir: &str| Some(std::fs::read_dir(format!("/proc/{pid}/{dir}")).ok()?.count() as u64);
         Some((pages * 4096, entries("fd")?, entries("task")?))
     }
 }

@@ -1,5 +1,4 @@
-//! What a replica shows to those who want to know whether it works: an alert, an operator, a load
-//! balancer.
+//! Reads a replica's health signals: alert metrics, cluster status and readiness.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -9,57 +8,57 @@ use serde_json::Value;
 use crate::checkers::{Board, Light};
 use crate::support::http::{self, Response};
 
-/// As long as a scraper or a probe waits at most.
+/// The timeout of a typical scraper or probe.
 const LIMIT: Duration = Duration::from_secs(1);
 const TROUBLE: &str = "quorumgate_trouble{reason=\"";
 
 pub(crate) const BOARDS: [Board; 3] = [Board::Alert, Board::Status, Board::Ready];
 
-/// What one of them says, and why; `None`: there is no answer.
-pub(crate) fn read(web: SocketAddr, board: Board) -> Option<(Light, Vec<String>)> {
-    let target = match board {
+/// Reads one signal's level and reasons; `None` without a usable response.
+pub(crate) fn read(web: SocketAddr, signal: Board) -> Option<(Light, Vec<String>)> {
+    let target = match signal {
         Board::Alert => "/-/metrics",
         Board::Status => "/api/v1/cluster",
         Board::Ready => "/-/ready?verbose",
     };
-    let answer = http::ask(web, "GET", target, b"", LIMIT).ok()?;
-    match board {
-        Board::Alert => alert(&answer),
-        Board::Status => status(&answer),
-        Board::Ready => Some(ready(&answer)),
+    let response = http::ask(web, "GET", target, b"", LIMIT).ok()?;
+    match signal {
+        Board::Alert => alert(&response),
+        Board::Status => status(&response),
+        Board::Ready => Some(ready(&response)),
     }
 }
 
-fn light(is_critical: bool, is_well: bool) -> Light {
-    match (is_critical, is_well) {
+fn level(is_critical: bool, is_healthy: bool) -> Light {
+    match (is_critical, is_healthy) {
         (true, _) => Light::Red,
         (false, false) => Light::Yellow,
         (false, true) => Light::Green,
     }
 }
 
-fn alert(answer: &Response) -> Option<(Light, Vec<String>)> {
-    let has_leader = answer.metric("quorumgate_has_leader")? > 0.0;
-    let text = answer.text();
+fn alert(response: &Response) -> Option<(Light, Vec<String>)> {
+    let has_leader = response.metric("quorumgate_has_leader")? > 0.0;
+    let text = response.text();
     let raised = text.lines().filter_map(|line| line.strip_prefix(TROUBLE)?.strip_suffix("\"} 1"));
     let raised: Vec<(&str, &str)> =
         raised.filter_map(|labels| labels.split_once("\",severity=\"")).collect();
     let is_critical = raised.iter().any(|(_, severity)| *severity == "critical");
     let reasons = raised.iter().map(|(reason, _)| (*reason).to_owned()).collect();
-    Some((light(is_critical, has_leader), reasons))
+    Some((level(is_critical, has_leader), reasons))
 }
 
-fn status(answer: &Response) -> Option<(Light, Vec<String>)> {
-    let json: Value = serde_json::from_slice(&answer.body).ok()?;
+fn status(response: &Response) -> Option<(Light, Vec<String>)> {
+    let json: Value = serde_json::from_slice(&response.body).ok()?;
     let data = &json["data"];
     let troubles = data["troubles"].as_array().cloned().unwrap_or_default();
     let is_critical = troubles.iter().any(|trouble| trouble["severity"] == "critical");
     let reasons = troubles.iter().filter_map(|trouble| trouble["reason"].as_str());
-    Some((light(is_critical, data["healthy"] == true), reasons.map(str::to_owned).collect()))
+    Some((level(is_critical, data["healthy"] == true), reasons.map(str::to_owned).collect()))
 }
 
-fn ready(answer: &Response) -> (Light, Vec<String>) {
-    let text = answer.text();
+fn ready(response: &Response) -> (Light, Vec<String>) {
+    let text = response.text();
     let failed = text.lines().filter_map(|line| line.split_once(": failed"));
-    (light(answer.status != 200, true), failed.map(|(check, _)| check.to_owned()).collect())
+    (level(response.status != 200, true), failed.map(|(check, _)| check.to_owned()).collect())
 }

@@ -1,4 +1,4 @@
-//! What a replica says of itself and its cluster.
+//! Reads a replica's cluster status, readiness and self-metrics.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -13,19 +13,19 @@ const LIMIT: Duration = Duration::from_secs(1);
 /// The cluster as one replica sees it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Status {
-    /// The name of the leader; empty: none known.
+    /// The leader's name; empty if unknown.
     pub(crate) leader: String,
-    /// Its node id, in hexadecimal digits; empty with the name.
+    /// The leader's node id in hexadecimal; empty if unknown.
     pub(crate) leader_id: String,
     pub(crate) term: u64,
     pub(crate) applied: u64,
     pub(crate) digest: String,
-    /// An index that all replicas pass, and the digest there.
+    /// An index at which all replicas record a digest, and that digest.
     pub(crate) checkpoint: Option<(u64, String)>,
-    /// `None`: it has no cluster yet.
+    /// `None` if the replica has not joined a cluster yet.
     pub(crate) log: Option<LogIndexes>,
     pub(crate) cluster: String,
-    /// Its own node id, if it votes.
+    /// The replica's node id, if it is a voter.
     pub(crate) votes_as: Option<String>,
     pub(crate) voters: Vec<String>,
     pub(crate) learners: Vec<String>,
@@ -42,11 +42,11 @@ impl Status {
     }
 
     pub(crate) fn of(web: SocketAddr) -> Result<Status, String> {
-        let answer = http::ask(web, "GET", "/api/v1/cluster", b"", LIMIT)?;
-        if answer.status != 200 {
-            return Err(format!("{}: {}", answer.status, answer.text()));
+        let response = http::ask(web, "GET", "/api/v1/cluster", b"", LIMIT)?;
+        if response.status != 200 {
+            return Err(format!("{}: {}", response.status, response.text()));
         }
-        let json: Value = serde_json::from_slice(&answer.body).map_err(|err| err.to_string())?;
+        let json: Value = serde_json::from_slice(&response.body).map_err(|err| err.to_string())?;
         Ok(Status::read(&json["data"]))
     }
 
@@ -58,11 +58,11 @@ impl Status {
         let leader_id = leader.map_or_else(String::new, |leader| text(&leader["id"]));
         let (voters, learners): (Vec<_>, Vec<_>) =
             members.iter().partition(|member| member["voter"] == true);
-        // A voter of its name whose disk is gone is somebody else.
+        // If a learner has this name too, the voter is the replica's former identity from a lost disk.
         let named = |member: &&&Value| member["name"] == data["replica"];
         let me = voters.iter().find(named).filter(|_| !learners.iter().any(|one| named(&one)));
         let votes_as = me.map(|me| text(&me["id"]));
-        let called = |members: Vec<&Value>| members.iter().map(|m| text(&m["name"])).collect();
+        let names = |members: Vec<&Value>| members.iter().map(|m| text(&m["name"])).collect();
         let (checkpoint, log) = (&data["checkpoint"], &data["log"]);
         Status {
             leader: text(&data["leader"]),
@@ -82,27 +82,27 @@ impl Status {
             }),
             cluster: text(&data["cluster_id"]),
             votes_as,
-            voters: called(voters),
-            learners: called(learners),
+            voters: names(voters),
+            learners: names(learners),
         }
     }
 }
 
-/// Whether a replica takes requests; if not, why.
+/// Checks `/-/ready`; the error holds the reason.
 pub(crate) fn ready(web: SocketAddr) -> Result<(), String> {
-    let answer = http::ask(web, "GET", "/-/ready?verbose", b"", LIMIT)?;
-    if answer.status == 200 { Ok(()) } else { Err(answer.text()) }
+    let response = http::ask(web, "GET", "/-/ready?verbose", b"", LIMIT)?;
+    if response.status == 200 { Ok(()) } else { Err(response.text()) }
 }
 
-/// How far the replica's wall clock, as it shows in the Date header, is from ours, in seconds.
+/// The offset of the replica's `Date` header from `wall_seconds`, in seconds.
 pub(crate) fn clock_offset(web: SocketAddr, wall_seconds: i64) -> Result<i64, String> {
-    let answer = http::ask(web, "GET", "/-/healthy", b"", LIMIT)?;
-    let date = answer.header("Date").ok_or("no Date header")?;
+    let response = http::ask(web, "GET", "/-/healthy", b"", LIMIT)?;
+    let date = response.header("Date").ok_or("no Date header")?;
     let parsed = jiff::fmt::rfc2822::parse(date).map_err(|err| err.to_string())?;
     Ok(parsed.timestamp().as_second() - wall_seconds)
 }
 
-/// One of the replica's own metrics: the sum over its series.
+/// The sum of all series of a self-metric.
 pub(crate) fn metric(web: SocketAddr, name: &str) -> Option<f64> {
     http::ask(web, "GET", "/-/metrics", b"", LIMIT).ok()?.metric(name)
 }

@@ -1,4 +1,4 @@
-//! Brings the faults of a schedule about and ends them, each at its time.
+//! Injects and heals the faults of a schedule at their scheduled times.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,31 +10,31 @@ use crate::schedule::Schedule;
 use crate::watch::nanos;
 use crate::world::World;
 
-/// Faults that take longer to bring about move those that follow.
-const HASTE: Duration = Duration::from_millis(500);
+/// An injection that takes longer than this delays all later steps.
+const INJECTION_SLACK: Duration = Duration::from_millis(500);
 
-/// What came of a schedule.
+/// The result of running a schedule's faults.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Conduct {
     pub(crate) faults: Vec<Record>,
     pub(crate) cut_off: Vec<CutOff>,
-    /// How far a clock was moved at most, in nanoseconds.
+    /// The largest clock shift, in nanoseconds.
     pub(crate) clock_skew: u64,
-    /// When the last clock was set right.
+    /// When the last clock shift was healed.
     pub(crate) clocks_right_from: Duration,
-    /// What this machine lacks for some of the faults.
+    /// The prerequisites that this machine lacks.
     pub(crate) lacking: BTreeSet<String>,
     pub(crate) problems: Vec<String>,
-    /// How long it took to end the last fault: what it left may have to be made good already then.
+    /// How long healing the last fault took; this counts towards the cluster's recovery time.
     pub(crate) last_end: Duration,
     steps: usize,
     steps_lacking: usize,
-    /// Steps that found nobody to hit.
+    /// Steps that found no target.
     steps_idle: usize,
 }
 
 impl Conduct {
-    /// Whether not a single fault can be had on this machine.
+    /// Whether every step was skipped for a missing prerequisite.
     pub(crate) fn all_lacking(&self) -> bool {
         self.steps > 0 && self.steps == self.steps_lacking
     }
@@ -45,11 +45,11 @@ impl Conduct {
     }
 }
 
-/// A fault that is in force.
+/// A fault that is injected and not yet healed.
 struct Active {
     step: usize,
     until: Duration,
-    /// From here on it was in force.
+    /// When the injection completed.
     since: Duration,
     nemesis: Box<dyn Nemesis>,
     struck: Struck,
@@ -57,11 +57,11 @@ struct Active {
 
 pub(super) struct Conductor<'a> {
     schedule: &'a Schedule,
-    /// When the schedule's time begins.
+    /// The time that the schedule's offsets count from.
     start: Duration,
     active: Vec<Active>,
     conduct: Conduct,
-    /// Whether faults overlap: then none is to blame when another one did not come about.
+    /// Whether faults overlap, in which case a failed injection is not a problem.
     overlapping: bool,
 }
 
@@ -79,8 +79,8 @@ impl<'a> Conductor<'a> {
             let at = self.start + Duration::from_millis(step.at_ms);
             self.wait_until(world, at);
             self.inject(world, number, &step.fault, Duration::from_millis(step.for_ms));
-            // What took long to bring about moves all that follows.
-            self.start += world.now().saturating_sub(at + HASTE);
+            // A slow injection delays all later steps.
+            self.start += world.now().saturating_sub(at + INJECTION_SLACK);
         }
         while let Some(first) = self.active.iter().map(|active| active.until).min() {
             self.wait_until(world, first);
@@ -88,7 +88,7 @@ impl<'a> Conductor<'a> {
         self.conduct
     }
 
-    /// Lets time pass, and ends what is to end meanwhile.
+    /// Sleeps until `at`, healing faults as they become due.
     fn wait_until(&mut self, world: &mut World, at: Duration) {
         loop {
             world.tend();
@@ -106,25 +106,28 @@ impl<'a> Conductor<'a> {
         }
     }
 
-    fn inject(&mut self, world: &mut World, step: usize, fault: &Fault, lasts: Duration) {
+    fn inject(&mut self, world: &mut World, step: usize, fault: &Fault, duration: Duration) {
         let mut nemesis = fault.nemesis(step);
         match nemesis.inject(world) {
             Ok(struck) => {
-                let whom = world.names(&struck.on);
-                tell(world, &format!("{}, on {whom}, for {} ms", name(fault), lasts.as_millis()));
+                let targets = world.names(&struck.on);
+                log(
+                    world,
+                    &format!("{}, on {targets}, for {} ms", name(fault), duration.as_millis()),
+                );
                 if let Fault::Clock { milliseconds, .. } = fault {
                     let skew = milliseconds.unsigned_abs() * 1_000_000;
                     self.conduct.clock_skew = self.conduct.clock_skew.max(skew);
                 }
                 let since = world.now();
-                let until = since + lasts;
+                let until = since + duration;
                 self.active.push(Active { step, until, since, nemesis, struck });
             }
-            Err(trouble) => {
+            Err(error) => {
                 self.conduct.last_end = Duration::ZERO;
-                self.trouble(world, fault, &trouble);
-                if !matches!(trouble, Trouble::Nobody) {
-                    // What was begun is taken back.
+                self.record_error(world, fault, &error);
+                if !matches!(error, Trouble::Nobody) {
+                    // Undo the partial injection.
                     let _undone = nemesis.heal(world);
                 }
                 world.no_excuse(step);
@@ -132,19 +135,19 @@ impl<'a> Conductor<'a> {
         }
     }
 
-    fn trouble(&mut self, world: &World, fault: &Fault, trouble: &Trouble) {
-        match trouble {
+    fn record_error(&mut self, world: &World, fault: &Fault, error: &Trouble) {
+        match error {
             Trouble::Lacking(what) => {
                 self.conduct.steps_lacking += 1;
                 self.conduct.lacking.insert(what.clone());
-                tell(world, &format!("{}: SKIPPED, it needs {what}", name(fault)));
+                log(world, &format!("{}: SKIPPED, it needs {what}", name(fault)));
             }
             Trouble::Nobody => {
                 self.conduct.steps_idle += 1;
-                tell(world, &format!("{}: there is nobody to hit", name(fault)));
+                log(world, &format!("{}: no suitable target", name(fault)));
             }
             Trouble::Failed(why) => {
-                tell(world, &format!("{}: failed, {why}", name(fault)));
+                log(world, &format!("{}: failed, {why}", name(fault)));
                 if !self.overlapping {
                     self.conduct.problems.push(format!("{}: {why}", name(fault)));
                 }
@@ -157,7 +160,7 @@ impl<'a> Conductor<'a> {
         let just_before = world.now();
         match active.nemesis.fired(world) {
             Ok(proof) => {
-                tell(world, &format!("{}: {proof}; it ends", name(fault)));
+                log(world, &format!("{}: {proof}; healing", name(fault)));
                 self.conduct.faults.push(Record {
                     name: name(fault),
                     from: nanos(active.since),
@@ -172,19 +175,19 @@ impl<'a> Conductor<'a> {
                     self.conduct.cut_off.extend(cut_off);
                 }
             }
-            Err(why) => tell(world, &format!("{}: had no effect, {why}; it ends", name(fault))),
+            Err(why) => log(world, &format!("{}: had no effect, {why}; healing", name(fault))),
         }
-        let begun = world.now();
+        let start = world.now();
         let healed = active.nemesis.heal(world);
-        // Whoever takes all replicas back one by one is not yet done with the fault.
+        // A rolling downgrade is still part of the fault, so it does not count as recovery time.
         let at_once = !matches!(fault, Fault::MixedVersions { .. });
-        let took = world.now().saturating_sub(begun);
+        let took = world.now().saturating_sub(start);
         if matches!(fault, Fault::Clock { .. }) {
             self.conduct.clocks_right_from = world.now();
         }
         self.conduct.last_end = if at_once { took } else { Duration::ZERO };
         if let Err(why) = healed {
-            tell(world, &format!("{}: did not end well, {why}", name(fault)));
+            log(world, &format!("{}: healing failed, {why}", name(fault)));
             if !self.overlapping {
                 self.conduct.problems.push(format!("after {}: {why}", name(fault)));
             }
@@ -193,15 +196,15 @@ impl<'a> Conductor<'a> {
     }
 }
 
-/// What a fault is called in records.
+/// The fault's name in reports and evidence.
 fn name(fault: &Fault) -> String {
     let json = serde_json::to_value(fault).unwrap();
-    let whom = json["aim"]["whom"].as_str().or_else(|| json["split"].as_str());
+    let targets = json["aim"]["whom"].as_str().or_else(|| json["split"].as_str());
     let place = ["place", "part", "act"].iter().find_map(|key| json[key].as_str());
-    let words = [json["kind"].as_str(), whom, place];
+    let words = [json["kind"].as_str(), targets, place];
     words.into_iter().flatten().collect::<Vec<_>>().join(" ")
 }
 
-fn tell(world: &World, what: &str) {
+fn log(world: &World, what: &str) {
     say(&format!("  {:7.2} s  {what}", world.now().as_secs_f64()));
 }

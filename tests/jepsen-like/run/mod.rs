@@ -1,4 +1,4 @@
-//! One run: replicas, a load, faults by the schedule, the healing, the last reads, the judgement.
+//! One run: starts the cluster and the workload, injects faults, heals, reads and checks.
 
 mod conduct;
 mod report;
@@ -25,46 +25,43 @@ use crate::world::{Service, Setup, World};
 use conduct::{Conduct, Conductor};
 pub(crate) use report::{Report, Result as End};
 
-/// A replica answers within this time, whatever has happened to the others, but for a quarter of a
-/// second of grace; clients wait longer than both.
+/// The replicas' request timeout. They add 250 ms of grace; clients wait longer than both together.
 const DEADLINE: Duration = Duration::from_millis(600);
-/// The same for megabytes.
+/// The request timeout for the `large` workload.
 const DEADLINE_LARGE: Duration = Duration::from_secs(4);
 /// How long replicas may take to form their cluster.
 const FORM_LIMIT: Duration = Duration::from_secs(30);
-/// How long after the last fault everything may take to be well again. That it takes no longer than
-/// 10 s is for the checkers to say; here is only when to give up.
+/// When the runner stops waiting for recovery. The `heals` checker enforces the real limit of 10 s.
 const HEAL_LIMIT: Duration = Duration::from_secs(30);
-/// How long until the first push is acknowledged.
+/// How long the first acknowledged push may take.
 const FIRST_LIMIT: Duration = Duration::from_secs(15);
-const LEVEL_LIMIT: Duration = Duration::from_secs(15);
-/// Load before resources are looked at for the first time, and after everything is well again.
-const CALM: Duration = Duration::from_secs(2);
-/// Faults that last longer, in nanoseconds, leave time for an election and more.
+const CONVERGE_LIMIT: Duration = Duration::from_secs(15);
+/// The duration of fault-free load before the faults and after recovery.
+const FAULT_FREE: Duration = Duration::from_secs(2);
+/// Faults longer than this many nanoseconds leave time for an election and for progress.
 const LONG: u64 = 2_500_000_000;
-/// How long no push may be acknowledged, beside the time that the longest fault lasted: three times
-/// what healing may take, since the next fault may come before it is done.
-const STANDSTILL: Duration = Duration::from_secs(30);
-/// How long after an operator's last step everybody may take to find a place, or a reason to wait.
+/// The longest stall allowed on top of the longest fault: 3 times the healing limit, because the next
+/// fault may start before recovery ends.
+const STALL_LIMIT: Duration = Duration::from_secs(30);
+/// How long the replicas get after the operator's last step to join a cluster or report why not.
 const SETTLE: Duration = Duration::from_secs(20);
-/// Entries after which a snapshot is taken: few, so that logs are purged all the time and whoever
-/// was away needs a snapshot.
+/// Entries between snapshots; few, so that logs are compacted often and a returning replica needs one.
 const SNAPSHOT_ENTRIES: u32 = 50;
 
-/// Makes the run that the schedule describes.
+/// Executes a schedule.
 pub(crate) fn run(schedule: &Schedule) -> Report {
     schedule.print();
-    let folder = artifacts::folder(schedule);
-    let made = std::panic::catch_unwind(|| run_in(schedule, &folder)).unwrap_or_else(|panic| {
-        // What is left of this run would be in the way of the next one.
+    let dir = artifacts::folder(schedule);
+    let made = std::panic::catch_unwind(|| run_in(schedule, &dir)).unwrap_or_else(|panic| {
+        // This run's leftovers would interfere with the next run.
         sweep::sweep(std::process::id());
-        Err(format!("the harness panicked: {}", said(&*panic)))
+        Err(format!("the harness panicked: {}", panic_message(&*panic)))
     });
     let report = made.unwrap_or_else(|why| Report::broken(schedule, why));
-    if schedule.bug.is_some() { report.of_a_bug(&folder) } else { report.finish(schedule, &folder) }
+    if schedule.bug.is_some() { report.of_a_bug(&dir) } else { report.finish(schedule, &dir) }
 }
 
-fn said(panic: &(dyn Any + Send)) -> &str {
+fn panic_message(panic: &(dyn Any + Send)) -> &str {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("without a message")
 }
@@ -85,11 +82,11 @@ fn flags(kind: Kind, snapshot_entries: u32) -> Vec<String> {
     ]
 }
 
-fn run_in(schedule: &Schedule, folder: &Path) -> Result<Report, String> {
+fn run_in(schedule: &Schedule, dir: &Path) -> Result<Report, String> {
     let kind = Kind::from_name(&schedule.workload).ok_or("no such workload")?;
-    let logs = folder.join("logs");
+    let logs = dir.join("logs");
     std::fs::create_dir_all(&logs).map_err(|err| err.to_string())?;
-    schedule.write(&folder.join("schedule.json")).map_err(|err| err.to_string())?;
+    schedule.write(&dir.join("schedule.json")).map_err(|err| err.to_string())?;
     let mut setup = Setup {
         replicas: schedule.replicas,
         flags: flags(kind, schedule.snapshot_entries.unwrap_or(SNAPSHOT_ENTRIES)),
@@ -103,44 +100,44 @@ fn run_in(schedule: &Schedule, folder: &Path) -> Result<Report, String> {
         formed = formed.and_then(|()| mixed::upgrade(&mut world));
     }
     if let Err(why) = formed {
-        keep(&mut world, folder);
+        keep_all_data(&mut world, dir);
         return Err(format!("no cluster was formed: {why}"));
     }
-    let outcome = Trial { schedule, kind, world: &mut world }.carry_out(folder);
+    let outcome = Trial { schedule, kind, world: &mut world }.execute(dir);
     let is_good = outcome.as_ref().is_ok_and(|report| !report.is_bad());
     if !is_good && schedule.bug.is_none() {
-        keep(&mut world, folder);
+        keep_all_data(&mut world, dir);
     }
     outcome
 }
 
-/// Writes what clients and the runner saw, so that it can be judged again.
-fn leave(folder: &Path, history: &History, evidence: &Evidence) -> Result<(), String> {
-    let written = history.write(&folder.join("history.jsonl"));
-    let written = written.and_then(|()| evidence.write(&folder.join("evidence.json")));
-    written.map_err(|err| format!("{}: history and evidence: {err}", folder.display()))
+/// Writes the history and the evidence, so that they can be checked again.
+fn write_artifacts(dir: &Path, history: &History, evidence: &Evidence) -> Result<(), String> {
+    let written = history.write(&dir.join("history.jsonl"));
+    let written = written.and_then(|()| evidence.write(&dir.join("evidence.json")));
+    written.map_err(|err| format!("{}: history and evidence: {err}", dir.display()))
 }
 
-/// Keeps the data of all replicas, as it is once their processes are gone.
-fn keep(world: &mut World, folder: &Path) {
+/// Kills all replicas and copies their data into the artifacts.
+fn keep_all_data(world: &mut World, dir: &Path) {
     for number in 0..world.count() {
         world.replicas[number].kill();
-        artifacts::keep_data(&world.replicas[number].disk.data(), world.name(number), folder);
+        artifacts::keep_data(&world.replicas[number].disk.data(), world.name(number), dir);
     }
 }
 
-/// What a run has shown beside its history.
-struct Seen {
-    /// What the founders used before the faults.
+/// What the runner observed besides the history.
+struct Observations {
+    /// The founders' resource usage before the faults.
     before: Vec<Option<Usage>>,
     conduct: Conduct,
     service: Result<Service, String>,
-    /// Index and digest of each founder, once they were the same.
+    /// Each founder's index and digest, once the indexes were equal.
     level: Result<Vec<(u64, String)>, String>,
-    /// How long that took without load.
-    levelled: Duration,
-    /// What replicas said while it ran.
-    told: watch::Seen,
+    /// How long reaching the same index took without load.
+    converged_after: Duration,
+    /// The status and health samples taken during the run.
+    samples: watch::Seen,
     estate: Option<Estate>,
     sweeps: Vec<Sweep>,
 }
@@ -157,12 +154,12 @@ impl Trial<'_> {
             name: self.world.name(number).to_owned(),
             web: self.world.place.web(number),
         };
-        // The copy that an operator starts is found by clients as well.
+        // Clients also send to the clone that the operator starts.
         let count = if self.world.operated { self.world.count() } else { self.world.founders };
         (0..count).map(target).collect()
     }
 
-    fn carry_out(self, folder: &Path) -> Result<Report, String> {
+    fn execute(self, dir: &Path) -> Result<Report, String> {
         let targets = self.targets();
         let load = Load {
             kind: self.kind,
@@ -174,49 +171,58 @@ impl Trial<'_> {
         let running = workload::start(&load, &targets, self.world.epoch);
         let first = eventually(FIRST_LIMIT, || (running.acknowledged() > 0).then_some(()));
         if first.is_none() {
-            let (replicas, seen) = (self.world.founders, watch.stop());
-            let why = "not a single push is acknowledged".to_owned();
+            let (replicas, observed) = (self.world.founders, watch.stop());
+            let why = "no push was acknowledged".to_owned();
             let problems = vec![why.clone()];
-            let (sightings, signs) = (seen.sightings, seen.signs);
+            let (sightings, signs) = (observed.sightings, observed.signs);
             let evidence = Evidence { replicas, sightings, signs, problems, ..Evidence::default() };
-            leave(folder, &running.stop(), &evidence)?;
+            write_artifacts(dir, &running.stop(), &evidence)?;
             return Err(why);
         }
-        // The version before has no deadlines.
+        // The older version has no TTLs.
         let sweeps = self.kind == Kind::Expiry && self.schedule.nemesis != "mixed-versions";
         let sweepers = sweeps.then(|| Sweepers::start(&targets, self.world.epoch));
-        std::thread::sleep(CALM);
+        std::thread::sleep(FAULT_FREE);
         let before = usage(self.world);
-        let start = self.world.now().saturating_sub(CALM);
+        let start = self.world.now().saturating_sub(FAULT_FREE);
         let conduct = Conductor::new(self.schedule, start).conduct(self.world);
 
         self.world.heal();
         if self.world.operated {
-            // Only the load is judged, since the operator may have left nobody who serves.
+            // Check only the main workload, since the operator may have left no replica serving.
             drop(sweepers);
-            return self.settle(folder, running, watch, (before, conduct));
+            return self.finish_operator_run(dir, running, watch, (before, conduct));
         }
         let service = self.world.await_service(HEAL_LIMIT);
-        std::thread::sleep(CALM);
+        std::thread::sleep(FAULT_FREE);
         let sweeps = sweepers.map(Sweepers::stop).unwrap_or_default();
         let mut history = running.stop();
         let quiet = self.world.now();
-        let level = self.world.await_level(LEVEL_LIMIT);
-        let levelled = self.world.now().saturating_sub(quiet);
-        let told = watch.stop();
+        let level = self.world.await_level(CONVERGE_LIMIT);
+        let converged_after = self.world.now().saturating_sub(quiet);
+        let samples = watch.stop();
         workload::final_reads(&mut history, &targets, self.world.epoch);
         self.world.tend();
         self.judge(
-            folder,
+            dir,
             &history,
-            Seen { before, conduct, service, level, levelled, told, estate: None, sweeps },
+            Observations {
+                before,
+                conduct,
+                service,
+                level,
+                converged_after,
+                samples,
+                estate: None,
+                sweeps,
+            },
         )
     }
 
-    /// The end of a run in which not everybody needs to be well again.
-    fn settle(
+    /// Finishes a run of the `operator` nemesis, after which not every replica has to be healthy.
+    fn finish_operator_run(
         self,
-        folder: &Path,
+        dir: &Path,
         running: Running,
         watch: Watch,
         (before, conduct): (Vec<Option<Usage>>, Conduct),
@@ -226,11 +232,11 @@ impl Trial<'_> {
         self.world.note_level();
         let mut history = running.stop();
         let stands = self.world.stands();
-        for stand in stands.iter().filter(|stand| !stand.ready) {
-            let says = stand.says.trim().replace('\n', "; ");
-            say(&format!("  {} is not ready: {says}", stand.replica));
+        for state in stands.iter().filter(|state| !state.ready) {
+            let reason = state.says.trim().replace('\n', "; ");
+            say(&format!("  {} is not ready: {reason}", state.replica));
         }
-        let told = watch.stop();
+        let samples = watch.stop();
         let ready =
             |target: &Target| stands.iter().any(|one| one.ready && one.replica == target.name);
         let targets: Vec<Target> = self.targets().into_iter().filter(ready).collect();
@@ -238,33 +244,47 @@ impl Trial<'_> {
         self.world.tend();
         let by = targets.into_iter().map(|target| target.name).collect();
         let (founders, deeds) = (self.world.founders, self.world.deeds.clone());
-        let seen = Seen {
+        let observed = Observations {
             before,
             conduct,
             service: Ok(Service { after: SETTLE, by }),
             level: Ok(Vec::new()),
-            levelled: Duration::ZERO,
-            told,
+            converged_after: Duration::ZERO,
+            samples,
             sweeps: Vec::new(),
             estate: Some(Estate { founders, deeds, put_right, stands }),
         };
-        self.judge(folder, &history, seen)
+        self.judge(dir, &history, observed)
     }
 
-    fn judge(self, folder: &Path, history: &History, seen: Seen) -> Result<Report, String> {
-        let Seen { before, conduct, service, level, levelled, told, estate, sweeps } = seen;
+    fn judge(
+        self,
+        dir: &Path,
+        history: &History,
+        observed: Observations,
+    ) -> Result<Report, String> {
+        let Observations {
+            before,
+            conduct,
+            service,
+            level,
+            converged_after,
+            samples,
+            estate,
+            sweeps,
+        } = observed;
         let mut report = Report::new(self.schedule, self.world.no_namespaces().map(str::to_owned));
         report.count(history);
-        report.leader_changes = watch::leader_changes(&told.sightings);
+        report.leader_changes = watch::leader_changes(&samples.sightings);
         report.healed = service.as_ref().map(|service| service.after).map_err(Clone::clone);
         report.problems = self.problems(&conduct);
         report.problems.extend(report.healed.clone().err());
         report.misdeeds = self.misdeeds();
         report.faults = [conduct.faults.len(), conduct.possible()];
-        // Who has lost its disk uses something else than before.
+        // Resource usage is not comparable after a disk was lost.
         let resources = if estate.is_some() { Vec::new() } else { resources(self.world, &before) };
         if estate.is_none() && service.is_ok() && resources.len() < self.world.founders {
-            report.problems.push("nobody knows what some replica uses".to_owned());
+            report.problems.push("cannot measure the resource usage of every replica".to_owned());
         }
 
         let healed = service.as_ref().ok().filter(|_| level.is_ok());
@@ -277,7 +297,7 @@ impl Trial<'_> {
         let evidence = Evidence {
             replicas: self.world.founders,
             digests: digests.collect(),
-            healed_after: healed.map(|s| nanos(conduct.last_end + s.after + levelled)),
+            healed_after: healed.map(|s| nanos(conduct.last_end + s.after + converged_after)),
             served: service.as_ref().map(|service| service.by.clone()).unwrap_or_default(),
             heal_tried: estate.is_none(),
             due: self.due(&conduct),
@@ -289,23 +309,23 @@ impl Trial<'_> {
             deadline: nanos(deadline(self.kind)),
             clock_skew: conduct.clock_skew,
             clocks_right_from: nanos(conduct.clocks_right_from),
-            sightings: told.sightings,
-            signs: told.signs,
+            sightings: samples.sightings,
+            signs: samples.signs,
             estate,
             sweeps,
             problems: report.problems.iter().chain(&report.misdeeds).cloned().collect(),
         };
-        leave(folder, history, &evidence)?;
+        write_artifacts(dir, history, &evidence)?;
         report.verdicts = checkers::judge(history, &evidence);
         let skipped = conduct.all_lacking();
         report.lacking = conduct.lacking;
         Ok(if skipped { report.skipped() } else { report })
     }
 
-    /// What the run must have had.
+    /// The coverage that the run must reach.
     fn due(&self, conduct: &Conduct) -> Due {
         let operations = self.schedule.seconds * u64::from(self.schedule.operations_per_second);
-        // Of what was tried; during the faults most of it may fail.
+        // A small share of the attempts, since most may fail during faults.
         let acknowledged = operations / if self.kind == Kind::Reads { 200 } else { 20 };
         let scrapes = match self.kind {
             Kind::Reads => operations,
@@ -318,7 +338,7 @@ impl Trial<'_> {
         let longest = conduct.faults.iter().map(|fault| fault.to - fault.from).max();
         let calm = Due {
             acknowledged,
-            standstill_max: nanos(STANDSTILL) + longest.unwrap_or(0),
+            standstill_max: nanos(STALL_LIMIT) + longest.unwrap_or(0),
             scrapes: scrapes.div_ceil(20),
             failed_pushes,
             ..Due::default()
@@ -327,35 +347,39 @@ impl Trial<'_> {
             return calm;
         }
         if self.world.operated {
-            // An operator may leave nobody who serves, from the first step on.
+            // The operator may leave no replica serving from the first step on.
             return Due { acknowledged: 1, faults: 1, ..Due::default() };
         }
         let Some(plan) = plans::named(&self.schedule.nemesis) else {
             return Due { faults: 1, ..calm };
         };
-        // Half of the faults must take effect, and a quarter where they get in each other's way.
+        // Half of the faults must take effect, or a quarter if they overlap.
         let faults = conduct.possible().div_ceil(if plan.lanes == 1 { 2 } else { 4 }).max(1);
         Due {
             goes_on_after: if plan.goes_on && self.is_small() { LONG } else { 0 },
             scraped_after: if plan.goes_on && self.is_read_often() { LONG } else { 0 },
             faults: faults as u64,
             leader_changes: u64::from(plan.moves_lead),
-            // Megabytes alone can cost a busy machine its heartbeats.
+            // On a busy machine, large bodies alone can delay heartbeats.
             leader_changes_max: plan.leader_changes_max.filter(|_| self.kind != Kind::Large),
-            // Where few entries are written, the log may still hold everything.
+            // With few writes, the log may still hold all entries.
             snapshots_installed: u64::from(plan.sends_snapshot && self.kind != Kind::Reads),
-            places: if self.comes_everywhere(plan) { self.schedule.places() } else { Vec::new() },
+            places: if self.must_reach_failpoints(plan) {
+                self.schedule.places()
+            } else {
+                Vec::new()
+            },
             ..calm
         }
     }
 
-    /// Whether the replicas come to every place in the code. Large pushes and rare ones do not bring
-    /// them there within some seconds, and among other faults nobody may be left to crash.
-    fn comes_everywhere(&self, plan: &Plan) -> bool {
+    /// Whether every scheduled failpoint must be reached. Large or rare pushes may not reach one in
+    /// time, and overlapping faults may leave no replica to crash.
+    fn must_reach_failpoints(&self, plan: &Plan) -> bool {
         self.is_small() && plan.lanes == 1
     }
 
-    /// Whether small changes are pushed all the time.
+    /// Whether the workload pushes small bodies continuously.
     fn is_small(&self) -> bool {
         !matches!(self.kind, Kind::Large | Kind::Reads)
     }
@@ -365,36 +389,36 @@ impl Trial<'_> {
         !matches!(self.kind, Kind::Set | Kind::Large | Kind::Churn)
     }
 
-    /// What was not as it should be with the machine and the faults.
+    /// The problems with the machine or the nemesis.
     fn problems(&self, conduct: &Conduct) -> Vec<String> {
         let mut problems = conduct.problems.clone();
         let lacking = conduct.lacking.iter().map(String::as_str).chain(self.world.no_namespaces());
-        // These are no matter of what is installed.
+        // These two depend on the invocation, not on the machine.
         let lacking = lacking.filter(|what| ![places::FEATURE, mixed::OTHER].contains(what));
         let has_all = tools::is_root() && !place::wants_loopback();
         if std::env::var("CI").is_ok_and(|ci| ci == "true") && has_all {
-            problems.extend(lacking.map(|what| format!("nothing may be missing here: {what}")));
+            problems.extend(lacking.map(|what| format!("missing prerequisite in CI: {what}")));
         }
         problems
     }
 
-    /// What the replicas did wrong, whatever the clients saw of it.
+    /// The replicas' misbehavior that the runner found, independently of the history.
     fn misdeeds(&self) -> Vec<String> {
         let mut misdeeds = self.world.complaints.clone();
         for exit in self.world.exits.iter().filter(|exit| !exit.excused) {
             let (name, at) = (self.world.name(exit.replica), exit.at.as_secs_f64());
-            misdeeds.push(format!("{name} ended by itself at {at:.1} s: {}", exit.status));
+            misdeeds.push(format!("{name} exited unexpectedly at {at:.1} s: {}", exit.status));
         }
         for replica in &self.world.replicas {
-            let said = replica.said();
-            let panics = replica::panics(&said).take(3);
+            let log = replica.said();
+            let panics = replica::panics(&log).take(3);
             misdeeds.extend(panics.map(|line| format!("{}: {line}", replica.name)));
         }
         misdeeds
     }
 }
 
-/// What each founder uses, as far as it runs.
+/// Each founder's resource usage, if it is running.
 fn usage(world: &World) -> Vec<Option<Usage>> {
     let one = |number: usize| {
         let (rss_bytes, fds, threads) = world.replicas[number].resources()?;
@@ -416,11 +440,11 @@ fn resources(world: &World, before: &[Option<Usage>]) -> Vec<Resources> {
 }
 
 fn snapshots_installed(world: &World) -> u64 {
-    let received = |said: String| said.matches("received a snapshot from the leader").count();
+    let received = |log: String| log.matches("received a snapshot from the leader").count();
     world.replicas.iter().map(|replica| received(replica.said()) as u64).sum()
 }
 
-/// Judges what an earlier run has left, by its folder or its history alone.
+/// Runs the checkers on an earlier run, given its artifact directory or its history file.
 pub(crate) fn check(path: &Path) -> std::io::Result<bool> {
     let (history, evidence): (PathBuf, PathBuf) = if path.is_dir() {
         (path.join("history.jsonl"), path.join("evidence.json"))
@@ -428,11 +452,11 @@ pub(crate) fn check(path: &Path) -> std::io::Result<bool> {
         (path.to_owned(), path.with_file_name("evidence.json"))
     };
     let history = History::read(&history)?;
-    // The folder of a run has both; a history may come from elsewhere.
+    // An artifact directory has both files; a history file may come alone.
     let evidence = if evidence.exists() || path.is_dir() {
         Evidence::read(&evidence)?
     } else {
-        say("there is no evidence.json: only what the clients saw is judged");
+        say("there is no evidence.json: checking only the history");
         Evidence::default()
     };
     let verdicts = checkers::judge(&history, &evidence);

@@ -1,4 +1,4 @@
-//! What came of a run: one line when it is good, all there is to know when it is not.
+//! Reports a run: one line if it passed, all details if it failed.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use crate::schedule::Schedule;
 pub(crate) enum Result {
     Passed,
     Failed,
-    /// The machine lacks what all of the faults need.
+    /// The machine lacks a prerequisite of every fault.
     Skipped,
 }
 
@@ -23,7 +23,7 @@ pub(crate) struct Report {
     workload: String,
     /// Why the replicas are on loopback.
     no_namespaces: Option<String>,
-    /// How many took effect, of how many that could.
+    /// How many faults took effect, and how many could have.
     pub(super) faults: [usize; 2],
     ok: u64,
     rejected: u64,
@@ -32,9 +32,9 @@ pub(crate) struct Report {
     longest_gap: Duration,
     pub(super) healed: std::result::Result<Duration, String>,
     pub(super) verdicts: Vec<Verdict>,
-    /// What was not as it should be with the machine, the faults or the harness.
+    /// Problems with the machine, the nemesis or the harness.
     pub(super) problems: Vec<String>,
-    /// What replicas did wrong, whatever the clients saw of it.
+    /// The replicas' misbehavior that the runner found, independently of the history.
     pub(super) misdeeds: Vec<String>,
     pub(super) lacking: BTreeSet<String>,
     skipped: bool,
@@ -63,14 +63,14 @@ impl Report {
         }
     }
 
-    /// A run that could not be made.
+    /// The report of a run that could not be executed.
     pub(super) fn broken(schedule: &Schedule, why: String) -> Report {
         let mut report = Report::new(schedule, None);
         report.problems.push(why);
         report
     }
 
-    /// Counts the ends of operations, and looks for the longest time without a success.
+    /// Counts the operations by outcome, and finds the longest gap between successes.
     pub(super) fn count(&mut self, history: &History) {
         let mut successes: Vec<u64> = Vec::new();
         for op in history.ops.iter().filter(|op| !op.last) {
@@ -111,35 +111,34 @@ impl Report {
         self.problems.iter().chain(&self.misdeeds)
     }
 
-    /// Says what came of it, and keeps or removes what the run has left.
-    pub(super) fn finish(mut self, schedule: &Schedule, folder: &Path) -> Report {
+    /// Prints the report. Keeps the artifacts of a failed run, and deletes the others.
+    pub(super) fn finish(mut self, schedule: &Schedule, dir: &Path) -> Report {
         if self.is_bad() {
-            self.kept = Some(folder.to_owned());
+            self.kept = Some(dir.to_owned());
             let text = self.findings().join("\n") + "\n";
-            drop(std::fs::write(folder.join("verdicts.txt"), text));
+            drop(std::fs::write(dir.join("verdicts.txt"), text));
             say(&format!("FAILED: {} with {}", self.nemesis, self.workload));
             self.findings().iter().for_each(|line| say(&format!("  {line}")));
-            say(&artifacts::how_to_go_on(schedule, folder));
+            say(&artifacts::how_to_go_on(schedule, dir));
         } else {
-            drop(std::fs::remove_dir_all(folder));
+            drop(std::fs::remove_dir_all(dir));
         }
         say(&self.row());
         self
     }
 
-    /// Says what came of a run with a deliberate mistake, and removes what the run has left.
-    pub(super) fn of_a_bug(self, folder: &Path) -> Report {
+    /// Prints the report of a run with an injected bug, and deletes its artifacts.
+    pub(super) fn of_a_bug(self, dir: &Path) -> Report {
         let verdicts = self.verdicts.iter().filter(|verdict| verdict.is_bad());
         let problems = self.problems().map(|problem| format!("problem: {problem}"));
         let lines = problems.chain(verdicts.map(ToString::to_string));
         lines.for_each(|line| say(&format!("  {line}")));
-        drop(std::fs::remove_dir_all(folder));
+        drop(std::fs::remove_dir_all(dir));
         say(&self.row());
         self
     }
 
-    /// Who says that quorumgate did wrong. That a run did not show enough is not that, nor is what
-    /// went wrong with the faults.
+    /// The checkers that found a product bug. Insufficient coverage and nemesis problems do not count.
     pub(crate) fn caught_by(&self) -> BTreeSet<String> {
         let mut by: BTreeSet<String> = self
             .verdicts
@@ -160,9 +159,9 @@ impl Report {
         problems.chain(verdicts).collect()
     }
 
-    /// What the columns of `row` are.
+    /// The header line for `row`.
     pub(crate) fn heading() -> String {
-        let names = ["faults", "ok", "rejected", "unknown", "leaders", "gap ms", "heal ms"];
+        let names = ["faults", "ok", "fail", "info", "leaders", "gap ms", "heal ms"];
         let names: Vec<String> = names.iter().map(|name| format!("{name:>8}")).collect();
         format!("{:<19} {:<12} {}  verdicts", "nemesis", "workload", names.join(" "))
     }
@@ -171,8 +170,8 @@ impl Report {
     pub(crate) fn row(&self) -> String {
         let heal =
             self.healed.as_ref().map_or_else(|_| "never".to_owned(), |t| t.as_millis().to_string());
-        let [struck, possible] = self.faults;
-        let mut cells = vec![format!("{struck}/{possible}")];
+        let [effective, possible] = self.faults;
+        let mut cells = vec![format!("{effective}/{possible}")];
         let numbers = [self.ok, self.rejected, self.unknown, self.leader_changes];
         cells.extend(numbers.iter().map(ToString::to_string));
         cells.extend([self.longest_gap.as_millis().to_string(), heal]);
@@ -200,12 +199,12 @@ impl Report {
                 format!("FAILED: {bad} checks, {} problems", self.problems().count())
             }
             Result::Passed => {
-                let mut parts = vec![format!("{passed} pass, {skipped} not meant")];
+                let mut parts = vec![format!("{passed} passed, {skipped} not applicable")];
                 if !lacking.is_empty() {
-                    parts.push(format!("skipped for want of {}", lacking.join(", ")));
+                    parts.push(format!("some faults skipped, missing {}", lacking.join(", ")));
                 }
                 if let Some(why) = &self.no_namespaces {
-                    parts.push(format!("on loopback for want of {why}"));
+                    parts.push(format!("on loopback, missing {why}"));
                 }
                 parts.join("; ")
             }

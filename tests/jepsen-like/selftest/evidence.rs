@@ -1,6 +1,6 @@
-//! What the runner may have seen that is not right.
+//! Mutations that make the runner's evidence invalid.
 
-#![expect(clippy::unnecessary_wraps, reason = "all ways of breaking a run have one type")]
+#![expect(clippy::unnecessary_wraps, reason = "all mutations share one signature")]
 
 use super::mutate::Run;
 use crate::checkers::{CutOff, Due, Evidence, Fault, LogIndexes, Resources, Sighting, Usage};
@@ -8,7 +8,7 @@ use crate::history::{Action, Op, Outcome, Refusal};
 
 const SECOND: u64 = 1_000_000_000;
 
-/// Replicas that differ.
+/// The replicas' digests differ.
 pub(super) fn other_digest((history, evidence): &Run) -> Option<Run> {
     let mut evidence = evidence.clone();
     "other".clone_into(&mut evidence.digests.last_mut()?.digest);
@@ -22,23 +22,23 @@ pub(super) fn slow_healing((history, evidence): &Run) -> Option<Run> {
     Some((history.clone(), evidence))
 }
 
-/// A replica that takes no push after the faults.
+/// A replica accepts no push after the faults.
 pub(super) fn no_push_after_healing((history, evidence): &Run) -> Option<Run> {
     let mut evidence = evidence.clone();
     evidence.served.pop()?;
     Some((history.clone(), evidence))
 }
 
-/// A replica that never answers again.
+/// A replica does not respond to its final read.
 pub(super) fn silent_in_the_end((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let read = history.ops.iter_mut().rfind(|op| op.last)?;
-    read.outcome = Outcome::Unknown(Refusal { status: None, detail: "no answer".to_owned() });
+    read.outcome = Outcome::Unknown(Refusal { status: None, detail: "no response".to_owned() });
     read.picture = None;
     Some((history, evidence.clone()))
 }
 
-/// A replica that answers a scrape while it is cut off.
+/// A replica serves a request while it is cut off.
 pub(super) fn success_without_majority((history, evidence): &Run) -> Option<Run> {
     let mut evidence = evidence.clone();
     let op = history.ops.iter().find(|op| op.stamp().is_some())?;
@@ -46,43 +46,43 @@ pub(super) fn success_without_majority((history, evidence): &Run) -> Option<Run>
     Some((history.clone(), evidence))
 }
 
-/// An answer that no fault excuses.
+/// A response that no fault excuses.
 pub(super) fn odd_answer((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let op = history.ops.iter_mut().find(|op| op.stamp().is_none())?;
-    let refusal = Refusal { status: Some(200), detail: "no headers".to_owned() };
-    op.outcome = Outcome::Unknown(refusal);
+    let error = Refusal { status: Some(200), detail: "no headers".to_owned() };
+    op.outcome = Outcome::Unknown(error);
     Some((history, evidence.clone()))
 }
 
 /// A replica that keeps clients waiting while it is cut off.
 pub(super) fn hanging_without_majority(run: &Run) -> Option<Run> {
-    let refusal = Refusal { status: None, detail: "no answer".to_owned() };
-    cut_off(run, Outcome::Unknown(refusal), 5 * SECOND)
+    let error = Refusal { status: None, detail: "no response".to_owned() };
+    cut_off(run, Outcome::Unknown(error), 5 * SECOND)
 }
 
-/// A replica that is cut off and says something else than that.
+/// A cut-off replica returns another status than 503.
 pub(super) fn wrong_refusal_without_majority(run: &Run) -> Option<Run> {
-    let refusal = Refusal { status: Some(500), detail: "internal error".to_owned() };
-    cut_off(run, Outcome::Unknown(refusal), SECOND / 2)
+    let error = Refusal { status: Some(500), detail: "internal error".to_owned() };
+    cut_off(run, Outcome::Unknown(error), SECOND / 2)
 }
 
-/// A replica that is cut off and says so too late.
+/// A cut-off replica returns its 503 too late.
 pub(super) fn late_refusal_without_majority(run: &Run) -> Option<Run> {
-    let refusal = Refusal { status: Some(503), detail: "no quorum: nobody leads".to_owned() };
-    cut_off(run, Outcome::Rejected(refusal), 2 * SECOND)
+    let error = Refusal { status: Some(503), detail: "no quorum: no leader".to_owned() };
+    cut_off(run, Outcome::Rejected(error), 2 * SECOND)
 }
 
 /// A replica that is cut off and only ever breaks connections.
 pub(super) fn speechless_without_majority(run: &Run) -> Option<Run> {
-    let refusal = || Refusal { status: None, detail: "connection reset".to_owned() };
-    let mut broken = cut_off(run, Outcome::Unknown(refusal()), SECOND / 2)?;
+    let error = || Refusal { status: None, detail: "connection reset".to_owned() };
+    let mut broken = cut_off(run, Outcome::Unknown(error()), SECOND / 2)?;
     let one = broken.0.ops.last()?.clone();
     broken.0.ops.extend((1..9).map(|more| Op { id: one.id + more, ..one.clone() }));
     Some(broken)
 }
 
-/// One more scrape, at a replica that is cut off, which has a second for its answer.
+/// Adds a scrape at a cut-off replica whose timeout is 1 s.
 fn cut_off((history, evidence): &Run, outcome: Outcome, took: u64) -> Option<Run> {
     let (mut history, mut evidence) = (history.clone(), evidence.clone());
     let called = 1_000 * SECOND;
@@ -104,7 +104,7 @@ fn cut_off((history, evidence): &Run, outcome: Outcome, took: u64) -> Option<Run
     Some((history, evidence))
 }
 
-/// A replica that does not give back what it uses.
+/// A replica leaks a resource.
 pub(super) fn leak((history, evidence): &Run, leaks: fn(&mut Usage)) -> Option<Run> {
     let mut evidence = evidence.clone();
     let before = Usage { rss_bytes: 50 << 20, fds: 40, threads: 12, log_bytes: 1 << 20 };
@@ -114,89 +114,95 @@ pub(super) fn leak((history, evidence): &Run, leaks: fn(&mut Usage)) -> Option<R
     Some((history.clone(), evidence))
 }
 
-fn sighting(at: u64, replica: &str, term: u64, applied: u64, leader: &str) -> Sighting {
+fn sample(at: u64, replica: &str, term: u64, applied: u64, leader: &str) -> Sighting {
     let (replica, leader) = (replica.to_owned(), leader.to_owned());
     Sighting { at, replica, term, applied, leader, ..Sighting::default() }
 }
 
-fn seen((history, evidence): &Run, sightings: Vec<Sighting>) -> Option<Run> {
+fn with_samples((history, evidence): &Run, sightings: Vec<Sighting>) -> Option<Run> {
     Some((history.clone(), Evidence { sightings, ..evidence.clone() }))
 }
 
-/// A replica that goes back to a leader of the same term, whose votes are lower.
+/// A replica returns to an earlier leader of the same term, which has a lower vote.
 pub(super) fn leader_goes_back(run: &Run) -> Option<Run> {
     let led_by = |at, leader: &str, leader_id: &str| Sighting {
         leader_id: leader_id.to_owned(),
-        ..sighting(at, "a", 3, 10, leader)
+        ..sample(at, "a", 3, 10, leader)
     };
-    let nobody = sighting(3, "a", 3, 10, "");
-    seen(run, vec![led_by(1, "a", "1f"), led_by(2, "b", "2e"), nobody, led_by(4, "a", "1f")])
+    let leaderless = sample(3, "a", 3, 10, "");
+    with_samples(
+        run,
+        vec![led_by(1, "a", "1f"), led_by(2, "b", "2e"), leaderless, led_by(4, "a", "1f")],
+    )
 }
 
 /// A replica that has forgotten what it had applied.
 pub(super) fn applied_falls(run: &Run) -> Option<Run> {
-    seen(run, vec![sighting(1, "a", 3, 10, "a"), sighting(2, "a", 3, 9, "a")])
+    with_samples(run, vec![sample(1, "a", 3, 10, "a"), sample(2, "a", 3, 9, "a")])
 }
 
-/// Two replicas that are of different minds for a while.
+/// Two replicas diverge temporarily.
 pub(super) fn passing_fork(run: &Run) -> Option<Run> {
     let at_64 = |digest: &str| Some((64, digest.to_owned()));
-    let first = Sighting { checkpoint: at_64("x"), ..sighting(1, "a", 3, 70, "a") };
-    let other = Sighting { checkpoint: at_64("y"), ..sighting(2, "b", 3, 80, "a") };
-    seen(run, vec![first, other])
+    let first = Sighting { checkpoint: at_64("x"), ..sample(1, "a", 3, 70, "a") };
+    let other = Sighting { checkpoint: at_64("y"), ..sample(2, "b", 3, 80, "a") };
+    with_samples(run, vec![first, other])
 }
 
 const LOG: LogIndexes =
     LogIndexes { purged: 5, snapshot: 8, committed: 11, last: 12, vote_term: 3 };
 
-/// A replica at index 10, by an account of its log.
+/// A sample of a replica at applied index 10 with these log indexes.
 fn with_log(log: LogIndexes) -> Sighting {
-    Sighting { log: Some(log), ..sighting(1, "a", 3, 10, "a") }
+    Sighting { log: Some(log), ..sample(1, "a", 3, 10, "a") }
 }
 
-/// A log that was purged further than any snapshot goes.
+/// The log was compacted beyond the newest snapshot.
 pub(super) fn purged_too_far(run: &Run) -> Option<Run> {
-    seen(run, vec![with_log(LOG), with_log(LogIndexes { purged: 9, ..LOG })])
+    with_samples(run, vec![with_log(LOG), with_log(LogIndexes { purged: 9, ..LOG })])
 }
 
-/// A log that was purged further than what is applied.
+/// The log was compacted beyond the applied index.
 pub(super) fn purged_and_not_applied(run: &Run) -> Option<Run> {
-    seen(run, vec![with_log(LogIndexes { purged: 11, ..LOG })])
+    with_samples(run, vec![with_log(LogIndexes { purged: 11, ..LOG })])
 }
 
 /// A disk that has forgotten a vote.
 pub(super) fn forgotten_vote(run: &Run) -> Option<Run> {
     let after = Sighting { at: 2, start: 1, ..with_log(LogIndexes { vote_term: 2, ..LOG }) };
-    seen(run, vec![with_log(LOG), after])
+    with_samples(run, vec![with_log(LOG), after])
 }
 
-/// What is no failure: a vote that was not yet on disk when the process ended, a snapshot that is
-/// being installed, one that was damaged, and an older version that tells less.
+/// Valid samples that look suspicious: a vote not yet persisted at exit, a snapshot being installed,
+/// a corrupt snapshot, and an older version that reports no log indexes.
 pub(super) fn lawful() -> Vec<Sighting> {
     let follower = Sighting { leader: "b".to_owned(), ..with_log(LOG) };
     let unsaved = Sighting { at: 2, term: 4, ..follower.clone() };
     let restarted = Sighting { at: 3, start: 1, ..follower.clone() };
     let installing = LogIndexes { committed: 90, ..LOG };
     let installing = Sighting { at: 4, log: Some(installing), ..restarted.clone() };
-    let damaged = LogIndexes { purged: 9, snapshot: 7, ..LOG };
-    let damaged = Sighting { at: 5, start: 2, log: Some(damaged), ..follower.clone() };
+    let corrupt = LogIndexes { purged: 9, snapshot: 7, ..LOG };
+    let corrupt = Sighting { at: 5, start: 2, log: Some(corrupt), ..follower.clone() };
     let older = Sighting { at: 6, start: 3, log: None, ..follower.clone() };
     let newer = Sighting { at: 7, start: 4, ..follower.clone() };
-    vec![follower, unsaved, restarted, installing, damaged, older, newer]
+    vec![follower, unsaved, restarted, installing, corrupt, older, newer]
 }
 
 /// A log that ends before what is committed.
 pub(super) fn committed_and_missing(run: &Run) -> Option<Run> {
-    seen(run, vec![with_log(LogIndexes { committed: 13, ..LOG })])
+    with_samples(run, vec![with_log(LogIndexes { committed: 13, ..LOG })])
 }
 
 /// A process that has lost a snapshot.
 pub(super) fn snapshot_falls(run: &Run) -> Option<Run> {
     let earlier = with_log(LOG);
-    seen(run, vec![earlier, Sighting { at: 2, ..with_log(LogIndexes { snapshot: 7, ..LOG }) }])
+    with_samples(
+        run,
+        vec![earlier, Sighting { at: 2, ..with_log(LogIndexes { snapshot: 7, ..LOG }) }],
+    )
 }
 
-/// A replica that was cut off for long, and nobody looked what it says.
+/// A replica got no request during a long cut-off.
 pub(super) fn unasked((history, evidence): &Run) -> Option<Run> {
     let mut evidence = evidence.clone();
     let from = 1_000 * SECOND;
@@ -204,7 +210,7 @@ pub(super) fn unasked((history, evidence): &Run) -> Option<Run> {
     Some((history.clone(), evidence))
 }
 
-/// Wrong clocks that cost the leader its lead.
+/// Clock shifts cause a leader change.
 pub(super) fn flapping((history, evidence): &Run) -> Option<Run> {
     let mut evidence = evidence.clone();
     evidence.leader_changes = 1;
@@ -212,7 +218,7 @@ pub(super) fn flapping((history, evidence): &Run) -> Option<Run> {
     Some((history.clone(), evidence))
 }
 
-/// A run in which nobody came to one of the places at which to crash.
+/// No replica reached one of the scheduled failpoints.
 pub(super) fn missed_place((history, evidence): &Run) -> Option<Run> {
     let mut evidence = evidence.clone();
     let name = "power-cut-at any respond".to_owned();
@@ -222,7 +228,7 @@ pub(super) fn missed_place((history, evidence): &Run) -> Option<Run> {
     Some((history.clone(), evidence))
 }
 
-/// A cluster that stands still while a fault lasts, though a majority is left.
+/// The cluster stalls during a fault that leaves a majority.
 pub(super) fn standing_still((history, evidence): &Run) -> Option<Run> {
     let mut evidence = evidence.clone();
     let long_after = 1_000 * SECOND;
@@ -232,29 +238,29 @@ pub(super) fn standing_still((history, evidence): &Run) -> Option<Run> {
     Some((history.clone(), evidence))
 }
 
-/// A cluster that takes no more pushes for longer than any fault explains.
+/// The cluster accepts no pushes for longer than any fault explains.
 pub(super) fn stuck(run: &Run) -> Option<Run> {
-    let refusal = Refusal { status: Some(503), detail: "no quorum: nobody leads".to_owned() };
-    let (history, mut evidence) = cut_off(run, Outcome::Rejected(refusal), SECOND / 2)?;
+    let error = Refusal { status: Some(503), detail: "no quorum: no leader".to_owned() };
+    let (history, mut evidence) = cut_off(run, Outcome::Rejected(error), SECOND / 2)?;
     evidence.due = Due { standstill_max: 40 * SECOND, ..Due::default() };
     Some((history, evidence))
 }
 
-/// A cluster that takes pushes while a fault lasts, and nobody can read it.
+/// No scrape succeeds during a fault that leaves a majority.
 pub(super) fn unreadable(run: &Run) -> Option<Run> {
     let (history, mut evidence) = standing_still(run)?;
     evidence.due = Due { goes_on_after: 0, scraped_after: 2 * SECOND, ..evidence.due };
     Some((history, evidence))
 }
 
-/// Pushes that were to fail and left no trace.
+/// No inconsistent push was recorded as failed.
 pub(super) fn unrecorded((history, evidence): &Run) -> Option<Run> {
     let mut evidence = evidence.clone();
     evidence.due = Due { failed_pushes: 1, ..Due::default() };
     Some((history.clone(), evidence))
 }
 
-/// A run in which nothing happened that was to happen.
+/// The expected leader change did not happen.
 pub(super) fn idle((history, evidence): &Run) -> Option<Run> {
     let mut evidence = evidence.clone();
     evidence.faults = vec![Fault { name: "kill".to_owned(), from: 0, to: SECOND }];

@@ -1,4 +1,4 @@
-//! The runner's own parts that need no process to be tested.
+//! Unit tests of the runner that need no replica process.
 
 use std::collections::BTreeSet;
 use std::os::unix::process::ExitStatusExt;
@@ -16,29 +16,31 @@ use crate::schedule::Schedule;
 use crate::watch::leader_changes;
 use crate::workload::Kind;
 
-fn insist(holds: bool, what: impl FnOnce() -> String) -> Result<(), Failed> {
+fn ensure(holds: bool, what: impl FnOnce() -> String) -> Result<(), Failed> {
     if holds { Ok(()) } else { Err(what()) }
 }
 
-/// A seed is a schedule, another seed is another one, and a stored schedule is the same again.
+/// Schedules are determined by their seed, and round-trip through JSON.
 pub(super) fn schedules() -> Result<(), Failed> {
     let names: BTreeSet<&str> = plans::all().iter().map(|plan| plan.name).collect();
-    insist(names.len() == plans::all().len(), || "two nemeses have the same name".to_owned())?;
+    ensure(names.len() == plans::all().len(), || "two nemeses have the same name".to_owned())?;
     for plan in plans::all() {
         let made = |seed| Schedule::new(plan, Kind::Mix, seed, 20, plan.replicas);
         let (one, again) = (made(7), made(7));
-        insist(one == again, || format!("{} is not made from its seed", plan.name))?;
-        insist(!one.steps.is_empty(), || format!("{} does nothing", plan.name))?;
-        insist(one.steps.is_sorted_by_key(|step| step.at_ms), || format!("{} jumps", plan.name))?;
-        insist(one.steps != made(8).steps, || format!("{} knows no chance", plan.name))?;
+        ensure(one == again, || format!("{} differs for the same seed", plan.name))?;
+        ensure(!one.steps.is_empty(), || format!("{} has no steps", plan.name))?;
+        ensure(one.steps.is_sorted_by_key(|step| step.at_ms), || {
+            format!("{} has unsorted steps", plan.name)
+        })?;
+        ensure(one.steps != made(8).steps, || format!("{} ignores the seed", plan.name))?;
         let stored = serde_json::to_string(&one).map_err(|err| err.to_string())?;
         let read: Schedule = serde_json::from_str(&stored).map_err(|err| err.to_string())?;
-        insist(read == one, || format!("{} reads back as {read:?}", plan.name))?;
+        ensure(read == one, || format!("{} reads back as {read:?}", plan.name))?;
     }
     Ok(())
 }
 
-/// Who cannot exchange messages both ways with a majority.
+/// `minority` finds the replicas without two-way links to a majority.
 pub(super) fn minorities() -> Result<(), Failed> {
     let link = |from, to| Cut::Link { from, to };
     let isolated = [link(0, 1), link(1, 0), link(0, 2), link(2, 0)];
@@ -53,7 +55,7 @@ pub(super) fn minorities() -> Result<(), Failed> {
         (&[Cut::Clients { to: 0 }], vec![]),
     ] {
         let found = minority(cuts, 3);
-        insist(found == expected, || format!("{cuts:?}: {found:?}, not {expected:?}"))?;
+        ensure(found == expected, || format!("{cuts:?}: {found:?}, not {expected:?}"))?;
     }
     Ok(())
 }
@@ -65,7 +67,7 @@ pub(super) fn checksums() -> Result<(), Failed> {
             (0..20 + length).map(|n| u8::try_from(n % 251).unwrap()).collect();
         packet[0] = 0x45;
         alter::set_checksum(&mut packet);
-        // What the receiver adds up: addresses, protocol, length, segment.
+        // The receiver sums the addresses, protocol, length and segment.
         let mut all = packet[12..20].to_vec();
         all.extend([0, 6]);
         all.extend(u16::try_from(length).unwrap().to_be_bytes());
@@ -76,76 +78,75 @@ pub(super) fn checksums() -> Result<(), Failed> {
         while sum > 0xffff {
             sum = (sum & 0xffff) + (sum >> 16);
         }
-        insist(sum == 0xffff, || format!("{length} bytes add up to {sum:x}"))?;
+        ensure(sum == 0xffff, || format!("{length} bytes add up to {sum:x}"))?;
     }
     Ok(())
 }
 
-/// Damage to the end of the log is in the newest file's last bytes; where nothing is, nothing is
-/// damaged.
+/// `Part::LogEnd` corrupts only the last used bytes of the newest file, and never an empty file.
 pub(super) fn damage() -> Result<(), Failed> {
-    let folder = tempfile::tempdir().map_err(|err| err.to_string())?;
-    let log = folder.path().join("raft-log");
+    let dir = tempfile::tempdir().map_err(|err| err.to_string())?;
+    let log = dir.path().join("raft-log");
     std::fs::create_dir(&log).map_err(|err| err.to_string())?;
     let write = |name: &str, bytes: &[u8]| {
         std::fs::write(log.join(name), bytes).map_err(|err| err.to_string())
     };
     let read = |name: &str| std::fs::read(log.join(name)).map_err(|err| err.to_string());
-    // The newest file is longer than what it holds.
+    // The newest file has preallocated space.
     let newest = [vec![7; 100_000], vec![0; 50_000]].concat();
     for draw in 0..50 {
         for kind in [Harm::BitFlip, Harm::ZeroedPage, Harm::CutTail] {
             write("1.raftlog", &[7; 9000])?;
             write("2.raftlog", &newest)?;
             write("2.rewrite", &[7; 9000])?;
-            let done = harm(folder.path(), Part::LogEnd, kind, draw);
-            insist(done.is_some(), || format!("{kind:?} did nothing"))?;
+            let done = harm(dir.path(), Part::LogEnd, kind, draw);
+            ensure(done.is_some(), || format!("{kind:?} did nothing"))?;
             let after = read("2.raftlog")?;
             let same = newest.iter().zip(&after).take_while(|(a, b)| a == b).count();
-            insist((79_000..100_000).contains(&same), || format!("{kind:?} at {same}"))?;
+            ensure((79_000..100_000).contains(&same), || format!("{kind:?} at {same}"))?;
             let others = [read("1.raftlog")?, read("2.rewrite")?].concat();
-            insist(others == vec![7; 18_000], || format!("{kind:?} in another file"))?;
+            ensure(others == vec![7; 18_000], || format!("{kind:?} in another file"))?;
         }
     }
     write("2.raftlog", &[0; 9000])?;
-    let none = harm(folder.path(), Part::LogEnd, Harm::BitFlip, 1);
-    insist(none.is_none(), || format!("nothing is damaged: {none:?}"))
+    let none = harm(dir.path(), Part::LogEnd, Harm::BitFlip, 1);
+    ensure(none.is_none(), || format!("an empty log was corrupted: {none:?}"))
 }
 
-/// Only panics that no fault explains are told, by the words of the server's hook.
+/// Only panics that no fault explains are reported, found by the panic hook's message.
 pub(super) fn panics() -> Result<(), Failed> {
     let hook = include_str!("../../../src/telemetry/panic.rs");
-    insist(hook.contains(PANIC), || "the hook says something else".to_owned())?;
+    ensure(hook.contains(PANIC), || "the panic hook's message has changed".to_owned())?;
     let line = |panic: &str| {
         format!("ts=2026-12-17T19:23:13Z level=error caller=a.rs:1 msg=\"{PANIC}\" panic={panic}")
     };
-    let said = [
+    let output = [
         line(r#""failpoint snapshot-rename-after panic" thread=tokio-rt-worker"#),
         line(r#""called `Result::unwrap()` on an `Err` value: Custom { error: \"fdatasync\" }""#),
         line(r#""index out of bounds" thread=raft-log"#),
-        "--- ended by itself: signal: 6 (SIGABRT)".to_owned(),
+        "--- exited: signal: 6 (SIGABRT)".to_owned(),
     ];
-    let told = said.join("\n");
-    let found: Vec<&str> = replica::panics(&told).collect();
-    insist(found == [said[2].as_str()], || format!("{found:?}"))
+    let log = output.join("\n");
+    let found: Vec<&str> = replica::panics(&log).collect();
+    ensure(found == [output[2].as_str()], || format!("{found:?}"))
 }
 
-/// Who refuses a disk says why and ends with 1; who is kept down by another fault refuses nothing.
+/// A replica that rejects its disk must log why and exit with 1, unless another fault keeps it down.
 pub(super) fn refusals() -> Result<(), Failed> {
     let (refused, killed) = (ExitStatus::from_raw(1 << 8), ExitStatus::from_raw(9));
-    for (kept_down, said, ended, expected) in [
+    for (kept_down, output, ended, expected) in [
         (false, "level=error", refused, 0),
         (false, "level=info", refused, 1),
         (false, "level=error", killed, 1),
         (true, "", killed, 0),
     ] {
-        let found = misdeeds(kept_down, said, Some(ended));
-        insist(found.len() == expected, || format!("{said:?}, {ended}: {found:?}"))?;
+        let found = misdeeds(kept_down, output, Some(ended));
+        ensure(found.len() == expected, || format!("{output:?}, {ended}: {found:?}"))?;
     }
     Ok(())
 }
 
-/// The same leader in a later term is a change as well; nobody is none.
+/// A reelection in a later term counts as a leader change; a leaderless term does not.
 pub(super) fn leaders() -> Result<(), Failed> {
     let seen = |led: &[(u64, &str)]| {
         let sighting = |&(term, leader): &(u64, &str)| Sighting {
@@ -162,7 +163,7 @@ pub(super) fn leaders() -> Result<(), Failed> {
         (&[(1, "a"), (3, "a")], 1),
     ] {
         let found = seen(led);
-        insist(found == expected, || format!("{led:?}: {found}, not {expected}"))?;
+        ensure(found == expected, || format!("{led:?}: {found}, not {expected}"))?;
     }
     Ok(())
 }

@@ -1,5 +1,5 @@
-//! Tests of the checkers: histories of a simulated system that is right must pass all of them, and
-//! each way of breaking one must be caught by the checkers that are named for it.
+//! Self-tests of the checkers: simulated valid histories must pass all of them, and each mutation must
+//! be caught by the checkers listed for it.
 
 mod estate;
 mod evidence;
@@ -28,7 +28,7 @@ type Failed = String;
 const LEGAL_CASES: u32 = 64;
 const BROKEN_CASES: u32 = 48;
 
-/// Counts within a property.
+/// A counter that a property closure can increment.
 #[derive(Default)]
 struct Count(Cell<u32>);
 
@@ -42,8 +42,8 @@ impl Count {
     }
 }
 
-/// Holds a property against many inputs.
-fn many<S: Strategy>(
+/// Checks a property on `cases` generated inputs.
+fn check_property<S: Strategy>(
     cases: u32,
     inputs: &S,
     property: impl Fn(&S::Value) -> Result<(), Failed>,
@@ -62,9 +62,9 @@ fn verdict_of(history: &History, evidence: &Evidence, property: &str) -> Finding
     found.map_or_else(|| Finding::Fail("no such checker".to_owned()), |verdict| verdict.result)
 }
 
-/// No checker has anything against a system that is right.
+/// Valid histories pass every checker.
 fn legal(style: Style) -> Result<(), Failed> {
-    many(LEGAL_CASES, &scripts(style), passes)
+    check_property(LEGAL_CASES, &scripts(style), passes)
 }
 
 fn passes(script: &Script) -> Result<(), Failed> {
@@ -76,7 +76,7 @@ fn passes(script: &Script) -> Result<(), Failed> {
     if bad.is_empty() { Ok(()) } else { Err(bad.join("\n")) }
 }
 
-/// Long histories are decided, too, with as much unknown as a storm of faults leaves.
+/// Long histories with a realistic share of indeterminate operations are decided too.
 fn long() -> Result<(), Failed> {
     for style in [Style::Puts, Style::Mix, Style::Failures, Style::Wipes] {
         let (clients, ops_per_client, groups) = (8, 200, 8);
@@ -96,8 +96,8 @@ fn long() -> Result<(), Failed> {
     Ok(())
 }
 
-/// Where most answers name the index of a repetition and many clients push to one group, no search
-/// would end; groups that are only replaced are decided without one.
+/// With many clients on one group and mostly retry indexes, a search would never finish; groups with
+/// only PUTs are decided without one.
 fn crowded() -> Result<(), Failed> {
     passes(&Script {
         style: Style::Puts,
@@ -111,7 +111,7 @@ fn crowded() -> Result<(), Failed> {
     })
 }
 
-/// A way of breaking a history, and who must notice.
+/// A mutation, and the checkers that must catch it.
 struct Broken {
     name: &'static str,
     style: Style,
@@ -128,7 +128,7 @@ const fn broken(
     Broken { name, style, mutation, caught_by }
 }
 
-/// Which of the two decides depends on whether the group was only ever replaced as a whole.
+/// `zones` decides groups with only PUTs, and `linearizable` the others.
 const BLACK_BOX: &str = "zones or linearizable";
 
 static BROKEN: [Broken; 66] = [
@@ -263,7 +263,7 @@ static BROKEN: [Broken; 66] = [
 impl Broken {
     fn is_caught(&self) -> Result<(), Failed> {
         let applied = Count::default();
-        many(BROKEN_CASES, &scripts(self.style), |script| {
+        check_property(BROKEN_CASES, &scripts(self.style), |script| {
             let Some((history, evidence)) = (self.mutation)(&simulate(script)) else {
                 return Ok(());
             };
@@ -276,13 +276,13 @@ impl Broken {
             if let Some(names) =
                 self.caught_by.iter().find(|names| !names.split(" or ").any(failed))
             {
-                return Err(format!("{names} does not notice"));
+                return Err(format!("{names} did not catch the mutation"));
             }
             Ok(())
         })?;
         if applied.get() < BROKEN_CASES / 8 {
             let (few, all) = (applied.get(), BROKEN_CASES);
-            return Err(format!("only {few} of {all} histories could be broken so"));
+            return Err(format!("the mutation applied to only {few} of {all} histories"));
         }
         Ok(())
     }
@@ -322,7 +322,9 @@ fn all() -> Vec<Test> {
         test("faults::refusals", faults::refusals),
         test("sweeps::each_fault_is_named", sweeps::each_fault_is_named),
         test("signs::right", signs::right),
-        test("estate::excused", || many(BROKEN_CASES, &scripts(Style::Puts), estate::excused)),
+        test("estate::excused", || {
+            check_property(BROKEN_CASES, &scripts(Style::Puts), estate::excused)
+        }),
     ];
     tests.extend(BROKEN.iter().map(|broken| Test {
         name: format!("caught::{}", broken.name),
@@ -335,7 +337,7 @@ fn all() -> Vec<Test> {
 const WITH_VALUE: [&str; 6] =
     ["--skip", "--test-threads", "--format", "--color", "--logfile", "--report-time"];
 
-/// Runs the tests whose names contain one of the arguments that are no flags; whether all are good.
+/// Runs the self-tests selected by libtest-style arguments. Returns whether all passed.
 #[expect(clippy::print_stdout, reason = "a test runner reports on the standard output")]
 pub(crate) fn run(args: &[String]) -> bool {
     let mut tests = all();
@@ -365,7 +367,7 @@ pub(crate) fn run(args: &[String]) -> bool {
         return true;
     }
     println!("\nrunning {} tests", tests.len());
-    let begun = Instant::now();
+    let start = Instant::now();
     let mut failed = Vec::new();
     for test in &tests {
         match (test.run)() {
@@ -386,7 +388,7 @@ pub(crate) fn run(args: &[String]) -> bool {
         tests.len() - failed.len(),
         failed.len(),
         count - tests.len(),
-        begun.elapsed().as_secs_f64()
+        start.elapsed().as_secs_f64()
     );
     failed.is_empty()
 }

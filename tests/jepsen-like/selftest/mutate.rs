@@ -1,4 +1,4 @@
-//! Ways to break a history that was right, each of which some checker must see.
+//! Mutations that make a valid history invalid.
 
 use std::sync::Arc;
 
@@ -7,27 +7,26 @@ use crate::history::{
     Action, Cell, Group, History, MIXED, Op, Outcome, Picture, Refusal, Request, Shown, requests,
 };
 
-/// A history and what the runner knows.
+/// A history and its evidence.
 pub(super) type Run = (History, Evidence);
 
-/// Breaks a run; `None` if it has nothing that can be broken so.
+/// Makes a run invalid; `None` if the mutation does not apply to it.
 pub(super) type Mutation = fn(&Run) -> Option<Run>;
 
-/// A change of a group that surely came after another, and what a read before it showed.
+/// A group state that a read returned and a later write definitely replaced.
 struct Overwritten {
     group: Group,
-    /// What the group showed before.
+    /// The replaced state.
     old: Shown,
     /// The index of the read that showed it.
     old_index: u64,
-    /// By when the newer change was acknowledged.
+    /// When the replacing write was acknowledged.
     acknowledged: u64,
-    /// Its index.
+    /// The index of the replacing write.
     index: u64,
 }
 
-/// All cases in which something seen was surely replaced later: the push that was seen had returned
-/// before a change was called that replaces it.
+/// Finds every state read whose pushes completed before a replacing write was invoked.
 fn overwritten(history: &History) -> Vec<Overwritten> {
     let all = requests(history);
     let mut found = Vec::new();
@@ -74,13 +73,13 @@ fn replaces_all(action: &Action, group: &Group) -> bool {
 }
 
 /// Changes what one read shows.
-fn repaint(op: &mut Op, change: impl FnOnce(&mut Picture)) {
+fn edit_read(op: &mut Op, change: impl FnOnce(&mut Picture)) {
     if let Some(picture) = &mut op.picture {
         change(Arc::make_mut(picture));
     }
 }
 
-/// The first read that was called after a moment, with an index no less than one.
+/// The first read invoked after `after` that has at least this index.
 fn read_after(history: &mut History, after: u64, index: u64) -> Option<&mut Op> {
     history
         .ops
@@ -88,18 +87,18 @@ fn read_after(history: &mut History, after: u64, index: u64) -> Option<&mut Op> 
         .find(|op| op.called > after && op.read().is_some_and(|(stamp, _)| stamp.index >= index))
 }
 
-/// A read shows a group as it was before a change that was acknowledged, and claims to be new.
+/// A read returns an overwritten group, but reports a current index.
 pub(super) fn stale_read((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let stale = overwritten(&history).into_iter().find_map(|case| {
         let read = read_after(&mut history, case.acknowledged, case.index)?;
-        repaint(read, |picture| drop(picture.groups.insert(case.group, case.old)));
+        edit_read(read, |picture| drop(picture.groups.insert(case.group, case.old)));
         Some(())
     });
     stale.map(|()| (history, evidence.clone()))
 }
 
-/// A whole read is old and says so.
+/// A read returns an old state together with its old index.
 pub(super) fn old_read((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let case = overwritten(&history).into_iter().find(|case| {
@@ -124,7 +123,9 @@ pub(super) fn lost_push((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let case = overwritten(&history).into_iter().next_back()?;
     for read in history.ops.iter_mut().filter(|op| op.last) {
-        repaint(read, |picture| drop(picture.groups.insert(case.group.clone(), case.old.clone())));
+        edit_read(read, |picture| {
+            drop(picture.groups.insert(case.group.clone(), case.old.clone()))
+        });
     }
     Some((history, evidence.clone()))
 }
@@ -151,11 +152,11 @@ pub(super) fn lost_group((history, evidence): &Run) -> Option<Run> {
         (writer.index().is_some() && !removed(group, writer.called)).then(|| group.clone())
     })?;
     let read = history.ops.iter_mut().rfind(|op| op.last)?;
-    repaint(read, |picture| drop(picture.groups.remove(&lost)));
+    edit_read(read, |picture| drop(picture.groups.remove(&lost)));
     Some((history, evidence.clone()))
 }
 
-/// What was replaced, and seen to be, is back.
+/// A value reappears after a read showed it replaced.
 pub(super) fn resurrected((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let back = overwritten(&history).into_iter().find_map(|case| {
@@ -170,7 +171,7 @@ pub(super) fn resurrected((history, evidence): &Run) -> Option<Run> {
             op.called > case.acknowledged
                 && op.read().is_some_and(|(stamp, _)| stamp.index > seen_gone)
         })?;
-        repaint(read, |picture| drop(picture.groups.insert(case.group, case.old)));
+        edit_read(read, |picture| drop(picture.groups.insert(case.group, case.old)));
         Some(())
     });
     back.map(|()| (history, evidence.clone()))
@@ -183,7 +184,7 @@ fn with_value((history, evidence): &Run, value: u64) -> Option<Run> {
         op.read().is_some_and(|(_, p)| p.groups.values().any(|shown| !shown.cells.is_empty()))
     };
     let read = history.ops.iter_mut().find(shows)?;
-    repaint(read, |picture| {
+    edit_read(read, |picture| {
         if let Some(cell) = picture.groups.values_mut().flat_map(|s| s.cells.values_mut()).next() {
             cell.value = value;
         }
@@ -191,24 +192,24 @@ fn with_value((history, evidence): &Run, value: u64) -> Option<Run> {
     Some((history, evidence.clone()))
 }
 
-/// A value that nobody pushed.
+/// A read returns a value that was never pushed.
 pub(super) fn phantom(run: &Run) -> Option<Run> {
     with_value(run, 1 << 40)
 }
 
-/// A family of which some series are of one push and some of another.
+/// A family mixes the series of two pushes.
 pub(super) fn torn(run: &Run) -> Option<Run> {
     with_value(run, MIXED)
 }
 
-/// A push that is seen although it was refused.
+/// A rejected push is visible.
 pub(super) fn refused_but_done((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let last = history.ops.iter().rfind(|op| op.last)?.picture.clone()?;
     let value = last.groups.values().flat_map(|shown| shown.cells.values()).next()?.value;
     for op in &mut history.ops {
         if op.action.cells().is_some_and(|cells| cells.values().any(|c| c.value == value)) {
-            let detail = "no quorum: nobody leads".to_owned();
+            let detail = "no quorum: no leader".to_owned();
             op.outcome = Outcome::Rejected(Refusal { status: Some(503), detail });
         }
     }
@@ -219,11 +220,11 @@ pub(super) fn refused_but_done((history, evidence): &Run) -> Option<Run> {
 pub(super) fn forked((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let read = history.ops.iter_mut().rfind(|op| op.last)?;
-    repaint(read, |picture| picture.bytes ^= 1);
+    edit_read(read, |picture| picture.bytes ^= 1);
     Some((history, evidence.clone()))
 }
 
-/// A client that hops sees an index that is lower than one it has seen.
+/// A client reads a lower index than it has seen before.
 pub(super) fn going_back((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let seen: Vec<(u64, u64, u64)> = history
@@ -243,7 +244,7 @@ pub(super) fn going_back((history, evidence): &Run) -> Option<Run> {
     Some((history, evidence.clone()))
 }
 
-/// Two changes, one after the other, have each other's index.
+/// Two consecutive writes have their indexes swapped.
 pub(super) fn reordered((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let changes: Vec<(usize, u64, u64, u64)> = history
@@ -266,7 +267,7 @@ pub(super) fn reordered((history, evidence): &Run) -> Option<Run> {
     Some((history, evidence.clone()))
 }
 
-/// Of a push of two families that is seen in both, one read shows but one, and the other as before.
+/// A read shows only one of the two families of a push.
 pub(super) fn half_applied((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let all = requests(&history);
@@ -292,7 +293,7 @@ pub(super) fn half_applied((history, evidence): &Run) -> Option<Run> {
         Some((read, case.group, *old))
     });
     let (read, group, old) = half?;
-    repaint(history.ops.get_mut(read)?, |picture| {
+    edit_read(history.ops.get_mut(read)?, |picture| {
         if let Some(cell) = picture.groups.get_mut(&group).and_then(|s| s.cells.get_mut("b")) {
             *cell = old;
         }
@@ -320,16 +321,16 @@ pub(super) fn half_wiped((history, evidence): &Run) -> Option<Run> {
     });
     let (returned, index, group, shown) = wipe?;
     let read = read_after(&mut history, returned, index)?;
-    repaint(read, |picture| drop(picture.groups.insert(group, shown)));
+    edit_read(read, |picture| drop(picture.groups.insert(group, shown)));
     Some((history, evidence.clone()))
 }
 
-/// One replica stamps the time at which it applies.
+/// One replica uses its own apply time as the push time.
 pub(super) fn own_time((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let read = history.ops.iter_mut().rfind(|op| op.last)?;
     let mut changed = false;
-    repaint(read, |picture| {
+    edit_read(read, |picture| {
         for shown in picture.groups.values_mut().filter(|shown| !shown.cells.is_empty()) {
             (shown.pushed, changed) = (shown.pushed + 0.003, true);
         }
@@ -342,7 +343,7 @@ pub(super) fn wrong_clock((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let mut changed = false;
     for op in &mut history.ops {
-        repaint(op, |picture| {
+        edit_read(op, |picture| {
             for shown in picture.groups.values_mut().filter(|shown| !shown.cells.is_empty()) {
                 (shown.pushed, changed) = (shown.pushed - 3600.0, true);
             }
@@ -364,7 +365,7 @@ pub(super) fn forgotten_failure((history, evidence): &Run) -> Option<Run> {
     let failed = |op: &Op| matches!(op.action, Action::Inconsistent { .. }) && op.stamp().is_some();
     let group = history.ops.iter().find(|op| failed(op))?.action.group()?.clone();
     for op in history.ops.iter_mut().filter(|op| op.last) {
-        repaint(op, |picture| {
+        edit_read(op, |picture| {
             if let Some(shown) = picture.groups.get_mut(&group) {
                 shown.failed = 0.0;
             }
@@ -373,7 +374,7 @@ pub(super) fn forgotten_failure((history, evidence): &Run) -> Option<Run> {
     Some((history, evidence.clone()))
 }
 
-/// Two leaders have filled the same index.
+/// One index has entries of two terms.
 pub(super) fn two_terms((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let op =

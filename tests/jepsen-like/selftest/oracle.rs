@@ -1,12 +1,11 @@
-//! The searching checkers against a slow one that tries every order: small histories of one group,
-//! some right and some not.
+//! Compares the searching checkers with a brute-force oracle on small valid and invalid histories.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use proptest::prelude::*;
 
-use super::{Count, Failed, many, verdict_of};
+use super::{Count, Failed, check_property, verdict_of};
 use crate::checkers::{Evidence, Finding};
 use crate::history::{
     Action, Cell, Cells, Group, History, Op, Outcome, Picture, Refusal, Shown, Stamp,
@@ -16,9 +15,9 @@ const CASES: u32 = 400;
 
 #[derive(Debug, Clone)]
 struct Sketch {
-    /// Kind of change, call, length, whether its outcome is unknown.
+    /// For each write: kind, invocation time, duration, and whether its outcome is unknown.
     changes: Vec<(u8, u64, u64, bool)>,
-    /// Call, length, and after how many changes of a shuffled order it was taken.
+    /// For each read: invocation time, duration, and how many writes of a shuffled order it sees.
     reads: Vec<(u64, u64, usize)>,
     order: Vec<u64>,
 }
@@ -35,8 +34,8 @@ fn group() -> Group {
     Arc::from("g")
 }
 
-/// The history of a sketch. Reads show what the changes lead to in an order that is roughly that of
-/// their calls, which real time may allow or not.
+/// Builds a sketch's history. Reads see the writes in roughly their invocation order, which may or may
+/// not respect real time.
 fn history(sketch: &Sketch) -> History {
     let cells = |value: u64, families: &[&str]| -> Cells {
         let cell = Cell { value, series: 1 };
@@ -89,7 +88,7 @@ fn op(id: u64, called: u64, returned: u64, action: Action, unknown: bool) -> Op 
     Op { id, client, replica, called, returned, action, key, outcome, picture, last }
 }
 
-/// The model once more, in its plainest form.
+/// An independent, minimal copy of the model.
 fn after(state: Option<&Cells>, action: &Action) -> Option<Cells> {
     let mut now = state.cloned();
     match action {
@@ -102,7 +101,7 @@ fn after(state: Option<&Cells>, action: &Action) -> Option<Cells> {
     now
 }
 
-/// Whether some order of all that surely happened, and of some of what may have, explains the reads.
+/// Whether some order of all ok operations and a subset of the indeterminate ones explains the reads.
 fn explains(left: &[&Op], state: Option<&Cells>) -> bool {
     let ends = |op: &&&Op| if op.stamp().is_some() { op.returned } else { u64::MAX };
     let first_end = left.iter().map(|op| ends(&op)).min().unwrap_or(u64::MAX);
@@ -123,7 +122,7 @@ fn explains(left: &[&Op], state: Option<&Cells>) -> bool {
 
 fn compare(kinds: u8, checker: &'static str) -> Result<(), Failed> {
     let (legal, illegal) = (Count::default(), Count::default());
-    many(CASES, &sketches(kinds), |sketch| {
+    check_property(CASES, &sketches(kinds), |sketch| {
         let history = history(sketch);
         let right = explains(&history.ops.iter().collect::<Vec<_>>(), None);
         let found = verdict_of(&history, &Evidence::default(), checker);
@@ -131,7 +130,7 @@ fn compare(kinds: u8, checker: &'static str) -> Result<(), Failed> {
             (Finding::Skipped(_), _) => {}
             (Finding::Pass, true) => legal.add(),
             (Finding::Fail(_), false) => illegal.add(),
-            _ => return Err(format!("{checker} says {found:?}, trying all orders says {right}")),
+            _ => return Err(format!("{checker} returned {found:?}, the oracle {right}")),
         }
         Ok(())
     })?;

@@ -1,6 +1,6 @@
-//! Signs of health beside what clients met meanwhile.
+//! Valid and invalid combinations of health signals and client outcomes.
 
-#![expect(clippy::unnecessary_wraps, reason = "all ways of breaking a run have one type")]
+#![expect(clippy::unnecessary_wraps, reason = "all mutations share one signature")]
 
 use std::sync::Arc;
 
@@ -10,43 +10,43 @@ use crate::checkers::{Board, Finding, Light, Sign};
 use crate::history::{Action, Op, Outcome, Refusal, Stamp};
 
 const SECOND: u64 = 1_000_000_000;
-/// After everything else in a run.
+/// A time after the end of any simulated history.
 const BEGIN: u64 = 1_000 * SECOND;
 
-/// From when until when, in seconds.
+/// An interval in seconds.
 type Seconds = (u64, u64);
-/// A sign that does not change for some time, and its reason.
-type Told = (Board, Seconds, Light, &'static str);
+/// A signal's level and reason during an interval; outside it, the signal is green.
+type Signal = (Board, Seconds, Light, &'static str);
 
-/// How pushes at one replica go, and what its signs say.
-struct Story<'a> {
-    /// When they fail; else they work, for half a minute.
+/// Thirty seconds of pushes and health signals at one replica.
+struct Scenario<'a> {
+    /// When pushes fail; at other times they succeed.
     fail: Seconds,
     scrapes_work: bool,
-    others_take: bool,
-    told: &'a [Told],
-    /// When the process starts anew.
+    others_accept: bool,
+    signals: &'a [Signal],
+    /// The second at which the process restarts.
     restart: u64,
 }
 
-const STORY: Story<'static> =
-    Story { fail: (0, 0), scrapes_work: false, others_take: true, told: &[], restart: 99 };
+const DEFAULT: Scenario<'static> =
+    Scenario { fail: (0, 0), scrapes_work: false, others_accept: true, signals: &[], restart: 99 };
 
-const fn all(board: Board, light: Light, reason: &'static str) -> Told {
+const fn all(board: Board, light: Light, reason: &'static str) -> Signal {
     (board, (0, 30), light, reason)
 }
 
 fn op(at: u64, replica: &str, action: Action, works: bool) -> Op {
     let stamp = Stamp { index: at, term: 1, replica: replica.to_owned() };
-    let refusal = Refusal { status: Some(503), detail: "no quorum: nobody leads".to_owned() };
-    let outcome = if works { Outcome::Ok(stamp) } else { Outcome::Rejected(refusal) };
+    let error = Refusal { status: Some(503), detail: "no quorum: no leader".to_owned() };
+    let outcome = if works { Outcome::Ok(stamp) } else { Outcome::Rejected(error) };
     let (replica, key, picture) = (replica.to_owned(), None, None);
     let (id, client, called, returned) = (at, at, at, at + SECOND / 100);
     Op { id, client, replica, called, returned, action, key, outcome, picture, last: false }
 }
 
-impl Story<'_> {
-    fn happens(&self, (history, evidence): &Run) -> Run {
+impl Scenario<'_> {
+    fn append_to(&self, (history, evidence): &Run) -> Run {
         let (mut history, mut evidence) = (history.clone(), evidence.clone());
         for tenth in 0..300 {
             let (at, second) = (BEGIN + tenth * SECOND / 10, tenth / 10);
@@ -54,10 +54,10 @@ impl Story<'_> {
             let push = || Action::Put { group: Arc::from("signs"), cells: [].into() };
             history.ops.extend([
                 op(at, "a", push(), !fails),
-                op(at + 1, "b", push(), self.others_take),
+                op(at + 1, "b", push(), self.others_accept),
                 op(at + 2, "a", Action::Scrape, !fails || self.scrapes_work),
             ]);
-            for &(board, (from, to), light, reason) in self.told {
+            for &(board, (from, to), light, reason) in self.signals {
                 let lasts = from <= second && second < to;
                 let (light, reason) = if lasts { (light, reason) } else { (Light::Green, "") };
                 evidence.signs.push(Sign {
@@ -75,99 +75,103 @@ impl Story<'_> {
     }
 }
 
-/// What an operator calls right.
-const RIGHT: [Story<'static>; 8] = [
-    Story { told: &[all(Board::Alert, Light::Green, "member_down")], ..STORY },
-    // Each sign has its time to notice, and to take it back; or it does so before clients notice.
-    Story {
+/// Scenarios that the checker must accept.
+const VALID: [Scenario<'static>; 8] = [
+    Scenario { signals: &[all(Board::Alert, Light::Green, "member_down")], ..DEFAULT },
+    // Signals may lag behind the clients within their grace periods, or be slightly ahead.
+    Scenario {
         fail: (5, 20),
-        told: &[
+        signals: &[
             (Board::Alert, (4, 19), Light::Red, "no_quorum"),
             (Board::Status, (9, 22), Light::Red, "no_quorum"),
             (Board::Ready, (11, 22), Light::Red, "leader"),
         ],
-        ..STORY
+        ..DEFAULT
     },
-    // The quorum is there again for a moment, and not for long enough to push.
-    Story { fail: (5, 20), told: &[(Board::Alert, (6, 15), Light::Red, "no_quorum")], ..STORY },
+    // The quorum returns, too briefly for a push.
+    Scenario {
+        fail: (5, 20),
+        signals: &[(Board::Alert, (6, 15), Light::Red, "no_quorum")],
+        ..DEFAULT
+    },
     // An election.
-    Story { fail: (5, 9), told: &[all(Board::Alert, Light::Green, "")], ..STORY },
+    Scenario { fail: (5, 9), signals: &[all(Board::Alert, Light::Green, "")], ..DEFAULT },
     // Full disks everywhere.
-    Story {
+    Scenario {
         fail: (5, 20),
         scrapes_work: true,
-        others_take: false,
-        told: &[all(Board::Ready, Light::Green, "")],
-        ..STORY
+        others_accept: false,
+        signals: &[all(Board::Ready, Light::Green, "")],
+        ..DEFAULT
     },
-    // Others are better off.
-    Story {
-        told: &[
+    // The replica diverts traffic to healthier ones.
+    Scenario {
+        signals: &[
             all(Board::Status, Light::Green, "disk_full"),
             all(Board::Ready, Light::Red, "disk"),
         ],
-        ..STORY
+        ..DEFAULT
     },
-    Story { told: &[all(Board::Ready, Light::Red, "stopping")], ..STORY },
+    Scenario { signals: &[all(Board::Ready, Light::Red, "stopping")], ..DEFAULT },
     // A new process does not know for how long pushes have failed.
-    Story {
+    Scenario {
         fail: (10, 25),
-        told: &[(Board::Alert, (18, 27), Light::Red, "no_quorum")],
+        signals: &[(Board::Alert, (18, 27), Light::Red, "no_quorum")],
         restart: 14,
-        ..STORY
+        ..DEFAULT
     },
 ];
 
 pub(super) fn right() -> Result<(), Failed> {
-    for (number, story) in RIGHT.iter().enumerate() {
-        let (history, evidence) = story.happens(&Run::default());
+    for (number, scenario) in VALID.iter().enumerate() {
+        let (history, evidence) = scenario.append_to(&Run::default());
         match verdict_of(&history, &evidence, "signs") {
             Finding::Pass => {}
-            other => return Err(format!("story {number}: {other:?}")),
+            other => return Err(format!("scenario {number}: {other:?}")),
         }
     }
     Ok(())
 }
 
-/// Nothing is accepted, and no alert is raised.
+/// Pushes fail, and no alert fires.
 pub(super) fn silent_alert(run: &Run) -> Option<Run> {
-    let told = &[all(Board::Alert, Light::Green, "member_down")];
-    Some(Story { fail: (5, 20), told, ..STORY }.happens(run))
+    let signals = &[all(Board::Alert, Light::Green, "member_down")];
+    Some(Scenario { fail: (5, 20), signals, ..DEFAULT }.append_to(run))
 }
 
-/// The status only says that it is not well, and no trouble says why.
+/// Pushes fail, and the status is unhealthy without a critical health issue.
 pub(super) fn silent_status(run: &Run) -> Option<Run> {
-    let told = &[all(Board::Status, Light::Yellow, "")];
-    Some(Story { fail: (5, 30), told, ..STORY }.happens(run))
+    let signals = &[all(Board::Status, Light::Yellow, "")];
+    Some(Scenario { fail: (5, 30), signals, ..DEFAULT }.append_to(run))
 }
 
-/// Others take pushes, and those that come here are lost.
+/// The replica stays ready while its pushes fail and other replicas accept theirs.
 pub(super) fn ready_for_nothing(run: &Run) -> Option<Run> {
-    let told = &[all(Board::Ready, Light::Green, "")];
-    Some(Story { fail: (5, 20), scrapes_work: true, told, ..STORY }.happens(run))
+    let signals = &[all(Board::Ready, Light::Green, "")];
+    Some(Scenario { fail: (5, 20), scrapes_work: true, signals, ..DEFAULT }.append_to(run))
 }
 
-/// Neither a push nor a scrape has an answer.
+/// The replica stays ready while both pushes and scrapes fail.
 pub(super) fn ready_without_a_quorum(run: &Run) -> Option<Run> {
-    let told = &[all(Board::Ready, Light::Green, "")];
-    Some(Story { fail: (5, 20), others_take: false, told, ..STORY }.happens(run))
+    let signals = &[all(Board::Ready, Light::Green, "")];
+    Some(Scenario { fail: (5, 20), others_accept: false, signals, ..DEFAULT }.append_to(run))
 }
 
-/// An alert that does not end.
+/// An alert never clears.
 pub(super) fn lasting_alert(run: &Run) -> Option<Run> {
-    let told = &[(Board::Alert, (5, 30), Light::Red, "no_leader")];
-    Some(Story { fail: (5, 10), told, ..STORY }.happens(run))
+    let signals = &[(Board::Alert, (5, 30), Light::Red, "no_leader")];
+    Some(Scenario { fail: (5, 10), signals, ..DEFAULT }.append_to(run))
 }
 
-/// A replica that works and gets nothing to do.
+/// A working replica never becomes ready again.
 pub(super) fn never_ready_again(run: &Run) -> Option<Run> {
-    let told = &[(Board::Ready, (5, 30), Light::Red, "leader")];
-    Some(Story { fail: (5, 10), told, ..STORY }.happens(run))
+    let signals = &[(Board::Ready, (5, 30), Light::Red, "leader")];
+    Some(Scenario { fail: (5, 10), signals, ..DEFAULT }.append_to(run))
 }
 
-/// A load balancer goes on sending pushes to a full disk.
+/// A replica with a full disk stays ready.
 pub(super) fn ready_with_a_full_disk(run: &Run) -> Option<Run> {
-    let told =
+    let signals =
         &[all(Board::Status, Light::Green, "disk_full"), all(Board::Ready, Light::Green, "")];
-    Some(Story { told, ..STORY }.happens(run))
+    Some(Scenario { signals, ..DEFAULT }.append_to(run))
 }

@@ -1,5 +1,5 @@
-//! Histories of a system that does everything right: operations overlap, share log entries, get lost
-//! on the way there or back, are repeated, and are unknown although they happened or did not.
+//! Simulates histories of a correct system. Operations overlap, share log entries, lose their request
+//! or response, and are retried; indeterminate ones may or may not take effect.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -12,14 +12,14 @@ use crate::history::{
     Action, Cell, Cells, Group, History, Op, Outcome, Picture, Refusal, Shown, Stamp,
 };
 
-/// What clients do in a simulated run.
+/// The workload of a simulated run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Style {
     /// PUTs of one family.
     Puts,
     /// PUT, POST and DELETE of two families.
     Mix,
-    /// PUTs and pushes that contradict themselves.
+    /// PUTs and inconsistent pushes.
     Failures,
     /// PUTs of one family to many groups, deletes and wipes.
     Wipes,
@@ -33,11 +33,11 @@ pub(super) struct Script {
     pub(super) clients: u64,
     pub(super) ops_per_client: u64,
     pub(super) groups: u64,
-    /// Of a hundred changes, so many get no answer.
+    /// The percentage of writes that get no response.
     pub(super) unknown: u64,
-    /// So many are sent again with the same key.
+    /// The percentage of writes that the client retries with the same key.
     pub(super) repeated: u64,
-    /// So many are repeated by the cluster itself, so that their index is that of the repetition.
+    /// The percentage of writes that the cluster retries internally, reporting the retry's index.
     pub(super) relayed: u64,
 }
 
@@ -52,19 +52,19 @@ pub(super) fn scripts(style: Style) -> impl Strategy<Value = Script> {
     })
 }
 
-/// When the run began, as a wall clock has it.
+/// The run's epoch in Unix nanoseconds.
 const STARTED: u64 = 1_700_000_000_000_000_000;
 const MS: u64 = 1_000_000;
-const PATIENCE: u64 = 1_000 * MS;
+const CLIENT_TIMEOUT: u64 = 1_000 * MS;
 pub(super) const REPLICAS: [&str; 3] = ["a", "b", "c"];
 
 /// What happens to an operation at one moment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Effect {
-    /// It is applied or read, and the answer has this index unless a later one replaces it.
-    Real,
-    /// A repetition finds that it has been applied, and the answer has its index.
-    Again,
+    /// The operation is applied or read, and reports this index unless a retry replaces it.
+    Applied,
+    /// A retry is deduplicated, and the response reports the retry's index.
+    Deduplicated,
 }
 
 struct Simulation {
@@ -75,7 +75,7 @@ struct Simulation {
     values: u64,
 }
 
-/// A small generator, so that a script says everything.
+/// A small seeded generator, so that a script fully determines its history.
 struct Random(u64);
 
 impl Random {
@@ -123,16 +123,16 @@ impl Simulation {
                 at = self.repeated(client, at, &action);
             } else if changes && self.random.percent(self.script.unknown) {
                 self.unknown(client, at, action, None);
-                at += PATIENCE;
+                at += CLIENT_TIMEOUT;
                 life += 1;
             } else {
                 let end = at + MS * self.random.between(1, 25);
                 let effect = self.random.between(at, end);
                 let op = self.push(client, at, end, action, None);
-                self.effects.push((effect, op, Effect::Real));
+                self.effects.push((effect, op, Effect::Applied));
                 if changes && self.random.percent(self.script.relayed) {
                     let again = self.random.between(effect, end);
-                    self.effects.push((again, op, Effect::Again));
+                    self.effects.push((again, op, Effect::Deduplicated));
                 }
                 at = end;
             }
@@ -149,35 +149,35 @@ impl Simulation {
         let arrives = self.random.percent(70);
         let effect = self.random.between(at, middle);
         if arrives {
-            self.effects.push((effect, first, Effect::Real));
+            self.effects.push((effect, first, Effect::Applied));
         }
         if !arrives || self.random.percent(30) {
             self.lose(first);
         }
         let after = self.random.between(middle + MS, end);
-        let kind = if arrives { Effect::Again } else { Effect::Real };
+        let kind = if arrives { Effect::Deduplicated } else { Effect::Applied };
         self.effects.push((after, second, kind));
         end
     }
 
-    /// Nobody learns what becomes of it: it may happen within some seconds, or not at all.
+    /// Adds an indeterminate operation, which takes effect within 1.5 s or never.
     fn unknown(&mut self, client: u64, at: u64, action: Action, key: Option<String>) {
-        let op = self.push(client, at, at + PATIENCE, action, key);
+        let op = self.push(client, at, at + CLIENT_TIMEOUT, action, key);
         self.lose(op);
         if self.random.percent(60) {
             let effect = at + MS * self.random.between(0, 1500);
-            self.effects.push((effect, op, Effect::Real));
+            self.effects.push((effect, op, Effect::Applied));
         }
     }
 
     fn lose(&mut self, op: usize) {
         if let Some(op) = self.ops.get_mut(op) {
-            let detail = "no answer in time".to_owned();
+            let detail = "timed out".to_owned();
             op.outcome = Outcome::Unknown(Refusal { status: None, detail });
         }
     }
 
-    /// Notes an operation; its stamp and picture come with its effect.
+    /// Records an operation; its log position and contents are filled in when it takes effect.
     fn push(
         &mut self,
         client: u64,
@@ -231,7 +231,7 @@ impl Simulation {
         }
     }
 
-    /// Every replica is read when everything is over.
+    /// Adds a final read of every replica.
     fn last_reads(&mut self) {
         let ends = self.ops.iter().map(|op| op.returned);
         let end = ends.chain(self.effects.iter().map(|(at, ..)| *at)).max().unwrap_or_default();
@@ -242,7 +242,7 @@ impl Simulation {
                 read.last = true;
                 (*replica).clone_into(&mut read.replica);
             }
-            self.effects.push((end + MS, op, Effect::Real));
+            self.effects.push((end + MS, op, Effect::Applied));
         }
     }
 
@@ -256,7 +256,7 @@ impl Simulation {
             let Some(op) = self.ops.get_mut(op) else { continue };
             if changes(op) {
                 log.append(op, at, shares);
-                if effect == Effect::Real {
+                if effect == Effect::Applied {
                     log.apply(&op.action, at);
                 }
             } else {
@@ -269,7 +269,7 @@ impl Simulation {
         }
         let history = History {
             started: STARTED,
-            patience: PATIENCE,
+            patience: CLIENT_TIMEOUT,
             job: "simulated".to_owned(),
             ops: self.ops,
         };
@@ -284,31 +284,34 @@ impl Simulation {
             healed_after: Some(MS),
             served: REPLICAS.map(str::to_owned).to_vec(),
             heal_tried: true,
-            deadline: PATIENCE / 2,
+            deadline: CLIENT_TIMEOUT / 2,
             ..Evidence::default()
         };
         (history, evidence)
     }
 }
 
-/// The state and how it came about.
+/// The simulated log and state machine.
 #[derive(Default)]
 struct Log {
     index: u64,
     groups: BTreeMap<Group, Shown>,
-    /// Whether the newest entry can take one more change: nobody has read it, and nobody in it has
-    /// been answered.
+    /// Whether the newest entry can take another write: it is unread and none of its writes completed.
     entry_open: bool,
-    answered: u64,
+    first_completion: u64,
 }
 
 impl Log {
     fn append(&mut self, op: &Op, at: u64, shares: bool) {
-        if !(shares && self.entry_open && at < self.answered && op.called < self.answered) {
+        if !(shares
+            && self.entry_open
+            && at < self.first_completion
+            && op.called < self.first_completion)
+        {
             self.index += 1;
-            self.answered = u64::MAX;
+            self.first_completion = u64::MAX;
         }
-        self.answered = self.answered.min(op.returned);
+        self.first_completion = self.first_completion.min(op.returned);
         self.entry_open = true;
     }
 

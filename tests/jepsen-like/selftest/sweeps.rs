@@ -1,4 +1,4 @@
-//! A short story of deadlines and selectors that is right, and each way of breaking it.
+//! A short valid history of expiry and deletion by selector, and each way of breaking it.
 
 use super::{Failed, verdict_of};
 use crate::checkers::{Evidence, Finding};
@@ -7,16 +7,16 @@ use crate::history::sweeps::{Deed, Member, Sweep};
 
 const A: Member = (0, 0);
 const B: Member = (0, 1);
-const MORTAL: Member = (1, 2);
+const EXPIRING: Member = (1, 2);
 
 /// One request every ten nanoseconds.
-const STORY: [(Deed, &[Member]); 9] = [
+const VALID: [(Deed, &[Member]); 9] = [
     (Deed::Push(A, None), &[]),
     (Deed::Push(B, None), &[]),
-    (Deed::Push(MORTAL, Some(25)), &[]),
-    (Deed::Push(MORTAL, Some(25)), &[]),
+    (Deed::Push(EXPIRING, Some(25)), &[]),
+    (Deed::Push(EXPIRING, Some(25)), &[]),
     (Deed::Delete(0), &[A, B]),
-    (Deed::List, &[MORTAL]),
+    (Deed::List, &[EXPIRING]),
     (Deed::List, &[]),
     (Deed::List, &[]),
     (Deed::LastList, &[]),
@@ -25,15 +25,15 @@ const STORY: [(Deed, &[Member]); 9] = [
 type Break = fn(&mut [Sweep]);
 
 const BROKEN: [(&str, Break); 9] = [
-    ("has gone early", |ops| ops[5].listed = Some([].into())),
-    ("has still not expired", |ops| ops[8].listed = Some([MORTAL].into())),
-    ("has come back", |ops| ops[7].listed = Some([MORTAL].into())),
+    ("expired early", |ops| ops[5].listed = Some([].into())),
+    ("has still not expired", |ops| ops[8].listed = Some([EXPIRING].into())),
+    ("reappeared", |ops| ops[7].listed = Some([EXPIRING].into())),
     ("two lists differ", |ops| ops[6].index = ops[5].index),
-    ("outlived its deletion", |ops| ops[6].listed = Some([A, B].into())),
-    ("half a deletion", |ops| (ops[4].index, ops[6].listed) = (None, Some([A].into()))),
-    ("more went", |ops| ops[4].listed = Some([A, B, MORTAL].into())),
-    ("not among what went", |ops| ops[4].listed = Some([A].into())),
-    ("too little", |ops| ops[8].listed = None),
+    ("survived its deletion", |ops| ops[6].listed = Some([A, B].into())),
+    ("partial deletion", |ops| (ops[4].index, ops[6].listed) = (None, Some([A].into()))),
+    ("deleted more", |ops| ops[4].listed = Some([A, B, EXPIRING].into())),
+    ("not listed as deleted", |ops| ops[4].listed = Some([A].into())),
+    ("too few", |ops| ops[8].listed = None),
 ];
 
 fn verdict(change: Break) -> Finding {
@@ -41,7 +41,7 @@ fn verdict(change: Break) -> Finding {
         let listed = Some(listed.iter().copied().collect());
         Sweep { deed: *deed, called: 10 * at, returned: 10 * at + 1, index: Some(at), listed }
     };
-    let mut sweeps: Vec<_> = STORY.iter().zip(0..).map(op).collect();
+    let mut sweeps: Vec<_> = VALID.iter().zip(0..).map(op).collect();
     change(&mut sweeps);
     verdict_of(&History::default(), &Evidence { sweeps, ..Evidence::default() }, "sweeps")
 }

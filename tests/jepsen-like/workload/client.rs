@@ -1,4 +1,4 @@
-//! One client: one operation at a time, and what became of each.
+//! One client, which performs one operation at a time and records it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -9,14 +9,14 @@ use super::{Target, nanos};
 use crate::client::perform;
 use crate::history::{Action, Op, Outcome};
 
-/// What all clients of a load share.
+/// The state that all clients of a workload share.
 pub(super) struct Shared {
     pub(super) targets: Vec<Target>,
     pub(super) epoch: Instant,
     pub(super) job: String,
     pub(super) patience: Duration,
     pub(super) stop: AtomicBool,
-    /// Changes that succeeded.
+    /// The number of successful writes.
     pub(super) acknowledged: AtomicU64,
 }
 
@@ -26,33 +26,32 @@ impl Shared {
     }
 }
 
-/// Something that is to be sent once more, with the same key.
+/// A request to send again with the same idempotency key.
 pub(super) struct Again {
     action: Action,
     key: String,
     left: u32,
-    /// Which replica was asked last.
-    asked: usize,
+    /// The replica of the previous attempt.
+    replica: usize,
 }
 
 pub(super) struct Client {
     pub(super) shared: Arc<Shared>,
     pub(super) plan: Plan,
-    /// Whether it asks another replica each time.
+    /// Whether each operation goes to the next replica.
     pub(super) hops: bool,
-    /// Which replica it asks.
+    /// The current replica, modulo the number of targets.
     pub(super) turn: usize,
-    /// How often it has begun anew after an unknown outcome.
+    /// The number of `Unknown` outcomes; each gives the client a new id in the history.
     pub(super) lives: u64,
     pub(super) ops: Vec<Op>,
 }
 
 impl Client {
-    /// Repeats something through another replica, or does what its plan says next. Returns what is to
-    /// be repeated after that.
-    pub(super) fn act(&mut self, again: Option<Again>) -> Option<Again> {
-        let again = if let Some(again) = again {
-            Again { asked: again.asked + 1, left: again.left - 1, ..again }
+    /// Retries `retry` at the next replica, or performs a new operation. Returns the next retry, if any.
+    pub(super) fn act(&mut self, retry: Option<Again>) -> Option<Again> {
+        let retry = if let Some(retry) = retry {
+            Again { replica: retry.replica + 1, left: retry.left - 1, ..retry }
         } else {
             let Step { action, repeats } = self.plan.step(self.shared.now());
             self.turn += usize::from(self.hops);
@@ -61,10 +60,10 @@ impl Client {
                 return None;
             }
             let key = format!("{}-{}-{}", self.shared.job, self.plan.number, self.ops.len());
-            Again { action, key, left: repeats, asked: self.turn }
+            Again { action, key, left: repeats, replica: self.turn }
         };
-        self.attempt(again.asked, &again.action, Some(again.key.clone()));
-        (again.left > 0).then_some(again)
+        self.attempt(retry.replica, &retry.action, Some(retry.key.clone()));
+        (retry.left > 0).then_some(retry)
     }
 
     fn target(&self, turn: usize) -> Target {

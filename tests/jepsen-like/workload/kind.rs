@@ -1,29 +1,29 @@
-//! The kinds of load, each made to show one sort of mistake.
+//! The workloads, each designed to expose one class of bug.
 
-/// A kind of load.
+/// A workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Kind {
     /// W1: PUTs of unique values to five hot groups, and scrapes.
     Puts,
     /// W2: PUT, POST and DELETE of two families.
     Mix,
-    /// W3: many groups, each pushed once and never deleted: counts losses.
+    /// W3: many groups, each pushed once and never deleted, to detect lost writes.
     Set,
     /// W4: bodies of one to five megabytes.
     Large,
-    /// W5: pushes that contradict themselves, and good ones.
+    /// W5: inconsistent pushes mixed with valid ones.
     Inconsistent,
-    /// W6: requests that are repeated with the same key through other replicas.
+    /// W6: requests retried with the same key at other replicas.
     Retries,
     /// W7: mostly scrapes, so that a new leader has nothing new to commit.
     Reads,
-    /// W8: ten thousand groups that come and go.
+    /// W8: ten thousand groups that are created and deleted.
     Churn,
-    /// W9: W1, and beside it groups that expire or are deleted by selector.
+    /// W9: W1, plus groups that expire or are deleted by selector.
     Expiry,
 }
 
-/// Number, kind, word.
+/// Each workload's number and name.
 const NAMES: [(&str, Kind, &str); 9] = [
     ("W1", Kind::Puts, "puts"),
     ("W2", Kind::Mix, "mix"),
@@ -42,15 +42,15 @@ impl Kind {
         NAMES.iter().map(|(_, kind, _)| *kind)
     }
 
-    /// The kind of that number or word, such as `W6` or `retries`.
+    /// Looks up a workload by number or name, such as `W6` or `retries`.
     pub(crate) fn from_name(name: &str) -> Option<Kind> {
-        let meant = |(number, _, word): &&(&str, Kind, &str)| {
+        let is_match = |(number, _, word): &&(&str, Kind, &str)| {
             number.eq_ignore_ascii_case(name) || *word == name
         };
-        NAMES.iter().find(meant).map(|(_, kind, _)| *kind)
+        NAMES.iter().find(is_match).map(|(_, kind, _)| *kind)
     }
 
-    /// Its word.
+    /// The workload's name.
     pub(crate) fn name(self) -> &'static str {
         NAMES.iter().find(|(_, kind, _)| *kind == self).map_or("", |(_, _, word)| word)
     }

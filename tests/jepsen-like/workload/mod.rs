@@ -1,8 +1,7 @@
-//! Clients that push, delete and scrape at an even rate whatever the answers are.
+//! Open-loop clients that push, delete and scrape at a steady rate, whatever the responses.
 //!
-//! When something is sent is laid down by the seed, and nothing waits for what was sent before: while
-//! answers are slow, more clients are at work. Most operations go to the same replica as the one before
-//! them from the same source, the others to another one each time.
+//! The seed determines the send times, so slow responses increase the number of active clients. Most
+//! sources stick to one replica; the others switch with every operation.
 
 mod client;
 mod kind;
@@ -22,16 +21,16 @@ pub(crate) use kind::Kind;
 use source::Source;
 pub(crate) use sweepers::Sweepers;
 
-/// How long a client waits for an answer: longer than a replica may take to say that it cannot serve.
+/// The client timeout; longer than a replica may take to return a 503.
 const PATIENCE: Duration = Duration::from_millis(1500);
-/// The same for megabytes.
+/// The client timeout for the `large` workload.
 const PATIENCE_LARGE: Duration = Duration::from_secs(5);
-/// Megabytes are sent at this rate at most.
+/// The highest operation rate of the `large` workload.
 const LARGE_PER_SECOND: u32 = 4;
-/// How long a replica may take to answer after the end.
+/// How long a final read is retried.
 const LAST_READ_MAX: Duration = Duration::from_secs(10);
 const LAST_READ_PAUSE: Duration = Duration::from_millis(100);
-/// Clients and operations of the reads after the end are numbered from here on.
+/// The first client and operation id of the final reads.
 const LAST_IDS: u64 = 1 << 60;
 
 /// A replica as clients see it.
@@ -41,14 +40,14 @@ pub(crate) struct Target {
     pub(crate) web: SocketAddr,
 }
 
-/// A load to be started. Two at once on one cluster must have different seeds or kinds, and none of
-/// them may be `Churn`, which wipes everything now and then.
+/// A workload's parameters. Concurrent workloads on one cluster need different seeds or kinds, and
+/// none may be `Churn`, which wipes all groups.
 #[derive(Debug, Clone)]
 pub(crate) struct Load {
     pub(crate) kind: Kind,
     pub(crate) seed: u64,
     pub(crate) ops_per_second: u32,
-    /// How many sources send independently of each other.
+    /// The number of independent sources.
     pub(crate) clients: u32,
 }
 
@@ -57,27 +56,27 @@ impl Load {
         if self.kind == Kind::Large { PATIENCE_LARGE } else { PATIENCE }
     }
 
-    /// The same within its limits.
+    /// A copy with the rate and the number of clients clamped to their limits.
     fn bounded(&self) -> Load {
-        let most = if self.kind == Kind::Large { LARGE_PER_SECOND } else { u32::MAX };
-        let ops_per_second = self.ops_per_second.clamp(1, most);
+        let max = if self.kind == Kind::Large { LARGE_PER_SECOND } else { u32::MAX };
+        let ops_per_second = self.ops_per_second.clamp(1, max);
         Load { ops_per_second, clients: self.clients.max(1), ..self.clone() }
     }
 
-    /// The stream of random numbers that is that client's.
+    /// The number of this client's random stream.
     fn stream(&self, client: u64) -> u64 {
         self.kind as u64 * 1_000_000 + client
     }
 }
 
-/// Clients at work.
+/// A running workload.
 pub(crate) struct Running {
     history: History,
     shared: Arc<Shared>,
     sources: Vec<JoinHandle<Vec<Op>>>,
 }
 
-/// Starts sending. Times count from the epoch, which is past.
+/// Starts the workload. Times count from `epoch`, which must be in the past.
 pub(crate) fn start(load: &Load, targets: &[Target], epoch: Instant) -> Running {
     let load = load.bounded();
     let job = format!("{}-{:x}", load.kind.name(), load.seed);
@@ -101,17 +100,17 @@ pub(crate) fn start(load: &Load, targets: &[Target], epoch: Instant) -> Running 
 }
 
 impl Running {
-    /// How many changes have been acknowledged so far.
+    /// The number of writes acknowledged so far.
     pub(crate) fn acknowledged(&self) -> u64 {
         self.shared.acknowledged.load(Ordering::Relaxed)
     }
 
-    /// Stops all clients and tells what they did. Takes as long as an answer may.
+    /// Stops all clients and returns their history. Blocks for up to one client timeout.
     pub(crate) fn stop(mut self) -> History {
         self.shared.stop.store(true, Ordering::Relaxed);
         let mut history = std::mem::take(&mut self.history);
         for source in std::mem::take(&mut self.sources) {
-            // One that panicked has said so.
+            // A thread that panicked has already printed its message.
             history.ops.extend(source.join().unwrap_or_default());
         }
         history.ops.sort_by_key(|op| (op.called, op.id));
@@ -120,35 +119,34 @@ impl Running {
 }
 
 impl Drop for Running {
-    /// A run that panics leaves nobody behind who goes on sending.
+    /// Stops the clients if the run panics.
     fn drop(&mut self) {
         self.shared.stop.store(true, Ordering::Relaxed);
     }
 }
 
-/// Reads every replica once more, after the end: each is asked until it answers or ten seconds have
-/// passed.
+/// Appends a final read of every replica, each retried for up to 10 s.
 pub(crate) fn final_reads(history: &mut History, targets: &[Target], epoch: Instant) {
     let (job, base) = (history.job.clone(), LAST_IDS + history.ops.len() as u64);
     let reads: Vec<Op> = std::thread::scope(|scope| {
         let job = &job;
-        let asked: Vec<_> = targets
+        let threads: Vec<_> = targets
             .iter()
             .zip(base..)
             .map(|(target, id)| scope.spawn(move || last_read(target, id, job, epoch)))
             .collect();
-        asked.into_iter().filter_map(|read| read.join().ok()).collect()
+        threads.into_iter().filter_map(|read| read.join().ok()).collect()
     });
     history.ops.extend(reads);
 }
 
 fn last_read(target: &Target, id: u64, job: &str, epoch: Instant) -> Op {
-    let begun = Instant::now();
+    let start = Instant::now();
     loop {
         let called = nanos(epoch.elapsed());
-        let answer = crate::client::perform(target.web, &Action::Scrape, None, job, PATIENCE_LARGE);
-        let (outcome, picture) = answer;
-        if matches!(outcome, Outcome::Ok(_)) || begun.elapsed() > LAST_READ_MAX {
+        let result = crate::client::perform(target.web, &Action::Scrape, None, job, PATIENCE_LARGE);
+        let (outcome, picture) = result;
+        if matches!(outcome, Outcome::Ok(_)) || start.elapsed() > LAST_READ_MAX {
             return Op {
                 id,
                 client: id,
@@ -170,8 +168,11 @@ fn nanos(time: Duration) -> u64 {
     u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }
 
-/// The wall clock at that moment.
-#[expect(clippy::disallowed_methods, reason = "push times are held against the clients' own clock")]
+/// The Unix time of `epoch`, in nanoseconds.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "push times are compared with the clients' own clock"
+)]
 fn wall_at(epoch: Instant) -> u64 {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     nanos(now.saturating_sub(epoch.elapsed()))

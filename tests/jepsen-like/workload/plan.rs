@@ -1,4 +1,4 @@
-//! What one client does next.
+//! Generates a client's operations.
 
 use std::sync::Arc;
 
@@ -6,44 +6,42 @@ use super::kind::Kind;
 use crate::history::{Action, Cell, Cells, Group};
 use crate::random::Random;
 
-/// Groups that clients fight over.
+/// The number of groups that clients contend for.
 const HOT_GROUPS: u64 = 5;
-/// Changes to a hot group before another takes its place, where an order has to be searched for.
+/// Writes to a hot group before a new group replaces it, which keeps the linearizability search small.
 const CHANGES_PER_GROUP: u64 = 250;
-/// Where groups come and go, one wipe in so many is made: else there would never be thousands.
+/// `Churn` performs only one in this many wipes, so that thousands of groups accumulate.
 const WIPES_MADE: u64 = 8;
-/// A wipe of which nobody knows whether it took effect would excuse the loss of any push after it, so it
-/// is repeated often enough for an answer.
+/// An indeterminate wipe would excuse the loss of any later push, so wipes are retried this often.
 const WIPE_REPEATS: u32 = 8;
 const LARGE_GROUPS: u64 = 4;
 /// A series of a large body has about four hundred bytes.
 const LARGE_SERIES_MIN: u64 = 2_500;
 const LARGE_SERIES_MORE: u64 = 10_000;
-/// Kinds whose scrapes are long are scraped so many times a second.
+/// The scrape rate of workloads with large scrapes.
 const LONG_SCRAPES_PER_SECOND: u64 = 1;
-/// Of its four seconds, W7 writes in one.
+/// W7 writes during one second out of this many.
 const READS_PERIOD: u64 = 4;
 const SECOND: u64 = 1_000_000_000;
 
-/// Makes an action, with a weight among others.
+/// A weight per mille, and the function that generates the action.
 type Choice = (u64, fn(&mut Plan, u64) -> Action);
 
-/// An action, and whether it is to be sent several times.
+/// An action and its number of retries.
 pub(super) struct Step {
     pub(super) action: Action,
-    /// Repetitions with the same key after the first attempt.
+    /// Retries with the same key after the first attempt.
     pub(super) repeats: u32,
 }
 
-/// Which values a client pushes, and to what.
+/// One client's operation generator.
 pub(super) struct Plan {
     pub(super) kind: Kind,
     pub(super) random: Random,
-    /// The client's number and how many there are, so that values are its own.
+    /// The client's number; with `clients`, it makes the pushed values unique.
     pub(super) number: u64,
     pub(super) clients: u64,
-    /// Clients fight over hot groups with those of the same crew only: the more there are, the longer it
-    /// takes to find the order of what they did.
+    /// Clients share hot groups only within their cohort, which bounds the cost of the search.
     pub(super) crew: u64,
     pub(super) ops_per_second: u64,
     pub(super) pushed: u64,
@@ -85,18 +83,18 @@ impl Plan {
         Step { action, repeats }
     }
 
-    /// Of a thousand operations, so many are scrapes that there is about one a second.
+    /// The per-mille share of scrapes that yields about one scrape per second.
     fn long_scrapes(&self) -> u64 {
         (1000 * LONG_SCRAPES_PER_SECOND / self.ops_per_second.max(1)).clamp(1, 300)
     }
 
-    /// Scrapes, so many times in a thousand; else one of the choices by its weight.
-    fn one_of(&mut self, now: u64, scrapes: u64, of: &[Choice]) -> Action {
+    /// Chooses a scrape with a probability of `scrapes` per mille, else one of `choices` by weight.
+    fn one_of(&mut self, now: u64, scrapes: u64, choices: &[Choice]) -> Action {
         if self.random.per_mille(scrapes) {
             return Action::Scrape;
         }
         let mut drawn = self.random.below(1000);
-        for (weight, make) in of {
+        for (weight, make) in choices {
             if drawn < *weight {
                 return make(self, now);
             }
@@ -105,7 +103,7 @@ impl Plan {
         Action::Scrape
     }
 
-    /// A value that nobody else pushes.
+    /// A value that is unique in the run.
     fn value(&mut self) -> u64 {
         self.pushed += 1;
         self.pushed * self.clients + self.number
@@ -117,7 +115,7 @@ impl Plan {
                 Arc::from(format!("g{}-{}", self.crew, self.random.below(HOT_GROUPS)))
             }
             Kind::Mix | Kind::Inconsistent | Kind::Retries => {
-                // What is repeated for long overlaps with much.
+                // Retried requests overlap with many others, so spread them over more groups.
                 let slots = if self.kind == Kind::Retries { 2 * HOT_GROUPS } else { HOT_GROUPS };
                 let slot = self.random.below(slots);
                 let seconds = (CHANGES_PER_GROUP * HOT_GROUPS / self.ops_per_second.max(1)).max(1);
@@ -159,7 +157,7 @@ impl Plan {
 
     fn delete(&mut self, now: u64) -> Action {
         if self.kind == Kind::Churn {
-            // One that this client has made, and may have deleted since.
+            // A group that this client created, and may have deleted already.
             let made = self.random.below(self.pushed + 1);
             return Action::Delete { group: Arc::from(format!("c{}-{made}", self.number)) };
         }

@@ -1,4 +1,4 @@
-//! A source of operations: each is begun when it is due, whatever became of those before it.
+//! An open-loop source: starts each operation when it is due, even if earlier ones are pending.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,21 +12,20 @@ use super::{Load, nanos};
 use crate::history::Op;
 use crate::random::Random;
 
-/// The operations of one in so many sources go to another replica each time.
+/// One in this many sources switches replicas with every operation.
 const HOPPING: u64 = 4;
-/// Clients of one source, each with an operation under way at most. More than that never fall due
-/// while an answer is waited for.
+/// The most clients per source; more operations than this never fall due within one timeout.
 const CLIENTS_MAX: usize = 64;
-/// A repetition follows at most so long after the attempt before.
+/// The longest normal delay of a retry, in nanoseconds.
 const REPEAT_WITHIN: u64 = 400_000_000;
-/// One of so many follows up to so long after it: other leaders, restarts and snapshots may lie between.
+/// One in this many retries is late, so that elections, restarts and snapshots can intervene.
 const LATE: u64 = 6;
 const REPEAT_LATE_WITHIN: u64 = 8_000_000_000;
-/// How soon a source notices that it is to stop.
-const NOTICE: Duration = Duration::from_millis(50);
+/// How often a source checks for the stop flag.
+const STOP_POLL: Duration = Duration::from_millis(50);
 
-/// A client in a thread of its own.
-struct Hand {
+/// A client on its own thread.
+struct Worker {
     busy: Arc<AtomicBool>,
     tasks: SyncSender<Option<Again>>,
     thread: JoinHandle<Vec<Op>>,
@@ -36,18 +35,18 @@ pub(super) struct Source {
     shared: Arc<Shared>,
     load: Load,
     number: u64,
-    /// When to send, and when to repeat, are drawn apart from what to do.
+    /// Send times and retry delays use separate random streams from the operations.
     timing: Random,
     repeating: Random,
     /// Mean nanoseconds between two operations.
     pause: f64,
-    /// The next time of the schedule.
+    /// When the next operation is due.
     due: u64,
-    hands: Vec<Hand>,
-    /// What is to be repeated, and when.
+    workers: Vec<Worker>,
+    /// Pending retries and their due times.
     repeats: Vec<(u64, Again)>,
-    /// What clients want to be repeated: one thing each, until it is looked at.
-    wishes: (SyncSender<Again>, Receiver<Again>),
+    /// Retries requested by clients and not yet scheduled; at most one per client.
+    retry_requests: (SyncSender<Again>, Receiver<Again>),
 }
 
 impl Source {
@@ -61,35 +60,35 @@ impl Source {
             timing: Random::stream(load.seed, 3 * load.stream(number) + 1),
             repeating: Random::stream(load.seed, 3 * load.stream(number) + 2),
             pause: 1e9 * sources / f64::from(load.ops_per_second),
-            hands: Vec::new(),
+            workers: Vec::new(),
             repeats: Vec::new(),
-            wishes: sync_channel(CLIENTS_MAX),
+            retry_requests: sync_channel(CLIENTS_MAX),
         }
     }
 
-    /// Works until the load is stopped; what all of its clients did.
+    /// Runs until the workload is stopped, and returns the operations of all its clients.
     pub(super) fn run(mut self) -> Vec<Op> {
         while self.wait() {
-            let again = self.repeat_due();
-            let free = self.hands.iter().position(|hand| !hand.busy.load(Ordering::Acquire));
-            let free = free.unwrap_or_else(|| self.hire());
-            if let Some(hand) = self.hands.get(free) {
-                hand.busy.store(true, Ordering::Release);
-                // A client that panicked has said so.
-                let _gone = hand.tasks.send(again);
+            let retry = self.repeat_due();
+            let free = self.workers.iter().position(|worker| !worker.busy.load(Ordering::Acquire));
+            let free = free.unwrap_or_else(|| self.add_worker());
+            if let Some(worker) = self.workers.get(free) {
+                worker.busy.store(true, Ordering::Release);
+                // A client that panicked has already printed its message.
+                let _gone = worker.tasks.send(retry);
             }
         }
         let mut ops = Vec::new();
-        for Hand { tasks, thread, .. } in self.hands {
+        for Worker { tasks, thread, .. } in self.workers {
             drop(tasks);
             ops.extend(thread.join().unwrap_or_default());
         }
         ops
     }
 
-    /// Waits for the next time of the schedule; false if it is to stop.
+    /// Waits until the next operation is due. Returns false if the workload is stopped.
     fn wait(&mut self) -> bool {
-        // Exponential pauses: arrivals of many jobs that know nothing of each other.
+        // Poisson arrivals, as from many independent jobs.
         let draw = -(1.0 - self.timing.fraction()).ln() * self.pause;
         self.due += nanos(Duration::from_secs_f64(draw / 1e9));
         loop {
@@ -100,28 +99,28 @@ impl Source {
             if left.is_zero() {
                 return true;
             }
-            std::thread::sleep(left.min(NOTICE));
+            std::thread::sleep(left.min(STOP_POLL));
         }
     }
 
     fn repeat_due(&mut self) -> Option<Again> {
         let now = self.shared.now();
-        for again in self.wishes.1.try_iter() {
+        for retry in self.retry_requests.1.try_iter() {
             let late = self.repeating.below(LATE) == 0;
             let within = if late { REPEAT_LATE_WITHIN } else { REPEAT_WITHIN };
-            self.repeats.push((now + self.repeating.below(within), again));
+            self.repeats.push((now + self.repeating.below(within), retry));
         }
         let at = self.repeats.iter().position(|(at, _)| *at <= now)?;
         Some(self.repeats.swap_remove(at).1)
     }
 
-    /// Adds a client, if there may be one more, and tells its place.
-    fn hire(&mut self) -> usize {
-        let place = self.hands.len();
-        if place == CLIENTS_MAX {
-            return place;
+    /// Adds a client unless the limit is reached, and returns its index.
+    fn add_worker(&mut self) -> usize {
+        let index = self.workers.len();
+        if index == CLIENTS_MAX {
+            return index;
         }
-        let (crew, sources) = (place as u64, u64::from(self.load.clients));
+        let (crew, sources) = (index as u64, u64::from(self.load.clients));
         let number = crew * sources + self.number;
         let client = Client {
             shared: Arc::clone(&self.shared),
@@ -139,26 +138,26 @@ impl Source {
             lives: 0,
             ops: Vec::new(),
         };
-        let (tasks, given) = sync_channel(1);
+        let (tasks, inbox) = sync_channel(1);
         let busy = Arc::new(AtomicBool::new(false));
-        let (works, wishes) = (Arc::clone(&busy), self.wishes.0.clone());
-        let thread = std::thread::spawn(move || serve(client, &given, &works, &wishes));
-        self.hands.push(Hand { busy, tasks, thread });
-        place
+        let (is_busy, retry_requests) = (Arc::clone(&busy), self.retry_requests.0.clone());
+        let thread = std::thread::spawn(move || serve(client, &inbox, &is_busy, &retry_requests));
+        self.workers.push(Worker { busy, tasks, thread });
+        index
     }
 }
 
-/// Has a client do what it is given.
+/// A worker thread's main loop: performs one operation per task.
 fn serve(
     mut client: Client,
-    given: &Receiver<Option<Again>>,
+    inbox: &Receiver<Option<Again>>,
     busy: &AtomicBool,
-    wishes: &SyncSender<Again>,
+    retry_requests: &SyncSender<Again>,
 ) -> Vec<Op> {
-    for again in given {
-        if let Some(again) = client.act(again) {
-            // The source is there as long as its clients.
-            let _heard = wishes.send(again);
+    for retry in inbox {
+        if let Some(retry) = client.act(retry) {
+            // The source outlives its clients.
+            let _sent = retry_requests.send(retry);
         }
         busy.store(false, Ordering::Release);
     }

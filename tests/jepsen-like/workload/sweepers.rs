@@ -1,4 +1,4 @@
-//! Clients beside the load, with a job of their own, whose groups expire or go by a selector.
+//! Additional clients with their own job, whose groups expire or are deleted by selector.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,12 +14,12 @@ use crate::support::http;
 const CLIENTS: u64 = 3;
 const PAUSE: Duration = Duration::from_millis(60);
 const TTL: Duration = Duration::from_secs(3);
-/// The place in a batch of the group that expires.
-const MORTAL: u64 = 2;
-/// How long the last of these may take to go.
-const END_LIMIT: Duration = Duration::from_secs(20);
+/// The position in each batch of the group that has a TTL.
+const EXPIRING: u64 = 2;
+/// How long the last group with a TTL may take to expire.
+const EXPIRY_LIMIT: Duration = Duration::from_secs(20);
 
-/// They are at work until they are stopped or dropped.
+/// The expiry clients, which run until they are stopped or dropped.
 pub(crate) struct Sweepers {
     stop: Arc<AtomicBool>,
     clients: Vec<JoinHandle<Vec<Sweep>>>,
@@ -35,7 +35,7 @@ impl Sweepers {
         Sweepers { clients: (0..CLIENTS).map(start).collect(), stop }
     }
 
-    /// Takes until nothing is left to expire.
+    /// Stops the clients, waits until all groups with a TTL have expired, and returns the operations.
     pub(crate) fn stop(mut self) -> Vec<Sweep> {
         self.stop.store(true, Ordering::Relaxed);
         self.clients.drain(..).flat_map(|client| client.join().unwrap()).collect()
@@ -48,46 +48,48 @@ impl Drop for Sweepers {
     }
 }
 
-/// Makes a batch, renews the deadline in an earlier one, and deletes every other one.
+/// Pushes a batch, renews a TTL in an earlier one, deletes every second batch, and lists the groups.
 fn round(batch: u64) -> impl Iterator<Item = Deed> {
-    let push = |batch, place| Deed::Push((batch, place), (place == MORTAL).then(|| nanos(TTL)));
+    let push =
+        |batch, position| Deed::Push((batch, position), (position == EXPIRING).then(|| nanos(TTL)));
     let earlier = |rounds| batch.checked_sub(rounds * CLIENTS);
-    (0..=MORTAL)
-        .map(move |place| push(batch, place))
-        .chain(earlier(4).map(|batch| push(batch, MORTAL)))
+    (0..=EXPIRING)
+        .map(move |position| push(batch, position))
+        .chain(earlier(4).map(|batch| push(batch, EXPIRING)))
         .chain(earlier(6).filter(|batch| batch.is_multiple_of(2)).map(Deed::Delete))
         .chain([Deed::List])
 }
 
 fn run(number: u64, targets: &[Target], epoch: Instant, stop: &AtomicBool) -> Vec<Sweep> {
     let mut targets = targets.iter().cycle();
-    let mut ask = |deed| {
+    let mut send = |action| {
         std::thread::sleep(PAUSE);
-        perform(targets.next().unwrap(), deed, epoch)
+        perform(targets.next().unwrap(), action, epoch)
     };
-    let deeds = (0..).flat_map(|turn| round(turn * CLIENTS + number));
+    let actions = (0..).flat_map(|turn| round(turn * CLIENTS + number));
     let mut done: Vec<_> =
-        deeds.take_while(|_| !stop.load(Ordering::Relaxed)).map(&mut ask).collect();
-    let begun = Instant::now();
+        actions.take_while(|_| !stop.load(Ordering::Relaxed)).map(&mut send).collect();
+    let start = Instant::now();
     loop {
-        let last = ask(Deed::LastList);
-        let is_clean = last.listed.as_ref().is_some_and(|all| all.iter().all(|it| it.1 != MORTAL));
-        if is_clean || begun.elapsed() > END_LIMIT {
+        let last = send(Deed::LastList);
+        let is_clean =
+            last.listed.as_ref().is_some_and(|all| all.iter().all(|it| it.1 != EXPIRING));
+        if is_clean || start.elapsed() > EXPIRY_LIMIT {
             done.push(last);
             return done;
         }
     }
 }
 
-fn perform(target: &Target, deed: Deed, epoch: Instant) -> Sweep {
+fn perform(target: &Target, action: Deed, epoch: Instant) -> Sweep {
     let groups = |more: &str| format!("/api/v1/groups?match[]={{job='swept'{more}}}");
-    let request = match deed {
-        Deed::Push((batch, place), ttl) => {
+    let request = match action {
+        Deed::Push((batch, position), ttl) => {
             let ttl = ttl.map(|nanos| format!("{}ms", nanos / 1_000_000));
             let ttl = Vec::from_iter(ttl.as_deref().map(|ttl| ("X-Pushgateway-TTL", ttl)));
             http::request(
                 "PUT",
-                &format!("/metrics/job/swept/batch/{batch}/place/{place}"),
+                &format!("/metrics/job/swept/batch/{batch}/place/{position}"),
                 &ttl,
                 b"",
             )
@@ -98,14 +100,15 @@ fn perform(target: &Target, deed: Deed, epoch: Instant) -> Sweep {
         Deed::List | Deed::LastList => http::request("GET", &groups(""), &[], b""),
     };
     let called = nanos(epoch.elapsed());
-    let answer = http::exchange(target.web, &request, PATIENCE).ok().filter(|it| it.status == 200);
+    let response =
+        http::exchange(target.web, &request, PATIENCE).ok().filter(|it| it.status == 200);
     let returned = nanos(epoch.elapsed());
-    let index = answer.as_ref().and_then(|it| it.header("X-Quorumgate-Index")?.parse().ok());
-    let listed = answer.and_then(|answer| {
-        let document: Value = serde_json::from_slice(&answer.body).ok()?;
+    let index = response.as_ref().and_then(|it| it.header("X-Quorumgate-Index")?.parse().ok());
+    let listed = response.and_then(|response| {
+        let document: Value = serde_json::from_slice(&response.body).ok()?;
         let number = |group: &Value, label| group["labels"][label].as_str()?.parse().ok();
         let member = |group| number(group, "batch").zip(number(group, "place"));
         document["data"]["groups"].as_array()?.iter().map(member).collect()
     });
-    Sweep { deed, called, returned, index, listed }
+    Sweep { deed: action, called, returned, index, listed }
 }

@@ -1,4 +1,4 @@
-//! The files of mutual TLS between replicas, from CAs that `ctl certs` makes.
+//! The files for mutual TLS between replicas, from CAs created by `ctl certs`.
 
 use std::fs;
 use std::path::PathBuf;
@@ -6,15 +6,15 @@ use std::path::PathBuf;
 use crate::support::{process, tools};
 
 pub(crate) struct Certificates {
-    folder: PathBuf,
+    dir: PathBuf,
     /// The number of the newest CA.
     pub(crate) newest: usize,
 }
 
 impl Certificates {
-    /// Files of a first CA for so many replicas.
-    pub(super) fn new(folder: PathBuf, replicas: usize) -> Result<Certificates, String> {
-        let mut all = Certificates { folder, newest: 0 };
+    /// Creates the first CA and each replica's files.
+    pub(super) fn new(dir: PathBuf, replicas: usize) -> Result<Certificates, String> {
+        let mut all = Certificates { dir, newest: 0 };
         let first = all.new_authority()?;
         for number in 0..replicas {
             all.trust(number, &[first])?;
@@ -25,10 +25,10 @@ impl Certificates {
 
     pub(crate) fn new_authority(&mut self) -> Result<usize, String> {
         self.newest += 1;
-        let folder = self.folder.join(self.newest.to_string());
+        let dir = self.dir.join(self.newest.to_string());
         tools::run(
             &process::program().to_string_lossy(),
-            &["ctl", "certs", &folder.to_string_lossy()],
+            &["ctl", "certs", &dir.to_string_lossy()],
         )?;
         Ok(self.newest)
     }
@@ -45,15 +45,15 @@ impl Certificates {
     }
 
     fn join(&self, name: &str, parts: impl IntoIterator<Item = String>) -> Result<(), String> {
-        let parts = parts.into_iter().map(|part| fs::read_to_string(self.folder.join(part)));
+        let parts = parts.into_iter().map(|part| fs::read_to_string(self.dir.join(part)));
         let text: Result<String, _> = parts.collect();
-        text.and_then(|text| fs::write(self.folder.join(name), text))
+        text.and_then(|text| fs::write(self.dir.join(name), text))
             .map_err(|err| format!("{name}: {err}"))
     }
 
     pub(super) fn flags(&self, number: usize) -> [String; 3] {
-        let folder = self.folder.display();
+        let dir = self.dir.display();
         [("ca", "ca"), ("cert", "own"), ("key", "own")]
-            .map(|(flag, file)| format!("--cluster.tls.{flag}-file={folder}/{number}.{file}"))
+            .map(|(flag, file)| format!("--cluster.tls.{flag}-file={dir}/{number}.{file}"))
     }
 }

@@ -1,5 +1,4 @@
-//! What an operator does to replicas and their disks, the account of it, and how the replicas stand
-//! in the end.
+//! Performs and records operator actions on replicas and disks, and collects the final states.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::os::unix::process::ExitStatusExt as _;
@@ -17,31 +16,31 @@ use crate::watch::nanos;
 
 /// How long a replica may take to stop.
 const STOP_LIMIT: Duration = Duration::from_secs(25);
-/// How often one that refuses to start is started again.
+/// The interval between restarts of a replica that exits at startup.
 const START_INTERVAL: Duration = Duration::from_secs(2);
-/// How long replicas that show different things may take to show the same.
-const LEVEL_LIMIT: Duration = Duration::from_secs(3);
-const ANSWER_LIMIT: Duration = Duration::from_secs(5);
+/// How long the replicas' scrapes may take to become equal.
+const CONVERGE_LIMIT: Duration = Duration::from_secs(3);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const SIGTERM: i32 = 15;
-/// After so long those that can reach each other know which cluster goes on.
+/// The time that connected replicas need to settle which cluster survives.
 const REST: Duration = Duration::from_secs(15);
-/// How long all that is stored may take to get from one replica to the others.
+/// How long replication to all founders may take.
 const APPLY_LIMIT: Duration = Duration::from_millis(500);
 
-/// Whoever has only just been started does not know yet that SIGTERM asks for an end in order, or may be
-/// about to refuse its disk.
-fn is_orderly(status: ExitStatus) -> bool {
+/// Whether an exit after SIGTERM is acceptable. A process that has just started has no signal handler
+/// yet, or may be about to reject its disk.
+fn is_clean_exit(status: ExitStatus) -> bool {
     status.success() || status.signal() == Some(SIGTERM) || status.code() == Some(REFUSED)
 }
 
 impl World {
-    /// Puts something on record by which pushes may be lost.
+    /// Records an operator event.
     pub(crate) fn did(&mut self, what: What, number: usize) {
         let (at, replica) = (nanos(self.now()), self.name(number).to_owned());
         self.deeds.push(Deed { at, what, replica });
     }
 
-    /// Puts on record if all founders hold everything that was acknowledged until now.
+    /// Records a `Level` event if all founders hold every push acknowledged so far.
     pub(crate) fn note_level(&mut self) {
         let at = nanos(self.now());
         let cluster = |number| self.status(number).map(|status| status.cluster);
@@ -52,7 +51,7 @@ impl World {
         }
     }
 
-    /// Asks replicas to stop, all at once, and keeps them down for `holder`.
+    /// Sends SIGTERM to these replicas at once, and keeps them down for `holder`.
     pub(crate) fn stop(&mut self, holder: Holder, numbers: &[usize]) {
         self.tend();
         for number in numbers {
@@ -65,9 +64,9 @@ impl World {
         {
             let name = self.name(number).to_owned();
             match self.replicas[number].stop(STOP_LIMIT) {
-                Some(status) if is_orderly(status) => {}
+                Some(status) if is_clean_exit(status) => {}
                 Some(status) => {
-                    self.complain(format!("{name} was to stop, and ended with {status}"));
+                    self.complain(format!("{name} exited with {status} after SIGTERM"));
                 }
                 None => {
                     self.complain(format!("{name} did not stop within {STOP_LIMIT:?}"));
@@ -77,7 +76,7 @@ impl World {
         }
     }
 
-    /// Copies disks as they are at one moment each, as a storage system does.
+    /// Takes a point-in-time copy of each disk, like a volume snapshot.
     pub(crate) fn copy_disks(&mut self, holder: Holder, numbers: &[usize]) -> Result<(), String> {
         numbers.iter().try_for_each(|number| {
             let copy = self.replicas[*number].disk.elsewhere();
@@ -95,7 +94,7 @@ impl World {
         copied
     }
 
-    /// Starts a copy of a disk as the replica that is not one of the founders.
+    /// Starts the spare replica on a copy of the disk of `from`.
     pub(crate) fn start_copy(&mut self, holder: Holder, from: usize) -> Result<(), String> {
         let spare = self.founders;
         self.kill(holder, &[spare]);
@@ -107,20 +106,20 @@ impl World {
         Ok(())
     }
 
-    /// Makes a stopped replica's disk a cluster of its own.
+    /// Recovers a stopped replica's disk as a new cluster.
     pub(crate) fn recover(&mut self, number: usize) -> Result<String, String> {
         let data = self.replicas[number].disk.data().display().to_string();
         let args = ["recover", "--force-new-cluster", "--storage.path", &data, "-o", "json"];
-        let said = tools::run(&process::program().display().to_string(), &args)?;
+        let output = tools::run(&process::program().display().to_string(), &args)?;
         self.new_disk(number);
-        Ok(said.split_whitespace().collect())
+        Ok(output.split_whitespace().collect())
     }
 
     fn backup(&self) -> PathBuf {
         self.folder.join("backup.snapshot")
     }
 
-    /// Saves a snapshot; whether there is one, be it an older one.
+    /// Tries to save a snapshot. Returns whether one exists, possibly from an earlier call.
     pub(crate) fn save(&self) -> bool {
         let (program, file) = (process::program(), self.backup().display().to_string());
         let running = self.running().into_iter();
@@ -132,7 +131,7 @@ impl World {
         self.backup().exists()
     }
 
-    /// Gives a stopped replica's empty folder the state of the snapshot.
+    /// Restores the saved snapshot into a stopped replica's empty data directory.
     pub(crate) fn restore(&self, number: usize) -> Result<(), String> {
         let (program, file) = (process::program(), self.backup().display().to_string());
         let data = self.replicas[number].disk.data().display().to_string();
@@ -143,18 +142,18 @@ impl World {
         tools::run(&program.display().to_string(), &args).map(drop)
     }
 
-    /// Those that are meant to run: the founders, and the copy that was started beside them.
-    fn meant(&self) -> Vec<usize> {
+    /// The replicas that should be running: the founders, and the clone if there is one.
+    fn expected(&self) -> Vec<usize> {
         let has_disk = |number: &usize| self.replicas[*number].disk.data().exists();
         (0..self.count()).filter(|number| *number < self.founders || has_disk(number)).collect()
     }
 
-    /// Starts everybody with the flags that all have, and gives them time to find their place.
+    /// Runs all founders with their normal flags, and gives them time to settle.
     pub(crate) fn rest(&mut self) {
         let founders: Vec<usize> = (0..self.founders).collect();
-        let odd = |number: &usize| self.replicas[*number].manner != Manner::default();
-        let odd: Vec<usize> = founders.iter().copied().filter(odd).collect();
-        self.stop(Holder::MAX, &odd);
+        let overridden = |number: &usize| self.replicas[*number].manner != Manner::default();
+        let overridden: Vec<usize> = founders.iter().copied().filter(overridden).collect();
+        self.stop(Holder::MAX, &overridden);
         for number in founders {
             self.replicas[number].manner = Manner::default();
             self.replicas[number].down.clear();
@@ -163,71 +162,73 @@ impl World {
         self.did(What::Settled, 0);
     }
 
-    /// Lets time pass, and starts whoever ends, as a supervisor does.
+    /// Waits for `time`, restarting replicas that exit, as a supervisor would.
     pub(crate) fn settle(&mut self, time: Duration) {
-        let begun = Instant::now();
-        while begun.elapsed() < time {
+        let start = Instant::now();
+        while start.elapsed() < time {
             self.tend();
-            self.meant().into_iter().for_each(|number| self.launch(number));
+            self.expected().into_iter().for_each(|number| self.launch(number));
             std::thread::sleep(START_INTERVAL);
         }
         self.tend();
     }
 
-    /// Has every replica take a push if it does, and tells what each shows and says then.
+    /// Sends a test push to every replica, then collects each replica's final state.
     pub(crate) fn stands(&self) -> Vec<Stand> {
-        let meant = self.meant();
-        let taken: Vec<String> = meant
+        let expected = self.expected();
+        let accepted: Vec<String> = expected
             .iter()
-            .filter(|number| self.takes(**number))
+            .filter(|number| self.accepts_push(**number))
             .map(|n| self.name(*n).to_owned())
             .collect();
         let mut stands = Vec::new();
-        eventually(LEVEL_LIMIT, || {
-            stands = meant.iter().map(|number| self.stand(*number, &taken)).collect();
-            let ready = || stands.iter().filter(|stand: &&Stand| stand.ready);
+        eventually(CONVERGE_LIMIT, || {
+            stands = expected.iter().map(|number| self.final_state(*number, &accepted)).collect();
+            let ready = || stands.iter().filter(|final_state: &&Stand| final_state.ready);
             let agree = |a: &Stand, b: &Stand| a.cluster != b.cluster || a.bytes == b.bytes;
             ready().all(|a| ready().all(|b| agree(a, b))).then_some(())
         });
         stands
     }
 
-    fn takes(&self, number: usize) -> bool {
+    fn accepts_push(&self, number: usize) -> bool {
         let target = format!("/metrics/job/harness/taken/{}", self.name(number));
-        let answer = http::ask(self.place.web(number), "PUT", &target, b"taken 1\n", ANSWER_LIMIT);
-        answer.is_ok_and(|answer| answer.status == 200)
+        let response =
+            http::ask(self.place.web(number), "PUT", &target, b"taken 1\n", REQUEST_TIMEOUT);
+        response.is_ok_and(|response| response.status == 200)
     }
 
-    fn stand(&self, number: usize, taken: &[String]) -> Stand {
+    fn final_state(&self, number: usize, accepted: &[String]) -> Stand {
         let (web, replica) = (self.place.web(number), self.name(number).to_owned());
         let runs = self.replicas[number].runs();
-        let says = match status::ready(web) {
+        let reason = match status::ready(web) {
             Ok(()) => String::new(),
             Err(why) if runs => why,
             Err(_) => self.last_error(number),
         };
-        let scrape = http::ask(web, "GET", "/metrics", b"", ANSWER_LIMIT);
-        let shown = scrape.ok().filter(|answer| answer.status == 200).map(|answer| answer.text());
-        let shown = shown.unwrap_or_default();
-        let lacks = |name: &&String| !shown.contains(&format!("taken=\"{name}\""));
+        let scrape = http::ask(web, "GET", "/metrics", b"", REQUEST_TIMEOUT);
+        let body =
+            scrape.ok().filter(|response| response.status == 200).map(|response| response.text());
+        let body = body.unwrap_or_default();
+        let lacks = |name: &&String| !body.contains(&format!("taken=\"{name}\""));
         let mut hasher = DefaultHasher::new();
-        shown.hash(&mut hasher);
+        body.hash(&mut hasher);
         Stand {
-            ready: says.is_empty(),
-            says,
+            ready: reason.is_empty(),
+            says: reason,
             cluster: self.status(number).map(|status| status.cluster).unwrap_or_default(),
             disk: self.lives[number].read().0,
-            takes: taken.contains(&replica),
-            lacks: taken.iter().filter(lacks).cloned().collect(),
+            takes: accepted.contains(&replica),
+            lacks: accepted.iter().filter(lacks).cloned().collect(),
             bytes: hasher.finish(),
             replica,
         }
     }
 
-    /// Why a replica does not run, by what it said last.
+    /// The last error that the replica logged.
     fn last_error(&self, number: usize) -> String {
-        let said = self.replicas[number].said();
-        let mut errors = said.lines().rev().filter(|line| line.contains("level=error"));
+        let output = self.replicas[number].said();
+        let mut errors = output.lines().rev().filter(|line| line.contains("level=error"));
         errors.next().unwrap_or_default().to_owned()
     }
 }

@@ -1,4 +1,4 @@
-//! Processes that end by themselves, and the faults that explain it.
+//! Tracks processes that exit by themselves, and the faults that excuse it.
 
 use std::process::ExitStatus;
 use std::time::Duration;
@@ -7,61 +7,61 @@ use super::World;
 use crate::nemesis::damage::REFUSED;
 use crate::replica::Holder;
 
-/// What a fault has caused may show so long after it: a process that has to end finishes what it can.
-const AFTERMATH: Duration = Duration::from_secs(6);
+/// How long after a fault an exit is still excused, since a failing process first drains its work.
+const GRACE_PERIOD: Duration = Duration::from_secs(6);
 
-/// A process that ended by itself.
+/// A process that exited by itself.
 #[derive(Debug, Clone)]
 pub(crate) struct Exit {
     pub(crate) replica: usize,
     /// When it was noticed.
     pub(crate) at: Duration,
     pub(crate) status: ExitStatus,
-    /// A fault in force explains it.
+    /// Whether a fault explains the exit.
     pub(crate) excused: bool,
 }
 
 impl World {
-    /// While `holder`'s fault lasts, these may end by themselves.
+    /// Allows these replicas to exit while `holder`'s fault lasts.
     pub(crate) fn excuse(&mut self, holder: Holder, numbers: &[usize]) {
-        // Who has ended before did so for another reason.
+        // Collect earlier exits first, which this fault does not excuse.
         self.tend();
         self.excuses.insert(holder, (numbers.to_vec(), None));
     }
 
-    /// `holder`'s fault is over, and what it has caused may show for a while.
+    /// Ends `holder`'s excuse after the grace period.
     pub(crate) fn no_excuse(&mut self, holder: Holder) {
-        let until = self.now() + AFTERMATH;
+        let until = self.now() + GRACE_PERIOD;
         if let Some((_, end)) = self.excuses.get_mut(&holder) {
             *end = Some(end.unwrap_or(until));
         }
         self.tend();
     }
 
-    /// `holder`'s fault is over, and it has caused nothing that could still show.
+    /// Ends `holder`'s excuse immediately.
     pub(crate) fn no_aftermath(&mut self, holder: Holder) {
         self.excuses.remove(&holder);
     }
 
-    /// A new process has nothing to finish of the faults that are over.
+    /// Removes a restarted replica from the excuses of healed faults.
     pub(super) fn begin_anew(&mut self, number: usize) {
         for (on, _) in self.excuses.values_mut().filter(|(_, end)| end.is_some()) {
             on.retain(|other| *other != number);
         }
     }
 
-    /// Notices processes that have ended by themselves, and keeps disks full that are to stay so.
+    /// Collects exited processes, and refills disks that must stay full.
     pub(crate) fn tend(&mut self) {
         let at = self.now();
-        // They may have ended at any time since they were last looked at.
+        // A process may have exited at any time since the last poll.
         let since = std::mem::replace(&mut self.tended, at);
         for number in 0..self.count() {
             self.replicas[number].disk.stay_full();
             let Some(status) = self.replicas[number].ended() else { continue };
             let (excused, over) = self.excused(number, since);
-            // Whoever is given a disk or flags that do not fit may refuse.
+            // After an operator action, a replica may reject its disk or flags.
             let excused = excused || self.operated && status.code() == Some(REFUSED);
-            self.replicas[number].note(&format!("ended by itself: {status}"));
+            self.replicas[number].note(&format!("exited: {status}"));
             self.exits.push(Exit { replica: number, at, status, excused });
             if excused && over && !self.operated {
                 self.launch(number);
@@ -69,8 +69,7 @@ impl World {
         }
     }
 
-    /// Whether a fault explains that this replica has ended by itself since then, and whether that
-    /// fault is over.
+    /// Whether a fault excuses an exit of this replica after `since`, and whether that fault is healed.
     pub(super) fn excused(&self, number: usize, since: Duration) -> (bool, bool) {
         let ends = self.excuses.values().filter(|(on, _)| on.contains(&number)).map(|(_, end)| end);
         let ends: Vec<_> = ends.filter(|end| end.is_none_or(|end| since < end)).collect();

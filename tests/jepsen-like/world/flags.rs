@@ -1,4 +1,4 @@
-//! The flags that say who belongs together.
+//! Builds a replica's cluster flags.
 
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
@@ -6,32 +6,32 @@ use std::sync::atomic::Ordering;
 use super::World;
 use crate::support::replica::member_flags;
 
-/// So much further on is the port of a replica that has moved.
+/// The port offset of a replica with a changed peer address.
 const MOVED_BY: u16 = 2;
-/// How the flags begin that a replica does not have which is told nothing of a cluster.
-const OF_CLUSTER: &str = "--cluster.";
+/// The prefix of the flags that a standalone replica omits.
+const CLUSTER_PREFIX: &str = "--cluster.";
 
 impl World {
-    /// All flags that do not depend on the replica's addresses for clients and on its disk.
+    /// All flags except those for the client address and the data directory.
     pub(super) fn cluster_flags(&self, number: usize) -> Vec<String> {
         let (replica, life) = (&self.replicas[number], &self.lives[number]);
-        let manner = &replica.manner;
-        if manner.alone {
+        let overrides = &replica.manner;
+        if overrides.alone {
             life.knows.store(0, Ordering::Relaxed);
-            let flags = self.flags.iter().filter(|flag| !flag.starts_with(OF_CLUSTER));
+            let flags = self.flags.iter().filter(|flag| !flag.starts_with(CLUSTER_PREFIX));
             return flags.cloned().collect();
         }
-        let everybody: Vec<usize> = (0..self.founders).collect();
-        let others = manner.knows.as_ref().unwrap_or(&everybody);
+        let founders: Vec<usize> = (0..self.founders).collect();
+        let others = overrides.knows.as_ref().unwrap_or(&founders);
         let bits = others.iter().fold(0, |bits, other| bits | 1 << other);
-        life.knows.store(if manner.moved { 0 } else { bits }, Ordering::Relaxed);
+        life.knows.store(if overrides.moved { 0 } else { bits }, Ordering::Relaxed);
         let (listen, peer) = (self.place.peer_listen(number), self.place.peer(number));
-        // Whoever has moved is not behind the proxies of its old address.
+        // A moved replica bypasses the proxies of its old address.
         let (listen, peer) =
-            if manner.moved { (moved(listen), moved(listen)) } else { (listen, peer) };
+            if overrides.moved { (moved(listen), moved(listen)) } else { (listen, peer) };
         let join: Vec<_> = others.iter().map(|other| self.place.peer(*other)).collect();
-        let name = manner.name.as_ref().unwrap_or(&replica.name);
-        let expect = manner.expects.unwrap_or(self.founders);
+        let name = overrides.name.as_ref().unwrap_or(&replica.name);
+        let expect = overrides.expects.unwrap_or(self.founders);
         let mut flags = member_flags(name, listen, peer, &join, expect);
         flags.extend(self.flags.iter().cloned());
         flags.extend(self.certificates.iter().flat_map(|files| files.flags(number)));

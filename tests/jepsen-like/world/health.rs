@@ -1,4 +1,4 @@
-//! The end of all faults, and what it takes to call the cluster well.
+//! Heals all faults, and decides whether the cluster is healthy.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -9,26 +9,25 @@ use crate::replica::Holder;
 use crate::replica::status::{self, Status};
 use crate::support::{eventually, http, process};
 
-/// Where the harness itself pushes, beside all that clients push and checkers look at.
+/// The group for the harness's own pushes, which the checkers ignore.
 const PROBE: &str = "/metrics/job/harness";
-/// Longer than a replica may take to say that it cannot serve, also where all is large.
+/// Longer than a replica may take to return a 503, even with large bodies.
 const SERVE_LIMIT: Duration = Duration::from_secs(5);
 
-/// How long a fault that costs a disk waits for the disks before: as long as these may take.
+/// How long a fault that destroys a disk waits for the cluster to recover from earlier faults.
 const SPARE_WAIT: Duration = Duration::from_secs(10);
-/// How long replicas that are well may take to apply what one of them has: some heartbeats, and more
-/// where all is large.
+/// How long healthy replicas may take to catch up: a few heartbeats, or more with large bodies.
 const APPLY_WAIT: Duration = Duration::from_secs(2);
 
-/// Replicas that took a push and answered a scrape of the harness.
+/// The replicas that served the harness's push and scrape after healing.
 pub(crate) struct Service {
-    /// Until the last of them did, since there are only founders.
+    /// The time until the last of them did, counted from the removal of the last spare if that is later.
     pub(crate) after: Duration,
     pub(crate) by: Vec<String>,
 }
 
 impl World {
-    /// Ends every fault that is still in force, and starts whoever does not run.
+    /// Heals every active fault, and starts the founders that are down.
     pub(crate) fn heal(&mut self) {
         self.tend();
         self.cuts.clear();
@@ -58,48 +57,48 @@ impl World {
             process::signal("CONT", pid.as_slice());
         }
         (0..self.founders).for_each(|number| self.launch(number));
-        // Whoever was there beside the founders is done with.
+        // Mark the spare replicas for removal.
         self.replicas[self.founders..].iter_mut().for_each(|spare| spare.leaves = true);
     }
 
-    /// Asks the leader, or another one if it is meant, to remove a member; the answer, if anybody leads.
+    /// Requests a member's removal, via another replica if it is the leader. `None` without a leader.
     pub(crate) fn ask_to_remove(&self, number: usize) -> Option<String> {
-        self.ask_to("remove", number)
+        self.request_member_change("remove", number)
     }
 
-    /// The same, to have a member vote although there are as many voters as the cluster wants.
+    /// Requests a member's promotion, even beyond the target voter count. `None` without a leader.
     pub(crate) fn ask_to_promote(&self, number: usize) -> Option<String> {
-        self.ask_to("promote", number)
+        self.request_member_change("promote", number)
     }
 
-    fn ask_to(&self, verb: &str, number: usize) -> Option<String> {
+    fn request_member_change(&self, verb: &str, number: usize) -> Option<String> {
         let leader = self.leader()?;
         let at = if leader == number { (leader + 1) % self.founders } else { leader };
         let target = format!("/api/v1/admin/member/{verb}?member={}", self.name(number));
         Some(match http::ask(self.place.web(at), "PUT", &target, b"", SERVE_LIMIT) {
-            Ok(answer) => format!("{} {}", answer.status, answer.text().trim()),
+            Ok(response) => format!("{} {}", response.status, response.text().trim()),
             Err(err) => err,
         })
     }
 
-    /// What all others who run say, as far as they answer.
+    /// The status of every other running replica that responds.
     fn views_of_others(&self, number: usize) -> Vec<Status> {
         let others = self.running().into_iter().filter(|other| *other != number);
         others.filter_map(|other| self.status(other).ok()).collect()
     }
 
-    /// Whether all others who know a leader say that this replica votes, or that it is no member.
+    /// Whether all other replicas with a leader list this one as a voter (`votes`) or as no member.
     pub(crate) fn agrees(&self, number: usize, votes: bool) -> bool {
         let name = self.name(number);
         let mut views = self.views_of_others(number);
         views.retain(|view| !view.leader.is_empty());
-        let is_so = |view: &Status| if votes { view.votes(name) } else { !view.has_member(name) };
-        !views.is_empty() && views.iter().all(is_so)
+        let agrees = |view: &Status| if votes { view.votes(name) } else { !view.has_member(name) };
+        !views.is_empty() && views.iter().all(agrees)
     }
 
-    /// Has those beside the founders removed that are to leave: the fault that had them join may have
-    /// ended amid others, when nobody could be removed. They run until then: a majority may need them.
-    fn dismiss_spares(&mut self) {
+    /// Removes the spares marked for removal, which overlapping faults may have prevented earlier. They
+    /// keep running until then, because a majority may need them.
+    fn remove_spares(&mut self) {
         for spare in self.founders..self.count() {
             if !self.replicas[spare].leaves {
                 continue;
@@ -107,19 +106,19 @@ impl World {
             let views = self.views_of_others(spare);
             if views.iter().any(|view| view.has_member(self.name(spare))) {
                 self.launch(spare);
-                let said = self.ask_to_remove(spare);
-                if said.is_some_and(|said| said.starts_with("200 ")) {
+                let response = self.ask_to_remove(spare);
+                if response.is_some_and(|response| response.starts_with("200 ")) {
                     self.replicas[spare].kill();
                     self.dismissed = Instant::now();
                 }
             } else if views.iter().any(|view| !view.leader.is_empty()) {
-                // It may still be on its way in.
+                // The spare may still be joining.
                 self.replicas[spare].kill();
             }
         }
     }
 
-    /// Why the cluster is not yet what it was made as; `Ok`: every founder is a voter and ready.
+    /// Checks that all founders are ready voters with the same leader.
     pub(crate) fn well(&self) -> Result<(), String> {
         let mut leaders = BTreeSet::new();
         let names: Vec<String> = (0..self.founders).map(|n| self.name(n).to_owned()).collect();
@@ -133,49 +132,49 @@ impl World {
         if leaders.len() > 1 {
             return Err(format!("the leaders are {leaders:?}"));
         }
-        // A replica stays ready for a while without one.
+        // A replica stays ready for a while without a leader.
         match leaders.first() {
-            Some((term, leader)) if leader.is_empty() => Err(format!("nobody leads term {term}")),
-            // Whoever has begun anew has the leader make it a learner before it can be ready, and may
-            // itself still go by a membership with its former self.
+            Some((term, leader)) if leader.is_empty() => Err(format!("no leader in term {term}")),
+            // Ask the leader too: a rejoining replica becomes a learner before it is ready, and may itself
+            // still report the membership with its former identity.
             Some((_, leader)) => match names.iter().position(|name| name == leader) {
                 Some(number) => self.with_voters(number, &names).map(drop),
-                None => Err(format!("{leader} leads")),
+                None => Err(format!("the leader {leader} is not a founder")),
             },
             None => Ok(()),
         }
     }
 
-    /// What a replica says, provided that these are the voters for it, and not learners as well.
+    /// A replica's status, provided that it lists exactly `names` as voters and none as a learner.
     fn with_voters(&self, number: usize, names: &[String]) -> Result<Status, String> {
         let mut status = self.status(number)?;
         status.voters.sort();
         if status.voters != names {
-            return Err(format!("for {} the voters are {:?}", self.name(number), status.voters));
+            return Err(format!("{} lists the voters {:?}", self.name(number), status.voters));
         }
-        // The voter of that name is then a disk that is gone.
+        // The voter with that name is then the former identity from a lost disk.
         if let Some(learner) = status.learners.iter().find(|learner| names.contains(learner)) {
-            return Err(format!("for {} {learner} is a learner still", self.name(number)));
+            return Err(format!("{} still lists {learner} as a learner", self.name(number)));
         }
         Ok(status)
     }
 
-    /// Whether this founder takes a push and answers a scrape.
+    /// Checks that this founder serves a push and a scrape.
     fn serves(&self, number: usize) -> Result<(), String> {
         for (method, target) in [("PUT", PROBE), ("GET", "/metrics")] {
-            let answer = http::ask(self.place.web(number), method, target, b"", SERVE_LIMIT)?;
-            if answer.status != 200 {
-                let (name, text) = (self.name(number), answer.text());
-                return Err(format!("{method} {target} at {name}: {} {text}", answer.status));
+            let response = http::ask(self.place.web(number), method, target, b"", SERVE_LIMIT)?;
+            if response.status != 200 {
+                let (name, text) = (self.name(number), response.text());
+                return Err(format!("{method} {target} at {name}: {} {text}", response.status));
             }
         }
         Ok(())
     }
 
-    /// Waits until the cluster is well and every founder serves; how long that took, and who serves.
+    /// Waits until the cluster is healthy and every founder serves requests.
     pub(crate) fn await_service(&mut self, limit: Duration) -> Result<Service, String> {
         let start = Instant::now();
-        self.dismiss_spares();
+        self.remove_spares();
         loop {
             self.await_well(limit.saturating_sub(start.elapsed()))?;
             let served: Result<(), String> =
@@ -194,17 +193,17 @@ impl World {
         }
     }
 
-    /// Whether one more disk may be lost or begin anew: only while all others hold everything. A
-    /// majority of disks that are lost at once loses what was acknowledged, and rightly so.
+    /// Waits until one more disk may be lost, which requires all founders to hold all data. Losing a
+    /// majority of disks at once legitimately loses acknowledged pushes.
     pub(crate) fn disk_to_spare(&mut self) -> Result<(), Trouble> {
-        // While another fault is in force, waiting would only make that last longer.
+        // Waiting during another fault would only prolong it.
         let wait = if self.is_calm() { SPARE_WAIT } else { Duration::ZERO };
         self.await_well(wait).map_err(|_| Trouble::Nobody)?;
-        // Whoever was cut off a moment ago still takes itself for well.
+        // A replica that was cut off a moment ago still reports itself healthy.
         self.await_applied(APPLY_WAIT).ok_or(Trouble::Nobody)
     }
 
-    /// Waits until every founder has applied what any of them has now.
+    /// Waits until every founder has reached the highest index that any has applied now.
     pub(super) fn await_applied(&self, limit: Duration) -> Option<()> {
         let applied = || {
             let views = (0..self.founders).map(|number| self.status(number).ok());
@@ -214,7 +213,7 @@ impl World {
         eventually(limit, || applied()?.into_iter().all(|one| one >= goal).then_some(()))
     }
 
-    /// Whether nobody is held back on purpose.
+    /// Whether no fault is active.
     fn is_calm(&self) -> bool {
         self.cuts.is_empty()
             && self.shapes.is_empty()
@@ -223,26 +222,26 @@ impl World {
             && self.running().into_iter().all(|number| number < self.founders)
     }
 
-    /// Waits until the cluster is well; how long that took.
+    /// Waits until the cluster is healthy, and returns how long that took.
     pub(crate) fn await_well(&mut self, limit: Duration) -> Result<Duration, String> {
         let start = Instant::now();
         loop {
             self.tend();
-            let well = self.well();
-            match well {
+            let health = self.well();
+            match health {
                 Ok(()) => return Ok(start.elapsed()),
                 Err(why) if start.elapsed() > limit => {
-                    return Err(format!("not well after {limit:?}: {}", why.trim()));
+                    return Err(format!("not healthy after {limit:?}: {}", why.trim()));
                 }
                 Err(_) => {
-                    self.dismiss_spares();
+                    self.remove_spares();
                     std::thread::sleep(Duration::from_millis(50));
                 }
             }
         }
     }
 
-    /// What the founders have applied, once all have applied the same: index and digest of each.
+    /// Waits until all founders have the same applied index, and returns each one's index and digest.
     pub(crate) fn await_level(&self, limit: Duration) -> Result<Vec<(u64, String)>, String> {
         let mut last = Vec::new();
         let level = eventually(limit, || {

@@ -1,4 +1,4 @@
-//! The network of a run: what is cut, spoilt and reset at the moment, and in whose name.
+//! Tracks the active cuts, traffic shaping and resets by the step that holds them.
 
 use std::collections::BTreeSet;
 
@@ -8,13 +8,13 @@ use crate::place::shape::Shape;
 use crate::replica::Holder;
 
 impl World {
-    /// Cuts this for `holder`.
+    /// Applies these cuts on behalf of `holder`.
     pub(crate) fn cut(&mut self, holder: Holder, cuts: Vec<Cut>) -> Result<(), String> {
         self.cuts.insert(holder, cuts);
         self.apply_cuts()
     }
 
-    /// What `holder` cut has held back; then it is mended.
+    /// Removes `holder`'s cuts.
     pub(crate) fn mend(&mut self, holder: Holder) {
         if self.cuts.remove(&holder).is_some() {
             self.apply_cuts().unwrap();
@@ -30,7 +30,7 @@ impl World {
         self.place.cut(&all.into_iter().collect::<Vec<_>>())
     }
 
-    /// Spoils what a replica sends, in place of what spoilt it before.
+    /// Shapes a replica's outgoing traffic, replacing any earlier shaping.
     pub(crate) fn shape(
         &mut self,
         holder: Holder,
@@ -50,7 +50,7 @@ impl World {
         }
     }
 
-    /// Has a replica answer the others with resets, or ends that for `holder`.
+    /// Turns TCP resets at a replica on or off on behalf of `holder`.
     pub(crate) fn reset(&mut self, holder: Holder, number: usize, on: bool) -> Result<(), String> {
         let any = |resets: &BTreeSet<(usize, Holder)>| resets.iter().any(|(at, _)| *at == number);
         let before = any(&self.resets);

@@ -1,7 +1,7 @@
-//! Everything that a run sets up: the place, the replicas, and what holds them back at the moment.
+//! The system under test: the network, the replicas, and the active faults.
 //!
-//! Faults overlap, so nothing here is simply on or off: who wants a replica down, paused or cut off
-//! is remembered by the number of its step, and the replica is well again when nobody does.
+//! Faults overlap, so each is recorded under its step's number. A replica stays down, paused or cut
+//! off until no step holds it.
 
 mod certificates;
 mod estate;
@@ -31,13 +31,13 @@ use crate::support::{eventually, process};
 use certificates::Certificates;
 use exits::Exit;
 
-/// Where Debian puts the library that shifts the clock of one process.
+/// The path of Debian's libfaketime below the library directory.
 const CLOCK_LIBRARY: &str = "faketime/libfaketimeMT.so.1";
 
-/// In whose name replicas are down before the first step.
+/// The step id that holds replicas down during a bootstrap crash.
 const FIRST_CRASH: Holder = usize::MAX;
 
-/// What a schedule needs beyond replicas that run.
+/// What a schedule needs from the environment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "each is needed by faults of its own")]
 pub(crate) struct Setup {
@@ -47,25 +47,24 @@ pub(crate) struct Setup {
     pub(crate) clock: bool,
     pub(crate) shim: bool,
     pub(crate) mutual_tls: bool,
-    /// Another binary that the replicas begin with.
+    /// Another binary that bootstraps the cluster.
     pub(crate) founded_by: Option<PathBuf>,
-    /// A place in the code at which all replicas crash when they are started for the first time;
-    /// then the power fails.
+    /// A failpoint at which all replicas crash on their first start, followed by a power cut.
     pub(crate) first_crash: Option<String>,
     /// Flags for all replicas.
     pub(crate) flags: Vec<String>,
-    /// A deliberate mistake of all replicas.
+    /// The bug to inject into all replicas.
     pub(crate) bug: Option<String>,
-    /// Whether an operator changes disks and flags, so that replicas may refuse to start.
+    /// Whether the `operator` nemesis runs, so that replicas may exit at startup.
     pub(crate) operated: bool,
 }
 
-/// How many disks a replica has had, and how many processes.
+/// Counts a replica's disks and process starts.
 #[derive(Default)]
 pub(crate) struct Life {
     disks: AtomicU32,
     starts: AtomicU32,
-    /// Which replicas its process was told of, a bit for each; none where it is not where they look for it.
+    /// Bit mask of the replicas in its `--cluster.join`; 0 if it is standalone or has moved.
     knows: AtomicU32,
 }
 
@@ -80,12 +79,12 @@ impl Life {
 }
 
 pub(crate) struct World {
-    // Before the place and the disks: they are dropped in this order.
+    // Declared first, so that the replicas are dropped before the network and the disks.
     pub(crate) replicas: Vec<Replica>,
     pub(crate) place: Place,
     pub(crate) founders: usize,
     pub(crate) epoch: Instant,
-    /// Why the place is not namespaces.
+    /// The missing prerequisite for network namespaces.
     no_namespaces: Option<String>,
     no_disks: Option<String>,
     has_shim: bool,
@@ -97,26 +96,26 @@ pub(crate) struct World {
     cuts: BTreeMap<Holder, Vec<Cut>>,
     shapes: BTreeMap<(Holder, usize), Shape>,
     resets: BTreeSet<(usize, Holder)>,
-    /// Replicas that may end by themselves, and until when; `None`: while the fault lasts.
+    /// The replicas that may exit by themselves, and until when; `None` while the fault lasts.
     excuses: BTreeMap<Holder, (Vec<usize>, Option<Duration>)>,
     pub(crate) exits: Vec<Exit>,
-    /// When processes were last looked at.
+    /// When the processes were last polled.
     tended: Duration,
-    /// What replicas did that they must not do.
+    /// The replicas' misbehavior that nemeses found.
     pub(crate) complaints: Vec<String>,
-    /// When a replica beside the founders was removed last; if none was, when the run began.
+    /// When a spare replica was last removed, or else when the run began.
     dismissed: Instant,
-    /// How many replicas crashed when they were started for the first time.
+    /// How many replicas crashed at the bootstrap failpoint.
     pub(crate) first_crash: usize,
-    /// Of each replica.
+    /// Indexed by replica.
     pub(crate) lives: Arc<Vec<Life>>,
     pub(crate) operated: bool,
-    /// What an operator did by which pushes may be lost.
+    /// The operator events that decide which pushes may be lost.
     pub(crate) deeds: Vec<Deed>,
 }
 
 impl World {
-    /// Replicas that are about to form a cluster.
+    /// Sets up the network and the disks, and starts the founders.
     pub(crate) fn new(setup: &Setup, logs: &Path) -> Result<World, String> {
         let pid = std::process::id();
         let folder = sweep::work_folder(pid);
@@ -210,17 +209,17 @@ impl World {
         self.folder.join(format!("g{}.clock", number + 1))
     }
 
-    /// Since the run began.
+    /// The time since the run began.
     pub(crate) fn now(&self) -> Duration {
         self.epoch.elapsed()
     }
 
-    /// All replicas, those included that have not been started.
+    /// The number of replicas, including spares.
     pub(crate) fn count(&self) -> usize {
         self.replicas.len()
     }
 
-    /// The replicas whose process is there.
+    /// The replicas with a running process.
     pub(crate) fn running(&self) -> Vec<usize> {
         (0..self.count()).filter(|number| self.replicas[*number].runs()).collect()
     }
@@ -237,20 +236,20 @@ impl World {
         Status::of(self.place.web(number))
     }
 
-    /// Who leads, as those say who know of the highest term.
+    /// The leader according to the replica with the highest term.
     pub(crate) fn leader(&self) -> Option<usize> {
-        let answering = self.running().into_iter().filter(|n| self.replicas[*n].paused.is_empty());
-        let views = answering.filter_map(|number| self.status(number).ok());
+        let responsive = self.running().into_iter().filter(|n| self.replicas[*n].paused.is_empty());
+        let views = responsive.filter_map(|number| self.status(number).ok());
         let newest = views.filter(|view| !view.leader.is_empty()).max_by_key(|view| view.term)?;
         self.replicas.iter().position(|replica| replica.name == newest.leader)
     }
 
-    /// Who leads, as soon as somebody does.
+    /// Waits until there is a leader.
     pub(crate) fn await_leader(&self, limit: Duration) -> Option<usize> {
         eventually(limit, || self.leader())
     }
 
-    /// Starts a replica's process unless somebody wants it down.
+    /// Starts a replica's process, unless it is running or a step keeps it down.
     pub(crate) fn launch(&mut self, number: usize) {
         if self.replicas[number].runs() || !self.replicas[number].down.is_empty() {
             return;
@@ -269,12 +268,12 @@ impl World {
         self.place.runs(number, self.replicas[number].pid().unwrap());
     }
 
-    /// Kills replicas, all at the same moment, and keeps them down for `holder`.
+    /// Kills these replicas at once and keeps them down for `holder`. Returns how many were killed.
     pub(crate) fn kill(&mut self, holder: Holder, numbers: &[usize]) -> usize {
         for number in numbers {
             self.replicas[*number].down.insert(holder);
         }
-        // What has ended by itself before this was not killed.
+        // Collect earlier exits first, so that they do not count as kills.
         self.tend();
         let pids: Vec<u32> = numbers.iter().filter_map(|n| self.replicas[*n].pid()).collect();
         for number in numbers {
@@ -288,7 +287,7 @@ impl World {
         killed
     }
 
-    /// `holder` does not mind any more that these run.
+    /// Releases `holder`'s hold on these replicas, and starts them unless another step holds them.
     pub(crate) fn revive(&mut self, holder: Holder, numbers: &[usize]) {
         for number in numbers {
             self.replicas[*number].down.remove(&holder);
@@ -316,32 +315,32 @@ impl World {
         process::signal("CONT", &pids);
     }
 
-    /// Whether a replica runs and nothing keeps it from doing what it is asked to.
+    /// Whether a replica is running, responsive and unaffected by process or disk faults.
     pub(crate) fn is_free(&self, number: usize) -> bool {
         let replica = &self.replicas[number];
-        let well = replica.runs() && replica.paused.is_empty() && !replica.disk.is_frozen();
-        // SIGTERM ends a process that has only just been started at once, and not in order.
-        well && !self.excused(number, self.now()).0 && self.status(number).is_ok()
+        let is_active = replica.runs() && replica.paused.is_empty() && !replica.disk.is_frozen();
+        // A process that has just started has no SIGTERM handler yet, so require a status response.
+        is_active && !self.excused(number, self.now()).0 && self.status(number).is_ok()
     }
 
-    /// Gives a replica that does not run an empty disk.
+    /// Empties a stopped replica's disk.
     pub(crate) fn wipe(&mut self, number: usize) -> Result<(), String> {
         self.replicas[number].disk.wipe()?;
         self.new_disk(number);
         Ok(())
     }
 
-    /// From here on the replica has another disk than before.
+    /// Records that the replica's disk was replaced.
     pub(crate) fn new_disk(&self, number: usize) {
         self.lives[number].disks.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// A replica did what it must not do.
+    /// Records misbehavior of a replica, which fails the run.
     pub(crate) fn complain(&mut self, what: String) {
         self.complaints.push(what);
     }
 
-    /// Whether disks are file systems of their own; if not, what is missing for that.
+    /// Checks that each disk is its own file system; the error names the missing prerequisite.
     pub(crate) fn needs_disks(&self) -> Result<(), String> {
         self.no_disks.as_ref().map_or(Ok(()), |missing| Err(missing.clone()))
     }
@@ -350,7 +349,7 @@ impl World {
         self.no_namespaces.as_deref()
     }
 
-    /// Whether fsync can be made to fail; if not, what is missing for that.
+    /// Checks that I/O errors can be injected; the error names the missing prerequisite.
     pub(crate) fn needs_shim(&self) -> Result<(), String> {
         if self.has_shim { Ok(()) } else { Err("a C compiler".to_owned()) }
     }
@@ -363,7 +362,7 @@ impl World {
         self.clock_library.as_ref().ok_or("libfaketime")?;
         let text =
             format!("{}{:.3}\n", if milliseconds < 0 { "" } else { "+" }, seconds(milliseconds));
-        // In one step: a process that reads half a file would see another time.
+        // Replace the file atomically, so that the process never reads a partial offset.
         let file = self.clock_file(number);
         let new = file.with_extension("new");
         std::fs::write(&new, text)
@@ -379,7 +378,7 @@ fn seconds(milliseconds: i64) -> f64 {
 
 fn find_clock_library() -> Option<PathBuf> {
     let lib = Path::new("/usr/lib");
-    let folders = std::fs::read_dir(lib).ok()?.flatten().map(|entry| entry.path());
-    let mut candidates = folders.chain([lib.to_owned()]).map(|folder| folder.join(CLOCK_LIBRARY));
+    let dirs = std::fs::read_dir(lib).ok()?.flatten().map(|entry| entry.path());
+    let mut candidates = dirs.chain([lib.to_owned()]).map(|folder| folder.join(CLOCK_LIBRARY));
     candidates.find(|library| library.exists())
 }
