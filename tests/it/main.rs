@@ -1,10 +1,9 @@
 //! The integration tests: one binary, real processes, real sockets.
 //!
-//! `compat` holds quorumgate against the original Pushgateway, `clients` lets real clients use it,
-//! `flags`, `lifecycle`, `limits`, `answers` and `own_metrics` test the process itself, `takeover`
-//! its start in the place of a Pushgateway, `surroundings` what is around it, `cluster` several of them
-//! together.
-//! `harness` is what they share, and `support` what other suites need as well.
+//! `compat` compares quorumgate with the Pushgateway, and `migration` starts it on a Pushgateway's
+//! data. `clients` uses real client libraries. `cluster` runs several replicas, `durability` injects
+//! crashes and disk faults, and `diagnostics` checks the messages for operators. `harness` has the
+//! helpers of this binary, `support` those shared with other suites.
 
 #![expect(
     clippy::unwrap_used,
@@ -30,6 +29,7 @@ mod ctl;
 mod drill;
 mod durability;
 mod edge;
+mod error_codes;
 mod expiry;
 mod flags;
 mod harness;

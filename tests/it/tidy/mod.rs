@@ -1,5 +1,6 @@
-//! The rules of the house that the compiler does not check: who may name whom, sizes, words.
+//! Project rules that the compiler does not check: layer dependencies, file sizes, leftovers, links.
 
+mod cycles;
 mod paths;
 mod source;
 
@@ -104,10 +105,10 @@ const GUARDED: &[&str] = &[
 
 const FILE_LINES_MAX: usize = 500;
 
-fn files_below(folder: &Path, ending: &str) -> Vec<PathBuf> {
-    assert!(folder.is_dir(), "{}", folder.display());
-    let files = support::files_below(folder).into_iter();
-    files.filter(|path| path.extension().is_some_and(|e| e == ending)).collect()
+fn files_below(dir: &Path, extension: &str) -> Vec<PathBuf> {
+    assert!(dir.is_dir(), "{}", dir.display());
+    let files = support::files_below(dir).into_iter();
+    files.filter(|path| path.extension().is_some_and(|e| e == extension)).collect()
 }
 
 /// Whether a path has a component of this name below the root of the repository.
@@ -134,8 +135,7 @@ fn layer_of(path: &Path) -> String {
     first.trim_end_matches(".rs").to_owned()
 }
 
-/// What the pure layers must not name: for the same input they give the same output, everywhere and
-/// at any time.
+/// Paths that the pure layers must not use, because their output must be deterministic.
 const IMPURE: &[&str] = &[
     "std::env",
     "std::fs",
@@ -147,8 +147,8 @@ const IMPURE: &[&str] = &[
 ];
 const PURE_LAYERS: &[&str] = &["exposition", "group", "persistence"];
 
-/// What is wrong with the names in the code of a file, whose module is this far below the root.
-fn faults(layer: &str, depth: usize, code: &str) -> Vec<String> {
+/// The layering violations in the code of a module that is `depth` levels below the crate root.
+fn violations(layer: &str, depth: usize, code: &str) -> Vec<String> {
     let Some((_, ours, crates)) = LAYERS.iter().find(|(name, ..)| *name == layer) else {
         return vec![format!("layer `{layer}` is not in the table")];
     };
@@ -172,8 +172,8 @@ fn faults(layer: &str, depth: usize, code: &str) -> Vec<String> {
     }
     if PURE_LAYERS.contains(&layer) {
         for path in paths::named(code, "std") {
-            let whole = path.trim_end_matches("::*");
-            let names = |impure: &&&str| is_within(whole, impure) || is_within(impure, whole);
+            let prefix = path.trim_end_matches("::*");
+            let names = |impure: &&&str| is_within(prefix, impure) || is_within(impure, prefix);
             if let Some(impure) = IMPURE.iter().find(names).filter(|_| path != "std") {
                 wrong.push(format!("`{layer}` is pure and may not name `{impure}`: {path}"));
             }
@@ -184,12 +184,12 @@ fn faults(layer: &str, depth: usize, code: &str) -> Vec<String> {
     wrong
 }
 
-/// What stands below the root of the crate in the paths of some code.
+/// The top-level modules that the code's paths refer to.
 fn layers_named(depth: usize, code: &str) -> Vec<String> {
     let below_root = paths::named(code, "crate")
         .into_iter()
         .filter_map(|path| path.split("::").nth(1).map(str::to_owned));
-    // Enough steps up are the root, too.
+    // Enough `super`s also reach the crate root.
     let climbed = paths::named(code, "super").into_iter().filter_map(|path| {
         let steps = path.split("::").take_while(|part| *part == "super").count();
         (steps >= depth).then(|| path.split("::").nth(steps).map(str::to_owned)).flatten()
@@ -215,18 +215,18 @@ fn depth_of(path: &Path) -> usize {
 }
 
 #[test]
-fn arrows_point_down() {
+fn layers_only_depend_on_lower_layers() {
     let mut wrong = Vec::new();
     for (path, text) in sources() {
-        for fault in faults(&layer_of(&path), depth_of(&path), &source::code(&text)) {
-            wrong.push(format!("{}: {fault}", path.display()));
+        for violation in violations(&layer_of(&path), depth_of(&path), &source::code(&text)) {
+            wrong.push(format!("{}: {violation}", path.display()));
         }
     }
     assert!(wrong.is_empty(), "the layers of ARCHITECTURE.md are broken:\n{}", wrong.join("\n"));
 }
 
 #[test]
-fn arrows_that_point_up_are_found() {
+fn layer_violations_are_found() {
     for (layer, code) in [
         ("group", "use crate::raft::Replica;"),
         ("group", "use crate::{time::clock::UnixNanos, raft::Replica};"),
@@ -253,10 +253,10 @@ fn arrows_that_point_up_are_found() {
         ("elsewhere", ""),
     ] {
         assert_eq!(
-            faults(layer, 2, code).len(),
+            violations(layer, 2, code).len(),
             1,
             "`{layer}`: {code}: {:?}",
-            faults(layer, 2, code)
+            violations(layer, 2, code)
         );
     }
     for (layer, code) in [
@@ -269,7 +269,7 @@ fn arrows_that_point_up_are_found() {
         ("storage", "use crate::time::clock::UnixNanos;"),
         ("telemetry", "target == \"sled::pagecache\""),
     ] {
-        assert_eq!(faults(layer, 2, code), Vec::<String>::new(), "`{layer}`: {code}");
+        assert_eq!(violations(layer, 2, code), Vec::<String>::new(), "`{layer}`: {code}");
     }
 }
 
@@ -277,8 +277,8 @@ fn arrows_that_point_up_are_found() {
 fn a_layer_violation_is_found_at_the_end_of_every_file() {
     for (path, text) in sources() {
         let planted = source::code(&format!("{text}\nuse crate::*;"));
-        let found = faults(&layer_of(&path), depth_of(&path), &planted);
-        assert!(found.iter().any(|fault| fault.ends_with("`*`")), "{}", path.display());
+        let found = violations(&layer_of(&path), depth_of(&path), &planted);
+        assert!(found.iter().any(|violation| violation.ends_with("`*`")), "{}", path.display());
     }
 }
 
@@ -298,17 +298,17 @@ fn files_stay_small() {
 fn nothing_is_left_unfinished() {
     let words = ["TODO", "FIXME", "XXX", "HACK", "unimplemented!", "todo!", "#[ignore"];
     let mut wrong = Vec::new();
-    for folder in ["src", "tests", "benches", "docs", "fuzz"] {
-        let folder = root().join(folder);
-        if !folder.exists() {
+    for dir in ["src", "tests", "benches", "docs", "fuzz"] {
+        let dir = root().join(dir);
+        if !dir.exists() {
             continue;
         }
-        for ending in ["rs", "md", "py", "toml"] {
-            for path in files_below(&folder, ending) {
+        for extension in ["rs", "md", "py", "toml"] {
+            for path in files_below(&dir, extension) {
                 if path.ends_with("tests/it/tidy/mod.rs") || has_component(&path, "target") {
                     continue;
                 }
-                // The one thing that a machine may lack for good.
+                // Root is the only requirement that justifies ignoring a test.
                 let text = std::fs::read_to_string(&path).unwrap();
                 let text = text.replace("#[ignore = \"needs root\"]", "");
                 for word in words {
@@ -322,7 +322,7 @@ fn nothing_is_left_unfinished() {
     assert!(wrong.is_empty(), "finish these:\n{}", wrong.join("\n"));
 }
 
-/// What people read, with its text.
+/// The Markdown documentation, with its text.
 fn documents() -> Vec<(PathBuf, String)> {
     let mut documents = files_below(&root().join("docs"), "md");
     let names = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md"];
@@ -331,7 +331,7 @@ fn documents() -> Vec<(PathBuf, String)> {
 }
 
 #[test]
-fn links_in_documents_lead_somewhere() {
+fn links_in_documents_resolve() {
     let mut wrong = Vec::new();
     for (path, text) in documents() {
         for (at, _) in text.match_indices("](") {
@@ -350,14 +350,13 @@ fn links_in_documents_lead_somewhere() {
 
 /// `raft/start.rs` stands for `src/raft/start.rs`.
 #[test]
-fn paths_in_documents_lead_somewhere() {
-    let folders =
-        ["src", "tests", "benches", "fuzz", "scripts", "proto", "helm", "deploy", "build"];
+fn paths_in_documents_exist() {
+    let dirs = ["src", "tests", "benches", "fuzz", "scripts", "proto", "helm", "deploy", "build"];
     let is_path = |text: &str| {
         let plain = text.chars().all(|c| c.is_ascii_alphanumeric() || "/._-".contains(c));
         let first = text.split('/').next().unwrap_or_default();
-        let is_source = Path::new(text).extension().is_some_and(|ending| ending == "rs");
-        plain && text.contains('/') && (folders.contains(&first) || is_source)
+        let is_source = Path::new(text).extension().is_some_and(|extension| extension == "rs");
+        plain && text.contains('/') && (dirs.contains(&first) || is_source)
     };
     let (mut wrong, mut found) = (Vec::new(), 0);
     for (document, text) in documents() {
