@@ -118,7 +118,7 @@ impl Stage {
         ));
         let noticed = timeout(wait, monitor.noticed()).await;
         noticed.map_err(|_| format!("no fault was detected within {wait:?} (--wait)"))?;
-        Progress::insist("fault detected; heal it when you are ready");
+        Progress::insist("fault noticed; heal it when you are ready");
         Ok(())
     }
 

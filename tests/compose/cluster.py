@@ -104,7 +104,7 @@ def can_be_drilled(*flags: str) -> str:
     with tempfile.TemporaryDirectory() as folder:
         output = run("env", f"--chdir={folder}", str(drill), "--html=drill.html", *flags)
         assert "<html" in (Path(folder) / "drill.html").read_text(encoding="utf-8")
-    assert "fault detected; heal it" in output, output[-2000:]
+    assert "fault noticed; heal it" in output, output[-2000:]
     return output.splitlines()[-1]
 
 

@@ -67,12 +67,12 @@ fn each_kind_of_credential_works_by_flag_and_by_variable() {
         secrets_dir.run(&format!("{variables} {check} {flags}")).unwrap();
     }
     for (variables, flags, why) in [
-        ("", "", "say who asks"),
+        ("", "", "authentication required"),
         ("QUORUMGATE_PASSWORD=hunter2", "--user ops", "is not accepted"),
         ("QUORUMGATE_TOKEN=hunter2", "", "is not accepted"),
         ("QUORUMGATE_PASSWORD=hunter2", "", "needs --user"),
         ("", "--user ops", "needs --password-file"),
-        ("", "--user ops:hunter2", "a name alone"),
+        ("", "--user ops:hunter2", "must not contain a colon"),
         ("", "--password=hunter2", "unknown flag"),
         ("", "--user ops --token-file token", "either"),
         ("", "--token-file web.yml", "more than one line"),
@@ -178,7 +178,7 @@ fn in_a_container_the_servers_own_flags_are_enough() {
         (run(&flags, "ctl ready", "").code == 0).then_some(())
     });
     let token = secrets_dir.read("token");
-    assert!(run(&flags[..5], "ctl healthy", "").err.contains("say who asks"));
+    assert!(run(&flags[..5], "ctl healthy", "").err.contains("authentication required"));
     for line in ["ctl healthy", "ctl snapshot save -"] {
         let response = run(&flags[..5], line, &token);
         assert_eq!(response.code, 0, "{response:?}");
@@ -214,9 +214,9 @@ fn generated_keys_are_private_never_overwritten_and_work_with_curl() {
     let before = ["ca.crt", "ca.key", "server.key"].map(|name| secrets_dir.read(name));
     secrets_dir.put("long", &"x".repeat(73));
     for (line, why) in [
-        ("ctl certs . --server 127.0.0.1", "--force renews it"),
+        ("ctl certs . --server 127.0.0.1", "--force to renew it"),
         ("ctl certs . --server gate:9091", "without a port"),
-        ("ctl certs . --client ../x", "like a DNS name"),
+        ("ctl certs . --client ../x", "a valid DNS name"),
         ("ctl certs . --client a --server b", "one certificate"),
         ("ctl certs . --days 0", "from 1 to"),
         ("ctl password --password-file long", "72 bytes"),
@@ -256,7 +256,7 @@ fn certs_follows_symlinks_and_never_replaces_a_missing_ca() {
     let kept = || std::fs::read(secrets_dir.path("vault/cluster.key")).unwrap();
     let before = kept();
     ["cluster.crt", "cluster.key"].into_iter().for_each(link);
-    secrets_dir.refuses("ctl certs . --force", "bring them back");
+    secrets_dir.refuses("ctl certs . --force", "restore them");
     assert_eq!(kept(), before);
     ["ca.crt", "ca.key"].into_iter().for_each(link);
     secrets_dir.run("ctl certs . --force").unwrap();

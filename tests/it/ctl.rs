@@ -153,20 +153,20 @@ fn subcommands_inspect_and_change_a_cluster() {
     done(&["member", "list", "--endpoint", &with_dead]);
     done(&["leader", "transfer", "a", "--endpoint", &with_dead]);
     let err = fails(1, &["status", "--endpoint", dead, "--timeout", "1s"]);
-    assert!(err.contains("no answer: http://127.0.0.1:1: "), "{err}");
+    assert!(err.contains("no response: http://127.0.0.1:1: "), "{err}");
     let agree = done(&["digest", "--endpoint", &with_dead]);
     assert!(agree.contains("all 3 replicas agree"), "{agree}");
 
     // Rejected changes.
     let err = fails(1, &["member", "remove", "nobody & co", "--endpoint", &a.url()]);
     assert!(
-        err.contains("nobody & co: no member has this name or id; there are: a, b, c"),
+        err.contains("nobody & co: no member has this name or id; the members are: a, b, c"),
         "{err}"
     );
     let err = fails(1, &["member", "add", "127.0.0.1:1", "--endpoint", &a.url()]);
     assert!(err.contains("127.0.0.1:1"), "{err}");
     let err = fails(1, &["member", "add", &c.address(), "--endpoint", &a.url()]);
-    assert!(err.contains("belongs to a cluster already"), "{err}");
+    assert!(err.contains("already belongs to a cluster"), "{err}");
 
     // Replace one member.
     let text = done(&["member", "remove", "c", "--endpoint", &a.url()]);
@@ -287,7 +287,7 @@ fn a_single_replica_needs_no_admin_api() {
         (&["member", "add", "127.0.0.1:1"][..], "127.0.0.1:1"),
         (&["member", "remove", "x"], "no member has this name or id"),
         (&["member", "remove", &name], "the cluster would lose its quorum"),
-        (&["member", "keep", "x,y"], "nobody would be left"),
+        (&["member", "keep", "x,y"], "keep at least one voter"),
         (&["leader", "transfer"], "no other voter is alive"),
     ] {
         let err = fails(1, &[words, &["--endpoint", &url, "--timeout=5s"]].concat());
@@ -302,7 +302,7 @@ fn a_single_replica_needs_no_admin_api() {
     let file = dir.path().join("f").display().to_string();
     for words in [&["leader", "transfer"][..], &["snapshot", "save", &file]] {
         let err = fails(1, &[words, &["--endpoint", &url]].concat());
-        assert!(err.contains("out of reach") && err.contains("--web.enable-admin-api"), "{err}");
+        assert!(err.contains("port is unreachable") && err.contains("--web.enable-admin-api"), "{err}");
     }
     assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
     // A stale socket file does not prevent the next start.
@@ -328,7 +328,7 @@ fn check_save_to_directory(url: &str) {
     done(&["snapshot", "inspect", &file.display().to_string()]);
     let err =
         fails(1, &["snapshot", "save", &format!("{path}/new"), "--keep=1", "--endpoint", url]);
-    assert!(err.contains("--keep needs a folder"), "{err}");
+    assert!(err.contains("--keep needs a directory"), "{err}");
 
     // As an init container does before each start of the server.
     let data = dir.path().join("data").display().to_string();
@@ -340,7 +340,7 @@ fn check_save_to_directory(url: &str) {
     let empty = tempfile::tempdir().unwrap();
     let nothing = empty.path().display().to_string();
     let err = fails(1, &["snapshot", "restore", &nothing, "--storage.path", &nothing]);
-    assert!(err.contains("no file in it"), "{err}");
+    assert!(err.contains("no timestamped snapshot"), "{err}");
 }
 
 #[test]
@@ -354,7 +354,7 @@ fn a_snapshot_goes_to_the_standard_output() {
     }
     let saved = ctl(&["snapshot", "save", "-", "--endpoint", &url]);
     let stderr = String::from_utf8(saved.stderr).unwrap();
-    assert!(saved.status.success() && stderr.contains("to the end of the snapshot"), "{stderr}");
+    assert!(saved.status.success() && stderr.contains("wrote a complete snapshot"), "{stderr}");
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), saved.stdout).unwrap();
     let facts = done_json(&["snapshot", "inspect", &file.path().display().to_string()]);
@@ -375,7 +375,7 @@ fn ctl_probes_scrapes_and_checks_a_replica() {
     for verb in ["healthy", "ready"] {
         assert_eq!(done(&[verb, "--endpoint", &url]), "OK\n");
         let err = fails(1, &[verb, "--endpoint", "127.0.0.1:1"]);
-        assert!(err.contains("no answer"), "{err}");
+        assert!(err.contains("no response"), "{err}");
     }
     let metrics = done(&["metrics", "--endpoint", &url]);
     assert_eq!(metrics, server.send("GET", "/x/all", "").text());
@@ -405,7 +405,7 @@ fn a_replica_without_a_cluster_is_not_ready() {
     let err = fails(1, &keep);
     assert!(err.contains("no cluster yet: "), "{err}");
     let allowed = done(&[&keep[..], &["--allow-absent"]].concat());
-    assert!(allowed.starts_with("nobody is there"), "{allowed}");
+    assert!(allowed.starts_with("no cluster found"), "{allowed}");
 }
 
 #[test]

@@ -278,19 +278,19 @@ fn a_drill_without_a_new_leader_still_heals_and_reports() {
     let frozen = replicas.iter().find(|replica| replica.name != leader).unwrap();
     // With this follower paused and the leader about to be killed, only one of three is left.
     frozen.signal("STOP");
-    drill.wait_for_log("no leader without");
+    drill.wait_for_log("no new leader replaced");
     frozen.signal("CONT");
     let output = drill.wait();
     assert_eq!(output.status.code(), Some(1), "{}", all_output(&output));
     let report = json(&file);
     assert_eq!(report["verdict"]["pass"], false);
     let reasons = report["verdict"]["reasons"].to_string();
-    assert!(reasons.contains(&format!("round 1: no leader without {leader}")), "{reasons}");
+    assert!(reasons.contains(&format!("round 1: no new leader replaced {leader}")), "{reasons}");
     let rounds = report["rounds"].as_array().unwrap();
     assert_eq!((rounds.len(), &rounds[0]["whole"]), (1, &true.into()), "it is healed: {report}");
     assert_eq!(report["missing"], 0);
     let kept = report["remarks"].to_string();
-    assert!(kept.contains("logs and folders are kept in"), "{kept}");
+    assert!(kept.contains("logs and data directories are kept in"), "{kept}");
     assert!(!is_empty(dir.path()), "a failed drill deleted its logs");
 }
 
@@ -399,7 +399,7 @@ fn a_heal_command_survives_ctrl_c_and_is_awaited_with_a_timeout() {
     assert!(healed.exists(), "Ctrl-C killed the heal command");
 
     let drill = interrupted(&format!("while test -e {}; do sleep 0.1; done", healed.display()));
-    drill.wait_for_log("interrupted; a command still runs after 5s");
+    drill.wait_for_log("interrupted; a command is still running after 5s");
     assert_eq!(drill.wait().status.code(), Some(2));
 }
 
@@ -435,7 +435,7 @@ fn a_manual_fault_is_requested_and_detected() {
     let drill = RunningDrill::new(&[&flags[..], &["--json=-"]].concat());
     drill.wait_for_log("kill, pause or isolate a replica now");
     cluster.kill(leader);
-    drill.wait_for_log("noticed");
+    drill.wait_for_log("fault detected");
     cluster.start(leader);
     let output = drill.wait();
     let report: Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -451,10 +451,10 @@ fn setup_errors_are_one_line_and_exit_code_2() {
     let why = setup_error(&drill(&["--local=4"]));
     assert!(why.contains("must be 3, 5 or 7") && why.contains("try quorumgate drill --help"));
     let why = setup_error(&drill(&["--endpoint=127.0.0.1:1", "--wait=1s"]));
-    assert!(why.contains("the cluster is not whole") && why.contains("refused"), "{why}");
+    assert!(why.contains("the cluster is not healthy") && why.contains("refused"), "{why}");
     let dir = TempDir::new().unwrap();
     let why = setup_error(&local(dir.path(), &["--replica-flag=--nope"]));
-    assert!(why.contains("gate-0 stopped") && why.contains("--nope"), "{why}");
+    assert!(why.contains("gate-0 exited") && why.contains("--nope"), "{why}");
     let elsewhere = Server::gate(&["--web.telemetry-path=/elsewhere"]);
     let why = setup_error(&drill(&[&format!("--endpoint={}", elsewhere.addr())]));
     assert!(why.contains(&format!("{}: GET /metrics: answered 404", elsewhere.addr())), "{why}");

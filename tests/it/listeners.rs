@@ -163,7 +163,7 @@ fn foreign_or_unusable_sockets_fail_startup() {
         (&good, "LISTEN_PID=$$ LISTEN_FDS=0", none),
         (&good, "LISTEN_PID=$$ LISTEN_FDS=9", "cannot serve on descriptor 5"),
         (&datagrams, BOTH, "descriptor 4: it is neither a TCP socket nor a Unix stream socket"),
-        (&connection, BOTH, "descriptor 4: it does not listen"),
+        (&connection, BOTH, "descriptor 4: it is not a listening socket"),
     ];
     for (second, variables, text) in cases {
         let mut gate = Activated::start(dir.path(), [&good, second], variables, &[FLAG]);

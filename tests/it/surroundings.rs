@@ -40,7 +40,7 @@ fn snapshot_save_writes_through_pipes_and_symlinks_without_replacing_them() {
         let file = at("backup");
         let saved = shell(&format!("$QG ctl snapshot save {output} --endpoint {url} > {file}"));
         assert!(saved.status.success(), "{output}: {}", text(&saved.stderr));
-        assert!(text(&saved.stderr).contains("to the end of the snapshot"), "{output}");
+        assert!(text(&saved.stderr).contains("wrote a complete snapshot"), "{output}");
         assert_intact("backup");
     }
 
@@ -141,7 +141,7 @@ fn unwritable_output_causes_at_most_one_error_line_and_no_panic() {
     let output = shell(&format!("{recover} > /dev/full"));
     let stderr = text(&output.stderr);
     assert_eq!((output.status.code(), stderr.lines().count()), (Some(1), 1), "{stderr}");
-    assert!(stderr.contains("done, but its answer cannot be written"), "{stderr}");
+    assert!(stderr.contains("the command succeeded, but cannot write"), "{stderr}");
     let output = shell(&format!("{recover} | true"));
     assert_eq!((output.status.code(), text(&output.stderr)), (Some(0), String::new()));
 }

@@ -56,7 +56,7 @@ fn the_persistence_file_is_imported_at_the_first_start() {
         [&*format!("--persistence.file={}", file.display()), "--web.listen-address=127.0.0.1:0"];
     let mut gate = Server::gate_bare(dir.path(), &flags);
     assert_eq!(pushed(&gate), expected);
-    assert!(gate.stderr().contains("took over what the Pushgateway had stored"));
+    assert!(gate.stderr().contains("imported the Pushgateway's persistence file"));
     assert_eq!(gate.send("DELETE", "/metrics/job/empty", "").status, 202);
     assert_eq!(gate.send("POST", "/metrics/job/all/instance/i", "c2 8\n").status, 200);
     let after = pushed(&gate);

@@ -94,7 +94,7 @@ fn a_cluster_scales_down_with_one_command_and_up_again_on_the_old_disks() {
         assert!(admin_ok.stdout.ends_with(b"\nremoved g4, g5\n"), "{admin_ok:?}");
         cluster.until_voters(remaining, remaining);
         let again = gate_command().args(keep).output().unwrap();
-        assert!(again.stdout.ends_with(b"\nnobody to remove\n"), "{again:?}");
+        assert!(again.stdout.ends_with(b"\nno members to remove\n"), "{again:?}");
         for name in &FIVE[3..] {
             cluster.stop(name);
         }
@@ -132,7 +132,7 @@ fn member_keep_drains_no_replica_if_the_quorum_would_be_lost() {
     let rejected = gate_command().args(keep).output().unwrap();
     let stderr = String::from_utf8(rejected.stderr).unwrap();
     assert_eq!(rejected.status.code(), Some(1), "{stderr}");
-    assert!(stderr.contains("0 of the 1 voters that are to stay answer"), "{stderr}");
+    assert!(stderr.contains("0 of the 1 remaining voters are reachable"), "{stderr}");
     for name in left {
         assert_eq!(cluster.ready(name).status, 200, "{}", cluster.ready(name).text());
     }

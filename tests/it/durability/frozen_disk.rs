@@ -32,11 +32,11 @@ fn an_unresponsive_disk_does_not_block_shutdown() {
         (thread_state(&server, "quorumgate") == 'Z').then_some(())
     });
     say(&format!("unresponsive disk: gave up after {:?}", signalled.elapsed()));
-    let log = server.until_said("quorumgate cannot go on");
+    let log = server.until_said("quorumgate is exiting after a fatal error");
     // Raft logs errors for the abandoned requests first.
     let mut errors = log.lines().filter(|line| line.contains("level=error"));
     let last = errors.next_back().unwrap_or_default();
-    for part in ["quorumgate cannot go on", "the disk is unresponsive", "then restart"] {
+    for part in ["quorumgate is exiting after a fatal error", "the disk is unresponsive", "then restart"] {
         assert!(last.contains(part), "{log}");
     }
 

@@ -83,8 +83,8 @@ fn byte_order_marks_and_utf16_are_decoded() {
     ];
     assert_accepted(&[], &bodies, "");
     assert_rejected(&[
-        (&powershell[..powershell.len() - 1], "UTF-16 and is cut or damaged in line 9"),
-        (b"\xff\xfe\x00\xd8\n\0", "UTF-16 and is cut or damaged in line 1"),
+        (&powershell[..powershell.len() - 1], "UTF-16 and is truncated or corrupt in line 9"),
+        (b"\xff\xfe\x00\xd8\n\0", "UTF-16 and is truncated or corrupt in line 1"),
         (&utf16("ab 1\r\n", u16::to_le_bytes), "line 1 is UTF-16"),
         (&[&b"b 1\n"[..], &powershell[..]].concat(), "line 2 is UTF-16"),
     ]);
@@ -93,13 +93,13 @@ fn byte_order_marks_and_utf16_are_decoded() {
 #[test]
 fn a_missing_final_newline_causes_a_warning() {
     let warning =
-        "warning: no newline after the last sample: it is stored, but the body may be cut\n";
+        "warning: no newline after the last sample: it is stored, but the body may be truncated\n";
     let server = assert_accepted(
         &[],
         &["", " ", "\r"].map(|end| CLEAN.trim_end().to_owned() + end),
         warning,
     );
-    server.until_said("the body may be cut");
+    server.until_said("the body may be truncated");
     assert_says(&push(&server, &[], "# HELP a b # TYPE a gauge a 1\n"), 200, "joined");
     for end in ["\r", r"\n", "`n"] {
         assert_says(&push(&server, &[], format!("# HELP a b{end}a 1\n")), 200, "joined");
@@ -109,7 +109,7 @@ fn a_missing_final_newline_causes_a_warning() {
         (b"# TYPE a gaugea 1", "--data-binary"),
         (b"a 1b 2", "--data-binary"),
         (b"a 1\n# TYPE b gauge", "--data-binary"),
-        (b"a 1\nb{c=\"d", "may be cut"),
+        (b"a 1\nb{c=\"d", "may be truncated"),
     ]);
 }
 
@@ -169,7 +169,7 @@ fn other_document_types_are_named_in_the_error() {
         (b"{\"a\": 1}", "JSON; send the Prometheus text format as it is: curl --data-binary"),
         (b"[\n  {\"a\": 1}\n]\n", "JSON"),
         (&utf16("\u{feff}{\r\n  \"a\": 1\r\n}\r\n", u16::to_le_bytes), "JSON"),
-        (b"HTTP/1.1 200 OK\r\n\r\na 1\n", "HTTP answer"),
+        (b"HTTP/1.1 200 OK\r\n\r\na 1\n", "HTTP response"),
         (b"backup.prom", "name of a file"),
         (&delimited("name:\"g\" type:GAUGE metric:{gauge:{value:1}}"), "needs Content-Type"),
     ]);
@@ -221,7 +221,7 @@ fn errors_for_utf8_names_suggest_the_flag_or_quoting() {
     let bodies = ["{\"a.b\"} 1\n", "a{\"é\"=\"\"} 1\n", "größe 1\n", "# TYPE a.b gauge\n"];
     assert_rejected(&bodies.map(|body| (body.as_bytes(), "--push.enable-utf8-names allows it")));
     let server = Server::gate(&["--push.enable-utf8-names"]);
-    assert_says(&push(&server, &[], "a.b 1\n"), 400, "it goes in quotes");
+    assert_says(&push(&server, &[], "a.b 1\n"), 400, "put it in quotes");
 }
 
 #[test]

@@ -49,7 +49,7 @@ fn an_invalid_delete_request_deletes_nothing() {
         ("match[]={job='x'}&older_than=7", "", "its unit"),
         ("match[]={job='x'}&dryrun=true", "", "unknown parameter"),
         ("match[]={job='x'}&dry_run=yes", "", "true or false"),
-        ("match[]={job='x'}&dry_run=false&dry_run=true", "", "twice"),
+        ("match[]={job='x'}&dry_run=false&dry_run=true", "", "more than once"),
         ("match[]={job='x'}", "dry_run=true", "add -G"),
     ] {
         let response = server.send("DELETE", &format!("/api/v1/groups?{query}"), body);

@@ -205,7 +205,7 @@ fn an_import_waits_for_a_quorum() {
         let output = ctl(&[&import(&data, &a.url())[..], &["--timeout=1s"], replace].concat());
         assert_eq!(output.status.code(), Some(1), "{output:?}");
         let err = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert!(err.ends_with("; 1 of 1 groups are still to come: run it again\n"), "{err}");
+        assert!(err.ends_with("; 1 of 1 groups were not imported: run the command again\n"), "{err}");
     }
     // Restart: the abandoned push is still queued, and could be committed once there is a quorum.
     a.stop();

@@ -69,7 +69,7 @@ fn a_dry_run_prints_the_plan_and_changes_no_file() {
         "ctl snapshot restore backups --storage.path data --dry-run",
         "already holds data",
     );
-    home.refuses("ctl certs pki --dry-run", "--force renews it");
+    home.refuses("ctl certs pki --dry-run", "--force to renew it");
     assert!(contents(&home) == before, "files were changed");
     assert!(!Path::new(&home.path("new")).exists());
     shows(&home.run("ctl certs pki --force").unwrap(), &["replaced pki/cluster.key"]);

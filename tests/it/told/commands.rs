@@ -103,12 +103,12 @@ fn make_cluster_fails_beside_a_gateway_and_needs_no_admin_api() {
     let alone = Run::start(alone);
     eventually(PATIENCE, "the gateway", || alone.listening());
     let output = ends(1, script());
-    has(&output, &["no cluster: gate-1 has ended", "cannot listen on 127.0.0.1:9091"]);
+    has(&output, &["no cluster: gate-1 has exited", "cannot listen on 127.0.0.1:9091"]);
     assert!(!output.contains("http://"), "{output}");
     drop(alone);
 
     let cluster = Run::start(script());
-    cluster.until_said("push to any of them");
+    cluster.until_said("push to any replica");
     let ctl = format!("{} ctl", program().display());
     net.sh(&format!("{ctl} snapshot save -; {ctl} leader transfer")).unwrap();
     let wipe = net.sh("curl -fsS --noproxy '*' -X PUT 127.0.0.1:9091/api/v1/admin/wipe");

@@ -38,7 +38,7 @@ fn snapshot_save_recognizes_a_pushgateway() {
     let Some(pushgateway) = Server::original(&[]) else { return };
     let output =
         fails(1, &["snapshot", "save", "-", "--endpoint", &pushgateway.addr().to_string()]);
-    has(&output, &["this is no quorumgate", "--persistence.file"]);
+    has(&output, &["other than quorumgate", "--persistence.file"]);
 }
 
 #[test]
@@ -47,9 +47,9 @@ fn a_restored_data_directory_reports_the_replica_name_in_effect() {
     let data = dir.path().join("data").display().to_string();
     let host = tools::run("uname", &["-n"]).unwrap();
     let output = done(&["snapshot", "restore", &persistence_file(), "--storage.path", &data]);
-    has(&output, &[&format!("It is called {}", host.trim())]);
+    has(&output, &[&format!("The replica is named {}", host.trim())]);
     let gate = Server::gate_in(dir.path(), &["--cluster.name=r-1"]);
-    has(&line(&gate, "--cluster.name is r-1"), &[&format!("the name {} holds", host.trim())]);
+    has(&line(&gate, "configured=r-1"), &[&format!("stored={}", host.trim())]);
 }
 
 /// When each of the two families of push times was last changed, by job.

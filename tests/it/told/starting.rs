@@ -28,15 +28,15 @@ fn a_name_that_differs_from_the_stored_one_logs_a_warning() {
         assert!(!Server::gate_in(dir.path(), flags).stderr().contains("--cluster.name"));
     }
     let gate = Server::gate_in(dir.path(), &["--cluster.name=b"]);
-    has(&line(&gate, "--cluster.name is b"), &["level=warn", "the name a holds"]);
+    has(&line(&gate, "configured=b"), &["level=warn", "stored=a"]);
 }
 
 #[test]
 fn a_data_directory_derived_from_the_persistence_file_is_logged() {
     let dir = tempfile::tempdir().unwrap();
     let log = Server::gate_bare(dir.path(), &PUSHGATEWAY_FLAGS).stderr();
-    has(&log, &["the flag must stay, or --storage.path=quorumgate take its place"]);
-    assert!(!Server::gate_in(dir.path(), &PUSHGATEWAY_FLAGS[..1]).stderr().contains("must stay"));
+    has(&log, &["keep that flag or replace it with --storage.path=quorumgate"]);
+    assert!(!Server::gate_in(dir.path(), &PUSHGATEWAY_FLAGS[..1]).stderr().contains("keep that flag"));
 }
 
 #[test]
