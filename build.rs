@@ -64,9 +64,9 @@ fn record_revision() -> Result<(), Box<dyn Error>> {
         return Ok(());
     }
     let source = std::env::var("CARGO_MANIFEST_DIR")?;
-    if let Some(found) = revision::of(source.as_ref()) {
+    if let Some(found) = revision::find(source.as_ref()) {
         println!("cargo:rustc-env={REVISION}={}", found.hash);
-        for path in found.told_by {
+        for path in found.watched_paths {
             println!("cargo:rerun-if-changed={}", path.display());
         }
     }

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Revision {
     pub(crate) hash: String,
-    pub(crate) told_by: Vec<PathBuf>,
+    pub(crate) watched_paths: Vec<PathBuf>,
 }
 
 /// Returns the revision of the source in a packaged crate or at the root of a git checkout.
-pub(crate) fn of(source: &Path) -> Option<Revision> {
+pub(crate) fn find(source: &Path) -> Option<Revision> {
     from_package(source).or_else(|| from_checkout(source))
 }
 
@@ -20,7 +20,7 @@ fn from_package(source: &Path) -> Option<Revision> {
     let text = read(&vcs_info)?;
     let (_, value) = text.split_once("\"sha1\"")?;
     let hash = hash(value.split('"').nth(1)?)?;
-    Some(Revision { hash, told_by: vec![vcs_info] })
+    Some(Revision { hash, watched_paths: vec![vcs_info] })
 }
 
 fn from_checkout(source: &Path) -> Option<Revision> {
@@ -28,13 +28,13 @@ fn from_checkout(source: &Path) -> Option<Revision> {
     let head = git.join("HEAD");
     let text = read(&head)?;
     let Some(name) = text.strip_prefix("ref: ") else {
-        return Some(Revision { hash: hash(&text)?, told_by: vec![head] });
+        return Some(Revision { hash: hash(&text)?, watched_paths: vec![head] });
     };
     // Each worktree has its own HEAD, but all share the branches.
     let common = read(&git.join("commondir")).map_or_else(|| git.clone(), |path| git.join(path));
     let branch = common.join(name);
     if let Some(hash) = read(&branch).as_deref().and_then(hash) {
-        return Some(Revision { hash, told_by: vec![head, branch] });
+        return Some(Revision { hash, watched_paths: vec![head, branch] });
     }
     let packed = common.join("packed-refs");
     let hash = read(&packed)?.lines().find_map(|line| {
@@ -43,7 +43,7 @@ fn from_checkout(source: &Path) -> Option<Revision> {
     })?;
     // The next commit creates a loose ref file, in a directory that may not exist yet.
     let dir = branch.ancestors().skip(1).find(|dir| dir.is_dir())?.to_owned();
-    Some(Revision { hash, told_by: vec![head, packed, dir] })
+    Some(Revision { hash, watched_paths: vec![head, packed, dir] })
 }
 
 /// Returns the git directory. Parents are not searched: they may belong to another project.

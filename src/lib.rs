@@ -56,7 +56,7 @@ pub use time::clock;
 /// Whether a panic would currently be caught and handled. True while a possibly corrupt state
 /// database is being opened.
 pub fn storage_tolerates_panics() -> bool {
-    storage::tolerating_panics()
+    storage::is_panic_tolerated()
 }
 
 /// Whether the data directory, or a part of it, was removed: the process is about to exit with that error.

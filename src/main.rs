@@ -27,7 +27,7 @@ fn main() -> ExitCode {
     telemetry::flush_audit_log();
     telemetry::flush_traces();
     // Flush the log last: its final lines explain why the process exits.
-    telemetry::settle();
+    telemetry::flush();
     code
 }
 
@@ -84,7 +84,7 @@ fn run_tool(run: impl FnOnce(&mut dyn Write) -> Answer) -> ExitCode {
     telemetry::install_panic_hook(quorumgate::storage_tolerates_panics);
     let mut stdout = terminal::open(std::io::stdout());
     let output = run(&mut *stdout);
-    telemetry::settle();
+    telemetry::flush();
     print_output(&mut *stdout, &output)
 }
 

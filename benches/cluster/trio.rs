@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use crate::client::Client;
 use crate::servers::data_dir::DataDir;
 use crate::servers::usage::{Cpu, resident};
-use crate::support::process::Run;
+use crate::support::process::LoggedProcess;
 use crate::support::replica::{member_flags, replica_command};
 use crate::support::server::free_port;
 
@@ -34,7 +34,7 @@ pub(crate) struct Trio {
     program: Program,
     /// The client address and the peer address of each member.
     addresses: [(SocketAddr, SocketAddr); MEMBERS],
-    members: [Option<Run>; MEMBERS],
+    members: [Option<LoggedProcess>; MEMBERS],
     /// Declared last, so that it is deleted after the members are killed.
     dir: DataDir,
 }
@@ -66,7 +66,7 @@ impl Trio {
             Program::Quorumgate { path, flags } => self.quorumgate_command(index, path, flags),
             Program::Etcd { path } => self.etcd_command(index, path),
         };
-        self.members[index] = Some(Run::start(command));
+        self.members[index] = Some(LoggedProcess::start(command));
     }
 
     fn quorumgate_command(&self, index: usize, path: &PathBuf, flags: &[String]) -> Command {
@@ -139,7 +139,7 @@ impl Trio {
     }
 
     fn pids(&self) -> impl Iterator<Item = u32> {
-        self.members.iter().flatten().map(Run::pid)
+        self.members.iter().flatten().map(LoggedProcess::pid)
     }
 
     /// CPU time of all members so far.
@@ -165,7 +165,7 @@ impl Trio {
     pub(crate) async fn restart(&mut self, index: usize) {
         let mut member = self.members[index].take().unwrap();
         let started = Instant::now();
-        while !member.has_stopped() {
+        while !member.has_exited() {
             assert!(started.elapsed() < TIMEOUT, "timed out waiting for the member to exit");
             tokio::time::sleep(Duration::from_millis(10)).await;
         }

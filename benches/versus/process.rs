@@ -5,7 +5,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use crate::support::process::program;
-use crate::support::pushgateway::Original;
+use crate::support::pushgateway::Pushgateway;
 use crate::support::replica::replica_command;
 pub(crate) use crate::support::server::Server;
 use crate::support::server::free_port;
@@ -44,12 +44,12 @@ pub(crate) fn start_pushgateway(dir: &Path, checks: Checks) -> Server {
 /// Sends SIGTERM and waits for the server to exit.
 pub(crate) fn stop(mut server: Server) {
     server.signal("TERM");
-    wait_for(TIMEOUT, "the server to exit", || server.ended());
+    wait_for(TIMEOUT, "the server to exit", || server.exit_status());
 }
 
 /// The newest Pushgateway that `make test-deps` installed.
-pub(crate) fn find_pushgateway() -> Original {
+pub(crate) fn find_pushgateway() -> Pushgateway {
     let dirs = ["pushgateway-1.11", "pushgateway-1.5"].map(|name| deps().join(name));
     let dir = dirs.iter().find(|dir| dir.exists());
-    Original::from_dir(dir.expect("the Pushgateway is missing: run `make test-deps` first"))
+    Pushgateway::from_dir(dir.expect("the Pushgateway is missing: run `make test-deps` first"))
 }

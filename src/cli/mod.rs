@@ -54,7 +54,7 @@ pub fn parse(args: impl Iterator<Item = OsString>) -> Result<Command, UsageError
 }
 
 /// Parses the value of a timeout flag: a Go duration above zero and up to 24 hours.
-pub(crate) fn timeout(text: &str) -> Result<Duration, String> {
+pub(crate) fn parse_timeout(text: &str) -> Result<Duration, String> {
     value::parse_timeout(text)
 }
 
@@ -222,7 +222,7 @@ fn cluster_config(settings: &Settings) -> Result<Option<ClusterConfig>, String> 
                     --cluster.election-timeout at least three times as long"
             .to_owned());
     }
-    let tls = settings.cluster_tls.check()?;
+    let tls = settings.cluster_tls.validate()?;
     if settings.cluster_listen_address.is_empty() {
         if tls.is_some() {
             return Err("TLS between replicas needs --cluster.listen-address".to_owned());

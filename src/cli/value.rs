@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::config::SelfMetrics;
 use crate::telemetry::{LogFormat, LogLevel};
-use crate::time::go_duration::{GoDuration, parse_duration, show_duration};
+use crate::time::go_duration::{GoDuration, format_duration, parse_duration};
 use crate::time::period;
 
 /// A mutable reference to one setting. The variant determines how it is parsed and formatted.
@@ -157,13 +157,13 @@ impl Slot<'_> {
             Slot::Bool(target) => target.to_string(),
             Slot::Text(target) | Slot::Url(target) => (**target).clone(),
             Slot::Texts(target) => target.join(","),
-            Slot::GoDuration(target) => show_duration(**target),
+            Slot::GoDuration(target) => format_duration(**target),
             Slot::Ttl(target) if target.is_zero() => "never".to_owned(),
-            Slot::Ttl(target) => period::show(**target),
+            Slot::Ttl(target) => period::format(**target),
             Slot::Stale(true) => "stale".to_owned(),
             Slot::Stale(false) => "linearizable".to_owned(),
             Slot::Timeout(target) | Slot::Delay(target) | Slot::Period(target) => {
-                show_duration(GoDuration(i64::try_from(target.as_nanos()).unwrap_or(i64::MAX)))
+                format_duration(GoDuration(i64::try_from(target.as_nanos()).unwrap_or(i64::MAX)))
             }
             Slot::Count(target, _) => target.get().to_string(),
             Slot::Bytes(target, _) => format_bytes(target.get()),

@@ -7,30 +7,30 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::HeaderValue;
 
-use super::container::Served;
+use super::container::ContainerServer;
 use super::credentials::{Credentials, Environment, PASSWORD, TOKEN};
 use super::endpoint::{Access, Endpoint, Scheme};
 use crate::limits::SECRET_BYTES_MAX;
-use crate::reload::text_of;
+use crate::reload::decode_text;
 use crate::tls::client::{ClientFlags, ClientTls};
 
 /// Attaches the credentials to `endpoints`. `server` is set if they are the container's server.
-pub(crate) fn grant(
+pub(crate) fn attach_credentials(
     endpoints: &mut [Endpoint],
     flags: &Credentials,
     environment: &Environment,
-    server: Option<&Served>,
+    server: Option<&ContainerServer>,
 ) -> Result<(), String> {
-    let merged = flags.or(environment)?;
+    let merged = flags.with_environment(environment)?;
     let authorization = authorization(flags, &merged, environment)?;
-    let proof = merged.cluster.check()?.map(|settings| settings.proof);
+    let proof = merged.cluster.validate()?.map(|settings| settings.credentials);
     let proof = proof.or_else(|| server?.proof.clone());
-    let server_cert = server.map(Served::certificate).transpose()?.flatten();
+    let server_cert = server.map(ContainerServer::certificate).transpose()?.flatten();
     let wants_tls =
         if server.is_some() { server_cert.is_some() } else { merged.tls != ClientFlags::default() };
-    for endpoint in endpoints.iter_mut().filter(|endpoint| endpoint.scheme == Scheme::Unsaid) {
+    for endpoint in endpoints.iter_mut().filter(|endpoint| endpoint.scheme == Scheme::Unspecified) {
         if wants_tls {
-            *endpoint = Endpoint::parse(&endpoint.shown.replacen("http", "https", 1))?;
+            *endpoint = Endpoint::parse(&endpoint.url.replacen("http", "https", 1))?;
         } else if authorization.is_some() && server.is_none() && !endpoint.is_loopback() {
             return Err(format!(
                 "{}: the URL has no scheme; use https://, or http:// to send the password or token unencrypted",
@@ -39,7 +39,7 @@ pub(crate) fn grant(
         }
     }
     let needs_tls = endpoints.iter().any(|endpoint| endpoint.scheme == Scheme::Https);
-    let tls = needs_tls.then(|| ClientTls::read(&merged.tls, server_cert)).transpose()?;
+    let tls = needs_tls.then(|| ClientTls::load(&merged.tls, server_cert)).transpose()?;
     let access = Access { tls, authorization, proof };
     for endpoint in endpoints {
         endpoint.access = access.clone();
@@ -101,25 +101,25 @@ fn secret(file: &str, variable: &str, environment: &Environment) -> Result<Optio
     if file.is_empty() {
         return environment
             .get(variable)?
-            .map(|value| line(value.as_bytes(), variable))
+            .map(|value| read_line(value.as_bytes(), variable))
             .transpose();
     }
-    line_of(file).map(Some)
+    read_line_from_file(file).map(Some)
 }
 
-pub(super) fn line_of(file: &str) -> Result<String, String> {
-    line(std::fs::File::open(file).map_err(|err| format!("{file}: {err}"))?, file)
+pub(super) fn read_line_from_file(file: &str) -> Result<String, String> {
+    read_line(std::fs::File::open(file).map_err(|err| format!("{file}: {err}"))?, file)
 }
 
 /// Reads a single line from a file or pipe, without its byte order mark and line ending.
-pub(super) fn line(source: impl Read, name: &str) -> Result<String, String> {
+pub(super) fn read_line(source: impl Read, name: &str) -> Result<String, String> {
     let mut bytes = Vec::new();
     let mut source = source.take(SECRET_BYTES_MAX + 1);
     source.read_to_end(&mut bytes).map_err(|err| format!("{name}: {err}"))?;
     if source.limit() == 0 {
         return Err(format!("{name} has more than {SECRET_BYTES_MAX} bytes"));
     }
-    let text = text_of(&bytes).map_err(|why| format!("{name}: {why}"))?;
+    let text = decode_text(&bytes).map_err(|why| format!("{name}: {why}"))?;
     match text.trim_end_matches(['\r', '\n']) {
         "" => Err(format!("{name} is empty")),
         lines if lines.contains('\n') => Err(format!("{name} has more than one line")),
@@ -134,7 +134,7 @@ mod tests {
     #[test]
     fn secret_files_may_have_a_bom_crlf_or_utf16() {
         for saved in [&b"ab\n"[..], b"\xef\xbb\xbfab\r\n", b"\xff\xfea\0b\0\r\0\n\0"] {
-            assert_eq!(line(saved, "file").as_deref(), Ok("ab"));
+            assert_eq!(read_line(saved, "file").as_deref(), Ok("ab"));
         }
     }
 
@@ -149,7 +149,8 @@ mod tests {
             ("[::1]:1", true),
         ] {
             let mut endpoints = [Endpoint::parse(url).unwrap()];
-            let granted = grant(&mut endpoints, &Credentials::default(), &environment, None);
+            let granted =
+                attach_credentials(&mut endpoints, &Credentials::default(), &environment, None);
             assert_eq!(endpoints[0].access.authorization.is_some(), is_granted, "{url}");
             assert_eq!(granted.is_ok(), is_granted, "{url}");
             assert!(!format!("{endpoints:?}").contains("hunter2"));

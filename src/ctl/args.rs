@@ -4,12 +4,12 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::container::Served;
+use super::container::ContainerServer;
 use super::credentials::{Credentials, Environment};
 use super::endpoint::Endpoint;
-use super::flags::{self, Given, Split};
-use super::invocation::{Invocation, Order, all_flags};
-use super::verbs::{Action, Operand, VERBS, Verb};
+use super::flags::{self, FlagValue, Split};
+use super::invocation::{CertRequest, Invocation, all_flags};
+use super::subcommands::{Action, Operand, SUBCOMMANDS, Subcommand};
 use super::{help, tree};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(15);
@@ -18,14 +18,14 @@ const DEFAULT_ENDPOINT: &str = "localhost:9091";
 
 /// A parsed command line.
 #[derive(Debug)]
-pub(super) enum Asked {
+pub(super) enum ParsedArgs {
     Help(String),
     Run(Box<Invocation>),
 }
 
 /// A command-line error (exit code 2).
 #[derive(Debug)]
-pub(super) struct Usage {
+pub(super) struct UsageError {
     pub(super) text: String,
     /// The `--help` command to suggest.
     pub(super) help: String,
@@ -36,36 +36,38 @@ pub(super) struct Usage {
 /// `server` is the container's server, used when neither a flag nor `environment` names an endpoint.
 pub(super) fn parse(
     args: impl Iterator<Item = OsString>,
-    server: Option<Served>,
+    server: Option<ContainerServer>,
     environment: &Environment,
-) -> Result<Asked, Usage> {
-    let usage = |text: String, words: &str| Usage {
+) -> Result<ParsedArgs, UsageError> {
+    let usage = |text: String, words: &str| UsageError {
         text: super::one_line(&text),
         help: format!("quorumgate {words} --help"),
     };
     let Split { words, flags, help } =
         flags::split(args, &all_flags()).map_err(|text| usage(text, "ctl"))?;
-    let subcommand = VERBS.iter().find(|subcommand| is_prefix(subcommand.words, &words));
+    let subcommand = SUBCOMMANDS.iter().find(|subcommand| is_prefix(subcommand.words, &words));
     let Some(subcommand) = subcommand else {
-        let known = VERBS
+        let known = SUBCOMMANDS
             .iter()
             .any(|subcommand| is_prefix(&words.join(" "), &split_words(subcommand.words)));
         let known = known.then(|| words.join(" "));
         if help {
-            return Ok(Asked::Help(help::of_group(known.as_deref().unwrap_or("ctl"))));
+            return Ok(ParsedArgs::Help(help::for_group(known.as_deref().unwrap_or("ctl"))));
         }
         let text = match known {
             Some(group) => format!("{group:?} needs a command"),
-            None => format!("unknown command {:?}{}", words.join(" "), tree::meant(&words)),
+            None => {
+                format!("unknown command {:?}{}", words.join(" "), tree::suggest_subcommand(&words))
+            }
         };
         return Err(usage(text, "ctl"));
     };
     if help {
-        return Ok(Asked::Help(help::of_verb(subcommand)));
+        return Ok(ParsedArgs::Help(help::for_subcommand(subcommand)));
     }
     let invocation = invocation(subcommand, &words, &flags, server, environment);
     let invocation = invocation.map_err(|text| usage(text, subcommand.words))?;
-    Ok(Asked::Run(Box::new(invocation)))
+    Ok(ParsedArgs::Run(Box::new(invocation)))
 }
 
 fn split_words(words: &str) -> Vec<String> {
@@ -79,17 +81,17 @@ fn is_prefix(prefix: &str, words: &[String]) -> bool {
 }
 
 fn invocation(
-    subcommand: &Verb,
+    subcommand: &Subcommand,
     words: &[String],
-    flags: &[Given<Invocation>],
-    server: Option<Served>,
+    flags: &[FlagValue<Invocation>],
+    server: Option<ContainerServer>,
     environment: &Environment,
 ) -> Result<Invocation, String> {
     let operands = words.get(subcommand.words.split(' ').count()..).unwrap_or_default();
     let operand = match (subcommand.operand, operands) {
-        (Operand::None | Operand::Maybe(_), []) => String::new(),
-        (Operand::One(_) | Operand::Maybe(_), [one]) if !one.is_empty() => one.clone(),
-        (Operand::One(name), [] | [_]) => {
+        (Operand::None | Operand::Optional(_), []) => String::new(),
+        (Operand::Required(_) | Operand::Optional(_), [one]) if !one.is_empty() => one.clone(),
+        (Operand::Required(name), [] | [_]) => {
             return Err(format!("`{}` needs an operand: {name}", subcommand.words));
         }
         (_, [.., surplus]) => return Err(format!("unexpected {surplus:?}")),
@@ -99,10 +101,10 @@ fn invocation(
         operand,
         endpoints: Vec::new(),
         credentials: Credentials::default(),
-        served: None,
-        order: Order::default(),
+        container_server: None,
+        cert_request: CertRequest::default(),
         timeout: DEFAULT_TIMEOUT,
-        metrics_at: None,
+        metrics_path: None,
         drain: DEFAULT_DRAIN,
         keep: None,
         json: false,
@@ -122,28 +124,28 @@ fn invocation(
         stale: false,
     };
     for (flag, value) in flags {
-        if !subcommand.takes(flag.name) {
+        if !subcommand.accepts(flag.name) {
             return Err(format!("`{}` has no flag {}", subcommand.words, flag.name));
         }
         flag.apply(&mut invocation, value)?;
     }
     // Probably an unset shell variable. The default endpoint may belong to another cluster.
     let names_endpoint = flags.iter().any(|(flag, _)| flag.name == "--endpoint");
-    if names_endpoint && invocation.endpoints.is_empty() && subcommand.takes("--dry-run") {
+    if names_endpoint && invocation.endpoints.is_empty() && subcommand.accepts("--dry-run") {
         return Err(format!(
             "--endpoint contains no URL, and `{}` does not guess one",
             subcommand.words
         ));
     }
     let is_offline = !invocation.storage_path.as_os_str().is_empty();
-    match (is_offline, subcommand.takes("--endpoint")) {
+    match (is_offline, subcommand.accepts("--endpoint")) {
         (true, _) if invocation.stale || !invocation.endpoints.is_empty() => {
             let why =
                 "--storage.path reads a stopped replica; --endpoint and --stale need a running one";
             return Err(why.to_owned());
         }
         (false, true) => default_endpoints(&mut invocation, server, environment)?,
-        (false, false) if subcommand.takes("--storage.path") => {
+        (false, false) if subcommand.accepts("--storage.path") => {
             return Err("--storage.path is missing".to_owned());
         }
         _ => {}
@@ -154,7 +156,7 @@ fn invocation(
 /// Without `--endpoint`, uses `QUORUMGATE_ENDPOINT`, then the container's server, then localhost.
 fn default_endpoints(
     invocation: &mut Invocation,
-    server: Option<Served>,
+    server: Option<ContainerServer>,
     environment: &Environment,
 ) -> Result<(), String> {
     if invocation.endpoints.is_empty() {
@@ -162,9 +164,11 @@ fn default_endpoints(
     }
     if invocation.endpoints.is_empty() {
         let is_probe =
-            matches!(invocation.action, Action::Health(_)) || invocation.metrics_at.is_some();
-        invocation.served = if is_probe { server.map(Served::for_probes) } else { server };
-        let url = invocation.served.as_ref().map_or(DEFAULT_ENDPOINT, |server| &server.url);
+            matches!(invocation.action, Action::Health(_)) || invocation.metrics_path.is_some();
+        invocation.container_server =
+            if is_probe { server.map(ContainerServer::for_probes) } else { server };
+        let url =
+            invocation.container_server.as_ref().map_or(DEFAULT_ENDPOINT, |server| &server.url);
         invocation.endpoints.push(Endpoint::parse(url)?);
     }
     Ok(())

@@ -13,23 +13,24 @@ use tokio::time::timeout;
 use super::client::ResponseStream;
 use super::invocation::Invocation;
 use super::overwrite::Overwrite;
-use super::peers::{Cluster, Shut};
-use super::target::{Part, Target};
-use super::{Done, Failure, client, saved};
+use super::peers::{Cluster, PeerError};
+use super::target::{PartialFile, Target};
+use super::{Failure, Output, client, timestamped};
 use crate::pb::v1;
-use crate::raft::{Answers, Lane, offline};
+use crate::raft::{self, Lane, offline};
 
-pub(super) async fn save(args: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
+pub(super) async fn save(args: &Invocation, out: &mut dyn Write) -> Result<Output, Failure> {
     let dir = Some(Path::new(&args.operand)).filter(|path| path.is_dir());
     if dir.is_none() && args.keep.is_some() {
-        return Err(Failure::Here(format!("{}: --keep needs a directory", args.operand)));
+        return Err(Failure::Local(format!("{}: --keep needs a directory", args.operand)));
     }
-    let requested = dir.map_or_else(|| PathBuf::from(&args.operand), |dir| dir.join(saved::name()));
-    let path_error = |err: io::Error| Failure::Here(format!("{}: {err}", requested.display()));
-    let target = match Target::of(&requested).map_err(path_error)? {
+    let requested =
+        dir.map_or_else(|| PathBuf::from(&args.operand), |dir| dir.join(timestamped::name()));
+    let path_error = |err: io::Error| Failure::Local(format!("{}: {err}", requested.display()));
+    let target = match Target::from_path(&requested).map_err(path_error)? {
         Target::File(path) => path,
         _ if args.dry_run => return Ok(Overwrite::default().dry_run(args, &requested)),
-        Target::Output => return stream_to(args, out, Failure::Output).await,
+        Target::Stdout => return stream_to(args, out, Failure::Stdout).await,
         Target::Stream(path) => {
             let mut stream = OpenOptions::new().write(true).open(path).map_err(path_error)?;
             return stream_to(args, &mut stream, path_error).await;
@@ -40,7 +41,7 @@ pub(super) async fn save(args: &Invocation, out: &mut dyn Write) -> Result<Done,
         return Ok(plan()?.dry_run(args, &target));
     }
     let mut source = open(args).await?;
-    let mut part = Part::beside(&target).map_err(path_error)?;
+    let mut part = PartialFile::create_beside(&target).map_err(path_error)?;
     while let Some(bytes) = source.next(args.timeout).await? {
         part.file.write_all(&bytes).map_err(path_error)?;
     }
@@ -48,7 +49,7 @@ pub(super) async fn save(args: &Invocation, out: &mut dyn Write) -> Result<Done,
     let inspected = offline::inspect(&part.path)?;
     let mut overwrite = plan()?;
     if !args.force {
-        overwrite.protect_backups(&inspected.facts).map_err(path_error)?;
+        overwrite.protect_backups(&inspected.summary).map_err(path_error)?;
     }
     part.publish(&target).map_err(path_error)?;
     overwrite.delete_old().map_err(path_error)?;
@@ -61,7 +62,7 @@ async fn stream_to(
     args: &Invocation,
     out: &mut dyn Write,
     failed: impl Fn(io::Error) -> Failure,
-) -> Result<Done, Failure> {
+) -> Result<Output, Failure> {
     let mut source = open(args).await?;
     let (mut length, mut trailer) = (0, Vec::new());
     while let Some(bytes) = source.next(args.timeout).await? {
@@ -71,16 +72,20 @@ async fn stream_to(
         trailer.drain(..trailer.len().saturating_sub(offline::SNAPSHOT_END_BYTES));
     }
     out.flush().map_err(&failed)?;
-    if !offline::ends_snapshot(&trailer) {
-        return Err(Failure::Here("the snapshot is truncated".to_owned()));
+    if !offline::is_snapshot_end(&trailer) {
+        return Err(Failure::Local("the snapshot is truncated".to_owned()));
     }
-    Ok(Done::but(String::new(), 0, &format!("wrote a complete snapshot of {length} bytes")))
+    Ok(Output::with_notice(
+        String::new(),
+        0,
+        &format!("wrote a complete snapshot of {length} bytes"),
+    ))
 }
 
 /// Where the snapshot is read from.
 enum Source {
     /// The peer port.
-    Peer(Answers<v1::SnapshotChunk>),
+    Peer(raft::ResponseStream<v1::SnapshotChunk>),
     /// The admin API.
     Api(Box<ResponseStream>),
     /// The data directory of a stopped replica.
@@ -89,8 +94,8 @@ enum Source {
 
 async fn open(args: &Invocation) -> Result<Source, Failure> {
     if args.endpoints.is_empty() {
-        let stopped = offline::Sight::of_stopped(&args.storage_path)?;
-        return Ok(Source::Disk(stopped.remains().export().blocks));
+        let stopped = offline::ReadOnlyDataDir::open_stopped(&args.storage_path)?;
+        return Ok(Source::Disk(stopped.replica().export().blocks));
     }
     let mut cluster = match Cluster::find(&args.endpoints, args.timeout).await {
         Err(Failure::NoCluster(why)) if args.stale => {
@@ -100,24 +105,24 @@ async fn open(args: &Invocation) -> Result<Source, Failure> {
         found => found?,
     };
     if args.stale {
-        cluster.ask_only_the_endpoint();
+        cluster.restrict_to_endpoint();
     }
     // Shorter than the client's timeout, so that the server's error arrives first.
     let timeout_ms = u32::try_from(args.timeout.as_millis() * 9 / 10).unwrap_or(u32::MAX);
     let request = v1::ExportSnapshotRequest { timeout_ms, stale: args.stale };
     let exported =
-        cluster.ask(Lane::Snapshot, |peer| peer.export_snapshot(cluster.call(), request));
+        cluster.send(Lane::Snapshot, |peer| peer.export_snapshot(cluster.call(), request));
     let why = match exported.await {
         Ok(chunks) => return Ok(Source::Peer(chunks)),
-        Err(Shut::Unreachable(why)) => why,
-        Err(Shut::Failed(failure)) => return Err(failure),
+        Err(PeerError::Unreachable(why)) => why,
+        Err(PeerError::Failed(failure)) => return Err(failure),
     };
     let query = if args.stale { "?consistency=stale" } else { "" };
     let stream = client::get(args, &format!("/api/v1/admin/snapshot{query}"), &[]).await?;
     if stream.response.status().is_success() {
         return Ok(Source::Api(Box::new(stream)));
     }
-    Err(stream.read().await.map_err(Failure::NoAnswer)?.to_admin_failure(&why))
+    Err(stream.read().await.map_err(Failure::NoResponse)?.to_admin_failure(&why))
 }
 
 impl Source {
@@ -136,6 +141,6 @@ impl Source {
             Source::Api(stream) => stream.next().await,
             Source::Disk(blocks) => Ok(blocks.recv().await),
         };
-        next.map_err(|text| Failure::Here(format!("the snapshot is truncated: {text}")))
+        next.map_err(|text| Failure::Local(format!("the snapshot is truncated: {text}")))
     }
 }

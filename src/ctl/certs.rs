@@ -8,24 +8,24 @@ use std::path::Path;
 use serde_json::json;
 use tempfile::NamedTempFile;
 
-use super::invocation::{Invocation, Order};
-use super::target::{behind_links, folder_of, give_to_readers_of};
-use super::{DRY_RUN, Done, table};
+use super::invocation::{CertRequest, Invocation};
+use super::target::{copy_owner_and_mode, parent_dir, resolve_symlinks};
+use super::{DRY_RUN, Output, table};
 use crate::time::clock::{UnixNanos, rfc3339};
-use crate::tls::issue::{self, Holder, Issued};
+use crate::tls::issue::{self, CertificateRole, Issued};
 
 const DAYS: u32 = 730;
 
-pub(super) fn make(args: &Invocation) -> Result<Done, String> {
-    let (dir, Order { holder, days }) = (Path::new(&args.operand), &args.order);
+pub(super) fn create(args: &Invocation) -> Result<Output, String> {
+    let (dir, CertRequest { holder, days }) = (Path::new(&args.operand), &args.cert_request);
     let dir_error = |err: io::Error| format!("{}: {err}", dir.display());
     let files =
         |name: &str| ["crt", "key"].map(|extension| dir.join(format!("{name}.{extension}")));
     let [ca, ca_key] = files("ca");
     let [cert, key] = match holder {
-        Holder::Cluster => files("cluster"),
-        Holder::Server(_) => files("server"),
-        Holder::Client(name) => files(&format!("client-{name}")),
+        CertificateRole::Cluster => files("cluster"),
+        CertificateRole::Server(_) => files("server"),
+        CertificateRole::Client(name) => files(&format!("client-{name}")),
     };
     // Without the lock, concurrent runs could each create a CA.
     let _lock = if args.dry_run { None } else { Some(lock_dir(dir).map_err(dir_error)?) };
@@ -44,21 +44,21 @@ pub(super) fn make(args: &Invocation) -> Result<Done, String> {
             cert.display()
         ));
     }
-    let issue = || issue::certificate(&ca, &ca_key, holder, days.unwrap_or(DAYS));
+    let issue = || issue::new_certificate(&ca, &ca_key, holder, days.unwrap_or(DAYS));
     let expiry = if args.dry_run {
         // Checks that the existing CA can sign.
         (!new_ca).then(issue).transpose()?;
         None
     } else {
         if new_ca {
-            let authority = issue::authority().map_err(|err| err.to_string())?;
+            let authority = issue::new_ca().map_err(|err| err.to_string())?;
             write_pair(&authority, &ca, &ca_key).map_err(dir_error)?;
         }
         let issued = issue()?;
         write_pair(&issued, &cert, &key).map_err(dir_error)?;
-        Some(rfc3339(UnixNanos(issued.end.saturating_mul(1_000_000_000))))
+        Some(rfc3339(UnixNanos(issued.expires_at.saturating_mul(1_000_000_000))))
     };
-    Ok(Done::well(render_output(args, [&ca, &cert, &key], new_ca, replace, expiry)))
+    Ok(Output::ok(render_output(args, [&ca, &cert, &key], new_ca, replace, expiry)))
 }
 
 /// Creates the directory and locks it, where the file system supports locks.
@@ -102,7 +102,7 @@ fn render_output(
 
 /// Writes the certificate and key to temporary files, and renames them only once both are complete.
 fn write_pair(issued: &Issued, cert: &Path, key: &Path) -> io::Result<()> {
-    let (cert, key) = (&behind_links(cert)?, &behind_links(key)?);
+    let (cert, key) = (&resolve_symlinks(cert)?, &resolve_symlinks(key)?);
     let temp_files = [
         (write_temp(key, &issued.key, 0o600)?, key),
         (write_temp(cert, &issued.cert, 0o644)?, cert),
@@ -110,14 +110,14 @@ fn write_pair(issued: &Issued, cert: &Path, key: &Path) -> io::Result<()> {
     for (file, path) in temp_files {
         file.persist(path)?;
     }
-    [cert, key].into_iter().try_for_each(|path| fs::File::open(folder_of(path))?.sync_all())
+    [cert, key].into_iter().try_for_each(|path| fs::File::open(parent_dir(path))?.sync_all())
 }
 
 /// Writes a temporary file with the owner and mode of `replaced`, or with `mode` if that is missing.
 fn write_temp(replaced: &Path, text: &str, mode: u32) -> io::Result<NamedTempFile> {
-    let mut file = NamedTempFile::new_in(folder_of(replaced))?;
+    let mut file = NamedTempFile::new_in(parent_dir(replaced))?;
     match fs::metadata(replaced) {
-        Ok(replaced) => give_to_readers_of(file.as_file(), &replaced)?,
+        Ok(replaced) => copy_owner_and_mode(file.as_file(), &replaced)?,
         Err(_) => file.as_file().set_permissions(Permissions::from_mode(mode))?,
     }
     file.write_all(text.as_bytes())?;

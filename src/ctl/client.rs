@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use tokio::time::{Instant, timeout_at};
 
 use super::Failure;
-use super::endpoint::{Driver, Endpoint, broken, lost};
+use super::endpoint::{Driver, Endpoint, describe_connection_error, describe_request_error};
 use super::invocation::Invocation;
 use crate::api::SuccessBody;
 
@@ -69,9 +69,10 @@ impl Connection {
             Timeout::Deadline(_) => timeout,
         };
         let stream = connect_timeout.run("connection", endpoint.dial()).await??;
-        let stream = timeout.run("TLS handshake", endpoint.secure(stream)).await??;
-        let (sender, connection) =
-            http1::handshake(TokioIo::new(stream)).await.map_err(|err| broken(&err))?;
+        let stream = timeout.run("TLS handshake", endpoint.handshake(stream)).await??;
+        let (sender, connection) = http1::handshake(TokioIo::new(stream))
+            .await
+            .map_err(|err| describe_connection_error(&err))?;
         Ok(Connection { sender, driver: Driver::new(tokio::spawn(connection)) })
     }
 }
@@ -130,8 +131,8 @@ impl Client {
             let sent = timeout.run("answer", connection.sender.try_send_request(request)).await;
             let mut err = match sent.map_err(Unanswered)? {
                 Ok(response) => {
-                    let endpoint = self.endpoint.shown.clone();
-                    let auth_hint = self.endpoint.turned_away(response.status());
+                    let endpoint = self.endpoint.url.clone();
+                    let auth_hint = self.endpoint.auth_hint(response.status());
                     return Ok(ResponseStream {
                         endpoint,
                         response,
@@ -143,7 +144,7 @@ impl Client {
                 Err(err) => err,
             };
             let is_unsent = err.take_message().is_some();
-            match lost(err.error(), connection.driver).await {
+            match describe_request_error(err.error(), connection.driver).await {
                 // The server closed the idle connection: retry on a new one.
                 _ if is_unsent && is_reused => {}
                 why if is_unsent => return Err(NotSent(why)),
@@ -167,7 +168,7 @@ impl ResponseStream {
     /// The next bytes of the body; `None` at its end.
     pub(super) async fn next(&mut self) -> Result<Option<Bytes>, String> {
         while let Some(frame) = self.timeout.run("more data", self.response.frame()).await? {
-            if let Ok(data) = frame.map_err(|err| broken(&err))?.into_data() {
+            if let Ok(data) = frame.map_err(|err| describe_connection_error(&err))?.into_data() {
                 return Ok(Some(data));
             }
         }
@@ -264,7 +265,7 @@ impl Response {
 
     /// A rejection by this response's endpoint, with the given text.
     pub(super) fn failure(&self, text: String) -> Failure {
-        Failure::Refused { endpoint: self.endpoint.clone(), text }
+        Failure::Rejected { endpoint: self.endpoint.clone(), text }
     }
 
     /// Converts an error response.
@@ -298,7 +299,7 @@ pub(super) async fn open(
     let mut client = Client::new(endpoint.clone());
     let mut result = client.send(method, path, headers, body, Timeout::PerStep(wait)).await;
     if let Err(RequestError::NotSent(why) | RequestError::Unanswered(why)) = &mut result {
-        *why = format!("{}: {why}", endpoint.shown);
+        *why = format!("{}: {why}", endpoint.url);
     }
     result
 }
@@ -329,18 +330,18 @@ pub(super) async fn get(
                 return Ok(stream);
             }
             Ok(stream) => errors.push(match stream.read().await {
-                Ok(response) => format!("{}: {}", endpoint.shown, response.first_line()),
+                Ok(response) => format!("{}: {}", endpoint.url, response.first_line()),
                 Err(why) => why,
             }),
             Err(err) => errors.push(err.to_string()),
         }
     }
-    Err(Failure::NoAnswer(errors.join("; ")))
+    Err(Failure::NoResponse(errors.join("; ")))
 }
 
 /// Like [`get`], but also reads the body.
 pub(super) async fn read(args: &Invocation, path: &str) -> Result<Response, Failure> {
-    get(args, path, &[]).await?.read().await.map_err(Failure::NoAnswer)
+    get(args, path, &[]).await?.read().await.map_err(Failure::NoResponse)
 }
 
 /// Sends a change at most once: tries the next endpoint only if the request was not sent.
@@ -355,8 +356,8 @@ pub(super) async fn send_once(
         match open(endpoint, &method, path, &[], Bytes::new(), wait).await {
             Ok(stream) => return Ok(stream),
             Err(RequestError::NotSent(why)) => errors.push(why),
-            Err(RequestError::Unanswered(why)) => return Err(Failure::Unknown(why)),
+            Err(RequestError::Unanswered(why)) => return Err(Failure::UnknownOutcome(why)),
         }
     }
-    Err(Failure::NoAnswer(errors.join("; ")))
+    Err(Failure::NoResponse(errors.join("; ")))
 }

@@ -5,23 +5,25 @@ use serde_json::Value;
 
 use super::invocation::Invocation;
 use super::table::{cell, columns, or_dash, pairs};
-use super::{Done, Failure, client, table};
+use super::{Failure, Output, client, table};
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo, Member, Upgrade, UpgradeState};
 
 /// Formats a voter count, with the target count if there is one: "2 of 3".
-pub(super) fn voters_of(voters: usize, wanted: usize) -> String {
+pub(super) fn format_voters(voters: usize, wanted: usize) -> String {
     if wanted == 0 { voters.to_string() } else { format!("{voters} of {wanted}") }
 }
 
-pub(super) async fn status(args: &Invocation) -> Result<Done, Failure> {
+pub(super) async fn status(args: &Invocation) -> Result<Output, Failure> {
     let response = client::read(args, CLUSTER_PATH).await?;
     let cluster: ClusterInfo = response.data()?;
     let out = if args.json { table::json(&response.data()?) } else { status_text(&cluster) };
     let worst = cluster.troubles.first().map(|issue| &issue.text);
     if cluster.healthy {
         return Ok(match worst.filter(|_| args.check) {
-            Some(text) => Done::but(out, 5, &format!("the cluster needs attention: {text}")),
-            None => Done::well(out),
+            Some(text) => {
+                Output::with_notice(out, 5, &format!("the cluster needs attention: {text}"))
+            }
+            None => Output::ok(out),
         });
     }
     let why = match (&cluster.waits_for, worst) {
@@ -29,7 +31,7 @@ pub(super) async fn status(args: &Invocation) -> Result<Done, Failure> {
         (None, Some(text)) => format!("the cluster is not healthy: {text}"),
         (None, None) => "the cluster is not healthy".to_owned(),
     };
-    Ok(Done::but(out, 3, &why))
+    Ok(Output::with_notice(out, 3, &why))
 }
 
 fn yes_no(value: bool) -> String {
@@ -45,7 +47,7 @@ fn status_text(cluster: &ClusterInfo) -> String {
         ("applied index", cluster.applied_index.to_string()),
         ("digest", or_dash(&cluster.digest)),
         ("healthy", yes_no(cluster.healthy)),
-        ("voters", voters_of(cluster.voter_count(), cluster.voters_wanted)),
+        ("voters", format_voters(cluster.voter_count(), cluster.voters_wanted)),
         ("failure tolerance", cluster.failure_tolerance.to_string()),
     ];
     rows.extend(cluster.upgrade.iter().flat_map(upgrade_rows));
@@ -101,10 +103,10 @@ struct RawMembers {
     members: Vec<Value>,
 }
 
-pub(super) async fn members(args: &Invocation) -> Result<Done, Failure> {
+pub(super) async fn members(args: &Invocation) -> Result<Output, Failure> {
     let response = client::read(args, CLUSTER_PATH).await?;
     if args.json {
-        return Ok(Done::well(table::json(&response.data::<RawMembers>()?.members.into())));
+        return Ok(Output::ok(table::json(&response.data::<RawMembers>()?.members.into())));
     }
-    Ok(Done::well(member_table(&response.data::<ClusterInfo>()?.members)))
+    Ok(Output::ok(member_table(&response.data::<ClusterInfo>()?.members)))
 }

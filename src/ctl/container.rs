@@ -10,7 +10,7 @@ use serde::Deserialize;
 use crate::cli::{self, Command};
 use crate::config::{Config, split_host_port};
 use crate::reload::Sources;
-use crate::tls::peers::{Mode, Proof};
+use crate::tls::peers::{Mode, PeerCredentials};
 use crate::tls::{files, pem};
 
 /// The names of the server binary in container images.
@@ -21,13 +21,13 @@ const PID1_CWD: &str = "/proc/1/cwd";
 
 /// The container's server, as configured by the command line of PID 1.
 #[derive(Debug)]
-pub(crate) struct Served {
+pub(crate) struct ContainerServer {
     /// Its address and route prefix. The scheme is omitted: it depends on the web configuration.
     pub(super) url: String,
     /// Whether `url` is the internal listener, which requires no credentials.
     pub(super) is_internal: bool,
     /// The credentials that the server uses on the peer port.
-    pub(super) proof: Option<Proof>,
+    pub(super) proof: Option<PeerCredentials>,
     internal: Option<String>,
     web_file: Option<PathBuf>,
 }
@@ -44,18 +44,18 @@ struct WebCertificate {
     cert_file: Option<String>,
 }
 
-impl Served {
+impl ContainerServer {
     /// Parses the contents of `/proc/1/cmdline`, skipping an init wrapper. `None` if it is no server.
-    pub(super) fn by(command_line: &[u8]) -> Option<Served> {
+    pub(super) fn from_cmdline(command_line: &[u8]) -> Option<ContainerServer> {
         let config = parse_config(command_line)?;
         let flag = |name| config.flags.get(name).filter(|value| !value.is_empty());
         let tls = config.cluster.as_ref().and_then(|cluster| cluster.tls.clone());
-        Some(Served {
+        Some(ContainerServer {
             url: local_address(config.web.listen_addresses.first()?)? + &config.web.route_prefix,
             is_internal: false,
             proof: tls
                 .filter(|tls| tls.mode != Mode::Accept)
-                .map(|tls| tls.proof.below(Path::new(PID1_CWD))),
+                .map(|tls| tls.credentials.resolve_in(Path::new(PID1_CWD))),
             internal: flag("web.internal-listen-address")
                 .and_then(|address| local_address(address)),
             web_file: flag("web.config.file").map(|file| Path::new(PID1_CWD).join(file)),
@@ -63,7 +63,7 @@ impl Served {
     }
 
     /// Switches to the internal listener, if the server has one.
-    pub(super) fn for_probes(mut self) -> Served {
+    pub(super) fn for_probes(mut self) -> ContainerServer {
         if let Some(internal) = self.internal.take() {
             (self.url, self.is_internal) = (internal, true);
         }
@@ -120,7 +120,8 @@ mod tests {
 
     fn server_url(words: &[&str]) -> Option<String> {
         let line: String = words.iter().flat_map(|word| [word, "\0"]).collect();
-        Served::by(line.as_bytes()).map(|server| format!("http://{}", server.url))
+        ContainerServer::from_cmdline(line.as_bytes())
+            .map(|server| format!("http://{}", server.url))
     }
 
     #[test]
@@ -139,6 +140,6 @@ mod tests {
         ] {
             assert_eq!(server_url(words).as_deref(), expected, "{words:?}");
         }
-        assert!(Served::by(b"").is_none());
+        assert!(ContainerServer::from_cmdline(b"").is_none());
     }
 }

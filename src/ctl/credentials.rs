@@ -50,7 +50,10 @@ impl AsMut<Credentials> for Credentials {
 
 impl Credentials {
     /// Returns a copy in which environment variables fill in the unset flags.
-    pub(super) fn or(&self, environment: &Environment) -> Result<Credentials, String> {
+    pub(super) fn with_environment(
+        &self,
+        environment: &Environment,
+    ) -> Result<Credentials, String> {
         let mut from_env = Credentials::default();
         for flag in flags::<Credentials>() {
             let name = flag.name.trim_start_matches('-').replace(['.', '-'], "_").to_uppercase();

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::invocation::Invocation;
 use super::table::{columns, or_dash};
-use super::{Done, Failure, client, table};
+use super::{Failure, Output, client, table};
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo, StateDigest};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -110,7 +110,7 @@ impl Samples {
     }
 }
 
-pub(super) async fn digest(args: &Invocation) -> Result<Done, Failure> {
+pub(super) async fn digest(args: &Invocation) -> Result<Output, Failure> {
     let deadline = Instant::now() + args.timeout;
     let mut samples = Samples::default();
     let mut rounds = 0;
@@ -120,12 +120,12 @@ pub(super) async fn digest(args: &Invocation) -> Result<Done, Failure> {
         let mut errors = Vec::new();
         for result in responses {
             match result {
-                Ok(response) => samples.add(&response.data()?).map_err(Failure::Here)?,
+                Ok(response) => samples.add(&response.data()?).map_err(Failure::Local)?,
                 Err(why) => errors.push(why),
             }
         }
         if samples.cluster.is_none() {
-            return Err(Failure::NoAnswer(errors.join("; ")));
+            return Err(Failure::NoResponse(errors.join("; ")));
         }
         rounds += 1;
         let verdict = samples.verdict();
@@ -146,7 +146,7 @@ fn render_output(
     samples: &Samples,
     verdict: &Verdict,
     errors: &[String],
-) -> Done {
+) -> Output {
     let digests = match verdict {
         Verdict::Disagree(index) => {
             samples.digests.get_key_value(index).map(|(i, digests)| (*i, digests))
@@ -194,5 +194,5 @@ fn render_output(
         let listed = columns(&["NAME", "INDEX", "DIGEST"], &rows);
         if code == 0 { format!("{listed}\n{text}\n") } else { listed }
     };
-    if code == 0 { Done::well(out) } else { Done::but(out, code, &text) }
+    if code == 0 { Output::ok(out) } else { Output::with_notice(out, code, &text) }
 }

@@ -12,8 +12,8 @@ use tokio_util::task::AbortOnDropHandle;
 use super::credentials::Environment;
 use super::one_line;
 use crate::tls::client::ClientTls;
-use crate::tls::peers::Proof;
-use crate::tls::{Wire, client};
+use crate::tls::peers::PeerCredentials;
+use crate::tls::{BoxedIo, client};
 
 /// The environment variable that is used when `--endpoint` is not given.
 const VARIABLE: &str = "QUORUMGATE_ENDPOINT";
@@ -26,7 +26,7 @@ pub(super) enum Scheme {
     Http,
     Https,
     /// The URL has no scheme: HTTP, unless TLS is configured.
-    Unsaid,
+    Unspecified,
 }
 
 /// The credentials and TLS settings for an endpoint.
@@ -36,14 +36,14 @@ pub(super) struct Access {
     /// Marked as sensitive, which keeps it out of `Debug`.
     pub(super) authorization: Option<HeaderValue>,
     /// Credentials for the peer port. Their files are read only when that port is used.
-    pub(super) proof: Option<Proof>,
+    pub(super) proof: Option<PeerCredentials>,
 }
 
 /// The HTTP address of a replica, with the credentials to use there.
 #[derive(Debug, Clone)]
 pub(crate) struct Endpoint {
     /// The URL, for messages.
-    pub(crate) shown: String,
+    pub(crate) url: String,
     /// `host:port`.
     pub(crate) authority: String,
     /// The route prefix, prepended to every request path.
@@ -59,7 +59,7 @@ impl Endpoint {
             Some(("http", rest)) => (Scheme::Http, rest),
             Some(("https", rest)) => (Scheme::Https, rest),
             Some(_) => return Err("must begin with http:// or https://".to_owned()),
-            None => (Scheme::Unsaid, url),
+            None => (Scheme::Unspecified, url),
         };
         if rest.split('/').next().is_some_and(|authority| authority.contains('@')) {
             return Err("must not contain credentials: use --user and --password-file".to_owned());
@@ -71,7 +71,7 @@ impl Endpoint {
             parsed.authority().filter(|a| parsed.query().is_none() && !a.host().is_empty());
         let authority = authority.ok_or("must be a URL such as http://host:9091")?;
         Ok(Endpoint {
-            shown,
+            url: shown,
             authority: format!("{}:{}", authority.host(), authority.port_u16().unwrap_or(port)),
             prefix: parsed.path().trim_end_matches('/').to_owned(),
             scheme,
@@ -111,7 +111,7 @@ impl Endpoint {
     }
 
     /// Performs the TLS handshake, if the scheme is `https`.
-    pub(super) async fn secure(&self, stream: TcpStream) -> Result<Wire, String> {
+    pub(super) async fn handshake(&self, stream: TcpStream) -> Result<BoxedIo, String> {
         if self.scheme != Scheme::Https {
             return Ok(Box::new(stream));
         }
@@ -131,7 +131,7 @@ impl Endpoint {
     }
 
     /// Advice for the user if `status` is 401.
-    pub(super) fn turned_away(&self, status: StatusCode) -> Option<&'static str> {
+    pub(super) fn auth_hint(&self, status: StatusCode) -> Option<&'static str> {
         (status == StatusCode::UNAUTHORIZED).then_some(match self.access.authorization {
             Some(_) => "the user, password or token is not accepted",
             None => "authentication required: use --user and --password-file, or --token-file",
@@ -141,10 +141,10 @@ impl Endpoint {
 
 /// Describes a connection error. TLS 1.3 rejects a client certificate only after the handshake, so
 /// that error surfaces here.
-pub(super) fn broken(err: &hyper::Error) -> String {
+pub(super) fn describe_connection_error(err: &hyper::Error) -> String {
     let source = std::error::Error::source(err);
     let mut causes = std::iter::successors(source, |cause| (*cause).source());
-    causes.find_map(|cause| client::refusal(cause.downcast_ref()?)).unwrap_or_else(|| {
+    causes.find_map(|cause| client::explain_with_hint(cause.downcast_ref()?)).unwrap_or_else(|| {
         let source = source.map(|source| format!(": {source}"));
         one_line(&format!("{err}{}", source.unwrap_or_default()))
     })
@@ -154,11 +154,11 @@ pub(super) fn broken(err: &hyper::Error) -> String {
 pub(super) type Driver = AbortOnDropHandle<hyper::Result<()>>;
 
 /// Describes why a request failed. If the connection had already closed, `driver` has the cause.
-pub(super) async fn lost(err: &hyper::Error, driver: Driver) -> String {
+pub(super) async fn describe_request_error(err: &hyper::Error, driver: Driver) -> String {
     if err.is_canceled()
         && let Ok(Ok(Err(cause))) = timeout(DRIVER_EXIT_TIMEOUT, driver).await
     {
-        return broken(&cause);
+        return describe_connection_error(&cause);
     }
-    broken(err)
+    describe_connection_error(err)
 }

@@ -42,7 +42,7 @@ impl<T> Flag<T> {
         if self.value.is_empty() {
             return arg.action(ArgAction::Count);
         }
-        valued(arg, self.value).action(ArgAction::Append).allow_hyphen_values(true)
+        with_value_name(arg, self.value).action(ArgAction::Append).allow_hyphen_values(true)
     }
 
     /// Applies `value` to the settings. An error names the flag and the invalid value.
@@ -63,12 +63,12 @@ pub(crate) fn first_sentence(help: &str) -> &str {
 }
 
 /// A flag from the command line, with its value.
-pub(crate) type Given<T> = (&'static Flag<T>, String);
+pub(crate) type FlagValue<T> = (&'static Flag<T>, String);
 
 /// A command line, split into positional words and flags.
 pub(crate) struct Split<T: 'static> {
     pub(crate) words: Vec<String>,
-    pub(crate) flags: Vec<Given<T>>,
+    pub(crate) flags: Vec<FlagValue<T>>,
     pub(crate) help: bool,
 }
 
@@ -79,7 +79,7 @@ pub(crate) fn command(name: &'static str) -> Command {
 }
 
 /// Sets an argument's value name, and the shell completion hint that matches it.
-pub(super) fn valued(arg: Arg, value: &'static str) -> Arg {
+pub(super) fn with_value_name(arg: Arg, value: &'static str) -> Arg {
     arg.value_name(value).value_hint(match value {
         "FILE" | "SOURCE" => ValueHint::AnyPath,
         "DIR" => ValueHint::DirPath,
@@ -121,7 +121,10 @@ fn error_line<T>(err: &clap::Error, args: &[String], known: &[&Flag<T>]) -> Stri
     let name = invalid.split(' ').next().unwrap_or_default().trim_end_matches('.');
     match (err.kind(), known.iter().find(|flag| flag.name == name)) {
         (ErrorKind::UnknownArgument, _) if invalid.starts_with("--") => {
-            format!("unknown flag {invalid:?}{}", meant(context(err, ContextKind::SuggestedArg)))
+            format!(
+                "unknown flag {invalid:?}{}",
+                did_you_mean(context(err, ContextKind::SuggestedArg))
+            )
         }
         // For a long flag written with one dash, clap reports only a single letter.
         (ErrorKind::UnknownArgument, _) => {
@@ -132,7 +135,7 @@ fn error_line<T>(err: &clap::Error, args: &[String], known: &[&Flag<T>]) -> Stri
             format!(
                 "unknown flag {:?}{}",
                 name.unwrap_or(invalid),
-                meant(long.map(|flag| flag.name))
+                did_you_mean(long.map(|flag| flag.name))
             )
         }
         (ErrorKind::TooManyValues, _) => format!("flag {name} takes no value"),
@@ -153,6 +156,6 @@ pub(super) fn context(err: &clap::Error, kind: ContextKind) -> Option<&str> {
 }
 
 /// Formats the "did you mean" suffix, or returns an empty string.
-pub(super) fn meant(suggestion: Option<&str>) -> String {
+pub(super) fn did_you_mean(suggestion: Option<&str>) -> String {
     suggestion.map(|word| format!(" (did you mean {word:?}?)")).unwrap_or_default()
 }

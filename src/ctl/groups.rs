@@ -5,7 +5,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::client::{self, Response, ResponseStream};
 use super::invocation::Invocation;
-use super::{Done, Failure, table};
+use super::{Failure, Output, table};
 use crate::api::ErrorBody;
 use crate::api::groups::{GroupEntry, GroupList};
 use crate::exposition::goquote::quote;
@@ -14,10 +14,10 @@ use crate::exposition::name::is_legacy_label_name;
 /// The response size limit: enough for a million groups with long labels.
 const LIST_BYTES_MAX: usize = 1 << 30;
 
-pub(super) async fn list(args: &Invocation) -> Result<Done, Failure> {
-    let response = read(client::get(args, &path(args), &[]).await?, Failure::NoAnswer).await?;
+pub(super) async fn list(args: &Invocation) -> Result<Output, Failure> {
+    let response = read(client::get(args, &path(args), &[]).await?, Failure::NoResponse).await?;
     if args.json {
-        return Ok(Done::well(table::json(&response.data()?)));
+        return Ok(Output::ok(table::json(&response.data()?)));
     }
     let time = |exact: &Option<String>| {
         let exact = table::cell(exact.as_ref());
@@ -35,18 +35,18 @@ pub(super) async fn list(args: &Invocation) -> Result<Done, Failure> {
         ]
     };
     let rows: Vec<_> = response.data::<GroupList>()?.groups.iter().flatten().map(row).collect();
-    Ok(Done::well(table::columns(
+    Ok(Output::ok(table::columns(
         &["GROUP", "SERIES", "LAST PUSH", "EXPIRES", "NEXT PUSH BY"],
         &rows,
     )))
 }
 
-pub(super) async fn delete(args: &Invocation) -> Result<Done, Failure> {
+pub(super) async fn delete(args: &Invocation) -> Result<Output, Failure> {
     let path = path(args);
     let stream = client::send_once(&args.endpoints, Method::DELETE, &path, args.timeout).await?;
-    let response = read(stream, Failure::Unknown).await?;
+    let response = read(stream, Failure::UnknownOutcome).await?;
     if args.json {
-        return Ok(Done::well(table::json(&response.data()?)));
+        return Ok(Output::ok(table::json(&response.data()?)));
     }
     let list: GroupList = response.data()?;
     let groups = list.groups.iter().flatten();
@@ -60,8 +60,8 @@ pub(super) async fn delete(args: &Invocation) -> Result<Done, Failure> {
     });
     let out = lines.join("\n") + "\n";
     Ok(match schedule_note(&list) {
-        Some(schedule_note) => Done::but(out, 0, &schedule_note),
-        None => Done::well(out),
+        Some(schedule_note) => Output::with_notice(out, 0, &schedule_note),
+        None => Output::ok(out),
     })
 }
 

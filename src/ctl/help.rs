@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::credentials::VARIABLES_HELP;
 use super::flags::{Flag, first_sentence};
 use super::invocation::all_flags;
-use super::verbs::{Operand, VERBS, Verb};
+use super::subcommands::{Operand, SUBCOMMANDS, Subcommand};
 
 const WIDTH: usize = 80;
 const EXIT_CODES: &str = "\
@@ -19,9 +19,9 @@ Exit codes:
 ";
 
 /// Help that lists all subcommands starting with `words`.
-pub(super) fn of_group(words: &str) -> String {
+pub(super) fn for_group(words: &str) -> String {
     let mut text = format!("usage: quorumgate {words} <command> [<flags>]\n\nCommands:\n");
-    for subcommand in VERBS {
+    for subcommand in SUBCOMMANDS {
         if subcommand.words.starts_with(words) || words == "ctl" {
             entry(&mut text, &synopsis(subcommand), first_sentence(subcommand.help));
         }
@@ -32,12 +32,12 @@ pub(super) fn of_group(words: &str) -> String {
 }
 
 /// Help for one subcommand.
-pub(super) fn of_verb(subcommand: &Verb) -> String {
+pub(super) fn for_subcommand(subcommand: &Subcommand) -> String {
     let mut text = format!("usage: quorumgate {} [<flags>]\n\n", synopsis(subcommand));
     wrap(&mut text, subcommand.help, 0);
     text.push_str("\nFlags:\n");
-    flags(&mut text, all_flags().into_iter().filter(|flag| subcommand.takes(flag.name)));
-    if subcommand.takes("--endpoint") {
+    flags(&mut text, all_flags().into_iter().filter(|flag| subcommand.accepts(flag.name)));
+    if subcommand.accepts("--endpoint") {
         text.push('\n');
         wrap(&mut text, VARIABLES_HELP, 0);
     }
@@ -62,11 +62,11 @@ pub(crate) fn flags<T: 'static>(text: &mut String, flags: impl Iterator<Item = &
     entry(text, "-h, --help", "Show this help.");
 }
 
-fn synopsis(subcommand: &Verb) -> String {
+fn synopsis(subcommand: &Subcommand) -> String {
     match subcommand.operand {
         Operand::None => subcommand.words.to_owned(),
-        Operand::One(name) => format!("{} {name}", subcommand.words),
-        Operand::Maybe(name) => format!("{} [{name}]", subcommand.words),
+        Operand::Required(name) => format!("{} {name}", subcommand.words),
+        Operand::Optional(name) => format!("{} [{name}]", subcommand.words),
     }
 }
 

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use rustls::pki_types::{DnsName, ServerName};
 
-use super::container::Served;
+use super::container::ContainerServer;
 use super::credentials::{self, Credentials};
 use super::endpoint::Endpoint;
 use super::flags::{Flag, enable};
-use super::verbs::Action;
+use super::subcommands::Action;
 use crate::cli;
 use crate::time::period;
-use crate::tls::issue::{CA_DAYS, Holder};
+use crate::tls::issue::{CA_DAYS, CertificateRole};
 
 /// All flags, in the order of `--help`.
 pub(super) fn all_flags() -> Vec<&'static Flag<Invocation>> {
@@ -37,7 +37,7 @@ static FLAGS: &[Flag<Invocation>] = &[
         name: "--timeout",
         value: "DURATION",
         help: "How long to wait for a response, and for each further part of its body. Default 15s.",
-        set: |to, value| cli::timeout(value).map(|parsed| to.timeout = parsed),
+        set: |to, value| cli::parse_timeout(value).map(|parsed| to.timeout = parsed),
     },
     Flag {
         name: "--check",
@@ -50,7 +50,7 @@ static FLAGS: &[Flag<Invocation>] = &[
         value: "",
         help: "Print the replica's self-metrics instead of the pushed metrics.",
         set: |to, _| {
-            to.metrics_at = Some("/-/metrics");
+            to.metrics_path = Some("/-/metrics");
             Ok(())
         },
     },
@@ -59,7 +59,7 @@ static FLAGS: &[Flag<Invocation>] = &[
         value: "DURATION",
         help: "How long members keep serving before they are removed. Set it longer than the load \
                balancer takes to notice that they are not ready. Default 10s.",
-        set: |to, value| cli::timeout(value).map(|parsed| to.drain = parsed),
+        set: |to, value| cli::parse_timeout(value).map(|parsed| to.drain = parsed),
     },
     Flag {
         name: "--allow-absent",
@@ -186,9 +186,9 @@ static FLAGS: &[Flag<Invocation>] = &[
                 let name = ServerName::try_from(host.strip_prefix("*.").unwrap_or(host));
                 name.map_err(|_| "must be DNS names or IP addresses, without a port")?;
             }
-            match &mut to.order.holder {
-                Holder::Server(earlier) => earlier.append(&mut hosts),
-                holder => *holder = Holder::Server(hosts),
+            match &mut to.cert_request.holder {
+                CertificateRole::Server(earlier) => earlier.append(&mut hosts),
+                holder => *holder = CertificateRole::Server(hosts),
             }
             Ok(())
         },
@@ -199,8 +199,11 @@ static FLAGS: &[Flag<Invocation>] = &[
         help: "Create client-NAME.crt for a client with this name.",
         set: |to, value| {
             DnsName::try_from(value).map_err(|_| "must be a valid DNS name, such as ci-runner")?;
-            match std::mem::replace(&mut to.order.holder, Holder::Client(value.to_owned())) {
-                Holder::Cluster => Ok(()),
+            match std::mem::replace(
+                &mut to.cert_request.holder,
+                CertificateRole::Client(value.to_owned()),
+            ) {
+                CertificateRole::Cluster => Ok(()),
                 _ => Err("only one certificate can be created at a time".to_owned()),
             }
         },
@@ -211,7 +214,8 @@ static FLAGS: &[Flag<Invocation>] = &[
         help: "How many days the certificate is valid. Default 730.",
         set: |to, value| {
             let days = value.parse().ok().filter(|days| (1..=CA_DAYS).contains(days));
-            to.order.days = Some(days.ok_or_else(|| format!("must be from 1 to {CA_DAYS}"))?);
+            to.cert_request.days =
+                Some(days.ok_or_else(|| format!("must be from 1 to {CA_DAYS}"))?);
             Ok(())
         },
     },
@@ -219,8 +223,8 @@ static FLAGS: &[Flag<Invocation>] = &[
 
 /// The certificate that `ctl certs` is to issue.
 #[derive(Debug, Default)]
-pub(super) struct Order {
-    pub(super) holder: Holder,
+pub(super) struct CertRequest {
+    pub(super) holder: CertificateRole,
     pub(super) days: Option<u32>,
 }
 
@@ -234,11 +238,11 @@ pub(super) struct Invocation {
     pub(super) endpoints: Vec<Endpoint>,
     pub(super) credentials: Credentials,
     /// The container's server, if it is used as the default endpoint.
-    pub(super) served: Option<Served>,
-    pub(super) order: Order,
+    pub(super) container_server: Option<ContainerServer>,
+    pub(super) cert_request: CertRequest,
     pub(super) timeout: Duration,
     /// The path that `ctl metrics` reads; `None` means the server's telemetry path.
-    pub(super) metrics_at: Option<&'static str>,
+    pub(super) metrics_path: Option<&'static str>,
     pub(super) drain: Duration,
     /// `--keep`: how many timestamped snapshots to retain.
     pub(super) keep: Option<usize>,

@@ -10,9 +10,9 @@ use tokio::time::{Instant, sleep};
 
 use super::invocation::Invocation;
 use super::members::{RETRY_PAUSE, submit, submit_request};
-use super::peers::{Cluster, Shut};
-use super::removal::Removal;
-use super::{Done, Failure, one_line, table};
+use super::peers::{Cluster, PeerError};
+use super::removal::RemovalPlan;
+use super::{Failure, Output, one_line, table};
 use crate::api::cluster::Member;
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change as MemberChange;
@@ -22,18 +22,18 @@ use crate::raft::Lane;
 const DRAIN_MARGIN: Duration = Duration::from_secs(30);
 
 /// Prints the plan, checks it, and executes it.
-pub(super) async fn keep(args: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
+pub(super) async fn keep(args: &Invocation, out: &mut dyn Write) -> Result<Output, Failure> {
     let mut cluster = match find_with_retry(args).await {
-        Err(Failure::NoAnswer(why) | Failure::NoCluster(why)) if args.allow_absent => {
+        Err(Failure::NoResponse(why) | Failure::NoCluster(why)) if args.allow_absent => {
             let text = format!("no cluster found ({why})\n");
             let document = json!({ "removed": [] });
-            return Ok(Done::well(if args.json { table::json(&document) } else { text }));
+            return Ok(Output::ok(if args.json { table::json(&document) } else { text }));
         }
         found => found?,
     };
     let names = args.operand.split(',').map(str::trim).filter(|name| !name.is_empty());
     let names: BTreeSet<&str> = names.collect();
-    let plan = Removal::of_all_but(&cluster, &names);
+    let plan = RemovalPlan::for_all_except(&cluster, &names);
     plan.print(args, out);
     plan.check_quorum()?;
     if !args.force {
@@ -44,24 +44,24 @@ pub(super) async fn keep(args: &Invocation, out: &mut dyn Write) -> Result<Done,
     }
     if plan.remove.is_empty() {
         let remark = set_target_voters(&cluster, &names).await;
-        return Ok(Done {
-            remark,
+        return Ok(Output {
+            notice: remark,
             ..plan.done(args, "no members to remove", json!({ "removed": [] }))
         });
     }
     // Call only members that stay: a removed member could not forward to the leader.
-    cluster.ask_only(&plan.keep);
+    cluster.restrict_to(&plan.keep);
     // Before any removal, or a learner would be promoted to fill the gap.
     let remark = set_target_voters(&cluster, &names).await;
     drain_and_remove(&cluster, &plan, args.drain).await?;
     let removed = plan.removed_names();
     let text = format!("removed {}", removed.join(", "));
-    Ok(Done { remark, ..plan.done(args, &text, json!({ "removed": removed })) })
+    Ok(Output { notice: remark, ..plan.done(args, &text, json!({ "removed": removed })) })
 }
 
 async fn drain_and_remove(
     cluster: &Cluster,
-    plan: &Removal,
+    plan: &RemovalPlan,
     drain: Duration,
 ) -> Result<(), Failure> {
     transfer_to_kept_member(cluster, &plan.keep, &plan.remove).await;
@@ -71,8 +71,8 @@ async fn drain_and_remove(
     for member in &plan.remove {
         let failure = match submit(cluster, &MemberChange::Remove(member.id)).await {
             Ok(()) => continue,
-            Err(Shut::Failed(failure)) => failure,
-            Err(Shut::Unreachable(why)) => Failure::NoAnswer(why),
+            Err(PeerError::Failed(failure)) => failure,
+            Err(PeerError::Unreachable(why)) => Failure::NoResponse(why),
         };
         // The members that were not removed must serve again.
         set_draining(cluster, &plan.remove, Duration::ZERO).await;
@@ -92,8 +92,8 @@ async fn set_target_voters(cluster: &Cluster, names: &BTreeSet<&str>) -> Option<
     };
     let why = match submit_request(cluster, &request).await {
         Ok(()) => return None,
-        Err(Shut::Failed(failure)) => failure.to_string(),
-        Err(Shut::Unreachable(why)) => why,
+        Err(PeerError::Failed(failure)) => failure.to_string(),
+        Err(PeerError::Unreachable(why)) => why,
     };
     Some((0, one_line(&format!("failed to set the target voter count to {voters}: {why}"))))
 }
@@ -103,7 +103,7 @@ async fn find_with_retry(args: &Invocation) -> Result<Cluster, Failure> {
     let deadline = Instant::now() + args.timeout;
     loop {
         match Cluster::find(&args.endpoints, args.timeout).await {
-            Err(Failure::NoAnswer(_) | Failure::NoCluster(_)) if Instant::now() < deadline => {
+            Err(Failure::NoResponse(_) | Failure::NoCluster(_)) if Instant::now() < deadline => {
                 sleep(RETRY_PAUSE).await;
             }
             found => return found,

@@ -10,10 +10,10 @@ use tokio::time::{Instant, sleep};
 
 use super::endpoint::Endpoint;
 use super::invocation::Invocation;
-use super::peers::{Cluster, Shut};
-use super::removal::Removal;
-use super::verbs::{Change, LEAD, REMOVE, What};
-use super::{Done, Failure, client, table};
+use super::peers::{Cluster, PeerError};
+use super::removal::RemovalPlan;
+use super::subcommands::{ChangeKind, ClusterChange, REMOVE, TRANSFER_LEADER};
+use super::{Failure, Output, client, table};
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change as MemberChange;
 use crate::raft::{Lane, Peer as _};
@@ -22,26 +22,26 @@ use crate::raft::{Lane, Peer as _};
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// Runs `ctl member add`, `ctl member promote` or `ctl leader transfer`.
-pub(super) async fn change(args: &Invocation, change: &Change) -> Result<Done, Failure> {
+pub(super) async fn change(args: &Invocation, change: &ClusterChange) -> Result<Output, Failure> {
     let operand = args.operand.as_str();
     let cluster = Cluster::find(&args.endpoints, args.timeout).await?;
     let before = cluster.info.leader.clone();
-    let endpoint = make(cluster, &args.endpoints, args.timeout, change, operand).await?;
+    let endpoint = execute(cluster, &args.endpoints, args.timeout, change, operand).await?;
     let next_leader = if operand.is_empty() { next_leader(args, &before).await } else { None };
     let text = match next_leader.as_deref().unwrap_or(operand) {
-        "" => change.done_bare.to_owned(),
-        operand => change.done.replace("{}", operand),
+        "" => change.message_without_operand.to_owned(),
+        operand => change.message.replace("{}", operand),
     };
     if args.json {
-        return Ok(Done::well(table::json(&json!({ "done": text, "endpoint": endpoint }))));
+        return Ok(Output::ok(table::json(&json!({ "done": text, "endpoint": endpoint }))));
     }
-    Ok(Done::well(format!("{text}\n")))
+    Ok(Output::ok(format!("{text}\n")))
 }
 
 /// Prints the plan, checks it, and removes one member.
-pub(super) async fn remove(args: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
+pub(super) async fn remove(args: &Invocation, out: &mut dyn Write) -> Result<Output, Failure> {
     let cluster = Cluster::find(&args.endpoints, args.timeout).await?;
-    let plan = Removal::of_member(&cluster, cluster.member(&args.operand)?.id);
+    let plan = RemovalPlan::for_member(&cluster, cluster.member(&args.operand)?.id);
     plan.print(args, out);
     if args.dry_run {
         // A real run leaves this check to the leader, whose view is newer.
@@ -53,8 +53,8 @@ pub(super) async fn remove(args: &Invocation, out: &mut dyn Write) -> Result<Don
     if args.dry_run {
         return Ok(plan.dry_run(args));
     }
-    let endpoint = make(cluster, &args.endpoints, args.timeout, &REMOVE, &args.operand).await?;
-    let text = REMOVE.done.replace("{}", &args.operand);
+    let endpoint = execute(cluster, &args.endpoints, args.timeout, &REMOVE, &args.operand).await?;
+    let text = REMOVE.message.replace("{}", &args.operand);
     Ok(plan.done(args, &text, json!({ "done": text, "endpoint": endpoint })))
 }
 
@@ -74,34 +74,34 @@ async fn next_leader(args: &Invocation, before: &str) -> Option<String> {
 }
 
 /// Transfers leadership to any other voter.
-pub(crate) async fn transfer_lead(
+pub(crate) async fn transfer_leadership(
     endpoints: &[Endpoint],
     timeout: Duration,
 ) -> Result<(), Failure> {
     let cluster = Cluster::find(endpoints, timeout).await?;
-    make(cluster, endpoints, timeout, &LEAD, "").await.map(drop)
+    execute(cluster, endpoints, timeout, &TRANSFER_LEADER, "").await.map(drop)
 }
 
 /// Executes a change. Returns the URL of the endpoint that was used.
-pub(super) async fn make(
+pub(super) async fn execute(
     cluster: Cluster,
     endpoints: &[Endpoint],
     timeout: Duration,
-    change: &Change,
+    change: &ClusterChange,
     operand: &str,
 ) -> Result<String, Failure> {
-    let changed = match peer_change(&cluster, change.what, operand).await {
+    let changed = match peer_change(&cluster, change.kind, operand).await {
         Ok(peer_change) => submit(&cluster, &peer_change).await,
         Err(err) => Err(err),
     };
     match changed {
         Ok(()) => Ok(cluster.endpoint),
-        Err(Shut::Failed(failure)) => Err(failure),
+        Err(PeerError::Failed(failure)) => Err(failure),
         // The peer port is unreachable: fall back to the admin API.
-        Err(Shut::Unreachable(why)) => {
+        Err(PeerError::Unreachable(why)) => {
             let path = path(change, operand);
             let stream = client::send_once(endpoints, Method::PUT, &path, timeout).await?;
-            let response = stream.read().await.map_err(Failure::Unknown)?;
+            let response = stream.read().await.map_err(Failure::UnknownOutcome)?;
             if response.status.is_success() {
                 return Ok(response.endpoint);
             }
@@ -111,7 +111,7 @@ pub(super) async fn make(
 }
 
 /// The admin API path and query for a change.
-fn path(change: &Change, operand: &str) -> String {
+fn path(change: &ClusterChange, operand: &str) -> String {
     if operand.is_empty() {
         return change.path.to_owned();
     }
@@ -120,38 +120,45 @@ fn path(change: &Change, operand: &str) -> String {
 }
 
 /// Converts a change to its peer protocol form.
-async fn peer_change(cluster: &Cluster, what: What, operand: &str) -> Result<MemberChange, Shut> {
-    let member = || cluster.member(operand).map(|member| member.id).map_err(Shut::Failed);
+async fn peer_change(
+    cluster: &Cluster,
+    what: ChangeKind,
+    operand: &str,
+) -> Result<MemberChange, PeerError> {
+    let member = || cluster.member(operand).map(|member| member.id).map_err(PeerError::Failed);
     Ok(match what {
-        What::Add => MemberChange::Join(identify_joiner(cluster, operand).await?),
-        What::Remove => MemberChange::Remove(member()?),
-        What::Promote => MemberChange::Promote(member()?),
-        What::FinishUpgrade => MemberChange::FinishUpgrade(true),
-        What::Unfence => {
+        ChangeKind::Add => MemberChange::Join(identify_joiner(cluster, operand).await?),
+        ChangeKind::Remove => MemberChange::Remove(member()?),
+        ChangeKind::Promote => MemberChange::Promote(member()?),
+        ChangeKind::FinishUpgrade => MemberChange::FinishUpgrade(true),
+        ChangeKind::Unfence => {
             MemberChange::Unfence(cluster.info.fence.as_ref().map_or(0, |fence| fence.id))
         }
-        What::Lead if operand.is_empty() => MemberChange::TransferLeader(0),
-        What::Lead => MemberChange::TransferLeader(member()?),
+        ChangeKind::TransferLeader if operand.is_empty() => MemberChange::TransferLeader(0),
+        ChangeKind::TransferLeader => MemberChange::TransferLeader(member()?),
     })
 }
 
 /// Identifies the replica at `address`, which must not belong to a cluster yet.
-async fn identify_joiner(cluster: &Cluster, address: &str) -> Result<v1::Member, Shut> {
+async fn identify_joiner(cluster: &Cluster, address: &str) -> Result<v1::Member, PeerError> {
     let peer = cluster.connect(Lane::Control, address);
     let identity = peer.identify(cluster.call(), v1::IdentifyRequest::default()).await;
     let identity = identity.map_err(|err| {
-        Shut::Unreachable(format!("no replica responds at {address} ({})", err.at_first_call()))
+        PeerError::Unreachable(format!(
+            "no replica responds at {address} ({})",
+            err.describe_first_call()
+        ))
     })?;
     if identity.initialized {
         let text = format!("{} at {address} already belongs to a cluster", identity.name);
-        return Err(Shut::Failed(Failure::Here(text)));
+        return Err(PeerError::Failed(Failure::Local(text)));
     }
     let v1::IdentifyResponse { node_id, name, address, .. } = identity;
     Ok(v1::Member { node_id, name, address, ..v1::Member::default() })
 }
 
 /// Submits a change, retrying temporary rejections until the timeout.
-pub(super) async fn submit(cluster: &Cluster, change: &MemberChange) -> Result<(), Shut> {
+pub(super) async fn submit(cluster: &Cluster, change: &MemberChange) -> Result<(), PeerError> {
     let request = v1::ChangeMembersRequest { change: Some(change.clone()), ..Default::default() };
     submit_request(cluster, &request).await
 }
@@ -160,19 +167,19 @@ pub(super) async fn submit(cluster: &Cluster, change: &MemberChange) -> Result<(
 pub(super) async fn submit_request(
     cluster: &Cluster,
     request: &v1::ChangeMembersRequest,
-) -> Result<(), Shut> {
+) -> Result<(), PeerError> {
     // Each attempt gets the full timeout: giving up early would leave the outcome unknown.
     let call = cluster.call();
     let deadline = Instant::now() + call.timeout;
     loop {
         let response =
-            cluster.ask(Lane::Control, |peer| peer.change_members(call, request.clone())).await?;
+            cluster.send(Lane::Control, |peer| peer.change_members(call, request.clone())).await?;
         if response.refused.is_empty() {
             return Ok(());
         }
         if !response.retry || Instant::now() + RETRY_PAUSE >= deadline {
             let (endpoint, text) = (cluster.endpoint.clone(), response.refused);
-            return Err(Shut::Failed(Failure::Refused { endpoint, text }));
+            return Err(PeerError::Failed(Failure::Rejected { endpoint, text }));
         }
         sleep(RETRY_PAUSE).await;
     }

@@ -25,30 +25,30 @@ mod keep;
 pub(crate) mod members;
 mod overwrite;
 mod peers;
+mod probes;
 mod recover;
 mod removal;
-mod saved;
 mod secrets;
-mod serving;
 mod snapshot;
+mod subcommands;
 pub(crate) mod table;
 mod target;
 #[cfg(test)]
 mod tests;
+mod timestamped;
 pub(crate) mod tree;
 mod unfence;
 mod upgrade;
-mod verbs;
 
 use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};
 
-use self::args::Asked;
+use self::args::ParsedArgs;
 pub use self::credentials::Environment;
 use self::invocation::Invocation;
+use self::subcommands::Action;
 pub use self::target::drop_unfinished;
-pub(crate) use self::target::is_output;
-use self::verbs::Action;
+pub(crate) use self::target::is_stdout;
 use crate::raft::offline;
 
 /// The last line of a dry run.
@@ -79,9 +79,9 @@ pub fn run(
     environment: &Environment,
     out: &mut dyn Write,
 ) -> Answer {
-    match args::parse(args, container::Served::by(pid1_cmdline), environment) {
-        Ok(Asked::Help(out)) => Answer { out, err: String::new(), code: 0 },
-        Ok(Asked::Run(mut invocation)) => execute(&mut invocation, environment, out),
+    match args::parse(args, container::ContainerServer::from_cmdline(pid1_cmdline), environment) {
+        Ok(ParsedArgs::Help(out)) => Answer { out, err: String::new(), code: 0 },
+        Ok(ParsedArgs::Run(mut invocation)) => execute(&mut invocation, environment, out),
         Err(usage) => {
             let err = format!("quorumgate: error: {}, try {}\n", usage.text, usage.help);
             Answer { out: String::new(), err, code: 2 }
@@ -91,7 +91,7 @@ pub fn run(
 
 fn execute(args: &mut Invocation, environment: &Environment, out: &mut dyn Write) -> Answer {
     match load_credentials(args, environment).and_then(|()| dispatch(args, out)) {
-        Ok(Done { out, remark }) => {
+        Ok(Output { out, notice: remark }) => {
             let (err, code) = match remark {
                 None => (String::new(), 0),
                 Some((code, text)) => (format!("quorumgate: {text}\n"), code),
@@ -99,7 +99,7 @@ fn execute(args: &mut Invocation, environment: &Environment, out: &mut dyn Write
             Answer { out, err, code }
         }
         // A reader such as `head` closed the pipe; that is not an error.
-        Err(Failure::Output(err)) if err.kind() == io::ErrorKind::BrokenPipe => Answer::default(),
+        Err(Failure::Stdout(err)) if err.kind() == io::ErrorKind::BrokenPipe => Answer::default(),
         Err(failure) => {
             let err = format!("quorumgate: error: {}\n", one_line(&failure.to_string()));
             Answer { out: String::new(), err, code: 1 }
@@ -109,24 +109,25 @@ fn execute(args: &mut Invocation, environment: &Environment, out: &mut dyn Write
 
 /// Loads the credentials, unless the subcommand uses no endpoint or only the internal listener.
 fn load_credentials(args: &mut Invocation, environment: &Environment) -> Result<(), Failure> {
-    let Invocation { endpoints, credentials, served: server, .. } = args;
+    let Invocation { endpoints, credentials, container_server: server, .. } = args;
     if endpoints.is_empty() || server.as_ref().is_some_and(|server| server.is_internal) {
         return Ok(());
     }
-    access::grant(endpoints, credentials, environment, server.as_ref()).map_err(Failure::Here)
+    access::attach_credentials(endpoints, credentials, environment, server.as_ref())
+        .map_err(Failure::Local)
 }
 
-fn dispatch(args: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
+fn dispatch(args: &Invocation, out: &mut dyn Write) -> Result<Output, Failure> {
     // Connections run on a worker thread, because this thread may block on a disk or a pipe.
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
-    let runtime = runtime.map_err(|err| Failure::Here(err.to_string()))?;
+    let runtime = runtime.map_err(|err| Failure::Local(err.to_string()))?;
     runtime.block_on(async {
         match &args.action {
             Action::Status => cluster::status(args).await,
-            Action::Health(path) => serving::health(args, path).await,
-            Action::Metrics => serving::metrics(args, out).await,
-            Action::Check => serving::check(args).await,
+            Action::Health(path) => probes::health(args, path).await,
+            Action::Metrics => probes::metrics(args, out).await,
+            Action::Check => probes::check(args).await,
             Action::Members => cluster::members(args).await,
             Action::Keep => keep::keep(args, out).await,
             Action::Remove => members::remove(args, out).await,
@@ -141,28 +142,28 @@ fn dispatch(args: &Invocation, out: &mut dyn Write) -> Result<Done, Failure> {
             Action::Inspect => snapshot::inspect(args),
             Action::Restore => snapshot::restore(args),
             Action::Recover => recover::recover(args),
-            Action::Certs => certs::make(args).map_err(Failure::Here),
-            Action::Secret => secrets::secret().map_err(Failure::Here),
-            Action::Token => secrets::token(args).map_err(Failure::Here),
-            Action::Password => secrets::password(args).map_err(Failure::Here),
+            Action::Certs => certs::create(args).map_err(Failure::Local),
+            Action::Secret => secrets::secret().map_err(Failure::Local),
+            Action::Token => secrets::token(args).map_err(Failure::Local),
+            Action::Password => secrets::password(args).map_err(Failure::Local),
         }
     })
 }
 
 /// The result of a subcommand that ran to its end.
-struct Done {
+struct Output {
     out: String,
     /// An exit code (0 for a mere notice) and a line for standard error.
-    remark: Option<(u8, String)>,
+    notice: Option<(u8, String)>,
 }
 
-impl Done {
-    fn well(out: String) -> Done {
-        Done { out, remark: None }
+impl Output {
+    fn ok(out: String) -> Output {
+        Output { out, notice: None }
     }
 
-    fn but(out: String, code: u8, why: &str) -> Done {
-        Done { out, remark: Some((code, one_line(why))) }
+    fn with_notice(out: String, code: u8, why: &str) -> Output {
+        Output { out, notice: Some((code, one_line(why))) }
     }
 }
 
@@ -171,7 +172,7 @@ impl Done {
 pub(crate) enum Failure {
     /// No endpoint responded.
     #[error("no response: {0}")]
-    NoAnswer(String),
+    NoResponse(String),
     /// The replicas that responded have not joined a cluster yet.
     #[error("no cluster yet: {0}")]
     NoCluster(String),
@@ -179,16 +180,16 @@ pub(crate) enum Failure {
     #[error(
         "{0}; the change may or may not have been applied: check `quorumgate ctl status`, or `ctl group list` for groups"
     )]
-    Unknown(String),
+    UnknownOutcome(String),
     /// A replica or a safety check rejected the request.
     #[error("{endpoint}: {text}")]
-    Refused { endpoint: String, text: String },
+    Rejected { endpoint: String, text: String },
     /// A client-side error.
     #[error("{0}")]
-    Here(String),
+    Local(String),
     /// Writing to standard output failed.
     #[error("standard output: {0}")]
-    Output(io::Error),
+    Stdout(io::Error),
     /// A snapshot file or data directory could not be used.
     #[error(transparent)]
     Offline(#[from] offline::Error),

@@ -6,8 +6,8 @@ use std::{fs, io};
 use serde_json::{Value, json};
 
 use super::invocation::Invocation;
-use super::{DRY_RUN, Done, saved, snapshot, table};
-use crate::raft::offline::{self, Facts, Inspected};
+use super::{DRY_RUN, Output, snapshot, table, timestamped};
+use crate::raft::offline::{self, InspectedSnapshot, StateSummary};
 
 /// The existing files that a new snapshot displaces.
 #[derive(Default)]
@@ -30,7 +30,7 @@ impl Overwrite {
             return Err(not_replaced("it is the persistence file of a Pushgateway"));
         }
         let delete = match directory.zip(args.keep) {
-            Some((directory, count)) => saved::surplus(directory, target, count)?,
+            Some((directory, count)) => timestamped::surplus(directory, target, count)?,
             None => Vec::new(),
         };
         Ok(Overwrite { replace: target.exists().then(|| target.to_path_buf()), delete, spared: 0 })
@@ -38,11 +38,11 @@ impl Overwrite {
 
     /// After a cluster has lost its disks and started empty, the old backups are the only copy of its
     /// data. Fails if the `new` snapshot would replace such a backup, and exempts it from `--keep`.
-    pub(super) fn protect_backups(&mut self, new: &Facts) -> io::Result<()> {
+    pub(super) fn protect_backups(&mut self, new: &StateSummary) -> io::Result<()> {
         let is_protected = |path: &Path| {
             new.groups == 0
                 && offline::inspect(path)
-                    .is_ok_and(|old| old.facts.groups > 0 && old.facts.cluster != new.cluster)
+                    .is_ok_and(|old| old.summary.groups > 0 && old.summary.cluster != new.cluster)
         };
         if self.replace.as_deref().is_some_and(is_protected) {
             return Err(not_replaced(
@@ -60,17 +60,17 @@ impl Overwrite {
     }
 
     /// The result of `--dry-run`.
-    pub(super) fn dry_run(&self, args: &Invocation, target: &Path) -> Done {
+    pub(super) fn dry_run(&self, args: &Invocation, target: &Path) -> Output {
         let file = target.display().to_string();
         if args.json {
-            return Done::well(self.json(json!({ "dry_run": true, "file": file })));
+            return Output::ok(self.json(json!({ "dry_run": true, "file": file })));
         }
         let lines = self.lines("would replace", "would delete");
-        Done::well(format!("would write {file}\n{lines}{DRY_RUN}\n"))
+        Output::ok(format!("would write {file}\n{lines}{DRY_RUN}\n"))
     }
 
     /// The result of a real run.
-    pub(super) fn done(&self, args: &Invocation, target: &Path, new: &Inspected) -> Done {
+    pub(super) fn done(&self, args: &Invocation, target: &Path, new: &InspectedSnapshot) -> Output {
         let out = if args.json {
             self.json(snapshot::file_document(target, new))
         } else {
@@ -79,7 +79,7 @@ impl Overwrite {
             format!("{}{gap}{lines}", snapshot::file_table(target, new))
         };
         if self.spared == 0 {
-            return Done::well(out);
+            return Output::ok(out);
         }
         let why = format!(
             "the new snapshot is empty, so --keep did not delete {} with groups of another cluster; \
@@ -90,7 +90,7 @@ impl Overwrite {
                 format!("{} backups", self.spared)
             }
         );
-        Done::but(out, 0, &why)
+        Output::with_notice(out, 0, &why)
     }
 
     fn lines(&self, replace: &str, delete: &str) -> String {
@@ -102,7 +102,7 @@ impl Overwrite {
     fn json(&self, document: Value) -> String {
         let delete: Vec<_> = self.delete.iter().map(|path| path.display().to_string()).collect();
         let plan = json!({ "replace": self.replace.is_some(), "delete": delete });
-        table::json(&table::with(document, [("plan", plan)]))
+        table::json(&table::with_fields(document, [("plan", plan)]))
     }
 }
 

@@ -11,8 +11,8 @@ use super::{Failure, client};
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo, Member};
 use crate::grpc::Connection;
 use crate::pb::v1;
-use crate::raft::{Answer, Call, CallError, Lane, Peer as _, Route};
-use crate::tls::peers::Proof;
+use crate::raft::{Call, CallError, Lane, Peer as _, ResponseFuture, Route};
+use crate::tls::peers::PeerCredentials;
 
 /// A cluster as reported by one replica, and a client of its peer ports.
 pub(super) struct Cluster {
@@ -23,13 +23,13 @@ pub(super) struct Cluster {
     /// The peer addresses to try, the leader's first.
     peer_addrs: Vec<String>,
     /// The credentials for the peer port.
-    proof: Option<Proof>,
+    proof: Option<PeerCredentials>,
     /// The timeout of each call.
     timeout: Duration,
 }
 
 /// Why a call over the peer port failed.
-pub(super) enum Shut {
+pub(super) enum PeerError {
     /// No replica accepted the call, so the caller may fall back to the admin API.
     Unreachable(String),
     /// The request was rejected or its outcome is unknown; the caller must not fall back.
@@ -46,7 +46,7 @@ impl Cluster {
         for endpoint in endpoints {
             let response = match client::fetch(endpoint, CLUSTER_PATH, timeout).await {
                 Ok(response) if response.status == StatusCode::SERVICE_UNAVAILABLE => {
-                    errors.push(format!("{}: {}", endpoint.shown, response.first_line()));
+                    errors.push(format!("{}: {}", endpoint.url, response.first_line()));
                     continue;
                 }
                 Ok(response) => response,
@@ -57,47 +57,47 @@ impl Cluster {
             };
             let info: ClusterInfo = response.data()?;
             if !info.members.is_empty() {
-                return Ok(Cluster::of(info, endpoint, timeout));
+                return Ok(Cluster::new(info, endpoint, timeout));
             }
-            waiting.push(format!("{}: {}", endpoint.shown, cell(info.waits_for)));
+            waiting.push(format!("{}: {}", endpoint.url, cell(info.waits_for)));
         }
         if waiting.is_empty() {
-            return Err(Failure::NoAnswer(errors.join("; ")));
+            return Err(Failure::NoResponse(errors.join("; ")));
         }
         waiting.append(&mut errors);
         Err(Failure::NoCluster(waiting.join("; ")))
     }
 
-    pub(super) fn of(info: ClusterInfo, endpoint: &Endpoint, timeout: Duration) -> Cluster {
+    pub(super) fn new(info: ClusterInfo, endpoint: &Endpoint, timeout: Duration) -> Cluster {
         let id = u128::from_str_radix(&info.cluster_id, 16).unwrap_or(0).to_be_bytes();
         let peer_addrs = match &info.socket {
             Some(socket) => vec![format!("unix:{socket}")],
             None => peer_addrs(&info),
         };
         let proof = endpoint.access.proof.clone();
-        Cluster { info, endpoint: endpoint.shown.clone(), id, peer_addrs, proof, timeout }
+        Cluster { info, endpoint: endpoint.url.clone(), id, peer_addrs, proof, timeout }
     }
 
     /// Returns a connection to the peer port at `address`.
     pub(super) fn connect(&self, lane: Lane, address: &str) -> Connection {
-        Connection::of_tool(lane, address, self.proof.as_ref())
+        Connection::for_tool(lane, address, self.proof.as_ref())
     }
 
     /// Restricts later calls to the reachable ones of `members`.
-    pub(super) fn ask_only(&mut self, members: &[Member]) {
+    pub(super) fn restrict_to(&mut self, members: &[Member]) {
         let members = members.iter().filter(|member| member.reachable);
         self.peer_addrs = members.map(|member| member.address.clone()).collect();
     }
 
     /// Restricts later calls to the replica that reported the cluster status.
-    pub(super) fn ask_only_the_endpoint(&mut self) {
+    pub(super) fn restrict_to_endpoint(&mut self) {
         let others = self.info.members.iter().filter(|member| member.name != self.info.replica);
         self.peer_addrs.retain(|address| others.clone().all(|other| other.address != *address));
     }
 
     /// Finds a member by name or id. Fails unless exactly one matches.
     pub(super) fn member(&self, wanted: &str) -> Result<&Member, Failure> {
-        let rejected = |text| Failure::Refused { endpoint: self.endpoint.clone(), text };
+        let rejected = |text| Failure::Rejected { endpoint: self.endpoint.clone(), text };
         let members = self.info.members.iter();
         let names: Vec<_> = members.clone().map(|member| member.name.as_str()).collect();
         let is_wanted =
@@ -120,11 +120,11 @@ impl Cluster {
     }
 
     /// Sends a request to the first replica that can be reached.
-    pub(super) async fn ask<T>(
+    pub(super) async fn send<T>(
         &self,
         lane: Lane,
-        send: impl Fn(&Connection) -> Answer<T>,
-    ) -> Result<T, Shut> {
+        send: impl Fn(&Connection) -> ResponseFuture<T>,
+    ) -> Result<T, PeerError> {
         let mut errors = Vec::new();
         for address in &self.peer_addrs {
             let peer = self.connect(Lane::Control, address);
@@ -141,19 +141,19 @@ impl Cluster {
                     continue;
                 }
                 Err(err @ (CallError::Lost(_) | CallError::Timeout)) => {
-                    Failure::Unknown(format!("{address}: {err}"))
+                    Failure::UnknownOutcome(format!("{address}: {err}"))
                 }
                 Err(CallError::Failed(text)) => {
-                    Failure::Refused { endpoint: address.clone(), text }
+                    Failure::Rejected { endpoint: address.clone(), text }
                 }
             };
-            return Err(Shut::Failed(failure));
+            return Err(PeerError::Failed(failure));
         }
         if errors.is_empty() {
             errors.push("no replica reported a peer address".to_owned());
         }
         let why = errors.join("; ");
-        Err(Shut::Unreachable(format!("the peer port is unreachable ({why})")))
+        Err(PeerError::Unreachable(format!("the peer port is unreachable ({why})")))
     }
 }
 

@@ -3,10 +3,10 @@
 use serde_json::json;
 
 use super::invocation::Invocation;
-use super::snapshot::{document, facts_rows, members, shown};
+use super::snapshot::{document, facts_rows, members, render_new_replica};
 use super::table::pairs;
-use super::{DRY_RUN, Done, Failure, table};
-use crate::raft::offline::{Remains, Sight};
+use super::{DRY_RUN, Failure, Output, table};
+use crate::raft::offline::{OfflineReplica, ReadOnlyDataDir};
 
 const WARNING: &str = "\
 WARNING: use this only if the cluster has permanently lost its quorum.
@@ -20,29 +20,29 @@ WARNING: use this only if the cluster has permanently lost its quorum.
 - Back up this disk first: `quorumgate ctl snapshot save FILE --storage.path DIR`.
 ";
 
-pub(super) fn recover(args: &Invocation) -> Result<Done, Failure> {
+pub(super) fn recover(args: &Invocation) -> Result<Output, Failure> {
     if args.dry_run {
-        let plan = render_plan(args, Sight::of(&args.storage_path)?.remains());
-        return Ok(Done::well(if args.json { plan } else { format!("{plan}\n{DRY_RUN}\n") }));
+        let plan = render_plan(args, ReadOnlyDataDir::open(&args.storage_path)?.replica());
+        return Ok(Output::ok(if args.json { plan } else { format!("{plan}\n{DRY_RUN}\n") }));
     }
     if !args.force_new_cluster {
-        let data_dir = Sight::of(&args.storage_path)?;
+        let data_dir = ReadOnlyDataDir::open(&args.storage_path)?;
         let why = "nothing was changed: add --force-new-cluster to create the new cluster";
-        return Ok(Done::but(render_plan(args, data_dir.remains()), 2, why));
+        return Ok(Output::with_notice(render_plan(args, data_dir.replica()), 2, why));
     }
-    let remains = Remains::read(&args.storage_path)?;
+    let remains = OfflineReplica::read(&args.storage_path)?;
     let plan = render_plan(args, &remains);
     let made = remains.force_new_cluster()?;
-    let made = shown(args, &made, None);
-    Ok(Done::well(if args.json { made } else { format!("{plan}\n{made}") }))
+    let made = render_new_replica(args, &made, None);
+    Ok(Output::ok(if args.json { made } else { format!("{plan}\n{made}") }))
 }
 
-fn render_plan(args: &Invocation, remains: &Remains) -> String {
-    let Remains { identity, facts, committed, term, .. } = remains;
+fn render_plan(args: &Invocation, remains: &OfflineReplica) -> String {
+    let OfflineReplica { identity, summary: facts, committed, term, .. } = remains;
     let others = facts.members.iter().filter(|member| member.id != identity.node);
     let others: Vec<&str> = others.map(|member| member.name.as_str()).collect();
     if args.json {
-        let document = table::with(
+        let document = table::with_fields(
             document(facts),
             [
                 ("name", json!(identity.name)),

@@ -7,11 +7,11 @@ use serde_json::{Value, json};
 
 use super::invocation::Invocation;
 use super::peers::Cluster;
-use super::{Done, Failure, table};
+use super::{Failure, Output, table};
 use crate::api::cluster::Member;
 
 /// Which members stay and which are removed, according to one replica's view of the cluster.
-pub(super) struct Removal {
+pub(super) struct RemovalPlan {
     cluster_id: String,
     endpoint: String,
     pub(super) keep: Vec<Member>,
@@ -23,26 +23,26 @@ pub(super) struct Removal {
     wanted: usize,
 }
 
-impl Removal {
+impl RemovalPlan {
     /// The plan of `ctl member remove`.
-    pub(super) fn of_member(cluster: &Cluster, id: u64) -> Removal {
-        Removal::new(cluster, |member| member.id != id)
+    pub(super) fn for_member(cluster: &Cluster, id: u64) -> RemovalPlan {
+        RemovalPlan::new(cluster, |member| member.id != id)
     }
 
     /// The plan of `ctl member keep`.
-    pub(super) fn of_all_but(cluster: &Cluster, names: &BTreeSet<&str>) -> Removal {
-        let plan = Removal::new(cluster, |member| names.contains(member.name.as_str()));
+    pub(super) fn for_all_except(cluster: &Cluster, names: &BTreeSet<&str>) -> RemovalPlan {
+        let plan = RemovalPlan::new(cluster, |member| names.contains(member.name.as_str()));
         let unknown = names.iter().filter(|name| plan.keep.iter().all(|kept| kept.name != **name));
         let unknown = unknown.map(|name| (*name).to_owned()).collect();
-        Removal { unknown, wanted: names.len(), ..plan }
+        RemovalPlan { unknown, wanted: names.len(), ..plan }
     }
 
-    fn new(cluster: &Cluster, stays: impl Fn(&Member) -> bool) -> Removal {
+    fn new(cluster: &Cluster, stays: impl Fn(&Member) -> bool) -> RemovalPlan {
         let (keep, mut remove): (Vec<_>, Vec<_>) =
             cluster.info.members.iter().cloned().partition(stays);
         // Unreachable members and learners first: each removal makes the next one safer.
         remove.sort_by_key(|member| (member.reachable, member.voter));
-        Removal {
+        RemovalPlan {
             cluster_id: cluster.info.cluster_id.clone(),
             endpoint: cluster.endpoint.clone(),
             keep,
@@ -67,7 +67,7 @@ impl Removal {
     }
 
     fn reject(&self, text: String) -> Result<(), Failure> {
-        Err(Failure::Refused { endpoint: self.endpoint.clone(), text })
+        Err(Failure::Rejected { endpoint: self.endpoint.clone(), text })
     }
 
     /// Rejects a removal that would leave the cluster without a quorum.
@@ -129,7 +129,7 @@ impl Removal {
         rows.extend(self.remove.iter().map(|member| ("remove", describe_member(member))));
         rows.extend(self.unknown.iter().map(|name| ("not a member", name.clone())));
         let (_, voters) = self.voters_left();
-        rows.push(("voters afterwards", super::cluster::voters_of(voters, self.wanted)));
+        rows.push(("voters afterwards", super::cluster::format_voters(voters, self.wanted)));
         let mut text = table::pairs(&rows);
         if voters < self.wanted && self.unknown.is_empty() && !self.remove.is_empty() {
             text.push_str(
@@ -141,14 +141,14 @@ impl Removal {
     }
 
     /// The result of `--dry-run`.
-    pub(super) fn dry_run(&self, args: &Invocation) -> Done {
+    pub(super) fn dry_run(&self, args: &Invocation) -> Output {
         self.done(args, super::DRY_RUN, json!({ "dry_run": true }))
     }
 
     /// The result: a line of text below the plan, or `document` with the plan added.
-    pub(super) fn done(&self, args: &Invocation, text: &str, document: Value) -> Done {
+    pub(super) fn done(&self, args: &Invocation, text: &str, document: Value) -> Output {
         if !args.json {
-            return Done::well(format!("{text}\n"));
+            return Output::ok(format!("{text}\n"));
         }
         let plan = json!({
             "cluster_id": self.cluster_id,
@@ -158,7 +158,7 @@ impl Removal {
             "voters": self.voters_left().1,
             "voters_wanted": self.wanted,
         });
-        Done::well(table::json(&table::with(document, [("plan", plan)])))
+        Output::ok(table::json(&table::with_fields(document, [("plan", plan)])))
     }
 }
 
@@ -177,13 +177,13 @@ mod tests {
     use super::*;
 
     /// `+` is a reachable voter, `-` an unreachable one, `l` a reachable learner.
-    fn plan(keep: &str, remove: &str, unknown: usize) -> Removal {
+    fn plan(keep: &str, remove: &str, unknown: usize) -> RemovalPlan {
         let members = |kinds: &str| {
             let member =
                 |kind| Member { voter: kind != 'l', reachable: kind != '-', ..Member::default() };
             kinds.chars().map(member).collect()
         };
-        Removal {
+        RemovalPlan {
             cluster_id: String::new(),
             endpoint: String::new(),
             keep: members(keep),

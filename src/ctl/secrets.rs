@@ -7,7 +7,7 @@ use ring::rand::{SystemRandom, generate};
 use serde_json::json;
 
 use super::invocation::Invocation;
-use super::{Done, access, table};
+use super::{Output, access, table};
 
 /// Each increment doubles the CPU time that a replica spends on a wrong password.
 const BCRYPT_COST: u32 = 10;
@@ -24,14 +24,14 @@ fn random() -> Result<String, String> {
     Ok(hex(&bytes.map_err(|_| "the system's random number generator failed")?.expose()))
 }
 
-pub(super) fn secret() -> Result<Done, String> {
-    Ok(Done::well(random()? + "\n"))
+pub(super) fn secret() -> Result<Output, String> {
+    Ok(Output::ok(random()? + "\n"))
 }
 
-pub(super) fn token(args: &Invocation) -> Result<Done, String> {
+pub(super) fn token(args: &Invocation) -> Result<Output, String> {
     let token = random()?;
     let hash = hex(digest(&SHA256, token.as_bytes()).as_ref());
-    Ok(Done::well(if args.json {
+    Ok(Output::ok(if args.json {
         table::json(&json!({ "token": token, "token_sha256": hash }))
     } else {
         table::pairs(&[("token", token), ("token_sha256", hash)])
@@ -39,20 +39,20 @@ pub(super) fn token(args: &Invocation) -> Result<Done, String> {
 }
 
 /// Hashes a password. Ignores `QUORUMGATE_PASSWORD`, which holds the operator's own password.
-pub(super) fn password(args: &Invocation) -> Result<Done, String> {
+pub(super) fn password(args: &Invocation) -> Result<Output, String> {
     let password = match args.credentials.password_file.as_str() {
         "" if stdin().is_terminal() => {
             return Err(
                 "a terminal would show the password: use --password-file, or a pipe".to_owned()
             );
         }
-        "" => access::line(stdin(), "standard input")?,
-        file => access::line_of(file)?,
+        "" => access::read_line(stdin(), "standard input")?,
+        file => access::read_line_from_file(file)?,
     };
     if password.len() > PASSWORD_BYTES_MAX {
         return Err(format!(
             "the password is too long: bcrypt allows at most {PASSWORD_BYTES_MAX} bytes"
         ));
     }
-    Ok(Done::well(bcrypt::hash(password, BCRYPT_COST).map_err(|err| err.to_string())? + "\n"))
+    Ok(Output::ok(bcrypt::hash(password, BCRYPT_COST).map_err(|err| err.to_string())? + "\n"))
 }

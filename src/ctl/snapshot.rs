@@ -6,13 +6,13 @@ use serde_json::{Value, json};
 
 use super::invocation::Invocation;
 use super::table::{columns, pairs};
-use super::{DRY_RUN, Done, Failure, cluster_id, saved, table};
-use crate::raft::offline::{self, Facts, Inspected, Made, RestoreOptions};
+use super::{DRY_RUN, Failure, Output, cluster_id, table, timestamped};
+use crate::raft::offline::{self, InspectedSnapshot, NewReplica, RestoreOptions, StateSummary};
 
-pub(super) fn inspect(args: &Invocation) -> Result<Done, Failure> {
+pub(super) fn inspect(args: &Invocation) -> Result<Output, Failure> {
     let file = Path::new(&args.operand);
     let inspected = offline::inspect(file)?;
-    Ok(Done::well(if args.json {
+    Ok(Output::ok(if args.json {
         table::json(&file_document(file, &inspected))
     } else {
         file_table(file, &inspected)
@@ -20,22 +20,28 @@ pub(super) fn inspect(args: &Invocation) -> Result<Done, Failure> {
 }
 
 /// The summary of a snapshot file, as JSON.
-pub(super) fn file_document(file: &Path, Inspected { facts, bytes, .. }: &Inspected) -> Value {
-    table::with(
+pub(super) fn file_document(
+    file: &Path,
+    InspectedSnapshot { summary: facts, bytes, .. }: &InspectedSnapshot,
+) -> Value {
+    table::with_fields(
         document(facts),
         [("file", json!(file.display().to_string())), ("bytes", json!(bytes))],
     )
 }
 
 /// The summary of a snapshot file, as a table.
-pub(super) fn file_table(file: &Path, Inspected { facts, bytes, .. }: &Inspected) -> String {
+pub(super) fn file_table(
+    file: &Path,
+    InspectedSnapshot { summary: facts, bytes, .. }: &InspectedSnapshot,
+) -> String {
     let mut rows = vec![("file", file.display().to_string()), ("bytes", bytes.to_string())];
     rows.extend(facts_rows(facts));
     format!("{}\n{}", pairs(&rows), members(facts))
 }
 
 /// The summary of a state, as rows of name and value.
-pub(super) fn facts_rows(facts: &Facts) -> Vec<(&'static str, String)> {
+pub(super) fn facts_rows(facts: &StateSummary) -> Vec<(&'static str, String)> {
     let unknown = || "unknown, so the digest was not compared".to_owned();
     vec![
         ("cluster", facts.cluster.map_or_else(unknown, cluster_id)),
@@ -48,7 +54,7 @@ pub(super) fn facts_rows(facts: &Facts) -> Vec<(&'static str, String)> {
 }
 
 /// The members as a table.
-pub(super) fn members(facts: &Facts) -> String {
+pub(super) fn members(facts: &StateSummary) -> String {
     let rows: Vec<Vec<String>> = facts
         .members
         .iter()
@@ -64,7 +70,7 @@ pub(super) fn members(facts: &Facts) -> String {
 }
 
 /// The summary of a state, as JSON.
-pub(super) fn document(facts: &Facts) -> Value {
+pub(super) fn document(facts: &StateSummary) -> Value {
     let members: Vec<Value> = facts
         .members
         .iter()
@@ -88,7 +94,7 @@ pub(super) fn document(facts: &Facts) -> Value {
     })
 }
 
-pub(super) fn restore(args: &Invocation) -> Result<Done, Failure> {
+pub(super) fn restore(args: &Invocation) -> Result<Output, Failure> {
     let name = args.name.clone();
     let name =
         name.unwrap_or_else(|| rustix::system::uname().nodename().to_string_lossy().into_owned());
@@ -97,7 +103,7 @@ pub(super) fn restore(args: &Invocation) -> Result<Done, Failure> {
     };
     if args.if_new && is_used(&args.storage_path)? {
         let path = args.storage_path.display();
-        return Ok(Done::but(
+        return Ok(Output::with_notice(
             String::new(),
             0,
             &format!("{path} already holds data: nothing to do"),
@@ -109,24 +115,24 @@ pub(super) fn restore(args: &Invocation) -> Result<Done, Failure> {
     }
     let options = RestoreOptions { force: args.force, replace_cluster: args.replace_cluster };
     let made = offline::restore(&file, &args.storage_path, &name, options)?;
-    let out = shown(args, &made, Some(&file));
+    let out = render_new_replica(args, &made, Some(&file));
     if args.json || args.name.is_some() {
-        return Ok(Done::well(out));
+        return Ok(Output::ok(out));
     }
-    Ok(Done::well(format!(
+    Ok(Output::ok(format!(
         "{out}The replica is named {name}, after this host, regardless of --cluster.name at startup.\n\
          For another name, restore again with --force and --cluster.name.\n"
     )))
 }
 
 /// Verifies the file and checks the data directory, without changing either.
-fn plan_restore(args: &Invocation, file: &Path, name: &str) -> Result<Done, Failure> {
-    let view = offline::Stored::read(file)?.view;
+fn plan_restore(args: &Invocation, file: &Path, name: &str) -> Result<Output, Failure> {
+    let view = offline::StoredGroups::read(file)?.view;
     let sets_aside = offline::would_set_aside(&args.storage_path, args.force)?;
     let [file, path] = [file, &args.storage_path].map(|path| path.display().to_string());
     let (groups, series) = (view.group_count(), view.series_count());
     if args.json {
-        return Ok(Done::well(table::json(&json!({
+        return Ok(Output::ok(table::json(&json!({
             "dry_run": true,
             "file": file,
             "storage_path": path,
@@ -146,7 +152,7 @@ fn plan_restore(args: &Invocation, file: &Path, name: &str) -> Result<Done, Fail
         ("existing data", existing.to_owned()),
         ("old cluster", if args.replace_cluster { "replaced" } else { "not replaced" }.to_owned()),
     ];
-    Ok(Done::well(format!("{}\n{DRY_RUN}\n", pairs(&rows))))
+    Ok(Output::ok(format!("{}\n{DRY_RUN}\n", pairs(&rows))))
 }
 
 /// The file to restore: the operand or, if that is a directory, its newest timestamped snapshot.
@@ -155,23 +161,27 @@ fn file(args: &Invocation) -> Result<PathBuf, Failure> {
     if !path.is_dir() {
         return Ok(path);
     }
-    let newest = saved::newest(&path).map_err(|err| err.to_string());
+    let newest = timestamped::newest(&path).map_err(|err| err.to_string());
     let newest = newest.and_then(|newest| {
         newest.ok_or_else(|| {
             "the directory has no timestamped snapshot from `ctl snapshot save`".to_owned()
         })
     });
-    newest.map_err(|why| Failure::Here(format!("{}: {why}", path.display())))
+    newest.map_err(|why| Failure::Local(format!("{}: {why}", path.display())))
 }
 
 /// Formats the result of a restore or recovery. `file` is the restored snapshot, if any.
-pub(super) fn shown(args: &Invocation, made: &Made, file: Option<&Path>) -> String {
+pub(super) fn render_new_replica(
+    args: &Invocation,
+    made: &NewReplica,
+    file: Option<&Path>,
+) -> String {
     let file = file.map(|file| file.display().to_string());
     let path = args.storage_path.display().to_string();
-    let aside = made.aside.as_ref().map(|aside| aside.display().to_string());
+    let aside = made.set_aside.as_ref().map(|aside| aside.display().to_string());
     if args.json {
-        let document = table::with(
-            document(&made.facts),
+        let document = table::with_fields(
+            document(&made.summary),
             [
                 ("storage_path", json!(path)),
                 ("name", json!(made.name)),
@@ -186,7 +196,7 @@ pub(super) fn shown(args: &Invocation, made: &Made, file: Option<&Path>) -> Stri
         ("storage path", path),
         ("replica", format!("{} (node {:016x})", made.name, made.node)),
     ];
-    rows.extend(facts_rows(&made.facts));
+    rows.extend(facts_rows(&made.summary));
     rows.extend(file.map(|file| ("file", file)));
     if let Some(aside) = aside {
         rows.push(("old data", aside));

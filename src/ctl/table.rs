@@ -38,7 +38,7 @@ pub(crate) fn json(value: &Value) -> String {
 }
 
 /// Adds fields to a JSON object.
-pub(crate) fn with<const N: usize>(mut object: Value, more: [(&str, Value); N]) -> Value {
+pub(crate) fn with_fields<const N: usize>(mut object: Value, more: [(&str, Value); N]) -> Value {
     if let Value::Object(fields) = &mut object {
         fields.extend(more.map(|(name, value)| (name.to_owned(), value)));
     }

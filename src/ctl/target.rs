@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
 
-use super::saved;
+use super::timestamped;
 
 /// The path that means standard output.
 const OUTPUT: &str = "-";
@@ -22,7 +22,7 @@ const ABANDONED_AFTER: Duration = Duration::from_hours(1);
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Target {
     /// Standard output, under any of its names.
-    Output,
+    Stdout,
     /// A device or a pipe: it can be written to, but not replaced.
     Stream(PathBuf),
     /// A regular file, which may not exist yet.
@@ -30,26 +30,26 @@ pub(super) enum Target {
 }
 
 impl Target {
-    pub(super) fn of(path: &Path) -> io::Result<Target> {
-        if is_output(path) {
-            return Ok(Target::Output);
+    pub(super) fn from_path(path: &Path) -> io::Result<Target> {
+        if is_stdout(path) {
+            return Ok(Target::Stdout);
         }
         match fs::metadata(path) {
             Ok(found) if !found.is_file() => Ok(Target::Stream(path.to_path_buf())),
-            Ok(_) if crate::raft::offline::is_stored(&fs::canonicalize(path)?) => {
+            Ok(_) if crate::raft::offline::is_replica_file(&fs::canonicalize(path)?) => {
                 Err(io::Error::other(
                     "the file is part of a replica's data directory: choose another path",
                 ))
             }
             Err(err) if err.kind() != io::ErrorKind::NotFound => Err(err),
-            _ => behind_links(path).map(Target::File),
+            _ => resolve_symlinks(path).map(Target::File),
         }
     }
 }
 
 /// Whether `path` is this process's standard output: `-`, `/dev/stdout`, or the file that it is
 /// redirected to.
-pub(crate) fn is_output(path: &Path) -> bool {
+pub(crate) fn is_stdout(path: &Path) -> bool {
     let both_metadata = |path| Ok::<_, io::Error>((fs::metadata(path)?, output()?));
     path == OsStr::new(OUTPUT)
         || both_metadata(path)
@@ -61,7 +61,7 @@ fn output() -> io::Result<Metadata> {
 }
 
 /// Follows symlinks to the final path, which need not exist, so that a rename keeps the links intact.
-pub(super) fn behind_links(path: &Path) -> io::Result<PathBuf> {
+pub(super) fn resolve_symlinks(path: &Path) -> io::Result<PathBuf> {
     let mut path = path.to_path_buf();
     for _ in 0..LINKS_MAX {
         let Ok(to) = fs::read_link(&path) else { return Ok(path) };
@@ -79,21 +79,21 @@ fn unfinished() -> MutexGuard<'static, Option<PathBuf>> {
 
 /// Removes this process's unfinished temporary files. Call it before exiting on a signal.
 pub fn drop_unfinished() {
-    crate::raft::offline::drop_scratch();
+    crate::raft::offline::remove_temp_copies();
     if let Some(path) = unfinished().take() {
         fs::remove_file(path).unwrap_or(());
     }
 }
 
 /// A temporary file that is removed on drop, unless [`Self::publish`] has renamed it.
-pub(super) struct Part {
+pub(super) struct PartialFile {
     pub(super) file: File,
     pub(super) path: PathBuf,
 }
 
-impl Part {
+impl PartialFile {
     /// Creates a temporary file next to `target`, with the owner and mode of `target` if that exists.
-    pub(super) fn beside(target: &Path) -> io::Result<Part> {
+    pub(super) fn create_beside(target: &Path) -> io::Result<PartialFile> {
         let name =
             target.file_name().ok_or_else(|| io::Error::other("the path has no file name"))?;
         let mut part = name.to_owned();
@@ -109,9 +109,9 @@ impl Part {
         let file = options.open(&path)?;
         *unfinished = Some(path.clone());
         drop(unfinished);
-        let part = Part { file, path };
+        let part = PartialFile { file, path };
         if let Some(replaced) = replaced {
-            give_to_readers_of(&part.file, &replaced)?;
+            copy_owner_and_mode(&part.file, &replaced)?;
         }
         part.drop_abandoned(name).unwrap_or(());
         Ok(part)
@@ -121,12 +121,13 @@ impl Part {
     /// those for `name` and, if `name` is timestamped, those for any timestamped snapshot.
     fn drop_abandoned(&self, name: &OsStr) -> io::Result<()> {
         let now = self.file.metadata()?.modified()?;
-        let timestamped = saved::is_saved(name);
-        for entry in fs::read_dir(folder_of(&self.path))? {
+        let timestamped = timestamped::is_timestamped(name);
+        for entry in fs::read_dir(parent_dir(&self.path))? {
             let entry = entry?;
             let (other, written) = (entry.file_name(), entry.metadata()?.modified()?);
-            let is_ours = finished_name(&other)
-                .is_some_and(|other| other == name || timestamped && saved::is_saved(other));
+            let is_ours = finished_name(&other).is_some_and(|other| {
+                other == name || timestamped && timestamped::is_timestamped(other)
+            });
             let idle = now.duration_since(written).unwrap_or_default();
             if is_ours && idle > ABANDONED_AFTER {
                 fs::remove_file(entry.path())?;
@@ -138,12 +139,12 @@ impl Part {
     /// Renames the file to `target` and syncs the directory.
     pub(super) fn publish(&self, target: &Path) -> io::Result<()> {
         fs::rename(&self.path, target)?;
-        File::open(folder_of(target))?.sync_all()
+        File::open(parent_dir(target))?.sync_all()
     }
 }
 
 /// Gives a file the owner and the mode of the one that it replaces.
-pub(super) fn give_to_readers_of(file: &File, replaced: &Metadata) -> io::Result<()> {
+pub(super) fn copy_owner_and_mode(file: &File, replaced: &Metadata) -> io::Result<()> {
     // Only root can change the owner. For other users this fails, and the file stays theirs.
     fchown(file, Some(replaced.uid()), Some(replaced.gid())).unwrap_or(());
     file.set_permissions(Permissions::from_mode(replaced.mode()))
@@ -158,11 +159,11 @@ fn finished_name(name: &OsStr) -> Option<&OsStr> {
     process.bytes().all(|byte| byte.is_ascii_digit()).then_some(OsStr::new(finished))
 }
 
-pub(super) fn folder_of(path: &Path) -> &Path {
+pub(super) fn parent_dir(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."))
 }
 
-impl Drop for Part {
+impl Drop for PartialFile {
     fn drop(&mut self) {
         // After `publish`, the temporary path no longer exists.
         drop_unfinished();
@@ -193,11 +194,11 @@ mod tests {
             ("dangling", Target::File(at("nothing-yet"))),
             ("zero", Target::Stream(at("zero"))),
         ] {
-            assert_eq!(Target::of(&at(name)).unwrap(), expected, "{name}");
+            assert_eq!(Target::from_path(&at(name)).unwrap(), expected, "{name}");
         }
-        assert!(Target::of(&at("round")).is_err());
+        assert!(Target::from_path(&at("round")).is_err());
         for output in ["-", "/dev/stdout", "/proc/self/fd/1"] {
-            assert_eq!(Target::of(Path::new(output)).unwrap(), Target::Output, "{output}");
+            assert_eq!(Target::from_path(Path::new(output)).unwrap(), Target::Stdout, "{output}");
         }
     }
 
@@ -210,7 +211,7 @@ mod tests {
             [("NOTES", true), ("IDENTITY", false), ("raft-log/1", false), ("backup", true)]
         {
             fs::write(at(name), "").unwrap();
-            assert_eq!(Target::of(&at(name)).is_ok(), is_allowed, "{name}");
+            assert_eq!(Target::from_path(&at(name)).is_ok(), is_allowed, "{name}");
         }
     }
 
@@ -234,7 +235,7 @@ mod tests {
             names.sort();
             names
         };
-        let part = Part::beside(&at("file")).unwrap();
+        let part = PartialFile::create_beside(&at("file")).unwrap();
         part.publish(&at("file")).unwrap();
         drop(part);
         assert_eq!(fs::metadata(at("file")).unwrap().mode() & 0o7777, 0o600);
@@ -244,7 +245,7 @@ mod tests {
         assert_eq!(names(), [&left[..], &[timestamped]].concat());
 
         let next = "quorumgate-2020-01-02T00-00-00Z.snapshot";
-        drop(Part::beside(&at(next)).unwrap());
+        drop(PartialFile::create_beside(&at(next)).unwrap());
         assert_eq!(names(), left);
     }
 }

@@ -2,17 +2,17 @@
 
 use serde_json::json;
 
-use super::args::{Asked, parse};
+use super::args::{ParsedArgs, parse};
 use super::digest::{Samples, Verdict};
 use super::endpoint::Endpoint;
 use super::invocation::Invocation;
-use super::verbs::{Action, VERBS};
+use super::subcommands::{Action, SUBCOMMANDS};
 use super::*;
 use crate::api::cluster::{ClusterInfo, Member, StateDigest};
 
 fn invocation(line: &str) -> Invocation {
     match parse(line.split_whitespace().map(OsString::from), None, &Environment::default()) {
-        Ok(Asked::Run(invocation)) => *invocation,
+        Ok(ParsedArgs::Run(invocation)) => *invocation,
         other => panic!("{line}: {other:?}"),
     }
 }
@@ -29,7 +29,7 @@ fn flags_are_accepted_in_any_position() {
     assert_eq!(args.timeout.as_secs(), 2);
     assert_eq!(args.endpoints.len(), 2);
     let args = invocation("ctl status --endpoint a:1 --endpoint http://b:2/x/");
-    assert_eq!(args.endpoints[1].shown, "http://b:2/x/");
+    assert_eq!(args.endpoints[1].url, "http://b:2/x/");
     assert!(!invocation("ctl status -o=json --check --output table --check").json);
     assert_eq!(invocation("recover --storage.path --help").storage_path.as_os_str(), "--help");
     assert_eq!(invocation("ctl leader transfer").operand, "");
@@ -42,11 +42,12 @@ fn flags_are_accepted_in_any_position() {
 fn the_endpoint_variable_ranks_between_the_flag_and_the_container() {
     let endpoints = |line: &str, variable: &str| {
         let environment = [("QUORUMGATE_ENDPOINT".into(), variable.into())].into_iter().collect();
-        let server = container::Served::by(b"quorumgate\0--web.listen-address=:80\0");
+        let server =
+            container::ContainerServer::from_cmdline(b"quorumgate\0--web.listen-address=:80\0");
         match parse(line.split(' ').map(OsString::from), server, &environment) {
-            Ok(Asked::Run(args)) => {
+            Ok(ParsedArgs::Run(args)) => {
                 let hosts: Vec<_> = args.endpoints.iter().map(|e| e.authority.as_str()).collect();
-                (hosts.join(" "), args.served.is_some())
+                (hosts.join(" "), args.container_server.is_some())
             }
             other => panic!("{line}: {other:?}"),
         }
@@ -105,7 +106,7 @@ fn bad_usage_is_one_line_and_code_2() {
 
 #[test]
 fn every_subcommand_has_help_with_valid_examples() {
-    for subcommand in VERBS {
+    for subcommand in SUBCOMMANDS {
         let Answer { out, err, code } = run_line(&format!("{} --help", subcommand.words));
         assert_eq!((code, err.as_str()), (0, ""));
         assert!(out.starts_with(&format!("usage: quorumgate {}", subcommand.words)), "{out}");
@@ -132,7 +133,7 @@ fn scheme_port_and_prefix_are_optional() {
         ("https://gate", "https://gate"),
         ("http://gate/prefix", "http://gate/prefix"),
     ] {
-        assert_eq!(Endpoint::parse(url).unwrap().shown, shown);
+        assert_eq!(Endpoint::parse(url).unwrap().url, shown);
     }
     for url in ["", "http://", "http://a b", "http://u@h", "http://h?x"] {
         assert!(Endpoint::parse(url).is_err(), "{url}");

@@ -5,15 +5,15 @@ use std::slice;
 use serde_json::json;
 
 use super::invocation::Invocation;
-use super::members::make;
+use super::members::execute;
 use super::peers::Cluster;
+use super::subcommands::UNFENCE;
 use super::table::{self, cell};
-use super::verbs::UNFENCE;
-use super::{DRY_RUN, Done, Failure, client};
+use super::{DRY_RUN, Failure, Output, client};
 use crate::api::cluster::{CLUSTER_PATH, ClusterInfo};
 
 /// Lifts the fence of the first endpoint that has one.
-pub(super) async fn unfence(args: &Invocation) -> Result<Done, Failure> {
+pub(super) async fn unfence(args: &Invocation) -> Result<Output, Failure> {
     let (mut errors, mut unfenced) = (Vec::new(), Vec::new());
     for endpoint in &args.endpoints {
         let status: ClusterInfo = match client::fetch(endpoint, CLUSTER_PATH, args.timeout).await {
@@ -24,15 +24,15 @@ pub(super) async fn unfence(args: &Invocation) -> Result<Done, Failure> {
             }
         };
         if !status.fence.as_ref().is_some_and(|fence| fence.fenced) {
-            unfenced.push(endpoint.shown.as_str());
+            unfenced.push(endpoint.url.as_str());
             continue;
         }
         let (replica, reason) = (status.replica.clone(), cell(status.waits_for.as_ref()));
         if !args.dry_run {
-            let cluster = Cluster::of(status, endpoint, args.timeout);
-            make(cluster, slice::from_ref(endpoint), args.timeout, &UNFENCE, "").await?;
+            let cluster = Cluster::new(status, endpoint, args.timeout);
+            execute(cluster, slice::from_ref(endpoint), args.timeout, &UNFENCE, "").await?;
         }
-        return Ok(Done::well(if args.json {
+        return Ok(Output::ok(if args.json {
             table::json(&json!({ "replica": replica, "reason": reason, "dry_run": args.dry_run }))
         } else if args.dry_run {
             format!("{replica} is fenced: {reason}\n{DRY_RUN}\n")
@@ -41,8 +41,8 @@ pub(super) async fn unfence(args: &Invocation) -> Result<Done, Failure> {
         }));
     }
     if unfenced.is_empty() {
-        return Err(Failure::NoAnswer(errors.join("; ")));
+        return Err(Failure::NoResponse(errors.join("; ")));
     }
     let text = "no fence to lift; `quorumgate ctl status` shows what a replica waits for";
-    Err(Failure::Refused { endpoint: unfenced.join(", "), text: text.to_owned() })
+    Err(Failure::Rejected { endpoint: unfenced.join(", "), text: text.to_owned() })
 }

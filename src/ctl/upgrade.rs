@@ -3,17 +3,17 @@
 use serde_json::json;
 
 use super::invocation::Invocation;
-use super::members::make;
+use super::members::execute;
 use super::peers::Cluster;
+use super::subcommands::FINISH_UPGRADE;
 use super::table::{self, cell};
-use super::verbs::FINISH_UPGRADE;
-use super::{DRY_RUN, Done, Failure};
+use super::{DRY_RUN, Failure, Output};
 use crate::api::cluster::UpgradeState;
 
 /// Ends the downgrade window now.
-pub(super) async fn finish(args: &Invocation) -> Result<Done, Failure> {
+pub(super) async fn finish(args: &Invocation) -> Result<Output, Failure> {
     let cluster = Cluster::find(&args.endpoints, args.timeout).await?;
-    let rejected = |text: String| Failure::Refused { endpoint: cluster.endpoint.clone(), text };
+    let rejected = |text: String| Failure::Rejected { endpoint: cluster.endpoint.clone(), text };
     let upgrade = cluster.info.upgrade.clone();
     let upgrade = upgrade
         .ok_or_else(|| rejected("the replica runs an older version: upgrade it first".into()))?;
@@ -31,13 +31,13 @@ pub(super) async fn finish(args: &Invocation) -> Result<Done, Failure> {
         if args.dry_run {
             format!("{plan}\n{DRY_RUN}")
         } else {
-            make(cluster, &args.endpoints, args.timeout, &FINISH_UPGRADE, "").await?;
-            format!("{plan}\n{}", FINISH_UPGRADE.done_bare)
+            execute(cluster, &args.endpoints, args.timeout, &FINISH_UPGRADE, "").await?;
+            format!("{plan}\n{}", FINISH_UPGRADE.message_without_operand)
         }
     };
     if args.json {
         let report = json!({ "done": text, "dry_run": args.dry_run, "from": from, "to": to });
-        return Ok(Done::well(table::json(&report)));
+        return Ok(Output::ok(table::json(&report)));
     }
-    Ok(Done::well(format!("{text}\n")))
+    Ok(Output::ok(format!("{text}\n")))
 }

@@ -14,7 +14,7 @@ use crate::ctl::{Environment, one_line};
 
 /// What the command line requests: the help text, or a drill.
 #[derive(Debug)]
-pub(super) enum Asked {
+pub(super) enum Invocation {
     Help(String),
     Run(Box<Settings>),
 }
@@ -36,11 +36,11 @@ pub(crate) fn command() -> clap::Command {
 pub(super) fn parse(
     args: impl Iterator<Item = OsString>,
     environment: &Environment,
-) -> Result<Asked, String> {
+) -> Result<Invocation, String> {
     let Split { words, flags, help } =
         flags::split(args, &all_flags()).map_err(|text| one_line(&text))?;
     if help {
-        return Ok(Asked::Help(help::text()));
+        return Ok(Invocation::Help(help::text()));
     }
     if let Some(extra) = words.get(1) {
         return Err(format!("unexpected {extra:?}"));
@@ -68,7 +68,7 @@ pub(super) fn parse(
             failed: 0,
             missing: 0,
             p99: None,
-            away: 1,
+            down: 1,
         },
     };
     for (flag, value) in &flags {
@@ -78,7 +78,7 @@ pub(super) fn parse(
         settings.endpoints = Endpoint::from_environment(environment)?;
     }
     settings.finalize()?;
-    Ok(Asked::Run(Box::new(settings)))
+    Ok(Invocation::Run(Box::new(settings)))
 }
 
 impl Settings {
@@ -123,7 +123,7 @@ impl Settings {
                     "--fault {name} needs --local; otherwise use --fault-command or --fault manual"
                 ));
             }
-            if fault.is_foreign() && self.local.is_some() {
+            if fault.is_external() && self.local.is_some() {
                 return Err(format!("--fault {name} is for a live cluster, not for --local"));
             }
             if *fault == Fault::Command && self.fault_command.is_none() {

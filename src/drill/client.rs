@@ -3,7 +3,7 @@
 use http::{HeaderMap, Method, StatusCode};
 use tokio::time::Instant;
 
-use super::record::{Outcome, Shown};
+use super::record::{GroupValues, Outcome};
 use crate::api::error::{Effect, ErrorHeader};
 use crate::ctl::client::{Client, RequestError, Response};
 
@@ -23,7 +23,9 @@ impl Client {
         let path = group_path(run, group);
         match self.exchange(Method::PUT, &path, &[], body, deadline).await {
             Ok(response) if response.status.is_success() => (Outcome::Acknowledged, None),
-            Ok(response) => (judged(response.status, &response.headers), Some(response.summary())),
+            Ok(response) => {
+                (classify_error(response.status, &response.headers), Some(response.summary()))
+            }
             Err(RequestError::NotSent(why)) => (Outcome::Failed, Some(why)),
             Err(RequestError::Unanswered(why)) => (Outcome::Unknown, Some(why)),
         }
@@ -44,7 +46,7 @@ pub(super) fn group_path(run: &str, group: u64) -> String {
 
 /// Classifies an error response as `Failed` (definitely not applied) or `Unknown`. A proxy or an
 /// older replica sends no error header; then only the status decides.
-pub(super) fn judged(status: StatusCode, headers: &HeaderMap) -> Outcome {
+pub(super) fn classify_error(status: StatusCode, headers: &HeaderMap) -> Outcome {
     let has_failed = match ErrorHeader::read(headers) {
         Some(error) => error.effect == Effect::NotApplied,
         None => status.is_client_error() || status == StatusCode::INSUFFICIENT_STORAGE,
@@ -53,7 +55,7 @@ pub(super) fn judged(status: StatusCode, headers: &HeaderMap) -> Outcome {
 }
 
 /// Extracts the value of each of this run's groups from a scrape body.
-pub(super) fn shown(body: &[u8], run: &str) -> Shown {
+pub(super) fn parse_group_values(body: &[u8], run: &str) -> GroupValues {
     let run_label = format!("run=\"{run}\"");
     let lines = body.split(|byte| *byte == b'\n');
     let ours = lines.filter(|line| line.starts_with(METRIC.as_bytes()));

@@ -19,7 +19,7 @@ const COMPARE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A healthy cluster: all members are reachable, and all endpoints agree on leader and term.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Whole {
+pub(super) struct HealthyCluster {
     pub(super) cluster_id: String,
     pub(super) leader: String,
     /// The leader's peer address.
@@ -32,7 +32,7 @@ pub(super) struct Whole {
 }
 
 /// Fetches the cluster status from each endpoint.
-pub(super) async fn look(endpoints: &[Endpoint]) -> Vec<Result<ClusterInfo, String>> {
+pub(super) async fn fetch_statuses(endpoints: &[Endpoint]) -> Vec<Result<ClusterInfo, String>> {
     let requests = endpoints.iter().map(|endpoint| async {
         fetch(endpoint, CLUSTER_PATH, STATUS_TIMEOUT)
             .await?
@@ -43,8 +43,10 @@ pub(super) async fn look(endpoints: &[Endpoint]) -> Vec<Result<ClusterInfo, Stri
 }
 
 /// Checks that these statuses describe one healthy cluster; the error is the first problem found.
-pub(super) fn whole(statuses: &[Result<ClusterInfo, String>]) -> Result<Whole, String> {
-    let mut found: Option<Whole> = None;
+pub(super) fn check_healthy(
+    statuses: &[Result<ClusterInfo, String>],
+) -> Result<HealthyCluster, String> {
+    let mut found: Option<HealthyCluster> = None;
     for info in statuses {
         let info = info.as_ref().map_err(Clone::clone)?;
         let name = or_dash(&info.replica);
@@ -56,7 +58,7 @@ pub(super) fn whole(statuses: &[Result<ClusterInfo, String>]) -> Result<Whole, S
             return Err(format!("{} is unreachable from {name}", down.name));
         }
         let leader = info.members.iter().find(|member| member.name == info.leader);
-        let current = Whole {
+        let current = HealthyCluster {
             cluster_id: info.cluster_id.clone(),
             leader_address: leader.map_or_else(String::new, |member| or_dash(&member.address)),
             version: leader.map_or_else(String::new, |member| or_dash(&member.version)),
@@ -91,12 +93,15 @@ async fn check_ready(endpoints: &[Endpoint]) -> Result<(), String> {
 }
 
 /// Waits until the cluster is ready and healthy, with the same leader, in two consecutive polls.
-pub(super) async fn until_whole(endpoints: &[Endpoint], limit: Duration) -> Result<Whole, String> {
+pub(super) async fn wait_until_healthy(
+    endpoints: &[Endpoint],
+    limit: Duration,
+) -> Result<HealthyCluster, String> {
     let deadline = Instant::now() + limit;
     let mut before = None;
     loop {
         let now = match check_ready(endpoints).await {
-            Ok(()) => whole(&look(endpoints).await),
+            Ok(()) => check_healthy(&fetch_statuses(endpoints).await),
             Err(why) => Err(why),
         };
         match (&now, &before) {
@@ -111,7 +116,7 @@ pub(super) async fn until_whole(endpoints: &[Endpoint], limit: Duration) -> Resu
 }
 
 /// Waits until an endpoint other than `victim` reports a leader other than `leader`.
-pub(super) async fn until_succeeded(
+pub(super) async fn wait_for_new_leader(
     endpoints: &[Endpoint],
     victim: usize,
     leader: &str,
@@ -125,7 +130,7 @@ pub(super) async fn until_succeeded(
         .collect();
     let deadline = Instant::now() + limit;
     loop {
-        let statuses = look(&survivors).await;
+        let statuses = fetch_statuses(&survivors).await;
         let mut healthy = statuses.iter().flatten().filter(|info| info.healthy);
         if healthy.any(|info| !info.leader.is_empty() && info.leader != leader) {
             return Ok(());
@@ -139,54 +144,54 @@ pub(super) async fn until_succeeded(
 
 /// The result of comparing replicas: whether they are identical.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Same {
-    Yes,
+pub(super) enum Comparison {
+    Identical,
     /// They differ, as described.
-    No(String),
+    Different(String),
     /// They could not be compared, for this reason.
     Unknown(String),
 }
 
-impl Same {
+impl Comparison {
     /// The value shown in reports.
-    pub(super) fn word(&self) -> &'static str {
+    pub(super) fn label(&self) -> &'static str {
         match self {
-            Same::Yes => "yes",
-            Same::No(_) => "no",
-            Same::Unknown(_) => "not compared",
+            Comparison::Identical => "yes",
+            Comparison::Different(_) => "no",
+            Comparison::Unknown(_) => "not compared",
         }
     }
 
     pub(super) fn detail(&self) -> &str {
         match self {
-            Same::Yes => "",
-            Same::No(why) | Same::Unknown(why) => why,
+            Comparison::Identical => "",
+            Comparison::Different(why) | Comparison::Unknown(why) => why,
         }
     }
 }
 
 /// Compares the state digests of all members at a common log index, and returns that index too.
-pub(super) async fn same_digest(endpoints: &[Endpoint]) -> (Same, u64) {
+pub(super) async fn compare_digests(endpoints: &[Endpoint]) -> (Comparison, u64) {
     let deadline = Instant::now() + COMPARE_TIMEOUT;
     let mut samples = Samples::default();
     loop {
-        for info in look(endpoints).await.into_iter().flatten() {
+        for info in fetch_statuses(endpoints).await.into_iter().flatten() {
             if let Err(why) = samples.add(&info) {
-                return (Same::No(why), 0);
+                return (Comparison::Different(why), 0);
             }
         }
         let index = samples.best().map_or(0, |(index, _)| index);
         match samples.verdict() {
-            Verdict::Agree => return (Same::Yes, index),
+            Verdict::Agree => return (Comparison::Identical, index),
             Verdict::Disagree(index) => {
                 let why = format!(
                     "digests differ at index {index}: keep all data directories for analysis"
                 );
-                return (Same::No(why), index);
+                return (Comparison::Different(why), index);
             }
             Verdict::Incomplete(missing) if Instant::now() > deadline => {
                 let why = format!("no common log index with {}", missing.join(", "));
-                return (Same::Unknown(why), index);
+                return (Comparison::Unknown(why), index);
             }
             Verdict::Incomplete(_) => sleep(POLL_INTERVAL).await,
         }
@@ -204,7 +209,7 @@ pub(super) async fn scrape_all(
             let mut client = Client::new(endpoint.clone());
             match client.scrape(Instant::now() + timeout).await {
                 Err(_) if Instant::now() < deadline => sleep(POLL_INTERVAL).await,
-                done => return done.map_err(|why| format!("{}: {why}", endpoint.shown)),
+                done => return done.map_err(|why| format!("{}: {why}", endpoint.url)),
             }
         }
     });
@@ -212,25 +217,27 @@ pub(super) async fn scrape_all(
 }
 
 /// Checks that these scrapes were taken at the same log index and are byte-identical.
-pub(super) fn same_bytes(scrapes: &[Result<Response, String>]) -> Same {
+pub(super) fn compare_scrapes(scrapes: &[Result<Response, String>]) -> Comparison {
     let mut first: Option<&Response> = None;
     for scrape in scrapes {
         let response = match scrape {
             Ok(response) => response,
-            Err(why) => return Same::Unknown(why.clone()),
+            Err(why) => return Comparison::Unknown(why.clone()),
         };
         let first = *first.get_or_insert(response);
         if response.index().is_none() || first.index() != response.index() {
-            return Same::Unknown("the scrapes were taken at different log indexes".to_owned());
+            return Comparison::Unknown(
+                "the scrapes were taken at different log indexes".to_owned(),
+            );
         }
         if first.body != response.body {
             let index = response.index().unwrap_or_default();
-            return Same::No(format!("scrapes differ at index {index}"));
+            return Comparison::Different(format!("scrapes differ at index {index}"));
         }
     }
     if scrapes.len() > 1 {
-        Same::Yes
+        Comparison::Identical
     } else {
-        Same::Unknown("only one endpoint was given".to_owned())
+        Comparison::Unknown("only one endpoint was given".to_owned())
     }
 }

@@ -18,7 +18,7 @@ use crate::ctl::one_line;
 
 /// Runs the commands of one drill. Clones share state, so the interrupt handler can heal too.
 #[derive(Clone)]
-pub(super) struct Commands {
+pub(super) struct FaultCommands {
     /// The heal command of the active fault.
     undo: Arc<Mutex<Option<Command>>>,
     lock: Arc<tokio::sync::Mutex<()>>,
@@ -28,9 +28,9 @@ pub(super) struct Commands {
 /// Held until a command exits, even if the task that awaited the command was cancelled.
 type CommandGuard = OwnedMutexGuard<()>;
 
-impl Commands {
-    pub(super) fn new(progress: Progress) -> Commands {
-        Commands { undo: Arc::default(), lock: Arc::default(), progress }
+impl FaultCommands {
+    pub(super) fn new(progress: Progress) -> FaultCommands {
+        FaultCommands { undo: Arc::default(), lock: Arc::default(), progress }
     }
 
     async fn acquire(&self) -> CommandGuard {
@@ -38,7 +38,7 @@ impl Commands {
     }
 
     /// Runs the fault command. `undo` is registered first, so a partial fault is healed too.
-    pub(super) async fn fault(
+    pub(super) async fn inject(
         &self,
         mut fault: Command,
         undo: Option<Command>,
@@ -71,7 +71,7 @@ impl Commands {
 
     /// Heals the active fault after the drill was aborted, waiting at most `wait` for each command.
     /// Returns `why`, the reason for the abort, with any further errors appended.
-    pub(super) async fn healed(&self, wait: Duration, why: String) -> String {
+    pub(super) async fn heal_after_abort(&self, wait: Duration, why: String) -> String {
         let timed_out = || format!("a command is still running after {wait:?}");
         // Let the fault command finish, or its effect could follow the heal. If it hangs, heal anyway.
         let guard = timeout(wait, self.acquire()).await.map_err(|_| timed_out());
@@ -102,7 +102,7 @@ fn run(kind: &str, shell: &mut Command, progress: Progress) -> Result<(), String
     let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     let printed = printed.trim_end();
     if !printed.is_empty() {
-        progress.say(printed);
+        progress.print(printed);
     }
     if output.status.success() {
         return Ok(());

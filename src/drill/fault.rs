@@ -52,7 +52,7 @@ impl Fault {
     }
 
     /// A short description for the HTML report.
-    pub(super) fn sentence(self) -> &'static str {
+    pub(super) fn description(self) -> &'static str {
         match self {
             Fault::Transfer => "the leader transfers leadership",
             Fault::Manual => "the operator injects a fault by hand",
@@ -78,12 +78,12 @@ impl Fault {
     }
 
     /// Whether the operator or a command injects it, so the drill must detect which replica is down.
-    pub(super) fn is_foreign(self) -> bool {
+    pub(super) fn is_external(self) -> bool {
         matches!(self, Fault::Manual | Fault::Command)
     }
 
     /// Whether the fault lasts until it is healed.
-    pub(super) fn holds(self) -> bool {
+    pub(super) fn needs_healing(self) -> bool {
         self != Fault::Transfer
     }
 }

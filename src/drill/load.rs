@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 use tokio_util::sync::CancellationToken;
 
-use super::client::shown;
+use super::client::parse_group_values;
 use super::record::{Ledger, Push, Scrape};
 use super::settings::LoadSettings;
 use crate::ctl::client::Client;
@@ -34,7 +34,7 @@ struct Worker {
 
 impl Load {
     /// Starts pushing and scraping, spread evenly over the endpoints.
-    pub(super) fn begin(
+    pub(super) fn start(
         endpoints: &[Endpoint],
         run: &str,
         settings: LoadSettings,
@@ -65,7 +65,7 @@ impl Load {
     }
 
     /// Stops sending requests, and waits for those in flight.
-    pub(super) async fn end(mut self) {
+    pub(super) async fn stop(mut self) {
         self.stop.cancel();
         while self.workers.join_next().await.is_some() {}
     }
@@ -112,11 +112,11 @@ impl Worker {
         let push = Push {
             endpoint: self.at,
             group,
-            due: self.ledger.at(due),
+            due: self.ledger.elapsed_at(due),
             ended: self.ledger.now(),
             outcome,
         };
-        self.ledger.push(push, reason.map(|why| format!("{}: {why}", self.endpoint.shown)));
+        self.ledger.record_push(push, reason.map(|why| format!("{}: {why}", self.endpoint.url)));
     }
 
     async fn scrape(self, mut ticks: Interval) {
@@ -131,21 +131,23 @@ impl Worker {
     }
 
     async fn scrape_once(&self, client: &mut Client, due: Instant) {
-        let count = self.ledger.acknowledged();
+        let count = self.ledger.acknowledged_count();
         let scraped = client.scrape(Instant::now() + self.settings.timeout).await;
         let ended = self.ledger.now();
         let stale = match &scraped {
-            Ok(response) => self.ledger.not_shown(count, &shown(&response.body, &self.run)),
+            Ok(response) => {
+                self.ledger.count_missing(count, &parse_group_values(&response.body, &self.run))
+            }
             Err(_) => 0,
         };
         let scrape = Scrape {
             endpoint: self.at,
-            due: self.ledger.at(due),
+            due: self.ledger.elapsed_at(due),
             ended,
             succeeded: scraped.is_ok(),
             stale,
         };
-        let reason = scraped.err().map(|why| format!("{}: scrape: {why}", self.endpoint.shown));
-        self.ledger.scrape(scrape, reason);
+        let reason = scraped.err().map(|why| format!("{}: scrape: {why}", self.endpoint.url));
+        self.ledger.record_scrape(scrape, reason);
     }
 }

@@ -9,34 +9,34 @@ mod args;
 mod client;
 mod cluster;
 mod command;
-mod course;
 mod fault;
-mod figures;
+mod health;
 mod help;
 mod load;
 mod local;
+mod monitor;
 mod no_result;
 mod progress;
 mod record;
 mod report;
+mod rounds;
+mod runner;
 mod settings;
-mod signs;
-mod stage;
+mod stats;
 #[cfg(test)]
 mod tests;
-mod watch;
 
 use std::ffi::{OsStr, OsString};
 use std::time::Duration;
 
-use self::args::Asked;
+use self::args::Invocation;
 pub(crate) use self::args::command;
-use self::command::Commands;
-use self::course::Course;
+use self::command::FaultCommands;
 use self::progress::Progress;
 use self::report::Report;
+use self::rounds::DrillRecord;
 use self::settings::Settings;
-use crate::ctl::{Answer, Environment, access, is_output, one_line};
+use crate::ctl::{Answer, Environment, access, is_stdout, one_line};
 use crate::os::signals;
 use crate::time::clock::{Clock, UnixNanos};
 
@@ -49,14 +49,19 @@ pub fn is_command(first: &OsStr) -> bool {
 /// 0 passed, 1 failed, 2 bad usage or could not be run.
 pub fn run(args: impl Iterator<Item = OsString>, environment: &Environment) -> Answer {
     let mut settings = match args::parse(args, environment) {
-        Ok(Asked::Help(out)) => return Answer { out, err: String::new(), code: 0 },
-        Ok(Asked::Run(settings)) => settings,
+        Ok(Invocation::Help(out)) => return Answer { out, err: String::new(), code: 0 },
+        Ok(Invocation::Run(settings)) => settings,
         Err(text) => return setup_error(&format!("{text}, try quorumgate drill --help")),
     };
     let start = Clock::System.now();
     let granted = match settings.local {
         Some(_) => Ok(()),
-        None => access::grant(&mut settings.endpoints, &settings.credentials, environment, None),
+        None => access::attach_credentials(
+            &mut settings.endpoints,
+            &settings.credentials,
+            environment,
+            None,
+        ),
     };
     match granted.and_then(|()| run_drill(&settings, start)) {
         Ok(report) => write_reports(&settings, &report),
@@ -91,22 +96,22 @@ fn run_drill(settings: &Settings, start: UnixNanos) -> Result<Report, String> {
 async fn run_until_interrupted(settings: &Settings, start: UnixNanos) -> Result<Report, String> {
     let run = run_id(start);
     let stop = signals::ending().map_err(|err| err.to_string())?;
-    let passes = |record: &Course| report::passes(settings, record);
-    let commands = Commands::new(Progress { quiet: settings.quiet });
-    let mut record = Course::default();
+    let passes = |record: &DrillRecord| report::passes(settings, record);
+    let commands = FaultCommands::new(Progress { quiet: settings.quiet });
+    let mut record = DrillRecord::default();
     let result = tokio::select! {
-        result = course::run(settings, &run, &commands, &mut record, passes) => result,
+        result = rounds::run(settings, &run, &commands, &mut record, passes) => result,
         _ = stop => Err("interrupted".to_owned()),
     };
     if let Err(why) = result {
-        let why = commands.healed(settings.wait, why).await;
+        let why = commands.heal_after_abort(settings.wait, why).await;
         let why = clean_up_after_abort(settings, &record, why).await;
         if record.rounds.is_empty() {
             return Err(why);
         }
-        record.cut_short.push(format!("after round {}: {why}", record.rounds.len()));
+        record.errors.push(format!("after round {}: {why}", record.rounds.len()));
     }
-    Ok(Report::of(settings, record, start))
+    Ok(Report::new(settings, record, start))
 }
 
 /// How long an aborted drill may spend deleting its groups.
@@ -116,12 +121,13 @@ const CLEANUP_TIMEOUT: Duration = Duration::from_secs(10);
 const IN_FLIGHT_GRACE: Duration = Duration::from_millis(500);
 
 /// Deletes the groups of an aborted drill. Returns `why`, with a note if groups may remain.
-async fn clean_up_after_abort(settings: &Settings, record: &Course, why: String) -> String {
+async fn clean_up_after_abort(settings: &Settings, record: &DrillRecord, why: String) -> String {
     if settings.local.is_some() || !record.pushed {
         return why;
     }
     let run = &record.run;
-    let sweep = || stage::sweep(&settings.endpoints, run, settings.load.timeout, CLEANUP_TIMEOUT);
+    let sweep =
+        || runner::delete_run(&settings.endpoints, run, settings.load.timeout, CLEANUP_TIMEOUT);
     let sweeping = async {
         sweep().await?;
         // Pushes in flight may have waited for the same leader as the deletes; delete again.
@@ -141,7 +147,7 @@ fn run_id(now: UnixNanos) -> String {
 }
 
 fn check_writable(path: &std::path::Path) -> Result<(), String> {
-    if is_output(path) {
+    if is_stdout(path) {
         return Ok(());
     }
     let opened = std::fs::OpenOptions::new().create(true).append(true).open(path);
@@ -159,7 +165,7 @@ fn write_reports(settings: &Settings, report: &Report) -> Answer {
         }
     };
     match &settings.json {
-        Some(path) if is_output(path) => out = json,
+        Some(path) if is_stdout(path) => out = json,
         Some(path) => save(path, &json),
         None => {}
     }

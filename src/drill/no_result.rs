@@ -5,7 +5,7 @@ use askama::Template;
 use serde_json::json;
 
 use super::settings::Settings;
-use crate::ctl::{is_output, table};
+use crate::ctl::{is_stdout, table};
 use crate::time::clock::UnixNanos;
 
 #[derive(Template)]
@@ -25,7 +25,7 @@ pub(super) fn write(settings: &Settings, start: UnixNanos, why: &str) {
     let page = Page { why }.render().unwrap_or_default();
     for (path, text) in [(&settings.json, document), (&settings.html, page)] {
         // Skip pipes: they hold no old report, and must receive exactly one document.
-        if let Some(path) = path.as_ref().filter(|path| !is_output(path) && path.is_file()) {
+        if let Some(path) = path.as_ref().filter(|path| !is_stdout(path) && path.is_file()) {
             // Ignore errors: the exit code is still right, and writing the real report is checked.
             let _unwritten = std::fs::write(path, text);
         }

@@ -16,28 +16,28 @@ pub(super) struct Progress {
 
 impl Progress {
     /// Prints a line, unless `--quiet` is set.
-    pub(super) fn say(self, line: &str) {
+    pub(super) fn print(self, line: &str) {
         if !self.quiet {
-            Progress::insist(line);
+            Progress::prompt(line);
         }
     }
 
     /// Prints a line even with `--quiet`; for prompts that the operator waits for.
-    pub(super) fn insist(line: &str) {
+    pub(super) fn prompt(line: &str) {
         // A closed standard error must not stop the drill.
         drop(writeln!(std::io::stderr(), "{line}"));
     }
 
     /// Prints the round's push counts every second, until the returned guard is dropped.
-    pub(super) fn follow(self, ledger: &Arc<Ledger>) -> Following {
+    pub(super) fn print_periodically(self, ledger: &Arc<Ledger>) -> ProgressGuard {
         let ledger = Arc::clone(ledger);
         let task = tokio::spawn(async move {
             loop {
                 tokio::time::sleep(Duration::from_secs(1)).await;
-                self.say(&status_line(&ledger));
+                self.print(&status_line(&ledger));
             }
         });
-        Following(task.abort_handle())
+        ProgressGuard(task.abort_handle())
     }
 }
 
@@ -53,9 +53,9 @@ fn status_line(ledger: &Ledger) -> String {
 }
 
 /// Stops the periodic progress output when dropped.
-pub(super) struct Following(AbortHandle);
+pub(super) struct ProgressGuard(AbortHandle);
 
-impl Drop for Following {
+impl Drop for ProgressGuard {
     fn drop(&mut self) {
         self.0.abort();
     }

@@ -35,7 +35,7 @@ pub(super) struct Push {
 }
 
 impl Push {
-    pub(super) fn acknowledged(&self) -> bool {
+    pub(super) fn is_acknowledged(&self) -> bool {
         self.outcome == Outcome::Acknowledged
     }
 
@@ -56,20 +56,20 @@ pub(super) struct Scrape {
 }
 
 /// The value of each group of a run, by group number.
-pub(super) type Shown = BTreeMap<u64, u64>;
+pub(super) type GroupValues = BTreeMap<u64, u64>;
 
 /// What the cluster must hold after the rounds so far.
 #[derive(Debug, Default)]
-pub(super) struct Left {
+pub(super) struct ExpectedState {
     /// The last acknowledged value of each group.
-    pub(super) stored: Shown,
+    pub(super) stored: GroupValues,
     /// Groups that are no longer used or checked, because a push to them had an unknown outcome.
     pub(super) retired: BTreeSet<u64>,
 }
 
-impl Left {
+impl ExpectedState {
     /// Updates the expected values with the pushes of a finished round.
-    pub(super) fn add(&mut self, round: u64, requests: &Account) {
+    pub(super) fn add(&mut self, round: u64, requests: &RequestLog) {
         let acknowledged = requests.groups_with(Outcome::Acknowledged);
         self.stored.extend(acknowledged.map(|group| (group, value(round, group))));
         for group in requests.groups_with(Outcome::Unknown) {
@@ -79,7 +79,7 @@ impl Left {
     }
 
     /// The groups that are absent from `values`, or have an unexpected value there.
-    pub(super) fn missing_in(&self, values: &Shown) -> Vec<u64> {
+    pub(super) fn missing_in(&self, values: &GroupValues) -> Vec<u64> {
         let differs = |(group, value): &(&u64, &u64)| values.get(*group) != Some(*value);
         self.stored.iter().filter(differs).map(|(group, _)| *group).collect()
     }
@@ -116,12 +116,12 @@ impl Ledger {
     }
 
     /// The time from the start of the round to `moment`.
-    pub(super) fn at(&self, moment: Instant) -> Duration {
+    pub(super) fn elapsed_at(&self, moment: Instant) -> Duration {
         moment.saturating_duration_since(self.start)
     }
 
     pub(super) fn now(&self) -> Duration {
-        self.at(Instant::now())
+        self.elapsed_at(Instant::now())
     }
 
     /// Allocates the group number for the next push.
@@ -140,9 +140,9 @@ impl Ledger {
         value(self.round, group)
     }
 
-    pub(super) fn push(&self, push: Push, reason: Option<String>) {
+    pub(super) fn record_push(&self, push: Push, reason: Option<String>) {
         let mut inner = self.inner.lock();
-        if push.acknowledged() {
+        if push.is_acknowledged() {
             inner.acknowledged.push(push.group);
         }
         inner.pushes.push(push);
@@ -150,25 +150,25 @@ impl Ledger {
     }
 
     /// How many pushes were acknowledged so far.
-    pub(super) fn acknowledged(&self) -> usize {
+    pub(super) fn acknowledged_count(&self) -> usize {
         self.inner.lock().acknowledged.len()
     }
 
     /// Whether each of the `endpoints` has acknowledged at least one push.
-    pub(super) fn acknowledged_at_all(&self, endpoints: usize) -> bool {
+    pub(super) fn has_ack_from_each(&self, endpoints: usize) -> bool {
         let inner = self.inner.lock();
-        let at = |at| inner.pushes.iter().any(|push| push.endpoint == at && push.acknowledged());
+        let at = |at| inner.pushes.iter().any(|push| push.endpoint == at && push.is_acknowledged());
         (0..endpoints).all(at)
     }
 
     /// How many of the first `count` acknowledged pushes are missing from `values`.
-    pub(super) fn not_shown(&self, count: usize, values: &Shown) -> usize {
+    pub(super) fn count_missing(&self, count: usize, values: &GroupValues) -> usize {
         let inner = self.inner.lock();
         let first = inner.acknowledged.iter().take(count);
         first.filter(|group| values.get(*group) != Some(&self.value(**group))).count()
     }
 
-    pub(super) fn scrape(&self, scrape: Scrape, reason: Option<String>) {
+    pub(super) fn record_scrape(&self, scrape: Scrape, reason: Option<String>) {
         let mut inner = self.inner.lock();
         inner.scrapes.push(scrape);
         inner.count_error(reason);
@@ -178,15 +178,15 @@ impl Ledger {
     pub(super) fn counts(&self) -> ([usize; 3], Duration) {
         let inner = self.inner.lock();
         let count = |outcome| inner.pushes.iter().filter(|push| push.outcome == outcome).count();
-        let last = inner.pushes.iter().rev().find(|push| push.acknowledged());
+        let last = inner.pushes.iter().rev().find(|push| push.is_acknowledged());
         let counts = [Outcome::Acknowledged, Outcome::Failed, Outcome::Unknown].map(count);
         (counts, last.map_or(Duration::ZERO, |push| push.ended))
     }
 
     /// Takes the recorded requests. Call it when none is in flight any more.
-    pub(super) fn close(&self) -> Account {
+    pub(super) fn finish(&self) -> RequestLog {
         let mut inner = self.inner.lock();
-        Account {
+        RequestLog {
             pushes: std::mem::take(&mut inner.pushes),
             scrapes: std::mem::take(&mut inner.scrapes),
             reasons: std::mem::take(&mut inner.reasons),
@@ -210,13 +210,13 @@ pub(super) fn value(round: u64, group: u64) -> u64 {
 
 /// The pushes, scrapes and error counts of a finished round.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Account {
+pub(super) struct RequestLog {
     pub(super) pushes: Vec<Push>,
     pub(super) scrapes: Vec<Scrape>,
     pub(super) reasons: BTreeMap<String, usize>,
 }
 
-impl Account {
+impl RequestLog {
     /// The groups whose pushes had this outcome.
     pub(super) fn groups_with(&self, outcome: Outcome) -> impl Iterator<Item = u64> + '_ {
         self.pushes.iter().filter(move |push| push.outcome == outcome).map(|push| push.group)

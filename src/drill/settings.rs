@@ -62,7 +62,7 @@ pub(super) struct Thresholds {
     /// The p99 latency of pushes at survivors during the fault.
     pub(super) p99: Option<Duration>,
     /// Replicas that were down in one round.
-    pub(super) away: usize,
+    pub(super) down: usize,
 }
 
 /// All flags, in the order of the help.
@@ -173,7 +173,7 @@ static FLAGS: &[Flag<Settings>] = &[
         help: "Length of a round: 20% before the fault, 50% with the fault, and 30% after the \
                cluster is healthy again. The recovery time is added. Default 10s.",
         set: |to, value| {
-            to.duration = cli::timeout(value)?;
+            to.duration = cli::parse_timeout(value)?;
             let fits = to.duration >= Duration::from_secs(1);
             if fits { Ok(()) } else { Err("must be at least 1s".to_owned()) }
         },
@@ -211,7 +211,7 @@ static FLAGS: &[Flag<Settings>] = &[
         value: "DURATION",
         help: "Timeout of a push or scrape. Default 5s.",
         set: |to, value| {
-            to.load.timeout = cli::timeout(value)?;
+            to.load.timeout = cli::parse_timeout(value)?;
             Ok(())
         },
     },
@@ -220,7 +220,7 @@ static FLAGS: &[Flag<Settings>] = &[
         value: "DURATION",
         help: "How long to wait for a healthy cluster, for you (--fault manual), and for a \
                running command after Ctrl-C. Default 60s.",
-        set: |to, value| cli::timeout(value).map(|parsed| to.wait = parsed),
+        set: |to, value| cli::parse_timeout(value).map(|parsed| to.wait = parsed),
     },
     Flag {
         name: "--replica-flag",
@@ -247,7 +247,7 @@ static FLAGS: &[Flag<Settings>] = &[
         value: "DURATION",
         help: "Fail if no surviving replica acknowledges a push for longer than this. Default 2s.",
         set: |to, value| {
-            to.thresholds.gap = cli::timeout(value)?;
+            to.thresholds.gap = cli::parse_timeout(value)?;
             Ok(())
         },
     },
@@ -276,7 +276,7 @@ static FLAGS: &[Flag<Settings>] = &[
         help: "Fail if the p99 latency of pushes to surviving replicas during the fault exceeds \
                this. Default: no limit.",
         set: |to, value| {
-            to.thresholds.p99 = Some(cli::timeout(value)?);
+            to.thresholds.p99 = Some(cli::parse_timeout(value)?);
             Ok(())
         },
     },
@@ -286,7 +286,7 @@ static FLAGS: &[Flag<Settings>] = &[
         help: "Fail if more than N replicas are down in a round. Replicas that are down are exempt \
                from --max-gap, --max-failed and --max-p99. Default 1.",
         set: |to, value| {
-            to.thresholds.away = number(value, 0, usize::MAX)?;
+            to.thresholds.down = number(value, 0, usize::MAX)?;
             Ok(())
         },
     },

@@ -5,7 +5,7 @@ use crate::pb::client::{Bucket, Histogram, LabelPair};
 
 /// Callback that reserves memory for parsing. It receives the total bytes needed so far, excluding
 /// the body, and returns whether they are available.
-pub type Room<'a> = &'a mut dyn FnMut(usize) -> bool;
+pub type ReserveMemory<'a> = &'a mut dyn FnMut(usize) -> bool;
 
 /// Bytes charged between two reservations, so that most pushes never need one.
 const STEP_BYTES: usize = 64 << 10;
@@ -18,18 +18,18 @@ pub(super) const FOLDED_BYTES: usize = size_of::<Histogram>();
 
 /// Tracks the approximate memory use of one parser, and reserves it in steps.
 pub(super) struct Meter<'a> {
-    reserve: Room<'a>,
+    reserve: ReserveMemory<'a>,
     used: usize,
     reserved: usize,
 }
 
 impl<'a> Meter<'a> {
-    pub(super) fn new(reserve: Room<'a>) -> Meter<'a> {
+    pub(super) fn new(reserve: ReserveMemory<'a>) -> Meter<'a> {
         Meter { reserve, used: 0, reserved: 0 }
     }
 
     /// Adds `bytes` to the total. Fails if the memory cannot be reserved.
-    pub(super) fn take(&mut self, bytes: usize) -> Result<(), ParseError> {
+    pub(super) fn charge(&mut self, bytes: usize) -> Result<(), ParseError> {
         self.used = self.used.saturating_add(bytes);
         if self.used - self.reserved < STEP_BYTES {
             return Ok(());

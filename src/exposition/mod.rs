@@ -11,6 +11,7 @@
 
 pub mod float;
 pub mod goquote;
+mod lenient;
 pub mod media;
 mod meter;
 pub mod name;
@@ -18,16 +19,18 @@ pub mod negotiate;
 pub mod protobuf;
 pub mod prototext;
 mod rules;
-mod sent;
 pub mod text;
 pub mod wire;
 
-pub use meter::Room;
+pub use lenient::{ParsedBody, parse_lenient};
+pub use meter::ReserveMemory;
 pub use protobuf::parse_protobuf;
 pub use prototext::FamilyHeader;
 pub use rules::{ParseError, ParseRules};
-pub use sent::{Understood, understand};
 pub use text::parse::parse_text;
+
+#[deprecated(note = "a former name")]
+pub use self::{ParsedBody as Understood, ReserveMemory as Room, parse_lenient as understand};
 
 use crate::pb::client::MetricFamily;
 use media::BodyFormat;

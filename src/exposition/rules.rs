@@ -78,7 +78,7 @@ impl ParseRules {
     }
 
     /// Returns an error message if a name is too long. `what` is `metric` or `label`.
-    pub(crate) fn name_refusal(&self, what: &str, name_bytes: usize) -> Option<String> {
+    pub(crate) fn name_error(&self, what: &str, name_bytes: usize) -> Option<String> {
         (name_bytes > self.name_bytes_max).then(|| {
             let max = self.name_bytes_max;
             format!("{what} name of {name_bytes} bytes, {max} are allowed (--limits.name-bytes)")
@@ -86,7 +86,7 @@ impl ParseRules {
     }
 
     /// Returns an error message if a label value is too long.
-    pub(crate) fn value_refusal(&self, label: &str, value_bytes: usize) -> Option<String> {
+    pub(crate) fn value_error(&self, label: &str, value_bytes: usize) -> Option<String> {
         (value_bytes > self.value_bytes_max).then(|| {
             let max = self.value_bytes_max;
             format!(
@@ -98,7 +98,7 @@ impl ParseRules {
     }
 
     /// Returns an error message if a metric has too many labels.
-    pub(crate) fn labels_refusal(&self, labels: usize) -> Option<String> {
+    pub(crate) fn labels_error(&self, labels: usize) -> Option<String> {
         (labels > self.labels_max).then(|| {
             let max = self.labels_max;
             format!("more than {max} labels on one metric (--limits.labels-per-series)")
@@ -122,7 +122,7 @@ pub enum ParseError {
 
 impl ParseError {
     /// Appends a `cause:` line to a syntax error if a cause is found. The first line is unchanged.
-    pub(super) fn because(self, cause: impl FnOnce() -> Option<String>) -> ParseError {
+    pub(super) fn with_cause(self, cause: impl FnOnce() -> Option<String>) -> ParseError {
         let ParseError::Syntax(text) = &self else { return self };
         cause().map(|cause| ParseError::Syntax(format!("{text}\ncause: {cause}"))).unwrap_or(self)
     }

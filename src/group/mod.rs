@@ -24,6 +24,7 @@ mod apply;
 mod change;
 mod check;
 mod chunked;
+mod deprecated;
 mod model;
 mod render;
 mod render_cache;
@@ -41,7 +42,7 @@ pub use change::codec::DecodeError;
 pub(crate) use change::codec::{decode_mutation, encode_batch, encode_mutation};
 pub use change::deletion::Deletion;
 pub use change::mutation::{
-    Batch, Change, Import, Mutation, PushMode, PushedFamily, StateLimits, Terms,
+    Batch, BatchHeader, Change, Import, Mutation, PushMode, PushedFamily, StateLimits,
 };
 pub use model::format::{BatchFormat, HashKey};
 pub use model::key::GroupingKey;
@@ -51,13 +52,19 @@ pub use model::schedule::{Deadlines, Expected, Schedule};
 pub use model::stored::{Group, StoredFamily};
 pub use model::times::{PUSH_FAILURE_TIME, PUSH_TIME};
 pub use render::body::Exposition;
-pub use render::gather::Wish;
+pub use render::gather::RenderOptions;
 pub use restore::{Restore, RestoreError};
-pub use sanitize::{PushRules, drop_repeated_bounds, is_showable, prepare_push};
+pub use sanitize::{PushRules, drop_repeated_bounds, is_valid_key, prepare_push};
 pub use select::{Selection, Selector};
 pub use state::dirty::Dirty;
 pub use state::items::Item;
-pub use state::removed::{Gone, Swept};
+pub use state::removed::{RemovedGroups, RemovedKeys};
 pub use state::store::GroupStore;
 pub use state::usage::JobUsage;
 pub use state::view::View;
+
+#[deprecated(note = "a former name")]
+pub use self::{
+    BatchHeader as Terms, RemovedGroups as Swept, RemovedKeys as Gone, RenderOptions as Wish,
+    is_valid_key as is_showable,
+};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::group::check::inspect::{examine, fingerprints};
+use crate::group::check::inspect::{fingerprints, inspect};
 use crate::group::chunked::Chunked;
 use crate::group::model::format::{BatchFormat, HashKey};
 use crate::group::model::hash::{GroupHasher, Hashes};
@@ -11,17 +11,17 @@ use crate::group::model::key::GroupingKey;
 use crate::group::model::packed::Packed;
 use crate::group::model::request::{Outcome, RequestId};
 use crate::group::model::schedule::Deadlines;
-use crate::group::model::stored::{Group, Member, StoredFamily};
+use crate::group::model::stored::{FamilyMember, Group, StoredFamily};
 use crate::group::model::time_families::{time_family, time_help};
 use crate::group::model::times::{GroupTimes, PUSH_FAILURE_TIME, PUSH_TIME, is_time_family};
-use crate::group::state::deadline_queue::Agenda;
-use crate::group::state::dirty::DirtyNames;
+use crate::group::state::deadline_queue::DeadlineQueue;
+use crate::group::state::dirty::DirtyKeys;
 use crate::group::state::families::Families;
 use crate::group::state::index::SeriesIndex;
 use crate::group::state::items::Totals;
-use crate::group::state::items::{Item, LoadedFamily, LoadedMeta, Piece, read};
-use crate::group::state::recent::{Recent, RecentIndex, Stamp};
-use crate::group::state::removed::Swept;
+use crate::group::state::items::{DecodedItem, Item, LoadedFamily, LoadedMeta, decode_item};
+use crate::group::state::recent::{DedupWindow, RecentEntry, Stamp};
+use crate::group::state::removed::RemovedGroups;
 use crate::group::state::store::GroupStore;
 use crate::group::state::usage::JobUsage;
 use crate::instrument::fault_injection::{self, Bug};
@@ -75,14 +75,14 @@ pub enum RestoreError {
 #[derive(Debug)]
 pub struct Restore {
     hashes: Hashes,
-    groups: BTreeMap<GroupingKey, Loaded>,
+    groups: BTreeMap<GroupingKey, LoadedGroup>,
     recent: BTreeMap<u64, (Stamp, Vec<(RequestId, Outcome)>)>,
     meta: Option<LoadedMeta>,
 }
 
 /// The items read so far for one group.
 #[derive(Debug, Default)]
-pub(crate) struct Loaded {
+pub(crate) struct LoadedGroup {
     pub(crate) times: Option<GroupTimes>,
     pub(crate) deadlines: Option<Arc<Deadlines>>,
     pub(crate) failure: Option<Arc<str>>,
@@ -103,20 +103,21 @@ impl Restore {
     /// Adds an item.
     pub fn push(&mut self, key: &[u8], value: &[u8]) -> Result<(), RestoreError> {
         let display_key = || display_key(key);
-        let repeated = match read(key, value).ok_or_else(|| RestoreError::Damaged(display_key()))? {
-            Piece::Family { key, name, family } => {
-                self.groups.entry(key).or_default().families.insert(name, family).is_some()
-            }
-            Piece::Group { key, times, deadlines } => {
-                let loaded = self.groups.entry(key).or_default();
-                loaded.deadlines = deadlines.kept();
-                loaded.times.replace(times).is_some()
-            }
-            Piece::Recent { index, stamp, requests } => {
-                self.recent.insert(index, (stamp, requests)).is_some()
-            }
-            Piece::Meta(meta) => self.meta.replace(meta).is_some(),
-        };
+        let repeated =
+            match decode_item(key, value).ok_or_else(|| RestoreError::Damaged(display_key()))? {
+                DecodedItem::Family { key, name, family } => {
+                    self.groups.entry(key).or_default().families.insert(name, family).is_some()
+                }
+                DecodedItem::Group { key, times, deadlines } => {
+                    let loaded = self.groups.entry(key).or_default();
+                    loaded.deadlines = deadlines.into_stored();
+                    loaded.times.replace(times).is_some()
+                }
+                DecodedItem::Recent { index, stamp, requests } => {
+                    self.recent.insert(index, (stamp, requests)).is_some()
+                }
+                DecodedItem::Meta(meta) => self.meta.replace(meta).is_some(),
+            };
         if repeated { Err(RestoreError::Repeated(display_key())) } else { Ok(()) }
     }
 
@@ -156,12 +157,12 @@ impl Restore {
         }
         let hashes = meta.hash_key.as_ref().map_or(self.hashes, Hashes::new);
         let totals = Totals::new(format, meta.hash_key);
-        let mut builder = Builder::new(hashes, totals, (meta.applied_index, meta.last_at));
+        let mut builder = StoreBuilder::new(hashes, totals, (meta.applied_index, meta.last_at));
         for (key, loaded) in self.groups {
             builder.add_group(key, loaded)?;
         }
         for (index, (stamp, requests)) in self.recent {
-            builder.add_recent(RecentIndex::new(&hashes, index, stamp, requests));
+            builder.add_recent(RecentEntry::new(&hashes, index, stamp, requests));
         }
         check_counts(&builder.totals, &meta)?;
         Ok((builder.finish(), meta.digest))
@@ -188,16 +189,16 @@ fn check_counts(totals: &Totals, meta: &LoadedMeta) -> Result<(), RestoreError> 
 }
 
 /// Builds a store in bulk from groups that are added in key order.
-pub(crate) struct Builder {
+pub(crate) struct StoreBuilder {
     hashes: Hashes,
     groups: Vec<Arc<Group>>,
-    by_name: BTreeMap<Arc<str>, Vec<Member>>,
+    by_name: BTreeMap<Arc<str>, Vec<FamilyMember>>,
     index: SeriesIndex,
-    recent: Recent,
+    recent: DedupWindow,
     totals: Totals,
 }
 
-impl Builder {
+impl StoreBuilder {
     /// `totals` must be those of an empty state.
     pub(crate) fn new(
         hashes: Hashes,
@@ -206,17 +207,17 @@ impl Builder {
     ) -> Self {
         let digest = hashes.base(applied_index, last_at);
         let totals = Totals { applied_index, last_at, digest, ..totals };
-        Builder {
+        StoreBuilder {
             hashes,
             groups: Vec::new(),
             by_name: BTreeMap::new(),
             index: SeriesIndex::default(),
-            recent: Recent::default(),
+            recent: DedupWindow::default(),
             totals,
         }
     }
 
-    pub(crate) fn add_recent(&mut self, recent: RecentIndex) {
+    pub(crate) fn add_recent(&mut self, recent: RecentEntry) {
         self.totals.digest = self.totals.digest.plus(recent.digest);
         self.recent.add(&self.hashes, recent);
         self.totals.recent_indexes = self.recent.by_index().len() as u64;
@@ -225,7 +226,7 @@ impl Builder {
     pub(crate) fn add_group(
         &mut self,
         key: GroupingKey,
-        loaded: Loaded,
+        loaded: LoadedGroup,
     ) -> Result<(), RestoreError> {
         let times = loaded.times.ok_or_else(|| RestoreError::NoGroup(format!("{key:?}")))?;
         let slot = self.groups.len() as u64;
@@ -260,7 +261,7 @@ impl Builder {
         loaded: LoadedFamily,
     ) -> Result<StoredFamily, RestoreError> {
         let LoadedFamily { help, kind, metrics, pushed_at } = loaded;
-        let examined = examine(name, kind, &metrics, &self.hashes.series(name), None)
+        let examined = inspect(name, kind, &metrics, &self.hashes.series(name), None)
             .filter(|_| !is_time_family(name))
             .ok_or_else(|| RestoreError::Damaged(name.to_owned()))?;
         Ok(StoredFamily {
@@ -300,7 +301,7 @@ impl Builder {
             self.totals.digest = self.totals.digest.plus(family.digest);
         }
         let family = Arc::new(family);
-        members.push(Member { key: Arc::clone(key), family: Arc::clone(&family) });
+        members.push(FamilyMember { key: Arc::clone(key), family: Arc::clone(&family) });
         Ok(family)
     }
 
@@ -321,14 +322,14 @@ impl Builder {
             families: Families::from_sorted(&self.hashes, by_name),
             hashes: self.hashes,
             next_slot: self.groups.len() as u64,
-            agenda: Agenda::of_all(self.groups.iter()),
-            swept: Swept::default(),
-            jobs: JobUsage::of_all(&self.groups),
+            deadline_queue: DeadlineQueue::from_groups(self.groups.iter()),
+            removed: RemovedGroups::default(),
+            jobs: JobUsage::from_groups(&self.groups),
             groups: Chunked::from_sorted(self.groups),
             index: self.index,
             recent: self.recent,
             totals: self.totals,
-            dirty: DirtyNames::default(),
+            dirty: DirtyKeys::default(),
         }
     }
 }

@@ -5,7 +5,7 @@ use tonic::Request;
 use crate::pb::v1::change_members_request::Change;
 use crate::pb::v1::{ChangeMembersRequest, ChangeMembersResponse};
 use crate::raft::{CallError, Route};
-use crate::telemetry::audit::{Ending, Line, Record};
+use crate::telemetry::audit::{AuditOutcome, Line, Record};
 use crate::telemetry::trace::Context;
 
 /// Starts the audit record of a call.
@@ -14,18 +14,18 @@ pub(super) fn begin<T>(verb: &'static str, route: Route, request: &Request<T>) -
         || "unix".to_owned(),
         |at| std::net::SocketAddr::new(at.ip().to_canonical(), at.port()).to_string(),
     );
-    let trace = Context::of_headers(|name| request.metadata().get(name)?.to_str().ok());
+    let trace = Context::from_headers(|name| request.metadata().get(name)?.to_str().ok());
     let mut line = Line::new(verb, address, &trace);
     // All callers share the same credentials, so no more specific principal is known.
-    line.principal(if route.from == 0 { "cluster:tool" } else { "cluster:replica" });
-    Record::begin(line)
+    line.set_principal(if route.from == 0 { "cluster:tool" } else { "cluster:replica" });
+    Record::new(line)
 }
 
 /// Completes an audit record with the result of the call.
 pub(super) fn end<T>(record: Record, response: &Result<T, CallError>) {
-    record.note(|line| match response {
-        Ok(_) => line.result = Ending::Done,
-        Err(err) => line.fail(Ending::Refused, &err.to_string()),
+    record.update(|line| match response {
+        Ok(_) => line.result = AuditOutcome::Done,
+        Err(err) => line.fail(AuditOutcome::Refused, &err.to_string()),
     });
     drop(record);
 }
@@ -50,7 +50,7 @@ pub(super) fn begin_change(
     };
     let record = begin(verb, route, request);
     for (name, value) in details {
-        record.note(|line| line.detail(name, &value));
+        record.update(|line| line.add_detail(name, &value));
     }
     Some(record)
 }
@@ -64,8 +64,8 @@ pub(super) fn end_change(
     match response {
         Ok(ChangeMembersResponse { refused, retry }) if !refused.is_empty() => {
             // A retryable failure may be a timeout after the change was proposed.
-            let result = if *retry { Ending::Unknown } else { Ending::Refused };
-            record.note(|line| line.fail(result, refused));
+            let result = if *retry { AuditOutcome::Unknown } else { AuditOutcome::Refused };
+            record.update(|line| line.fail(result, refused));
         }
         _ => end(record, response),
     }

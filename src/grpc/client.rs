@@ -15,35 +15,37 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Response, Status, Streaming};
 use tower::{BoxError, ServiceExt as _};
 
-use super::{Security, route, spans};
+use super::{PeerSecurity, route, spans};
 use crate::limits::{
     PEER_BULK_PING_TIMEOUT, PEER_CONNECT_TIMEOUT, PEER_LOOKUP_TIMEOUT, PEER_MESSAGE_BYTES_MAX,
     PEER_PING_INTERVAL, PEER_PING_TIMEOUT, PEER_WINDOW_BYTES,
 };
 use crate::pb::v1;
 use crate::pb::v1::cluster_client::ClusterClient;
-use crate::raft::{Answer, Answers, Call, CallError, Lane, Peer, Requests, Transport};
-use crate::tls::Wire;
-use crate::tls::peers::Proof;
+use crate::raft::{
+    Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Transport,
+};
+use crate::tls::BoxedIo;
+use crate::tls::peers::PeerCredentials;
 
 /// The production [`Transport`]: gRPC over TCP.
-pub(crate) struct Tcp(pub(crate) Security);
+pub(crate) struct TcpTransport(pub(crate) PeerSecurity);
 
-impl Transport for Tcp {
+impl Transport for TcpTransport {
     fn connect(&self, address: &str, lane: Lane) -> Arc<dyn Peer> {
         Arc::new(Connection::new(lane, address, self.0.clone()))
     }
 
     fn first_round_trips(&self) -> u32 {
-        if self.0.of_calls().is_some() { 4 } else { 2 }
+        if self.0.outgoing_tls().is_some() { 4 } else { 2 }
     }
 }
 
 /// The request stream of a call. A newtype, because the compiler cannot prove tonic's bounds for the
 /// boxed stream inside.
-struct RequestStream<T>(Requests<T>);
+struct Outbound<T>(RequestStream<T>);
 
-impl<T> Stream for RequestStream<T> {
+impl<T> Stream for Outbound<T> {
     type Item = T;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<T>> {
@@ -52,7 +54,7 @@ impl<T> Stream for RequestStream<T> {
 }
 
 /// Opens a TCP connection, with TLS if configured. The connect timeout starts after the DNS lookup.
-async fn connect_tcp(uri: Uri, security: Security) -> Result<TokioIo<Wire>, BoxError> {
+async fn connect_tcp(uri: Uri, security: PeerSecurity) -> Result<TokioIo<BoxedIo>, BoxError> {
     let mut connector = HttpConnector::new();
     connector.set_connect_timeout(Some(PEER_CONNECT_TIMEOUT));
     connector.set_nodelay(true);
@@ -60,7 +62,7 @@ async fn connect_tcp(uri: Uri, security: Security) -> Result<TokioIo<Wire>, BoxE
     connector.set_tcp_user_timeout(Some(crate::limits::PEER_UNACKNOWLEDGED_TIMEOUT));
     let address = uri.authority().map(ToString::to_string).unwrap_or_default();
     let stream = connector.oneshot(uri).await?.into_inner();
-    Ok(TokioIo::new(security.call(stream, &address).await?))
+    Ok(TokioIo::new(security.secure_outgoing(stream, &address).await?))
 }
 
 /// A lazily connected gRPC client, or the configuration error that every call then returns.
@@ -68,14 +70,18 @@ pub(crate) struct Connection(Result<ClusterClient<Channel>, String>);
 
 impl Connection {
     /// Creates a command-line tool's client for `host:port` or `unix:PATH`.
-    pub(crate) fn of_tool(lane: Lane, address: &str, proof: Option<&Proof>) -> Connection {
-        match Security::of_tool(proof) {
+    pub(crate) fn for_tool(
+        lane: Lane,
+        address: &str,
+        proof: Option<&PeerCredentials>,
+    ) -> Connection {
+        match PeerSecurity::for_tool(proof) {
             Ok(security) => Connection::new(lane, address, security),
             Err(why) => Connection(Err(why)),
         }
     }
 
-    fn new(lane: Lane, address: &str, security: Security) -> Connection {
+    fn new(lane: Lane, address: &str, security: PeerSecurity) -> Connection {
         let ping_timeout = match lane {
             Lane::Control => PEER_PING_TIMEOUT,
             Lane::Log | Lane::Snapshot => PEER_BULK_PING_TIMEOUT,
@@ -110,7 +116,11 @@ impl Connection {
     }
 
     /// Asks the replica to drain its clients before it is removed.
-    pub(crate) fn leave(&self, call: Call, request: v1::LeaveRequest) -> Answer<v1::LeaveResponse> {
+    pub(crate) fn leave(
+        &self,
+        call: Call,
+        request: v1::LeaveRequest,
+    ) -> ResponseFuture<v1::LeaveResponse> {
         self.send(call, request, |mut client, request| async move { client.leave(request).await })
     }
 
@@ -119,7 +129,7 @@ impl Connection {
         &self,
         call: Call,
         request: v1::ExportSnapshotRequest,
-    ) -> Answer<Answers<v1::SnapshotChunk>> {
+    ) -> ResponseFuture<ResponseStream<v1::SnapshotChunk>> {
         let chunks = self.send(call, request, |mut client, request| async move {
             client.export_snapshot(request).await
         });
@@ -132,7 +142,7 @@ impl Connection {
         call: Call,
         message: T,
         send: impl FnOnce(ClusterClient<Channel>, Request<T>) -> F + Send + 'static,
-    ) -> Answer<A>
+    ) -> ResponseFuture<A>
     where
         T: Send + 'static,
         F: Future<Output = Result<Response<A>, Status>> + Send + 'static,
@@ -164,7 +174,7 @@ fn grpc_only<A>(reply: Response<A>) -> Result<A, CallError> {
     Err(CallError::Lost("this address is not a replica's peer port (is it a proxy?)".to_owned()))
 }
 
-fn response_stream<T: Send + 'static>(messages: Streaming<T>) -> Answers<T> {
+fn response_stream<T: Send + 'static>(messages: Streaming<T>) -> ResponseStream<T> {
     messages.map(|message| message.map_err(|status| call_error(&status))).boxed()
 }
 
@@ -194,7 +204,11 @@ fn causes(status: &Status) -> impl Iterator<Item = &(dyn Error + 'static)> {
 }
 
 impl Peer for Connection {
-    fn identify(&self, call: Call, request: v1::IdentifyRequest) -> Answer<v1::IdentifyResponse> {
+    fn identify(
+        &self,
+        call: Call,
+        request: v1::IdentifyRequest,
+    ) -> ResponseFuture<v1::IdentifyResponse> {
         self.send(
             call,
             request,
@@ -202,16 +216,16 @@ impl Peer for Connection {
         )
     }
 
-    fn vote(&self, call: Call, request: v1::VoteRequest) -> Answer<v1::VoteResponse> {
+    fn vote(&self, call: Call, request: v1::VoteRequest) -> ResponseFuture<v1::VoteResponse> {
         self.send(call, request, |mut client, request| async move { client.vote(request).await })
     }
 
     fn append(
         &self,
         call: Call,
-        requests: Requests<v1::AppendRequest>,
-    ) -> Answer<Answers<v1::AppendResponse>> {
-        let replies = self.send(call, RequestStream(requests), |mut client, request| async move {
+        requests: RequestStream<v1::AppendRequest>,
+    ) -> ResponseFuture<ResponseStream<v1::AppendResponse>> {
+        let replies = self.send(call, Outbound(requests), |mut client, request| async move {
             client.append(request).await
         });
         async move { Ok(response_stream(replies.await?)) }.boxed()
@@ -220,9 +234,9 @@ impl Peer for Connection {
     fn install_snapshot(
         &self,
         call: Call,
-        chunks: Requests<v1::SnapshotChunk>,
-    ) -> Answer<v1::InstallSnapshotResponse> {
-        self.send(call, RequestStream(chunks), |mut client, request| async move {
+        chunks: RequestStream<v1::SnapshotChunk>,
+    ) -> ResponseFuture<v1::InstallSnapshotResponse> {
+        self.send(call, Outbound(chunks), |mut client, request| async move {
             client.install_snapshot(request).await
         })
     }
@@ -231,13 +245,17 @@ impl Peer for Connection {
         &self,
         call: Call,
         request: v1::TransferLeaderRequest,
-    ) -> Answer<v1::TransferLeaderResponse> {
+    ) -> ResponseFuture<v1::TransferLeaderResponse> {
         self.send(call, request, |mut client, request| async move {
             client.transfer_leader(request).await
         })
     }
 
-    fn propose(&self, call: Call, request: v1::ProposeRequest) -> Answer<v1::ProposeResponse> {
+    fn propose(
+        &self,
+        call: Call,
+        request: v1::ProposeRequest,
+    ) -> ResponseFuture<v1::ProposeResponse> {
         self.send(call, request, |mut client, request| async move { client.propose(request).await })
     }
 
@@ -245,7 +263,7 @@ impl Peer for Connection {
         &self,
         call: Call,
         request: v1::ReadIndexRequest,
-    ) -> Answer<v1::ReadIndexResponse> {
+    ) -> ResponseFuture<v1::ReadIndexResponse> {
         self.send(
             call,
             request,
@@ -257,7 +275,7 @@ impl Peer for Connection {
         &self,
         call: Call,
         request: v1::ChangeMembersRequest,
-    ) -> Answer<v1::ChangeMembersResponse> {
+    ) -> ResponseFuture<v1::ChangeMembersResponse> {
         self.send(call, request, |mut client, request| async move {
             client.change_members(request).await
         })
@@ -304,7 +322,7 @@ mod tests {
     async fn proxy_responses_are_rejected() {
         let call = Call { route: Route::default(), timeout: Duration::from_secs(10) };
         for status in [200, 404, 503] {
-            let peer = Connection::of_tool(Lane::Control, &proxy(status).await.to_string(), None);
+            let peer = Connection::for_tool(Lane::Control, &proxy(status).await.to_string(), None);
             let opened = peer.append(call, stream::pending().boxed()).await;
             assert!(matches!(opened, Err(CallError::Lost(_))), "{status}");
             let reply = peer.identify(call, v1::IdentifyRequest::default()).await;

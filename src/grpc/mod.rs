@@ -4,14 +4,14 @@
 //! kept alive, and reopened with a new DNS lookup when it is lost. This module decides only which
 //! callers may connect; the Raft service checks the cluster and the recipient.
 
+mod accept;
 mod audit;
 mod client;
-mod guests;
 mod route;
 mod security;
 mod server;
 mod spans;
 
-pub(crate) use client::{Connection, Tcp};
-pub(crate) use security::Security;
-pub(crate) use server::{serve, serve_here};
+pub(crate) use client::{Connection, TcpTransport};
+pub(crate) use security::PeerSecurity;
+pub(crate) use server::{serve, serve_unix};

@@ -15,12 +15,12 @@ use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
 use tonic::transport::server::TcpConnectInfo;
 
-use super::guests::Guest;
+use super::accept::AcceptedConnection;
 use crate::limits::{PEER_CONNECTIONS_ACCEPTED_MAX, PEER_GREETING_TIMEOUT, PEER_HANDSHAKE_TIMEOUT};
-use crate::raft::Seldom;
+use crate::raft::LogThrottle;
 use crate::telemetry::Metrics;
-use crate::tls::Wire;
-use crate::tls::peers::{Mode, PeerSettings, PeerTls, Proof};
+use crate::tls::BoxedIo;
+use crate::tls::peers::{Mode, PeerCredentials, PeerSettings, PeerTls};
 
 /// The first byte of a TLS handshake. Plaintext HTTP/2 starts with a letter.
 const TLS_HANDSHAKE_BYTE: u8 = 0x16;
@@ -32,7 +32,7 @@ const TLS_REQUIRED: &str = "the peer port requires TLS, but the call was plainte
 
 /// The TLS configuration of peer connections. The default is plaintext.
 #[derive(Clone, Default)]
-pub(crate) struct Security {
+pub(crate) struct PeerSecurity {
     tls: Option<(Mode, PeerTls)>,
     /// `None` for command-line tools, which report errors instead of logging them.
     throttles: Option<Arc<WarnThrottles>>,
@@ -41,42 +41,46 @@ pub(crate) struct Security {
 /// Separate throttles, so that unknown callers cannot suppress warnings about members.
 #[derive(Default)]
 struct WarnThrottles {
-    incoming: Seldom,
-    outgoing: Seldom,
+    incoming: LogThrottle,
+    outgoing: LogThrottle,
 }
 
-impl Security {
+impl PeerSecurity {
     /// Loads a replica's credentials, and reloads them when the files change.
-    pub(crate) fn of_replica(
+    pub(crate) fn for_replica(
         settings: Option<&PeerSettings>,
         metrics: &Metrics,
-    ) -> Result<Security, String> {
-        let Some(PeerSettings { mode, proof: credentials }) = settings else {
-            return Ok(Security::default());
+    ) -> Result<PeerSecurity, String> {
+        let Some(PeerSettings { mode, credentials }) = settings else {
+            return Ok(PeerSecurity::default());
         };
-        let tls = PeerTls::watched(credentials.clone(), metrics)?;
+        let tls = PeerTls::load_and_watch(credentials.clone(), metrics)?;
         if *mode != Mode::Require {
             tracing::warn!(
                 "the peer port accepts unauthenticated connections until you set --cluster.tls.mode=require"
             );
         }
-        Ok(Security { tls: Some((*mode, tls)), throttles: Some(Arc::default()) })
+        Ok(PeerSecurity { tls: Some((*mode, tls)), throttles: Some(Arc::default()) })
     }
 
     /// Loads a command-line tool's credentials once.
-    pub(super) fn of_tool(credentials: Option<&Proof>) -> Result<Security, String> {
-        let tls = credentials.cloned().map(PeerTls::read).transpose()?;
-        Ok(Security { tls: tls.map(|tls| (Mode::Require, tls)), throttles: None })
+    pub(super) fn for_tool(credentials: Option<&PeerCredentials>) -> Result<PeerSecurity, String> {
+        let tls = credentials.cloned().map(PeerTls::load_once).transpose()?;
+        Ok(PeerSecurity { tls: tls.map(|tls| (Mode::Require, tls)), throttles: None })
     }
 
     /// The TLS configuration for outgoing connections; `None` for plaintext.
-    pub(super) fn of_calls(&self) -> Option<&PeerTls> {
+    pub(super) fn outgoing_tls(&self) -> Option<&PeerTls> {
         self.tls.as_ref().filter(|(mode, _)| *mode != Mode::Accept).map(|(_, tls)| tls)
     }
 
     /// Runs the TLS handshake on a new connection to `address`, if outgoing TLS is enabled.
-    pub(super) async fn call(&self, stream: TcpStream, address: &str) -> Result<Wire, String> {
-        let Some(tls) = self.of_calls() else {
+    pub(super) async fn secure_outgoing(
+        &self,
+        stream: TcpStream,
+        address: &str,
+    ) -> Result<BoxedIo, String> {
+        let Some(tls) = self.outgoing_tls() else {
             return Ok(Box::new(stream));
         };
         let handshake = timeout(PEER_HANDSHAKE_TIMEOUT, tls.connect(stream)).await;
@@ -89,14 +93,14 @@ impl Security {
     }
 
     /// Yields the connections that are allowed in. Each handshake has its own task and timeout.
-    pub(super) fn admitted(
+    pub(super) fn secure_incoming(
         self,
-        connections: impl Stream<Item = io::Result<Guest<TcpStream, TcpConnectInfo>>>,
-    ) -> impl Stream<Item = io::Result<Guest<Wire, TcpConnectInfo>>> {
+        connections: impl Stream<Item = io::Result<AcceptedConnection<TcpStream, TcpConnectInfo>>>,
+    ) -> impl Stream<Item = io::Result<AcceptedConnection<BoxedIo, TcpConnectInfo>>> {
         let handshakes = connections.map(move |connection| {
             let security = self.clone();
             AbortOnDropHandle::new(tokio::spawn(async move {
-                let admitted = connection.ok()?.through(|stream| security.admit(stream));
+                let admitted = connection.ok()?.upgrade(|stream| security.admit(stream));
                 timeout(PEER_GREETING_TIMEOUT, admitted).await.ok()?
             }))
         });
@@ -105,7 +109,7 @@ impl Security {
         ended.filter_map(|connection| std::future::ready(connection.ok().flatten().map(Ok)))
     }
 
-    async fn admit(&self, stream: TcpStream) -> Option<Wire> {
+    async fn admit(&self, stream: TcpStream) -> Option<BoxedIo> {
         let Some((mode, tls)) = &self.tls else { return Some(Box::new(stream)) };
         let (from, mut first) = (stream.peer_addr().ok()?, [0]);
         // Do not log health checks that connect without sending anything.

@@ -8,15 +8,15 @@ use tokio::net::{TcpListener, TcpStream, UnixListener};
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::guests::{Guest, seated};
-use super::{Security, audit, route, spans};
+use super::accept::{AcceptedConnection, limit_connections};
+use super::{PeerSecurity, audit, route, spans};
 use crate::limits::{
     PEER_BULK_PING_TIMEOUT, PEER_MESSAGE_BYTES_MAX, PEER_PING_INTERVAL, PEER_STREAMS_MAX,
     PEER_WINDOW_BYTES,
 };
 use crate::pb::v1;
 use crate::pb::v1::cluster_server::{Cluster, ClusterServer};
-use crate::raft::{Answers, CallError, Seldom, Service};
+use crate::raft::{CallError, LogThrottle, ResponseStream, Service};
 
 /// Pause after a failed accept, for example when file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -26,15 +26,16 @@ const STOP_TIMEOUT: Duration = Duration::from_millis(500);
 /// Serves peers and command-line tools on the peer port until `stop` is cancelled.
 pub(crate) async fn serve(
     listener: TcpListener,
-    security: Security,
+    security: PeerSecurity,
     service: Service,
     stop: CancellationToken,
 ) {
-    serve_all(security.admitted(seated(connections(listener))), service, stop).await;
+    serve_all(security.secure_incoming(limit_connections(connections(listener))), service, stop)
+        .await;
 }
 
 /// Serves local command-line tools on a Unix socket until `stop` is cancelled.
-pub(crate) async fn serve_here(socket: UnixListener, service: Service, stop: CancellationToken) {
+pub(crate) async fn serve_unix(socket: UnixListener, service: Service, stop: CancellationToken) {
     let connections = stream::unfold(socket, |socket| async move {
         let accepted = socket.accept().await.map(|(connection, _)| connection);
         if accepted.is_err() {
@@ -42,11 +43,11 @@ pub(crate) async fn serve_here(socket: UnixListener, service: Service, stop: Can
         }
         Some((accepted, socket))
     });
-    serve_all(seated(connections), service, stop).await;
+    serve_all(limit_connections(connections), service, stop).await;
 }
 
 async fn serve_all<C, I>(
-    connections: impl Stream<Item = std::io::Result<Guest<C, I>>>,
+    connections: impl Stream<Item = std::io::Result<AcceptedConnection<C, I>>>,
     service: Service,
     stop: CancellationToken,
 ) where
@@ -78,7 +79,7 @@ async fn serve_all<C, I>(
 }
 
 fn connections(listener: TcpListener) -> impl Stream<Item = std::io::Result<TcpStream>> {
-    stream::unfold((listener, Seldom::default()), |(listener, throttle)| async move {
+    stream::unfold((listener, LogThrottle::default()), |(listener, throttle)| async move {
         loop {
             match listener.accept().await {
                 Ok((connection, _)) => {
@@ -141,8 +142,8 @@ impl Cluster for ClusterService {
 
     async fn vote(&self, request: Request<v1::VoteRequest>) -> RpcResult<v1::VoteResponse> {
         let route = route::read(request.metadata())?;
-        let span = spans::answering(request.metadata(), "vote", "Vote");
-        let reply = span.around(self.service.vote(route, request.into_inner())).await;
+        let span = spans::server_span(request.metadata(), "vote", "Vote");
+        let reply = span.scope(self.service.vote(route, request.into_inner())).await;
         span.end(reply).map(Response::new).map_err(status)
     }
 
@@ -156,7 +157,7 @@ impl Cluster for ClusterService {
         // A leader never ends its stream, and requests after Raft has stopped would fail.
         let requests =
             messages(request.into_inner()).take_until(self.stop.clone().cancelled_owned());
-        let replies: Answers<_> = self.service.append(route, requests).map_err(status)?;
+        let replies: ResponseStream<_> = self.service.append(route, requests).map_err(status)?;
         Ok(Response::new(replies.map(|reply| reply.map_err(status)).boxed()))
     }
 
@@ -165,9 +166,9 @@ impl Cluster for ClusterService {
         request: Request<Streaming<v1::SnapshotChunk>>,
     ) -> RpcResult<v1::InstallSnapshotResponse> {
         let route = route::read(request.metadata())?;
-        let span = spans::answering(request.metadata(), "install snapshot", "InstallSnapshot");
+        let span = spans::server_span(request.metadata(), "install snapshot", "InstallSnapshot");
         let reply =
-            span.around(self.service.install_snapshot(route, messages(request.into_inner()))).await;
+            span.scope(self.service.install_snapshot(route, messages(request.into_inner()))).await;
         span.end(reply).map(Response::new).map_err(status)
     }
 
@@ -194,8 +195,8 @@ impl Cluster for ClusterService {
         request: Request<v1::ReadIndexRequest>,
     ) -> RpcResult<v1::ReadIndexResponse> {
         let route = route::read(request.metadata())?;
-        let span = spans::answering(request.metadata(), "confirm lead", "ReadIndex");
-        let reply = span.around(self.service.read_index(route, request.into_inner())).await;
+        let span = spans::server_span(request.metadata(), "confirm lead", "ReadIndex");
+        let reply = span.scope(self.service.read_index(route, request.into_inner())).await;
         span.end(reply).map(Response::new).map_err(status)
     }
 
@@ -204,9 +205,9 @@ impl Cluster for ClusterService {
         request: Request<v1::ChangeMembersRequest>,
     ) -> RpcResult<v1::ChangeMembersResponse> {
         let route = route::read(request.metadata())?;
-        let span = spans::answering(request.metadata(), "decide on members", "ChangeMembers");
+        let span = spans::server_span(request.metadata(), "decide on members", "ChangeMembers");
         let record = audit::begin_change(route, &request);
-        let reply = span.around(self.service.change_members(route, request.into_inner())).await;
+        let reply = span.scope(self.service.change_members(route, request.into_inner())).await;
         audit::end_change(record, &reply);
         span.end(reply).map(Response::new).map_err(status)
     }

@@ -15,6 +15,6 @@ pub(super) fn write(headers: &mut MetadataMap) {
 }
 
 /// Starts the server span of an incoming call, if the caller's trace is sampled.
-pub(super) fn answering(headers: &MetadataMap, name: &str, method: &str) -> Span {
-    Context::of_headers(|header| headers.get(header)?.to_str().ok()).answering(name, method)
+pub(super) fn server_span(headers: &MetadataMap, name: &str, method: &str) -> Span {
+    Context::from_headers(|header| headers.get(header)?.to_str().ok()).rpc_server(name, method)
 }

@@ -6,20 +6,20 @@ use std::path::Path;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use crate::storage::{Folder, Identity, Options, RaftLog, Record};
+use crate::storage::{DataDir, Identity, Options, RaftLog, Record};
 
 /// The Raft log store on its own, without Raft.
 #[derive(Debug)]
 pub struct Log {
     inner: RaftLog,
     next: Mutex<u64>,
-    _dir: Folder,
+    _dir: DataDir,
 }
 
 impl Log {
     /// Creates a log with production options in a new directory. Calls `on_sync` after each fsync.
     pub fn create(path: &Path, on_sync: Box<dyn Fn() + Send + Sync>) -> io::Result<Log> {
-        let dir = Folder::lock(path).map_err(io::Error::other)?;
+        let dir = DataDir::lock(path).map_err(io::Error::other)?;
         let identity = Identity { cluster: [1; 16], node: 1, name: "bench".to_owned() };
         dir.initialise(&identity).map_err(io::Error::other)?;
         let options = Options { on_sync: Box::new(move |_, _, _| on_sync()), ..Options::default() };

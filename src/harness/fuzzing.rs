@@ -16,7 +16,7 @@ use crate::group::{
     PushRules, RequestId, Restore, Selection, Selector, StateLimits, View, prepare_push,
 };
 use crate::http::fuzzing::populated;
-use crate::instrument::peak_memory::measured;
+use crate::instrument::peak_memory::measure;
 use crate::pb::client::{Histogram, LabelPair, Metric, MetricFamily, MetricType};
 use crate::time::clock::UnixNanos;
 
@@ -54,7 +54,8 @@ pub fn text(data: &[u8]) {
 
 /// Checks that lenient parsing accepts all that strict parsing does, and that its output is strict.
 fn check_lenient_parsing(data: &[u8]) {
-    let read = crate::exposition::understand(BodyFormat::Text, data, &PARSE_RULES, &mut |_| true);
+    let read =
+        crate::exposition::parse_lenient(BodyFormat::Text, data, &PARSE_RULES, &mut |_| true);
     match read {
         Ok(read) => {
             assert!(parse_text(&read.clean, &PARSE_RULES).is_ok(), "normalized text must parse");
@@ -89,8 +90,8 @@ pub fn body(data: &[u8]) {
 /// Parses a selector and applies a deletion with it to a populated store.
 pub fn selector(data: &[u8]) {
     let text = String::from_utf8_lossy(data);
-    let (parsed, memory) = measured(|| Selector::parse_all(&[&text]));
-    assert!(memory.most <= SELECTORS_MAX, "parsing the selector used {memory:?}");
+    let (parsed, memory) = measure(|| Selector::parse_all(&[&text]));
+    assert!(memory.peak <= SELECTORS_MAX, "parsing the selector used {memory:?}");
     let Ok(selectors) = parsed else { return };
     let mut store = populated(HASH_KEY);
     // Give every label in the selector a value, so that each of its expressions is evaluated.
@@ -105,15 +106,15 @@ pub fn selector(data: &[u8]) {
     let (before, selection) = (store.view(), Selection { selectors, before: None });
     let kept: Vec<_> = before.groups().filter(|it| !selection.has(it)).map(Group::key).collect();
     let change = Change::DeleteGroups(Deletion::new(selection, &before).into());
-    let (_, memory) = measured(|| apply(&mut store, [(9, change)]));
-    assert!(memory.most <= SELECTORS_MAX, "matching used {memory:?}");
+    let (_, memory) = measure(|| apply(&mut store, [(9, change)]));
+    assert!(memory.peak <= SELECTORS_MAX, "matching used {memory:?}");
     assert!(store.view().groups().map(Group::key).eq(kept), "deleted other groups than listed");
 }
 
 /// Checks the memory that a body uses while it is parsed and until it is committed.
 fn check_memory(format: BodyFormat, body: &[u8]) {
-    let (_, memory) = measured(|| parse_body(format, body, &ParseRules::UNLIMITED));
-    let (peak, bytes) = (memory.most, body.len());
+    let (_, memory) = measure(|| parse_body(format, body, &ParseRules::UNLIMITED));
+    let (peak, bytes) = (memory.peak, body.len());
     let max = PARSED_BASE + PARSED_PER_BYTE * bytes;
     assert!(peak <= max, "parsing {bytes} bytes used {peak}; the limit is {max}");
     crate::http::fuzzing::weigh(format, body);

@@ -9,18 +9,18 @@ use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
-use super::answer::reply::{self, Reply};
+use super::concurrency::{ConnectionCounts, CountedConnection};
 use super::connection::InProgress;
-use super::edge::{Call, Edge, EdgeState};
-use super::exchange::{Exchange, Shared};
+use super::exchange::{Exchange, SharedExchange};
 use super::handlers::unmatched::unmatched;
 use super::layers::Layers;
 use super::listener::Peer;
 use super::options::Options;
-use super::places::{Addresses, Visit};
-use super::request::body::{Bodies, BodyReader};
+use super::request::body::{BodyReader, BodyResources};
+use super::response::reply::{self, Reply};
 use super::routes;
 use super::routing::{self, RouteSpec};
+use super::state::{AppState, RequestContext, SharedState};
 use crate::raft::Replica;
 use crate::telemetry::Metrics;
 
@@ -31,10 +31,10 @@ pub(crate) struct App {
 }
 
 struct Inner {
-    state: Arc<Edge>,
+    state: Arc<AppState>,
     router: axum::Router,
-    bodies: Arc<Bodies>,
-    addresses: Addresses,
+    bodies: Arc<BodyResources>,
+    addresses: ConnectionCounts,
     connections: Arc<Semaphore>,
 }
 
@@ -47,11 +47,11 @@ impl App {
         quit: CancellationToken,
     ) -> App {
         let connections = options.limits.connections.min(Semaphore::MAX_PERMITS);
-        let state = Arc::new(Edge::new(options, replica, metrics, quit));
+        let state = Arc::new(AppState::new(options, replica, metrics, quit));
         let inner = Inner {
             router: router(&state),
-            bodies: Arc::new(Bodies::new(&state.options.limits)),
-            addresses: Addresses::default(),
+            bodies: Arc::new(BodyResources::new(&state.options.limits)),
+            addresses: ConnectionCounts::default(),
             connections: Arc::new(Semaphore::new(connections)),
             state,
         };
@@ -59,13 +59,16 @@ impl App {
     }
 
     /// Reserves a slot for a new connection, if one is free. All listeners share the slots.
-    pub(super) fn connection_slot(&self, peer: Peer) -> Option<(OwnedSemaphorePermit, Visit)> {
+    pub(super) fn connection_slot(
+        &self,
+        peer: Peer,
+    ) -> Option<(OwnedSemaphorePermit, CountedConnection)> {
         let Inner { state, addresses, connections, .. } = &*self.inner;
         let counted = addresses.admit(peer, state.options.limits.connections_per_address)?;
         Some((Arc::clone(connections).try_acquire_owned().ok()?, counted))
     }
 
-    pub(super) fn state(&self) -> &Arc<Edge> {
+    pub(super) fn state(&self) -> &Arc<AppState> {
         &self.inner.state
     }
 
@@ -92,26 +95,26 @@ impl App {
             admission_start: OnceLock::new(),
             _in_progress: in_progress,
         });
-        request.extensions_mut().insert(Shared(Arc::clone(&exchange)));
+        request.extensions_mut().insert(SharedExchange(Arc::clone(&exchange)));
         let Ok(mut reply) = router.clone().oneshot(request).await;
 
         let mut body = exchange.body.lock().await;
         // While the replica shuts down, this makes keep-alive clients reconnect before it drops them.
-        if !body.has_ended() || state.replica.is_retiring() {
+        if !body.has_ended() || state.replica.is_draining() {
             reply.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
-        body.dismiss(Arc::clone(&exchange));
+        body.finish(Arc::clone(&exchange));
         drop(body);
         reply::hold(reply, (in_flight, exchange))
     }
 }
 
-fn router(state: &Arc<Edge>) -> axum::Router {
+fn router(state: &Arc<AppState>) -> axum::Router {
     let Options { route_prefix, telemetry_path, enable_admin_api, .. } = &state.options;
     let table = routes::table(route_prefix, telemetry_path, *enable_admin_api);
     let paths = Arc::new(routing::paths_of(route_prefix, &table));
     let layers = Layers::new(state, &paths);
-    let unmatched = routing::erase(move |State(state): EdgeState, ctx: Call| {
+    let unmatched = routing::erase(move |State(state): SharedState, ctx: RequestContext| {
         std::future::ready(unmatched(&state, &paths, &ctx))
     });
     let unmatched = layers.wrap(&unmatched, RouteSpec::UNMATCHED);

@@ -13,7 +13,7 @@ const UNIT_BYTES: usize = 1024;
 
 /// A shared memory budget, counted in units of [`UNIT_BYTES`].
 #[derive(Debug, Clone)]
-pub(super) struct Budget {
+pub(super) struct MemoryBudget {
     units: Arc<Semaphore>,
     /// Bytes of each lease that are not counted against the budget.
     exempt_bytes: usize,
@@ -24,7 +24,7 @@ pub(super) struct Budget {
 /// The part of a budget that one request holds. Dropping the lease releases it.
 #[derive(Debug)]
 pub(super) struct Lease {
-    budget: Budget,
+    budget: MemoryBudget,
     held: Option<OwnedSemaphorePermit>,
     /// Held once this lease exceeds the budget; further growth is not counted.
     overdraft: Option<OwnedSemaphorePermit>,
@@ -33,17 +33,17 @@ pub(super) struct Lease {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Exhausted;
 
-impl Budget {
+impl MemoryBudget {
     /// The budget for request bodies, including their decompressed and parsed forms.
-    pub(super) fn of_bodies(limits: &Limits) -> Budget {
+    pub(super) fn for_bodies(limits: &Limits) -> MemoryBudget {
         let units = units(limits.inflight_bytes);
-        Budget { units, exempt_bytes: BODY_BYTES_FREE, overdraft: None }
+        MemoryBudget { units, exempt_bytes: BODY_BYTES_FREE, overdraft: None }
     }
 
     /// The budget for responses, except for bytes that they share. The stored state determines
     /// the size of a response, so one response at a time may exceed the entire budget.
-    pub(super) fn of_answers(limits: &Limits) -> Budget {
-        Budget {
+    pub(super) fn for_responses(limits: &Limits) -> MemoryBudget {
+        MemoryBudget {
             units: units(limits.answer_bytes),
             exempt_bytes: ANSWER_BYTES_FREE,
             overdraft: Some(Arc::new(Semaphore::new(1))),
@@ -86,7 +86,11 @@ impl Lease {
 
     /// Like [`Lease::grow_to`] for a body being parsed, but large leases must together leave a reserve
     /// of the `total` budget. On failure the lease is released at once, so that the others can finish.
-    pub(super) fn unfold_to(&mut self, bytes: usize, total: usize) -> Result<(), Exhausted> {
+    pub(super) fn grow_leaving_reserve(
+        &mut self,
+        bytes: usize,
+        total: usize,
+    ) -> Result<(), Exhausted> {
         let held = self.held.as_ref().map_or(0, |held| held.num_permits() * UNIT_BYTES);
         let counted = bytes.saturating_sub(self.budget.exempt_bytes);
         if counted <= held {
@@ -115,7 +119,7 @@ mod tests {
     #[test]
     fn leases_cannot_exceed_the_budget() {
         let limits = Limits { inflight_bytes: 32 * 1024, ..Limits::default() };
-        let budget = Budget::of_bodies(&limits);
+        let budget = MemoryBudget::for_bodies(&limits);
         let (mut first, mut second) = (budget.lease(), budget.lease());
         let free = BODY_BYTES_FREE;
         assert_eq!(first.grow_to(free + 1), Ok(()));
@@ -132,9 +136,11 @@ mod tests {
     #[test]
     fn large_bodies_leave_a_reserve() {
         let total = 64 << 20;
-        let budget = Budget::of_bodies(&Limits { inflight_bytes: total, ..Limits::default() });
-        let grow =
-            |lease: &mut Lease, mib: usize| lease.unfold_to(BODY_BYTES_FREE + (mib << 20), total);
+        let budget =
+            MemoryBudget::for_bodies(&Limits { inflight_bytes: total, ..Limits::default() });
+        let grow = |lease: &mut Lease, mib: usize| {
+            lease.grow_leaving_reserve(BODY_BYTES_FREE + (mib << 20), total)
+        };
         let [mut first, mut second] = [(); 2].map(|()| budget.lease());
         assert_eq!((grow(&mut first, 30), grow(&mut second, 30)), (Ok(()), Ok(())));
         assert_eq!(grow(&mut budget.lease(), 4), Ok(()));
@@ -145,7 +151,7 @@ mod tests {
     #[test]
     fn one_response_at_a_time_may_exceed_the_budget() {
         let limits = Limits { answer_bytes: 32 * 1024, ..Limits::default() };
-        let budget = Budget::of_answers(&limits);
+        let budget = MemoryBudget::for_responses(&limits);
         let [mut first, mut second, mut third] = [(); 3].map(|()| budget.lease());
         let free = ANSWER_BYTES_FREE;
         assert_eq!(first.grow_to(free + 32 * 1024), Ok(()));

@@ -72,7 +72,7 @@ enum Awaited {
 
 /// Wraps a socket to enforce the idle, header and write timeouts, and a minimum download rate.
 #[derive(Debug)]
-pub(super) struct BoundedIo<S> {
+pub(super) struct TimeoutIo<S> {
     socket: S,
     /// This connection's share of `--limits.connections`.
     slot: OwnedSemaphorePermit,
@@ -137,14 +137,14 @@ impl Timer {
     }
 }
 
-impl<S> BoundedIo<S> {
+impl<S> TimeoutIo<S> {
     pub(super) fn new(
         socket: S,
         slot: OwnedSemaphorePermit,
         activity: Arc<Activity>,
         limits: &Limits,
-    ) -> BoundedIo<S> {
-        BoundedIo {
+    ) -> TimeoutIo<S> {
+        TimeoutIo {
             socket,
             slot,
             reserved_slots: limits.connections / CONNECTIONS_PER_SPARE,
@@ -245,7 +245,7 @@ fn timed_out<T>(what: &str) -> Poll<io::Result<T>> {
     Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, format!("{what} timed out"))))
 }
 
-impl<S: AsyncRead + Unpin> AsyncRead for BoundedIo<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for TimeoutIo<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -261,7 +261,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for BoundedIo<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for BoundedIo<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for TimeoutIo<S> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -299,7 +299,7 @@ mod tests {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
     use tokio::sync::Semaphore;
 
-    type Parts = (DuplexStream, BoundedIo<DuplexStream>, Arc<Activity>);
+    type Parts = (DuplexStream, TimeoutIo<DuplexStream>, Arc<Activity>);
 
     /// A connection, with `free` more connection slots available.
     fn with_free_slots(free: usize, timeout: Duration) -> Parts {
@@ -307,7 +307,7 @@ mod tests {
         let (client, socket) = duplex(16);
         let activity = Arc::new(Activity::default());
         let slot = Arc::new(Semaphore::new(free + 1)).try_acquire_owned().unwrap();
-        (client, BoundedIo::new(socket, slot, Arc::clone(&activity), &limits), activity)
+        (client, TimeoutIo::new(socket, slot, Arc::clone(&activity), &limits), activity)
     }
 
     fn bounded(timeout: Duration) -> Parts {
@@ -318,13 +318,13 @@ mod tests {
         bounded(Duration::from_millis(10))
     }
 
-    fn poll_once(io: &mut BoundedIo<DuplexStream>) -> Poll<io::Result<()>> {
+    fn poll_once(io: &mut TimeoutIo<DuplexStream>) -> Poll<io::Result<()>> {
         let mut context = Context::from_waker(std::task::Waker::noop());
         let mut buffer = [0; 8];
         Pin::new(io).poll_read(&mut context, &mut ReadBuf::new(&mut buffer))
     }
 
-    async fn is_timed_out(io: &mut BoundedIo<DuplexStream>) -> bool {
+    async fn is_timed_out(io: &mut TimeoutIo<DuplexStream>) -> bool {
         let error = io.read_u8().await.unwrap_err();
         error.kind() == io::ErrorKind::TimedOut && io.activity.header_was_too_slow()
     }

@@ -8,10 +8,10 @@ use http::request::Parts;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use super::answer::error::ApiError;
 use super::connection::InProgress;
 use super::listener::Peer;
 use super::request::body::BodyReader;
+use super::response::error::ApiError;
 
 /// One request, from its head until its response is sent.
 pub(super) struct Exchange {
@@ -29,19 +29,19 @@ pub(super) struct Exchange {
 
 /// The request extension, and extractor, that holds the [`Exchange`].
 #[derive(Clone)]
-pub(super) struct Shared(pub(super) Arc<Exchange>);
+pub(super) struct SharedExchange(pub(super) Arc<Exchange>);
 
-impl Shared {
-    pub(super) fn of(head: &Parts) -> Result<Shared, ApiError> {
+impl SharedExchange {
+    pub(super) fn from_head(head: &Parts) -> Result<SharedExchange, ApiError> {
         let missing = || ApiError::Internal("the request has no exchange".to_owned());
         head.extensions.get().cloned().ok_or_else(missing)
     }
 }
 
-impl<S: Sync> FromRequestParts<S> for Shared {
+impl<S: Sync> FromRequestParts<S> for SharedExchange {
     type Rejection = ApiError;
 
-    async fn from_request_parts(head: &mut Parts, _: &S) -> Result<Shared, ApiError> {
-        Shared::of(head)
+    async fn from_request_parts(head: &mut Parts, _: &S) -> Result<SharedExchange, ApiError> {
+        SharedExchange::from_head(head)
     }
 }

@@ -5,19 +5,19 @@ use std::sync::LazyLock;
 
 use http::{Method, Uri};
 
-use super::budget::Budget;
-use super::handlers::{api_v1, status_page};
+use super::budget::MemoryBudget;
+use super::handlers::{api_v1, web_ui};
+use super::request::cost::parsed_bytes;
 use super::request::decode::gzip::{self, Header};
 use super::request::decode::snappy;
 use super::request::path::PathLabels;
-use super::request::weight::parsed_bytes;
 use super::routes;
 use super::routing::{self, GroupPath, Miss, Paths};
 use crate::exposition::media::BodyFormat;
 use crate::exposition::{ParseRules, parse_body};
 use crate::group::{Batch, GroupingKey, Mutation, PushMode, RequestId, StateLimits, View};
 use crate::group::{GroupStore, PushRules, prepare_push};
-use crate::instrument::peak_memory::measured;
+use crate::instrument::peak_memory::measure;
 use crate::limits::Limits;
 use crate::time::clock::UnixNanos;
 
@@ -49,8 +49,8 @@ pub(crate) fn path(data: &[u8]) {
     if let Some(group) = GroupPath::split(prefix, path) {
         let utf8_names = options & 8 == 0;
         let read = || PathLabels::parse(&group, utf8_names).map(PathLabels::into_key);
-        let (key, memory) = measured(read);
-        let (most, max) = (memory.most, KEY_BASE_BYTES + KEY_PER_BYTE * path.len());
+        let (key, memory) = measure(read);
+        let (most, max) = (memory.peak, KEY_BASE_BYTES + KEY_PER_BYTE * path.len());
         assert!(most <= max, "the key takes {most} bytes, not {max}");
         if let Ok(Ok(key)) = key {
             assert!(!key.job().is_empty(), "a grouping key has a job");
@@ -99,7 +99,7 @@ fn check_delete_buttons(key: &GroupingKey, utf8_names: bool) {
     let batch = Batch::new(UnixNanos(0), StateLimits::default(), mutations);
     store.apply(2, &batch);
     let view = store.view();
-    for (path, group) in status_page::delete_paths(&view, utf8_names).iter().zip(view.groups()) {
+    for (path, group) in web_ui::delete_paths(&view, utf8_names).iter().zip(view.groups()) {
         let path = format!("/{path}");
         let miss = Uri::try_from(&path).ok().and_then(|uri| PLAIN.miss(&Method::DELETE, &uri));
         let named = GroupPath::split("", &path).filter(|_| miss.is_none());
@@ -111,14 +111,14 @@ fn check_delete_buttons(key: &GroupingKey, utf8_names: bool) {
 
 /// Renders a state for the JSON API and the web UI.
 pub(crate) fn show(view: &View) {
-    let mut lease = Budget::of_answers(&Limits::default()).lease();
+    let mut lease = MemoryBudget::for_responses(&Limits::default()).lease();
     let Ok(json) = api_v1::write_groups(view, &mut lease) else { return };
     let json = json.concat();
     assert!(std::str::from_utf8(&json).is_ok(), "the response is UTF-8");
     // Only tests parse the output; fuzz builds check the encoding alone.
     #[cfg(test)]
     assert!(serde_json::from_slice::<serde_json::Value>(&json).is_ok(), "the response is JSON");
-    let paths = status_page::delete_paths(view, true);
+    let paths = web_ui::delete_paths(view, true);
     assert_eq!(paths.len() as u64, view.group_count());
 }
 
@@ -127,15 +127,15 @@ pub(crate) fn weigh(format: BodyFormat, body: &[u8]) {
     let limits = Limits::default();
     let rules = ParseRules::new(&limits, true);
     for labels in [1, limits.labels_per_series / 2] {
-        let (families, parsed) = measured(|| parse_body(format, body, &rules));
+        let (families, parsed) = measure(|| parse_body(format, body, &rules));
         let Ok(families) = families else { return };
         let others = (1..labels).map(|n| (format!("label{n}"), "value".to_owned()));
         let job = ("job".to_owned(), "value".to_owned());
         let key = GroupingKey::new(std::iter::once(job).chain(others));
         let counted = body.len() + parsed_bytes(&key, &families);
         let rules = PushRules { labels_max: limits.labels_per_series, own: &[] };
-        let (_, prepared) = measured(|| prepare_push(key, PushMode::Merge, families, &rules));
-        let most = parsed.kept + prepared.most;
+        let (_, prepared) = measure(|| prepare_push(key, PushMode::Merge, families, &rules));
+        let most = parsed.retained + prepared.peak;
         let max = counted + counted / 4 + REJECTION_BYTES;
         assert!(most <= max, "a push takes {most} bytes, of which {counted} are counted");
     }
@@ -144,13 +144,13 @@ pub(crate) fn weigh(format: BodyFormat, body: &[u8]) {
 /// Decodes a compressed body. The first byte chooses the encoding, the rest is the body.
 pub(crate) fn body(data: &[u8]) {
     let Some((encoding, body)) = data.split_first() else { return };
-    let mut lease = Budget::of_bodies(&Limits::default()).lease();
+    let mut lease = MemoryBudget::for_bodies(&Limits::default()).lease();
     let is_zipped = encoding & 1 == 0;
     let decode = if is_zipped { gzip::decode } else { snappy::decode };
-    let (decoded, memory) = measured(|| decode(body, DECODED_BYTES_MAX, &mut lease));
+    let (decoded, memory) = measure(|| decode(body, DECODED_BYTES_MAX, &mut lease));
     // The buffer doubles, and both copies exist during a reallocation.
     let longest = DECODED_BYTES_MAX.min(INFLATED_PER_BYTE * body.len());
-    let (most, max) = (memory.most, DECODER_BYTES + 3 * longest);
+    let (most, max) = (memory.peak, DECODER_BYTES + 3 * longest);
     assert!(most <= max, "decoding {} bytes takes {most}, not {max}", body.len());
     if is_zipped {
         let is_gzip = matches!(Header::read(body), Header::Complete(_));

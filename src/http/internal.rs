@@ -19,12 +19,12 @@ use hyper_util::service::TowerToHyperService;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 
-use super::answer::reply::{self, Reply};
 use super::app::App;
-use super::edge::{Edge, EdgeState};
 use super::handlers::{lifecycle, scrape};
 use super::listener::{Listener, Socket};
+use super::response::reply::{self, Reply};
 use super::routing::url;
+use super::state::{AppState, SharedState};
 use crate::api::error::ErrorHeader;
 use crate::limits::{INTERNAL_CONNECTIONS_MAX, INTERNAL_HEADER_BYTES_MAX};
 
@@ -67,23 +67,24 @@ async fn serve_connection(socket: Socket, router: Router, timeout: Duration) {
 }
 
 /// The internal routes. They also exist with the route prefix, so that a probe needs only a new port.
-fn router(state: &Arc<Edge>) -> Router {
-    let healthy = async |State(state): EdgeState| lifecycle::healthy(&state.replica.health());
-    let ready = async |State(state): EdgeState, uri: Uri| lifecycle::readiness(&state, uri.query());
+fn router(state: &Arc<AppState>) -> Router {
+    let healthy = async |State(state): SharedState| lifecycle::healthy(&state.replica.health());
+    let ready =
+        async |State(state): SharedState, uri: Uri| lifecycle::readiness(&state, uri.query());
     let prefix = &state.options.route_prefix;
     let mut router = Router::new();
     for prefix in BTreeSet::from(["", prefix, &url::encode_path(prefix.as_bytes())]) {
         router = router
             .route(&format!("{prefix}/-/healthy"), any(healthy))
             .route(&format!("{prefix}/-/ready"), any(ready))
-            .route(&format!("{prefix}/-/metrics"), any(scrape::own_metrics));
+            .route(&format!("{prefix}/-/metrics"), any(scrape::self_metrics));
     }
     router.fallback(not_found).layer(from_fn(read_only)).with_state(Arc::clone(state))
 }
 
 async fn not_found() -> Reply {
     let text = "404: this is the internal listener, with /-/healthy, /-/ready and /-/metrics only";
-    reply::line(StatusCode::NOT_FOUND, text)
+    reply::text_line(StatusCode::NOT_FOUND, text)
 }
 
 /// Allows only GET, HEAD and OPTIONS, and adds the error header.
@@ -91,7 +92,7 @@ async fn read_only(request: Request, next: Next) -> Reply {
     let mut reply = if [Method::GET, Method::HEAD, Method::OPTIONS].contains(request.method()) {
         next.run(request).await
     } else {
-        let mut reply = reply::line(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
+        let mut reply = reply::text_line(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
         reply::set_text(reply.headers_mut(), ALLOW, "GET, HEAD, OPTIONS");
         reply
     };

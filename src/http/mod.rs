@@ -10,12 +10,10 @@
 //! anything between requests except counters and cached password checks.
 
 mod access;
-mod answer;
 mod app;
 mod budget;
+mod concurrency;
 mod connection;
-mod demand;
-mod edge;
 mod exchange;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod fuzzing;
@@ -26,15 +24,17 @@ mod layers;
 mod listener;
 mod options;
 mod parsers;
-mod places;
 mod quotes;
 mod request;
+mod response;
 mod routes;
 mod routing;
+mod scrape_history;
 mod serve;
 mod spans;
+mod state;
 
-pub(crate) use access::Guard;
+pub(crate) use access::AccessGuard;
 pub(crate) use app::App;
 pub(crate) use internal::serve_internal;
 pub(crate) use listener::Listener;

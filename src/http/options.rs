@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::access::Guard;
-use super::answer::error::ApiError;
+use super::access::AccessGuard;
 use super::request::consistency;
 use super::request::schedule::TtlRules;
+use super::response::error::ApiError;
 use crate::limits::Limits;
 use crate::raft::Consistency;
 use crate::telemetry::BuildInfo;
@@ -25,7 +25,7 @@ pub(crate) struct Options {
     /// `--web.external-url`: for the web UI's commands and the cross-site check. Links are relative.
     pub(crate) external_url: Option<String>,
     /// Access control, if `--web.config.file` or `--auth.config.file` is set.
-    pub(crate) guard: Option<Arc<Guard>>,
+    pub(crate) guard: Option<Arc<AccessGuard>>,
     /// `--web.enable-lifecycle`: whether `/-/quit` stops the process.
     pub(crate) enable_lifecycle: bool,
     /// `--web.enable-admin-api`: whether the routes below `/api/v1/admin/` exist.
@@ -35,7 +35,7 @@ pub(crate) struct Options {
     /// `--ttl.default` and `--ttl.config.file`.
     pub(crate) ttl: TtlRules,
     /// False with `--push.disable-consistency-check`: pushes then get 202 even if inconsistent.
-    pub(crate) checked: bool,
+    pub(crate) consistency_check: bool,
     /// `--web.self-metrics=inline`: scrapes include the self-metrics.
     pub(crate) inline_self_metrics: bool,
     /// Whether reads are stale by default, rather than linearizable.
@@ -60,7 +60,7 @@ impl Options {
     }
 
     /// The access guard that performs the TLS handshake, if TLS is enabled.
-    pub(super) fn tls(&self) -> Option<&Guard> {
+    pub(super) fn tls(&self) -> Option<&AccessGuard> {
         self.guard.as_deref().filter(|guard| guard.has_tls())
     }
 

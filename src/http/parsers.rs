@@ -5,47 +5,51 @@ use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
-use super::answer::error::ApiError;
+use super::response::error::ApiError;
 use crate::limits::{BODY_BYTES_MEDIUM, BODY_BYTES_SMALL};
 
 /// One permit per CPU core for medium bodies, and as many for large ones. Small ones need none.
-pub(super) struct Parsers {
+pub(super) struct ParserPool {
     medium: Arc<Semaphore>,
     large: Arc<Semaphore>,
 }
 
 /// Permission to parse one body.
 #[derive(Debug)]
-pub(super) struct Turn {
+pub(super) struct ParsePermit {
     /// The largest decompressed size that this permit covers. A larger body must queue again.
     pub(super) bytes_max: usize,
     permit: Option<OwnedSemaphorePermit>,
 }
 
-impl Turn {
+impl ParsePermit {
     /// Whether the parsing must run on a blocking thread.
     pub(super) fn is_heavy(&self) -> bool {
         self.permit.is_some()
     }
 }
 
-impl Parsers {
-    pub(super) fn new(cores: usize) -> Parsers {
+impl ParserPool {
+    pub(super) fn new(cores: usize) -> ParserPool {
         let permits = || Arc::new(Semaphore::new(cores));
-        Parsers { medium: permits(), large: permits() }
+        ParserPool { medium: permits(), large: permits() }
     }
 
     /// Waits until `deadline` for a permit to parse a body of `bytes` decompressed bytes.
-    pub(super) async fn turn(&self, bytes: usize, deadline: Instant) -> Result<Turn, ApiError> {
+    pub(super) async fn acquire(
+        &self,
+        bytes: usize,
+        deadline: Instant,
+    ) -> Result<ParsePermit, ApiError> {
         if bytes <= BODY_BYTES_SMALL {
-            return Ok(Turn { bytes_max: BODY_BYTES_SMALL, permit: None });
+            return Ok(ParsePermit { bytes_max: BODY_BYTES_SMALL, permit: None });
         }
         let (permits, bytes_max) = match bytes {
             ..=BODY_BYTES_MEDIUM => (&self.medium, BODY_BYTES_MEDIUM),
             _ => (&self.large, usize::MAX),
         };
         match tokio::time::timeout_at(deadline, Arc::clone(permits).acquire_owned()).await {
-            Ok(Ok(permit)) => Ok(Turn { bytes_max, permit: Some(permit) }),
+            Ok(Ok(permit)) => Ok(ParsePermit { bytes_max, permit: Some(permit) }),
             _ => Err(ApiError::ParsersBusy),
         }
     }
@@ -57,9 +61,9 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_body_waits_only_behind_its_own_size_class() {
-        let parsers = Parsers::new(1);
+        let parsers = ParserPool::new(1);
         let acquire =
-            |bytes| parsers.turn(bytes, Instant::now() + std::time::Duration::from_secs(1));
+            |bytes| parsers.acquire(bytes, Instant::now() + std::time::Duration::from_secs(1));
         let large = acquire(55 << 20).await.unwrap();
         assert_eq!(acquire(BODY_BYTES_MEDIUM + 1).await.unwrap_err(), ApiError::ParsersBusy);
         let _medium = acquire(BODY_BYTES_MEDIUM).await.unwrap();

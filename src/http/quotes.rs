@@ -15,16 +15,16 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use super::connection::Activity;
 
 /// Wraps a socket to percent-encode the quotes in the request line of `/api/v1/groups`.
-pub(super) struct Quotes<T> {
+pub(super) struct QuoteEscaper<T> {
     io: T,
     activity: Arc<Activity>,
     /// Encoded bytes that hyper has not read yet.
     encoded: Bytes,
 }
 
-impl<T> Quotes<T> {
-    pub(super) fn new(io: T, activity: &Arc<Activity>) -> Quotes<T> {
-        Quotes { io, activity: Arc::clone(activity), encoded: Bytes::new() }
+impl<T> QuoteEscaper<T> {
+    pub(super) fn new(io: T, activity: &Arc<Activity>) -> QuoteEscaper<T> {
+        QuoteEscaper { io, activity: Arc::clone(activity), encoded: Bytes::new() }
     }
 }
 
@@ -40,7 +40,7 @@ fn encode(read: &[u8]) -> Option<Vec<u8>> {
     Some([&pieces.join(&b"%22"[..]), rest].concat())
 }
 
-impl<T: AsyncRead + Unpin> AsyncRead for Quotes<T> {
+impl<T: AsyncRead + Unpin> AsyncRead for QuoteEscaper<T> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -61,7 +61,7 @@ impl<T: AsyncRead + Unpin> AsyncRead for Quotes<T> {
     }
 }
 
-impl<T: AsyncWrite + Unpin> AsyncWrite for Quotes<T> {
+impl<T: AsyncWrite + Unpin> AsyncWrite for QuoteEscaper<T> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,

@@ -14,11 +14,11 @@ use tokio_util::either::Either;
 use tokio_util::sync::CancellationToken;
 
 use super::app::App;
-use super::connection::{Activity, BoundedIo};
+use super::connection::{Activity, TimeoutIo};
 use super::listener::{Listener, Peer, Socket};
-use super::quotes::Quotes;
+use super::quotes::QuoteEscaper;
 use crate::limits::Limits;
-use crate::telemetry::Refusal;
+use crate::telemetry::RejectReason;
 
 /// The smallest read buffer that hyper accepts.
 const HEADER_BYTES_MIN: usize = 8 << 10;
@@ -42,7 +42,7 @@ pub(crate) async fn serve(
             accepted = listener.next() => accepted,
         };
         let Some((slot, counted)) = app.connection_slot(peer) else {
-            app.metrics().observe_refusal(Refusal::Connections);
+            app.metrics().observe_rejection(RejectReason::Connections);
             tracing::debug!(source = %peer, "connection limit reached; closed a new connection");
             continue;
         };
@@ -88,7 +88,7 @@ impl Connection {
             tracing::debug!(source = %peer, err = %error, "cannot set socket options");
         }
         let activity = Arc::new(Activity::default());
-        let io = BoundedIo::new(socket, slot, Arc::clone(&activity), limits);
+        let io = TimeoutIo::new(socket, slot, Arc::clone(&activity), limits);
         let (io, tls_info) = match app.state().options.tls() {
             None => (Either::Left(io), None),
             Some(guard) => {
@@ -110,10 +110,11 @@ impl Connection {
             }
             app.clone().handle(request, peer, activity.begin()).map(Ok::<_, Infallible>)
         });
-        let connection = builder.serve_connection(TokioIo::new(Quotes::new(io, &shared)), service);
+        let connection =
+            builder.serve_connection(TokioIo::new(QuoteEscaper::new(io, &shared)), service);
         if let Err(error) = watcher.watch(connection).await {
             if error.is_parse_too_large() || shared.header_was_too_slow() {
-                metrics.observe_refusal(Refusal::Header);
+                metrics.observe_rejection(RejectReason::Header);
             }
             tracing::debug!(source = %peer, err = %error, "connection ended");
         }

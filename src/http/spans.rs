@@ -7,10 +7,10 @@ use http::Version;
 use http::header::USER_AGENT;
 use http_body::Body as _;
 
-use super::answer::error::ApiError;
-use super::answer::reply::{self, Reply};
 use super::exchange::Exchange;
 use super::options::Options;
+use super::response::error::ApiError;
+use super::response::reply::{self, Reply};
 use super::routing::RouteSpec;
 use crate::group::GroupingKey;
 use crate::telemetry::trace::{Context, Span, key};
@@ -20,15 +20,15 @@ const METHODS: [&str; 9] =
     ["GET", "PUT", "POST", "DELETE", "HEAD", "OPTIONS", "PATCH", "CONNECT", "TRACE"];
 
 /// Starts the span of a request. The span is not recorded if the request is not traced.
-pub(super) fn request(
+pub(super) fn start_request(
     options: &Options,
     spec: &RouteSpec,
     head: &Request,
     exchange: &Exchange,
 ) -> Span {
     let path = head.uri().path();
-    let parent = Context::of_headers(|name| head.headers().get(name)?.to_str().ok());
-    if !parent.is_chosen() {
+    let parent = Context::from_headers(|name| head.headers().get(name)?.to_str().ok());
+    if !parent.should_sample() {
         return parent.unsampled().into();
     }
     let route = if spec.has_group() {
@@ -49,26 +49,26 @@ pub(super) fn request(
         Version::HTTP_2 => "2",
         _ => "1.1",
     };
-    span.text("http.request.method", method.unwrap_or("_OTHER"))
-        .text("url.scheme", options.scheme())
-        .text("url.path", path)
-        .text("network.protocol.version", version);
+    span.set_text("http.request.method", method.unwrap_or("_OTHER"))
+        .set_text("url.scheme", options.scheme())
+        .set_text("url.path", path)
+        .set_text("network.protocol.version", version);
     if let Some(client) = exchange.peer.address() {
-        span.text("client.address", client.ip()).number("client.port", client.port());
+        span.set_text("client.address", client.ip()).set_number("client.port", client.port());
     }
     if let Some(route) = route {
-        span.text("http.route", route);
+        span.set_text("http.route", route);
     }
     if let Some(agent) = head.headers().get(USER_AGENT) {
-        span.text("user_agent.original", String::from_utf8_lossy(agent.as_bytes()));
+        span.set_text("user_agent.original", String::from_utf8_lossy(agent.as_bytes()));
     }
     if let Some(bytes) = exchange.content_length {
-        span.number("http.request.body.size", bytes);
+        span.set_number("http.request.body.size", bytes);
     }
     span
 }
 
-pub(super) fn group(group: &GroupingKey) {
+pub(super) fn record_group(group: &GroupingKey) {
     let labels = fmt::from_fn(|f| {
         let mut before = "{";
         for (name, value) in group.labels() {
@@ -76,40 +76,40 @@ pub(super) fn group(group: &GroupingKey) {
         }
         f.write_str("}")
     });
-    Span::current().text(key::GROUP, labels);
+    Span::current().set_text(key::GROUP, labels);
 }
 
 /// Adds the error to the current span. By the conventions, only a 5xx marks the span as failed.
-pub(super) fn refused(error: &ApiError, text: &str) {
+pub(super) fn record_error(error: &ApiError, text: &str) {
     let span = Span::current();
-    span.text("quorumgate.refusal", text);
+    span.set_text("quorumgate.refusal", text);
     if error.status().is_server_error() {
         span.fail(text);
     }
 }
 
 /// Ends the span of a step, marking it as failed if `result` is an error.
-pub(super) fn end<T>(step: Span, result: Result<T, ApiError>) -> Result<T, ApiError> {
+pub(super) fn end_step<T>(step: Span, result: Result<T, ApiError>) -> Result<T, ApiError> {
     if let Err(error) = &result {
-        step.fail(fmt::from_fn(|f| f.write_str(&error.logged())));
+        step.fail(fmt::from_fn(|f| f.write_str(&error.redacted_text())));
     }
     drop(step);
     result
 }
 
 /// Adds the response's attributes to the request span, and ends the span once the response is sent.
-pub(super) fn answer(request: Span, reply: Reply) -> Reply {
+pub(super) fn end_request(request: Span, reply: Reply) -> Reply {
     if !request.is_recorded() {
         return reply;
     }
     let status = reply.status();
-    request.number("http.response.status_code", status.as_u16());
+    request.set_number("http.response.status_code", status.as_u16());
     if status.is_server_error() {
         // An earlier failure message is kept.
-        request.text("error.type", status.as_str()).fail("");
+        request.set_text("error.type", status.as_str()).fail("");
     }
     if let Some(bytes) = reply.body().size_hint().exact() {
-        request.number("http.response.body.size", bytes);
+        request.set_number("http.response.body.size", bytes);
     }
     reply::hold(reply, (request.context().child("answer"), request))
 }

@@ -73,7 +73,7 @@ named! {
 
 named! {
     /// A point in the code at which a test can inject a crash, a delay or an error.
-    Place:
+    FailPoint:
     /// Raft is about to append entries.
     LogAppendBefore = "log-append-before",
     /// Entries are readable and wait for the log's thread.
@@ -133,14 +133,18 @@ pub(crate) const fn bug(_bug: Bug) -> bool {
 #[cfg(not(feature = "trials"))]
 #[expect(clippy::unnecessary_wraps, reason = "it can fail with the feature `trials`")]
 #[inline]
-pub(crate) const fn at(_point: Place) -> io::Result<()> {
+pub(crate) const fn at(_point: FailPoint) -> io::Result<()> {
     Ok(())
 }
 
 /// Shuffles the items if the bug is enabled: never, without the feature `trials`.
 #[cfg(not(feature = "trials"))]
 #[inline]
-pub(crate) fn ordered<T, I: Iterator<Item = T>>(_: Bug, items: I, _key: impl Fn(&T) -> u64) -> I {
+pub(crate) fn shuffle_if_enabled<T, I: Iterator<Item = T>>(
+    _: Bug,
+    items: I,
+    _key: impl Fn(&T) -> u64,
+) -> I {
     items
 }
 
@@ -154,14 +158,14 @@ pub fn begin() -> Result<Option<String>, String> {
 #[cfg(feature = "trials")]
 pub use self::active::begin;
 #[cfg(feature = "trials")]
-pub(crate) use self::active::{at, bug, ordered};
+pub(crate) use self::active::{at, bug, shuffle_if_enabled};
 
 #[cfg(feature = "trials")]
 mod active {
     use std::hash::{BuildHasher as _, RandomState};
     use std::sync::OnceLock;
 
-    use super::{Bug, Place, io};
+    use super::{Bug, FailPoint, io};
 
     static ENABLED_BUG: OnceLock<Option<String>> = OnceLock::new();
     static ORDER: OnceLock<RandomState> = OnceLock::new();
@@ -176,7 +180,7 @@ mod active {
     }
 
     /// Evaluates a fail point, which may panic, sleep or return an error.
-    pub(crate) fn at(point: Place) -> io::Result<()> {
+    pub(crate) fn at(point: FailPoint) -> io::Result<()> {
         fail::fail_point!(point.name(), |text: Option<String>| {
             let text = text.unwrap_or_else(|| format!("injected failure at {}", point.name()));
             Err(io::Error::other(text))
@@ -185,7 +189,7 @@ mod active {
     }
 
     /// If `injected` is enabled, sorts the items by a per-process hash of `key`.
-    pub(crate) fn ordered<T>(
+    pub(crate) fn shuffle_if_enabled<T>(
         injected: Bug,
         items: impl Iterator<Item = T>,
         key: impl Fn(&T) -> u64,
@@ -225,8 +229,8 @@ mod active {
         {
             let name = point.split('=').next().unwrap_or_default().trim();
             // The names of raft-engine's fail points contain `::`.
-            if !name.contains("::") && !Place::ALL.iter().any(|(_, known)| *known == name) {
-                let names: Vec<&str> = Place::ALL.iter().map(|(_, name)| *name).collect();
+            if !name.contains("::") && !FailPoint::ALL.iter().any(|(_, known)| *known == name) {
+                let names: Vec<&str> = FailPoint::ALL.iter().map(|(_, name)| *name).collect();
                 return Err(format!(
                     "{FAIL_POINTS}: no such fail point {name:?}; expected one of {names:?}"
                 ));
@@ -245,7 +249,7 @@ mod tests {
     #[test]
     fn names_are_unique() {
         let bugs: Vec<&str> = Bug::ALL.iter().map(|(bug, _)| bug.name()).collect();
-        let points: Vec<&str> = Place::ALL.iter().map(|(point, _)| point.name()).collect();
+        let points: Vec<&str> = FailPoint::ALL.iter().map(|(point, _)| point.name()).collect();
         assert_eq!(bugs.len(), 14);
         assert_eq!(bugs.iter().chain(&points).collect::<BTreeSet<_>>().len(), 14 + points.len());
         assert!(Bug::ALL.iter().all(|(bug, name)| bug.name() == *name));
@@ -255,7 +259,7 @@ mod tests {
     #[test]
     fn a_normal_build_injects_nothing() {
         const { assert!(!bug(Bug::LocalRead)) };
-        assert!(at(Place::Respond).is_ok());
+        assert!(at(FailPoint::Respond).is_ok());
         assert_eq!(begin(), Ok(None));
     }
 
@@ -266,7 +270,7 @@ mod tests {
         for (_, name) in Bug::ALL {
             assert_eq!(check(Some(name), None), Ok(()));
         }
-        for (_, name) in Place::ALL {
+        for (_, name) in FailPoint::ALL {
             assert_eq!(check(None, Some(&format!("{name}=panic"))), Ok(()));
         }
         assert_eq!(check(None, Some("respond=sleep(1);log_fd::sync::err=return")), Ok(()));

@@ -54,20 +54,20 @@ unsafe impl GlobalAlloc for CountingAllocator {
 
 /// The memory usage of a closure, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Memory {
+pub(crate) struct MemoryUsage {
     /// The peak while it ran.
-    pub(crate) most: usize,
+    pub(crate) peak: usize,
     /// What was still allocated when it returned, including its result.
-    pub(crate) kept: usize,
+    pub(crate) retained: usize,
 }
 
 /// Runs `work`, and returns its result and its memory usage on this thread.
-pub(crate) fn measured<T>(work: impl FnOnce() -> T) -> (T, Memory) {
+pub(crate) fn measure<T>(work: impl FnOnce() -> T) -> (T, MemoryUsage) {
     let before = ALLOCATED.get();
     PEAK.set(before);
     let result = work();
     let growth = |bytes: isize| usize::try_from(bytes - before).unwrap_or(0);
-    (result, Memory { most: growth(PEAK.get()), kept: growth(ALLOCATED.get()) })
+    (result, MemoryUsage { peak: growth(PEAK.get()), retained: growth(ALLOCATED.get()) })
 }
 
 #[cfg(test)]
@@ -76,13 +76,13 @@ mod tests {
 
     #[test]
     fn measures_peak_and_retained_bytes() {
-        let (kept, memory) = measured(|| {
+        let (kept, memory) = measure(|| {
             drop(vec![1_u8; 2500]);
             let mut kept = vec![1_u8; 1000];
             kept.reserve_exact(1000);
             kept
         });
-        assert_eq!(memory, Memory { most: 3000, kept: 2000 });
-        assert_eq!(measured(|| drop(kept)).1, Memory { most: 0, kept: 0 });
+        assert_eq!(memory, MemoryUsage { peak: 3000, retained: 2000 });
+        assert_eq!(measure(|| drop(kept)).1, MemoryUsage { peak: 0, retained: 0 });
     }
 }

@@ -5,7 +5,7 @@
 //! byte count and the bytes. A struct is a sequence of fields, each preceded by the delta of its field
 //! number, and ends with a delta of 0.
 
-use super::{Damaged, is_persistence_file};
+use super::{CorruptFile, is_persistence_file};
 use crate::time::clock::UnixNanos;
 
 /// Seconds from Go's epoch, the year 1, to 1970.
@@ -40,9 +40,9 @@ pub(super) struct Family<'a> {
 }
 
 /// Decodes the groups of a file, in arbitrary order.
-pub(super) fn groups(file: &[u8]) -> Result<Vec<Group<'_>>, Damaged> {
+pub(super) fn groups(file: &[u8]) -> Result<Vec<Group<'_>>, CorruptFile> {
     if let Some(at) = find_zeroed_page(file) {
-        return Err(Damaged { what: "zeroed page (typical after a power loss)", at });
+        return Err(CorruptFile { what: "zeroed page (typical after a power loss)", at });
     }
     let mut reader = Reader { file, at: 0 };
     if !file.is_empty() && !is_persistence_file(file) {
@@ -85,18 +85,18 @@ struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
-    fn corrupt<T>(&self, what: &'static str) -> Result<T, Damaged> {
-        Err(Damaged { what, at: self.at })
+    fn corrupt<T>(&self, what: &'static str) -> Result<T, CorruptFile> {
+        Err(CorruptFile { what, at: self.at })
     }
 
-    fn take(&mut self, len: usize) -> Result<&'a [u8], Damaged> {
+    fn take(&mut self, len: usize) -> Result<&'a [u8], CorruptFile> {
         let rest = self.file.get(self.at..).unwrap_or_default();
         let Some(taken) = rest.get(..len) else { return self.corrupt("unexpected end of file") };
         self.at += len;
         Ok(taken)
     }
 
-    fn uint(&mut self) -> Result<u64, Damaged> {
+    fn uint(&mut self) -> Result<u64, CorruptFile> {
         let first = self.take(1)?.first().copied().unwrap_or_default();
         if first < 0x80 {
             return Ok(u64::from(first));
@@ -109,14 +109,14 @@ impl<'a> Reader<'a> {
         Ok(bytes.iter().fold(0, |number, byte| number << 8 | u64::from(*byte)))
     }
 
-    fn int(&mut self) -> Result<i64, Damaged> {
+    fn int(&mut self) -> Result<i64, CorruptFile> {
         let bits = self.uint()?;
         let number = (bits >> 1).cast_signed();
         Ok(if bits & 1 == 1 { !number } else { number })
     }
 
     /// Reads a length prefix and returns the offset at which the data after it ends.
-    fn length(&mut self) -> Result<usize, Damaged> {
+    fn length(&mut self) -> Result<usize, CorruptFile> {
         let length = usize::try_from(self.uint()?).unwrap_or(usize::MAX);
         match self.at.checked_add(length).filter(|end| *end <= self.file.len()) {
             Some(end) => Ok(end),
@@ -124,7 +124,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn bytes(&mut self) -> Result<&'a [u8], Damaged> {
+    fn bytes(&mut self) -> Result<&'a [u8], CorruptFile> {
         let end = self.length()?;
         self.take(end - self.at)
     }
@@ -132,8 +132,8 @@ impl<'a> Reader<'a> {
     /// Reads a map, calling `value` with each key to read its value.
     fn map<T>(
         &mut self,
-        mut value: impl FnMut(&mut Self, &'a [u8]) -> Result<T, Damaged>,
-    ) -> Result<Vec<T>, Damaged> {
+        mut value: impl FnMut(&mut Self, &'a [u8]) -> Result<T, CorruptFile>,
+    ) -> Result<Vec<T>, CorruptFile> {
         // The count is untrusted, so nothing is preallocated.
         let count = self.uint()?;
         let mut values = Vec::new();
@@ -147,8 +147,8 @@ impl<'a> Reader<'a> {
     /// Reads a struct, calling `read` with each field number (from 1). Gob omits empty fields.
     fn fields(
         &mut self,
-        mut read: impl FnMut(&mut Self, u64) -> Result<(), Damaged>,
-    ) -> Result<(), Damaged> {
+        mut read: impl FnMut(&mut Self, u64) -> Result<(), CorruptFile>,
+    ) -> Result<(), CorruptFile> {
         let mut field = 0_u64;
         loop {
             match self.uint()? {
@@ -159,7 +159,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn group(&mut self, key: &'a [u8]) -> Result<Group<'a>, Damaged> {
+    fn group(&mut self, key: &'a [u8]) -> Result<Group<'a>, CorruptFile> {
         let mut group = Group::default();
         self.fields(|reader, field| {
             match field {
@@ -175,7 +175,7 @@ impl<'a> Reader<'a> {
         Ok(group)
     }
 
-    fn family(&mut self, name: &'a [u8]) -> Result<Family<'a>, Damaged> {
+    fn family(&mut self, name: &'a [u8]) -> Result<Family<'a>, CorruptFile> {
         let mut family = Family { name, at: UnixNanos::default(), message: &[], end: 0 };
         self.fields(|reader, field| {
             match field {
@@ -189,7 +189,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a Go `time.Time`: version, seconds and nanoseconds. The time zone is ignored.
-    fn time(&mut self) -> Result<UnixNanos, Damaged> {
+    fn time(&mut self) -> Result<UnixNanos, CorruptFile> {
         let bytes = self.bytes()?;
         let parts = bytes.split_first_chunk::<1>().and_then(|([version], rest)| {
             let (seconds, rest) = rest.split_first_chunk::<8>()?;

@@ -14,10 +14,13 @@ use prost::encoding::encode_varint;
 use crate::exposition::{ParseRules, parse_protobuf};
 use crate::group::{
     Change, GroupingKey, PUSH_FAILURE_TIME, PUSH_TIME, PushMode, PushRules, drop_repeated_bounds,
-    is_showable, prepare_push,
+    is_valid_key, prepare_push,
 };
 use crate::pb::client::{Gauge, MetricFamily};
 use crate::time::clock::UnixNanos;
+
+#[deprecated(note = "a former name")]
+pub use self::{CorruptFile as Damaged, FileContents as Past};
 
 /// The name of the Go type that the file describes first.
 const TYPE_NAME: &[u8] = b"GroupingKeyToMetricGroup";
@@ -27,14 +30,14 @@ const TYPE_NAME_WITHIN: usize = 64;
 /// The error for a persistence file that is corrupt, truncated or of another kind.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("corrupt or not a Pushgateway persistence file: {what} at byte {at}")]
-pub struct Damaged {
+pub struct CorruptFile {
     what: &'static str,
     at: usize,
 }
 
 /// The contents of a persistence file, as changes that recreate them.
 #[derive(Debug, Clone, Default)]
-pub struct Past {
+pub struct FileContents {
     /// The changes with their times, oldest first.
     pub changes: Vec<(UnixNanos, Change)>,
     /// Descriptions of the groups and families that cannot be migrated, with the reasons.
@@ -48,8 +51,8 @@ pub fn is_persistence_file(head: &[u8]) -> bool {
 }
 
 /// Parses a complete persistence file.
-pub fn read(file: &[u8], rules: &PushRules<'_>) -> Result<Past, Damaged> {
-    let mut contents = Past::default();
+pub fn read(file: &[u8], rules: &PushRules<'_>) -> Result<FileContents, CorruptFile> {
+    let mut contents = FileContents::default();
     for group in gob::groups(file)? {
         match decode_key(&group) {
             Ok(key) => contents.add_group(&key, &group, rules)?,
@@ -69,11 +72,11 @@ fn decode_key(group: &gob::Group<'_>) -> Result<GroupingKey, String> {
         .collect();
     let labels = labels.map_err(|_| "a group whose labels are not UTF-8".to_owned())?;
     let key = GroupingKey::new(labels);
-    let is_valid = is_showable(&key);
+    let is_valid = is_valid_key(&key);
     if is_valid { Ok(key) } else { Err(format!("the group {key:?}: its label names are invalid")) }
 }
 
-impl Past {
+impl FileContents {
     /// Adds the changes that recreate a group: one push per family, so that an invalid family does not
     /// affect the others, and the last successful and failed pushes.
     fn add_group(
@@ -81,14 +84,14 @@ impl Past {
         key: &GroupingKey,
         group: &gob::Group<'_>,
         rules: &PushRules<'_>,
-    ) -> Result<(), Damaged> {
+    ) -> Result<(), CorruptFile> {
         let failed = || {
             let reason = "as the Pushgateway has stored it".to_owned();
             Change::FailedPush { key: key.clone(), reason, schedule: None }
         };
         let succeeded = || prepare_push(key.clone(), PushMode::Merge, Vec::new(), rules);
         for stored in &group.families {
-            let corrupt = |what| Damaged { what, at: stored.end };
+            let corrupt = |what| CorruptFile { what, at: stored.end };
             let family = match family_of(stored.message) {
                 Ok(family) if family.name().as_bytes() == stored.name => family,
                 Ok(_) => return Err(corrupt("a family's name does not match its key")),

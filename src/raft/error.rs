@@ -66,16 +66,16 @@ fn staleness(age: Option<Duration>) -> String {
 
 impl Error {
     /// Whether the disk works but its contents cannot be trusted.
-    pub(super) fn is_distrust(&self) -> bool {
+    pub(super) fn is_untrusted_disk(&self) -> bool {
         match self {
             Error::Untrusted(_) => true,
-            Error::Storage(err) => err.kind == storage::Kind::Damaged,
+            Error::Storage(err) => err.kind == storage::Kind::Corrupt,
             Error::Decode { .. }
             | Error::Thread { .. }
             | Error::Raft(_)
-            | Error::Ended(_)
-            | Error::Member(_)
-            | Error::Stuck(_) => false,
+            | Error::Failed(_)
+            | Error::StandaloneMember(_)
+            | Error::CloseTimeout(_) => false,
         }
     }
 }
@@ -100,16 +100,16 @@ pub(crate) enum Error {
     Raft(String),
     /// The replica was running and failed for this reason.
     #[error("{0}")]
-    Ended(String),
+    Failed(String),
     /// A member of a multi-node cluster was started standalone, where it could never reach a quorum.
     #[error(
         "this disk belongs to a cluster of {0}: start it with the --cluster.* flags that it had; if the \
          others are permanently lost, see `quorumgate recover --help`"
     )]
-    Member(String),
+    StandaloneMember(String),
     /// The log could not be closed in time.
     #[error(
         "the raft log was not closed within {0:?}: the disk is unresponsive; acknowledged pushes are durable: check the disk, then restart"
     )]
-    Stuck(Duration),
+    CloseTimeout(Duration),
 }

@@ -20,7 +20,7 @@ const BLOCKS_AHEAD: usize = 2;
 
 /// A snapshot file that is encoded while it is sent. A truncated stream lacks the footer, so it is
 /// never mistaken for a valid snapshot.
-pub(crate) struct Exported {
+pub(crate) struct SnapshotExport {
     /// The index of the last log entry in the snapshot.
     pub(crate) index: u64,
     pub(crate) term: u64,
@@ -31,22 +31,25 @@ pub(crate) struct Exported {
 
 impl Replica {
     /// Exports a state that includes every change acknowledged before the call.
-    pub(crate) async fn export(&self, deadline: Instant) -> Result<Exported, Unavailable> {
+    pub(crate) async fn export(&self, deadline: Instant) -> Result<SnapshotExport, Unavailable> {
         self.read(Consistency::Linearizable, deadline).await?;
-        Ok(Exported { age: None, ..self.export_stale()? })
+        Ok(SnapshotExport { age: None, ..self.export_stale()? })
     }
 
     /// Exports the state that this replica has applied, however old. Needs no quorum.
-    pub(crate) fn export_stale(&self) -> Result<Exported, Unavailable> {
+    pub(crate) fn export_stale(&self) -> Result<SnapshotExport, Unavailable> {
         let running = self.running()?;
         let age = running.staleness();
-        Ok(Exported { age, ..Exported::of(&running.machine, running.identity.cluster) })
+        Ok(SnapshotExport {
+            age,
+            ..SnapshotExport::start(&running.machine, running.identity.cluster)
+        })
     }
 }
 
-impl Exported {
+impl SnapshotExport {
     /// Starts to encode the current state of a state machine. Needs a Tokio runtime.
-    pub(super) fn of(machine: &Machine, cluster: [u8; 16]) -> Exported {
+    pub(super) fn start(machine: &Machine, cluster: [u8; 16]) -> SnapshotExport {
         let (view, last_applied) = machine.view_at();
         let (index, term) = last_applied.index_and_term();
         let (sender, blocks) = mpsc::channel(BLOCKS_AHEAD);
@@ -59,7 +62,7 @@ impl Exported {
                 }
             }
         });
-        Exported { index, term, age: None, blocks }
+        SnapshotExport { index, term, age: None, blocks }
     }
 }
 
@@ -71,7 +74,7 @@ fn write(
     cluster: [u8; 16],
 ) -> io::Result<()> {
     let (index, term) = last_applied.index_and_term();
-    let mut encoder = Encoder::begin(out, index, term, &last_applied.encode_of(cluster))?;
+    let mut encoder = Encoder::begin(out, index, term, &last_applied.encode_with_cluster(cluster))?;
     for item in view.items() {
         encoder.item(&item.encode())?;
     }

@@ -4,24 +4,28 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::storage::{self, FenceKind, Folder, Identity, Notes};
+use crate::storage::{self, DataDir, FenceKind, Identity, NodeMetadata};
 
-use super::members::refused::Refused;
-use super::node::reason::{Bootstrap, Reason};
+use super::members::error::MembershipError;
+use super::node::reason::{BootstrapBlocker, Reason};
 use super::node::state::{NodeState, Phase};
 use super::runtime::blocking;
 
 /// The node's state, and the data directory that stores its metadata.
-pub(super) struct Local {
+pub(super) struct LocalState {
     state: Mutex<Arc<NodeState>>,
-    pub(super) folder: Arc<Folder>,
+    pub(super) data_dir: Arc<DataDir>,
     /// Held while the identity or the metadata is written. Readers of the state do not wait for it.
     writing: Mutex<()>,
 }
 
-impl Local {
-    pub(super) fn new(state: NodeState, folder: Arc<Folder>) -> Local {
-        Local { state: Mutex::new(Arc::new(state)), folder, writing: Mutex::default() }
+impl LocalState {
+    pub(super) fn new(state: NodeState, folder: Arc<DataDir>) -> LocalState {
+        LocalState {
+            state: Mutex::new(Arc::new(state)),
+            data_dir: folder,
+            writing: Mutex::default(),
+        }
     }
 
     pub(super) fn state(&self) -> Arc<NodeState> {
@@ -34,20 +38,23 @@ impl Local {
     }
 
     /// Persists a change to the metadata, then publishes it in the state. Skips a no-op write.
-    pub(super) fn change_notes(&self, change: impl Fn(&mut Notes)) -> Result<(), storage::Error> {
+    pub(super) fn update_metadata(
+        &self,
+        change: impl Fn(&mut NodeMetadata),
+    ) -> Result<(), storage::Error> {
         let state = self.state();
-        let mut changed = state.notes.clone();
+        let mut changed = state.metadata.clone();
         change(&mut changed);
-        if changed == state.notes {
+        if changed == state.metadata {
             return Ok(());
         }
         blocking::in_place(|| {
             let _guard = self.writing.lock();
-            self.folder.change_notes(&self.state().identity, |notes| {
+            self.data_dir.update_metadata(&self.state().identity, |notes| {
                 change(notes);
                 changed = notes.clone();
             })?;
-            self.change_state(|state| state.notes = changed);
+            self.change_state(|state| state.metadata = changed);
             Ok(())
         })
     }
@@ -60,44 +67,44 @@ impl Local {
     ) -> Result<T, storage::Error> {
         blocking::in_place(|| {
             let _guard = self.writing.lock();
-            let (written, notes) = (write()?, self.folder.notes(&identity)?);
-            self.change_state(|state| (state.identity, state.notes) = (identity, notes));
+            let (written, notes) = (write()?, self.data_dir.metadata(&identity)?);
+            self.change_state(|state| (state.identity, state.metadata) = (identity, notes));
             Ok(written)
         })
     }
 
     /// Refreshes the count of set-aside directories that may hold the only copy of some pushes.
-    pub(super) fn count_set_aside(&self) {
-        let count = blocking::in_place(|| self.folder.irreplaceable_directories());
+    pub(super) fn refresh_set_aside_count(&self) {
+        let count = blocking::in_place(|| self.data_dir.irreplaceable_directories());
         self.change_state(|state| state.irreplaceable = count);
     }
 
     /// Records, before a client's change is proposed, that the cluster has served: from then on it
     /// does not yield to another cluster. If the write fails, the next change retries it.
     pub(super) fn mark_served(&self) {
-        if self.state().notes.unserved_after().is_some()
-            && let Err(err) = self.change_notes(Notes::mark_served)
+        if self.state().metadata.unserved_after().is_some()
+            && let Err(err) = self.update_metadata(NodeMetadata::mark_served)
         {
             tracing::warn!(err = %err, "cannot record that this cluster has accepted a change");
         }
     }
 
     /// Lifts the fence. The cluster that caused it can never fence this replica again.
-    pub(super) fn unfence(&self) -> Result<(), Refused> {
+    pub(super) fn unfence(&self) -> Result<(), MembershipError> {
         let state = self.state();
         let Some(cluster) = state.fenced_by() else {
-            return Err(Refused::Never("this replica is not fenced".to_owned()));
+            return Err(MembershipError::Permanent("this replica is not fenced".to_owned()));
         };
         // A duplicate is of the same cluster, and fences this replica again if it still runs.
-        let kind = state.notes.fence.as_ref().map(|fence| fence.kind);
-        let lifted = self.change_notes(|notes| {
+        let kind = state.metadata.fence.as_ref().map(|fence| fence.kind);
+        let lifted = self.update_metadata(|notes| {
             notes.fence = None;
             if kind != Some(FenceKind::Duplicate) && !notes.lineage.overridden.contains(&cluster) {
                 notes.lineage.overridden.insert(0, cluster);
             }
         });
-        lifted.map_err(|err| Refused::Now(err.to_string()))?;
-        tracing::warn!(reason = state.waits_for(), "an operator has lifted the fence");
+        lifted.map_err(|err| MembershipError::Retryable(err.to_string()))?;
+        tracing::warn!(reason = state.wait_reason(), "an operator has lifted the fence");
         Ok(())
     }
 }
@@ -106,8 +113,8 @@ impl NodeState {
     /// Why Raft is not running, for a client: [`NodeState::waits_for`] without details and remedy.
     pub(super) fn startup_summary(&self) -> String {
         match &self.phase {
-            Phase::Loading | Phase::Joining | Phase::Running(_) => self.waits_for(),
-            Phase::Discovering(Reason::Bootstrap(Bootstrap::Count { here, .. })) => {
+            Phase::Loading | Phase::Joining | Phase::Running(_) => self.wait_reason(),
+            Phase::Discovering(Reason::Bootstrap(BootstrapBlocker::Count { here, .. })) => {
                 format!("found {} of {} replicas; see /-/ready", here.len(), self.options.expect)
             }
             Phase::Discovering(_) if self.fenced_by().is_none() => {

@@ -52,24 +52,24 @@ mod transport;
 mod types;
 
 pub(crate) use error::{Error, Unavailable};
-pub(crate) use export::Exported;
+pub(crate) use export::SnapshotExport;
 pub(crate) use health::members::{MemberStatus, Role};
 pub(crate) use health::ready::{Check, Health};
 pub(crate) use leader::upgrade::{UpgradePhase, UpgradeStatus};
 pub(crate) use members::autopilot::CleanUp;
-pub(crate) use members::places::Policy as VoterPolicy;
-pub(crate) use members::refused::Refused;
+pub(crate) use members::error::MembershipError;
+pub(crate) use members::slots::Policy as VoterPolicy;
 pub(crate) use node::engine::Timing;
 pub(crate) use node::housekeeping::Policy as SnapshotPolicy;
 pub(crate) use node::running::Options as RunOptions;
 pub(crate) use node::state::ClusterOptions;
-pub(crate) use recovery::folder::Options as StorageOptions;
-pub(crate) use replica::{Consistency, MemberChange, Reading, Replica};
+pub(crate) use recovery::data_dir::Options as StorageOptions;
+pub(crate) use replica::{Consistency, MemberChange, ReadResult, Replica};
 pub(crate) use requests::attempt::Applied;
-pub(crate) use runtime::seldom::Seldom;
+pub(crate) use runtime::log_throttle::LogThrottle;
 pub(crate) use service::Service;
 pub(crate) use start::options::Options;
 pub(crate) use status::ClusterStatus;
 pub(crate) use transport::{
-    Answer, Answers, Call, CallError, Lane, Peer, Requests, Route, Transport,
+    Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Route, Transport,
 };

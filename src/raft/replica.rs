@@ -12,20 +12,20 @@ use crate::group::{BatchFormat, Change, Mutation, RequestId, View};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change as PbChange;
-use crate::storage::{self, Folder, Identity, Notes};
+use crate::storage::{self, DataDir, Identity, NodeMetadata};
 use crate::telemetry::StateGauges;
 use crate::telemetry::trace::Span;
 
 use super::error::{Error, Unavailable};
+use super::health::diagnosis::Finding;
+use super::health::logger::HealthLogger;
 use super::health::ready::{self, Health};
-use super::health::trouble::Finding;
-use super::health::voice::Voice;
-use super::health::{explain, log_troubles, stale, troubles};
+use super::health::{current_issues, explain, log_issues, stale};
 use super::leader::upgrade::UpgradeStatus;
-use super::local::Local;
-use super::members::refused::Refused;
+use super::local::LocalState;
+use super::members::error::MembershipError;
+use super::members::request::MembershipRequest;
 use super::members::transfer::Cause;
-use super::members::wish::Wish;
 use super::node::running::Running;
 use super::node::state::NodeState;
 use super::peers::table::PeerTable;
@@ -58,7 +58,7 @@ pub(crate) enum MemberChange {
     /// Make a learner a voter.
     Promote(u64),
     /// Transfer leadership to this voter; `None`: to any other.
-    Lead(Option<u64>),
+    TransferLeader(Option<u64>),
     /// End the downgrade window.
     FinishUpgrade,
     /// Lift the fence of this replica.
@@ -66,7 +66,7 @@ pub(crate) enum MemberChange {
 }
 
 /// The result of a read: an immutable view of the state, and its position in the log.
-pub(crate) struct Reading {
+pub(crate) struct ReadResult {
     pub(crate) view: View,
     /// The last log index applied to the view.
     pub(crate) index: u64,
@@ -83,43 +83,43 @@ pub(crate) struct Replica {
 }
 
 struct Inner {
-    local: Local,
+    local: LocalState,
     peer_table: Arc<PeerTable>,
     /// `None` until Raft has started, and while the replica is fenced or rejoining.
     running: RwLock<Option<Arc<Running>>>,
     /// Set while `stop_raft` shuts Raft down.
-    withdraws: AtomicBool,
+    is_stopping_raft: AtomicBool,
     /// Held while Raft is being started.
-    starts: tokio::sync::Mutex<()>,
+    start_lock: tokio::sync::Mutex<()>,
     /// The supervisor task.
-    life: Mutex<Option<AbortHandle>>,
+    supervisor: Mutex<Option<AbortHandle>>,
     /// Wakes the requests that wait for Raft to start.
-    runs: watch::Sender<bool>,
+    is_running: watch::Sender<bool>,
     stopping: AtomicBool,
     /// Until when the replica reports not ready because it is about to be removed.
-    leaving: Mutex<Option<Instant>>,
+    leaving_until: Mutex<Option<Instant>>,
     /// The fatal error, if the replica has failed.
     failure: watch::Sender<Option<String>>,
 }
 
 impl Replica {
-    pub(super) fn new(state: NodeState, folder: Arc<Folder>) -> Replica {
+    pub(super) fn new(state: NodeState, folder: Arc<DataDir>) -> Replica {
         let inner = Inner {
-            local: Local::new(state, folder),
+            local: LocalState::new(state, folder),
             peer_table: Arc::default(),
             running: RwLock::default(),
-            withdraws: AtomicBool::new(false),
-            starts: tokio::sync::Mutex::default(),
-            life: Mutex::default(),
-            runs: watch::Sender::new(false),
+            is_stopping_raft: AtomicBool::new(false),
+            start_lock: tokio::sync::Mutex::default(),
+            supervisor: Mutex::default(),
+            is_running: watch::Sender::new(false),
             stopping: AtomicBool::new(false),
-            leaving: Mutex::default(),
+            leaving_until: Mutex::default(),
             failure: watch::Sender::new(None),
         };
         Replica { inner: Arc::new(inner) }
     }
 
-    pub(super) fn local(&self) -> &Local {
+    pub(super) fn local(&self) -> &LocalState {
         &self.inner.local
     }
 
@@ -131,8 +131,11 @@ impl Replica {
         self.local().change_state(change);
     }
 
-    pub(super) fn change_notes(&self, change: impl Fn(&mut Notes)) -> Result<(), storage::Error> {
-        self.local().change_notes(change)
+    pub(super) fn update_metadata(
+        &self,
+        change: impl Fn(&mut NodeMetadata),
+    ) -> Result<(), storage::Error> {
+        self.local().update_metadata(change)
     }
 
     pub(super) fn replace_identity<T>(
@@ -143,11 +146,11 @@ impl Replica {
         self.local().replace_identity(identity, write)
     }
 
-    pub(super) fn count_set_aside(&self) {
-        self.local().count_set_aside();
+    pub(super) fn refresh_set_aside_count(&self) {
+        self.local().refresh_set_aside_count();
     }
 
-    pub(super) fn unfence(&self) -> Result<(), Refused> {
+    pub(super) fn unfence(&self) -> Result<(), MembershipError> {
         self.local().unfence()
     }
 
@@ -169,7 +172,7 @@ impl Replica {
         let mut slot = self.inner.running.write();
         *slot = Some(Arc::new(running));
         drop(slot);
-        self.inner.runs.send_replace(true);
+        self.inner.is_running.send_replace(true);
     }
 
     pub(super) fn is_stopping(&self) -> bool {
@@ -177,38 +180,38 @@ impl Replica {
     }
 
     /// Taken to start Raft, so that a shutdown never sees it half started.
-    pub(super) async fn turn(&self) -> tokio::sync::MutexGuard<'_, ()> {
-        self.inner.starts.lock().await
+    pub(super) async fn lock_start(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        self.inner.start_lock.lock().await
     }
 
     /// Runs a task until the replica stops. The task's result ends the process.
     pub(super) fn supervise(&self, task: impl Future<Output = Error> + Send + 'static) {
         let replica = self.clone();
         let task = tokio::spawn(async move { replica.fail(&task.await) }).abort_handle();
-        *self.inner.life.lock() = Some(task);
+        *self.inner.supervisor.lock() = Some(task);
     }
 
     /// Stops Raft and closes the log, while the process keeps running.
-    pub(super) async fn withdraw(&self) -> Result<(), Error> {
-        let Some(running) = self.place() else { return Ok(()) };
+    pub(super) async fn stop_raft(&self) -> Result<(), Error> {
+        let Some(running) = self.running_or_stopping() else { return Ok(()) };
         // This process must not reopen a disk that has failed.
         let metrics = running.metrics();
         metrics.running_state.map_err(|fatal| Error::Raft(fatal.to_string()))?;
-        self.inner.withdraws.store(true, Ordering::Relaxed);
-        self.inner.runs.send_replace(false);
+        self.inner.is_stopping_raft.store(true, Ordering::Relaxed);
+        self.inner.is_running.send_replace(false);
         running.shutdown().await?;
         *self.inner.running.write() = None;
-        self.inner.withdraws.store(false, Ordering::Relaxed);
+        self.inner.is_stopping_raft.store(false, Ordering::Relaxed);
         Ok(())
     }
 
     /// The Raft instance, even while `stop_raft` shuts it down.
-    fn place(&self) -> Option<Arc<Running>> {
+    fn running_or_stopping(&self) -> Option<Arc<Running>> {
         self.inner.running.read().clone()
     }
 
     fn maybe_running(&self) -> Option<Arc<Running>> {
-        self.place().filter(|_| !self.inner.withdraws.load(Ordering::Relaxed))
+        self.running_or_stopping().filter(|_| !self.inner.is_stopping_raft.load(Ordering::Relaxed))
     }
 
     /// The Raft instance, or the error that a client gets while there is none.
@@ -218,12 +221,12 @@ impl Replica {
 
     /// The full reason why Raft is not running, with the remedy, for operators.
     fn why_not_running(&self) -> String {
-        Unavailable::Starting(self.state().waits_for()).to_string()
+        Unavailable::Starting(self.state().wait_reason()).to_string()
     }
 
     /// Waits briefly for Raft to start: a load balancer may not have noticed a restart.
-    async fn started(&self, deadline: Instant) -> Result<Arc<Running>, Unavailable> {
-        let mut runs = self.inner.runs.subscribe();
+    async fn wait_until_running(&self, deadline: Instant) -> Result<Arc<Running>, Unavailable> {
+        let mut runs = self.inner.is_running.subscribe();
         let limit = deadline.min(Instant::now() + START_WAIT);
         // `running` reports the outcome, also after a timeout.
         let _elapsed = tokio::time::timeout_at(limit, runs.wait_for(|runs| *runs)).await;
@@ -253,11 +256,11 @@ impl Replica {
         change: Change,
         deadline: Instant,
     ) -> Result<Applied, Unavailable> {
-        let running = self.started(deadline).await?;
+        let running = self.wait_until_running(deadline).await?;
         self.local().mark_served();
         let mutation = Mutation { id, change };
         let proposed = running.proposer.propose(mutation, deadline).await;
-        proposed.map_err(|err| self.explained(&running, err))
+        proposed.map_err(|err| self.with_diagnosis(&running, err))
     }
 
     /// Reads the state with the requested consistency.
@@ -265,12 +268,12 @@ impl Replica {
         &self,
         consistency: Consistency,
         deadline: Instant,
-    ) -> Result<Reading, Unavailable> {
-        let running = self.started(deadline).await?;
+    ) -> Result<ReadResult, Unavailable> {
+        let running = self.wait_until_running(deadline).await?;
         match consistency {
             Consistency::Linearizable => {
                 let term = catch_up(&running, deadline).await;
-                let term = term.map_err(|err| self.explained(&running, err))?;
+                let term = term.map_err(|err| self.with_diagnosis(&running, err))?;
                 Ok(reading(&running, term, None))
             }
             Consistency::Stale(max) => {
@@ -300,7 +303,7 @@ impl Replica {
             (false, false) => None,
         };
         match self.maybe_running() {
-            Some(running) => ready::of(&running, failure, drain_reason, &self.state()),
+            Some(running) => ready::from_running(&running, failure, drain_reason, &self.state()),
             None => ready::starting(&self.why_not_running(), failure),
         }
     }
@@ -313,33 +316,33 @@ impl Replica {
     }
 
     /// Whether clients should switch to another replica, because this one will stop or be removed.
-    pub(crate) fn is_retiring(&self) -> bool {
+    pub(crate) fn is_draining(&self) -> bool {
         self.inner.stopping.load(Ordering::Relaxed) || self.is_leaving()
     }
 
     fn is_leaving(&self) -> bool {
-        let until = *self.inner.leaving.lock();
+        let until = *self.inner.leaving_until.lock();
         until.is_some_and(|until| Instant::now() < until)
     }
 
     /// Reports not ready for `time` and transfers leadership, ahead of this replica's removal. A zero
     /// `time` cancels the announcement.
-    pub(super) async fn leave(&self, time: Duration) {
+    pub(super) async fn announce_removal(&self, time: Duration) {
         let until = (!time.is_zero()).then(|| Instant::now() + time);
-        *self.inner.leaving.lock() = until;
+        *self.inner.leaving_until.lock() = until;
         if until.is_none() {
             return tracing::info!("pending removal cancelled");
         }
         tracing::info!(seconds = time.as_secs_f64(), "not ready: about to be removed");
-        self.hand_over(Cause::Removal).await;
+        self.transfer_leadership(Cause::Removal).await;
     }
 
     /// Transfers leadership if this replica has it. Returns whether there are other replicas.
-    async fn hand_over(&self, cause: Cause) -> bool {
-        let Some(running) = self.maybe_running().filter(|running| !running.is_alone()) else {
+    async fn transfer_leadership(&self, cause: Cause) -> bool {
+        let Some(running) = self.maybe_running().filter(|running| !running.is_only_voter()) else {
             return false;
         };
-        if let Err(refused) = running.transfer.hand_over(cause).await {
+        if let Err(refused) = running.transfer.transfer(cause).await {
             tracing::warn!(err = %refused, "leadership transfer failed");
         }
         true
@@ -358,19 +361,19 @@ impl Replica {
     /// The cluster as this replica sees it, also without a leader.
     pub(crate) fn status(&self) -> ClusterStatus {
         match self.maybe_running() {
-            Some(running) => status::of(&running, self.troubles(&running)),
+            Some(running) => status::from_running(&running, self.health_issues(&running)),
             None => status::without_cluster(&self.state(), self.peer_table()),
         }
     }
 
     /// The current health issues, worst first.
-    fn troubles(&self, running: &Running) -> Vec<Finding> {
+    fn health_issues(&self, running: &Running) -> Vec<Finding> {
         let failure = self.inner.failure.borrow().clone();
-        troubles(running, failure.as_deref(), &self.state())
+        current_issues(running, failure.as_deref(), &self.state())
     }
 
     /// Adds the state of the cluster to a timeout or no-quorum error.
-    fn explained(&self, running: &Running, unavailable: Unavailable) -> Unavailable {
+    fn with_diagnosis(&self, running: &Running, unavailable: Unavailable) -> Unavailable {
         let why = || explain(running, &self.state());
         match unavailable {
             Unavailable::NoQuorum(detail) => Unavailable::NoQuorum(format!("{}; {detail}", why())),
@@ -384,19 +387,21 @@ impl Replica {
         &self,
         change: MemberChange,
         deadline: Instant,
-    ) -> Result<(), Refused> {
-        let running = || self.maybe_running().ok_or_else(|| Refused::Now(self.why_not_running()));
+    ) -> Result<(), MembershipError> {
+        let running = || {
+            self.maybe_running().ok_or_else(|| MembershipError::Retryable(self.why_not_running()))
+        };
         let change = match change {
             MemberChange::Unfence => return self.unfence(),
             MemberChange::Remove(id) => PbChange::Remove(id),
             MemberChange::Promote(id) => PbChange::Promote(id),
-            MemberChange::Lead(to) => PbChange::TransferLeader(to.unwrap_or(0)),
+            MemberChange::TransferLeader(to) => PbChange::TransferLeader(to.unwrap_or(0)),
             MemberChange::FinishUpgrade => PbChange::FinishUpgrade(true),
             MemberChange::Add { address } => {
                 PbChange::Join(running()?.members.invite(&address).await?)
             }
         };
-        running()?.members.change(Wish::of_operator(change), deadline).await
+        running()?.members.change(MembershipRequest::from_operator(change), deadline).await
     }
 
     /// The Raft and storage gauges of the self-metrics.
@@ -404,12 +409,12 @@ impl Replica {
         // Measuring sizes on disk blocks.
         blocking::in_place(|| {
             let gauges = if let Some(running) = self.maybe_running() {
-                status::gauges(&running, &self.troubles(&running))
+                status::gauges(&running, &self.health_issues(&running))
             } else {
                 let troubles = self.status().troubles.iter().map(|it| it.trouble).collect();
-                StateGauges { troubles, ..StateGauges::default() }
+                StateGauges { health_issues: troubles, ..StateGauges::default() }
             };
-            let usage = self.local().folder.set_aside_usage();
+            let usage = self.local().data_dir.set_aside_usage();
             let (set_aside_directories, set_aside_bytes) = (usage.directories, usage.bytes);
             StateGauges { set_aside_directories, set_aside_bytes, ..gauges }
         })
@@ -419,48 +424,48 @@ impl Replica {
     pub(crate) async fn failed(&self) -> Error {
         let mut failure = self.inner.failure.subscribe();
         match failure.wait_for(Option::is_some).await.map(|failure| failure.clone()) {
-            Ok(Some(detail)) => Error::Ended(detail),
+            Ok(Some(detail)) => Error::Failed(detail),
             _ => Error::Raft("its task has ended".to_owned()),
         }
     }
 
     /// Reports not ready and transfers leadership, ahead of a shutdown. Returns whether there are
     /// other replicas.
-    pub(crate) async fn retire(&self) -> bool {
+    pub(crate) async fn drain(&self) -> bool {
         self.inner.stopping.store(true, Ordering::Relaxed);
-        self.hand_over(Cause::Shutdown).await
+        self.transfer_leadership(Cause::Shutdown).await
     }
 
     /// Stops Raft and flushes everything to disk. An error means that the flush failed.
     pub(crate) async fn shutdown(&self) -> Result<(), Error> {
         self.inner.stopping.store(true, Ordering::Relaxed);
-        if let Some(task) = self.inner.life.lock().take() {
+        if let Some(task) = self.inner.supervisor.lock().take() {
             task.abort();
         }
-        let _guard = self.turn().await;
-        match self.place() {
+        let _guard = self.lock_start().await;
+        match self.running_or_stopping() {
             Some(running) => running.shutdown().await,
             None => Ok(()),
         }
     }
 
     /// Whether `running` is still the current Raft instance.
-    fn is_at(&self, running: &Arc<Running>) -> bool {
+    fn is_current(&self, running: &Arc<Running>) -> bool {
         self.maybe_running().is_some_and(|current| Arc::ptr_eq(&current, running))
     }
 
     /// Spawns a task that logs health issues for as long as the current Raft instance runs.
-    pub(super) fn tell_troubles(&self) {
+    pub(super) fn spawn_health_logger(&self) {
         let replica = self.clone();
         tokio::spawn(async move {
             let Ok(running) = replica.running() else { return };
             let (mut logger, mut ticks) =
-                (Voice::default(), tokio::time::interval(HEALTH_LOG_INTERVAL));
+                (HealthLogger::default(), tokio::time::interval(HEALTH_LOG_INTERVAL));
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
             // A failure is logged once, when the process exits.
             let has_failed = || replica.inner.failure.borrow().is_some();
-            while replica.is_at(&running) && !replica.is_stopping() && !has_failed() {
-                log_troubles(&mut logger, &running, &replica.state());
+            while replica.is_current(&running) && !replica.is_stopping() && !has_failed() {
+                log_issues(&mut logger, &running, &replica.state());
                 ticks.tick().await;
             }
         });
@@ -478,13 +483,13 @@ async fn catch_up(running: &Running, deadline: Instant) -> Result<u64, Unavailab
 
 async fn read_index_applied(running: &Running, deadline: Instant) -> Result<u64, Unavailable> {
     let ReadIndex { index, term } = running.reader.read_index(deadline).await?;
-    let span = Span::step("wait for apply");
-    span.at(index, term);
-    span.end(running.applied(index, deadline).await)?;
+    let span = Span::child_of_current("wait for apply");
+    span.set_log_id(index, term);
+    span.end(running.wait_for_applied(index, deadline).await)?;
     Ok(term)
 }
 
-fn reading(running: &Running, term: u64, age: Option<Duration>) -> Reading {
+fn reading(running: &Running, term: u64, age: Option<Duration>) -> ReadResult {
     let (view, last_applied) = running.machine.view_at();
-    Reading { view, index: last_applied.index().unwrap_or(0), term, age }
+    ReadResult { view, index: last_applied.index().unwrap_or(0), term, age }
 }

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::error::Unavailable;
 use super::replica::Replica;
-use crate::group::{BatchFormat, Gone, RequestId};
+use crate::group::{BatchFormat, RemovedKeys, RequestId};
 use crate::time::clock::UnixNanos;
 
 /// Poll interval. A replica that has just started hears from its peers within a second.
@@ -18,7 +18,7 @@ impl Replica {
         let detail = "too few replicas have reported their time to this one";
         loop {
             let running = self.running()?;
-            match running.time.passed() {
+            match running.time.lower_bound() {
                 Some(now) => return Ok(now),
                 None if running.peer_table.knows_of_format_below(BatchFormat::V3.number()) => {
                     return Err(Unavailable::NotUpgraded(
@@ -26,7 +26,7 @@ impl Replica {
                     ));
                 }
                 None if Instant::now() < deadline => {
-                    running.peer_table.hurry();
+                    running.peer_table.request_probe();
                     tokio::time::sleep(POLL_INTERVAL).await;
                 }
                 None => return Err(Unavailable::NoQuorum(detail.to_owned())),
@@ -40,9 +40,9 @@ impl Replica {
         id: RequestId,
         index: u64,
         deadline: Instant,
-    ) -> Option<Gone> {
+    ) -> Option<RemovedKeys> {
         let running = self.running().ok()?;
-        running.applied(index, deadline).await.ok()?;
+        running.wait_for_applied(index, deadline).await.ok()?;
         running.machine.deleted(id)
     }
 }

@@ -14,13 +14,13 @@ use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
 use crate::telemetry::trace::{Context, Span, key};
 
-use super::export::Exported;
-use super::leader::contact::{self, Heard};
+use super::export::SnapshotExport;
+use super::leader::contact::{self, LeaderContact};
+use super::log::backpressure;
 use super::log::disk_space::DiskSpace;
-use super::log::pace;
 use super::log::sample::Sample;
-use super::members::refused::{self, Refused};
-use super::members::wish::Wish;
+use super::members::error::{self, MembershipError};
+use super::members::request::MembershipRequest;
 use super::node::running::Running;
 use super::peers::followers::QUORUM_AGE_UNKNOWN;
 use super::peers::info::{labels_differ, sample_from_pb};
@@ -30,7 +30,7 @@ use super::requests::attempt;
 use super::requests::reader::ReadIndex;
 use super::runtime::blocking;
 use super::state::snapshots::{self, Snapshot};
-use super::transport::{Answers, CallError, Route};
+use super::transport::{CallError, ResponseStream, Route};
 use super::types::{NodeId, TypeConfig, convert};
 
 /// Handles calls from peers and from `ctl`. Cheap to clone.
@@ -61,7 +61,7 @@ impl Service {
         }
         let running = self.replica.running().map_err(|_| {
             table.record_invitation(route);
-            let why = self.replica.state().waits_for();
+            let why = self.replica.state().wait_reason();
             CallError::Refused(format!("this replica has no cluster yet: {why}"))
         })?;
         let identity = &running.identity;
@@ -105,7 +105,7 @@ impl Service {
         v1::IdentifyResponse {
             agrees: running.machine.agrees(request.applied_index, &request.digest),
             known_index: running.known_index(route.from),
-            incarnation_met: running.incarnations.of(route.from),
+            incarnation_met: running.incarnations.highest(route.from),
             committed: newest.map(|sample| convert::log_id_to_pb(&sample.id)),
             committed_crc: newest.map_or(0, |sample| sample.crc),
             contradicts,
@@ -124,10 +124,10 @@ impl Service {
             running.raft.pre_vote(decoded).await
         } else {
             // Before the vote is persisted, which may be slow.
-            running.candidacy.another_stands();
+            running.candidacy.on_other_candidate();
             // The successor's vote request may arrive before the old leader's transfer request.
             if decoded.leadership_transfer {
-                running.transfer.heard_of(decoded.vote.leader_id.term.saturating_sub(1));
+                running.transfer.record_remote(decoded.vote.leader_id.term.saturating_sub(1));
             }
             running.raft.vote(decoded).await
         };
@@ -138,7 +138,7 @@ impl Service {
         &self,
         route: Route,
         requests: impl Stream<Item = Result<v1::AppendRequest, CallError>> + Send + 'static,
-    ) -> Result<Answers<v1::AppendResponse>, CallError> {
+    ) -> Result<ResponseStream<v1::AppendResponse>, CallError> {
         let running = self.admit(route)?;
         let (contact, candidacy) = (Arc::clone(&running.contact), running.candidacy.clone());
         // openraft responds in request order.
@@ -156,7 +156,7 @@ impl Service {
                 let log = Arc::clone(&log);
                 async move {
                     if let Ok(request) = &request {
-                        pace::wait_for_room(&log, request).await;
+                        backpressure::wait_for_capacity(&log, request).await;
                     }
                     request
                 }
@@ -169,10 +169,10 @@ impl Service {
             let result = result.map_err(failed)?;
             if let Some((at, contact_info)) = arrived {
                 if !matches!(result, Err(StreamAppendError::HigherVote(_))) {
-                    candidacy.led(at);
+                    candidacy.on_leader_contact(at);
                 }
                 if let (Ok(_), Some(contact_info)) = (&result, contact_info) {
-                    contact.heard(contact_info);
+                    contact.record(contact_info);
                 }
             }
             Ok(convert::append_result_to_pb(&result))
@@ -186,10 +186,11 @@ impl Service {
         chunks: impl Stream<Item = Result<v1::SnapshotChunk, CallError>> + Unpin + Send,
     ) -> Result<v1::InstallSnapshotResponse, CallError> {
         let running = self.admit(route)?;
-        let reserve = |bytes| running.disk_space.promise(bytes).map_err(|full| full.to_string());
+        let reserve =
+            |bytes| running.disk_space.try_reserve(bytes).map_err(|full| full.to_string());
         let (vote, file) = snapshot_transfer::receive(&running.snapshots, chunks, reserve).await?;
         let index = file.index;
-        Span::current().at(index, file.term).number(key::BYTES, file.bytes);
+        Span::current().set_log_id(index, file.term).set_number(key::BYTES, file.bytes);
         let described: Snapshot = snapshots::describe(file).map_err(invalid_request)?;
         let installed = running.raft.install_full_snapshot(vote, described).await;
         let response = installed.map_err(failed)?;
@@ -204,9 +205,9 @@ impl Service {
     ) -> Result<v1::TransferLeaderResponse, CallError> {
         let running = self.admit(route)?;
         let decoded = convert::transfer_from_pb(&request).map_err(invalid_request)?;
-        running.transfer.heard_of(decoded.from_leader().leader_id.term);
+        running.transfer.record_remote(decoded.from_leader().leader_id.term);
         let response = running.raft.handle_transfer_leader(decoded).await.map_err(failed)?;
-        running.candidacy.leader_leaves();
+        running.candidacy.on_leader_transfer();
         Ok(convert::transfer_reply_to_pb(&response))
     }
 
@@ -260,7 +261,7 @@ impl Service {
                     identity.name
                 )));
             }
-            return Ok(refused::response(self.replica.unfence()));
+            return Ok(error::response(self.replica.unfence()));
         }
         // A joining replica does not know the node id of the member it calls.
         let running = self.admit_any(route)?;
@@ -270,19 +271,20 @@ impl Service {
         let joins = matches!(change, Change::Join(_)) && (route.from, route.to) != (0, 0);
         if joins && route.to == 0 && labels_differ(&request.label, &label) {
             let text = format!("this cluster has the --cluster.label {label:?}");
-            return Ok(refused::response(Err(Refused::Never(text))));
+            return Ok(error::response(Err(MembershipError::Permanent(text))));
         }
         // A member that returns at a new address may be needed to elect the leader that records it.
         if let Change::Join(v1::Member { node_id, address, .. }) = &change {
-            running.peers.met_one(*node_id, address);
+            running.peers.record_address(*node_id, address);
         }
-        let change_request = Wish::from_node(route.from, change).keeping(request.keep);
+        let change_request =
+            MembershipRequest::from_node(route.from, change).with_kept_names(request.keep);
         let timeout = if joins { JOIN_TIMEOUT } else { CHANGE_TIMEOUT };
         let changed = match route.to {
             0 => running.members.change(change_request, Instant::now() + timeout).await,
             _ => running.members.change_as_leader(change_request).await,
         };
-        Ok(refused::response(changed))
+        Ok(error::response(changed))
     }
 
     /// Makes the replica report not ready for the requested time, ahead of its removal.
@@ -292,7 +294,7 @@ impl Service {
         request: v1::LeaveRequest,
     ) -> Result<v1::LeaveResponse, CallError> {
         self.admit_any(route)?;
-        self.replica.leave(Duration::from_millis(request.for_ms.into())).await;
+        self.replica.announce_removal(Duration::from_millis(request.for_ms.into())).await;
         Ok(v1::LeaveResponse {})
     }
 
@@ -301,7 +303,7 @@ impl Service {
         &self,
         route: Route,
         request: v1::ExportSnapshotRequest,
-    ) -> Result<Answers<v1::SnapshotChunk>, CallError> {
+    ) -> Result<ResponseStream<v1::SnapshotChunk>, CallError> {
         self.admit_any(route)?;
         let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.into());
         let exported = if request.stale {
@@ -309,7 +311,8 @@ impl Service {
         } else {
             self.replica.export(deadline).await
         };
-        let Exported { blocks, .. } = exported.map_err(|err| CallError::Failed(err.to_string()))?;
+        let SnapshotExport { blocks, .. } =
+            exported.map_err(|err| CallError::Failed(err.to_string()))?;
         let chunks = stream::unfold(blocks, |mut blocks| async move {
             let data = blocks.recv().await?;
             let crc32 = crc32fast::hash(&data);
@@ -341,13 +344,13 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(1);
 fn accept_append(
     request: Result<v1::AppendRequest, CallError>,
     disk: &DiskSpace,
-    arrivals: &Mutex<VecDeque<(Instant, Option<Heard>)>>,
+    arrivals: &Mutex<VecDeque<(Instant, Option<LeaderContact>)>>,
 ) -> Option<openraft::raft::AppendEntriesRequest<TypeConfig>> {
     let request = request.ok()?;
     let batches = request.entries.iter().flat_map(|entry| &entry.batch);
     let bytes: u64 = batches.map(|batch| batch.len() as u64).sum();
     // Heartbeats pass even on a full disk: without them this replica would start an election.
-    if bytes > 0 && !disk.takes_replicated(bytes) {
+    if bytes > 0 && !disk.accepts_replicated(bytes) {
         // End the stream. The leader retries later, and commits with the other replicas.
         return None;
     }
@@ -365,7 +368,7 @@ fn accept_append(
     let followed = quorum_age_ms != QUORUM_AGE_UNKNOWN;
     let now = Instant::now();
     let at = followed.then(|| now.checked_sub(quorum_age)).flatten();
-    let contact_info = at.map(|at| Heard { at, commit });
+    let contact_info = at.map(|at| LeaderContact { at, commit });
     arrivals.lock().push_back((now, contact_info));
     Some(request)
 }

@@ -3,10 +3,10 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use crate::telemetry::{StateGauges, Trouble};
+use crate::telemetry::{HealthIssue, StateGauges};
 
-use super::health::members::{MemberStatus, applied_here, members, voters_wanted};
-use super::health::trouble::Finding;
+use super::health::diagnosis::Finding;
+use super::health::members::{MemberStatus, local_applied, members, voters_wanted};
 use super::leader::upgrade::UpgradePhase;
 use super::node::running::Running;
 use super::node::state::NodeState;
@@ -58,24 +58,25 @@ pub(crate) struct ClusterStatus {
 }
 
 /// The health issues that mean that this replica has no usable leader.
-const LEADERLESS: &[Trouble] = &[Trouble::NoLeader, Trouble::NoQuorum, Trouble::Removed];
+const LEADERLESS: &[HealthIssue] =
+    &[HealthIssue::NoLeader, HealthIssue::NoQuorum, HealthIssue::Removed];
 
-fn has(troubles: &[Finding], wanted: &[Trouble]) -> bool {
+fn has(troubles: &[Finding], wanted: &[HealthIssue]) -> bool {
     troubles.iter().any(|found| wanted.contains(&found.trouble))
 }
 
 /// The status of a replica that runs Raft.
-pub(super) fn of(running: &Running, troubles: Vec<Finding>) -> ClusterStatus {
+pub(super) fn from_running(running: &Running, troubles: Vec<Finding>) -> ClusterStatus {
     // Read the lowest index first, so that they stay ordered while all of them advance.
     let purged = running.log.purged_index();
     let snapshot = running.snapshots.newest().map_or(0, |file| file.index);
-    let (applied_index, digest) = applied_here(running);
+    let (applied_index, digest) = local_applied(running);
     let metrics = running.metrics();
     let committed = metrics.local_committed.map_or(0, |id| id.index);
     let last = running.log.last_index().unwrap_or(0).max(snapshot);
     let vote_term = metrics.vote.leader_id.term;
     let log = LogStatus { purged, snapshot, committed, last, vote_term };
-    let is_removed = has(&troubles, &[Trouble::Removed]);
+    let is_removed = has(&troubles, &[HealthIssue::Removed]);
     let mut members = members(running, &metrics);
     members.retain(|member| !is_removed || member.id != running.identity.node);
     let voters = members.iter().filter(|member| member.voter).count();
@@ -106,11 +107,11 @@ pub(super) fn of(running: &Running, troubles: Vec<Finding>) -> ClusterStatus {
 
 /// The status of a replica that is starting or fenced.
 pub(super) fn without_cluster(state: &NodeState, peers: &PeerTable) -> ClusterStatus {
-    let mut troubles = vec![Finding::without_cluster(&state.waits_for())];
-    troubles.extend(Finding::of_foreign(&peers.foreign()));
+    let mut troubles = vec![Finding::without_cluster(&state.wait_reason())];
+    troubles.extend(Finding::from_foreign(&peers.foreign()));
     ClusterStatus {
         replica: state.identity.name.clone(),
-        cluster_id: state.standing().map(|_| state.identity.cluster),
+        cluster_id: state.persisted().map(|_| state.identity.cluster),
         leader: None,
         term: 0,
         applied_index: 0,
@@ -120,7 +121,7 @@ pub(super) fn without_cluster(state: &NodeState, peers: &PeerTable) -> ClusterSt
         healthy: false,
         voters_wanted: 0,
         failure_tolerance: 0,
-        waits_for: Some(state.waits_for()),
+        waits_for: Some(state.wait_reason()),
         fenced_at: state.fenced_by().map(|_| (state.identity.node, state.options.address.clone())),
         troubles,
         members: Vec::new(),
@@ -143,13 +144,13 @@ pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
         is_leader: metrics.current_leader == Some(running.identity.node),
         has_leader: metrics.current_leader.is_some()
             && !has(troubles, LEADERLESS)
-            && !has(troubles, &[Trouble::LeaderUnreachable, Trouble::NoCluster]),
+            && !has(troubles, &[HealthIssue::LeaderUnreachable, HealthIssue::NoCluster]),
         members: count(|_| true),
         voters: count(|member| member.voter),
         voters_reachable: count(|member| member.voter && member.follows),
         voters_wanted: voters_wanted(running, &metrics) as u64,
-        uncommitted: running.stall.lasts(),
-        troubles: troubles.iter().map(|found| found.trouble).collect(),
+        uncommitted: running.stall.duration(),
+        health_issues: troubles.iter().map(|found| found.trouble).collect(),
         staleness: running.staleness(),
         groups: view.group_count(),
         series: view.series_count(),

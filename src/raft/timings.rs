@@ -7,7 +7,7 @@ pub(super) const DISCOVERY_INTERVAL: Duration = Duration::from_millis(250);
 /// Interval between probes while Raft is running.
 pub(super) const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval between probes while a request waits for their result.
-pub(super) const HURRIED_INTERVAL: Duration = Duration::from_millis(50);
+pub(super) const URGENT_PROBE_INTERVAL: Duration = Duration::from_millis(50);
 /// Probe timeout while Raft is running. Below the interval, so that probes do not overlap.
 pub(super) const PROBE_TIMEOUT: Duration = Duration::from_millis(800);
 /// Timeout per round trip of a probe on a new connection.

@@ -66,7 +66,7 @@ pub(crate) enum CallError {
 impl CallError {
     /// Describes the failure of the first `Identify` call on a connection. How a foreign service breaks
     /// off that call varies from attempt to attempt, so that detail is only logged.
-    pub(crate) fn at_first_call(&self) -> String {
+    pub(crate) fn describe_first_call(&self) -> String {
         match self {
             CallError::Lost(_) | CallError::Failed(_) => {
                 tracing::debug!(err = %self, "the address did not respond as a replica");
@@ -79,9 +79,9 @@ impl CallError {
     }
 }
 
-pub(crate) type Answer<T> = BoxFuture<'static, Result<T, CallError>>;
-pub(crate) type Requests<T> = BoxStream<'static, T>;
-pub(crate) type Answers<T> = BoxStream<'static, Result<T, CallError>>;
+pub(crate) type ResponseFuture<T> = BoxFuture<'static, Result<T, CallError>>;
+pub(crate) type RequestStream<T> = BoxStream<'static, T>;
+pub(crate) type ResponseStream<T> = BoxStream<'static, Result<T, CallError>>;
 
 /// Creates connections to peers.
 pub(crate) trait Transport: Send + Sync + 'static {
@@ -96,33 +96,41 @@ pub(crate) trait Transport: Send + Sync + 'static {
 
 /// A connection to a peer.
 pub(crate) trait Peer: Send + Sync {
-    fn identify(&self, call: Call, request: v1::IdentifyRequest) -> Answer<v1::IdentifyResponse>;
-    fn vote(&self, call: Call, request: v1::VoteRequest) -> Answer<v1::VoteResponse>;
+    fn identify(
+        &self,
+        call: Call,
+        request: v1::IdentifyRequest,
+    ) -> ResponseFuture<v1::IdentifyResponse>;
+    fn vote(&self, call: Call, request: v1::VoteRequest) -> ResponseFuture<v1::VoteResponse>;
     /// The timeout applies only to opening the response stream.
     fn append(
         &self,
         call: Call,
-        requests: Requests<v1::AppendRequest>,
-    ) -> Answer<Answers<v1::AppendResponse>>;
+        requests: RequestStream<v1::AppendRequest>,
+    ) -> ResponseFuture<ResponseStream<v1::AppendResponse>>;
     fn install_snapshot(
         &self,
         call: Call,
-        chunks: Requests<v1::SnapshotChunk>,
-    ) -> Answer<v1::InstallSnapshotResponse>;
+        chunks: RequestStream<v1::SnapshotChunk>,
+    ) -> ResponseFuture<v1::InstallSnapshotResponse>;
     fn transfer_leader(
         &self,
         call: Call,
         request: v1::TransferLeaderRequest,
-    ) -> Answer<v1::TransferLeaderResponse>;
-    fn propose(&self, call: Call, request: v1::ProposeRequest) -> Answer<v1::ProposeResponse>;
+    ) -> ResponseFuture<v1::TransferLeaderResponse>;
+    fn propose(
+        &self,
+        call: Call,
+        request: v1::ProposeRequest,
+    ) -> ResponseFuture<v1::ProposeResponse>;
     fn read_index(
         &self,
         call: Call,
         request: v1::ReadIndexRequest,
-    ) -> Answer<v1::ReadIndexResponse>;
+    ) -> ResponseFuture<v1::ReadIndexResponse>;
     fn change_members(
         &self,
         call: Call,
         request: v1::ChangeMembersRequest,
-    ) -> Answer<v1::ChangeMembersResponse>;
+    ) -> ResponseFuture<v1::ChangeMembersResponse>;
 }

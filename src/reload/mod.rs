@@ -5,31 +5,31 @@
 //!
 //! Errors and logs must never include file contents, which may be secret.
 
-mod follower;
 mod sources;
 #[cfg(test)]
 mod tests;
+mod watcher;
 mod yaml;
 
 use std::sync::Arc;
 
-use follower::{Event, Follower};
 use parking_lot::{Mutex, RwLock};
-pub(crate) use sources::{Sources, text_of};
+pub(crate) use sources::{Sources, decode_text};
+use watcher::{Event, FileWatcher};
 
 use crate::limits::{RELOAD_DOUBT, RELOAD_INTERVAL};
 use crate::telemetry::Metrics;
 
 /// Whether a newly loaded, valid value may replace the active one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Verdict {
-    Take,
+pub(crate) enum ReloadDecision {
+    Accept,
     /// Accept only if the files stay unchanged for [`RELOAD_DOUBT`]: they may be partially written.
-    Doubt(&'static str),
+    Defer(&'static str),
     /// The value weakens access control: reject it if a file looks truncated, otherwise defer it.
-    Opens(&'static str),
+    WeakensAccess(&'static str),
     /// Keep the active value.
-    Refuse(&'static str),
+    Reject(&'static str),
 }
 
 /// A value that is loaded from files and reloaded when they change. Clones share it.
@@ -39,7 +39,7 @@ struct Shared<T> {
     name: &'static str,
     current: RwLock<Arc<T>>,
     /// `None` once the reload thread has taken it.
-    watcher: Mutex<Option<Follower<T>>>,
+    watcher: Mutex<Option<FileWatcher<T>>>,
 }
 
 impl<T> Clone for Reloaded<T> {
@@ -60,16 +60,16 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
         name: &'static str,
         load: impl Fn(&mut Sources) -> Result<T, String> + Send + Sync + 'static,
     ) -> Result<Reloaded<T>, String> {
-        Reloaded::open_judged(name, load, |_, _| Verdict::Take)
+        Reloaded::open_with_check(name, load, |_, _| ReloadDecision::Accept)
     }
 
     /// Loads the initial value. Each reload must pass `check(active, new)`.
-    pub(crate) fn open_judged(
+    pub(crate) fn open_with_check(
         name: &'static str,
         load: impl Fn(&mut Sources) -> Result<T, String> + Send + Sync + 'static,
-        check: fn(&T, &T) -> Verdict,
+        check: fn(&T, &T) -> ReloadDecision,
     ) -> Result<Reloaded<T>, String> {
-        let (watcher, first) = Follower::open(Box::new(load), check)?;
+        let (watcher, first) = FileWatcher::open(Box::new(load), check)?;
         let (current, watcher) = (RwLock::new(Arc::new(first)), Mutex::new(Some(watcher)));
         Ok(Reloaded(Arc::new(Shared { name, current, watcher })))
     }
@@ -81,11 +81,11 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
 
     /// Starts a thread that reloads the files until all clones are dropped. Later calls do nothing.
     pub(crate) fn watch(&self, metrics: &Metrics) {
-        self.watch_and(metrics, |_, _| {});
+        self.watch_with(metrics, |_, _| {});
     }
 
     /// Like [`Self::watch`], and calls `on_load` with the active value now and after each reload.
-    pub(crate) fn watch_and(
+    pub(crate) fn watch_with(
         &self,
         metrics: &Metrics,
         on_load: impl Fn(&T, &Metrics) + Send + 'static,
@@ -100,8 +100,8 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
             loop {
                 std::thread::sleep(RELOAD_INTERVAL);
                 let Some(this) = shared.upgrade().map(Reloaded) else { return };
-                let Some(event) = watcher.look(&this.current()) else { continue };
-                let is_reloaded = matches!(event, Event::Taken(_));
+                let Some(event) = watcher.poll(&this.current()) else { continue };
+                let is_reloaded = matches!(event, Event::Reloaded(_));
                 this.handle_event(event);
                 if is_reloaded {
                     on_load(&this.current(), &gauges);
@@ -119,11 +119,11 @@ impl<T: Send + Sync + 'static> Reloaded<T> {
     fn handle_event(&self, event: Event<T>) {
         let config = self.0.name;
         match event {
-            Event::Taken(value) => {
+            Event::Reloaded(value) => {
                 *self.0.current.write() = Arc::new(value);
                 tracing::info!(config, "reloaded the configuration");
             }
-            Event::Doubted(reason) => tracing::warn!(
+            Event::Deferred(reason) => tracing::warn!(
                 config,
                 reason,
                 wait = ?RELOAD_DOUBT,

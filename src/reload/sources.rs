@@ -45,14 +45,14 @@ pub(super) struct Stamps(Vec<(PathBuf, Option<Stamp>)>);
 
 impl Stamps {
     /// Reads the current stamps of the same files.
-    pub(super) fn again(&self) -> Stamps {
+    pub(super) fn refreshed(&self) -> Stamps {
         Stamps(self.0.iter().map(|(path, _)| (path.clone(), Stamp::read(path))).collect())
     }
 }
 
 impl Sources {
     /// Sources for a reload, which unlike the initial load accepts only regular files.
-    pub(super) fn of_reload() -> Sources {
+    pub(super) fn for_reload() -> Sources {
         Sources { files: BTreeMap::new(), is_reload: true }
     }
 
@@ -72,7 +72,7 @@ impl Sources {
 
     /// Reads a text file, with Windows encodings and line endings normalized.
     pub(crate) fn text(&mut self, path: &Path) -> Result<String, String> {
-        text_of(&self.bytes(path)?).map_err(|why| format!("{}: {why}", path.display()))
+        decode_text(&self.bytes(path)?).map_err(|why| format!("{}: {why}", path.display()))
     }
 
     /// Parses a file with a single YAML document. An empty file is an empty mapping.
@@ -92,7 +92,7 @@ impl Sources {
     }
 
     /// Fails if a file has become empty, as a full disk or a failed `command > file` leaves it.
-    pub(super) fn none_emptied(&self, before: &Sources) -> Result<(), String> {
+    pub(super) fn check_none_emptied(&self, before: &Sources) -> Result<(), String> {
         match self.shortened(before).find(|(_, new, _)| new.content.is_empty()) {
             Some((path, ..)) => Err(format!(
                 "{}: has become empty (failed write?); if this is intended, add a comment to the file",
@@ -103,7 +103,7 @@ impl Sources {
     }
 
     /// Whether a file was overwritten in place with a prefix of its previous contents.
-    pub(super) fn is_cut(&self, before: &Sources) -> bool {
+    pub(super) fn is_truncated(&self, before: &Sources) -> bool {
         let inode = |file: &Source| file.stamp.map(|stamp| stamp.inode);
         self.shortened(before)
             .any(|(_, new, old)| inode(new) == inode(old) && old.content.starts_with(&new.content))
@@ -130,7 +130,7 @@ fn read_bounded(path: &Path) -> io::Result<Vec<u8>> {
 }
 
 /// Decodes UTF-8, or UTF-16 with a byte order mark, and converts CRLF to LF.
-pub(crate) fn text_of(bytes: &[u8]) -> Result<String, &'static str> {
+pub(crate) fn decode_text(bytes: &[u8]) -> Result<String, &'static str> {
     let text = match bytes {
         [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
         [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),

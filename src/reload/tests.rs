@@ -8,7 +8,7 @@ use crate::limits::CONFIG_FILE_BYTES_MAX;
 struct WatchedFile {
     dir: tempfile::TempDir,
     path: PathBuf,
-    watcher: Follower<String>,
+    watcher: FileWatcher<String>,
 }
 
 impl WatchedFile {
@@ -18,16 +18,16 @@ impl WatchedFile {
         fs::write(&path, text).unwrap();
         let read = path.clone();
         let judge = |_: &String, new: &String| match new.as_str() {
-            "doubt" => Verdict::Doubt("doubt"),
-            "refuse" => Verdict::Refuse("refuse"),
-            _ => Verdict::Take,
+            "doubt" => ReloadDecision::Defer("doubt"),
+            "refuse" => ReloadDecision::Reject("refuse"),
+            _ => ReloadDecision::Accept,
         };
-        let (watcher, _) = Follower::open(Box::new(move |s| s.text(&read)), judge).unwrap();
+        let (watcher, _) = FileWatcher::open(Box::new(move |s| s.text(&read)), judge).unwrap();
         WatchedFile { dir, path, watcher }
     }
 
     fn poll(&mut self, times: u128) -> Vec<Event<String>> {
-        (0..times).filter_map(|_| self.watcher.look(&String::new())).collect()
+        (0..times).filter_map(|_| self.watcher.poll(&String::new())).collect()
     }
 
     /// Writes `text` to the file, then polls `polls` times.
@@ -40,7 +40,7 @@ impl WatchedFile {
 const DEFER_POLLS: u128 = RELOAD_DOUBT.as_millis() / RELOAD_INTERVAL.as_millis();
 
 fn reloaded(text: &str) -> [Event<String>; 1] {
-    [Event::Taken(text.to_owned())]
+    [Event::Reloaded(text.to_owned())]
 }
 
 #[test]
@@ -57,7 +57,7 @@ fn reloads_once_the_file_is_stable() {
 fn defers_a_possibly_partial_file() {
     let mut file = WatchedFile::new("a\nb\nc\n");
     for half in ["a\n", "doubt", "a\nb\n"] {
-        assert!(matches!(file.write(half, DEFER_POLLS)[..], [Event::Doubted(_)]), "{half}");
+        assert!(matches!(file.write(half, DEFER_POLLS)[..], [Event::Deferred(_)]), "{half}");
     }
     assert_eq!(file.poll(1), reloaded("a\nb\n"));
 }

@@ -107,7 +107,7 @@ struct PeerServer {
 impl PeerServer {
     fn serve_tcp(
         (listener, address): (TcpListener, SocketAddr),
-        security: grpc::Security,
+        security: grpc::PeerSecurity,
         service: raft::Service,
     ) -> Self {
         tracing::info!(address = %address, "listening for other replicas");
@@ -128,7 +128,7 @@ impl PeerServer {
         match UnixListener::bind(&path).and_then(private) {
             Ok(listener) => {
                 let stop = CancellationToken::new();
-                let serving = tokio::spawn(grpc::serve_here(listener, service, stop.clone()));
+                let serving = tokio::spawn(grpc::serve_unix(listener, service, stop.clone()));
                 Some(PeerServer { serving, stop, socket: Some(path) })
             }
             Err(err) => {
@@ -178,8 +178,9 @@ impl Server {
         }
         limits.connections = cap_connections(raise_open_file_limit(), limits.connections);
         let metrics = Metrics::new();
-        let guard = http::Guard::open(web.config_file.clone(), web.auth_file.clone(), &metrics)
-            .map_err(Error::Access)?;
+        let guard =
+            http::AccessGuard::open(web.config_file.clone(), web.auth_file.clone(), &metrics)
+                .map_err(Error::Access)?;
         let listeners = Listeners::open(&web).await?;
         let peer_listener = match &cluster {
             Some(cluster) => Some(bind(&cluster.listen_address, "--cluster.listen-address").await?),
@@ -195,7 +196,7 @@ impl Server {
         let configured_name = name.clone();
         let name = name.unwrap_or_else(host_name);
         let tls = cluster.as_ref().and_then(|cluster| cluster.tls.as_ref());
-        let security = grpc::Security::of_replica(tls, &metrics).map_err(Error::PeerTls)?;
+        let security = grpc::PeerSecurity::for_replica(tls, &metrics).map_err(Error::PeerTls)?;
         import_pushgateway_file(&storage, &name)?;
         let cluster = cluster.map(|cluster| {
             let port = peer_listener.as_ref().map_or(0, |(_, address)| address.port());
@@ -205,7 +206,7 @@ impl Server {
             Replica::prepare(replica_options(storage, cluster, name, limits, &metrics, &security))
                 .await?;
         warn_on_name_mismatch(&replica, configured_name, &data_dir);
-        trace::name_replica(replica.name());
+        trace::set_replica_name(replica.name());
         audit::start(&audit, replica.name())?;
         let service = raft::Service::new(replica.clone());
         let peers = match peer_listener {
@@ -323,10 +324,10 @@ fn import_pushgateway_file(storage: &StorageConfig, name: &str) -> Result<(), Er
     if storage.path.is_file() && storage.path.parent() == file.parent() {
         return Err(Error::FolderIsFile(storage.path.clone()));
     }
-    let import = || raft::offline::inherit(file, &storage.path, name);
+    let import = || raft::offline::import_persistence_file(file, &storage.path, name);
     let imported = tokio::task::block_in_place(import);
     if let Some(imported) = imported.map_err(|err| Error::Replica(Box::new(err)))? {
-        let (groups, series) = (imported.facts.groups, imported.facts.series);
+        let (groups, series) = (imported.summary.groups, imported.summary.series);
         tracing::info!(
             file = %file.display(),
             groups,
@@ -340,7 +341,7 @@ fn import_pushgateway_file(storage: &StorageConfig, name: &str) -> Result<(), Er
 
 /// Transfers leadership, and waits `delay` for the load balancer to stop sending requests.
 async fn retire(replica: &Replica, delay: Duration) {
-    if replica.retire().await && !delay.is_zero() {
+    if replica.drain().await && !delay.is_zero() {
         tracing::info!(
             seconds = delay.as_secs_f64(),
             "no longer ready: waiting for the load balancer to stop sending requests"
@@ -371,7 +372,7 @@ fn replica_options(
     name: String,
     limits: Limits,
     metrics: &Metrics,
-    security: &grpc::Security,
+    security: &grpc::PeerSecurity,
 ) -> raft::Options {
     let StorageConfig { path, snapshot_entries, snapshot_bytes, downgrade_window, .. } = storage;
     let timing = cluster.as_ref().map_or(STANDALONE_TIMING, |(_, cluster)| raft::Timing {
@@ -402,7 +403,7 @@ fn replica_options(
             label: cluster.label,
         }),
         run: raft::RunOptions {
-            transport: Arc::new(grpc::Tcp(security.clone())),
+            transport: Arc::new(grpc::TcpTransport(security.clone())),
             timing,
             voters: voters.unwrap_or_default(),
             clean_up: clean_up.filter(|clean_up| !clean_up.after.is_zero()),
@@ -449,7 +450,7 @@ fn http_options(
         enable_lifecycle,
         enable_admin_api,
         utf8_names,
-        checked: check_consistency,
+        consistency_check: check_consistency,
         inline_self_metrics: self_metrics == SelfMetrics::Inline,
         stale_reads: read.stale,
         max_staleness: read.max_staleness,

@@ -1,9 +1,9 @@
 //! Encoding helpers for on-disk records. Reads past the end of the input return `None`.
 
 /// A cursor that reads little-endian fields from a byte slice.
-pub(super) struct Fields<'a>(pub(super) &'a [u8]);
+pub(super) struct FieldReader<'a>(pub(super) &'a [u8]);
 
-impl<'a> Fields<'a> {
+impl<'a> FieldReader<'a> {
     pub(super) fn take(&mut self, len: usize) -> Option<&'a [u8]> {
         let (taken, rest) = self.0.split_at_checked(len)?;
         self.0 = rest;
@@ -45,13 +45,13 @@ pub(super) fn put_short_bytes(out: &mut Vec<u8>, bytes: &[u8]) -> Option<()> {
 }
 
 /// Appends the CRC-32 of everything in `out`.
-pub(super) fn seal(out: &mut Vec<u8>) {
+pub(super) fn append_checksum(out: &mut Vec<u8>) {
     let checksum = crc32fast::hash(out);
     out.extend_from_slice(&checksum.to_le_bytes());
 }
 
 /// Verifies and strips the checksum that [`append_checksum`] added.
-pub(super) fn unseal(sealed: &[u8]) -> Option<&[u8]> {
+pub(super) fn verify_checksum(sealed: &[u8]) -> Option<&[u8]> {
     let (body, checksum) = sealed.split_last_chunk::<4>()?;
     (crc32fast::hash(body) == u32::from_le_bytes(*checksum)).then_some(body)
 }

@@ -8,24 +8,24 @@ use std::path::{Path, PathBuf};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// The bytes on disk are not the bytes that were written.
-    Damaged,
+    Corrupt,
     /// An I/O error: no space, no permission, a failing device.
     Io,
     /// A file or directory was removed or moved while the replica was running.
-    Gone,
+    Missing,
     /// Another process holds the lock.
     InUse,
     /// A newer version wrote the data in a format that this version cannot read.
-    WrongFormat,
+    UnknownFormat,
     /// A mount point or a foreign file prevents replacing the data directory's content.
-    InTheWay,
+    Obstructed,
 }
 
 /// The file or directory that an error is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Subject {
     /// The data directory itself, or its lock.
-    Folder,
+    DataDir,
     /// The `IDENTITY` file.
     Identity,
     /// The Raft log: entries, vote and purge marker.
@@ -37,14 +37,14 @@ pub(crate) enum Subject {
     /// A snapshot file.
     Snapshot,
     /// The `WITNESS` file.
-    Witness,
+    PeerIndexes,
     /// The `NOTES` file.
-    Notes,
+    Metadata,
 }
 
 /// The operation that failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Verb {
+pub(crate) enum Action {
     Open,
     Read,
     Write,
@@ -53,11 +53,11 @@ pub(crate) enum Verb {
 
 /// A storage failure. It ends the current operation; the storage layer does not retry.
 #[derive(Debug, thiserror::Error)]
-#[error("{}", self.line())]
+#[error("{}", self.message())]
 pub(crate) struct Error {
     pub(crate) kind: Kind,
     pub(crate) subject: Subject,
-    pub(crate) verb: Verb,
+    pub(crate) action: Action,
     pub(crate) path: PathBuf,
     /// The underlying cause, on one line.
     pub(crate) detail: String,
@@ -65,43 +65,43 @@ pub(crate) struct Error {
 
 impl Error {
     /// Creates an error for corrupt data at `path`.
-    pub(crate) fn damaged(subject: Subject, path: &Path, detail: impl fmt::Display) -> Error {
-        Error::new(Kind::Damaged, subject, Verb::Read, path, detail)
+    pub(crate) fn corrupt(subject: Subject, path: &Path, detail: impl fmt::Display) -> Error {
+        Error::new(Kind::Corrupt, subject, Action::Read, path, detail)
     }
 
     /// Wraps an I/O error.
-    pub(crate) fn io(subject: Subject, verb: Verb, path: &Path, cause: &io::Error) -> Error {
+    pub(crate) fn io(subject: Subject, verb: Action, path: &Path, cause: &io::Error) -> Error {
         Error::new(Kind::Io, subject, verb, path, cause)
     }
 
     pub(crate) fn new(
         kind: Kind,
         subject: Subject,
-        verb: Verb,
+        verb: Action,
         path: &Path,
         detail: impl fmt::Display,
     ) -> Error {
-        Error { kind, subject, verb, path: path.to_path_buf(), detail: one_line(detail) }
+        Error { kind, subject, action: verb, path: path.to_path_buf(), detail: one_line(detail) }
     }
 
     /// Whether the process must exit, because written data may not be on disk: a sync failed, or the
     /// directory is missing.
     pub(crate) fn is_fatal(&self) -> bool {
-        self.verb == Verb::Sync || self.kind == Kind::Gone
+        self.action == Action::Sync || self.kind == Kind::Missing
     }
 
-    fn line(&self) -> String {
-        let (verb, subject) = (self.verb, self.subject);
+    fn message(&self) -> String {
+        let (verb, subject) = (self.action, self.subject);
         let (path, detail, advice) = (self.path.display(), &self.detail, self.advice());
         match self.kind {
-            Kind::Damaged => format!("{subject} is corrupt: {path}: {detail}; {advice}"),
+            Kind::Corrupt => format!("{subject} is corrupt: {path}: {detail}; {advice}"),
             Kind::Io => format!("cannot {verb} {subject}: {path}: {detail}; {advice}"),
-            Kind::Gone => format!("{subject} is missing: {path}: {detail}; {advice}"),
+            Kind::Missing => format!("{subject} is missing: {path}: {detail}; {advice}"),
             Kind::InUse => format!("{subject} is in use: {path}: {detail}; {advice}"),
-            Kind::WrongFormat => {
+            Kind::UnknownFormat => {
                 format!("{subject} has an unknown format: {path}: {detail}; {advice}")
             }
-            Kind::InTheWay => {
+            Kind::Obstructed => {
                 format!("cannot replace the content of {subject}: {path}: {detail}; {advice}")
             }
         }
@@ -109,20 +109,22 @@ impl Error {
 
     fn advice(&self) -> &'static str {
         match (self.kind, self.subject) {
-            (Kind::Damaged, Subject::State) => "it is rebuilt from the newest snapshot and the log",
-            (Kind::Damaged, Subject::Snapshot) => "an older snapshot is used if there is one",
-            (Kind::Damaged, _) => {
+            (Kind::Corrupt, Subject::State) => "it is rebuilt from the newest snapshot and the log",
+            (Kind::Corrupt, Subject::Snapshot) => "an older snapshot is used if there is one",
+            (Kind::Corrupt, _) => {
                 "nothing was changed: restore the data directory from a backup, or move it away \
                  (and keep it) to start empty"
             }
-            (Kind::Io, Subject::Folder) => {
+            (Kind::Io, Subject::DataDir) => {
                 "check --storage.path, the disk, its free space and its permissions, then restart"
             }
             (Kind::Io, _) => "check the disk, its free space and its permissions, then restart",
-            (Kind::Gone, _) => "move the directory back, or restore it from a backup, then restart",
+            (Kind::Missing, _) => {
+                "move the directory back, or restore it from a backup, then restart"
+            }
             (Kind::InUse, _) => "stop the other process or use another data directory",
-            (Kind::WrongFormat, _) => "start the version that wrote it or a newer one",
-            (Kind::InTheWay, _) => "nothing was changed: move or unmount it, then retry",
+            (Kind::UnknownFormat, _) => "start the version that wrote it or a newer one",
+            (Kind::Obstructed, _) => "nothing was changed: move or unmount it, then retry",
         }
     }
 }
@@ -130,25 +132,25 @@ impl Error {
 impl fmt::Display for Subject {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(match self {
-            Subject::Folder => "the data directory",
+            Subject::DataDir => "the data directory",
             Subject::Identity => "the replica's identity file",
             Subject::RaftLog => "the raft log",
             Subject::HighWater => "the high-water mark of the raft log",
             Subject::State => "the state database",
             Subject::Snapshot => "a snapshot",
-            Subject::Witness => "the file of the peers' durable log indexes",
-            Subject::Notes => "the replica's metadata file",
+            Subject::PeerIndexes => "the file of the peers' durable log indexes",
+            Subject::Metadata => "the replica's metadata file",
         })
     }
 }
 
-impl fmt::Display for Verb {
+impl fmt::Display for Action {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(match self {
-            Verb::Open => "open",
-            Verb::Read => "read",
-            Verb::Write => "write",
-            Verb::Sync => "sync",
+            Action::Open => "open",
+            Action::Read => "read",
+            Action::Write => "write",
+            Action::Sync => "sync",
         })
     }
 }
@@ -169,7 +171,7 @@ mod tests {
     #[test]
     fn message_has_path_cause_and_remedy() {
         let corrupt =
-            Error::damaged(Subject::HighWater, Path::new("/d/high-water"), "both\n slots");
+            Error::corrupt(Subject::HighWater, Path::new("/d/high-water"), "both\n slots");
         assert_eq!(
             corrupt.to_string(),
             "the high-water mark of the raft log is corrupt: /d/high-water: both slots; nothing \
@@ -177,7 +179,7 @@ mod tests {
              to start empty"
         );
         let full = io::Error::from_raw_os_error(28);
-        let io = Error::io(Subject::RaftLog, Verb::Sync, Path::new("/d"), &full).to_string();
+        let io = Error::io(Subject::RaftLog, Action::Sync, Path::new("/d"), &full).to_string();
         assert!(io.starts_with("cannot sync the raft log: /d: No space left on device"), "{io}");
         assert!(!io.contains('\n'));
     }

@@ -17,12 +17,12 @@ struct ReadFault {
 }
 
 /// Makes `times` reads under `dir` fail, after `after` successful ones.
-pub(crate) fn reads(dir: &Path, after: u64, times: u64) {
+pub(crate) fn fail_reads(dir: &Path, after: u64, times: u64) {
     faults().push(ReadFault { dir: dir.to_path_buf(), after, times });
 }
 
 /// Removes the faults for `dir`. Returns whether any injected failures were still pending.
-pub(crate) fn no_reads(dir: &Path) -> bool {
+pub(crate) fn clear_faults(dir: &Path) -> bool {
     let mut faults = faults();
     let before = faults.len();
     faults.retain(|fault| fault.dir != dir);

@@ -9,20 +9,20 @@ use super::{failing, power};
 
 /// Syncs a directory. Without this, a power loss can undo the creation or renaming of a file.
 pub(crate) fn sync_dir(dir: &Path) -> io::Result<()> {
-    synced(dir, || File::open(dir)?.sync_all())
+    sync_with(dir, || File::open(dir)?.sync_all())
 }
 
 /// Runs `sync` for a file or directory, and notifies the simulated disk.
-pub(crate) fn synced(path: &Path, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+pub(crate) fn sync_with(path: &Path, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
     power::sync(path);
     sync()
 }
 
 /// Syncs a file and evicts it from the page cache. After a failed fsync, the kernel marks unwritten
 /// pages as clean and keeps serving them, which would hide what is really on disk.
-pub(crate) fn forget_cached(path: &Path) -> io::Result<()> {
+pub(crate) fn evict_from_page_cache(path: &Path) -> io::Result<()> {
     let file = File::open(path)?;
-    synced(path, || file.sync_data())?;
+    sync_with(path, || file.sync_data())?;
     // macOS has no such call.
     #[cfg(target_os = "linux")]
     rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed)?;
@@ -30,7 +30,7 @@ pub(crate) fn forget_cached(path: &Path) -> io::Result<()> {
 }
 
 /// Test hook before a write. `old` returns the bytes that are about to be overwritten.
-pub(crate) fn writing(
+pub(crate) fn before_write(
     path: &Path,
     offset: u64,
     len: usize,
@@ -40,7 +40,7 @@ pub(crate) fn writing(
 }
 
 /// Test hook before a read. It may inject an error.
-pub(crate) fn reading(path: &Path) -> io::Result<()> {
+pub(crate) fn before_read(path: &Path) -> io::Result<()> {
     failing::read(path)
 }
 
@@ -95,9 +95,9 @@ pub(crate) fn create_dir(dir: &Path) -> io::Result<()> {
 pub(crate) fn replace_file(path: &Path, content: &[u8]) -> io::Result<()> {
     let temporary = path.with_extension("tmp");
     let mut file = File::create(&temporary)?;
-    writing(&temporary, 0, content.len(), || Ok(Vec::new()))?;
+    before_write(&temporary, 0, content.len(), || Ok(Vec::new()))?;
     file.write_all(content)?;
-    synced(&temporary, || file.sync_all())?;
+    sync_with(&temporary, || file.sync_all())?;
     drop(file);
     rename(&temporary, path)?;
     sync_dir(path.parent().unwrap_or_else(|| Path::new(".")))
@@ -151,7 +151,7 @@ pub(super) fn is_mount_point(path: &Path) -> io::Result<bool> {
 }
 
 /// Truncates all files under `path`. Unlike removal, this also frees the space of open files.
-pub(super) fn empty_files(path: &Path) -> io::Result<()> {
+pub(super) fn truncate_files(path: &Path) -> io::Result<()> {
     let entries = match fs::read_dir(path) {
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
         entries => entries?,
@@ -159,7 +159,7 @@ pub(super) fn empty_files(path: &Path) -> io::Result<()> {
     for entry in entries {
         let entry = entry?;
         let emptied = match entry.file_type()? {
-            kind if kind.is_dir() => empty_files(&entry.path()),
+            kind if kind.is_dir() => truncate_files(&entry.path()),
             kind if kind.is_file() => {
                 File::options().write(true).open(entry.path()).and_then(|file| file.set_len(0))
             }

@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 
-use super::codec::{self, Fields};
+use super::codec::{self, FieldReader};
 use super::slots;
 
 /// The longest encoded vote, committed id or purge marker.
@@ -41,13 +41,13 @@ impl HardState {
             let bytes = field.as_deref().unwrap_or_default();
             codec::put_short_bytes(&mut out, bytes).expect("fields are checked when submitted");
         }
-        codec::seal(&mut out);
+        codec::append_checksum(&mut out);
         out
     }
 
     /// Decodes; `None` for anything that [`HardState::encode`] did not produce.
     pub(super) fn decode(sealed: &[u8]) -> Option<HardState> {
-        let mut fields = Fields(codec::unseal(sealed)?);
+        let mut fields = FieldReader(codec::verify_checksum(sealed)?);
         let (sequence, first, next) = (fields.u64()?, fields.u64()?, fields.u64()?);
         let mut field = || {
             let present = fields.array::<1>()? != [0];

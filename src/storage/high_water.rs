@@ -17,9 +17,9 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 
-use super::error::{Error, Subject, Verb};
+use super::error::{Action, Error, Subject};
 use super::hard_state::HardState;
-use super::slots::Slots;
+use super::slots::SlotFile;
 
 /// The high-water mark of an open log, with the thread that syncs it.
 #[derive(Debug)]
@@ -30,7 +30,7 @@ pub(super) struct HighWater {
 
 #[derive(Debug)]
 struct Shared {
-    slots: Slots,
+    slots: SlotFile,
     pending: Mutex<Pending>,
     changed: Condvar,
     interval: Duration,
@@ -48,12 +48,12 @@ struct Pending {
 #[derive(Debug)]
 pub(super) struct Mark {
     pub(super) state: HardState,
-    pub(super) slot_spoiled: bool,
+    pub(super) slot_corrupt: bool,
 }
 
 /// Durably creates the mark of an empty log.
 pub(super) fn create(path: &Path) -> Result<(), Error> {
-    Slots::create(path, Subject::HighWater, &HardState::default().encode())
+    SlotFile::create(path, Subject::HighWater, &HardState::default().encode())
 }
 
 impl HighWater {
@@ -62,11 +62,11 @@ impl HighWater {
         path: &Path,
         interval: Option<Duration>,
     ) -> Result<(HighWater, Mark), Error> {
-        let (slots, latest) = Slots::open(path, Subject::HighWater)?;
+        let (slots, latest) = SlotFile::open(path, Subject::HighWater)?;
         let state = HardState::decode(&latest.record)
             .filter(|state| state.sequence == latest.sequence)
-            .ok_or_else(|| Error::damaged(Subject::HighWater, path, "its fields are invalid"))?;
-        let mark = Mark { state, slot_spoiled: latest.other_spoiled };
+            .ok_or_else(|| Error::corrupt(Subject::HighWater, path, "its fields are invalid"))?;
+        let mark = Mark { state, slot_corrupt: latest.other_slot_corrupt };
         let pending = Mutex::default();
         let is_manual = interval.is_none();
         let interval = interval.unwrap_or_default();
@@ -78,7 +78,7 @@ impl HighWater {
             let shared = shared.clone();
             move || shared.sync_loop()
         });
-        let thread = thread.map_err(|e| Error::io(Subject::HighWater, Verb::Open, path, &e))?;
+        let thread = thread.map_err(|e| Error::io(Subject::HighWater, Action::Open, path, &e))?;
         Ok((HighWater { shared, thread: Some(thread) }, mark))
     }
 
@@ -98,7 +98,7 @@ impl HighWater {
 
     /// Syncs the mark if it has changed. For tests that run without the sync thread.
     #[cfg(test)]
-    pub(super) fn sync_by_hand(&self) {
+    pub(super) fn sync_manually(&self) {
         let mut pending = self.shared.pending.lock();
         if std::mem::take(&mut pending.dirty) {
             self.shared.slots.sync().unwrap();
@@ -146,7 +146,7 @@ impl Shared {
             let synced = self.slots.sync();
             pending = self.pending.lock();
             if let Err(e) = synced {
-                let text = self.slots.error(Verb::Sync, &e).to_string();
+                let text = self.slots.error(Action::Sync, &e).to_string();
                 pending.failed = Some((e.kind(), text));
                 return;
             }
@@ -165,7 +165,7 @@ mod tests {
         create(&path).unwrap();
         for round in 0..3_u64 {
             let (high_water, mark) = HighWater::open(&path, Some(Duration::from_hours(1))).unwrap();
-            assert_eq!((mark.state.sequence, mark.slot_spoiled), (round * 10, false));
+            assert_eq!((mark.state.sequence, mark.slot_corrupt), (round * 10, false));
             for sequence in round * 10 + 1..=round * 10 + 10 {
                 let state = HardState { sequence, next: sequence * 2, ..HardState::default() };
                 high_water.record(&state).unwrap();

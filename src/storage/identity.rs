@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::{fs, io};
 
-use super::codec::{self, Fields};
-use super::error::{Error, Kind, Subject, Verb};
+use super::codec::{self, FieldReader};
+use super::error::{Action, Error, Kind, Subject};
 use super::fsutil;
 
 const MAGIC: &[u8; 8] = b"QG-IDENT";
@@ -30,18 +30,18 @@ pub(crate) struct Identity {
 pub(super) fn read(path: &Path) -> Result<Option<Identity>, Error> {
     let content = match fs::read(path) {
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(None),
-        read => read.map_err(|e| Error::io(Subject::Identity, Verb::Read, path, &e))?,
+        read => read.map_err(|e| Error::io(Subject::Identity, Action::Read, path, &e))?,
     };
-    let corrupt = |detail| Error::damaged(Subject::Identity, path, detail);
-    let body = codec::unseal(&content).ok_or_else(|| corrupt("checksum mismatch"))?;
-    let mut fields = Fields(body);
+    let corrupt = |detail| Error::corrupt(Subject::Identity, path, detail);
+    let body = codec::verify_checksum(&content).ok_or_else(|| corrupt("checksum mismatch"))?;
+    let mut fields = FieldReader(body);
     if fields.array() != Some(*MAGIC) {
         return Err(corrupt("it is not an identity file"));
     }
     let format = fields.u32().ok_or_else(|| corrupt("it is truncated"))?;
     if format > FORMAT {
         let detail = format!("its format is {format}, this version supports up to {FORMAT}");
-        return Err(Error::new(Kind::WrongFormat, Subject::Identity, Verb::Read, path, detail));
+        return Err(Error::new(Kind::UnknownFormat, Subject::Identity, Action::Read, path, detail));
     }
     let mut parse = || {
         let (cluster, node) = (fields.array()?, fields.u64()?);
@@ -55,7 +55,7 @@ pub(super) fn read(path: &Path) -> Result<Option<Identity>, Error> {
 pub(super) fn write(path: &Path, identity: &Identity) -> Result<(), Error> {
     let invalid = |text: &str| {
         let cause = io::Error::new(io::ErrorKind::InvalidInput, text);
-        Error::io(Subject::Identity, Verb::Write, path, &cause)
+        Error::io(Subject::Identity, Action::Write, path, &cause)
     };
     if identity.node == 0 {
         return Err(invalid("the node id is 0"));
@@ -68,9 +68,9 @@ pub(super) fn write(path: &Path, identity: &Identity) -> Result<(), Error> {
     out.extend_from_slice(&identity.cluster);
     out.extend_from_slice(&identity.node.to_le_bytes());
     codec::put_short_bytes(&mut out, identity.name.as_bytes()).expect("the length was checked");
-    codec::seal(&mut out);
+    codec::append_checksum(&mut out);
     fsutil::replace_file(path, &out)
-        .map_err(|e| Error::io(Subject::Identity, Verb::Write, path, &e))
+        .map_err(|e| Error::io(Subject::Identity, Action::Write, path, &e))
 }
 
 #[cfg(test)]
@@ -103,10 +103,10 @@ mod tests {
                 let mut corrupted = good.clone();
                 corrupted[offset] ^= 1 << bit;
                 fs::write(&path, &corrupted).unwrap();
-                assert_eq!(read(&path).unwrap_err().kind, Kind::Damaged, "{offset} {bit}");
+                assert_eq!(read(&path).unwrap_err().kind, Kind::Corrupt, "{offset} {bit}");
             }
             fs::write(&path, &good[..offset]).unwrap();
-            assert_eq!(read(&path).unwrap_err().kind, Kind::Damaged, "cut at {offset}");
+            assert_eq!(read(&path).unwrap_err().kind, Kind::Corrupt, "cut at {offset}");
         }
     }
 
@@ -118,10 +118,10 @@ mod tests {
         let mut content = fs::read(&path).unwrap();
         content.truncate(content.len() - 4);
         content[8] = 9;
-        codec::seal(&mut content);
+        codec::append_checksum(&mut content);
         fs::write(&path, &content).unwrap();
         let error = read(&path).unwrap_err();
-        assert_eq!(error.kind, Kind::WrongFormat);
+        assert_eq!(error.kind, Kind::UnknownFormat);
         assert!(error.to_string().contains("its format is 9"), "{error}");
     }
 }

@@ -34,56 +34,60 @@
 //! copy of acknowledged data.
 
 mod codec;
+mod data_dir;
 mod error;
 #[cfg(test)]
 pub(crate) mod failing;
-mod folder;
 mod fsutil;
 mod hard_state;
 mod high_water;
 mod identity;
-mod new_content;
-mod notes;
+mod metadata;
 mod panics;
+mod peer_indexes;
 #[cfg(test)]
 pub(crate) mod power;
 mod raft_log;
 mod removal;
-mod scratch;
 mod set_aside;
 mod slots;
 mod snapshots;
+mod staging;
 mod state_db;
+mod temp_copy;
 #[cfg(test)]
 pub(crate) mod testing;
-mod witness;
 
 use std::time::Duration;
 
+pub(crate) use data_dir::{DataDir, is_replica_file};
 pub(crate) use error::{Error, Kind};
-pub(crate) use folder::{Folder, is_stored};
 pub(crate) use identity::{Identity, NO_CLUSTER};
-pub(crate) use notes::{Fence, FenceKind, Lineage, MembershipSpan, Notes, Party, Upgraded};
-pub(crate) use panics::tolerating_panics;
-#[cfg(test)]
-pub(crate) use raft_log::{ByHand, Hands};
-pub(crate) use raft_log::{Damage, Done, LostTail, Options, RaftLog, Record, Recovered};
-pub(crate) use removal::removal_detected;
-pub(crate) use scratch::{Scratch, drop_scratch, hold_still};
-pub(crate) use snapshots::{
-    Encoder, Incoming, Newest, SNAPSHOT_END_BYTES, SnapshotFile, Snapshots, begins_snapshot,
-    ends_snapshot,
+pub(crate) use metadata::{
+    Fence, FenceKind, Lineage, MembershipSpan, NodeMetadata, ReplicaRef, UpgradeRecord,
 };
-pub(crate) use state_db::{Change, Item, Opened, StateDb};
-pub(crate) use witness::Known;
+pub(crate) use panics::is_panic_tolerated;
+pub(crate) use peer_indexes::PeerDurableIndexes;
+pub(crate) use raft_log::{
+    CorruptEntries, LostTail, OnDurable, Options, RaftLog, Record, Recovered,
+};
+#[cfg(test)]
+pub(crate) use raft_log::{ManualHooks, ManualWriter};
+pub(crate) use removal::removal_detected;
+pub(crate) use snapshots::{
+    Encoder, IncomingSnapshot, NewestSnapshot, SNAPSHOT_END_BYTES, SnapshotFile, Snapshots,
+    is_snapshot_end, is_snapshot_start,
+};
+pub(crate) use state_db::{Change, Item, OpenOutcome, StateDb};
+pub(crate) use temp_copy::{TempCopy, lock_shared, remove_temp_copies};
 
 /// Delay before a failed read is retried, to ride out a short outage of network storage.
-const SECOND_LOOK_AFTER: Duration = Duration::from_secs(1);
+const READ_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Fails if anything that a running replica needs was removed, moved or replaced. May block.
-pub(crate) fn check_in_place(data_dir: &Folder, log: &RaftLog) -> Result<(), Error> {
-    data_dir.check_in_place()?;
-    log.check_in_place()?;
+pub(crate) fn check_present(data_dir: &DataDir, log: &RaftLog) -> Result<(), Error> {
+    data_dir.check_present()?;
+    log.check_present()?;
     removal::clear();
     Ok(())
 }

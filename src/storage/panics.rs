@@ -47,7 +47,7 @@ impl Scope {
 }
 
 /// Whether a panic on the calling thread is expected and handled, so the panic hook must not abort.
-pub(crate) fn tolerating_panics() -> bool {
+pub(crate) fn is_panic_tolerated() -> bool {
     // The thread may be panicking in the destructor of a thread-local.
     let holds = CONDITION.try_with(|condition| condition.borrow().as_ref().is_some_and(|c| c()));
     if holds == Ok(true) {
@@ -62,13 +62,13 @@ pub(crate) fn tolerating_panics() -> bool {
 }
 
 /// Runs `work`, and returns the message of a panic as an error.
-pub(super) fn catching<T>(scope: Scope, work: impl FnOnce() -> T) -> Result<T, String> {
+pub(super) fn catch<T>(scope: Scope, work: impl FnOnce() -> T) -> Result<T, String> {
     let _guard = Guard::enter(scope);
     catch_unwind(AssertUnwindSafe(work)).map_err(|payload| message(payload.as_ref()))
 }
 
 /// Like [`catch`] for the calling thread, but the hook tolerates a panic only if `condition` holds then.
-pub(super) fn catching_if<T>(
+pub(super) fn catch_if<T>(
     condition: impl Fn() -> bool + 'static,
     work: impl FnOnce() -> T,
 ) -> Result<T, String> {
@@ -115,35 +115,35 @@ mod tests {
 
     #[test]
     fn panic_is_returned_as_its_message() {
-        assert_eq!(catching(Scope::Thread, || 1), Ok(1));
-        let inside = catching(Scope::Thread, tolerating_panics);
+        assert_eq!(catch(Scope::Thread, || 1), Ok(1));
+        let inside = catch(Scope::Thread, is_panic_tolerated);
         assert_eq!(inside, Ok(true));
-        let caught = catching(Scope::Thread, || panic!("page {} is gone", 7));
+        let caught = catch(Scope::Thread, || panic!("page {} is gone", 7));
         assert_eq!(caught, Err::<(), _>("page 7 is gone".to_owned()));
         assert_eq!(THREAD.get(), 0);
     }
 
     #[test]
     fn a_conditional_panic_is_tolerated_only_while_the_condition_holds() {
-        assert_eq!(catching_if(|| true, tolerating_panics), Ok(true));
-        assert_eq!(catching_if(|| false, tolerating_panics), Ok(false));
-        assert_eq!(catching_if(|| true, || panic!("gone")), Err::<(), _>("gone".to_owned()));
-        assert!(!tolerating_panics());
+        assert_eq!(catch_if(|| true, is_panic_tolerated), Ok(true));
+        assert_eq!(catch_if(|| false, is_panic_tolerated), Ok(false));
+        assert_eq!(catch_if(|| true, || panic!("gone")), Err::<(), _>("gone".to_owned()));
+        assert!(!is_panic_tolerated());
     }
 
     /// Calls [`is_panic_tolerated`] on a new thread with this name.
     fn tolerated_on(name: Option<&str>) -> bool {
         let thread = std::thread::Builder::new();
         let thread = name.iter().fold(thread, |thread, name| thread.name((*name).to_owned()));
-        thread.spawn(tolerating_panics).unwrap().join().unwrap()
+        thread.spawn(is_panic_tolerated).unwrap().join().unwrap()
     }
 
     #[test]
     fn only_threads_in_scope_may_panic() {
         let ours = [Some("state-db"), Some("raft-log"), Some("tokio-rt-worker"), Some("main")];
         for scope in [Scope::Thread, Scope::Sled, Scope::RaftEngine] {
-            catching(scope, || {
-                assert!(tolerating_panics());
+            catch(scope, || {
+                assert!(is_panic_tolerated());
                 for name in ours {
                     assert!(!tolerated_on(name), "{scope:?} {name:?}");
                 }
@@ -153,7 +153,7 @@ mod tests {
             })
             .unwrap();
         }
-        assert!(!tolerating_panics());
+        assert!(!is_panic_tolerated());
     }
 
     #[test]

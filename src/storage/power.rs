@@ -21,7 +21,7 @@ const SECTOR_BYTES: usize = 512;
 
 /// The kind of crash, which determines the unsynced writes that are lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Cut {
+pub(crate) enum CrashKind {
     /// The process is killed; the kernel keeps all writes.
     Killed,
     /// All unsynced writes are lost.
@@ -32,8 +32,9 @@ pub(crate) enum Cut {
     Tears,
 }
 
-impl Cut {
-    pub(crate) const ALL: [Cut; 4] = [Cut::Killed, Cut::LosesAll, Cut::LosesLast, Cut::Tears];
+impl CrashKind {
+    pub(crate) const ALL: [CrashKind; 4] =
+        [CrashKind::Killed, CrashKind::LosesAll, CrashKind::LosesLast, CrashKind::Tears];
 }
 
 /// An operation that is not durable yet.
@@ -55,7 +56,7 @@ struct Disk {
 #[derive(Debug)]
 struct Armed {
     operations: u64,
-    cut: Cut,
+    cut: CrashKind,
     seed: u64,
     to: PathBuf,
 }
@@ -76,7 +77,7 @@ pub(crate) fn forget(root: &Path) {
 }
 
 /// Cuts the power now, and writes the surviving data to the directory `to`.
-pub(crate) fn cut(root: &Path, to: &Path, cut: Cut, seed: u64) {
+pub(crate) fn cut(root: &Path, to: &Path, cut: CrashKind, seed: u64) {
     DISKS.with_borrow_mut(|disks| {
         if let Some(disk) = disks.get_mut(root.as_os_str()) {
             disk.cut(root, to, cut, seed);
@@ -85,7 +86,7 @@ pub(crate) fn cut(root: &Path, to: &Path, cut: Cut, seed: u64) {
 }
 
 /// Schedules a [`cut`] after `operations` more disk operations.
-pub(crate) fn arm(root: &Path, to: &Path, cut: Cut, seed: u64, operations: u64) {
+pub(crate) fn arm(root: &Path, to: &Path, cut: CrashKind, seed: u64, operations: u64) {
     let armed = Armed { operations, cut, seed, to: to.to_path_buf() };
     DISKS.with_borrow_mut(|disks| {
         if let Some(disk) = disks.get_mut(root.as_os_str()) {
@@ -104,18 +105,18 @@ pub(crate) fn disarm(root: &Path) {
 }
 
 /// Whether the power was cut, or `root` is not a simulated disk.
-pub(crate) fn is_gone(root: &Path) -> bool {
+pub(crate) fn is_powered_off(root: &Path) -> bool {
     DISKS.with_borrow(|disks| disks.get(root.as_os_str()).is_none_or(|disk| disk.is_off))
 }
 
 /// Corrupts or removes a random file under `root`, and returns a description of the change.
-pub(crate) fn spoil(root: &Path, seed: u64) -> Option<String> {
+pub(crate) fn corrupt_random_file(root: &Path, seed: u64) -> Option<String> {
     let mut rng = Rng(seed);
     let mut files = super::testing::files(root);
     files.retain(|file| fs::metadata(file).is_ok_and(|file| file.len() > 0));
     let chosen = rng.below(files.len().max(1) as u64);
     let file = files.get(usize::try_from(chosen).ok()?)?;
-    Some(super::testing::spoil(file, &mut rng))
+    Some(super::testing::corrupt_file(file, &mut rng))
 }
 
 /// Hook before a write: records the old bytes.
@@ -191,7 +192,7 @@ fn is_below(path: &Path, root: &OsStr) -> bool {
 }
 
 impl Disk {
-    fn cut(&mut self, root: &Path, to: &Path, cut: Cut, seed: u64) {
+    fn cut(&mut self, root: &Path, to: &Path, cut: CrashKind, seed: u64) {
         if self.is_off {
             return;
         }
@@ -200,10 +201,10 @@ impl Disk {
         let mut rng = Rng(seed);
         let count = self.unsynced.len() as u64;
         let kept = match cut {
-            Cut::Killed => return,
-            Cut::LosesAll => 0,
-            Cut::LosesLast => rng.below(count + 1),
-            Cut::Tears => count,
+            CrashKind::Killed => return,
+            CrashKind::LosesAll => 0,
+            CrashKind::LosesLast => rng.below(count + 1),
+            CrashKind::Tears => count,
         };
         let mut moments: BTreeMap<(PathBuf, usize), u64> = BTreeMap::new();
         let mut unsynced = self.unsynced.clone();
@@ -216,11 +217,11 @@ impl Disk {
                         // A sector holds its content from one point in time, never a mix.
                         let moment = moments.entry((path.clone(), sector));
                         let moment = *moment.or_insert_with(|| rng.below(count + 1));
-                        lost || (cut == Cut::Tears && number >= moment)
+                        lost || (cut == CrashKind::Tears && number >= moment)
                     });
                 }
                 Unsynced::Renamed { from, to: new, replaced } => {
-                    if lost || (cut == Cut::Tears && rng.below(2) == 0) {
+                    if lost || (cut == CrashKind::Tears && rng.below(2) == 0) {
                         let (from, new) = (rebase(&from, root, to), rebase(&new, root, to));
                         // The file may have been removed since.
                         drop(fs::rename(&new, &from));
@@ -285,33 +286,33 @@ mod tests {
 
     #[test]
     fn only_unsynced_data_is_lost() {
-        let dir = testing::scratch();
+        let dir = testing::temp_dir();
         let (disk, left) = (dir.path().join("disk"), dir.path().join("left"));
         fs::create_dir(&disk).unwrap();
         watch(&disk);
         fsutil::replace_file(&disk.join("kept"), b"old").unwrap();
         let temporary = disk.join("new.tmp");
-        fsutil::writing(&temporary, 0, 3, || Ok(Vec::new())).unwrap();
+        fsutil::before_write(&temporary, 0, 3, || Ok(Vec::new())).unwrap();
         fs::write(&temporary, b"new").unwrap();
         fsutil::rename(&temporary, &disk.join("kept")).unwrap();
-        cut(&disk, &left, Cut::LosesAll, 1);
-        assert!(is_gone(&disk));
+        cut(&disk, &left, CrashKind::LosesAll, 1);
+        assert!(is_powered_off(&disk));
         assert_eq!(fs::read(left.join("kept")).unwrap(), b"old");
         forget(&disk);
     }
 
     #[test]
     fn an_armed_disk_stops_between_two_operations() {
-        let dir = testing::scratch();
+        let dir = testing::temp_dir();
         for operations in 0..4 {
             let disk = dir.path().join(format!("disk{operations}"));
             let left = dir.path().join(format!("left{operations}"));
             fs::create_dir(&disk).unwrap();
             watch(&disk);
-            arm(&disk, &left, Cut::LosesAll, 1, operations);
+            arm(&disk, &left, CrashKind::LosesAll, 1, operations);
             fsutil::replace_file(&disk.join("f"), b"content").unwrap();
             // Write, sync, rename, directory sync: the file is durable only after the last.
-            cut(&disk, &left, Cut::LosesAll, 1);
+            cut(&disk, &left, CrashKind::LosesAll, 1);
             assert!(!left.join("f").exists(), "{operations}");
             forget(&disk);
         }

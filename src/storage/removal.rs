@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::error::{Error, Kind, Subject, Verb};
+use super::error::{Action, Error, Kind, Subject};
 
 static DETECTED: AtomicBool = AtomicBool::new(false);
 
@@ -27,5 +27,5 @@ pub(super) fn check_exists(path: &Path) -> Result<(), Error> {
 pub(super) fn report(path: &Path) -> Error {
     DETECTED.store(true, Ordering::Relaxed);
     let detail = "it was removed, moved or replaced while the replica was running";
-    Error::new(Kind::Gone, Subject::Folder, Verb::Read, path, detail)
+    Error::new(Kind::Missing, Subject::DataDir, Action::Read, path, detail)
 }

@@ -6,8 +6,8 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use super::error::{Error, Subject, Verb};
-use super::folder::Folder;
+use super::data_dir::DataDir;
+use super::error::{Action, Error, Subject};
 use super::fsutil;
 
 /// Marks a directory whose content the cluster holds in full.
@@ -22,7 +22,7 @@ pub(crate) struct SetAsideUsage {
     pub(crate) bytes: u64,
 }
 
-impl Folder {
+impl DataDir {
     /// Marks a set-aside directory as redundant, and deletes the redundant ones before it.
     pub(crate) fn keep_as_redundant(&self, set_aside_dir: &Path) -> Result<(), Error> {
         for older in self.set_aside_directories().iter().filter(|path| is_redundant(path)) {
@@ -82,7 +82,7 @@ fn delete(directory: &Path) -> io::Result<()> {
 }
 
 fn failed(path: &Path, err: &io::Error) -> Error {
-    Error::io(Subject::Folder, Verb::Write, path, err)
+    Error::io(Subject::DataDir, Action::Write, path, err)
 }
 
 #[cfg(test)]
@@ -93,7 +93,7 @@ mod tests {
     #[test]
     fn only_older_redundant_directories_are_deleted() {
         let dir = tempfile::tempdir().unwrap();
-        let data_dir = Folder::lock(dir.path()).unwrap();
+        let data_dir = DataDir::lock(dir.path()).unwrap();
         let set_aside = |content: &str| {
             data_dir.initialise(&Identity { cluster: [1; 16], node: 5, name: "a".into() }).unwrap();
             fs::write(data_dir.raft_log().join("log"), content).unwrap();

@@ -9,8 +9,8 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use super::codec::{self, Fields};
-use super::error::{Error, Kind, Subject, Verb};
+use super::codec::{self, FieldReader};
+use super::error::{Action, Error, Kind, Subject};
 use super::fsutil;
 use crate::instrument::fault_injection::{self, Bug};
 
@@ -24,7 +24,7 @@ pub(super) const RECORD_BYTES_MAX: usize = SECTOR_BYTES - FRAME_BYTES;
 
 /// An open two-slot file.
 #[derive(Debug)]
-pub(super) struct Slots {
+pub(super) struct SlotFile {
     file: File,
     path: PathBuf,
     subject: Subject,
@@ -32,14 +32,14 @@ pub(super) struct Slots {
 
 /// The newest valid record of a two-slot file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Latest {
+pub(super) struct LatestRecord {
     pub(super) sequence: u64,
     pub(super) record: Vec<u8>,
     /// Whether the other slot is invalid, after a torn write or corruption.
-    pub(super) other_spoiled: bool,
+    pub(super) other_slot_corrupt: bool,
 }
 
-impl Slots {
+impl SlotFile {
     /// Makes the file durable with `record` at sequence 0 in both slots, replacing what was there.
     pub(super) fn create(path: &Path, subject: Subject, record: &[u8]) -> Result<(), Error> {
         let slot = frame(0, record);
@@ -47,21 +47,22 @@ impl Slots {
         for half in content.chunks_exact_mut(SLOT_BYTES) {
             half.iter_mut().zip(&slot).for_each(|(to, from)| *to = *from);
         }
-        fsutil::replace_file(path, &content).map_err(|e| Error::io(subject, Verb::Write, path, &e))
+        fsutil::replace_file(path, &content)
+            .map_err(|e| Error::io(subject, Action::Write, path, &e))
     }
 
     /// Opens the file and reads the newest record. A missing file is reported as corrupt.
-    pub(super) fn open(path: &Path, subject: Subject) -> Result<(Slots, Latest), Error> {
+    pub(super) fn open(path: &Path, subject: Subject) -> Result<(SlotFile, LatestRecord), Error> {
         let file = match OpenOptions::new().read(true).write(true).open(path) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => {
-                return Err(Error::damaged(subject, path, "the file is missing"));
+                return Err(Error::corrupt(subject, path, "the file is missing"));
             }
-            opened => opened.map_err(|e| Error::io(subject, Verb::Open, path, &e))?,
+            opened => opened.map_err(|e| Error::io(subject, Action::Open, path, &e))?,
         };
         let mut content = vec![0; 2 * SLOT_BYTES];
         file.read_exact_at(&mut content, 0).map_err(|e| match e.kind() {
-            io::ErrorKind::UnexpectedEof => Error::damaged(subject, path, "the file is truncated"),
-            _ => Error::io(subject, Verb::Read, path, &e),
+            io::ErrorKind::UnexpectedEof => Error::corrupt(subject, path, "the file is truncated"),
+            _ => Error::io(subject, Action::Read, path, &e),
         })?;
         let mut slots = Vec::new();
         for half in content.chunks_exact(SLOT_BYTES) {
@@ -70,16 +71,22 @@ impl Slots {
                 Frame::Corrupt => {}
                 Frame::NewerFormat => {
                     let detail = "a newer version wrote it";
-                    return Err(Error::new(Kind::WrongFormat, subject, Verb::Read, path, detail));
+                    return Err(Error::new(
+                        Kind::UnknownFormat,
+                        subject,
+                        Action::Read,
+                        path,
+                        detail,
+                    ));
                 }
             }
         }
         let other_spoiled = slots.len() == 1;
         let newest = slots.into_iter().max_by_key(|slot| slot.0);
         let (sequence, record) = newest
-            .ok_or_else(|| Error::damaged(subject, path, "neither of its two slots is valid"))?;
-        let latest = Latest { sequence, record, other_spoiled };
-        Ok((Slots { file, path: path.to_path_buf(), subject }, latest))
+            .ok_or_else(|| Error::corrupt(subject, path, "neither of its two slots is valid"))?;
+        let latest = LatestRecord { sequence, record, other_slot_corrupt: other_spoiled };
+        Ok((SlotFile { file, path: path.to_path_buf(), subject }, latest))
     }
 
     /// Overwrites the older slot. Not durable until [`Slots::sync`].
@@ -89,7 +96,7 @@ impl Slots {
     pub(super) fn write(&self, sequence: u64, record: &[u8]) -> io::Result<()> {
         let offset = if sequence.is_multiple_of(2) { 0 } else { SLOT_BYTES as u64 };
         let slot = frame(sequence, record);
-        fsutil::writing(&self.path, offset, slot.len(), || {
+        fsutil::before_write(&self.path, offset, slot.len(), || {
             let mut old = vec![0; slot.len()];
             self.file.read_exact_at(&mut old, offset)?;
             Ok(old)
@@ -102,14 +109,14 @@ impl Slots {
         if fault_injection::bug(Bug::BareSledFlush) {
             return Ok(());
         }
-        match fsutil::synced(&self.path, || self.file.sync_data()) {
+        match fsutil::sync_with(&self.path, || self.file.sync_data()) {
             Err(_) if fault_injection::bug(Bug::FsyncErrorIgnored) => Ok(()),
             synced => synced,
         }
     }
 
     /// Wraps an I/O error on this file.
-    pub(super) fn error(&self, verb: Verb, cause: &io::Error) -> Error {
+    pub(super) fn error(&self, verb: Action, cause: &io::Error) -> Error {
         Error::io(self.subject, verb, &self.path, cause)
     }
 }
@@ -120,7 +127,7 @@ fn frame(sequence: u64, record: &[u8]) -> Vec<u8> {
     out.extend_from_slice(MAGIC);
     out.extend_from_slice(&sequence.to_le_bytes());
     codec::put_short_bytes(&mut out, record).expect("the length was checked");
-    codec::seal(&mut out);
+    codec::append_checksum(&mut out);
     out
 }
 
@@ -133,12 +140,12 @@ enum Frame<'a> {
 
 fn unframe(slot: &[u8]) -> Frame<'_> {
     let parse = || {
-        let mut fields = Fields(slot);
+        let mut fields = FieldReader(slot);
         let magic: [u8; 8] = fields.array()?;
         let sequence = fields.u64()?;
         let record = fields.short_bytes()?;
         let sealed = slot.get(..FRAME_BYTES + record.len())?;
-        codec::unseal(sealed)?;
+        codec::verify_checksum(sealed)?;
         Some((magic, sequence, record))
     };
     match parse() {
@@ -152,18 +159,21 @@ fn unframe(slot: &[u8]) -> Frame<'_> {
 mod tests {
     use super::*;
 
-    fn latest(path: &Path) -> Result<Latest, Error> {
-        Slots::open(path, Subject::HighWater).map(|opened| opened.1)
+    fn latest(path: &Path) -> Result<LatestRecord, Error> {
+        SlotFile::open(path, Subject::HighWater).map(|opened| opened.1)
     }
 
     #[test]
     fn newest_record_wins() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("slots");
-        assert_eq!(latest(&path).unwrap_err().kind, Kind::Damaged);
-        Slots::create(&path, Subject::HighWater, b"zero").unwrap();
-        let (slots, first) = Slots::open(&path, Subject::HighWater).unwrap();
-        assert_eq!(first, Latest { sequence: 0, record: b"zero".to_vec(), other_spoiled: false });
+        assert_eq!(latest(&path).unwrap_err().kind, Kind::Corrupt);
+        SlotFile::create(&path, Subject::HighWater, b"zero").unwrap();
+        let (slots, first) = SlotFile::open(&path, Subject::HighWater).unwrap();
+        assert_eq!(
+            first,
+            LatestRecord { sequence: 0, record: b"zero".to_vec(), other_slot_corrupt: false }
+        );
         for sequence in 1..=5_u64 {
             slots.write(sequence, &sequence.to_le_bytes()).unwrap();
             let read = latest(&path).unwrap();
@@ -176,8 +186,8 @@ mod tests {
     fn any_corrupt_byte_yields_an_older_record_or_an_error() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("slots");
-        Slots::create(&path, Subject::HighWater, b"zero").unwrap();
-        let (slots, _) = Slots::open(&path, Subject::HighWater).unwrap();
+        SlotFile::create(&path, Subject::HighWater, b"zero").unwrap();
+        let (slots, _) = SlotFile::open(&path, Subject::HighWater).unwrap();
         slots.write(6, b"six").unwrap();
         slots.write(7, b"seven").unwrap();
         let good = std::fs::read(&path).unwrap();
@@ -188,8 +198,8 @@ mod tests {
                 std::fs::write(&path, &corrupted).unwrap();
                 match latest(&path) {
                     Ok(read) if read.sequence == 7 => assert_eq!(read.record, b"seven"),
-                    Ok(read) => assert_eq!((read.sequence, read.other_spoiled), (6, true)),
-                    Err(e) => assert_eq!(e.kind, Kind::WrongFormat),
+                    Ok(read) => assert_eq!((read.sequence, read.other_slot_corrupt), (6, true)),
+                    Err(e) => assert_eq!(e.kind, Kind::UnknownFormat),
                 }
                 corrupted[offset] ^= 1 << bit;
                 std::fs::write(&path, &corrupted).unwrap();
@@ -199,6 +209,6 @@ mod tests {
             }
         }
         std::fs::write(&path, &good[..SLOT_BYTES]).unwrap();
-        assert_eq!(latest(&path).unwrap_err().kind, Kind::Damaged);
+        assert_eq!(latest(&path).unwrap_err().kind, Kind::Corrupt);
     }
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 /// Creates a temporary directory, on tmpfs if possible: these tests sync thousands of times, and do
 /// not depend on the device.
-pub(crate) fn scratch() -> tempfile::TempDir {
+pub(crate) fn temp_dir() -> tempfile::TempDir {
     let memory = Path::new("/dev/shm");
     if memory.is_dir() {
         tempfile::tempdir_in(memory).unwrap()
@@ -64,7 +64,7 @@ fn try_copy_dir(from: &Path, to: &Path) -> io::Result<()> {
 }
 
 /// Flips a bit, zeroes a page, truncates or removes the file. Returns a description of the change.
-pub(super) fn spoil(file: &Path, rng: &mut Rng) -> String {
+pub(super) fn corrupt_file(file: &Path, rng: &mut Rng) -> String {
     let mut content = fs::read(file).unwrap();
     let len = content.len() as u64;
     let name = file.file_name().unwrap().to_string_lossy().into_owned();

@@ -16,8 +16,11 @@ pub(crate) mod trace;
 pub use audit::{AuditConfig, flush_audit_log};
 pub use build_info::BuildInfo;
 pub(crate) use log::init_with_traces;
-pub use log::{LogConfig, LogFormat, LogLevel, init, mute_libraries_while, settle};
+pub use log::{LogConfig, LogFormat, LogLevel, flush, init, mute_libraries_while};
 pub use metrics::own_families;
-pub(crate) use metrics::{Handler, Metrics, Refusal, StateGauges, Trouble};
+pub(crate) use metrics::{Handler, HealthIssue, Metrics, RejectReason, StateGauges};
 pub use panic::install_panic_hook;
 pub use trace::flush_traces;
+
+#[deprecated(note = "renamed to `flush`")]
+pub use self::flush as settle;

@@ -2,7 +2,7 @@
 
 use std::panic::PanicHookInfo;
 
-use super::log::{LogLevel, Value, settle, write_line};
+use super::log::{LogLevel, Value, flush, write_line};
 
 /// Installs a hook that logs a panic as one error line and aborts the process.
 ///
@@ -17,7 +17,7 @@ pub fn install_panic_hook(tolerated: fn() -> bool) {
             return;
         }
         // Flush earlier lines first, and bypass `tracing`, which may be what panicked.
-        settle();
+        flush();
         let location = format!("{}:{line}", location.strip_prefix("src/").unwrap_or(location));
         let thread = std::thread::current();
         let thread = Value::Text(thread.name().unwrap_or("unnamed"));
@@ -28,7 +28,7 @@ pub fn install_panic_hook(tolerated: fn() -> bool) {
             "broken invariant, aborting; report this bug",
             &fields,
         );
-        settle();
+        flush();
         std::process::abort();
     }));
 }

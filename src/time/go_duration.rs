@@ -95,7 +95,7 @@ fn go_quote(text: &str) -> String {
 }
 
 /// Formats a duration as Go does: `1h0m0s`, `1.5s`, `250ms`.
-pub(crate) fn show_duration(GoDuration(nanos): GoDuration) -> String {
+pub(crate) fn format_duration(GoDuration(nanos): GoDuration) -> String {
     let sign = if nanos < 0 { "-" } else { "" };
     let nanos = nanos.unsigned_abs();
     let small = |unit: u64, name: &str| format!("{sign}{}{name}", format_decimal(nanos, unit));
@@ -158,7 +158,7 @@ mod tests {
             ("-9223372036854775808ns", "-2562047h47m16.854775808s"),
         ];
         for (text, expect) in table {
-            assert_eq!(parse_duration(text).map(show_duration).as_deref(), Ok(expect), "{text}");
+            assert_eq!(parse_duration(text).map(format_duration).as_deref(), Ok(expect), "{text}");
         }
         let table = [
             ("", "invalid duration \"\""),
@@ -185,7 +185,7 @@ mod tests {
         #[test]
         fn any_duration_round_trips(nanos: i64) {
             let duration = GoDuration(nanos);
-            proptest::prop_assert_eq!(parse_duration(&show_duration(duration)), Ok(duration));
+            proptest::prop_assert_eq!(parse_duration(&format_duration(duration)), Ok(duration));
         }
     }
 }

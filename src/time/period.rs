@@ -56,7 +56,7 @@ fn millis(number: &str, unit: u64) -> Option<u128> {
 }
 
 /// Formats a duration in the syntax that [`parse`] accepts.
-pub(crate) fn show(period: Duration) -> String {
+pub(crate) fn format(period: Duration) -> String {
     let (mut text, mut rest) = (String::new(), period.as_millis());
     for (name, unit) in UNITS.into_iter().filter(|(_, unit)| *unit <= DAY) {
         let count = rest / u128::from(unit);
@@ -84,7 +84,7 @@ mod tests {
             ("2w1d", "15d"),
             ("100y", "36500d"),
         ] {
-            assert_eq!(parse_or_never(text).map(show).as_deref(), Ok(shown));
+            assert_eq!(parse_or_never(text).map(format).as_deref(), Ok(shown));
         }
         for text in ["", "7", "1h30", "-1h", "h", ".s", "1..2s", "1M", "1 h", "101y", "1h,2h", "é"]
         {

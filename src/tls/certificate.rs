@@ -7,7 +7,7 @@ use x509_parser::extensions::GeneralName;
 use x509_parser::parse_x509_certificate;
 
 /// The subject alternative names: DNS, e-mail, IP and URI. The common name is not included.
-pub(crate) fn names(certificate: &CertificateDer<'_>) -> Vec<String> {
+pub(crate) fn subject_alt_names(certificate: &CertificateDer<'_>) -> Vec<String> {
     let Ok((_, parsed)) = parse_x509_certificate(certificate) else { return Vec::new() };
     let Ok(Some(names)) = parsed.subject_alternative_name() else { return Vec::new() };
     let text = |name: &GeneralName<'_>| match *name {
@@ -25,7 +25,7 @@ pub(crate) fn names(certificate: &CertificateDer<'_>) -> Vec<String> {
 }
 
 /// The earliest expiry time of these certificates, in seconds since the Unix epoch.
-pub(crate) fn earliest_end(certificates: &[CertificateDer<'_>]) -> Option<i64> {
+pub(crate) fn earliest_expiry(certificates: &[CertificateDer<'_>]) -> Option<i64> {
     let parsed = certificates.iter().filter_map(|der| parse_x509_certificate(der).ok());
     parsed.map(|(_, certificate)| certificate.validity().not_after.timestamp()).min()
 }

@@ -15,9 +15,9 @@ use rustls::{AlertDescription, ClientConfig, Error, RootCertStore};
 use tokio_rustls::TlsConnector;
 use x509_parser::time::ASN1Time;
 
+use super::duplex::{BoxedIo, Duplex};
 use super::signatures::verify_signatures;
-use super::wire::{Duplex, Wire};
-use super::{explain, files, names, provider};
+use super::{explain, files, provider, subject_alt_names};
 use crate::reload::Sources;
 
 /// The `--tls.*` flags. An empty string means unset.
@@ -38,7 +38,7 @@ pub(crate) struct ClientTls {
 
 impl ClientTls {
     /// Loads the files. A server that presents the `pinned` certificate is trusted without further checks.
-    pub(crate) fn read(
+    pub(crate) fn load(
         flags: &ClientFlags,
         pinned: Option<CertificateDer<'static>>,
     ) -> Result<ClientTls, String> {
@@ -79,21 +79,22 @@ impl ClientTls {
     }
 
     /// Runs the TLS handshake with `host`.
-    pub(crate) async fn connect(&self, stream: impl Duplex, host: &str) -> Result<Wire, String> {
+    pub(crate) async fn connect(&self, stream: impl Duplex, host: &str) -> Result<BoxedIo, String> {
         let name = if self.server_name.is_empty() { host } else { &self.server_name };
         let name = ServerName::try_from(name.to_owned())
             .map_err(|_| format!("{name:?} is not a valid TLS server name (--tls.server-name)"))?;
         match TlsConnector::from(Arc::clone(&self.config)).connect(name, stream).await {
             Ok(stream) => Ok(Box::new(stream)),
             Err(err) => {
-                Err(refusal(&err).unwrap_or_else(|| format!("TLS handshake failed: {err}")))
+                Err(explain_with_hint(&err)
+                    .unwrap_or_else(|| format!("TLS handshake failed: {err}")))
             }
         }
     }
 }
 
 /// Explains a TLS error and names the flag that may fix it. Returns `None` for other I/O errors.
-pub(crate) fn refusal(err: &io::Error) -> Option<String> {
+pub(crate) fn explain_with_hint(err: &io::Error) -> Option<String> {
     let remedy = match err.get_ref()?.downcast_ref()? {
         Error::InvalidCertificate(UnknownIssuer | BadSignature) => " (--tls.ca-file)",
         Error::InvalidCertificate(NotValidForNameContext { .. }) => " (--tls.server-name)",
@@ -140,8 +141,10 @@ impl ServerCertVerifier for ServerVerifier {
                 algorithms,
             )?;
         }
-        let wrong =
-            |_| NotValidForNameContext { expected: name.to_owned(), presented: names(leaf) };
+        let wrong = |_| NotValidForNameContext {
+            expected: name.to_owned(),
+            presented: subject_alt_names(leaf),
+        };
         verify_server_name(&parsed, name).map_err(wrong)?;
         Ok(ServerCertVerified::assertion())
     }

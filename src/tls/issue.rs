@@ -7,7 +7,7 @@ use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
 use rustls::pki_types::UnixTime;
 
-use super::{earliest_end, files};
+use super::{earliest_expiry, files};
 use crate::reload::Sources;
 
 /// The DNS name in generated member certificates, whose CA serves one cluster. No host can have it.
@@ -20,7 +20,7 @@ const BACKDATED: Duration = Duration::from_hours(1);
 
 /// The purpose of a certificate. Only `Cluster` allows both server and client use, as members need.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) enum Holder {
+pub(crate) enum CertificateRole {
     #[default]
     Cluster,
     Server(Vec<String>),
@@ -32,10 +32,10 @@ pub(crate) struct Issued {
     pub(crate) cert: String,
     pub(crate) key: String,
     /// Expiry time in seconds since the Unix epoch.
-    pub(crate) end: i64,
+    pub(crate) expires_at: i64,
 }
 
-pub(super) fn authority_params(name: &str) -> CertificateParams {
+pub(super) fn ca_params(name: &str) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, name);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
@@ -44,25 +44,25 @@ pub(super) fn authority_params(name: &str) -> CertificateParams {
 }
 
 /// Generates a self-signed CA.
-pub(crate) fn authority() -> Result<Issued, rcgen::Error> {
+pub(crate) fn new_ca() -> Result<Issued, rcgen::Error> {
     let key = new_key()?;
     // Use a unique name: two trusted CAs with the same name confuse some clients.
     let name = format!("quorumgate CA {:08x}", crc32fast::hash(key.public_key_raw()));
-    let mut params = authority_params(&name);
+    let mut params = ca_params(&name);
     let end = set_validity(&mut params, now() + DAY * CA_DAYS);
-    Ok(Issued { cert: params.self_signed(&key)?.pem(), key: key.serialize_pem(), end })
+    Ok(Issued { cert: params.self_signed(&key)?.pem(), key: key.serialize_pem(), expires_at: end })
 }
 
 /// Issues a certificate from the CA in these files. It expires after `days`, or earlier with the CA.
-pub(crate) fn certificate(
+pub(crate) fn new_certificate(
     ca: &Path,
     ca_key: &Path,
-    role: &Holder,
+    role: &CertificateRole,
     days: u32,
 ) -> Result<Issued, String> {
     let mut sources = Sources::default();
     let chain = files::identity(&mut sources, ca, ca_key)?.cert;
-    let ca_expiry = chain.get(..1).and_then(earliest_end).and_then(|end| end.try_into().ok());
+    let ca_expiry = chain.get(..1).and_then(earliest_expiry).and_then(|end| end.try_into().ok());
     let ca_expiry = ca_expiry.map(Duration::from_secs).filter(|end| *end > now());
     let ca_expiry = ca_expiry.ok_or_else(|| {
         format!("{}: the CA has expired; create a new one in an empty directory", ca.display())
@@ -76,13 +76,13 @@ pub(crate) fn certificate(
 
 fn sign(
     issuer: &Issuer<'_, KeyPair>,
-    role: &Holder,
+    role: &CertificateRole,
     end: Duration,
 ) -> Result<Issued, rcgen::Error> {
     let (names, purposes) = match role {
-        Holder::Cluster => (vec![MEMBER_NAME.to_owned()], vec![ServerAuth, ClientAuth]),
-        Holder::Server(hosts) => (hosts.clone(), vec![ServerAuth]),
-        Holder::Client(name) => (vec![name.clone()], vec![ClientAuth]),
+        CertificateRole::Cluster => (vec![MEMBER_NAME.to_owned()], vec![ServerAuth, ClientAuth]),
+        CertificateRole::Server(hosts) => (hosts.clone(), vec![ServerAuth]),
+        CertificateRole::Client(name) => (vec![name.clone()], vec![ClientAuth]),
     };
     let common_name = format!("{:.64}", names.first().map_or("", String::as_str));
     let mut params = CertificateParams::new(names)?;
@@ -92,7 +92,11 @@ fn sign(
     params.extended_key_usages = purposes;
     params.use_authority_key_identifier_extension = true;
     let (end, key) = (set_validity(&mut params, end), new_key()?);
-    Ok(Issued { cert: params.signed_by(&key, issuer)?.pem(), key: key.serialize_pem(), end })
+    Ok(Issued {
+        cert: params.signed_by(&key, issuer)?.pem(),
+        key: key.serialize_pem(),
+        expires_at: end,
+    })
 }
 
 fn now() -> Duration {

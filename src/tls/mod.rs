@@ -4,6 +4,7 @@
 
 mod certificate;
 pub(crate) mod client;
+mod duplex;
 mod explain;
 pub(crate) mod files;
 pub(crate) mod issue;
@@ -11,14 +12,13 @@ pub(crate) mod peers;
 pub(crate) mod pem;
 mod signatures;
 pub(crate) mod web;
-mod wire;
 
 use std::sync::{Arc, LazyLock};
 
-pub(crate) use certificate::{earliest_end, names};
+pub(crate) use certificate::{earliest_expiry, subject_alt_names};
+pub(crate) use duplex::BoxedIo;
 pub(crate) use explain::explain;
 use rustls::crypto::CryptoProvider;
-pub(crate) use wire::Wire;
 
 /// The crypto provider of all connections.
 #[expect(

@@ -12,9 +12,9 @@ use crate::support::root;
 
 /// The Pushgateway, if installed, and quorumgate.
 fn servers() -> Vec<Server> {
-    let mut servers: Vec<Server> = Server::original(&[]).into_iter().collect();
+    let mut servers: Vec<Server> = Server::start_pushgateway(&[]).into_iter().collect();
     if std::env::var_os("COMPAT_ORIGINAL_ONLY").is_none() {
-        servers.push(Server::gate(&[]));
+        servers.push(Server::start(&[]));
     }
     servers
 }
@@ -196,7 +196,7 @@ fn curl_pushes_errors_and_deletes() {
         );
         let rejection = "text format parsing error in line 1: unexpected end of input stream\n";
         assert!(output.starts_with(rejection), "{output}");
-        assert_eq!(output.contains("--data-binary"), !server.is_original(), "{output}");
+        assert_eq!(output.contains("--data-binary"), !server.is_pushgateway(), "{output}");
         shell(&server, "curl -sS --fail -X DELETE http://$GATEWAY/metrics/job/a/instance/b");
         check(&server, &["n{instance=\"\",job=\"a\"} 1"], &["m{"]);
         shell(
@@ -273,7 +273,7 @@ fn prometheus_scrapes_protobuf() {
         let push =
             http::request("POST", "/metrics/job/broken", &[("Content-Type", media)], &broken);
         let response = http::exchange(server.addr(), &push).unwrap();
-        if server.is_original() {
+        if server.is_pushgateway() {
             assert_eq!(response.status, 200);
             assert_eq!(prometheus.value("up == 0"), "0");
         } else {

@@ -19,9 +19,9 @@ use std::time::{Duration, Instant};
 use crate::harness::cases::{self, Case, Section, Step};
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::http;
-use crate::harness::normal::{CLOSED, Normal};
-use crate::harness::process::{Original, Server};
-use crate::harness::{eventually, say};
+use crate::harness::normalize::{CLOSED, Normalizer};
+use crate::harness::process::{Pushgateway, Server};
+use crate::harness::{eventually, print_uncaptured};
 use crate::support::root;
 
 /// How long the Pushgateway may take to apply a queued change.
@@ -74,7 +74,7 @@ fn every_difference_is_documented() {
     for area in AREAS {
         let text = std::fs::read_to_string(cases_dir().join(format!("{area}.txt"))).unwrap();
         for case in cases::parse(area, &text).iter().flat_map(|s| &s.cases) {
-            let changed = case.steps.iter().any(|step| step.gate.is_some());
+            let changed = case.steps.iter().any(|step| step.quorumgate.is_some());
             assert_eq!(
                 changed,
                 case.differs.is_some(),
@@ -112,8 +112,8 @@ struct RoundRobin {
 
 impl RoundRobin {
     fn start(flags: &[&str], prefix: &str) -> RoundRobin {
-        let mut cluster = Cluster::prepared(THREE, flags);
-        cluster.route_under(prefix);
+        let mut cluster = Cluster::new(THREE, flags);
+        cluster.set_route_prefix(prefix);
         for name in THREE {
             cluster.start(name);
         }
@@ -171,7 +171,7 @@ fn a_cluster_responds_like_a_single_process() {
     });
     let report = report.into_inner().unwrap();
     let count = report.failures.len();
-    say(&format!("{} requests to three replicas in turn", report.requests));
+    print_uncaptured(&format!("{} requests to three replicas in turn", report.requests));
     assert!(count == 0, "{count} differences\n\n{}", report.failures.join("\n"));
 }
 
@@ -249,12 +249,12 @@ fn area(name: &str) {
         write_recorded(&path, &text, &report.recorded);
     }
     if !report.other_version.is_empty() {
-        let version = Original::find().map(|o| o.version().to_owned()).unwrap_or_default();
-        say(&format!(
+        let version = Pushgateway::find().map(|o| o.version().to_owned()).unwrap_or_default();
+        print_uncaptured(&format!(
             "{name}: {} of {} responses of Pushgateway {version} differ from those of {}",
             report.other_version.len(),
             report.requests,
-            Original::REFERENCE
+            Pushgateway::REFERENCE_VERSION
         ));
     }
     let count = report.failures.len();
@@ -277,11 +277,11 @@ fn write_recorded(path: &std::path::Path, text: &str, recorded: &[(usize, String
 fn run_section(area: &str, section: &Section, record: Record, report: &mut Report) {
     let only = std::env::var("COMPAT_ONLY").unwrap_or_default();
     let flags: Vec<&str> = section.flags.iter().map(String::as_str).collect();
-    let reference = Original::reference().is_some();
+    let reference = Pushgateway::reference().is_some();
     assert!(
         reference || record != Record::Pushgateway,
         "only responses of {} are recorded",
-        Original::REFERENCE
+        Pushgateway::REFERENCE_VERSION
     );
     let mut pushgateway = None;
     let mut gate = None;
@@ -289,11 +289,12 @@ fn run_section(area: &str, section: &Section, record: Record, report: &mut Repor
         let context = format!("{area}.txt [{}]", case.name);
         let wipe = can_wipe(&flags);
         if std::env::var_os("COMPAT_GATE_ONLY").is_none() && record != Record::Quorumgate {
-            pushgateway =
-                fresh(pushgateway.take(), wipe, &section.prefix, || Server::original(&flags));
+            pushgateway = fresh(pushgateway.take(), wipe, &section.prefix, || {
+                Server::start_pushgateway(&flags)
+            });
         }
         if std::env::var_os("COMPAT_ORIGINAL_ONLY").is_none() && record != Record::Pushgateway {
-            gate = fresh(gate.take(), wipe, &section.prefix, || Some(Server::gate(&flags)));
+            gate = fresh(gate.take(), wipe, &section.prefix, || Some(Server::start(&flags)));
         }
         if let Some(server) = &pushgateway {
             run_pushgateway(&context, case, server, record, reference, report);
@@ -330,37 +331,41 @@ fn run_pushgateway(
     reference: bool,
     report: &mut Report,
 ) {
-    let mut normalizer = Normal::default();
+    let mut normalizer = Normalizer::default();
     let mut queued = false;
-    for step in case.steps.iter().filter(|step| !step.request.spare_original) {
+    for step in case.steps.iter().filter(|step| !step.request.skip_pushgateway) {
         let bytes = step.request.bytes();
         let before = normalizer.clone();
         let mut send = || {
             normalizer.clone_from(&before);
-            normalizer.answer(&http::exchange(server.addr(), &bytes))
+            normalizer.normalize(&http::exchange(server.addr(), &bytes))
         };
         let mut response = send();
-        if response == CLOSED && reference && !matches(&step.original, CLOSED) {
+        if response == CLOSED && reference && !matches(&step.pushgateway, CLOSED) {
             // The Pushgateway is not under test, so retry after a broken connection.
-            say(&format!("{context} line {}: the Pushgateway broke the connection", step.line));
+            print_uncaptured(&format!(
+                "{context} line {}: the Pushgateway broke the connection",
+                step.line
+            ));
             response = send();
         }
-        if step.original.is_empty() && record == Record::Pushgateway {
+        if step.pushgateway.is_empty() && record == Record::Pushgateway {
             if queued && step.request.method == "GET" {
                 std::thread::sleep(SETTLE / 100);
                 response = send();
             }
-            report.recorded.push((step.answer_at, format!("<<< {response}")));
-        } else if step.request.method == "GET" && queued && !matches(&step.original, &response) {
+            report.recorded.push((step.response_line, format!("<<< {response}")));
+        } else if step.request.method == "GET" && queued && !matches(&step.pushgateway, &response) {
             // The Pushgateway returns 202 before it applies the change.
             let deadline = Instant::now() + SETTLE;
-            while !matches(&step.original, &response) && Instant::now() < deadline {
+            while !matches(&step.pushgateway, &response) && Instant::now() < deadline {
                 response = send();
             }
         }
         queued |= response.starts_with("202");
-        if !matches(&step.original, &response) && record == Record::Nothing {
-            let difference = describe(context, "the Pushgateway", step, &step.original, &response);
+        if !matches(&step.pushgateway, &response) && record == Record::Nothing {
+            let difference =
+                describe(context, "the Pushgateway", step, &step.pushgateway, &response);
             if reference {
                 report.failures.push(difference);
             } else {
@@ -377,18 +382,18 @@ fn run_quorumgate(
     record: Record,
     report: &mut Report,
 ) {
-    let mut normalizer = Normal::default();
+    let mut normalizer = Normalizer::default();
     for step in &case.steps {
-        let response = normalizer.answer(&http::exchange(server.next(), &step.request.bytes()));
-        let expected = match &step.gate {
+        let response = normalizer.normalize(&http::exchange(server.next(), &step.request.bytes()));
+        let expected = match &step.quorumgate {
             Some(response) => std::slice::from_ref(response),
-            None => &step.original[..],
+            None => &step.pushgateway[..],
         };
         if matches(expected, &response) {
             continue;
         }
-        if record == Record::Quorumgate && case.differs.is_some() && step.gate.is_none() {
-            report.recorded.push((step.answer_at, format!("<<< quorumgate {response}")));
+        if record == Record::Quorumgate && case.differs.is_some() && step.quorumgate.is_none() {
+            report.recorded.push((step.response_line, format!("<<< quorumgate {response}")));
         } else if record == Record::Nothing {
             report.failures.push(describe(context, "quorumgate", step, expected, &response));
         }

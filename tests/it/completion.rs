@@ -1,6 +1,6 @@
 //! Shell completion: the script of `quorumgate completion`, run in a real shell.
 
-use crate::harness::process::gate_command;
+use crate::harness::process::quorumgate_command;
 use crate::support::process::program;
 use crate::support::tools::run;
 
@@ -27,8 +27,12 @@ fn bash_completes_subcommands_flags_and_values() {
 #[test]
 fn other_shells_get_a_script_or_an_error() {
     for (shell, code) in [("zsh", 0), ("fish", 0), ("elvish", 0), ("powershell", 0), ("csh", 2)] {
-        let output = gate_command().args(["completion", shell]).output().unwrap();
+        let output = quorumgate_command().args(["completion", shell]).output().unwrap();
         assert_eq!(output.status.code(), Some(code), "{output:?}");
-        assert_eq!(crate::ctl::out(&output).contains("force-new-cluster"), code == 0, "{shell}");
+        assert_eq!(
+            crate::ctl::stdout_text(&output).contains("force-new-cluster"),
+            code == 0,
+            "{shell}"
+        );
     }
 }

@@ -9,8 +9,8 @@ use serde_json::Value;
 
 use crate::certs::{Authority, Identity};
 use crate::harness::cluster::{Cluster, THREE};
-use crate::harness::keyring::Keyring;
-use crate::harness::process::{PATIENCE, Server, free_port};
+use crate::harness::process::{Server, WAIT_TIMEOUT, free_port};
+use crate::harness::secrets_dir::SecretsDir;
 use crate::harness::{eventually, installed};
 use crate::support::{process, tools};
 
@@ -18,14 +18,17 @@ const TRUST: &str = "--tls.ca-file ca.crt --tls.server-name gate.example";
 const TLS: &str = "tls_server_config:\n  cert_file: server.crt\n  key_file: server.key\n";
 
 /// Creates all files of a secured gateway with `ctl`. Returns them and the flags that name them.
-fn secured_config() -> (Keyring, [String; 3]) {
-    let secrets_dir = Keyring::new();
+fn secured_config() -> (SecretsDir, [String; 3]) {
+    let secrets_dir = SecretsDir::new();
     secrets_dir.run("ctl certs . --server gate.example").unwrap();
     secrets_dir.run("ctl certs . --client ops").unwrap();
     secrets_dir.put("password", "sésame:1\r\n");
-    let hash =
-        tools::feed(process::program().to_str().unwrap(), &["ctl", "password"], "sésame:1\n")
-            .unwrap();
+    let hash = tools::run_with_input(
+        process::program().to_str().unwrap(),
+        &["ctl", "password"],
+        "sésame:1\n",
+    )
+    .unwrap();
     let token: Value =
         serde_json::from_str(&secrets_dir.run("ctl token -o json").unwrap()).unwrap();
     secrets_dir.put("token", token["token"].as_str().unwrap());
@@ -52,7 +55,7 @@ fn secured_config() -> (Keyring, [String; 3]) {
 #[test]
 fn each_kind_of_credential_works_by_flag_and_by_variable() {
     let (secrets_dir, [web, auth, _]) = secured_config();
-    let server = Server::gate(&[&web, &auth]);
+    let server = Server::start(&[&web, &auth]);
     let check = format!("ctl check --endpoint {} {TRUST}", server.addr());
     for (variables, flags) in [
         ("", "--user ops --password-file password"),
@@ -85,7 +88,7 @@ fn each_kind_of_credential_works_by_flag_and_by_variable() {
 
 #[test]
 fn tls_errors_name_their_cause() {
-    let (secrets_dir, ca) = (Keyring::new(), Authority::new("company"));
+    let (secrets_dir, ca) = (SecretsDir::new(), Authority::new("company"));
     let put = |owner: &str, identity: Identity| {
         secrets_dir.put(&format!("{owner}.crt"), &identity.cert);
         secrets_dir.put(&format!("{owner}.key"), &identity.key);
@@ -93,7 +96,7 @@ fn tls_errors_name_their_cause() {
     };
     let serve = |identity, more: &str| {
         put("server", identity);
-        Server::gate(&[&format!(
+        Server::start(&[&format!(
             "--web.config.file={}",
             secrets_dir.put("web.yml", &format!("{TLS}{more}"))
         )])
@@ -113,12 +116,12 @@ fn tls_errors_name_their_cause() {
             "old.crt: its certificate has been expired since 2002",
         ),
     ] {
-        secrets_dir.refuses(&health_command(&server, flags), why);
+        secrets_dir.assert_fails(&health_command(&server, flags), why);
     }
-    secrets_dir.refuses(&format!("ctl healthy --endpoint {}", server.addr()), "HTTPS");
-    secrets_dir.refuses(&health_command(&Server::gate(&[]), TRUST), "does not speak TLS");
+    secrets_dir.assert_fails(&format!("ctl healthy --endpoint {}", server.addr()), "HTTPS");
+    secrets_dir.assert_fails(&health_command(&Server::start(&[]), TRUST), "does not speak TLS");
     let server = serve(ca.issue_until(&["gate.example"], 2001), "");
-    secrets_dir.refuses(&health_command(&server, TRUST), "expired since 2001-01-01");
+    secrets_dir.assert_fails(&health_command(&server, TRUST), "expired since 2001-01-01");
     let server = serve(ca.issue(&["127.0.0.1"]), "");
     secrets_dir.run(&format!("SSL_CERT_FILE=ca.crt {}", health_command(&server, ""))).unwrap();
 
@@ -131,18 +134,17 @@ fn tls_errors_name_their_cause() {
         "",
     );
     secrets_dir.run(&health_command(&server, "--tls.ca-file server.crt")).unwrap();
-    secrets_dir.refuses(
+    secrets_dir.assert_fails(
         &health_command(&server, "--tls.ca-file server.crt --tls.server-name x"),
         "wrong name",
     );
-    secrets_dir.refuses(&health_command(&server, "--tls.ca-file ca.crt"), "unknown CA");
+    secrets_dir.assert_fails(&health_command(&server, "--tls.ca-file ca.crt"), "unknown CA");
 }
 
 #[test]
 fn ctl_and_drill_work_against_a_secured_cluster() {
     let (secrets_dir, [web, auth, secret]) = secured_config();
-    let mut cluster =
-        Cluster::prepared(THREE, &[&web, &auth, &secret, "--cluster.election-timeout=2s"]);
+    let mut cluster = Cluster::new(THREE, &[&web, &auth, &secret, "--cluster.election-timeout=2s"]);
     for name in THREE {
         cluster.start(name);
     }
@@ -153,7 +155,7 @@ fn ctl_and_drill_work_against_a_secured_cluster() {
     let round = &serde_json::from_str::<Value>(&report).unwrap()["rounds"][0];
     assert_ne!(round["leader_before"], round["leader_after"]);
     assert!(!report.contains(&secrets_dir.read("token")));
-    secrets_dir.refuses(&format!("ctl leader transfer {at}"), "requires TLS");
+    secrets_dir.assert_fails(&format!("ctl leader transfer {at}"), "requires TLS");
     for verb in
         ["digest", "snapshot save backup", "group import backup", "member keep g1,g2 --drain 1ms"]
     {
@@ -168,13 +170,13 @@ fn in_a_container_the_servers_own_flags_are_enough() {
     let [clients, peers, internal] = ["web.", "cluster.", "web.internal-"]
         .map(|of| format!("--{of}listen-address={}", free_port()));
     let flags = [&*web, &auth, &secret, &clients, &peers, &internal];
-    let _server = Server::gate_bare(secrets_dir.path("").as_ref(), &flags);
+    let _server = Server::start_bare(secrets_dir.path("").as_ref(), &flags);
     let run = |flags: &[&str], line: &str, token: &str| -> Answer {
         let first = format!("quorumgate\0{}\0", flags.join("\0"));
         let variables = [("QUORUMGATE_TOKEN".into(), token.into())].into_iter().collect();
         ctl::run(line.split(' ').map(Into::into), first.as_bytes(), &variables, &mut Vec::new())
     };
-    eventually(PATIENCE, "the internal listener", || {
+    eventually(WAIT_TIMEOUT, "the internal listener", || {
         (run(&flags, "ctl ready", "").code == 0).then_some(())
     });
     let token = secrets_dir.read("token");
@@ -201,8 +203,10 @@ fn a_token_does_not_follow_a_redirect() {
             .unwrap();
         head
     });
-    Keyring::new()
-        .refuses(&format!("QUORUMGATE_TOKEN=abc ctl status --endpoint {here}"), "answered 307");
+    SecretsDir::new().assert_fails(
+        &format!("QUORUMGATE_TOKEN=abc ctl status --endpoint {here}"),
+        "answered 307",
+    );
     assert!(request_head.join().unwrap().contains("Bearer abc"));
     other.set_nonblocking(true).unwrap();
     other.accept().unwrap_err();
@@ -222,7 +226,7 @@ fn generated_keys_are_private_never_overwritten_and_work_with_curl() {
         ("ctl password --password-file long", "72 bytes"),
         ("ctl password", "is empty"),
     ] {
-        secrets_dir.refuses(line, why);
+        secrets_dir.assert_fails(line, why);
     }
     secrets_dir.run("ctl certs . --server 127.0.0.1 --force").unwrap();
     assert_eq!(
@@ -233,7 +237,7 @@ fn generated_keys_are_private_never_overwritten_and_work_with_curl() {
         assert_eq!(std::fs::metadata(secrets_dir.path(key)).unwrap().mode() & 0o777, 0o600);
     }
     if installed("curl") {
-        let server = Server::gate(&[&web, &auth]);
+        let server = Server::start(&[&web, &auth]);
         let [ca, cert, key] =
             ["ca.crt", "client-ops.crt", "client-ops.key"].map(|name| secrets_dir.path(name));
         let url = format!("https://{}/metrics", server.addr());
@@ -244,23 +248,23 @@ fn generated_keys_are_private_never_overwritten_and_work_with_curl() {
         .unwrap();
     }
     std::fs::remove_file(secrets_dir.path("ca.key")).unwrap();
-    secrets_dir.refuses("ctl certs .", "ca.key: No such file");
+    secrets_dir.assert_fails("ctl certs .", "ca.key: No such file");
 }
 
 #[test]
 fn certs_follows_symlinks_and_never_replaces_a_missing_ca() {
-    let secrets_dir = Keyring::new();
+    let secrets_dir = SecretsDir::new();
     secrets_dir.run("ctl certs vault").unwrap();
     let link =
         |name| std::os::unix::fs::symlink(format!("vault/{name}"), secrets_dir.path(name)).unwrap();
     let kept = || std::fs::read(secrets_dir.path("vault/cluster.key")).unwrap();
     let before = kept();
     ["cluster.crt", "cluster.key"].into_iter().for_each(link);
-    secrets_dir.refuses("ctl certs . --force", "restore them");
+    secrets_dir.assert_fails("ctl certs . --force", "restore them");
     assert_eq!(kept(), before);
     ["ca.crt", "ca.key"].into_iter().for_each(link);
     secrets_dir.run("ctl certs . --force").unwrap();
     assert_ne!(kept(), before);
     std::fs::remove_dir_all(secrets_dir.path("vault")).unwrap();
-    secrets_dir.refuses("ctl certs . --client a", "No such file");
+    secrets_dir.assert_fails("ctl certs . --client a", "No such file");
 }

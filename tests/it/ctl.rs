@@ -10,7 +10,9 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::harness::eventually;
-use crate::harness::process::{PATIENCE, Server, free_port, gate_command, gate_in};
+use crate::harness::process::{
+    Server, WAIT_TIMEOUT, free_port, quorumgate_command, quorumgate_command_in,
+};
 use crate::support::replica::member_flags;
 
 /// A replica and its data directory, running or stopped.
@@ -40,9 +42,9 @@ impl Node {
             "--cluster.election-timeout=1s",
             "--cluster.shutdown-delay=0s",
         ];
-        let mut command = gate_in(self.dir.path(), &timing);
+        let mut command = quorumgate_command_in(self.dir.path(), &timing);
         command.args(member_flags(self.name, self.address, self.address, join, expect));
-        self.server = Some(Server::run(command));
+        self.server = Some(Server::from_command(command));
     }
 
     pub(crate) fn stop(&mut self) {
@@ -84,7 +86,7 @@ fn start_cluster() -> [Node; 3] {
 
 /// Waits until a node reports a healthy cluster with this many voters.
 fn until_healthy(node: &Node, voters: usize) {
-    eventually(PATIENCE, "a healthy cluster", || {
+    eventually(WAIT_TIMEOUT, "a healthy cluster", || {
         let output = ctl(&["status", "-o", "json", "--endpoint", &node.url()]);
         let status = json(&output);
         let found = status["members"].as_array()?.iter().filter(|m| m["voter"] == true).count();
@@ -93,10 +95,10 @@ fn until_healthy(node: &Node, voters: usize) {
 }
 
 pub(crate) fn ctl(words: &[&str]) -> Output {
-    gate_command().arg("ctl").args(words).output().unwrap()
+    quorumgate_command().arg("ctl").args(words).output().unwrap()
 }
 
-pub(crate) fn out(output: &Output) -> String {
+pub(crate) fn stdout_text(output: &Output) -> String {
     String::from_utf8(output.stdout.clone()).unwrap()
 }
 
@@ -105,21 +107,21 @@ pub(crate) fn json(output: &Output) -> Value {
 }
 
 /// Runs a `ctl` command that must succeed, and returns its standard output.
-pub(crate) fn done(words: &[&str]) -> String {
+pub(crate) fn ctl_ok(words: &[&str]) -> String {
     let output = ctl(words);
     let err = String::from_utf8_lossy(&output.stderr);
-    assert_eq!(output.status.code(), Some(0), "{words:?}: {err}{}", out(&output));
+    assert_eq!(output.status.code(), Some(0), "{words:?}: {err}{}", stdout_text(&output));
     assert_eq!(err, "", "{words:?}");
-    out(&output)
+    stdout_text(&output)
 }
 
-pub(crate) fn done_json(words: &[&str]) -> Value {
-    let text = done(&[words, &["-o", "json"]].concat());
+pub(crate) fn ctl_json(words: &[&str]) -> Value {
+    let text = ctl_ok(&[words, &["-o", "json"]].concat());
     serde_json::from_str(&text).unwrap_or_else(|err| panic!("{words:?}: {err}: {text}"))
 }
 
 /// Runs a `ctl` command that must exit with `code`, and returns its one-line error.
-pub(crate) fn fails(code: i32, words: &[&str]) -> String {
+pub(crate) fn ctl_fails(code: i32, words: &[&str]) -> String {
     let output = ctl(words);
     let err = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(code), "{words:?}: {err}");
@@ -150,26 +152,26 @@ fn subcommands_inspect_and_change_a_cluster() {
     // `ctl` falls back to the next endpoint, and reports an error if none is left.
     let dead = "http://127.0.0.1:1";
     let with_dead = format!("{dead},{}", a.url());
-    done(&["member", "list", "--endpoint", &with_dead]);
-    done(&["leader", "transfer", "a", "--endpoint", &with_dead]);
-    let err = fails(1, &["status", "--endpoint", dead, "--timeout", "1s"]);
+    ctl_ok(&["member", "list", "--endpoint", &with_dead]);
+    ctl_ok(&["leader", "transfer", "a", "--endpoint", &with_dead]);
+    let err = ctl_fails(1, &["status", "--endpoint", dead, "--timeout", "1s"]);
     assert!(err.contains("no response: http://127.0.0.1:1: "), "{err}");
-    let agree = done(&["digest", "--endpoint", &with_dead]);
+    let agree = ctl_ok(&["digest", "--endpoint", &with_dead]);
     assert!(agree.contains("all 3 replicas agree"), "{agree}");
 
     // Rejected changes.
-    let err = fails(1, &["member", "remove", "nobody & co", "--endpoint", &a.url()]);
+    let err = ctl_fails(1, &["member", "remove", "nobody & co", "--endpoint", &a.url()]);
     assert!(
         err.contains("nobody & co: no member has this name or id; the members are: a, b, c"),
         "{err}"
     );
-    let err = fails(1, &["member", "add", "127.0.0.1:1", "--endpoint", &a.url()]);
+    let err = ctl_fails(1, &["member", "add", "127.0.0.1:1", "--endpoint", &a.url()]);
     assert!(err.contains("127.0.0.1:1"), "{err}");
-    let err = fails(1, &["member", "add", &c.address(), "--endpoint", &a.url()]);
+    let err = ctl_fails(1, &["member", "add", &c.address(), "--endpoint", &a.url()]);
     assert!(err.contains("already belongs to a cluster"), "{err}");
 
     // Replace one member.
-    let text = done(&["member", "remove", "c", "--endpoint", &a.url()]);
+    let text = ctl_ok(&["member", "remove", "c", "--endpoint", &a.url()]);
     assert!(text.ends_with("\nremoved c\n"), "{text}");
     let [a, _, c] = &mut nodes;
     c.server = None;
@@ -177,26 +179,26 @@ fn subcommands_inspect_and_change_a_cluster() {
     let mut d = Node::new("d");
     // The new replica waits, because nothing listens at its join address.
     d.start(&["127.0.0.1:1".to_owned()], 0);
-    let err = fails(3, &["status", "--endpoint", &d.url()]);
+    let err = ctl_fails(3, &["status", "--endpoint", &d.url()]);
     assert!(err.contains("not part of a cluster yet"), "{err}");
-    let text = done(&["member", "add", &d.address(), "--endpoint", &a.url()]);
+    let text = ctl_ok(&["member", "add", &d.address(), "--endpoint", &a.url()]);
     assert_eq!(text, format!("added {}: it becomes a voter once it has caught up\n", d.address()));
-    let id = eventually(PATIENCE, "the new member", || {
-        let list = done_json(&["member", "list", "--endpoint", &a.url()]);
+    let id = eventually(WAIT_TIMEOUT, "the new member", || {
+        let list = ctl_json(&["member", "list", "--endpoint", &a.url()]);
         let found = list.as_array().unwrap().iter().find(|member| member["name"] == "d")?;
         Some(found["id"].as_str().unwrap().to_owned())
     });
-    let promoted = done_json(&["member", "promote", &id, "--endpoint", &a.url()]);
+    let promoted = ctl_json(&["member", "promote", &id, "--endpoint", &a.url()]);
     assert_eq!(promoted["done"], format!("{id} is a voter"));
     until_healthy(a, 3);
     until_healthy(&d, 3);
-    let agree = done(&["digest", "--endpoint", &d.url()]);
+    let agree = ctl_ok(&["digest", "--endpoint", &d.url()]);
     assert!(agree.contains("all 3 replicas agree at index "), "{agree}");
 }
 
 /// Checks the read-only subcommands.
 fn check_read_only_commands(a: &Node, all_endpoints: &str) {
-    let table = done(&["status", "--endpoint", &a.url()]);
+    let table = ctl_ok(&["status", "--endpoint", &a.url()]);
     for (name, value) in [("told", "by"), ("healthy", "yes"), ("failure", "tolerance")] {
         assert_eq!(row(&table, name)[1], value, "{table}");
     }
@@ -206,20 +208,20 @@ fn check_read_only_commands(a: &Node, all_endpoints: &str) {
         assert!(row[2] == "leader" || row[2] == "follower", "{table}");
         assert_eq!(row[3], "yes");
     }
-    let status = done_json(&["status", "--endpoint", &a.url()]);
+    let status = ctl_json(&["status", "--endpoint", &a.url()]);
     assert_eq!(status["replica"], "a");
     assert_eq!((&status["healthy"], &status["failure_tolerance"]), (&true.into(), &1.into()));
 
-    let list = done(&["member", "list", "--endpoint", &a.url()]);
+    let list = ctl_ok(&["member", "list", "--endpoint", &a.url()]);
     assert!(list.starts_with("NAME ") && list.lines().count() == 4, "{list}");
-    let list = done_json(&["member", "list", "--endpoint", &a.url()]);
+    let list = ctl_json(&["member", "list", "--endpoint", &a.url()]);
     assert_eq!(list[1]["address"].as_str().unwrap().split(':').next(), Some("127.0.0.1"));
 
     for endpoints in [all_endpoints, &a.url()] {
-        let agree = done(&["digest", "--endpoint", endpoints]);
+        let agree = ctl_ok(&["digest", "--endpoint", endpoints]);
         assert_eq!(agree.lines().next().unwrap().trim_end(), "NAME  INDEX  DIGEST");
         assert!(agree.contains("\nall 3 replicas agree at index "), "{agree}");
-        let agree = done_json(&["digest", "--endpoint", endpoints]);
+        let agree = ctl_json(&["digest", "--endpoint", endpoints]);
         assert_eq!(agree["agree"], true);
         assert_eq!(agree["replicas"].as_array().unwrap().len(), 3);
     }
@@ -245,15 +247,15 @@ fn check_digest_under_load(node: &Node, all_endpoints: &str) {
 
 /// Checks `ctl leader transfer`.
 fn check_leader_transfer(node: &Node, all_endpoints: &str) {
-    let leader = |url: &str| done_json(&["status", "--endpoint", url])["leader"].clone();
+    let leader = |url: &str| ctl_json(&["status", "--endpoint", url])["leader"].clone();
     for to in ["c", "b"] {
-        let text = done(&["leader", "transfer", to, "--endpoint", all_endpoints]);
+        let text = ctl_ok(&["leader", "transfer", to, "--endpoint", all_endpoints]);
         assert_eq!(text, format!("{to} leads\n"));
-        eventually(PATIENCE, "the new leader", || (leader(&node.url()) == to).then_some(()));
+        eventually(WAIT_TIMEOUT, "the new leader", || (leader(&node.url()) == to).then_some(()));
     }
-    let text = done(&["leader", "transfer", "--endpoint", all_endpoints]);
+    let text = ctl_ok(&["leader", "transfer", "--endpoint", all_endpoints]);
     assert!(["a leads\n", "c leads\n"].contains(&text.as_str()), "{text}");
-    eventually(PATIENCE, "another leader", || {
+    eventually(WAIT_TIMEOUT, "another leader", || {
         let now = leader(&node.url());
         (now != "b" && now != "").then_some(())
     });
@@ -262,27 +264,27 @@ fn check_leader_transfer(node: &Node, all_endpoints: &str) {
 #[test]
 fn bad_usage_and_help() {
     for words in [&[][..], &["member"], &["nope"], &["status", "--nope"], &["snapshot", "save"]] {
-        let err = fails(2, words);
+        let err = ctl_fails(2, words);
         assert!(err.ends_with("--help\n"), "{err}");
     }
-    let help = done(&["--help"]);
+    let help = ctl_ok(&["--help"]);
     assert!(help.contains("ctl snapshot restore FILE") && help.contains("Exit codes:"), "{help}");
-    let help = done(&["snapshot", "restore", "--help"]);
+    let help = ctl_ok(&["snapshot", "restore", "--help"]);
     assert!(help.contains("--storage.path DIR") && help.contains("Examples:"), "{help}");
-    let recover = gate_command().args(["recover", "-h"]).output().unwrap();
-    assert!(out(&recover).contains("--force-new-cluster"));
-    let server = gate_command().arg("--help").output().unwrap();
-    assert!(out(&server).contains("quorumgate ctl <command>"));
+    let recover = quorumgate_command().args(["recover", "-h"]).output().unwrap();
+    assert!(stdout_text(&recover).contains("--force-new-cluster"));
+    let server = quorumgate_command().arg("--help").output().unwrap();
+    assert!(stdout_text(&server).contains("quorumgate ctl <command>"));
 }
 
 /// A replica without a peer port is administered through `ctl.sock`.
 #[test]
 fn a_single_replica_needs_no_admin_api() {
     let home = tempfile::tempdir().unwrap();
-    let mut server = Server::gate_in(home.path(), &[]);
+    let mut server = Server::start_in(home.path(), &[]);
     let url = format!("http://{}", server.addr());
     assert_eq!(server.send("PUT", "/metrics/job/j", "m 1\n").status, 200);
-    let name = done_json(&["status", "--endpoint", &url])["replica"].as_str().unwrap().to_owned();
+    let name = ctl_json(&["status", "--endpoint", &url])["replica"].as_str().unwrap().to_owned();
     for (words, part) in [
         (&["member", "add", "127.0.0.1:1"][..], "127.0.0.1:1"),
         (&["member", "remove", "x"], "no member has this name or id"),
@@ -290,7 +292,7 @@ fn a_single_replica_needs_no_admin_api() {
         (&["member", "keep", "x,y"], "keep at least one voter"),
         (&["leader", "transfer"], "no other voter is alive"),
     ] {
-        let err = fails(1, &[words, &["--endpoint", &url, "--timeout=5s"]].concat());
+        let err = ctl_fails(1, &[words, &["--endpoint", &url, "--timeout=5s"]].concat());
         assert!(err.contains(part), "{words:?}: {err}");
     }
     check_save_to_directory(&url);
@@ -301,16 +303,19 @@ fn a_single_replica_needs_no_admin_api() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("f").display().to_string();
     for words in [&["leader", "transfer"][..], &["snapshot", "save", &file]] {
-        let err = fails(1, &[words, &["--endpoint", &url]].concat());
-        assert!(err.contains("port is unreachable") && err.contains("--web.enable-admin-api"), "{err}");
+        let err = ctl_fails(1, &[words, &["--endpoint", &url]].concat());
+        assert!(
+            err.contains("port is unreachable") && err.contains("--web.enable-admin-api"),
+            "{err}"
+        );
     }
     assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
     // A stale socket file does not prevent the next start.
     server.kill();
     std::os::unix::net::UnixListener::bind(&socket).unwrap();
-    let server = Server::gate_in(home.path(), &[]);
+    let server = Server::start_in(home.path(), &[]);
     let url = format!("http://{}", server.addr());
-    done(&["snapshot", "save", &file, "--endpoint", &url]);
+    ctl_ok(&["snapshot", "save", &file, "--endpoint", &url]);
 }
 
 fn check_save_to_directory(url: &str) {
@@ -320,32 +325,32 @@ fn check_save_to_directory(url: &str) {
     for name in others {
         std::fs::write(dir.path().join(name), "").unwrap();
     }
-    let saved = done_json(&["snapshot", "save", &path, "--keep", "1", "--endpoint", url]);
+    let saved = ctl_json(&["snapshot", "save", &path, "--keep", "1", "--endpoint", url]);
     let file = Path::new(saved["file"].as_str().unwrap());
     let mut left: Vec<_> = std::fs::read_dir(&path).unwrap().map(|e| e.unwrap().path()).collect();
     left.sort();
     assert_eq!(left, [file.to_owned(), dir.path().join(others[1])]);
-    done(&["snapshot", "inspect", &file.display().to_string()]);
+    ctl_ok(&["snapshot", "inspect", &file.display().to_string()]);
     let err =
-        fails(1, &["snapshot", "save", &format!("{path}/new"), "--keep=1", "--endpoint", url]);
+        ctl_fails(1, &["snapshot", "save", &format!("{path}/new"), "--keep=1", "--endpoint", url]);
     assert!(err.contains("--keep needs a directory"), "{err}");
 
     // As an init container does before each start of the server.
     let data = dir.path().join("data").display().to_string();
     let restore = ["snapshot", "restore", &path, "--storage.path", &data, "--if-new"];
-    assert_eq!(done_json(&restore)["groups"], saved["groups"]);
+    assert_eq!(ctl_json(&restore)["groups"], saved["groups"]);
     let again = ctl(&restore);
     let stderr = String::from_utf8(again.stderr).unwrap();
     assert!(again.status.success() && stderr.contains("nothing to do"), "{stderr}");
     let empty = tempfile::tempdir().unwrap();
     let nothing = empty.path().display().to_string();
-    let err = fails(1, &["snapshot", "restore", &nothing, "--storage.path", &nothing]);
+    let err = ctl_fails(1, &["snapshot", "restore", &nothing, "--storage.path", &nothing]);
     assert!(err.contains("no timestamped snapshot"), "{err}");
 }
 
 #[test]
 fn a_snapshot_goes_to_the_standard_output() {
-    let server = Server::gate(&[]);
+    let server = Server::start(&[]);
     let url = format!("http://{}", server.addr());
     // More than one block.
     for n in 0..40 {
@@ -357,11 +362,11 @@ fn a_snapshot_goes_to_the_standard_output() {
     assert!(saved.status.success() && stderr.contains("wrote a complete snapshot"), "{stderr}");
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), saved.stdout).unwrap();
-    let facts = done_json(&["snapshot", "inspect", &file.path().display().to_string()]);
+    let facts = ctl_json(&["snapshot", "inspect", &file.path().display().to_string()]);
     assert_eq!(facts["groups"], 40);
 
     // A closed pipe is not an error: the reader has all that it needs.
-    let program = gate_command().get_program().display().to_string();
+    let program = quorumgate_command().get_program().display().to_string();
     let head = format!("{program} ctl metrics --endpoint {url} | head -c 9");
     let output = std::process::Command::new("sh").args(["-c", &head]).output().unwrap();
     assert_eq!((output.stdout.len(), output.stderr.len()), (9, 0), "{output:?}");
@@ -369,24 +374,24 @@ fn a_snapshot_goes_to_the_standard_output() {
 
 #[test]
 fn ctl_probes_scrapes_and_checks_a_replica() {
-    let server = Server::gate(&["--web.telemetry-path=/all", "--web.route-prefix=/x"]);
+    let server = Server::start(&["--web.telemetry-path=/all", "--web.route-prefix=/x"]);
     let url = format!("http://{}/x", server.addr());
     assert_eq!(server.send("PUT", "/x/metrics/job/j", "m 1\n").status, 200);
     for verb in ["healthy", "ready"] {
-        assert_eq!(done(&[verb, "--endpoint", &url]), "OK\n");
-        let err = fails(1, &[verb, "--endpoint", "127.0.0.1:1"]);
+        assert_eq!(ctl_ok(&[verb, "--endpoint", &url]), "OK\n");
+        let err = ctl_fails(1, &[verb, "--endpoint", "127.0.0.1:1"]);
         assert!(err.contains("no response"), "{err}");
     }
-    let metrics = done(&["metrics", "--endpoint", &url]);
+    let metrics = ctl_ok(&["metrics", "--endpoint", &url]);
     assert_eq!(metrics, server.send("GET", "/x/all", "").text());
     assert!(
-        done(&["metrics", "--own", "--endpoint", &url]).contains("\nquorumgate_has_leader 1\n")
+        ctl_ok(&["metrics", "--own", "--endpoint", &url]).contains("\nquorumgate_has_leader 1\n")
     );
 
-    let checked = done(&["check", "--endpoint", &format!("{url},{url}")]);
+    let checked = ctl_ok(&["check", "--endpoint", &format!("{url},{url}")]);
     assert_eq!(checked.lines().filter(|line| line.ends_with("  ok")).count(), 2, "{checked}");
     // The check's group is not visible in another cluster.
-    let other = Server::gate(&[]);
+    let other = Server::start(&[]);
     let both = format!("{url},http://{}/", other.addr());
     let output = ctl(&["check", "--endpoint", &both]);
     assert_eq!(output.status.code(), Some(3));
@@ -397,20 +402,20 @@ fn ctl_probes_scrapes_and_checks_a_replica() {
 fn a_replica_without_a_cluster_is_not_ready() {
     let mut node = Node::new("a");
     node.start(&["127.0.0.1:1".to_owned()], 2);
-    let err = fails(1, &["ready", "--endpoint", &node.url()]);
+    let err = ctl_fails(1, &["ready", "--endpoint", &node.url()]);
     assert!(err.contains("cluster: failed: "), "{err}");
-    assert_eq!(done(&["healthy", "--endpoint", &node.url()]), "OK\n");
+    assert_eq!(ctl_ok(&["healthy", "--endpoint", &node.url()]), "OK\n");
     // A replica that knows no members must not report a successful removal.
     let keep = ["member", "keep", "a", "--timeout=1s", "--endpoint", &node.url()];
-    let err = fails(1, &keep);
+    let err = ctl_fails(1, &keep);
     assert!(err.contains("no cluster yet: "), "{err}");
-    let allowed = done(&[&keep[..], &["--allow-absent"]].concat());
+    let allowed = ctl_ok(&[&keep[..], &["--allow-absent"]].concat());
     assert!(allowed.starts_with("no cluster found"), "{allowed}");
 }
 
 #[test]
 fn a_saved_snapshot_becomes_a_replica_with_the_same_metrics() {
-    let server = Server::gate(&["--web.enable-admin-api", "--web.route-prefix=/x"]);
+    let server = Server::start(&["--web.enable-admin-api", "--web.route-prefix=/x"]);
     let url = format!("http://{}/x", server.addr());
     for n in 0..300 {
         let body = format!("m{{n=\"{n}\"}} {n}\n# TYPE t counter\nt{n} 1\n");
@@ -422,11 +427,11 @@ fn a_saved_snapshot_becomes_a_replica_with_the_same_metrics() {
     let path = dir.path().join("file");
     let file = path.display().to_string();
 
-    let saved = done(&["snapshot", "save", &file, "--endpoint", &url]);
-    let inspected = done(&["snapshot", "inspect", &file]);
+    let saved = ctl_ok(&["snapshot", "save", &file, "--endpoint", &url]);
+    let inspected = ctl_ok(&["snapshot", "inspect", &file]);
     assert_eq!(saved, inspected);
-    let status = done_json(&["status", "--endpoint", &url]);
-    let facts = done_json(&["snapshot", "inspect", &file]);
+    let status = ctl_json(&["status", "--endpoint", &url]);
+    let facts = ctl_json(&["snapshot", "inspect", &file]);
     assert_eq!(row(&inspected, "groups")[1], facts["groups"].to_string());
     for (name, there) in
         [("digest", "digest"), ("index", "applied_index"), ("cluster_id", "cluster_id")]
@@ -439,29 +444,29 @@ fn a_saved_snapshot_becomes_a_replica_with_the_same_metrics() {
 
     let data = dir.path().join("data").display().to_string();
     let restore = ["snapshot", "restore", &file, "--storage.path", &data, "--cluster.name=r"];
-    let made = done_json(&restore);
+    let made = ctl_json(&restore);
     assert_ne!(made["cluster_id"], facts["cluster_id"]);
     assert_eq!(made["series"], facts["series"]);
     let metrics = server.send("GET", "/x/metrics", "").text();
     assert!(metrics.lines().count() > 1000);
-    let mut restored = Server::gate_in(dir.path(), &["--web.enable-admin-api"]);
+    let mut restored = Server::start_in(dir.path(), &["--web.enable-admin-api"]);
     assert!(restored.send("GET", "/metrics", "").text() == metrics, "the metrics differ");
     assert_eq!(restored.send("PUT", "/metrics/job/more", "z 1\n").status, 200);
 
-    let err = fails(1, &[&restore[..], &["--force"]].concat());
+    let err = ctl_fails(1, &[&restore[..], &["--force"]].concat());
     assert!(err.contains("in use"), "{err}");
     restored.signal("TERM");
     restored.wait();
     check_restore_over_existing_data(&restore);
     check_corrupt_snapshots(&path, &dir);
-    let restored = Server::gate_in(dir.path(), &[]);
+    let restored = Server::start_in(dir.path(), &[]);
     assert!(restored.send("GET", "/metrics", "").text() == metrics, "the metrics differ");
 }
 
 fn check_restore_over_existing_data(restore: &[&str]) {
-    let err = fails(1, restore);
+    let err = ctl_fails(1, restore);
     assert!(err.contains("already holds data (of replica r)") && err.contains("--force"), "{err}");
-    let made = done_json(&[restore, &["--force"]].concat());
+    let made = ctl_json(&[restore, &["--force"]].concat());
     let quarantined = made["set_aside"].as_str().unwrap();
     assert!(Path::new(quarantined).join("IDENTITY").exists());
 }
@@ -479,7 +484,7 @@ fn check_corrupt_snapshots(path: &Path, dir: &TempDir) {
             &["snapshot", "inspect", &file][..],
             &["snapshot", "restore", &file, "--storage.path", &data],
         ] {
-            let err = fails(1, words);
+            let err = ctl_fails(1, words);
             assert!(err.contains("cannot be used"), "{err}");
         }
     }
@@ -487,7 +492,7 @@ fn check_corrupt_snapshots(path: &Path, dir: &TempDir) {
 }
 
 fn recover(words: &[&str]) -> Output {
-    gate_command().arg("recover").args(words).output().unwrap()
+    quorumgate_command().arg("recover").args(words).output().unwrap()
 }
 
 /// Two of three disks are lost.
@@ -498,11 +503,11 @@ fn a_recovered_survivor_scales_up_again() {
         a.push(&format!("j{n}"), "m 1\n");
     }
     let before = a.metrics();
-    eventually(PATIENCE, "all replicas to apply the pushes", || {
-        let agree = done_json(&["digest", "--endpoint", &a.url()]);
+    eventually(WAIT_TIMEOUT, "all replicas to apply the pushes", || {
+        let agree = ctl_json(&["digest", "--endpoint", &a.url()]);
         (agree["replicas"].as_array().unwrap().len() == 3).then_some(())
     });
-    let old = done_json(&["status", "--endpoint", &a.url()]);
+    let old = ctl_json(&["status", "--endpoint", &a.url()]);
     let running = recover(&["--storage.path", &a.data()]);
     assert_eq!(running.status.code(), Some(1), "recover used a running replica's data directory");
     let addresses = [a.address(), b.address(), c.address()];
@@ -515,7 +520,7 @@ fn a_recovered_survivor_scales_up_again() {
     let shown = recover(&["--storage.path", &a.data()]);
     assert_eq!(shown.status.code(), Some(2));
     assert!(String::from_utf8_lossy(&shown.stderr).contains("--force-new-cluster"));
-    let text = out(&shown);
+    let text = stdout_text(&shown);
     assert!(
         text.contains("WARNING") && text.contains(old["cluster_id"].as_str().unwrap()),
         "{text}"
@@ -534,7 +539,7 @@ fn a_recovered_survivor_scales_up_again() {
 
     // An old member with its old disk waits without disturbing the new cluster.
     c.start(&addresses, 3);
-    let err = eventually(PATIENCE, "the old member to report the recovery", || {
+    let err = eventually(WAIT_TIMEOUT, "the old member to report the recovery", || {
         let output = ctl(&["status", "--endpoint", &c.url()]);
         let err = String::from_utf8(output.stderr).unwrap();
         (output.status.code() == Some(3) && err.contains("was recovered as")).then_some(err)
@@ -556,6 +561,6 @@ fn a_recovered_survivor_scales_up_again() {
             (node.metrics() == after).then_some(())
         });
     }
-    let agree = done(&["digest", "--endpoint", &b.url()]);
+    let agree = ctl_ok(&["digest", "--endpoint", &b.url()]);
     assert!(agree.contains("all 3 replicas agree"), "{agree}");
 }

@@ -11,8 +11,8 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::harness::cluster::{Cluster, THREE};
-use crate::harness::process::{Server, gate_command};
-use crate::harness::{eventually, http, process::PATIENCE};
+use crate::harness::process::{Server, quorumgate_command};
+use crate::harness::{eventually, http, process::WAIT_TIMEOUT};
 use crate::support::process::signal;
 
 /// Generous drill limits for slow machines: what matters is that no push is lost.
@@ -28,7 +28,7 @@ const RELAXED_TIMEOUTS: &[&str] = &[
 const ADMIN: &str = "--web.enable-admin-api";
 
 fn drill(flags: &[&str]) -> Output {
-    gate_command().arg("drill").args(DRILL_FLAGS).arg("--quiet").args(flags).output().unwrap()
+    quorumgate_command().arg("drill").args(DRILL_FLAGS).arg("--quiet").args(flags).output().unwrap()
 }
 
 /// The flags for a drill of three local replicas with their data below `dir`.
@@ -149,7 +149,7 @@ fn faults_that_need_root_are_run_or_reported_as_skipped() {
 
 #[test]
 fn a_live_cluster_is_drilled_and_left_as_it_was() {
-    let cluster = Cluster::of(THREE, &[RELAXED_TIMEOUTS, &[ADMIN]].concat());
+    let cluster = Cluster::start_all(THREE, &[RELAXED_TIMEOUTS, &[ADMIN]].concat());
     cluster.push("g1", "job/mine", "mine 1\n");
     let before = cluster.scrape("g1");
     let endpoints: Vec<String> = THREE.iter().map(|name| cluster.web_address(name)).collect();
@@ -167,7 +167,7 @@ fn a_live_cluster_is_drilled_and_left_as_it_was() {
     // Through a single endpoint, with a custom fault command.
     let transfer = format!(
         "test -n \"$QUORUMGATE_DRILL_LEADER\" && {} ctl leader transfer --endpoint {}",
-        gate_command().get_program().display(),
+        quorumgate_command().get_program().display(),
         cluster.web_address("g1")
     );
     let one = format!("--endpoint={}", cluster.web_address("g1"));
@@ -197,7 +197,7 @@ struct RunningDrill {
 
 impl RunningDrill {
     fn new(flags: &[&str]) -> RunningDrill {
-        RunningDrill::from_command(gate_command(), flags)
+        RunningDrill::from_command(quorumgate_command(), flags)
     }
 
     fn from_command(mut command: Command, flags: &[&str]) -> RunningDrill {
@@ -212,7 +212,7 @@ impl RunningDrill {
     }
 
     fn wait_for_log(&self, part: &str) {
-        eventually(PATIENCE * 4, part, || self.stderr().contains(part).then_some(()));
+        eventually(WAIT_TIMEOUT * 4, part, || self.stderr().contains(part).then_some(()));
     }
 
     fn interrupt(&self) {
@@ -296,7 +296,7 @@ fn a_drill_without_a_new_leader_still_heals_and_reports() {
 
 #[test]
 fn a_failed_heal_command_is_retried_before_the_drill_exits() {
-    let cluster = Cluster::of(THREE, &[RELAXED_TIMEOUTS, &[ADMIN]].concat());
+    let cluster = Cluster::start_all(THREE, &[RELAXED_TIMEOUTS, &[ADMIN]].concat());
     let dir = TempDir::new().unwrap();
     let heals = dir.path().join("heals");
     let output = drill(&[
@@ -312,7 +312,7 @@ fn a_failed_heal_command_is_retried_before_the_drill_exits() {
 
 #[test]
 fn a_command_that_fails_after_the_first_round_is_reported() {
-    let cluster = Cluster::of(THREE, &[RELAXED_TIMEOUTS, &[ADMIN]].concat());
+    let cluster = Cluster::start_all(THREE, &[RELAXED_TIMEOUTS, &[ADMIN]].concat());
     cluster.push("g1", "job/mine", "mine 1\n");
     let before = cluster.scrape("g1");
     let dir = TempDir::new().unwrap();
@@ -320,7 +320,7 @@ fn a_command_that_fails_after_the_first_round_is_reported() {
     let fault = format!(
         "test $QUORUMGATE_DRILL_ROUND = 1 || {{ echo no luck >&2; exit 3; }}; \
          {} ctl leader transfer --endpoint {}",
-        gate_command().get_program().display(),
+        quorumgate_command().get_program().display(),
         cluster.web_address("g1")
     );
     let endpoints: Vec<String> = THREE.iter().map(|name| cluster.web_address(name)).collect();
@@ -349,12 +349,12 @@ fn a_drill_that_is_interrupted_leaves_nothing() {
     let dir = TempDir::new().unwrap();
     let path = format!("--storage.path={}", dir.path().display());
     let drill = RunningDrill::new(&["--local=3", &path]);
-    eventually(PATIENCE, "replicas", || (!is_empty(dir.path())).then_some(()));
+    eventually(WAIT_TIMEOUT, "replicas", || (!is_empty(dir.path())).then_some(()));
     drill.interrupt();
     assert_eq!(drill.wait().status.code(), Some(2));
     assert!(is_empty(dir.path()), "the data directories were left behind");
 
-    let cluster = Cluster::of(THREE, RELAXED_TIMEOUTS);
+    let cluster = Cluster::start_all(THREE, RELAXED_TIMEOUTS);
     let one = format!("--endpoint={}", cluster.web_address("g1"));
     let drill = RunningDrill::new(&["--fault=manual", &one]);
     drill.wait_for_log("kill, pause or isolate a replica now");
@@ -367,14 +367,14 @@ fn a_drill_that_is_interrupted_leaves_nothing() {
 
 #[test]
 fn a_drill_that_is_interrupted_undoes_its_fault() {
-    let (cluster, dir) = (Cluster::of(THREE, RELAXED_TIMEOUTS), TempDir::new().unwrap());
+    let (cluster, dir) = (Cluster::start_all(THREE, RELAXED_TIMEOUTS), TempDir::new().unwrap());
     let (started, done) = (dir.path().join("begun"), dir.path().join("done"));
     let one = format!("--endpoint={}", cluster.web_address("g1"));
     let (touch, echo) = (format!("touch {}", started.display()), format!(">> {}", done.display()));
     let fault = format!("--fault-command={touch}; sleep 2; echo fault {echo}");
     let heal = format!("--heal-command=echo healed $QUORUMGATE_DRILL_ROUND {echo}");
     let drill = RunningDrill::new(&[&fault, &heal, &one]);
-    eventually(PATIENCE, "the fault", || started.exists().then_some(()));
+    eventually(WAIT_TIMEOUT, "the fault", || started.exists().then_some(()));
     drill.interrupt();
     assert_eq!(drill.wait().status.code(), Some(2));
     assert_eq!(std::fs::read_to_string(done).unwrap(), "fault\nhealed 1\n");
@@ -382,14 +382,14 @@ fn a_drill_that_is_interrupted_undoes_its_fault() {
 
 #[test]
 fn a_heal_command_survives_ctrl_c_and_is_awaited_with_a_timeout() {
-    let (cluster, dir) = (Cluster::of(THREE, RELAXED_TIMEOUTS), TempDir::new().unwrap());
+    let (cluster, dir) = (Cluster::start_all(THREE, RELAXED_TIMEOUTS), TempDir::new().unwrap());
     let (started, healed) = (dir.path().join("begun"), dir.path().join("healed"));
     let one = format!("--endpoint={}", cluster.web_address("g1"));
     let interrupted = |rest: &str| {
         let heal = format!("--heal-command=touch {}; {rest}", started.display());
         let fault = ["--fault-command=true", "--may-go-unnoticed", "--duration=1s", "--wait=5s"];
         let drill = RunningDrill::new(&[&fault[..], &[&*heal, &*one]].concat());
-        eventually(PATIENCE, "the heal command", || started.exists().then_some(()));
+        eventually(WAIT_TIMEOUT, "the heal command", || started.exists().then_some(()));
         std::fs::remove_file(&started).unwrap();
         drill.ctrl_c();
         drill
@@ -405,10 +405,10 @@ fn a_heal_command_survives_ctrl_c_and_is_awaited_with_a_timeout() {
 
 #[test]
 fn a_drill_that_is_interrupted_reports_its_finished_rounds() {
-    let cluster = Cluster::of(THREE, &[RELAXED_TIMEOUTS, &[ADMIN]].concat());
+    let cluster = Cluster::start_all(THREE, &[RELAXED_TIMEOUTS, &[ADMIN]].concat());
     let one = format!("--endpoint={}", cluster.web_address("g1"));
     let mut nohup = Command::new("nohup");
-    nohup.arg(gate_command().get_program());
+    nohup.arg(quorumgate_command().get_program());
     let drill =
         RunningDrill::from_command(nohup, &["--rounds=100", "--duration=1s", "--json=-", &one]);
     drill.wait_for_log("round 2 of 100");
@@ -427,7 +427,7 @@ fn a_drill_that_is_interrupted_reports_its_finished_rounds() {
 
 #[test]
 fn a_manual_fault_is_requested_and_detected() {
-    let mut cluster = Cluster::of(THREE, &[RELAXED_TIMEOUTS, &[ADMIN]].concat());
+    let mut cluster = Cluster::start_all(THREE, &[RELAXED_TIMEOUTS, &[ADMIN]].concat());
     let leader = cluster.leader();
     let endpoints: Vec<String> = THREE.iter().map(|name| cluster.web_address(name)).collect();
     let flags = ["--fault=manual".to_owned(), format!("--endpoint={}", endpoints.join(","))];
@@ -455,7 +455,7 @@ fn setup_errors_are_one_line_and_exit_code_2() {
     let dir = TempDir::new().unwrap();
     let why = setup_error(&local(dir.path(), &["--replica-flag=--nope"]));
     assert!(why.contains("gate-0 exited") && why.contains("--nope"), "{why}");
-    let elsewhere = Server::gate(&["--web.telemetry-path=/elsewhere"]);
+    let elsewhere = Server::start(&["--web.telemetry-path=/elsewhere"]);
     let why = setup_error(&drill(&[&format!("--endpoint={}", elsewhere.addr())]));
     assert!(why.contains(&format!("{}: GET /metrics: answered 404", elsewhere.addr())), "{why}");
     assert!(!why.contains("may be left"), "nothing was pushed: {why}");
@@ -463,7 +463,7 @@ fn setup_errors_are_one_line_and_exit_code_2() {
 
 #[test]
 fn a_drill_transfers_leadership_without_the_admin_api() {
-    let cluster = Cluster::of(THREE, &["--cluster.election-timeout=1s"]);
+    let cluster = Cluster::start_all(THREE, &["--cluster.election-timeout=1s"]);
     let one = format!("--endpoint={}", cluster.web_address("g2"));
     let drilled = drill(&[&one]);
     assert!(drilled.status.success(), "{}", all_output(&drilled));

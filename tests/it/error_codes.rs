@@ -4,7 +4,7 @@ use crate::harness::process::Server;
 
 #[test]
 fn every_error_has_a_code_and_no_success_has_one() {
-    let server = Server::gate(&["--limits.groups=2", "--limits.body-bytes=100"]);
+    let server = Server::start(&["--limits.groups=2", "--limits.body-bytes=100"]);
     let too_large = "a 1\n".repeat(50);
     for (method, path, body, status, code) in [
         ("PUT", "/metrics/job/a", "# TYPE m counter\nm 1\n", 200, None),

@@ -4,11 +4,11 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::process::Output;
 
 use crate::harness::eventually;
-use crate::harness::process::{PATIENCE, Server, gate_command};
+use crate::harness::process::{Server, WAIT_TIMEOUT, quorumgate_command};
 
 fn run(flags: &[&str]) -> Output {
     let dir = tempfile::tempdir().unwrap();
-    gate_command().args(flags).current_dir(dir.path()).output().unwrap()
+    quorumgate_command().args(flags).current_dir(dir.path()).output().unwrap()
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn bad_flags_are_one_line_and_status_1() {
 #[test]
 fn every_pushgateway_flag_is_accepted() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::gate_in(
+    let server = Server::start_in(
         dir.path(),
         &[
             "--web.config.file=",
@@ -131,9 +131,9 @@ fn every_pushgateway_flag_is_accepted() {
 #[test]
 fn listens_on_every_address() {
     let server =
-        Server::gate(&["--web.listen-address=127.0.0.1:0", "--web.listen-address=[::1]:0"]);
+        Server::start(&["--web.listen-address=127.0.0.1:0", "--web.listen-address=[::1]:0"]);
     // The harness only waits for the first address.
-    let addresses = eventually(PATIENCE, "three addresses", || {
+    let addresses = eventually(WAIT_TIMEOUT, "three addresses", || {
         let log = server.stderr();
         let addresses: Vec<std::net::SocketAddr> = log
             .lines()
@@ -167,7 +167,7 @@ fn storage_path_takes_precedence_over_the_persistence_file() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("pushgateway.data");
     // This flag comes after the harness's --storage.path, but must not override it.
-    let server = Server::gate_in(dir.path(), &[&format!("--persistence.file={}", file.display())]);
+    let server = Server::start_in(dir.path(), &[&format!("--persistence.file={}", file.display())]);
     assert!(dir.path().join("data").is_dir());
     assert!(!file.exists());
     drop(server);
@@ -184,11 +184,11 @@ fn self_metrics_are_separate_unless_inline() {
         }
         assert!(expect || scrape.contains("pushgateway_build_info{"), "{scrape}");
     };
-    let server = Server::gate(&[]);
+    let server = Server::start(&[]);
     assert_eq!(server.send("PUT", "/metrics/job/j", "a 1\n").status, 200);
     check(&server, "/metrics", false);
     check(&server, "/-/metrics", true);
-    let server = Server::gate(&["--web.self-metrics=inline"]);
+    let server = Server::start(&["--web.self-metrics=inline"]);
     assert_eq!(server.send("PUT", "/metrics/job/j", "a 1\n").status, 200);
     check(&server, "/metrics", true);
 }

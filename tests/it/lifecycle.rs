@@ -7,13 +7,13 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use crate::harness::http::read_response;
-use crate::harness::process::{PATIENCE, Run, Server, gate_command};
+use crate::harness::process::{LoggedProcess, Server, WAIT_TIMEOUT, quorumgate_command};
 
 /// Runs quorumgate with flags that must fail startup, and returns its log.
 fn startup_error(dir: &Path, flags: &[&str]) -> String {
-    let mut command = gate_command();
+    let mut command = quorumgate_command();
     command.args(flags).current_dir(dir);
-    let mut run = Run::start(command);
+    let mut run = LoggedProcess::start(command);
     assert!(!run.wait().success());
     run.stderr()
 }
@@ -27,7 +27,7 @@ fn errors(stderr: &str) -> Vec<&str> {
 fn a_standalone_replica_is_ready_as_soon_as_it_listens() {
     let dir = tempfile::tempdir().unwrap();
     for start in 0..6 {
-        let mut server = Server::gate_in(dir.path(), &[]);
+        let mut server = Server::start_in(dir.path(), &[]);
         let ready = server.send("GET", "/-/ready?verbose", "");
         assert_eq!(ready.status, 200, "start {start}: {}", ready.text());
         assert_eq!(server.send("PUT", "/metrics/job/j", "a 1\n").status, 200);
@@ -38,7 +38,7 @@ fn a_standalone_replica_is_ready_as_soon_as_it_listens() {
 #[test]
 fn sigterm_and_sigint_exit_with_success() {
     for signal in ["TERM", "INT"] {
-        let mut server = Server::gate(&[]);
+        let mut server = Server::start(&[]);
         assert_eq!(server.send("PUT", "/metrics/job/j", "a 1\n").status, 200);
         server.signal(signal);
         assert_eq!(server.wait().code(), Some(0), "{signal}: {}", server.stderr());
@@ -51,14 +51,14 @@ fn systemd_is_notified_of_readiness_and_shutdown() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("notify");
     let manager = UnixDatagram::bind(&path).unwrap();
-    manager.set_read_timeout(Some(PATIENCE)).unwrap();
+    manager.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
     let next_notification = || {
         let mut message = [0; 64];
         let length = manager.recv(&mut message).unwrap();
         String::from_utf8(message[..length].to_vec()).unwrap()
     };
     let environment = [("NOTIFY_SOCKET", path.to_str().unwrap())];
-    let mut server = Server::gate_with(dir.path(), &[], &environment);
+    let mut server = Server::start_with_env(dir.path(), &[], &environment);
     assert_eq!(next_notification(), "READY=1");
     assert_eq!(server.send("GET", "/-/ready", "").status, 200);
     server.signal("TERM");
@@ -70,7 +70,7 @@ fn systemd_is_notified_of_readiness_and_shutdown() {
 fn the_default_data_directory_is_in_the_working_directory() {
     let dir = tempfile::tempdir().unwrap();
     // The only flag needed: a free port on all interfaces.
-    let mut server = Server::gate_bare(dir.path(), &["--web.listen-address=:0"]);
+    let mut server = Server::start_bare(dir.path(), &["--web.listen-address=:0"]);
     assert!(server.addr().ip().is_loopback(), "{}", server.addr());
     assert_eq!(server.send("PUT", "/metrics/job/j", "a 1\n").status, 200);
     assert!(server.send("GET", "/metrics", "").text().contains("a{instance=\"\",job=\"j\"} 1\n"));
@@ -82,14 +82,14 @@ fn the_default_data_directory_is_in_the_working_directory() {
     let data = data.canonicalize().unwrap().display().to_string();
     assert!(server.stderr().contains(&data), "{}", server.stderr());
     server.kill();
-    let server = Server::gate_bare(dir.path(), &["--web.listen-address=:0"]);
+    let server = Server::start_bare(dir.path(), &["--web.listen-address=:0"]);
     assert!(server.send("GET", "/metrics", "").text().contains("a{instance=\"\",job=\"j\"} 1\n"));
 }
 
 #[test]
 fn a_quit_request_exits_with_success() {
     for method in ["PUT", "POST"] {
-        let mut server = Server::gate(&["--web.enable-lifecycle"]);
+        let mut server = Server::start(&["--web.enable-lifecycle"]);
         let response = server.send(method, "/-/quit", "");
         assert_eq!(
             (response.status, response.text().as_str()),
@@ -102,7 +102,7 @@ fn a_quit_request_exits_with_success() {
 
 #[test]
 fn a_quit_request_is_rejected_unless_enabled() {
-    let server = Server::gate(&[]);
+    let server = Server::start(&[]);
     for method in ["PUT", "POST"] {
         let response = server.send(method, "/-/quit", "");
         assert_eq!(
@@ -116,9 +116,9 @@ fn a_quit_request_is_rejected_unless_enabled() {
 #[test]
 fn a_push_in_flight_completes_before_shutdown() {
     let dir = tempfile::tempdir().unwrap();
-    let mut server = Server::gate_in(dir.path(), &[]);
+    let mut server = Server::start_in(dir.path(), &[]);
     let mut client = TcpStream::connect(server.addr()).unwrap();
-    client.set_read_timeout(Some(PATIENCE)).unwrap();
+    client.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
     client
         .write_all(
             b"PUT /metrics/job/j HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4\r\n\
@@ -130,18 +130,18 @@ fn a_push_in_flight_completes_before_shutdown() {
     client.read_exact(&mut interim).unwrap();
     assert!(interim.starts_with(b"HTTP/1.1 100 "));
     server.signal("TERM");
-    server.until_said("stopping");
+    server.wait_for_log("stopping");
     client.write_all(b"a 1\n").unwrap();
     assert_eq!(read_response(&mut client, false).unwrap().status, 200);
     assert_eq!(server.wait().code(), Some(0), "{}", server.stderr());
 
-    let server = Server::gate_in(dir.path(), &[]);
+    let server = Server::start_in(dir.path(), &[]);
     assert!(server.send("GET", "/metrics", "").text().contains("a{instance=\"\",job=\"j\"} 1\n"));
 }
 
 #[test]
 fn a_stalled_client_does_not_block_shutdown() {
-    let mut server = Server::gate(&["--limits.shutdown-timeout=300ms"]);
+    let mut server = Server::start(&["--limits.shutdown-timeout=300ms"]);
     let mut client = TcpStream::connect(server.addr()).unwrap();
     client
         .write_all(b"PUT /metrics/job/j HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4\r\n\r\na")
@@ -161,7 +161,7 @@ fn a_stalled_client_does_not_block_shutdown() {
 fn a_restart_keeps_everything() {
     let dir = tempfile::tempdir().unwrap();
     for graceful in [true, false] {
-        let mut server = Server::gate_in(dir.path(), &[]);
+        let mut server = Server::start_in(dir.path(), &[]);
         let pushes = [
             (
                 "PUT",
@@ -186,7 +186,7 @@ fn a_restart_keeps_everything() {
         } else {
             server.kill();
         }
-        let server = Server::gate_in(dir.path(), &[]);
+        let server = Server::start_in(dir.path(), &[]);
         assert_eq!(
             pushed(&server),
             before,
@@ -207,7 +207,7 @@ fn pushed(server: &Server) -> (String, String) {
 #[test]
 fn a_second_process_on_the_same_data_directory_fails_to_start() {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::gate_in(dir.path(), &[]);
+    let server = Server::start_in(dir.path(), &[]);
     let storage = format!("--storage.path={}", dir.path().join("data").display());
     let output = startup_error(dir.path(), &["--web.listen-address=127.0.0.1:0", &storage]);
     assert_eq!(errors(&output).len(), 1, "{output}");
@@ -217,7 +217,7 @@ fn a_second_process_on_the_same_data_directory_fails_to_start() {
 
 #[test]
 fn startup_fails_if_the_port_is_in_use() {
-    let server = Server::gate(&[]);
+    let server = Server::start(&[]);
     let dir = tempfile::tempdir().unwrap();
     let address = format!("--web.listen-address={}", server.addr());
     let output = startup_error(dir.path(), &[&address]);
@@ -236,7 +236,7 @@ fn startup_fails_if_the_data_directory_cannot_be_created() {
 
 #[test]
 fn an_idle_replica_shuts_down_quickly() {
-    let mut server = Server::gate(&[]);
+    let mut server = Server::start(&[]);
     let begin = Instant::now();
     server.signal("TERM");
     server.wait();
@@ -246,7 +246,7 @@ fn an_idle_replica_shuts_down_quickly() {
 #[test]
 fn the_web_ui_shows_and_deletes_groups() {
     let server =
-        Server::gate(&["--web.enable-admin-api", "--web.external-url=http://x.example/ext"]);
+        Server::start(&["--web.enable-admin-api", "--web.external-url=http://x.example/ext"]);
     for target in
         ["/ext/metrics/job/%3Cb%3E&%22/empty/", "/ext/metrics/job/refused/path@base64/L2E"]
     {

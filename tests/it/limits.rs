@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use crate::harness::body::gzip;
 use crate::harness::http::{self, Response, read_response};
-use crate::harness::process::{PATIENCE, Server, gate_in};
-use crate::harness::{eventually, say};
+use crate::harness::process::{Server, WAIT_TIMEOUT, quorumgate_command_in};
+use crate::harness::{eventually, print_uncaptured};
 
 fn push(server: &Server, headers: &[(&str, &str)], body: &[u8]) -> Response {
     http::exchange(server.addr(), &http::request("PUT", "/metrics/job/j", headers, body)).unwrap()
@@ -35,7 +35,7 @@ fn assert_alive(server: &Server) {
 
 #[test]
 fn an_oversized_body_is_rejected() {
-    let server = Server::gate(&["--limits.body-bytes=1000"]);
+    let server = Server::start(&["--limits.body-bytes=1000"]);
     let fits = format!("a{{x=\"{}\"}} 1\n", "y".repeat(900));
     assert_eq!(push(&server, &[], fits.as_bytes()).status, 200);
     let response = push(&server, &[], &fits.as_bytes().repeat(2));
@@ -54,7 +54,7 @@ fn an_oversized_body_is_rejected() {
 
 #[test]
 fn a_gzip_bomb_is_rejected() {
-    let server = Server::gate(&["--limits.decoded-body-bytes=1MiB"]);
+    let server = Server::start(&["--limits.decoded-body-bytes=1MiB"]);
     let bomb = gzip(&vec![b'\n'; 64 << 20]);
     assert!(bomb.len() < 100_000);
     let response = push(&server, &[("Content-Encoding", "gzip")], &bomb);
@@ -66,7 +66,7 @@ fn a_gzip_bomb_is_rejected() {
 
 #[test]
 fn a_snappy_bomb_is_rejected() {
-    let server = Server::gate(&["--limits.decoded-body-bytes=1MiB"]);
+    let server = Server::start(&["--limits.decoded-body-bytes=1MiB"]);
     let mut encoder = snap::write::FrameEncoder::new(Vec::new());
     encoder.write_all(&vec![b'\n'; 16 << 20]).unwrap();
     let bomb = encoder.into_inner().unwrap();
@@ -83,7 +83,7 @@ fn concurrent_bodies_that_expand_share_the_inflight_budget() {
     let body = gzip(series.as_bytes());
     assert!(body.len() < 128 << 10 && series.len() < 1 << 20, "{} {}", body.len(), series.len());
     let gzipped = [("Content-Encoding", "gzip")];
-    let server = Server::gate(&["--limits.inflight-bytes=16MiB"]);
+    let server = Server::start(&["--limits.inflight-bytes=16MiB"]);
     assert_eq!(push(&server, &gzipped, &body).status, 200);
 
     // An upload in progress uses up the budget.
@@ -93,14 +93,14 @@ fn concurrent_bodies_that_expand_share_the_inflight_budget() {
         format!("PUT /metrics/job/held HTTP/1.1\r\nHost: x\r\nContent-Length: {announced}\r\n\r\n");
     holder.write_all(head.as_bytes()).unwrap();
     holder.write_all(&vec![b'\n'; 8 << 20]).unwrap();
-    let rejection = eventually(PATIENCE, "a rejected push", || {
+    let rejection = eventually(WAIT_TIMEOUT, "a rejected push", || {
         let response = push(&server, &gzipped, &body);
         (response.status != 200).then_some(response)
     });
     assert_rejected(&rejection, 503, "--limits.inflight-bytes");
     assert!(rejection.header("Retry-After").is_some());
     drop(holder);
-    eventually(PATIENCE, "the budget to be freed", || {
+    eventually(WAIT_TIMEOUT, "the budget to be freed", || {
         (push(&server, &gzipped, &body).status == 200).then_some(())
     });
 
@@ -119,7 +119,7 @@ fn concurrent_bodies_that_expand_share_the_inflight_budget() {
     assert!(!accepted.is_empty(), "one of them fits");
     let (accepted, rejected) = (accepted.len(), rejected.len());
     let memory = server.memory("VmHWM");
-    say(&format!(
+    print_uncaptured(&format!(
         "amplified bodies: {accepted} accepted, {rejected} rejected, at most {memory} bytes"
     ));
     assert!(memory < 512 << 20, "{memory} bytes resident");
@@ -129,7 +129,7 @@ fn concurrent_bodies_that_expand_share_the_inflight_budget() {
 
 #[test]
 fn the_parsed_size_counts_toward_the_inflight_budget() {
-    let server = Server::gate(&["--limits.inflight-bytes=4MiB"]);
+    let server = Server::start(&["--limits.inflight-bytes=4MiB"]);
     let small = format!("a{{x=\"{}\"}} 1\n", "y".repeat(900_000));
     assert_eq!(push(&server, &[], small.as_bytes()).status, 200);
     let series: String = (0..AMPLIFIED_SERIES).map(|i| format!("a{{x=\"{i}\"}} 1\n")).collect();
@@ -142,7 +142,7 @@ fn the_parsed_size_counts_toward_the_inflight_budget() {
 /// Large bodies that exhaust the budget therefore cannot starve small ones.
 #[test]
 fn small_bodies_are_exempt_from_the_inflight_budget() {
-    let server = Server::gate(&["--limits.inflight-bytes=1KiB"]);
+    let server = Server::start(&["--limits.inflight-bytes=1KiB"]);
     let series = |n: usize| -> String { (0..n).map(|i| format!("a{{x=\"{i}\"}} 1\n")).collect() };
     let (small, large) = (series(100), series(10_000));
     assert_eq!(push(&server, &[], small.as_bytes()).status, 200);
@@ -158,7 +158,7 @@ const AMPLIFIED_SERIES: u32 = 30_000;
 /// These five bytes make the Pushgateway allocate 34 GB and crash.
 #[test]
 fn a_huge_protobuf_length_prefix_is_rejected() {
-    let server = Server::gate(&[]);
+    let server = Server::start(&[]);
     let media = "application/vnd.google.protobuf; proto=io.prometheus.client.MetricFamily; \
                  encoding=delimited";
     let response = push(&server, &[("Content-Type", media)], b"\xff\xff\xff\xff\x7f");
@@ -170,7 +170,7 @@ fn a_huge_protobuf_length_prefix_is_rejected() {
 
 #[test]
 fn per_push_limits_are_enforced() {
-    let server = Server::gate(&[
+    let server = Server::start(&[
         "--limits.series-per-push=10",
         "--limits.labels-per-series=5",
         "--limits.name-bytes=20",
@@ -196,7 +196,7 @@ fn per_push_limits_are_enforced() {
 
 #[test]
 fn the_group_limit_is_enforced() {
-    let server = Server::gate(&["--limits.groups=2"]);
+    let server = Server::start(&["--limits.groups=2"]);
     for job in ["alive", "b"] {
         assert_eq!(server.send("PUT", &format!("/metrics/job/{job}"), "a 1\n").status, 200);
     }
@@ -217,7 +217,7 @@ fn the_group_limit_is_enforced() {
 
 #[test]
 fn the_series_limit_is_enforced() {
-    let server = Server::gate(&["--limits.series=20"]);
+    let server = Server::start(&["--limits.series=20"]);
     let series = |n: usize| -> String { (0..n).map(|i| format!("a{{x=\"{i}\"}} 1\n")).collect() };
     assert_eq!(server.send("PUT", "/metrics/job/a", &series(10)).status, 200);
     assert_rejected(
@@ -231,7 +231,7 @@ fn the_series_limit_is_enforced() {
 
 #[test]
 fn the_state_size_limit_is_enforced() {
-    let server = Server::gate(&["--limits.state-bytes=100KiB"]);
+    let server = Server::start(&["--limits.state-bytes=100KiB"]);
     let body = |bytes: usize| format!("a{{x=\"{}\"}} 1\n", "y".repeat(bytes));
     assert_eq!(server.send("PUT", "/metrics/job/a", &body(60_000)).status, 200);
     let bytes = server.metric("quorumgate_state_bytes").unwrap();
@@ -252,7 +252,7 @@ fn the_state_size_limit_is_enforced() {
 
 #[test]
 fn oversized_headers_are_rejected() {
-    let server = Server::gate(&["--limits.header-bytes=16KiB"]);
+    let server = Server::start(&["--limits.header-bytes=16KiB"]);
     let long = "x".repeat(15_000);
     let fits = http::request("GET", "/-/healthy", &[("X-Long", &long)], b"");
     assert_eq!(http::exchange(server.addr(), &fits).unwrap().status, 200);
@@ -264,10 +264,10 @@ fn oversized_headers_are_rejected() {
 
 #[test]
 fn incomplete_headers_time_out() {
-    let server = Server::gate(&["--limits.header-timeout=200ms"]);
+    let server = Server::start(&["--limits.header-timeout=200ms"]);
     for start in [&b"GET /metrics HTTP/1.1\r\nHost: x\r\n"[..], b"G"] {
         let mut client = TcpStream::connect(server.addr()).unwrap();
-        client.set_read_timeout(Some(PATIENCE)).unwrap();
+        client.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
         client.write_all(start).unwrap();
         let mut received = Vec::new();
         // A 408 response is optional, but the connection must be closed.
@@ -279,7 +279,7 @@ fn incomplete_headers_time_out() {
 
 #[test]
 fn an_incomplete_body_times_out() {
-    let server = Server::gate(&["--limits.body-timeout=200ms"]);
+    let server = Server::start(&["--limits.body-timeout=200ms"]);
     let mut client = TcpStream::connect(server.addr()).unwrap();
     client
         .write_all(b"PUT /metrics/job/j HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\na 1\n")
@@ -291,14 +291,14 @@ fn an_incomplete_body_times_out() {
 
 #[test]
 fn a_truncated_body_is_not_stored() {
-    let server = Server::gate(&[]);
+    let server = Server::start(&[]);
     let mut client = TcpStream::connect(server.addr()).unwrap();
     client
         .write_all(b"PUT /metrics/job/j HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\n\r\na 1\n")
         .unwrap();
     client.shutdown(std::net::Shutdown::Write).unwrap();
     let mut received = Vec::new();
-    client.set_read_timeout(Some(PATIENCE)).unwrap();
+    client.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
     drop(client.read_to_end(&mut received));
     assert!(received.is_empty() || received.starts_with(b"HTTP/1.1 400 "));
     assert!(!server.send("GET", "/metrics", "").text().contains("job=\"j\""));
@@ -308,7 +308,7 @@ fn a_truncated_body_is_not_stored() {
 /// An unread snapshot download holds the only request slot.
 #[test]
 fn monitoring_endpoints_are_exempt_from_the_concurrency_limit() {
-    let server = Server::gate(&[
+    let server = Server::start(&[
         "--limits.concurrent-requests=1",
         "--limits.request-timeout=3s",
         "--web.enable-admin-api",
@@ -331,16 +331,16 @@ fn monitoring_endpoints_are_exempt_from_the_concurrency_limit() {
 
 #[test]
 fn the_connection_limit_is_enforced() {
-    let server = Server::gate(&["--limits.connections=2"]);
+    let server = Server::start(&["--limits.connections=2"]);
     let held: Vec<TcpStream> = (0..2).map(|_| TcpStream::connect(server.addr()).unwrap()).collect();
-    eventually(PATIENCE, "a connection to be rejected", || {
+    eventually(WAIT_TIMEOUT, "a connection to be rejected", || {
         let mut client = TcpStream::connect(server.addr()).unwrap();
         client.set_read_timeout(Some(Duration::from_secs(1))).unwrap();
         matches!(client.read(&mut [0; 1]), Ok(0)).then_some(())
     });
     drop(held);
     let request = http::request("GET", "/-/healthy", &[], b"");
-    eventually(PATIENCE, "a free connection slot", || {
+    eventually(WAIT_TIMEOUT, "a free connection slot", || {
         http::exchange(server.addr(), &request).ok().filter(|response| response.status == 200)
     });
 }
@@ -355,9 +355,9 @@ fn send_on(client: &mut TcpStream, method: &str, target: &str, body: &str) -> Re
 
 #[test]
 fn idle_connections_are_evicted_at_the_connection_limit() {
-    let server = Server::gate(&["--limits.connections=8"]);
+    let server = Server::start(&["--limits.connections=8"]);
     let mut idle = Vec::new();
-    eventually(PATIENCE, "all connection slots to be in use", || {
+    eventually(WAIT_TIMEOUT, "all connection slots to be in use", || {
         let mut client = TcpStream::connect(server.addr()).unwrap();
         let sent = client.write_all(b"GET /-/healthy HTTP/1.1\r\nHost: x\r\n\r\n");
         if sent.is_ok() && read_response(&mut client, false).is_ok() {
@@ -366,7 +366,7 @@ fn idle_connections_are_evicted_at_the_connection_limit() {
         (idle.len() == 8).then_some(())
     });
     let request = http::request("GET", "/-/healthy", &[], b"");
-    eventually(PATIENCE, "a free connection slot", || {
+    eventually(WAIT_TIMEOUT, "a free connection slot", || {
         http::exchange(server.addr(), &request).ok().filter(|response| response.status == 200)
     });
     drop(idle);
@@ -375,11 +375,11 @@ fn idle_connections_are_evicted_at_the_connection_limit() {
 /// Starts quorumgate from a shell that first runs the command `ulimit`.
 fn start_with_ulimit(ulimit: &str, flags: &[&str]) -> Server {
     let dir = tempfile::tempdir().unwrap();
-    let gate = gate_in(dir.path(), flags);
+    let gate = quorumgate_command_in(dir.path(), flags);
     let mut command = Command::new("sh");
     command.args(["-c", &format!("{ulimit} && exec \"$0\" \"$@\"")]);
     command.arg(gate.get_program()).args(gate.get_args()).current_dir(dir.path());
-    Server::run(command).keeping(dir)
+    Server::from_command(command).with_temp_dir(dir)
 }
 
 #[test]
@@ -390,7 +390,7 @@ fn connections_cannot_exhaust_the_file_descriptors_of_the_log() {
     assert_eq!(send_on(&mut pushing, "PUT", "/metrics/job/j", "a 1\n").status, 200);
     let others: Vec<TcpStream> =
         (0..300).map(|_| TcpStream::connect(server.addr()).unwrap()).collect();
-    eventually(PATIENCE, "a connection to be rejected", || {
+    eventually(WAIT_TIMEOUT, "a connection to be rejected", || {
         let mut client = TcpStream::connect(server.addr()).unwrap();
         client.set_read_timeout(Some(Duration::from_secs(1))).unwrap();
         matches!(client.read(&mut [0]), Ok(0)).then_some(())
@@ -400,10 +400,10 @@ fn connections_cannot_exhaust_the_file_descriptors_of_the_log() {
     for _ in 0..40 {
         assert_eq!(send_on(&mut pushing, "PUT", "/metrics/job/j", &large).status, 200);
     }
-    assert!(!server.has_stopped(), "{}", server.stderr());
+    assert!(!server.has_exited(), "{}", server.stderr());
     drop(others);
     let request = http::request("PUT", "/metrics/job/j", &[], b"a 1\n");
-    eventually(PATIENCE, "a free connection slot", || {
+    eventually(WAIT_TIMEOUT, "a free connection slot", || {
         http::exchange(server.addr(), &request).ok().filter(|response| response.status == 200)
     });
 }
@@ -420,7 +420,7 @@ fn the_soft_open_file_limit_is_raised() {
 
 #[test]
 fn non_http_input_is_rejected() {
-    let server = Server::gate(&[]);
+    let server = Server::start(&[]);
     for garbage in
         [&b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03"[..], b"\0\0\0\0\r\n\r\n", b"GET\r\n\r\n"]
     {
@@ -428,7 +428,7 @@ fn non_http_input_is_rejected() {
         client.write_all(garbage).unwrap();
         client.shutdown(std::net::Shutdown::Write).unwrap();
         let mut received = Vec::new();
-        client.set_read_timeout(Some(PATIENCE)).unwrap();
+        client.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
         drop(client.read_to_end(&mut received));
         assert!(received.is_empty() || received.starts_with(b"HTTP/1.1 400 "), "{received:?}");
     }
@@ -438,7 +438,7 @@ fn non_http_input_is_rejected() {
 /// A histogram stores its labels once, but a scrape repeats them for each bucket.
 #[test]
 fn labels_count_as_often_as_a_scrape_repeats_them() {
-    let server = Server::gate(&["--limits.decoded-body-bytes=1MiB"]);
+    let server = Server::start(&["--limits.decoded-body-bytes=1MiB"]);
     let buckets: String = (0..100).map(|le| format!("h_bucket{{le=\"{le}\"}} 1\n")).collect();
     let body =
         format!("# TYPE h histogram\n{buckets}h_bucket{{le=\"+Inf\"}} 1\nh_sum 1\nh_count 1\n");

@@ -8,9 +8,9 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::certs::Authority;
-use crate::harness::process::{PATIENCE, Run, Server};
+use crate::harness::process::{LoggedProcess, Server, WAIT_TIMEOUT};
 use crate::harness::{eventually, http, installed};
-use crate::support::process::{Process, program, said};
+use crate::support::process::{Process, program, read_log};
 
 const FLAG: &str = "--web.systemd-socket";
 const INTERNAL: &str = "--web.internal-listen-address=127.0.0.1:0";
@@ -32,12 +32,12 @@ impl Activated {
     }
 
     fn wait_for_log(&self, part: &str) {
-        eventually(PATIENCE, part, || said(&self.1).contains(part).then_some(()));
+        eventually(WAIT_TIMEOUT, part, || read_log(&self.1).contains(part).then_some(()));
     }
 
     fn stop(mut self) {
         assert!(crate::support::process::signal("TERM", &[self.0.pid()]));
-        assert!(self.0.wait(PATIENCE).unwrap().success());
+        assert!(self.0.wait(WAIT_TIMEOUT).unwrap().success());
     }
 }
 
@@ -48,8 +48,8 @@ fn port() -> (TcpListener, SocketAddr) {
 }
 
 fn over_unix(path: &Path, method: &str, target: &str, body: &str) -> String {
-    let mut stream = eventually(PATIENCE, "the socket", || UnixStream::connect(path).ok());
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    let mut stream = eventually(WAIT_TIMEOUT, "the socket", || UnixStream::connect(path).ok());
+    stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
     let length = body.len();
     write!(stream, "{method} {target} HTTP/1.0\r\nContent-Length: {length}\r\n\r\n{body}").unwrap();
     let mut response = String::new();
@@ -110,7 +110,7 @@ fn tls_and_passwords_apply_to_activated_sockets_but_not_the_internal_listener() 
     let flags = [FLAG, "--web.config.file=web.yml", INTERNAL];
     let gate = Activated::start(dir.path(), [&unix, &tcp], BOTH, &flags);
     assert_eq!(
-        http::send(internal_address(|| said(&gate.1)), "GET", "/-/metrics", b"").status,
+        http::send(internal_address(|| read_log(&gate.1)), "GET", "/-/metrics", b"").status,
         200
     );
     for transport in [&[][..], &["--unix-socket", "s"]] {
@@ -145,7 +145,7 @@ fn activation_works_with_systemd_socket_activate() {
     let mut command = Command::new("systemd-socket-activate");
     command.args(["--fdname=any", "--listen"]).arg(&path).arg(program()).arg(FLAG);
     command.current_dir(dir.path());
-    let _gate = Run::start(command);
+    let _gate = LoggedProcess::start(command);
     assert!(over_unix(&path, "PUT", "/metrics/job/a", "a 1\n").contains(" 200 "));
 }
 
@@ -167,7 +167,7 @@ fn foreign_or_unusable_sockets_fail_startup() {
     ];
     for (second, variables, text) in cases {
         let mut gate = Activated::start(dir.path(), [&good, second], variables, &[FLAG]);
-        assert_eq!(gate.0.wait(PATIENCE).unwrap().code(), Some(1), "{variables}");
+        assert_eq!(gate.0.wait(WAIT_TIMEOUT).unwrap().code(), Some(1), "{variables}");
         gate.wait_for_log(text);
     }
 }
@@ -180,13 +180,13 @@ fn without_the_flag_activated_sockets_are_ignored() {
     let gate = Activated::start(dir.path(), [&socket, &socket], BOTH, &flags);
     drop(socket);
     gate.wait_for_log("address=127.0.0.2:");
-    assert!(!said(&gate.1).contains(&address.to_string()));
+    assert!(!read_log(&gate.1).contains(&address.to_string()));
     TcpStream::connect(address).expect("the socket is still open");
 }
 
 /// Waits until the log has the address of the internal listener.
 fn internal_address(log: impl Fn() -> String) -> SocketAddr {
-    eventually(PATIENCE, "the internal listener", || {
+    eventually(WAIT_TIMEOUT, "the internal listener", || {
         let text = log();
         let line = text.split_once("listening for probes")?.1.split_once('\n')?.0;
         line.split_once("address=")?.1.parse().ok()
@@ -194,7 +194,7 @@ fn internal_address(log: impl Fn() -> String) -> SocketAddr {
 }
 
 fn with_internal(flags: &[&str]) -> (Server, SocketAddr) {
-    let gate = Server::gate(&[&[INTERNAL], flags].concat());
+    let gate = Server::start(&[&[INTERNAL], flags].concat());
     let address = internal_address(|| gate.stderr());
     (gate, address)
 }
@@ -233,6 +233,6 @@ fn probes_succeed_when_all_connection_slots_are_in_use() {
     let silent = |address| (0..100).map(move |_| TcpStream::connect(address).unwrap());
     let mut held: Vec<_> = silent(internal).chain(silent(gate.addr())).collect();
     assert_eq!(http::send(internal, "GET", "/-/healthy", b"").status, 200);
-    held[0].set_read_timeout(Some(PATIENCE)).unwrap();
+    held[0].set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
     assert_eq!(held[0].read(&mut [0]).unwrap(), 0, "the oldest connection was evicted");
 }

@@ -16,7 +16,6 @@
 )]
 
 mod access;
-mod answers;
 mod audit;
 #[path = "../support/certs.rs"]
 mod certs;
@@ -26,30 +25,32 @@ mod compat;
 mod completion;
 mod credentials;
 mod ctl;
+mod diagnostics;
 mod drill;
 mod durability;
-mod edge;
+mod environment;
 mod error_codes;
 mod expiry;
 mod flags;
 mod harness;
+mod http_server;
 mod import;
 mod life;
 mod lifecycle;
 mod limits;
 mod listeners;
-mod own_metrics;
+mod migration;
 mod push_cost;
-mod readers;
 mod released;
+mod released_paths;
+mod response_memory;
 mod revision;
 mod safety;
+mod self_metrics;
+mod slow_readers;
 #[path = "../support/mod.rs"]
 mod support;
-mod surroundings;
-mod takeover;
 mod tidy;
-mod told;
 mod traces;
 #[cfg(feature = "trials")]
 mod trials;

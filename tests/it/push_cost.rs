@@ -2,8 +2,8 @@
 
 use crate::harness::body::gzip;
 use crate::harness::http::{self, Response};
-use crate::harness::process::{PATIENCE, Server};
-use crate::harness::{eventually, say};
+use crate::harness::process::{Server, WAIT_TIMEOUT};
+use crate::harness::{eventually, print_uncaptured};
 
 const PROTOBUF: &str = "application/vnd.google.protobuf; \
                         proto=io.prometheus.client.MetricFamily; encoding=delimited";
@@ -52,7 +52,7 @@ fn push(server: &Server, path: &str, media: &str, body: &[u8]) -> Response {
 /// Prints and returns the peak resident memory of the process, in MiB.
 fn peak(server: &Server, what: &str) -> u64 {
     let peak = server.memory("VmHWM") >> 20;
-    say(&format!("{what}: at most {peak} MiB"));
+    print_uncaptured(&format!("{what}: at most {peak} MiB"));
     peak
 }
 
@@ -60,7 +60,7 @@ fn peak(server: &Server, what: &str) -> u64 {
 #[test]
 fn a_type_conflict_with_a_huge_native_histogram_uses_bounded_memory() {
     let raised = ["--limits.buckets-per-series=20000000"];
-    let server = Server::gate(&raised);
+    let server = Server::start(&raised);
     assert_eq!(server.send("PUT", "/metrics/job/a", "# TYPE h gauge\nh 1\n").status, 200);
     for _ in 0..2 {
         let rejected = push(&server, "/metrics/job/b", PROTOBUF, &native(2_000_000, 0));
@@ -74,7 +74,7 @@ fn a_type_conflict_with_a_huge_native_histogram_uses_bounded_memory() {
 
 #[test]
 fn the_bucket_limit_is_enforced() {
-    let server = Server::gate(&[]);
+    let server = Server::start(&[]);
     assert_eq!(push(&server, "/metrics/job/a", PROTOBUF, &native(10_000, 0)).status, 413);
     assert_eq!(push(&server, "/metrics/job/a", PROTOBUF, &native(9_999, 0)).status, 200);
     let rejected = push(&server, "/metrics/job/a", PROTOBUF, &native(2_000_000, 0));
@@ -85,7 +85,7 @@ fn the_bucket_limit_is_enforced() {
 /// Regression test: the web UI returned 626 MB, and the API 685 MB.
 #[test]
 fn the_rendering_of_a_huge_histogram_is_bounded() {
-    let server = Server::gate(&["--limits.buckets-per-series=20000000"]);
+    let server = Server::start(&["--limits.buckets-per-series=20000000"]);
     let stored = push(&server, "/metrics/job/a", PROTOBUF, &native(1_000_000, 1));
     assert_eq!(stored.status, 200, "{}", stored.text());
     for path in ["/?view=group&l.job=a", "/api/v1/metrics"] {
@@ -104,7 +104,7 @@ fn grouping_labels_count_once_per_series() {
     let labels: String = (0..120).map(|n| format!("/l{n}/v")).collect();
     let path = format!("/metrics/job/a{labels}");
     let series: String = (0..10_000).map(|n| format!("a{{x=\"{n}\"}} 1\n")).collect();
-    let server = Server::gate(&["--limits.inflight-bytes=64MiB"]);
+    let server = Server::start(&["--limits.inflight-bytes=64MiB"]);
     let rejected = push(&server, &path, "text/plain", series.as_bytes());
     assert_eq!(rejected.status, 503, "{}", rejected.text());
     assert!(rejected.text().contains("--limits.inflight-bytes"), "{}", rejected.text());
@@ -112,8 +112,8 @@ fn grouping_labels_count_once_per_series() {
     assert!(most < 128, "{most} MiB");
     assert_eq!(push(&server, "/metrics/job/a", "text/plain", series.as_bytes()).status, 200);
     drop(server);
-    let server = Server::gate(&[]);
-    eventually(PATIENCE, "a push within the limits", || {
+    let server = Server::start(&[]);
+    eventually(WAIT_TIMEOUT, "a push within the limits", || {
         (push(&server, &path, "text/plain", series.as_bytes()).status == 200).then_some(())
     });
 }

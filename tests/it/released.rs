@@ -14,7 +14,7 @@ use std::process::Command;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::harness::process::{Server, gate_command};
+use crate::harness::process::{Server, quorumgate_command};
 use crate::support::root;
 
 const FORMATS: &[&str] = &["format-1", "format-3"];
@@ -96,7 +96,7 @@ fn a_single_replica_starts_on_released_data() {
     for format in FORMATS {
         let dir = unpacked(format);
         let path = format!("--storage.path={}", dir.path().join("one").display());
-        let server = Server::gate_bare(dir.path(), &["--web.listen-address=127.0.0.1:0", &path]);
+        let server = Server::start_bare(dir.path(), &["--web.listen-address=127.0.0.1:0", &path]);
         assert_matches_recording(&server, format, &dir.path().join("one"));
         assert_accepts_pushes(&server);
     }
@@ -107,10 +107,10 @@ fn a_backup_is_restored() {
     for format in FORMATS {
         let dir = unpacked(format);
         let restore = ["ctl", "snapshot", "restore", "one.snapshot", "--storage.path=new"];
-        let restored = gate_command().args(restore).current_dir(dir.path()).output().unwrap();
+        let restored = quorumgate_command().args(restore).current_dir(dir.path()).output().unwrap();
         assert!(restored.status.success(), "{restored:?}");
         let flags = ["--web.listen-address=127.0.0.1:0", "--storage.path=new"];
-        let server = Server::gate_bare(dir.path(), &flags);
+        let server = Server::start_bare(dir.path(), &flags);
         assert_matches_recording(&server, format, &dir.path().join("one"));
         assert_accepts_pushes(&server);
     }
@@ -132,7 +132,7 @@ fn three_replicas_start_on_released_data() {
                     format!("--cluster.join={}", addresses.join(",")),
                 ];
                 let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
-                Server::gate_bare(dir.path(), &flags)
+                Server::start_bare(dir.path(), &flags)
             })
             .collect();
         for server in &servers {

@@ -19,10 +19,10 @@ fn git(dir: &Path, args: &[&str]) -> String {
 }
 
 fn checked_revision(dir: &Path) -> String {
-    let found = found::of(dir).unwrap();
+    let found = found::find(dir).unwrap();
     assert_eq!(found.hash, git(dir, &["rev-parse", "HEAD"]));
     // A missing watched file would make Cargo rerun the build script on every build.
-    assert!(found.told_by.iter().all(|path| path.exists()), "{:?}", found.told_by);
+    assert!(found.watched_paths.iter().all(|path| path.exists()), "{:?}", found.watched_paths);
     found.hash
 }
 
@@ -35,7 +35,7 @@ fn the_revision_of_a_checkout_is_found_without_git() {
     let clone = dir.path().join("clone");
     std::fs::create_dir(&clone).unwrap();
     git(&clone, &["init", "--quiet", "--initial-branch=a/branch"]);
-    assert_eq!(found::of(&clone), None, "nothing is committed yet");
+    assert_eq!(found::find(&clone), None, "nothing is committed yet");
 
     let commit = ["commit", "--quiet", "--allow-empty", "--message=m"];
     git(&clone, &commit);
@@ -56,7 +56,7 @@ fn the_revision_of_a_checkout_is_found_without_git() {
     let inside = clone.join("copied");
     std::fs::create_dir(&inside).unwrap();
     assert_eq!(
-        found::of(&inside),
+        found::find(&inside),
         None,
         "the revision of an enclosing repository must not be used"
     );
@@ -69,9 +69,9 @@ fn the_revision_of_a_package_is_read_from_cargo_vcs_info() {
     let hash = "0123456789abcdef0123456789abcdef01234567";
     std::fs::write(&note, format!("{{\n  \"git\": {{\n    \"sha1\": \"{hash}\"\n  }}\n}}"))
         .unwrap();
-    assert_eq!(found::of(dir.path()).unwrap().hash, hash);
+    assert_eq!(found::find(dir.path()).unwrap().hash, hash);
     for wrong in ["{}", "{\"git\": {\"sha1\": \"", "{\"git\": {\"sha1\": \"a b\"}}"] {
         std::fs::write(&note, wrong).unwrap();
-        assert_eq!(found::of(dir.path()), None, "{wrong}");
+        assert_eq!(found::find(dir.path()), None, "{wrong}");
     }
 }

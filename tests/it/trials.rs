@@ -4,7 +4,7 @@
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 
-use crate::harness::process::{PATIENCE, Run, Server, gate_in};
+use crate::harness::process::{LoggedProcess, Server, WAIT_TIMEOUT, quorumgate_command_in};
 use crate::harness::{eventually, http};
 
 const SIGABRT: i32 = 6;
@@ -33,18 +33,18 @@ const STANDALONE_FAIL_POINTS: &[&str] = &[
     "initialize-after",
 ];
 
-fn run(dir: &Path, variable: &str, value: &str) -> Run {
-    let mut command = gate_in(dir, FLAGS);
+fn run(dir: &Path, variable: &str, value: &str) -> LoggedProcess {
+    let mut command = quorumgate_command_in(dir, FLAGS);
     command.env(variable, value);
-    Run::start(command)
+    LoggedProcess::start(command)
 }
 
 /// Pushes until the process aborts, and returns the acknowledged groups.
-fn push_until_abort(run: &mut Run) -> Vec<u32> {
+fn push_until_abort(run: &mut LoggedProcess) -> Vec<u32> {
     let mut acknowledged = Vec::new();
     let mut next = 0;
-    let status = eventually(PATIENCE, "the process to abort", || {
-        if let Some(address) = run.listening() {
+    let status = eventually(WAIT_TIMEOUT, "the process to abort", || {
+        if let Some(address) = run.listen_addr() {
             let target = format!("/metrics/job/j/n/{next}");
             let push = http::request("PUT", &target, &[], b"a 1\n");
             if http::exchange(address, &push).is_ok_and(|response| response.status == 200) {
@@ -52,7 +52,7 @@ fn push_until_abort(run: &mut Run) -> Vec<u32> {
             }
             next += 1;
         }
-        run.ended()
+        run.exit_status()
     });
     assert_eq!(status.signal(), Some(SIGABRT), "{}", run.stderr());
     acknowledged
@@ -69,7 +69,7 @@ fn a_panicking_fail_point_aborts_the_process_and_loses_no_acknowledged_push() {
         let mut run = run(dir.path(), "FAILPOINTS", &format!("{fail_point}={probability}panic"));
         let acknowledged = push_until_abort(&mut run);
         assert!(run.stderr().contains("broken invariant"), "{fail_point}");
-        let server = Server::gate_in(dir.path(), FLAGS);
+        let server = Server::start_in(dir.path(), FLAGS);
         let scrape = server.send("GET", "/metrics", "").text();
         for n in acknowledged {
             assert!(scrape.contains(&format!("n=\"{n}\"")), "{fail_point}: push {n} is lost");
@@ -86,7 +86,7 @@ fn a_misspelt_name_fails_startup() {
         assert!(run.stderr().contains(value.split('=').next().unwrap()), "{variable}");
     }
     let bug = [("QUORUMGATE_BUG", "local-read")];
-    let server = Server::gate_with(dir.path(), FLAGS, &bug);
+    let server = Server::start_with_env(dir.path(), FLAGS, &bug);
     let log = server.stderr();
     assert!(log.contains("level=warn") && log.contains("QUORUMGATE_BUG=local-read"), "{log}");
 }

@@ -3,9 +3,9 @@
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::ctl::{done, fails};
+use crate::ctl::{ctl_fails, ctl_ok};
 use crate::harness::cluster::{Cluster, THREE};
-use crate::harness::process::{PATIENCE, Server};
+use crate::harness::process::{Server, WAIT_TIMEOUT};
 use crate::harness::{eventually, faketime};
 use crate::released::unpacked;
 
@@ -15,7 +15,7 @@ const TTL: (&str, &str) = ("X-Pushgateway-TTL", "1h");
 pub(crate) fn in_window(format: &str, flags: &[&str]) -> (TempDir, Server) {
     let home = unpacked(format);
     std::fs::rename(home.path().join("one"), home.path().join("data")).unwrap();
-    let server = Server::gate_in(home.path(), flags);
+    let server = Server::start_in(home.path(), flags);
     (home, server)
 }
 
@@ -25,14 +25,14 @@ fn upgrade(server: &Server) -> Value {
 }
 
 fn window_end(server: &Server) -> String {
-    eventually(PATIENCE, "the window to begin", || {
+    eventually(WAIT_TIMEOUT, "the window to begin", || {
         upgrade(server)["downgrade_window_ends_at"].as_str().map(str::to_owned)
     })
 }
 
 #[test]
 fn a_new_cluster_uses_the_newest_format_although_a_member_is_down_at_its_first_push() {
-    let mut cluster = Cluster::of(THREE, &[]);
+    let mut cluster = Cluster::start_all(THREE, &[]);
     for name in THREE {
         cluster.kill(name);
     }
@@ -51,11 +51,11 @@ fn the_window_survives_restarts_is_shown_and_ends_by_a_command() {
     let (home, mut server) = in_window("format-1", &[]);
     let end = window_end(&server);
     server.kill();
-    let server = Server::gate_in(home.path(), &[]);
+    let server = Server::start_in(home.path(), &[]);
     assert_eq!(window_end(&server), end);
 
     let endpoint = format!("--endpoint=http://{}", server.addr());
-    let status = done(&["status", &endpoint]);
+    let status = ctl_ok(&["status", &endpoint]);
     assert!(
         status.contains("1 (this version: 4)") && status.contains("ctl upgrade finish"),
         "{status}"
@@ -64,40 +64,40 @@ fn the_window_survives_restarts_is_shown_and_ends_by_a_command() {
     let left = server.metric("quorumgate_downgrade_window_remaining_seconds").unwrap();
     assert!((86_000.0..=86_401.0).contains(&left), "{left}");
 
-    let plan = done(&["upgrade", "finish", "--dry-run", &endpoint]);
+    let plan = ctl_ok(&["upgrade", "finish", "--dry-run", &endpoint]);
     assert!(plan.contains("from 1 to 4") && plan.contains("roll back"), "{plan}");
     assert_eq!(server.send_with("PUT", "/metrics/job/j", &[TTL]).status, 409);
-    done(&["upgrade", "finish", &endpoint]);
+    ctl_ok(&["upgrade", "finish", &endpoint]);
     assert_eq!(server.send_with("PUT", "/metrics/job/j", &[TTL]).status, 200);
     assert_eq!(server.metric("quorumgate_log_format"), Some(4.0));
     assert_eq!(server.metric("quorumgate_downgrade_window_remaining_seconds"), Some(0.0));
-    assert!(done(&["upgrade", "finish", &endpoint]).contains("already"));
+    assert!(ctl_ok(&["upgrade", "finish", &endpoint]).contains("already"));
 }
 
 #[test]
 fn a_window_that_has_passed_stays_closed_without_any_push() {
     let (home, mut server) = in_window("format-1", &["--storage.downgrade-window=200ms"]);
-    eventually(PATIENCE, "the window to end", || {
+    eventually(WAIT_TIMEOUT, "the window to end", || {
         (server.send("GET", "/-/metrics", "").metric("quorumgate_log_format") == Some(4.0))
             .then_some(())
     });
     // The log entry that closes the window follows shortly.
-    eventually(PATIENCE, "the first entry of the format", || {
+    eventually(WAIT_TIMEOUT, "the first entry of the format", || {
         server.stderr().contains("upgrade finished").then_some(())
     });
     server.kill();
-    let server = Server::gate_in(home.path(), &[]);
+    let server = Server::start_in(home.path(), &[]);
     assert_eq!(server.send_with("PUT", "/metrics/job/j", &[TTL]).status, 200);
 }
 
 #[test]
 fn in_a_cluster_the_window_has_one_end_and_a_silent_member_costs_no_feature() {
     let released = unpacked("format-3");
-    let mut cluster = Cluster::prepared(THREE, &[]);
+    let mut cluster = Cluster::new(THREE, &[]);
     let restore = ["snapshot", "restore", "--cluster.name=g1", "--storage.path"];
-    let (disk, snapshot) = (cluster.disk("g1"), released.path().join("one.snapshot"));
-    done(&[&restore[..], &[disk.to_str().unwrap(), snapshot.to_str().unwrap()]].concat());
-    cluster = cluster.formed();
+    let (disk, snapshot) = (cluster.data_dir("g1"), released.path().join("one.snapshot"));
+    ctl_ok(&[&restore[..], &[disk.to_str().unwrap(), snapshot.to_str().unwrap()]].concat());
+    cluster = cluster.bootstrap();
     cluster.until_voters(THREE, THREE);
     let end = window_end(cluster.server("g1"));
     for name in THREE {
@@ -109,7 +109,7 @@ fn in_a_cluster_the_window_has_one_end_and_a_silent_member_costs_no_feature() {
     cluster.until_ready(&["g2", "g3"]);
     assert_eq!(cluster.server("g2").send_with("PUT", "/metrics/job/j", &[TTL]).status, 200);
     let endpoint = format!("--endpoint=http://{}", cluster.server("g2").addr());
-    let error = fails(1, &["upgrade", "finish", &endpoint]);
+    let error = ctl_fails(1, &["upgrade", "finish", &endpoint]);
     assert!(error.contains("g1 does not respond"), "{error}");
 
     cluster.start("g1");
@@ -118,21 +118,21 @@ fn in_a_cluster_the_window_has_one_end_and_a_silent_member_costs_no_feature() {
         assert_eq!(upgrade(cluster.server(name))["log_format"], 3);
     }
     cluster.kill("g3");
-    eventually(PATIENCE, "g3 to be unreachable", || {
+    eventually(WAIT_TIMEOUT, "g3 to be unreachable", || {
         (upgrade(cluster.server("g2"))["state"] == "waiting_for_member").then_some(())
     });
-    assert!(fails(1, &["upgrade", "finish", &endpoint]).contains("g3 does not respond"));
+    assert!(ctl_fails(1, &["upgrade", "finish", &endpoint]).contains("g3 does not respond"));
     cluster.start("g3");
     for name in THREE {
         window_end(cluster.server(name));
     }
-    done(&["upgrade", "finish", &endpoint]);
+    ctl_ok(&["upgrade", "finish", &endpoint]);
     for name in THREE {
-        eventually(PATIENCE, "the new format", || {
+        eventually(WAIT_TIMEOUT, "the new format", || {
             (upgrade(cluster.server(name))["log_format"] == 4).then_some(())
         });
     }
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
 }
 
 #[test]
@@ -145,6 +145,6 @@ fn a_clock_that_is_behind_at_the_upgrade_does_not_date_the_window_before_the_dat
         ("FAKETIME", "@2020-01-01 00:00:00"),
         ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
     ];
-    let end = window_end(&Server::gate_with(home.path(), &[], &variables));
+    let end = window_end(&Server::start_with_env(home.path(), &[], &variables));
     assert!(end.starts_with("2026-"), "{end}");
 }

@@ -4,10 +4,10 @@ use serde_json::{Value, json};
 
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
-use crate::harness::process::{PATIENCE, Server};
+use crate::harness::process::{Server, WAIT_TIMEOUT};
 
 fn usage(server: &Server, query: &str) -> Value {
-    let response = eventually(PATIENCE, "the usage", || {
+    let response = eventually(WAIT_TIMEOUT, "the usage", || {
         Some(server.send("GET", &format!("/api/v1/usage{query}"), "")).filter(|a| a.status == 200)
     });
     serde_json::from_str::<Value>(&response.text()).unwrap()["data"].take()
@@ -24,7 +24,7 @@ fn job_metrics(server: &Server) -> Vec<String> {
 
 #[test]
 fn every_replica_reports_all_jobs_and_exports_metrics_for_the_largest() {
-    let cluster = Cluster::of(THREE, &["--limits.usage-jobs=1"]);
+    let cluster = Cluster::start_all(THREE, &["--limits.usage-jobs=1"]);
     for name in THREE {
         cluster.push(name, "job/often", "a 1\n");
     }
@@ -47,7 +47,7 @@ fn every_replica_reports_all_jobs_and_exports_metrics_for_the_largest() {
 
 #[test]
 fn long_job_names_are_truncated_and_invalid_queries_are_explained() {
-    let server = Server::gate(&[]);
+    let server = Server::start(&[]);
     for end in ["a", "b"] {
         let path = format!("/metrics/job/{}{end}", "j".repeat(5000));
         assert_eq!(server.send("PUT", &path, "a 1\n").status, 200);

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use crate::plans::{self, Plan};
-use crate::say;
+use crate::print_line;
 use crate::workload::Kind;
 
 /// A subcommand.
@@ -159,7 +159,9 @@ impl Options {
     fn seconds(&self, default: u64) -> Result<u64, String> {
         let wanted = self.number("seconds")?.unwrap_or(default);
         if wanted > SECONDS_MAX {
-            say(&format!("a history of {wanted} s would not fit in memory: using {SECONDS_MAX} s"));
+            print_line(&format!(
+                "a history of {wanted} s would not fit in memory: using {SECONDS_MAX} s"
+            ));
         }
         Ok(wanted.min(SECONDS_MAX))
     }

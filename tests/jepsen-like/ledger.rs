@@ -6,15 +6,15 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use crate::failpoints;
 use crate::nemesis::Fault;
-use crate::nemesis::operator::Act;
+use crate::nemesis::operator::OperatorAction;
 use crate::nemesis::partition::Split;
-use crate::nemesis::whom::{Aim, Whom};
-use crate::places;
+use crate::nemesis::targets::{Role, Selector};
 use crate::plans;
+use crate::print_line;
 use crate::random::{Random, fresh_seed};
 use crate::run::{self, End};
-use crate::say;
 use crate::schedule::{Schedule, Step};
 use crate::workload::Kind;
 
@@ -136,18 +136,18 @@ fn at(at_ms: u64, for_ms: u64, fault: Fault) -> Step {
     Step { at_ms, for_ms, fault }
 }
 
-fn aim(whom: Whom) -> Aim {
-    Aim { whom, draw: 0 }
+fn aim(whom: Role) -> Selector {
+    Selector { whom, draw: 0 }
 }
 
 /// Cuts the power everywhere during slow fsyncs, while much data is not yet durable.
 fn cut_while_syncing(random: &mut Random) -> Vec<Step> {
     let mut steps = Vec::new();
     for start in [2500, 8000] {
-        let slow = Fault::SlowSync { aim: aim(Whom::All), milliseconds: 120 };
+        let slow = Fault::SlowSync { aim: aim(Role::All), milliseconds: 120 };
         steps.push(at(start, 2200, slow));
         let cut = start + random.between(900, 1900);
-        steps.push(at(cut, 300, Fault::PowerCut { aim: aim(Whom::All) }));
+        steps.push(at(cut, 300, Fault::PowerCut { aim: aim(Role::All) }));
     }
     steps
 }
@@ -159,7 +159,7 @@ fn restarted_candidates(random: &mut Random) -> Vec<Step> {
         let split = Fault::Partition { split: Split::All, draw: 0 };
         steps.push(at(start, 3000, split));
         let kill = start + random.between(1500, 2500);
-        steps.push(at(kill, 100, Fault::Kill { aim: aim(Whom::All) }));
+        steps.push(at(kill, 100, Fault::Kill { aim: aim(Role::All) }));
     }
     steps
 }
@@ -168,9 +168,9 @@ fn restarted_candidates(random: &mut Random) -> Vec<Step> {
 /// The first two must not form a quorum.
 fn wiped_beside_a_laggard(_: &mut Random) -> Vec<Step> {
     vec![
-        at(3000, 3200, Fault::Kill { aim: aim(Whom::Number(0)) }),
-        at(6000, 100, Fault::Wipe { aim: aim(Whom::Number(1)) }),
-        at(6001, 4000, Fault::Kill { aim: aim(Whom::Number(2)) }),
+        at(3000, 3200, Fault::Kill { aim: aim(Role::Number(0)) }),
+        at(6000, 100, Fault::Wipe { aim: aim(Role::Number(1)) }),
+        at(6001, 4000, Fault::Kill { aim: aim(Role::Number(2)) }),
     ]
 }
 
@@ -179,8 +179,8 @@ fn wiped_beside_a_laggard(_: &mut Random) -> Vec<Step> {
 fn failing_then_cut(random: &mut Random) -> Vec<Step> {
     let cut = random.between(3250, 3450);
     vec![
-        at(3000, 1500, Fault::SyncError { aim: aim(Whom::All) }),
-        at(cut, 500, Fault::PowerCut { aim: aim(Whom::All) }),
+        at(3000, 1500, Fault::SyncError { aim: aim(Role::All) }),
+        at(cut, 500, Fault::PowerCut { aim: aim(Role::All) }),
     ]
 }
 
@@ -188,14 +188,14 @@ fn failing_then_cut(random: &mut Random) -> Vec<Step> {
 fn recovered_beside_the_others(random: &mut Random) -> Vec<Step> {
     let on = vec![usize::try_from(random.below(3)).unwrap()];
     vec![
-        at(3000, 500, Fault::Operate { act: Act::Recover, on, draw: 0 }),
-        at(6000, 18_000, Fault::Operate { act: Act::Rest, on: vec![0, 1, 2], draw: 0 }),
+        at(3000, 500, Fault::Operate { act: OperatorAction::Recover, on, draw: 0 }),
+        at(6000, 18_000, Fault::Operate { act: OperatorAction::Rest, on: vec![0, 1, 2], draw: 0 }),
     ]
 }
 
 /// Kills a majority for long enough that the remaining replica must report the outage.
 fn without_a_quorum(_: &mut Random) -> Vec<Step> {
-    vec![at(2500, 9000, Fault::Kill { aim: aim(Whom::Majority) })]
+    vec![at(2500, 9000, Fault::Kill { aim: aim(Role::Majority) })]
 }
 
 impl Scenario {
@@ -229,10 +229,13 @@ impl Scenario {
             row.caught_by = report.caught_by();
         }
         if !self.is_detected(&row.caught_by) {
-            say(&format!("detected by {:?}, but by none of {:?}", row.caught_by, self.breaks));
+            print_line(&format!(
+                "detected by {:?}, but by none of {:?}",
+                row.caught_by, self.breaks
+            ));
             row.caught_by.clear();
         }
-        say(&row.line());
+        print_line(&row.line());
         Ok(row)
     }
 
@@ -270,38 +273,38 @@ impl Row {
 }
 
 /// An error message for the first name that is not a known bug.
-pub(crate) fn unknown(bugs: &[String]) -> Option<String> {
+pub(crate) fn find_unknown(bugs: &[String]) -> Option<String> {
     let names = SCENARIOS.map(|scenario| scenario.bug);
     let name = bugs.iter().find(|bug| !names.contains(&bug.as_str()))?;
     Some(format!("unknown bug {name}; choose from {}", names.join(", ")))
 }
 
 /// Injects the named bugs, or all. Returns whether all were detected and the control runs passed.
-pub(crate) fn keep(only: &[String], seed: Option<u64>) -> bool {
-    if !places::KNOWN {
-        say(&format!("the ledger needs {}", places::FEATURE));
+pub(crate) fn run_all(only: &[String], seed: Option<u64>) -> bool {
+    if !failpoints::ENABLED {
+        print_line(&format!("the ledger needs {}", failpoints::FEATURE));
         return false;
     }
-    if let Some(why) = unknown(only) {
-        say(&why);
+    if let Some(why) = find_unknown(only) {
+        print_line(&why);
         return false;
     }
     let wanted = |scenario: &&Scenario| only.is_empty() || only.iter().any(|o| o == scenario.bug);
     let scenarios: Vec<&Scenario> = SCENARIOS.iter().filter(wanted).collect();
     let seed = seed.unwrap_or_else(fresh_seed);
-    say(&format!("seed {seed}"));
+    print_line(&format!("seed {seed}"));
     let mut random = Random::new(seed);
     let mut rows = Vec::new();
     let mut problems = Vec::new();
     for scenario in &scenarios {
-        say(&format!("--- {}", scenario.bug));
+        print_line(&format!("--- {}", scenario.bug));
         match scenario.detect(&mut random) {
             Ok(row) => rows.push(row),
             Err(why) => problems.push(format!("{}: {why}", scenario.bug)),
         }
     }
     for scenario in scenarios {
-        say(&format!("--- control: the scenario of {} without the bug", scenario.bug));
+        print_line(&format!("--- control: the scenario of {} without the bug", scenario.bug));
         let runs = rows.iter().find(|row| row.bug == scenario.bug).map_or(1, |row| row.runs);
         match scenario.is_clean(runs, &mut random) {
             Ok(true) => {}
@@ -311,14 +314,18 @@ pub(crate) fn keep(only: &[String], seed: Option<u64>) -> bool {
             Err(why) => problems.push(format!("{}: {why}", scenario.bug)),
         }
     }
-    say(&format!("{:<22} {:>6} {:>5}  caught by", "bug", "s", "runs"));
+    print_line(&format!("{:<22} {:>6} {:>5}  caught by", "bug", "s", "runs"));
     for row in &rows {
-        say(&row.line());
+        print_line(&row.line());
     }
     for text in &problems {
-        say(&format!("FAILED: {text}"));
+        print_line(&format!("FAILED: {text}"));
     }
     let missed = rows.iter().filter(|row| row.caught_by.is_empty()).count();
-    say(&format!("{} caught, {missed} missed, {} problems", rows.len() - missed, problems.len()));
+    print_line(&format!(
+        "{} caught, {missed} missed, {} problems",
+        rows.len() - missed,
+        problems.len()
+    ));
     missed == 0 && problems.is_empty()
 }

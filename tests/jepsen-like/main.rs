@@ -11,11 +11,11 @@ mod artifacts;
 mod checkers;
 mod client;
 mod disk;
+mod failpoints;
 mod history;
 mod ledger;
 mod nemesis;
-mod place;
-mod places;
+mod net;
 mod plans;
 mod random;
 mod replica;
@@ -34,14 +34,14 @@ use std::io::Write as _;
 use std::process::ExitCode;
 
 use args::Command;
-use place::{alter, sweep};
+use net::{alter, cleanup};
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
     let good = match Command::parse(&args) {
         Ok(command) => execute(command),
         Err(why) => {
-            say(&why);
+            print_line(&why);
             return ExitCode::from(2);
         }
     };
@@ -49,7 +49,7 @@ fn main() -> ExitCode {
 }
 
 /// Prints a line of the report.
-fn say(line: &str) {
+fn print_line(line: &str) {
     // A closed stdout must not fail the run.
     drop(writeln!(std::io::stdout(), "{line}"));
 }
@@ -58,18 +58,18 @@ fn execute(command: Command) -> bool {
     match command {
         Command::SelfTest(args) => selftest::run(&args),
         Command::Guard(pid) => {
-            sweep::guard(pid);
+            cleanup::guard(pid);
             true
         }
         Command::Alter(shape) => alter::alter(&shape),
         Command::List => suites::list(),
         Command::Check(path) => run::check(&path).unwrap_or_else(|err| {
-            say(&format!("{}: {err}", path.display()));
+            print_line(&format!("{}: {err}", path.display()));
             false
         }),
         other => {
-            sweep::sweep_leftovers();
-            let guard = sweep::Guard::start();
+            cleanup::remove_leftovers();
+            let guard = cleanup::Guard::start();
             let good = suites::make(other);
             drop(guard);
             good

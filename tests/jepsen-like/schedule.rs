@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::nemesis::Fault;
 use crate::plans::{self, Plan};
+use crate::print_line;
 use crate::random::Random;
-use crate::say;
 use crate::workload::Kind;
 
 /// One fault and its time, in milliseconds since the load began.
@@ -84,7 +84,7 @@ impl Schedule {
     }
 
     /// The failpoints at which the schedule crashes a replica.
-    pub(crate) fn places(&self) -> Vec<String> {
+    pub(crate) fn failpoints(&self) -> Vec<String> {
         let place = |step: &Step| match &step.fault {
             Fault::PowerCutAt { place, .. } => Some(place.clone()),
             _ => None,
@@ -105,12 +105,12 @@ impl Schedule {
     /// Prints the schedule, one step per line.
     pub(crate) fn print(&self) {
         let Schedule { nemesis, workload, seed, seconds, replicas, .. } = self;
-        say(&format!(
+        print_line(&format!(
             "--- {nemesis} with {workload}, seed {seed}, {seconds} s, {replicas} replicas"
         ));
         for Step { at_ms, for_ms, fault } in &self.steps {
             let fault = serde_json::to_string(fault).unwrap();
-            say(&format!("  at {at_ms:>6} ms for {for_ms:>5} ms: {fault}"));
+            print_line(&format!("  at {at_ms:>6} ms for {for_ms:>5} ms: {fault}"));
         }
     }
 

@@ -3,13 +3,13 @@
 use std::time::{Duration, Instant};
 
 use crate::args::{Choice, Command};
+use crate::failpoints;
 use crate::ledger;
 use crate::nemesis::Fault;
-use crate::places;
 use crate::plans::{self, Plan};
+use crate::print_line;
 use crate::random::{Random, fresh_seed};
 use crate::run::{self, End, Report};
-use crate::say;
 use crate::schedule::Schedule;
 use crate::workload::Kind;
 
@@ -42,11 +42,11 @@ pub(crate) fn make(command: Command) -> bool {
         Command::FirstStarts { seed } => first_starts(seed),
         Command::Soak { seed, hours, seconds } => soak(seed, hours, seconds),
         Command::Run(choice) => one(&choice),
-        Command::Ledger { bugs, seed } => ledger::keep(&bugs, seed),
+        Command::Ledger { bugs, seed } => ledger::run_all(&bugs, seed),
         Command::Replay(path) => match Schedule::read(&path) {
             Ok(schedule) => summary(&[run::run(&schedule)]),
             Err(why) => {
-                say(&why);
+                print_line(&why);
                 false
             }
         },
@@ -59,19 +59,19 @@ pub(crate) fn make(command: Command) -> bool {
 }
 
 pub(crate) fn list() -> bool {
-    say("nemeses:");
+    print_line("nemeses:");
     for plan in plans::all() {
         let replicas = if plan.replicas > 3 { " (5 replicas)" } else { "" };
-        say(&format!("  {:<19} {}{replicas}", plan.name, plan.about));
+        print_line(&format!("  {:<19} {}{replicas}", plan.name, plan.description));
     }
     let kinds: Vec<&str> = Kind::all().map(Kind::name).collect();
-    say(&format!("workloads: {}", kinds.join(", ")));
+    print_line(&format!("workloads: {}", kinds.join(", ")));
     true
 }
 
 fn seed_or_fresh(seed: Option<u64>) -> u64 {
     let seed = seed.unwrap_or_else(fresh_seed);
-    say(&format!("seed {seed}"));
+    print_line(&format!("seed {seed}"));
     seed
 }
 
@@ -91,7 +91,7 @@ fn short(seed: Option<u64>) -> bool {
         reports.push(one_of_many(plan, kind, seed, seconds));
     }
     // The duration depends on the machine, so exceeding the target is only reported.
-    say(&format!("took {} s, the target is {} s", start.elapsed().as_secs(), SHORT_SECONDS));
+    print_line(&format!("took {} s, the target is {} s", start.elapsed().as_secs(), SHORT_SECONDS));
     summary(&reports)
 }
 
@@ -124,7 +124,7 @@ fn first_starts(seed: Option<u64>) -> bool {
         }
         run::run(&schedule)
     };
-    summary(&places::FIRST.iter().map(report).collect::<Vec<_>>())
+    summary(&failpoints::BOOTSTRAP.iter().map(report).collect::<Vec<_>>())
 }
 
 fn one_of_many(plan: &Plan, kind: Kind, seed: u64, seconds: u64) -> Report {
@@ -152,9 +152,9 @@ fn soak(seed: Option<u64>, hours: f64, seconds: u64) -> bool {
 /// Prints the table of runs. Returns whether the suite passed.
 fn summary(reports: &[Report]) -> bool {
     if reports.len() > 1 {
-        say(&Report::heading());
+        print_line(&Report::heading());
         for report in reports {
-            say(&report.row());
+            print_line(&report.row());
         }
     }
     tally(&reports.iter().map(Report::end).collect::<Vec<_>>())
@@ -164,7 +164,7 @@ fn summary(reports: &[Report]) -> bool {
 fn tally(ends: &[End]) -> bool {
     let count = |end: End| ends.iter().filter(|one| **one == end).count();
     let (passed, failed, skipped) = (count(End::Passed), count(End::Failed), count(End::Skipped));
-    say(&format!("{passed} passed, {failed} failed, {skipped} skipped"));
+    print_line(&format!("{passed} passed, {failed} failed, {skipped} skipped"));
     // A skipped run proves nothing.
     failed == 0 && passed > 0
 }

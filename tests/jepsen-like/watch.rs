@@ -7,10 +7,10 @@ use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use crate::checkers::{Sighting, Sign};
-use crate::replica::signs;
+use crate::checkers::{HealthSample, StatusSample};
+use crate::replica::health;
 use crate::replica::status::{self, Status};
-use crate::world::{Life, World};
+use crate::world::{Incarnation, World};
 
 const PERIOD: Duration = Duration::from_millis(100);
 /// Health signals are polled less often, because that fetches all self-metrics.
@@ -18,15 +18,15 @@ const HEALTH_PERIOD: Duration = Duration::from_millis(250);
 
 pub(crate) struct Watch {
     stop: Arc<AtomicBool>,
-    samples: Arc<Mutex<Seen>>,
+    samples: Arc<Mutex<Samples>>,
     threads: Vec<JoinHandle<()>>,
 }
 
 /// All samples, in chronological order.
 #[derive(Default)]
-pub(crate) struct Seen {
-    pub(crate) sightings: Vec<Sighting>,
-    pub(crate) signs: Vec<Sign>,
+pub(crate) struct Samples {
+    pub(crate) sightings: Vec<StatusSample>,
+    pub(crate) signs: Vec<HealthSample>,
 }
 
 #[derive(Clone)]
@@ -34,7 +34,7 @@ struct Watcher {
     number: usize,
     name: String,
     web: SocketAddr,
-    lives: Arc<Vec<Life>>,
+    lives: Arc<Vec<Incarnation>>,
     epoch: Instant,
     /// Whether to sample readiness too.
     operated: bool,
@@ -42,13 +42,13 @@ struct Watcher {
 
 impl Watch {
     pub(crate) fn start(world: &World) -> Watch {
-        let (stop, samples) = (Arc::<AtomicBool>::default(), Arc::<Mutex<Seen>>::default());
+        let (stop, samples) = (Arc::<AtomicBool>::default(), Arc::<Mutex<Samples>>::default());
         let threads = (0..world.count()).flat_map(|number| {
             let watcher = Watcher {
                 number,
                 name: world.name(number).to_owned(),
-                web: world.place.web(number),
-                lives: Arc::clone(&world.lives),
+                web: world.network.web(number),
+                lives: Arc::clone(&world.incarnations),
                 epoch: world.epoch,
                 operated: world.operated,
             };
@@ -64,7 +64,7 @@ impl Watch {
     }
 
     /// Stops polling and returns the samples.
-    pub(crate) fn stop(mut self) -> Seen {
+    pub(crate) fn stop(mut self) -> Samples {
         self.stop.store(true, Ordering::Relaxed);
         for thread in std::mem::take(&mut self.threads) {
             thread.join().unwrap();
@@ -84,15 +84,15 @@ impl Drop for Watch {
 }
 
 impl Watcher {
-    fn watch(&self, stop: &AtomicBool, samples: &Mutex<Seen>) {
+    fn watch(&self, stop: &AtomicBool, samples: &Mutex<Samples>) {
         while !stop.load(Ordering::Relaxed) {
             let life = &self.lives[self.number];
             let (disk, start) = life.read();
-            if let Ok(status) = Status::of(self.web) {
+            if let Ok(status) = Status::fetch(self.web) {
                 let ready = self.operated && status::ready(self.web).is_ok();
                 // Discard a response that raced with a restart or disk change, or that has no term yet.
                 if (disk, start) == life.read() && status.term > 0 {
-                    samples.lock().unwrap().sightings.push(Sighting {
+                    samples.lock().unwrap().sightings.push(StatusSample {
                         at: nanos(self.epoch.elapsed()),
                         replica: self.name.clone(),
                         disk,
@@ -105,7 +105,7 @@ impl Watcher {
                         checkpoint: status.checkpoint,
                         log: status.log,
                         cluster: status.cluster,
-                        votes: status.votes_as.map(|id| (id, status.voters.len())),
+                        votes: status.voter_id.map(|id| (id, status.voters.len())),
                         ready,
                         knows: life.knows(),
                     });
@@ -115,15 +115,15 @@ impl Watcher {
         }
     }
 
-    fn poll_health(&self, stop: &AtomicBool, samples: &Mutex<Seen>) {
+    fn poll_health(&self, stop: &AtomicBool, samples: &Mutex<Samples>) {
         while !stop.load(Ordering::Relaxed) {
-            for board in signs::BOARDS {
+            for board in health::SIGNALS {
                 let (_, start) = self.lives[self.number].read();
                 let asked = nanos(self.epoch.elapsed());
-                let Some((light, reasons)) = signs::read(self.web, board) else { continue };
+                let Some((light, reasons)) = health::read(self.web, board) else { continue };
                 let told = nanos(self.epoch.elapsed());
                 let replica = self.name.clone();
-                let sample = Sign { replica, start, board, asked, told, light, reasons };
+                let sample = HealthSample { replica, start, board, asked, told, light, reasons };
                 samples.lock().unwrap().signs.push(sample);
             }
             std::thread::sleep(HEALTH_PERIOD);
@@ -132,7 +132,7 @@ impl Watcher {
 }
 
 /// The number of leader changes, including reelections in a later term.
-pub(crate) fn leader_changes(samples: &[Sighting]) -> u64 {
+pub(crate) fn leader_changes(samples: &[StatusSample]) -> u64 {
     let led = samples.iter().filter(|sample| !sample.leader.is_empty());
     let leads: BTreeSet<(u64, &str)> =
         led.map(|sample| (sample.term, sample.leader.as_str())).collect();

@@ -16,13 +16,13 @@ const BLOCK: u64 = 4096;
 pub(crate) struct Disk {
     image: PathBuf,
     /// The mount point.
-    pub(crate) folder: PathBuf,
+    pub(crate) dir: PathBuf,
 }
 
 impl Disk {
     /// Creates a sparse image of the given size, formats it and mounts it at `dir`.
     pub(crate) fn new(image: &Path, dir: &Path, mebibytes: u64) -> Result<Disk, String> {
-        let disk = Disk { image: image.to_owned(), folder: dir.to_owned() };
+        let disk = Disk { image: image.to_owned(), dir: dir.to_owned() };
         let file = File::create(image).and_then(|file| file.set_len(mebibytes << 20));
         file.and_then(|()| std::fs::create_dir_all(dir)).map_err(|err| err.to_string())?;
         // Without reserved blocks, so that root cannot keep writing to a full file system.
@@ -37,7 +37,7 @@ impl Disk {
     }
 
     fn mount_point(&self) -> String {
-        self.folder.display().to_string()
+        self.dir.display().to_string()
     }
 
     /// Remounts the file system after a power cut, which replays its journal.
@@ -50,9 +50,9 @@ impl Disk {
     }
 
     /// Blocks all writes until the returned guard is dropped.
-    pub(crate) fn freeze(&self) -> Result<Frozen, String> {
+    pub(crate) fn freeze(&self) -> Result<FreezeGuard, String> {
         run("fsfreeze", &["--freeze", &self.mount_point()])?;
-        Ok(Frozen(self.mount_point()))
+        Ok(FreezeGuard(self.mount_point()))
     }
 }
 
@@ -74,9 +74,9 @@ pub(crate) fn cut_power(disks: &[&Disk]) -> Result<(), String> {
 }
 
 /// Keeps a file system frozen until dropped. A process that is blocked writing to it cannot be killed.
-pub(crate) struct Frozen(String);
+pub(crate) struct FreezeGuard(String);
 
-impl Drop for Frozen {
+impl Drop for FreezeGuard {
     fn drop(&mut self) {
         let _thawed = run("fsfreeze", &["--unfreeze", &self.0]);
     }

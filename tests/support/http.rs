@@ -38,7 +38,7 @@ impl Response {
 
 /// Why a request got no response.
 #[derive(Debug)]
-pub(crate) enum Lost {
+pub(crate) enum RequestError {
     /// The connection failed, so nothing was sent.
     NotSent(io::Error),
     /// The server may have received the request, but it closed the connection, timed out or sent
@@ -46,9 +46,9 @@ pub(crate) enum Lost {
     Sent(io::Error),
 }
 
-impl From<Lost> for io::Error {
-    fn from(err: Lost) -> io::Error {
-        let (Lost::NotSent(err) | Lost::Sent(err)) = err;
+impl From<RequestError> for io::Error {
+    fn from(err: RequestError) -> io::Error {
+        let (RequestError::NotSent(err) | RequestError::Sent(err)) = err;
         err
     }
 }
@@ -73,7 +73,7 @@ pub(crate) fn request(
 }
 
 /// Sends a request without extra headers. The error names the request and the cause.
-pub(crate) fn ask(
+pub(crate) fn send(
     to: SocketAddr,
     method: &str,
     target: &str,
@@ -89,19 +89,19 @@ pub(crate) fn exchange(
     to: SocketAddr,
     request: &[u8],
     timeout: Duration,
-) -> Result<Response, Lost> {
+) -> Result<Response, RequestError> {
     let deadline = Instant::now() + timeout;
-    let mut stream = TcpStream::connect_timeout(&to, timeout).map_err(Lost::NotSent)?;
+    let mut stream = TcpStream::connect_timeout(&to, timeout).map_err(RequestError::NotSent)?;
     let ready = stream.set_nodelay(true).and_then(|()| stream.set_write_timeout(Some(timeout)));
     // A server may respond and close before it has read the request; that response still counts.
     let sent = ready.and_then(|()| stream.write_all(request));
-    Answer::on(&mut stream, deadline)
-        .whole(request.starts_with(b"HEAD "))
-        .map_err(|err| Lost::Sent(sent.err().unwrap_or(err)))
+    ResponseReader::new(&mut stream, deadline)
+        .read_response(request.starts_with(b"HEAD "))
+        .map_err(|err| RequestError::Sent(sent.err().unwrap_or(err)))
 }
 
 /// Reads responses from an open connection.
-pub(crate) struct Answer<'a>(BufReader<DeadlineStream<'a>>);
+pub(crate) struct ResponseReader<'a>(BufReader<DeadlineStream<'a>>);
 
 /// A stream whose reads fail after a deadline.
 struct DeadlineStream<'a> {
@@ -124,15 +124,15 @@ fn malformed(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what.to_owned())
 }
 
-impl Answer<'_> {
-    pub(crate) fn on(stream: &mut TcpStream, deadline: Instant) -> Answer<'_> {
-        Answer(BufReader::new(DeadlineStream { stream, deadline }))
+impl ResponseReader<'_> {
+    pub(crate) fn new(stream: &mut TcpStream, deadline: Instant) -> ResponseReader<'_> {
+        ResponseReader(BufReader::new(DeadlineStream { stream, deadline }))
     }
 
     /// Reads a complete response, skipping interim (1xx) ones. Set `head_only` after a HEAD request.
-    pub(crate) fn whole(&mut self, head_only: bool) -> io::Result<Response> {
+    pub(crate) fn read_response(&mut self, head_only: bool) -> io::Result<Response> {
         loop {
-            let mut response = self.head()?;
+            let mut response = self.read_head()?;
             if response.status / 100 == 1 {
                 continue;
             }
@@ -144,7 +144,7 @@ impl Answer<'_> {
     }
 
     /// Reads the status line and headers, and leaves the body unread.
-    pub(crate) fn head(&mut self) -> io::Result<Response> {
+    pub(crate) fn read_head(&mut self) -> io::Result<Response> {
         let start = self.line()?;
         let mut words = start.split(' ');
         let protocol = words.next().unwrap_or_default();

@@ -36,7 +36,7 @@ pub(crate) fn deps() -> PathBuf {
 }
 
 /// Writes a line to stderr, bypassing the test runner's output capture.
-pub(crate) fn say(line: &str) {
+pub(crate) fn print_uncaptured(line: &str) {
     // A single write does not interleave with other tests. A closed stderr is not a failure.
     drop(std::io::stderr().write_all(format!("{line}\n").as_bytes()));
 }

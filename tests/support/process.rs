@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::{eventually, tools, wait_for};
 
 /// How long a test waits for a process to start or stop, or for a condition to hold.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The quorumgate binary under test: `QUORUMGATE_BIN` if set, otherwise the one Cargo just built.
 pub(crate) fn program() -> PathBuf {
@@ -40,13 +40,13 @@ impl Process {
     }
 
     /// The exit status, or `None` if the process is still running.
-    pub(crate) fn ended(&mut self) -> Option<ExitStatus> {
+    pub(crate) fn exit_status(&mut self) -> Option<ExitStatus> {
         self.0.try_wait().unwrap()
     }
 
     /// Waits for the process to exit. Returns `None` after `limit`.
     pub(crate) fn wait(&mut self, limit: Duration) -> Option<ExitStatus> {
-        eventually(limit, || self.ended())
+        eventually(limit, || self.exit_status())
     }
 
     /// Sends SIGKILL unless the process has already exited, and returns its exit status.
@@ -64,17 +64,17 @@ impl Drop for Process {
 }
 
 /// A child process whose stderr is captured in a temporary file. It is killed on drop.
-pub(crate) struct Run {
+pub(crate) struct LoggedProcess {
     process: Process,
     log: File,
 }
 
-impl Run {
-    pub(crate) fn start(mut command: Command) -> Run {
+impl LoggedProcess {
+    pub(crate) fn start(mut command: Command) -> LoggedProcess {
         let log = tempfile::tempfile().unwrap();
         let process = Process::start(&mut command, &log);
         let process = process.unwrap_or_else(|e| panic!("cannot start {command:?}: {e}"));
-        Run { process, log }
+        LoggedProcess { process, log }
     }
 
     pub(crate) fn pid(&self) -> u32 {
@@ -83,16 +83,16 @@ impl Run {
 
     /// Everything written to stderr so far.
     pub(crate) fn stderr(&self) -> String {
-        said(&self.log)
+        read_log(&self.log)
     }
 
     /// Waits until stderr contains `part`, and returns all of stderr.
-    pub(crate) fn until_said(&self, part: &str) -> String {
-        wait_for(PATIENCE, part, || Some(self.stderr()).filter(|log| log.contains(part)))
+    pub(crate) fn wait_for_log(&self, part: &str) -> String {
+        wait_for(WAIT_TIMEOUT, part, || Some(self.stderr()).filter(|log| log.contains(part)))
     }
 
     /// quorumgate's web address, once it has logged `msg="listening" ... address=127.0.0.1:PORT`.
-    pub(crate) fn listening(&self) -> Option<SocketAddr> {
+    pub(crate) fn listen_addr(&self) -> Option<SocketAddr> {
         let log = self.stderr();
         // Ignore the last line, which may be incomplete.
         let mut lines = log.rsplit_once('\n')?.0.lines();
@@ -107,17 +107,17 @@ impl Run {
     }
 
     /// The exit status, or `None` if the process is still running.
-    pub(crate) fn ended(&mut self) -> Option<ExitStatus> {
-        self.process.ended()
+    pub(crate) fn exit_status(&mut self) -> Option<ExitStatus> {
+        self.process.exit_status()
     }
 
-    pub(crate) fn has_stopped(&mut self) -> bool {
-        self.ended().is_some()
+    pub(crate) fn has_exited(&mut self) -> bool {
+        self.exit_status().is_some()
     }
 
     /// Waits for the process to exit, and panics on timeout.
     pub(crate) fn wait(&mut self) -> ExitStatus {
-        self.process.wait(PATIENCE).expect("timed out waiting for the process to exit")
+        self.process.wait(WAIT_TIMEOUT).expect("timed out waiting for the process to exit")
     }
 
     /// Sends SIGKILL, which simulates a crash.
@@ -134,7 +134,7 @@ pub(crate) fn memory(pid: u32, field: &str) -> u64 {
 }
 
 /// Reads a log file from the start, even if it is unlinked, without moving its write offset.
-pub(crate) fn said(log: &File) -> String {
+pub(crate) fn read_log(log: &File) -> String {
     use std::os::fd::AsRawFd as _;
     let bytes = std::fs::read(format!("/proc/self/fd/{}", log.as_raw_fd())).unwrap();
     String::from_utf8_lossy(&bytes).into_owned()

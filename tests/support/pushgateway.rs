@@ -7,25 +7,25 @@ use std::process::Command;
 use super::process;
 
 /// An installed Pushgateway binary.
-pub(crate) struct Original {
+pub(crate) struct Pushgateway {
     program: PathBuf,
     assets: PathBuf,
     version: String,
 }
 
-impl Original {
+impl Pushgateway {
     /// The reference version: the one whose responses are recorded in `tests/data/compat`.
-    pub(crate) const REFERENCE: &'static str = "1.11.2";
+    pub(crate) const REFERENCE_VERSION: &'static str = "1.11.2";
 
     /// The Pushgateway whose Debian package is unpacked in `dir`.
-    pub(crate) fn from_dir(dir: &Path) -> Original {
+    pub(crate) fn from_dir(dir: &Path) -> Pushgateway {
         let program = dir.join("usr/bin/prometheus-pushgateway");
         let assets = dir.join("usr/share/prometheus/pushgateway");
-        Original { version: process::version(&program), program, assets }
+        Pushgateway { version: process::version(&program), program, assets }
     }
 
     pub(crate) fn is_reference(&self) -> bool {
-        self.version == Original::REFERENCE
+        self.version == Pushgateway::REFERENCE_VERSION
     }
 
     pub(crate) fn version(&self) -> &str {

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
-use super::process::Run;
-use super::{http, say, wait_for};
+use super::process::LoggedProcess;
+use super::{http, print_uncaptured, wait_for};
 
 /// Timeout of one request that checks whether a starting server responds.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -18,7 +18,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
 /// A running server. It is killed on drop, and prints the end of its log if the thread is panicking.
 pub(crate) struct Server {
     pub(crate) name: &'static str,
-    process: Run,
+    process: LoggedProcess,
     addr: SocketAddr,
     /// Deleted on drop. `None` if the caller owns the directory.
     dir: Option<TempDir>,
@@ -34,38 +34,38 @@ impl Server {
         limit: Duration,
     ) -> Result<Server, String> {
         let command_line = format!("{command:?}");
-        let exited = |process: &mut Run| {
-            let status = process.ended()?;
+        let exited = |process: &mut LoggedProcess| {
+            let status = process.exit_status()?;
             Some(format!("{command_line} exited with {status}:\n{}", process.stderr()))
         };
-        let mut process = Run::start(command);
+        let mut process = LoggedProcess::start(command);
         let addr = wait_for(limit, &format!("{name} to listen"), || {
             exited(&mut process)
                 .map(Err)
-                .or_else(|| addr.or_else(|| process.listening().map(connect_addr)).map(Ok))
+                .or_else(|| addr.or_else(|| process.listen_addr().map(connect_addr)).map(Ok))
         })?;
         let mut server = Server { name, process, addr, dir: None };
         wait_for(limit, &format!("{name} to respond"), || {
-            let probe = || http::ask(addr, "GET", "/-/ready-probe", b"", PROBE_TIMEOUT).ok();
+            let probe = || http::send(addr, "GET", "/-/ready-probe", b"", PROBE_TIMEOUT).ok();
             exited(&mut server.process).map(Err).or_else(|| probe().map(Ok))
         })?;
         Ok(server)
     }
 
     /// Takes ownership of a temporary directory, which is deleted after the server is killed.
-    pub(crate) fn keeping(mut self, dir: TempDir) -> Server {
+    pub(crate) fn with_temp_dir(mut self, dir: TempDir) -> Server {
         self.dir = Some(dir);
         self
     }
 
     /// Sets the name under which the server appears in a failure report.
-    pub(crate) fn named(mut self, name: &'static str) -> Server {
+    pub(crate) fn with_name(mut self, name: &'static str) -> Server {
         self.name = name;
         self
     }
 
     /// Sets the address that requests go to, such as that of a tunnel to the server.
-    pub(crate) fn reached_at(mut self, addr: SocketAddr) -> Server {
+    pub(crate) fn with_addr(mut self, addr: SocketAddr) -> Server {
         self.addr = addr;
         self
     }
@@ -76,15 +76,15 @@ impl Server {
 }
 
 impl Deref for Server {
-    type Target = Run;
+    type Target = LoggedProcess;
 
-    fn deref(&self) -> &Run {
+    fn deref(&self) -> &LoggedProcess {
         &self.process
     }
 }
 
 impl DerefMut for Server {
-    fn deref_mut(&mut self) -> &mut Run {
+    fn deref_mut(&mut self) -> &mut LoggedProcess {
         &mut self.process
     }
 }
@@ -96,7 +96,11 @@ impl Drop for Server {
             let log = self.stderr();
             let tail: Vec<&str> = log.lines().rev().take(20).collect();
             let tail: Vec<&str> = tail.into_iter().rev().collect();
-            say(&format!("--- end of the log of {}:\n{}\n---", self.name, tail.join("\n")));
+            print_uncaptured(&format!(
+                "--- end of the log of {}:\n{}\n---",
+                self.name,
+                tail.join("\n")
+            ));
             // Save the complete log if `TEST_LOGS` names a directory.
             if let Some(dir) = std::env::var_os("TEST_LOGS") {
                 let file = format!("{}-{}.log", self.name.replace(' ', "-"), self.pid());

@@ -20,7 +20,7 @@ fn hexadecimal(address: SocketAddr) -> Option<String> {
 }
 
 /// Whether the process has the socket with this inode open.
-pub(crate) fn holds(pid: u32, inode: &str) -> bool {
+pub(crate) fn is_open_in(pid: u32, inode: &str) -> bool {
     let socket = format!("socket:[{inode}]");
     let Ok(files) = std::fs::read_dir(format!("/proc/{pid}/fd")) else { return false };
     let mut links = files.flatten().filter_map(|file| std::fs::read_link(file.path()).ok());

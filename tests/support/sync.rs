@@ -6,7 +6,7 @@ use super::root;
 use super::tools::run;
 
 /// Compiles the library into `dir` and returns its path.
-pub(crate) fn library(dir: &Path) -> Result<String, String> {
+pub(crate) fn build_library(dir: &Path) -> Result<String, String> {
     let source = root().join("tests/support/sync.c").display().to_string();
     let library = dir.join("sync.so").display().to_string();
     run("cc", &["-shared", "-fPIC", "-O1", "-o", &library, &source, "-ldl"])?;
@@ -15,15 +15,15 @@ pub(crate) fn library(dir: &Path) -> Result<String, String> {
 
 /// The control file that switches the disk faults of one replica on and off.
 #[derive(Debug, Clone)]
-pub(crate) struct Switch(PathBuf);
+pub(crate) struct FaultSwitch(PathBuf);
 
-impl Switch {
-    pub(crate) fn new(dir: &Path, name: &str) -> Switch {
-        Switch(dir.join(format!("{name}.fault")))
+impl FaultSwitch {
+    pub(crate) fn new(dir: &Path, name: &str) -> FaultSwitch {
+        FaultSwitch(dir.join(format!("{name}.fault")))
     }
 
     /// The environment variable that the replica needs, in addition to the library in `LD_PRELOAD`.
-    pub(crate) fn variable(&self) -> (&'static str, String) {
+    pub(crate) fn env_var(&self) -> (&'static str, String) {
         ("QUORUMGATE_DISK_FAULT", self.0.display().to_string())
     }
 

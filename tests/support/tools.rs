@@ -7,11 +7,11 @@ use std::process::{Command, Stdio};
 
 /// Runs a tool to completion. Returns its stdout, or its stderr as the error.
 pub(crate) fn run(tool: &str, args: &[&str]) -> Result<String, String> {
-    feed(tool, args, "")
+    run_with_input(tool, args, "")
 }
 
 /// Like `run`, with `input` on stdin.
-pub(crate) fn feed(tool: &str, args: &[&str], input: &str) -> Result<String, String> {
+pub(crate) fn run_with_input(tool: &str, args: &[&str], input: &str) -> Result<String, String> {
     let failed = |why: &dyn std::fmt::Display| format!("{tool} {}: {why}", args.join(" "));
     let mut child = Command::new(tool)
         .args(args)
@@ -46,7 +46,7 @@ pub(crate) fn is_root() -> bool {
 }
 
 /// Copies the contents of a directory into `to`, which is created if missing.
-pub(crate) fn copy_folder(from: &Path, to: &Path) -> Result<(), String> {
+pub(crate) fn copy_dir(from: &Path, to: &Path) -> Result<(), String> {
     let (from, to) = (from.join(".").display().to_string(), to.display().to_string());
     run("cp", &["-a", &from, &to]).map(drop)
 }

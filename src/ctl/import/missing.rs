@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use super::super::invocation::Invocation;
 use super::super::{Failure, client};
-use super::carrier::PAUSE;
+use super::pusher::RETRY_PAUSE;
 use crate::api::ServerStatus;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
@@ -25,23 +25,23 @@ const SCRAPE_INTERVAL_FACTOR: u32 = 10;
 const TEXT: Format = Format { encoding: Encoding::Text, escaping: Escaping::AllowUtf8 };
 
 /// The groups to import that the cluster lacked at the last scrape.
-pub(super) struct Missing {
+pub(super) struct MissingGroups {
     series: BTreeSet<Arc<str>>,
     /// The time and duration of the last scrape.
     last_scrape: Option<(Instant, Duration)>,
 }
 
-impl Missing {
-    pub(super) fn new(series: impl Iterator<Item = Arc<str>>) -> Missing {
-        Missing { series: series.collect(), last_scrape: None }
+impl MissingGroups {
+    pub(super) fn new(series: impl Iterator<Item = Arc<str>>) -> MissingGroups {
+        MissingGroups { series: series.collect(), last_scrape: None }
     }
 
-    pub(super) fn has(&self, series: &str) -> bool {
+    pub(super) fn contains(&self, series: &str) -> bool {
         self.series.contains(series)
     }
 
     /// Scrapes the cluster, unless the last scrape is recent. Retries until `--timeout`.
-    pub(super) async fn look(
+    pub(super) async fn refresh(
         &mut self,
         args: &Invocation,
         server: &ServerStatus,
@@ -60,8 +60,8 @@ impl Missing {
                     self.last_scrape = Some((Instant::now(), start.elapsed()));
                     return Ok(());
                 }
-                Err(failure) if Instant::now() + PAUSE >= deadline => return Err(failure),
-                Err(_) => sleep(PAUSE).await,
+                Err(failure) if Instant::now() + RETRY_PAUSE >= deadline => return Err(failure),
+                Err(_) => sleep(RETRY_PAUSE).await,
             }
         }
     }
@@ -70,13 +70,13 @@ impl Missing {
         let path = format!("{}?consistency=linearizable", server.telemetry_path());
         let mut stream = client::get(args, &path, &[(ACCEPT, &TEXT.content_type())]).await?;
         if !stream.response.status().is_success() {
-            return Err(stream.read().await.map_err(Failure::NoAnswer)?.to_failure());
+            return Err(stream.read().await.map_err(Failure::NoResponse)?.to_failure());
         }
         let url = stream.endpoint.clone();
         let mut in_family = false;
         // A family's samples are contiguous, so stop at the first line after the push times.
         let end = stream.has_line(|line| {
-            let Some((series, value)) = push_time(line) else { return in_family };
+            let Some((series, value)) = parse_push_time(line) else { return in_family };
             in_family = true;
             // A push time of 0 means only failed pushes: that group has no data to lose.
             if value != "0" {
@@ -84,22 +84,22 @@ impl Missing {
             }
             false
         });
-        end.await.map_err(|why| Failure::NoAnswer(format!("{url}: {why}")))?;
+        end.await.map_err(|why| Failure::NoResponse(format!("{url}: {why}")))?;
         Ok(())
     }
 }
 
 /// Parses a `push_time_seconds` sample into its label set and value.
-pub(super) fn push_time(line: &[u8]) -> Option<(&str, &str)> {
+pub(super) fn parse_push_time(line: &[u8]) -> Option<(&str, &str)> {
     let sample = std::str::from_utf8(line).ok()?.strip_prefix(PUSH_TIME)?;
     sample.rsplit_once(' ').filter(|(series, _)| series.starts_with('{'))
 }
 
 /// The label set of a group's `push_time_seconds` series, as it appears in a scrape.
-pub(super) fn series_of(group: &Group) -> Arc<str> {
+pub(super) fn scraped_labels(group: &Group) -> Arc<str> {
     let mut text = Vec::new();
     if let Some(times) = group.families().find(|family| family.name() == PUSH_TIME) {
         write_samples(&mut text, PUSH_TIME, times.kind(), &times.metrics(), TEXT.escaping);
     }
-    push_time(text.trim_ascii_end()).map_or("", |(series, _)| series).into()
+    parse_push_time(text.trim_ascii_end()).map_or("", |(series, _)| series).into()
 }

@@ -3,8 +3,8 @@
 //! The cluster decides whether a group is absent, so only `--replace` overwrites an acknowledged push.
 //! A scrape every few seconds avoids sending existing groups, and provides the result of a dry run.
 
-mod carrier;
 mod missing;
+mod pusher;
 #[cfg(test)]
 mod tests;
 
@@ -15,16 +15,16 @@ use std::sync::Arc;
 use futures_util::future::try_join_all;
 use serde_json::{Map, Value, json};
 
-use self::carrier::Carrier;
-use self::missing::{Missing, series_of};
+use self::missing::{MissingGroups, scraped_labels};
+use self::pusher::Pusher;
 use super::invocation::Invocation;
-use super::serving::server_status;
+use super::probes::server_status;
 use super::table::columns;
-use super::{Done, Failure, table};
+use super::{Failure, Output, table};
 use crate::api::ServerStatus;
 use crate::exposition::name::is_legacy_label_name;
 use crate::group::{Group, GroupingKey};
-use crate::raft::offline::Stored;
+use crate::raft::offline::StoredGroups;
 
 /// The minimum number of groups between two scrapes.
 const BLOCK_SIZE: usize = 1024;
@@ -33,18 +33,18 @@ const CONCURRENCY: usize = 16;
 
 /// The result of importing one group.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Fate {
-    Taken,
+enum Outcome {
+    Imported,
     /// Dry run only: the group would replace an existing one.
     Replaces,
     Skipped(&'static str),
-    Refused(String),
+    Rejected(String),
     /// It cannot be imported before the cluster's upgrade has ended.
     Postponed(String),
 }
 
-impl Fate {
-    const EXISTS: Fate = Fate::Skipped("the cluster has it");
+impl Outcome {
+    const EXISTS: Outcome = Outcome::Skipped("the cluster has it");
 }
 
 /// A group of the source.
@@ -53,15 +53,15 @@ struct Item<'a> {
     /// The group's label set, as it appears in a scrape.
     series: Arc<str>,
     /// `None` until the group has been processed.
-    outcome: Option<Fate>,
+    outcome: Option<Outcome>,
 }
 
-pub(super) async fn import(args: &Invocation) -> Result<Done, Failure> {
-    let source = Stored::read(Path::new(&args.operand))?;
+pub(super) async fn import(args: &Invocation) -> Result<Output, Failure> {
+    let source = StoredGroups::read(Path::new(&args.operand))?;
     let server = server_status(args).await?;
-    let item = |group| Item { group, series: series_of(group), outcome: None };
+    let item = |group| Item { group, series: scraped_labels(group), outcome: None };
     let mut items: Vec<Item<'_>> = source.view.groups().map(item).collect();
-    let mut pushers: Vec<Carrier> = (0..CONCURRENCY).map(|_| Carrier::new(args)).collect();
+    let mut pushers: Vec<Pusher> = (0..CONCURRENCY).map(|_| Pusher::new(args)).collect();
     let stopped = import_groups(args, &server, &mut pushers, &mut items).await.err();
     let met_older_version = pushers.iter().any(|pusher| pusher.met_older_version);
     Ok(report(args, &items, stopped, met_older_version))
@@ -71,31 +71,31 @@ pub(super) async fn import(args: &Invocation) -> Result<Done, Failure> {
 async fn import_groups(
     args: &Invocation,
     server: &ServerStatus,
-    pushers: &mut [Carrier],
+    pushers: &mut [Pusher],
     items: &mut [Item<'_>],
 ) -> Result<(), String> {
-    let mut missing = Missing::new(items.iter().map(|item| Arc::clone(&item.series)));
+    let mut missing = MissingGroups::new(items.iter().map(|item| Arc::clone(&item.series)));
     let utf8_names = server.allows_utf8_names();
     let mut can_scrape = true;
     for block in items.chunks_mut(BLOCK_SIZE) {
         if !args.replace {
-            missing.look(args, server).await.map_err(|failure| failure.to_string())?;
+            missing.refresh(args, server).await.map_err(|failure| failure.to_string())?;
         } else if args.dry_run && can_scrape {
             // `--replace` needs no read permission, so its dry run must work without one.
-            can_scrape = missing.look(args, server).await.is_ok();
+            can_scrape = missing.refresh(args, server).await.is_ok();
         }
         for item in &mut *block {
-            let exists = !missing.has(&item.series);
-            item.outcome = decided(item.group, exists && !args.replace, utf8_names);
+            let exists = !missing.contains(&item.series);
+            item.outcome = outcome_without_push(item.group, exists && !args.replace, utf8_names);
             if item.outcome.is_none() && args.dry_run {
-                item.outcome = Some(if exists { Fate::Replaces } else { Fate::Taken });
+                item.outcome = Some(if exists { Outcome::Replaces } else { Outcome::Imported });
             }
         }
         let rest = RefCell::new(block.iter_mut().filter(|item| item.outcome.is_none()));
         let next = || rest.borrow_mut().next();
         try_join_all(pushers.iter_mut().map(|pusher| async {
             while let Some(item) = next() {
-                item.outcome = Some(pusher.carry(item.group, utf8_names).await?);
+                item.outcome = Some(pusher.push(item.group, utf8_names).await?);
             }
             Ok::<_, String>(())
         }))
@@ -105,17 +105,17 @@ async fn import_groups(
 }
 
 /// Returns the outcome for a group that is skipped or rejected without a push.
-fn decided(group: &Group, exists: bool, utf8_names: bool) -> Option<Fate> {
+fn outcome_without_push(group: &Group, exists: bool, utf8_names: bool) -> Option<Outcome> {
     if group.push_time().is_none() {
-        return Some(Fate::Skipped("no push of it has ever succeeded"));
+        return Some(Outcome::Skipped("no push of it has ever succeeded"));
     }
     if exists {
-        return Some(Fate::EXISTS);
+        return Some(Outcome::EXISTS);
     }
     // Without UTF-8 names, the push path would address a different group.
     let utf8_label = group.key().labels().find(|(name, _)| !is_legacy_label_name(name));
     let (name, _) = utf8_label.filter(|_| !utf8_names)?;
-    Some(Fate::Refused(format!("the label {name:?} needs --push.enable-utf8-names")))
+    Some(Outcome::Rejected(format!("the label {name:?} needs --push.enable-utf8-names")))
 }
 
 fn report(
@@ -123,13 +123,13 @@ fn report(
     items: &[Item<'_>],
     stopped: Option<String>,
     met_older_version: bool,
-) -> Done {
-    let count = |is: fn(&Fate) -> bool| {
+) -> Output {
+    let count = |is: fn(&Outcome) -> bool| {
         items.iter().filter(|item| item.outcome.as_ref().is_some_and(is)).count()
     };
-    let taken = count(|outcome| matches!(outcome, Fate::Taken | Fate::Replaces));
-    let skipped = count(|outcome| matches!(outcome, Fate::Skipped(_)));
-    let refused = count(|outcome| matches!(outcome, Fate::Refused(_)));
+    let taken = count(|outcome| matches!(outcome, Outcome::Imported | Outcome::Replaces));
+    let skipped = count(|outcome| matches!(outcome, Outcome::Skipped(_)));
+    let refused = count(|outcome| matches!(outcome, Outcome::Rejected(_)));
     let left = items.len() - taken - skipped - refused;
     let out = if args.json {
         table::json(&json!({
@@ -147,34 +147,38 @@ fn report(
         format!("{rows}\n{taken} {word}, {skipped} skipped, {refused} refused\n")
     };
     let postponed = items.iter().find_map(|item| match &item.outcome {
-        Some(Fate::Postponed(why)) => Some(why.clone()),
+        Some(Outcome::Postponed(why)) => Some(why.clone()),
         _ => None,
     });
     if let Some(why) = stopped.or(postponed) {
         let all = items.len();
         let why = format!("{why}; {left} of {all} groups were not imported: run the command again");
-        return Done::but(out, 1, &why);
+        return Output::with_notice(out, 1, &why);
     }
     if refused > 0 {
-        return Done::but(out, 3, &format!("{refused} of {} groups were refused", items.len()));
+        return Output::with_notice(
+            out,
+            3,
+            &format!("{refused} of {} groups were refused", items.len()),
+        );
     }
     if met_older_version {
         let why = "a replica of an older version handled groups as ordinary pushes: these may have replaced \
                    newer ones, kept an earlier TTL, or, with --push.disable-consistency-check, failed \
                    without notice";
-        return Done::but(out, 0, why);
+        return Output::with_notice(out, 0, why);
     }
-    Done::well(out)
+    Output::ok(out)
 }
 
 /// Returns the result word for an outcome, and its reason (empty if there is none).
-fn result_and_reason<'a>(outcome: &'a Fate, taken: &'a str) -> (&'a str, &'a str) {
+fn result_and_reason<'a>(outcome: &'a Outcome, taken: &'a str) -> (&'a str, &'a str) {
     match outcome {
-        Fate::Taken => (taken, ""),
-        Fate::Replaces => (taken, "it replaces the group that the cluster has"),
-        Fate::Skipped(why) => ("skipped", why),
-        Fate::Refused(why) => ("refused", why),
-        Fate::Postponed(why) => ("left", why),
+        Outcome::Imported => (taken, ""),
+        Outcome::Replaces => (taken, "it replaces the group that the cluster has"),
+        Outcome::Skipped(why) => ("skipped", why),
+        Outcome::Rejected(why) => ("refused", why),
+        Outcome::Postponed(why) => ("left", why),
     }
 }
 

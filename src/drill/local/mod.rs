@@ -20,8 +20,8 @@ use super::settings::Settings;
 use crate::ctl::endpoint::Endpoint;
 
 /// A cluster of child processes. Dropping it kills them and, unless kept, deletes their data.
-pub(super) struct Local {
-    folder: PathBuf,
+pub(super) struct LocalCluster {
+    dir: PathBuf,
     replicas: Vec<Replica>,
     net: Option<Net>,
     program: PathBuf,
@@ -38,14 +38,14 @@ struct Replica {
     volume: Option<Volume>,
 }
 
-impl Local {
+impl LocalCluster {
     /// Splits `faults` into those that this machine supports and the others, each with the reason.
-    pub(super) fn possible(faults: &[Fault]) -> (Vec<Fault>, Vec<(Fault, String)>) {
+    pub(super) fn supported_faults(faults: &[Fault]) -> (Vec<Fault>, Vec<(Fault, String)>) {
         let (mut possible, mut skipped) = (Vec::new(), Vec::new());
         for fault in faults {
             let allowed = match fault {
-                Fault::Partition => Net::possible(),
-                Fault::PowerCut => Volume::possible(),
+                Fault::Partition => Net::check_supported(),
+                Fault::PowerCut => Volume::check_supported(),
                 _ => Ok(()),
             };
             match allowed {
@@ -57,14 +57,18 @@ impl Local {
     }
 
     /// Starts `count` replicas of the current binary as one cluster.
-    pub(super) fn start(count: usize, settings: &Settings, run: &str) -> Result<Local, String> {
+    pub(super) fn start(
+        count: usize,
+        settings: &Settings,
+        run: &str,
+    ) -> Result<LocalCluster, String> {
         let program = std::env::current_exe()
             .map_err(|err| format!("cannot find the path of this binary: {err}"))?;
         let dir = settings.storage_path.join(format!("quorumgate-drill-{run}"));
         std::fs::create_dir_all(&dir)
             .map_err(|err| format!("cannot create {}: {err}", dir.display()))?;
-        let mut local = Local {
-            folder: dir,
+        let mut local = LocalCluster {
+            dir,
             replicas: Vec::new(),
             net: None,
             program,
@@ -88,7 +92,7 @@ impl Local {
         };
         for (at, (web, peer)) in addresses.into_iter().enumerate() {
             let name = format!("gate-{at}");
-            let dir = self.folder.join(&name);
+            let dir = self.dir.join(&name);
             std::fs::create_dir_all(&dir)
                 .map_err(|err| format!("cannot create {}: {err}", dir.display()))?;
             let volume = with_volumes.then(|| Volume::new(&dir)).transpose()?;
@@ -98,8 +102,8 @@ impl Local {
     }
 
     /// The directory that holds the logs and data directories of all replicas.
-    pub(super) fn folder(&self) -> &Path {
-        &self.folder
+    pub(super) fn dir(&self) -> &Path {
+        &self.dir
     }
 
     /// Keeps the logs and data directories on drop.
@@ -113,8 +117,8 @@ impl Local {
     }
 
     /// Describes the first replica that has exited unexpectedly, including its last log line.
-    pub(super) fn died(&mut self) -> Option<String> {
-        let dir = self.folder.clone();
+    pub(super) fn find_exited(&mut self) -> Option<String> {
+        let dir = self.dir.clone();
         self.replicas.iter_mut().find_map(|replica| {
             let status = replica.child.as_mut()?.try_wait().ok()??;
             let output = std::fs::read_to_string(log_path(&dir, &replica.name)).unwrap_or_default();
@@ -139,7 +143,7 @@ impl Local {
             // The replica is still running, because injecting the fault failed.
             return Ok(());
         }
-        let dir = self.folder.join(&replica.name);
+        let dir = self.dir.join(&replica.name);
         let dir = replica.volume.as_ref().map_or(dir, Volume::mount_point);
         command
             .arg(format!("--storage.path={}", dir.join("data").display()))
@@ -152,7 +156,7 @@ impl Local {
             .args(&self.flags)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
-            .stderr(open_log(&log_path(&self.folder, &replica.name))?)
+            .stderr(open_log(&log_path(&self.dir, &replica.name))?)
             // A separate process group: Ctrl-C reaches only the drill, which stops the replicas.
             .process_group(0);
         let child = command.spawn().map_err(|err| format!("cannot start {}: {err}", replica.name));
@@ -192,7 +196,7 @@ impl Local {
                 self.start_replica(at)
             }
             Fault::Partition => match &self.net {
-                Some(net) => net.join(at),
+                Some(net) => net.reconnect(at),
                 None => Ok(()),
             },
             Fault::PowerCut => {
@@ -244,7 +248,7 @@ impl Replica {
     }
 }
 
-impl Drop for Local {
+impl Drop for LocalCluster {
     fn drop(&mut self) {
         for replica in &mut self.replicas {
             // The process may have exited already.
@@ -253,7 +257,7 @@ impl Drop for Local {
         }
         drop(self.net.take());
         if !self.keep {
-            drop(std::fs::remove_dir_all(&self.folder));
+            drop(std::fs::remove_dir_all(&self.dir));
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use super::tool::{is_root, run};
+use super::tool::{require_root, run};
 
 /// An unused MAC address. Packets sent to it are silently dropped.
 const BLACKHOLE_MAC: &str = "02:00:00:00:00:01";
@@ -21,8 +21,8 @@ pub(super) struct Net {
 
 impl Net {
     /// Checks that this process can create bridges and network namespaces.
-    pub(super) fn possible() -> Result<(), String> {
-        is_root()?;
+    pub(super) fn check_supported() -> Result<(), String> {
+        require_root()?;
         let probe = Net { bridge: name("p"), subnet: 0, namespaces: vec![name("p0")] };
         probe.add_bridge()?;
         run("ip", &["netns", "add", &name("p0")])
@@ -85,7 +85,7 @@ impl Net {
     }
 
     /// Reconnects an isolated replica to its peers.
-    pub(super) fn join(&self, at: usize) -> Result<(), String> {
+    pub(super) fn reconnect(&self, at: usize) -> Result<(), String> {
         self.for_each_link(at, |netns, host| {
             run("ip", &["-n", netns, "neigh", "del", host, "dev", "eth0"])
         })

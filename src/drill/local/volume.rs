@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::tool::{first_of, is_root, run};
+use super::tool::{first_available, require_root, run};
 
 const SIZE: &str = "1G";
 /// Scripts that call `EXT4_IOC_SHUTDOWN` with NOLOGFLUSH, which aborts the journal without writing
@@ -28,9 +28,9 @@ pub(super) struct Volume {
 
 impl Volume {
     /// Checks that this process can create a volume, and has an interpreter to cut its power.
-    pub(super) fn possible() -> Result<(), String> {
-        is_root()?;
-        first_of(&["perl", "python3"]).ok_or("needs perl or python3")?;
+    pub(super) fn check_supported() -> Result<(), String> {
+        require_root()?;
+        first_available(&["perl", "python3"]).ok_or("needs perl or python3")?;
         let dir = std::env::temp_dir().join(format!("quorumgate-drill-{}", std::process::id()));
         let created = std::fs::create_dir_all(&dir).map_err(|err| err.to_string());
         let result = created.and_then(|()| Volume::new(&dir)).map(drop);
@@ -69,7 +69,7 @@ impl Volume {
     /// Discards all unsynced writes. The file system is unusable until `power_on`.
     pub(super) fn cut_power(&self) -> Result<(), String> {
         let interpreters = POWER_CUT_SCRIPTS.map(|(program, _)| program);
-        let found = first_of(&interpreters).ok_or("needs perl or python3")?;
+        let found = first_available(&interpreters).ok_or("needs perl or python3")?;
         let script =
             POWER_CUT_SCRIPTS.iter().find(|(program, _)| *program == found).map_or("", |(_, s)| s);
         let flag = if found == "perl" { "-e" } else { "-c" };

@@ -3,8 +3,8 @@
 use askama::Template as _;
 use jiff::Timestamp;
 
-use super::super::figures::ms;
-use super::signs::first_signs;
+use super::super::stats::ms;
+use super::detection::detection_rows;
 use super::text::latency_cells;
 use super::{Counts, PHASES, Report, svg};
 
@@ -42,7 +42,7 @@ struct Tile {
 impl Report {
     /// Renders the HTML report.
     pub(in super::super) fn html(&self) -> Result<String, String> {
-        let worst = self.worst();
+        let worst = self.worst_round();
         let page = Page {
             passed: self.passed(),
             reasons: &self.reasons,
@@ -52,28 +52,28 @@ impl Report {
             worst: worst
                 .map(|round| {
                     let [before, after] = &round.leaders;
-                    let (number, what) = (round.number, round.fault.sentence());
+                    let (number, what) = (round.number, round.fault.description());
                     format!("Round {number}: {what}. Leader before: {before}; after: {after}.")
                 })
                 .unwrap_or_default(),
-            timeline: worst.map(|round| svg::timeline(&self.course, round)).unwrap_or_default(),
-            signs: worst.map(|round| self.course.signs_of(round)).unwrap_or_default(),
-            strips: svg::strips(&self.faults, self.settings.thresholds.gap),
+            timeline: worst.map(|round| svg::timeline(&self.record, round)).unwrap_or_default(),
+            signs: worst.map(|round| self.record.signal_rows(round)).unwrap_or_default(),
+            strips: svg::gap_chart(&self.faults, self.settings.thresholds.gap),
             faults: self.fault_rows(),
-            first_signs: first_signs(&self.course.rounds),
+            first_signs: detection_rows(&self.record.rounds),
             latencies: self.latency_rows(),
             endpoints: self.endpoint_rows(),
             totals: self.total_rows(),
             rounds: self.round_rows(),
-            errors: self.why.iter().map(|(why, count)| (*count, why.as_str())).collect(),
-            skipped: self.course.skipped.iter().map(|(f, why)| (f.name(), why.as_str())).collect(),
-            remarks: &self.course.remarks,
+            errors: self.client_errors.iter().map(|(why, count)| (*count, why.as_str())).collect(),
+            skipped: self.record.skipped.iter().map(|(f, why)| (f.name(), why.as_str())).collect(),
+            remarks: &self.record.remarks,
         };
         page.render().map_err(|err| format!("cannot render the HTML report: {err}"))
     }
 
     fn time(&self) -> String {
-        let time = Timestamp::from_nanosecond(self.begun.0.into());
+        let time = Timestamp::from_nanosecond(self.start.0.into());
         time.map(|time| time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()).unwrap_or_default()
     }
 
@@ -81,16 +81,16 @@ impl Report {
         let settings = &self.settings;
         let load = settings.load;
         vec![
-            ("cluster", self.course.cluster_id.clone()),
-            ("replicas", format!("{}, version {}", settings.kind(), self.course.version)),
-            ("run", self.course.run.clone()),
+            ("cluster", self.record.cluster_id.clone()),
+            ("replicas", format!("{}, version {}", settings.kind(), self.record.version)),
+            ("run", self.record.run.clone()),
             (
                 "load",
                 format!(
                     "{} pushes/s across {} endpoints; {} scrapes/s per endpoint; \
                      request timeout {:?}",
                     load.rate,
-                    self.course.endpoints.len(),
+                    self.record.endpoints.len(),
                     load.scrapes,
                     load.timeout
                 ),
@@ -105,7 +105,7 @@ impl Report {
     fn tiles(&self) -> Vec<Tile> {
         let limits = self.settings.thresholds;
         let lost = self.at_survivors.failed + self.at_survivors.unknown;
-        let gap = self.faults.iter().map(super::FaultFigures::max_gap).max().unwrap_or_default();
+        let gap = self.faults.iter().map(super::FaultStats::max_gap).max().unwrap_or_default();
         let [digests, bytes] = self.identical();
         vec![
             Tile {
@@ -117,7 +117,7 @@ impl Report {
             Tile {
                 name: "longest gap at survivors",
                 value: format!("{:.0} ms", ms(gap)),
-                detail: format!("in {} rounds; limit {:?}", self.course.rounds.len(), limits.gap),
+                detail: format!("in {} rounds; limit {:?}", self.record.rounds.len(), limits.gap),
                 bad: gap > limits.gap,
             },
             Tile {
@@ -145,11 +145,11 @@ impl Report {
     }
 
     fn fault_rows(&self) -> Vec<Vec<String>> {
-        let row = |stats: &super::FaultFigures| {
+        let row = |stats: &super::FaultStats| {
             let counts = stats.at_survivors;
             vec![
                 stats.fault.name().to_owned(),
-                stats.fault.sentence().to_owned(),
+                stats.fault.description().to_owned(),
                 stats.gaps.len().to_string(),
                 format!("{:.0} ms", ms(stats.median_gap())),
                 format!("{:.0} ms", ms(stats.max_gap())),
@@ -175,12 +175,12 @@ impl Report {
     }
 
     fn endpoint_rows(&self) -> Vec<Vec<String>> {
-        let row = |endpoint: &super::EndpointFigures| {
+        let row = |endpoint: &super::EndpointStats| {
             let surviving = endpoint.gap_surviving.map(|gap| format!("{:.0} ms", ms(gap)));
             let mut row = vec![
-                endpoint.shown.clone(),
+                endpoint.url.clone(),
                 endpoint.name.clone(),
-                endpoint.away.to_string(),
+                endpoint.rounds_down.to_string(),
                 format!("{:.0} ms", ms(endpoint.gap)),
                 surviving.unwrap_or_else(|| "-".to_owned()),
             ];
@@ -197,20 +197,20 @@ impl Report {
     }
 
     fn round_rows(&self) -> Vec<Vec<String>> {
-        let rounds = self.course.rounds.iter();
+        let rounds = self.record.rounds.iter();
         rounds
             .map(|round| {
                 let [before, after] = &round.leaders;
-                let check = &round.check;
+                let check = &round.verification;
                 vec![
                     round.number.to_string(),
                     round.fault.name().to_owned(),
                     format!("{before} \u{2192} {after}"),
                     format!("{:.0} ms", ms(round.gap().length())),
-                    self.course.first_sign(round),
+                    self.record.first_signal(round),
                     check.missing.to_string(),
-                    check.digests.word().to_owned(),
-                    check.bytes.word().to_owned(),
+                    check.digests.label().to_owned(),
+                    check.bytes.label().to_owned(),
                     check.index.to_string(),
                 ]
             })

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 
-use super::super::course::Round;
-use super::super::figures::{Latency, ms};
-use super::super::signs::Told;
-use super::{Counts, EndpointFigures, FaultFigures, PHASES, Report};
+use super::super::health::SignalEvent;
+use super::super::rounds::Round;
+use super::super::stats::{Latency, ms};
+use super::{Counts, EndpointStats, FaultStats, PHASES, Report};
 use crate::ctl::table;
 
 impl Report {
@@ -15,14 +15,14 @@ impl Report {
     pub(in super::super) fn json(&self) -> String {
         let settings = &self.settings;
         let [digests, bytes] = self.identical();
-        let skipped = self.course.skipped.iter();
+        let skipped = self.record.skipped.iter();
         let document = json!({
             "format": 1,
-            "run": self.course.run,
-            "begun": self.begun.as_seconds(),
+            "run": self.record.run,
+            "begun": self.start.as_seconds(),
             "kind": settings.kind(),
-            "cluster_id": self.course.cluster_id,
-            "version": self.course.version,
+            "cluster_id": self.record.cluster_id,
+            "version": self.record.version,
             "settings": {
                 "rate": settings.load.rate,
                 "clients": settings.load.clients,
@@ -36,7 +36,7 @@ impl Report {
                 "gap_ms": ms(settings.thresholds.gap),
                 "failed": settings.thresholds.failed,
                 "missing": settings.thresholds.missing,
-                "away": settings.thresholds.away,
+                "away": settings.thresholds.down,
                 "p99_ms": settings.thresholds.p99.map(ms),
             },
             "verdict": {
@@ -51,12 +51,12 @@ impl Report {
             "identical": { "digests": digests, "bytes": bytes },
             "faults": self.faults.iter().map(fault).collect::<Vec<_>>(),
             "endpoints": self.endpoints.iter().map(endpoint).collect::<Vec<_>>(),
-            "rounds": self.course.rounds.iter().map(round).collect::<Vec<_>>(),
+            "rounds": self.record.rounds.iter().map(round).collect::<Vec<_>>(),
             "skipped": skipped
                 .map(|(fault, why)| json!({ "fault": fault.name(), "why": why }))
                 .collect::<Vec<_>>(),
-            "errors": self.why,
-            "remarks": self.course.remarks,
+            "errors": self.client_errors,
+            "remarks": self.record.remarks,
         });
         table::json(&document)
     }
@@ -88,7 +88,7 @@ fn latency(latency: Option<Latency>) -> Value {
     }
 }
 
-fn fault(stats: &FaultFigures) -> Value {
+fn fault(stats: &FaultStats) -> Value {
     let phases = PHASES.iter().zip(stats.latency);
     let latencies: Map<String, Value> =
         phases.map(|(phase, of_phase)| ((*phase).to_owned(), latency(of_phase))).collect();
@@ -106,11 +106,11 @@ fn fault(stats: &FaultFigures) -> Value {
     })
 }
 
-fn endpoint(stats: &EndpointFigures) -> Value {
+fn endpoint(stats: &EndpointStats) -> Value {
     json!({
-        "endpoint": stats.shown,
+        "endpoint": stats.url,
         "replica": stats.name,
-        "rounds_away": stats.away,
+        "rounds_away": stats.rounds_down,
         "pushes": pushes(stats.counts),
         "scrapes": scrapes(stats.counts),
         "gap_ms": ms(stats.gap),
@@ -119,40 +119,40 @@ fn endpoint(stats: &EndpointFigures) -> Value {
     })
 }
 
-fn signal((after, event): (Duration, &Told)) -> Value {
+fn signal((after, event): (Duration, &SignalEvent)) -> Value {
     json!({
         "after_ms": ms(after),
         "endpoint": event.endpoint,
-        "sign": event.sign.source,
-        "says": event.sign.says,
+        "sign": event.signal.source,
+        "says": event.signal.detail,
     })
 }
 
 fn round(round: &Round) -> Value {
-    let check = &round.check;
+    let check = &round.verification;
     let [before, after] = &round.leaders;
     json!({
         "round": round.number,
         "fault": round.fault.name(),
         "leader_before": before,
         "leader_after": after,
-        "endpoints_away": round.away,
+        "endpoints_away": round.down,
         "fault_at_ms": ms(round.fault_at),
         "healed_at_ms": round.healed_at.map(ms),
-        "whole_at_ms": ms(round.whole_at),
+        "whole_at_ms": ms(round.recovered_at),
         "end_ms": ms(round.end),
         "gap_ms": ms(round.gap().length()),
         "gap_from_ms": ms(round.gap().from),
-        "first_sign": round.signs().next().map(signal),
-        "signs": round.signs().map(signal).collect::<Vec<_>>(),
+        "first_sign": round.signals_after_fault().next().map(signal),
+        "signs": round.signals_after_fault().map(signal).collect::<Vec<_>>(),
         "missing": check.missing,
         "missing_at_endpoints": check.missing_at,
-        "refused_but_stored": check.refused_but_stored,
-        "whole": check.not_whole.is_none(),
-        "troubles": round.troubles,
+        "refused_but_stored": check.rejected_but_stored,
+        "whole": check.recovery_error.is_none(),
+        "troubles": round.fault_errors,
         "identical": {
-            "digests": check.digests.word(),
-            "bytes": check.bytes.word(),
+            "digests": check.digests.label(),
+            "bytes": check.bytes.label(),
             "index": check.index,
             "detail": [check.digests.detail(), check.bytes.detail()],
         },

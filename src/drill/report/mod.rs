@@ -1,8 +1,8 @@
 //! The report of a drill: statistics and verdict, rendered as text, JSON or HTML.
 
+mod detection;
 mod html;
 mod json;
-mod signs;
 mod svg;
 mod text;
 mod verdict;
@@ -10,27 +10,27 @@ mod verdict;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::course::{Course, Round};
 use super::fault::Fault;
-use super::figures::{Latency, median};
 use super::record::{Outcome, Push};
+use super::rounds::{DrillRecord, Round};
 use super::settings::Settings;
+use super::stats::{Latency, median};
 use crate::time::clock::UnixNanos;
 
 /// The statistics and verdict of a finished drill.
 #[derive(Debug)]
 pub(super) struct Report {
     settings: Settings,
-    course: Course,
-    begun: UnixNanos,
+    record: DrillRecord,
+    start: UnixNanos,
     /// Totals over all rounds and endpoints.
     total: Counts,
     /// Totals over the endpoints whose replicas stayed up.
     at_survivors: Counts,
-    faults: Vec<FaultFigures>,
-    endpoints: Vec<EndpointFigures>,
+    faults: Vec<FaultStats>,
+    endpoints: Vec<EndpointStats>,
     /// Client error messages and their counts.
-    why: BTreeMap<String, usize>,
+    client_errors: BTreeMap<String, usize>,
     /// Why the drill failed; empty if it passed.
     reasons: Vec<String>,
 }
@@ -52,7 +52,7 @@ const PHASES: [&str; 3] = ["before", "during", "after"];
 
 /// Statistics over all rounds of one fault.
 #[derive(Debug, Clone)]
-struct FaultFigures {
+struct FaultStats {
     fault: Fault,
     /// The gap of each round.
     gaps: Vec<Duration>,
@@ -62,7 +62,7 @@ struct FaultFigures {
     missing: usize,
 }
 
-impl FaultFigures {
+impl FaultStats {
     fn median_gap(&self) -> Duration {
         median(&self.gaps).unwrap_or_default()
     }
@@ -74,39 +74,39 @@ impl FaultFigures {
 
 /// Statistics of one endpoint over all rounds.
 #[derive(Debug, Clone)]
-struct EndpointFigures {
-    shown: String,
+struct EndpointStats {
+    url: String,
     name: String,
     counts: Counts,
     /// The longest gap in any round; `gap_surviving` counts only rounds in which it was a survivor.
     gap: Duration,
     gap_surviving: Option<Duration>,
-    away: usize,
+    rounds_down: usize,
     latency: Option<Latency>,
 }
 
 /// Whether the recorded rounds meet all thresholds and checks.
-pub(super) fn passes(settings: &Settings, record: &Course) -> bool {
+pub(super) fn passes(settings: &Settings, record: &DrillRecord) -> bool {
     verdict::reasons(settings.thresholds, record, &fault_stats(record)).is_empty()
 }
 
 impl Report {
-    pub(super) fn of(settings: &Settings, record: Course, start: UnixNanos) -> Report {
+    pub(super) fn new(settings: &Settings, record: DrillRecord, start: UnixNanos) -> Report {
         let faults = fault_stats(&record);
         let mut why: BTreeMap<String, usize> = BTreeMap::new();
-        for (reason, count) in record.rounds.iter().flat_map(|round| &round.account.reasons) {
+        for (reason, count) in record.rounds.iter().flat_map(|round| &round.requests.reasons) {
             *why.entry(reason.clone()).or_default() += count;
         }
         let reasons = verdict::reasons(settings.thresholds, &record, &faults);
         Report {
             total: count_requests(&record.rounds, |_, _| true),
-            at_survivors: count_requests(&record.rounds, Round::survives),
+            at_survivors: count_requests(&record.rounds, Round::is_survivor),
             endpoints: (0..record.endpoints.len()).map(|at| endpoint_stats(&record, at)).collect(),
             settings: settings.clone(),
-            course: record,
-            begun: start,
+            record,
+            start,
             faults,
-            why,
+            client_errors: why,
             reasons,
         }
     }
@@ -117,12 +117,12 @@ impl Report {
 
     /// The number of acknowledged pushes that were lost.
     fn missing(&self) -> usize {
-        self.course.rounds.iter().map(|round| round.check.missing).sum()
+        self.record.rounds.iter().map(|round| round.verification.missing).sum()
     }
 
     /// The round with the longest gap.
-    fn worst(&self) -> Option<&Round> {
-        self.course.rounds.iter().max_by_key(|round| round.gap().length())
+    fn worst_round(&self) -> Option<&Round> {
+        self.record.rounds.iter().max_by_key(|round| round.gap().length())
     }
 
     /// Whether the replicas were identical after every round: by digest, and by scrape bytes.
@@ -130,9 +130,9 @@ impl Report {
         let worst = |words: Vec<&'static str>| {
             ["no", "not compared"].into_iter().find(|word| words.contains(word)).unwrap_or("yes")
         };
-        let checks = || self.course.rounds.iter().map(|round| &round.check);
-        let digests = checks().map(|check| check.digests.word()).collect();
-        [worst(digests), worst(checks().map(|check| check.bytes.word()).collect())]
+        let checks = || self.record.rounds.iter().map(|round| &round.verification);
+        let digests = checks().map(|check| check.digests.label()).collect();
+        [worst(digests), worst(checks().map(|check| check.bytes.label()).collect())]
     }
 }
 
@@ -143,7 +143,7 @@ fn count_requests<'a>(
 ) -> Counts {
     let mut sum = Counts::default();
     for round in rounds {
-        let pushes = round.account.pushes.iter().filter(|push| include(round, push.endpoint));
+        let pushes = round.requests.pushes.iter().filter(|push| include(round, push.endpoint));
         for push in pushes {
             sum.tried += 1;
             match push.outcome {
@@ -152,7 +152,8 @@ fn count_requests<'a>(
                 Outcome::Unknown => sum.unknown += 1,
             }
         }
-        let scrapes = round.account.scrapes.iter().filter(|scrape| include(round, scrape.endpoint));
+        let scrapes =
+            round.requests.scrapes.iter().filter(|scrape| include(round, scrape.endpoint));
         for scrape in scrapes {
             sum.scrapes += 1;
             sum.scrapes_failed += usize::from(!scrape.succeeded);
@@ -162,7 +163,7 @@ fn count_requests<'a>(
     sum
 }
 
-fn fault_stats(record: &Course) -> Vec<FaultFigures> {
+fn fault_stats(record: &DrillRecord) -> Vec<FaultStats> {
     let mut faults: Vec<Fault> = Vec::new();
     for round in &record.rounds {
         if !faults.contains(&round.fault) {
@@ -172,12 +173,12 @@ fn fault_stats(record: &Course) -> Vec<FaultFigures> {
     let stats = faults.into_iter().map(|fault| {
         let rounds: Vec<&Round> =
             record.rounds.iter().filter(|round| round.fault == fault).collect();
-        FaultFigures {
+        FaultStats {
             fault,
             gaps: rounds.iter().map(|round| round.gap().length()).collect(),
-            latency: [0, 1, 2].map(|phase| Latency::of(latencies(&rounds, phase))),
-            at_survivors: count_requests(rounds.iter().copied(), Round::survives),
-            missing: rounds.iter().map(|round| round.check.missing).sum(),
+            latency: [0, 1, 2].map(|phase| Latency::from_samples(latencies(&rounds, phase))),
+            at_survivors: count_requests(rounds.iter().copied(), Round::is_survivor),
+            missing: rounds.iter().map(|round| round.verification.missing).sum(),
         }
     });
     stats.collect()
@@ -187,8 +188,9 @@ fn fault_stats(record: &Course) -> Vec<FaultFigures> {
 fn latencies<'a>(rounds: &'a [&'a Round], phase: usize) -> impl Iterator<Item = Duration> + 'a {
     rounds.iter().flat_map(move |round| {
         let in_phase = move |push: &&Push| phase_of(round, push) == phase;
-        let pushes = round.account.pushes.iter().filter(in_phase);
-        let pushes = pushes.filter(|push| push.acknowledged() && round.survives(push.endpoint));
+        let pushes = round.requests.pushes.iter().filter(in_phase);
+        let pushes =
+            pushes.filter(|push| push.is_acknowledged() && round.is_survivor(push.endpoint));
         pushes.map(Push::latency)
     })
 }
@@ -197,25 +199,25 @@ fn latencies<'a>(rounds: &'a [&'a Round], phase: usize) -> impl Iterator<Item = 
 fn phase_of(round: &Round, push: &Push) -> usize {
     if push.ended <= round.fault_at {
         0
-    } else if push.due < round.whole_at {
+    } else if push.due < round.recovered_at {
         1
     } else {
         2
     }
 }
 
-fn endpoint_stats(record: &Course, at: usize) -> EndpointFigures {
+fn endpoint_stats(record: &DrillRecord, at: usize) -> EndpointStats {
     let rounds = &record.rounds;
-    let pushes = rounds.iter().flat_map(|round| &round.account.pushes);
-    let pushes = pushes.filter(|push| push.endpoint == at && push.acknowledged());
-    let surviving = rounds.iter().filter(|round| round.survives(at));
-    EndpointFigures {
-        shown: record.endpoints.get(at).cloned().unwrap_or_default(),
+    let pushes = rounds.iter().flat_map(|round| &round.requests.pushes);
+    let pushes = pushes.filter(|push| push.endpoint == at && push.is_acknowledged());
+    let surviving = rounds.iter().filter(|round| round.is_survivor(at));
+    EndpointStats {
+        url: record.endpoints.get(at).cloned().unwrap_or_default(),
         name: record.names.get(at).cloned().unwrap_or_default(),
         counts: count_requests(rounds, |_, endpoint| endpoint == at),
         gap: rounds.iter().map(|round| round.gap_at(at).length()).max().unwrap_or_default(),
         gap_surviving: surviving.map(|round| round.gap_at(at).length()).max(),
-        away: rounds.iter().filter(|round| round.away.contains(&at)).count(),
-        latency: Latency::of(pushes.map(Push::latency)),
+        rounds_down: rounds.iter().filter(|round| round.down.contains(&at)).count(),
+        latency: Latency::from_samples(pushes.map(Push::latency)),
     }
 }

@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use super::super::course::Round;
-use super::super::figures::{Gap, ms};
 use super::super::record::Outcome;
-use super::{Course, FaultFigures};
+use super::super::rounds::Round;
+use super::super::stats::{Gap, ms};
+use super::{DrillRecord, FaultStats};
 
 const WIDTH: f64 = 1000.0;
 const LEFT: f64 = 62.0;
@@ -67,7 +67,7 @@ fn to_f64(number: usize) -> f64 {
 }
 
 /// Draws the timeline of a round: a band per endpoint, and a dot per push (x: start, y: latency).
-pub(super) fn timeline(record: &Course, round: &Round) -> String {
+pub(super) fn timeline(record: &DrillRecord, round: &Round) -> String {
     let layout = Layout { round, bands: record.endpoints.len() };
     let height = layout.height();
     let mut svg = format!(
@@ -77,7 +77,7 @@ pub(super) fn timeline(record: &Course, round: &Round) -> String {
     for band in 0..layout.bands {
         let name = record.names.get(band).map_or("", String::as_str);
         let endpoint = record.endpoints.get(band).map_or("", String::as_str);
-        let away = if round.away.contains(&band) { " (down)" } else { "" };
+        let away = if round.down.contains(&band) { " (down)" } else { "" };
         draw_band(&mut svg, &layout, band, &format!("{endpoint}  {name}{away}"));
     }
     draw_events(&mut svg, &layout);
@@ -150,7 +150,7 @@ fn draw_gap(svg: &mut String, layout: &Layout<'_>, band: usize, gap: Gap) {
 
 fn draw_scrapes(svg: &mut String, layout: &Layout<'_>, band: usize) {
     let bottom = band_top(band) + BAND;
-    for scrape in layout.round.account.scrapes.iter().filter(|scrape| scrape.endpoint == band) {
+    for scrape in layout.round.requests.scrapes.iter().filter(|scrape| scrape.endpoint == band) {
         let class = if scrape.succeeded && scrape.stale == 0 { "scrape" } else { "scrape bad" };
         // A scrape may end after the round; clip it.
         let (x, end) = (layout.x(scrape.due), layout.x(scrape.ended.min(layout.round.end)));
@@ -169,10 +169,10 @@ fn draw_scrapes(svg: &mut String, layout: &Layout<'_>, band: usize) {
 fn draw_pushes(svg: &mut String, layout: &Layout<'_>, band: usize) {
     let mut drawn = BTreeSet::new();
     let mut dots = String::new();
-    for push in layout.round.account.pushes.iter().filter(|push| push.endpoint == band) {
+    for push in layout.round.requests.pushes.iter().filter(|push| push.endpoint == band) {
         let (x, y) = (layout.x(push.due), latency_y(band, push.latency()));
         // Formatting rounds the floats to a grid cell, and makes them usable as a set key.
-        let grain = if push.acknowledged() { DOT_GRID } else { MARK_GRID };
+        let grain = if push.is_acknowledged() { DOT_GRID } else { MARK_GRID };
         let cell = (format!("{:.0}", x / grain), format!("{:.0}", y / grain), push.outcome as u8);
         if !drawn.insert(cell) {
             continue;
@@ -206,9 +206,17 @@ fn draw_events(svg: &mut String, layout: &Layout<'_>) {
     let bottom = layout.height() - BOTTOM;
     let events = [
         (Some(round.fault_at), "fault", 14.0),
-        (round.signs().next().map(|(_, event)| event.at), "first health signal", 26.0),
+        (
+            round.signals_after_fault().next().map(|(_, event)| event.at),
+            "first health signal",
+            26.0,
+        ),
         (round.healed_at, "healing begins", 38.0),
-        (Some(round.whole_at).filter(|_| round.check.not_whole.is_none()), "healthy again", 50.0),
+        (
+            Some(round.recovered_at).filter(|_| round.verification.recovery_error.is_none()),
+            "healthy again",
+            50.0,
+        ),
     ];
     for (at, label, y) in events {
         let Some(x) = at.map(|at| layout.x(at)) else { continue };
@@ -269,8 +277,8 @@ const STRIP_LEFT: f64 = 90.0;
 const STRIP_RIGHT: f64 = 110.0;
 
 /// Draws the gaps of all rounds: a row per fault, a dot per round, and a bar at the median.
-pub(super) fn strips(faults: &[FaultFigures], limit: Duration) -> String {
-    let longest = faults.iter().map(FaultFigures::max_gap).max().unwrap_or_default();
+pub(super) fn gap_chart(faults: &[FaultStats], limit: Duration) -> String {
+    let longest = faults.iter().map(FaultStats::max_gap).max().unwrap_or_default();
     let scale_ms = (longest.as_secs_f64() * 1.1e3).max(10.0);
     let x = |gap: Duration| {
         STRIP_LEFT + gap.as_secs_f64() * 1e3 / scale_ms * (WIDTH - STRIP_LEFT - STRIP_RIGHT)

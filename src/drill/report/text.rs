@@ -1,7 +1,7 @@
 //! The plain text report.
 
-use super::super::figures::{Latency, ms};
-use super::signs::{FIRST_SIGNS, first_signs};
+use super::super::stats::{Latency, ms};
+use super::detection::{DETECTION_HEADER, detection_rows};
 use super::{PHASES, Report};
 use crate::ctl::table::{columns, pairs};
 
@@ -11,9 +11,9 @@ impl Report {
         let (total, survivors) = (self.total, self.at_survivors);
         let [digests, bytes] = self.identical();
         let mut text = pairs(&[
-            ("run", self.course.run.clone()),
-            ("cluster", self.course.cluster_id.clone()),
-            ("rounds", self.course.rounds.len().to_string()),
+            ("run", self.record.run.clone()),
+            ("cluster", self.record.cluster_id.clone()),
+            ("rounds", self.record.rounds.len().to_string()),
             ("pushes", outcomes(total.tried, total.acknowledged, total.failed, total.unknown)),
             (
                 "at survivors",
@@ -40,15 +40,15 @@ impl Report {
         text.push('\n');
         text.push_str(&self.fault_table());
         text.push('\n');
-        text.push_str(&columns(&FIRST_SIGNS, &first_signs(&self.course.rounds)));
+        text.push_str(&columns(&DETECTION_HEADER, &detection_rows(&self.record.rounds)));
         text.push('\n');
         text.push_str(&self.latency_table());
         text.push('\n');
         text.push_str(&self.endpoint_table());
         text.push('\n');
-        let skipped = self.course.skipped.iter();
+        let skipped = self.record.skipped.iter();
         let skipped = skipped.map(|(fault, why)| format!("skipped {}: {why}\n", fault.name()));
-        let remarks = self.course.remarks.iter().map(|remark| format!("note: {remark}\n"));
+        let remarks = self.record.remarks.iter().map(|remark| format!("note: {remark}\n"));
         let reasons = self.reasons.iter().map(|reason| format!("FAILED: {reason}\n"));
         text.extend(skipped.chain(remarks).chain(reasons));
         text.push_str(if self.passed() { "verdict: PASS\n" } else { "verdict: FAIL\n" });
@@ -97,9 +97,9 @@ impl Report {
             .iter()
             .map(|endpoint| {
                 vec![
-                    endpoint.shown.clone(),
+                    endpoint.url.clone(),
                     endpoint.name.clone(),
-                    endpoint.away.to_string(),
+                    endpoint.rounds_down.to_string(),
                     endpoint.counts.tried.to_string(),
                     endpoint.counts.failed.to_string(),
                     endpoint.counts.unknown.to_string(),

@@ -1,15 +1,15 @@
 //! Decides whether a drill passes. No I/O.
 
-use super::super::cluster::Same;
-use super::super::course::{Course, Round};
+use super::super::cluster::Comparison;
+use super::super::rounds::{DrillRecord, Round};
 use super::super::settings::Thresholds;
-use super::FaultFigures;
+use super::FaultStats;
 
 /// All reasons why the drill fails; empty if it passes.
 pub(super) fn reasons(
     thresholds: Thresholds,
-    record: &Course,
-    faults: &[FaultFigures],
+    record: &DrillRecord,
+    faults: &[FaultStats],
 ) -> Vec<String> {
     let mut reasons = Vec::new();
     let missing: usize = faults.iter().map(|stats| stats.missing).sum();
@@ -37,11 +37,11 @@ pub(super) fn reasons(
     for round in &record.rounds {
         reasons.extend(round_failures(thresholds, record, round));
     }
-    reasons.extend(record.cut_short.clone());
+    reasons.extend(record.errors.clone());
     reasons
 }
 
-fn fault_failures(thresholds: Thresholds, stats: &FaultFigures) -> Vec<String> {
+fn fault_failures(thresholds: Thresholds, stats: &FaultStats) -> Vec<String> {
     let mut reasons = Vec::new();
     let name = stats.fault.name();
     if stats.max_gap() > thresholds.gap {
@@ -61,41 +61,43 @@ fn fault_failures(thresholds: Thresholds, stats: &FaultFigures) -> Vec<String> {
     reasons
 }
 
-fn round_failures(thresholds: Thresholds, record: &Course, round: &Round) -> Vec<String> {
-    let check = &round.check;
-    let stale = round.account.scrapes.iter().filter(|scrape| scrape.stale > 0).count();
+fn round_failures(thresholds: Thresholds, record: &DrillRecord, round: &Round) -> Vec<String> {
+    let check = &round.verification;
+    let stale = round.requests.scrapes.iter().filter(|scrape| scrape.stale > 0).count();
     let has_no_ack_before_fault = |at: &usize| {
-        let mut pushes = round.account.pushes.iter().filter(|push| push.endpoint == *at);
-        !pushes.any(|push| push.acknowledged() && push.ended < round.fault_at)
+        let mut pushes = round.requests.pushes.iter().filter(|push| push.endpoint == *at);
+        !pushes.any(|push| push.is_acknowledged() && push.ended < round.fault_at)
     };
-    let mut reasons = round.troubles.clone();
-    if let Some(why) = &check.not_whole {
+    let mut reasons = round.fault_errors.clone();
+    if let Some(why) = &check.recovery_error {
         reasons.push(why.clone());
     }
     if let Some(at) = (0..record.endpoints.len()).find(has_no_ack_before_fault) {
         let at = record.endpoints.get(at).map_or("-", String::as_str);
         reasons.push(format!("{at} acknowledged no push before the fault"));
     }
-    if round.away.len() > thresholds.away {
-        let (count, max) = (round.away.len(), thresholds.away);
+    if round.down.len() > thresholds.down {
+        let (count, max) = (round.down.len(), thresholds.down);
         reasons.push(format!("{count} replicas were down (--max-away {max})"));
     }
     if stale > 0 {
         reasons.push(format!("{stale} scrapes were stale: they lacked acknowledged pushes"));
     }
-    if check.refused_but_stored > 0 {
-        let count = check.refused_but_stored;
+    if check.rejected_but_stored > 0 {
+        let count = check.rejected_but_stored;
         reasons.push(format!("{count} rejected pushes were applied anyway"));
     }
-    reasons.extend(check.unread.iter().map(|why| format!("the verification scrape failed: {why}")));
+    reasons.extend(
+        check.scrape_errors.iter().map(|why| format!("the verification scrape failed: {why}")),
+    );
     match &check.digests {
-        Same::No(why) => reasons.push(format!("replicas are not identical: {why}")),
-        Same::Unknown(why) if record.endpoints.len() > 1 => {
+        Comparison::Different(why) => reasons.push(format!("replicas are not identical: {why}")),
+        Comparison::Unknown(why) if record.endpoints.len() > 1 => {
             reasons.push(format!("replicas could not be compared: {why}"));
         }
-        Same::Yes | Same::Unknown(_) => {}
+        Comparison::Identical | Comparison::Unknown(_) => {}
     }
-    if let Same::No(why) = &check.bytes {
+    if let Comparison::Different(why) = &check.bytes {
         reasons.push(format!("replicas are not identical: {why}"));
     }
     let number = round.number;

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use super::{ms, settings};
 use crate::ctl::Environment;
-use crate::drill::args::{Asked, parse};
+use crate::drill::args::{Invocation, parse};
 use crate::drill::fault::{Fault, Target};
 use crate::drill::help::EXAMPLES;
 use crate::drill::run;
@@ -16,7 +16,7 @@ fn the_endpoint_variable_applies_without_endpoint_and_local() {
     for (line, count) in [("drill", 2), ("drill --endpoint c:3", 1), ("drill --local 3", 0)] {
         let parsed = parse(line.split(' ').map(OsString::from), &environment);
         assert!(
-            matches!(parsed, Ok(Asked::Run(drill)) if drill.endpoints.len() == count),
+            matches!(parsed, Ok(Invocation::Run(drill)) if drill.endpoints.len() == count),
             "{line}"
         );
     }

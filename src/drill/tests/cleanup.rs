@@ -7,12 +7,12 @@ use std::sync::Arc;
 
 use tokio::time::timeout;
 
-use super::{course, ms, round, settings};
+use super::{drill_record, ms, round, settings};
 use crate::drill::clean_up_after_abort;
-use crate::drill::command::Commands;
-use crate::drill::course::Course;
+use crate::drill::command::FaultCommands;
 use crate::drill::progress::Progress;
-use crate::drill::stage::Stage;
+use crate::drill::rounds::DrillRecord;
+use crate::drill::runner::Runner;
 
 fn shell(script: &str) -> Command {
     let mut shell = Command::new("sh");
@@ -27,12 +27,12 @@ async fn the_heal_command_is_retried_until_it_succeeds() {
     let dir = tempfile::tempdir().unwrap();
     let tries = dir.path().join("tries");
     let heal = format!("echo >> {0}; test $(wc -l < {0}) = 2", tries.display());
-    let commands = Commands::new(QUIET);
-    commands.fault(shell("true"), Some(shell(&heal))).await.unwrap();
+    let commands = FaultCommands::new(QUIET);
+    commands.inject(shell("true"), Some(shell(&heal))).await.unwrap();
     let why = commands.heal().await.unwrap_err();
     assert!(why.starts_with("the heal command failed: "), "{why}");
     for _ in 0..2 {
-        assert_eq!(commands.healed(ms(60_000), "why".to_owned()).await, "why");
+        assert_eq!(commands.heal_after_abort(ms(60_000), "why".to_owned()).await, "why");
     }
     assert_eq!(std::fs::read_to_string(tries).unwrap(), "\n\n");
 }
@@ -42,15 +42,15 @@ async fn a_hung_command_times_out_and_the_fault_is_still_healed() {
     let dir = tempfile::tempdir().unwrap();
     let healed = dir.path().join("healed");
     let hang = || shell(&format!("while test -e {}; do sleep 0.1; done", dir.path().display()));
-    let commands = Commands::new(QUIET);
+    let commands = FaultCommands::new(QUIET);
     let heal = shell(&format!("touch {}", healed.display()));
-    assert!(timeout(ms(50), commands.fault(hang(), Some(heal))).await.is_err());
-    let why = commands.healed(ms(2000), "why".to_owned()).await;
+    assert!(timeout(ms(50), commands.inject(hang(), Some(heal))).await.is_err());
+    let why = commands.heal_after_abort(ms(2000), "why".to_owned()).await;
     assert_eq!((why.as_str(), healed.exists()), ("why; a command is still running after 2s", true));
 
-    let commands = Commands::new(QUIET);
-    commands.fault(shell("true"), Some(hang())).await.unwrap();
-    let why = commands.healed(ms(100), "why".to_owned()).await;
+    let commands = FaultCommands::new(QUIET);
+    commands.inject(shell("true"), Some(hang())).await.unwrap();
+    let why = commands.heal_after_abort(ms(100), "why".to_owned()).await;
     assert_eq!(why, "why; a command is still running after 100ms");
 }
 
@@ -72,23 +72,23 @@ fn mock_server(statuses: &'static [&'static str]) -> SocketAddr {
 async fn an_aborted_drill_retries_its_cleanup() {
     let addr = mock_server(&["503 Service Unavailable", "200 OK", "200 OK"]);
     let settings = settings(&format!("drill --endpoint {addr}"));
-    let pushed = course(Vec::new());
+    let pushed = drill_record(Vec::new());
     assert_eq!(clean_up_after_abort(&settings, &pushed, "why".to_owned()).await, "why");
     // The server has stopped, but nothing was pushed, so no request is made.
-    let idle = Course { pushed: false, ..pushed };
+    let idle = DrillRecord { pushed: false, ..pushed };
     assert_eq!(clean_up_after_abort(&settings, &idle, "why".to_owned()).await, "why");
 }
 
 #[tokio::test]
 async fn a_failed_cleanup_is_reported_after_earlier_errors() {
     let settings = settings("drill --endpoint 127.0.0.1:1 --wait 1ns");
-    let (endpoints, commands) = (settings.endpoints.clone(), Commands::new(QUIET));
+    let (endpoints, commands) = (settings.endpoints.clone(), FaultCommands::new(QUIET));
     let run = Arc::from("a");
-    let stage = Stage { settings, endpoints, local: None, run, progress: QUIET, commands };
+    let stage = Runner { settings, endpoints, local: None, run, progress: QUIET, commands };
     let cut_short = vec!["round 2: b is down".to_owned()];
-    let mut course = Course { cut_short, ..course(vec![round()]) };
-    stage.clear_up(&mut course).await;
-    let [first, second] = course.cut_short.as_slice() else { panic!("{:?}", course.cut_short) };
+    let mut course = DrillRecord { errors: cut_short, ..drill_record(vec![round()]) };
+    stage.clean_up(&mut course).await;
+    let [first, second] = course.errors.as_slice() else { panic!("{:?}", course.errors) };
     assert_eq!(first, "round 2: b is down");
     let left = "cannot delete the groups of job quorumgate_drill, run a: http://127.0.0.1:1: GET ";
     assert!(second.starts_with(left), "{second}");

@@ -3,9 +3,9 @@
 use http::StatusCode;
 use serde_json::{Value, json};
 
-use super::{LEADERLESS, ms, report, round, sign};
-use crate::drill::cluster::whole;
-use crate::drill::signs::{Sign, of_metrics, of_readiness, of_status};
+use super::{LEADERLESS, ms, report, round, signal_event};
+use crate::drill::cluster::check_healthy;
+use crate::drill::health::{HealthSignal, from_metrics, from_readiness, from_status};
 
 type Status = Result<crate::api::cluster::ClusterInfo, String>;
 
@@ -22,7 +22,7 @@ fn status(name: &str, leader: &str, down: Option<&str>) -> Status {
 
 #[test]
 fn a_cluster_is_healthy_when_all_endpoints_agree() {
-    let found = whole(&[status("a", "b", None), status("b", "b", None)]).unwrap();
+    let found = check_healthy(&[status("a", "b", None), status("b", "b", None)]).unwrap();
     assert_eq!((found.leader.as_str(), found.leader_address.as_str()), ("b", "b:1"));
     assert_eq!((found.names, found.voters), (vec!["a".to_owned(), "b".to_owned()], 2));
     for (statuses, part) in [
@@ -34,31 +34,31 @@ fn a_cluster_is_healthy_when_all_endpoints_agree() {
         (vec![status("a", "", None)], "unhealthy"),
         (vec![Err("http://a: refused".to_owned())], "refused"),
     ] {
-        let why = whole(&statuses).unwrap_err();
+        let why = check_healthy(&statuses).unwrap_err();
         assert!(why.contains(part), "{why}");
     }
 }
 
 #[test]
 fn health_signals_are_parsed() {
-    let describe = |signs: &[Sign]| -> Vec<String> {
-        signs.iter().map(|sign| format!("{}: {}", sign.source, sign.says)).collect()
+    let describe = |signs: &[HealthSignal]| -> Vec<String> {
+        signs.iter().map(|sign| format!("{}: {}", sign.source, sign.detail)).collect()
     };
-    assert_eq!(of_readiness(Some(StatusCode::OK)), None);
-    let unready = [Some(StatusCode::SERVICE_UNAVAILABLE), None].map(|s| of_readiness(s).unwrap());
+    assert_eq!(from_readiness(Some(StatusCode::OK)), None);
+    let unready = [Some(StatusCode::SERVICE_UNAVAILABLE), None].map(|s| from_readiness(s).unwrap());
     assert_eq!(describe(&unready), ["/-/ready: 503", "/-/ready: no answer"]);
     let metrics = ["quorumgate_has_leader: 0", "quorumgate_trouble: no_leader, critical"];
-    assert_eq!(describe(&of_metrics(LEADERLESS)), metrics);
+    assert_eq!(describe(&from_metrics(LEADERLESS)), metrics);
     let trouble = json!({ "reason": "member_down", "severity": "warning", "text": "b is down" });
-    let status = of_status(&serde_json::from_value(json!({ "troubles": [trouble] })).unwrap());
+    let status = from_status(&serde_json::from_value(json!({ "troubles": [trouble] })).unwrap());
     assert_eq!(describe(&status), ["ctl status: member_down, warning"]);
-    assert_eq!(of_status(&serde_json::from_value(json!({ "healthy": true })).unwrap()), []);
+    assert_eq!(from_status(&serde_json::from_value(json!({ "healthy": true })).unwrap()), []);
 }
 
 #[test]
 fn the_report_shows_the_first_signal_after_the_fault() {
     let mut with_early_signal = round();
-    with_early_signal.signs.insert(0, sign(1, 1999, of_metrics(LEADERLESS).remove(0)));
+    with_early_signal.signals.insert(0, signal_event(1, 1999, from_metrics(LEADERLESS).remove(0)));
     for round in [round(), with_early_signal] {
         let report = report("drill", round);
         let row = "kill   1       506 ms   100 ms           /-/ready of the replica that was down: no answer";
@@ -82,7 +82,7 @@ fn the_report_shows_the_first_signal_after_the_fault() {
 #[test]
 fn the_report_shows_that_no_signal_fired() {
     let mut quiet = round();
-    quiet.signs.clear();
+    quiet.signals.clear();
     let report = report("drill", quiet);
     let row = "kill   1       506 ms   -                none fired";
     assert!(report.text().contains(row), "{}", report.text());
@@ -97,13 +97,13 @@ fn the_time_of_a_manual_fault_is_estimated_from_the_load() {
     for last_healthy in [1700, 2050] {
         let mut round = round();
         round.fault_at = ms(last_healthy);
-        round.date_fault();
+        round.estimate_fault_time();
         assert_eq!(round.fault_at, ms(1994), "the last success of the replica that is down");
     }
     // If the gap began after the first signal, the time of the probe is kept.
     let mut unaffected = round();
     unaffected.fault_at = ms(1700);
-    unaffected.signs[0].at = ms(1900);
-    unaffected.date_fault();
+    unaffected.signals[0].at = ms(1900);
+    unaffected.estimate_fault_time();
     assert_eq!(unaffected.fault_at, ms(1700));
 }

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use http::StatusCode;
 
 use super::{ms, push};
-use crate::drill::client::{judged, shown};
-use crate::drill::figures::{Gap, Latency, longest_gap, median};
-use crate::drill::record::{Account, Ledger, Left, Outcome, Push, value};
+use crate::drill::client::{classify_error, parse_group_values};
+use crate::drill::record::{ExpectedState, Ledger, Outcome, Push, RequestLog, value};
+use crate::drill::stats::{Gap, Latency, longest_gap, median};
 
 #[test]
 fn the_longest_gap_ignores_gaps_before_the_fault() {
@@ -28,12 +28,12 @@ fn the_longest_gap_ignores_gaps_before_the_fault() {
 
 #[test]
 fn percentiles_use_the_nearest_rank() {
-    let latency = Latency::of((1..=100).rev().map(ms)).unwrap();
+    let latency = Latency::from_samples((1..=100).rev().map(ms)).unwrap();
     assert_eq!((latency.count, latency.max), (100, ms(100)));
     assert_eq!((latency.p50, latency.p99), (ms(50), ms(99)));
-    let one = Latency::of([ms(7)].into_iter()).unwrap();
+    let one = Latency::from_samples([ms(7)].into_iter()).unwrap();
     assert_eq!((one.p50, one.p99, one.max), (ms(7), ms(7), ms(7)));
-    assert_eq!(Latency::of(std::iter::empty()), None);
+    assert_eq!(Latency::from_samples(std::iter::empty()), None);
     assert_eq!(median(&[ms(3), ms(1), ms(2), ms(9)]), Some(ms(2)));
 }
 
@@ -54,7 +54,7 @@ fn an_error_counts_as_failed_only_if_the_push_cannot_be_applied() {
             headers.insert("x-quorumgate-error", header.parse().unwrap());
         }
         let status = StatusCode::from_u16(status).unwrap();
-        assert_eq!(judged(status, &headers), outcome, "{status} {header:?}");
+        assert_eq!(classify_error(status, &headers), outcome, "{status} {header:?}");
     }
 }
 
@@ -64,7 +64,7 @@ fn scrape_parsing_selects_the_values_of_one_run() {
         quorumgate_drill_push{instance=\"\",job=\"quorumgate_drill\",push=\"7\",run=\"a\"} 1.000007e+06\n\
         quorumgate_drill_push{instance=\"\",job=\"quorumgate_drill\",push=\"8\",run=\"b\"} 8\n\
         quorumgate_drill_push{push=\"x\"} 8\nother{push=\"9\",run=\"a\"} 9\n";
-    assert_eq!(shown(scrape, "a").into_iter().collect::<Vec<_>>(), [(7, 1_000_007)]);
+    assert_eq!(parse_group_values(scrape, "a").into_iter().collect::<Vec<_>>(), [(7, 1_000_007)]);
 }
 
 #[test]
@@ -72,19 +72,19 @@ fn the_ledger_skips_retired_groups() {
     let ledger = Ledger::new(3, BTreeSet::from([0, 2]));
     assert_eq!([ledger.take_group(), ledger.take_group()], [1, 3]);
     assert_eq!(ledger.value(1), value(3, 1));
-    ledger.push(push(0, 1, 0, Outcome::Acknowledged), None);
-    ledger.push(push(0, 3, 0, Outcome::Unknown), Some("why".to_owned()));
+    ledger.record_push(push(0, 1, 0, Outcome::Acknowledged), None);
+    ledger.record_push(push(0, 3, 0, Outcome::Unknown), Some("why".to_owned()));
     let shown = |group, value| [(group, value)].into_iter().collect();
-    assert_eq!(ledger.not_shown(1, &shown(1, value(3, 1))), 0);
-    assert_eq!(ledger.not_shown(1, &shown(1, value(2, 1))), 1);
-    assert_eq!(ledger.not_shown(0, &shown(9, 9)), 0);
-    assert_eq!(ledger.close().reasons["why"], 1);
+    assert_eq!(ledger.count_missing(1, &shown(1, value(3, 1))), 0);
+    assert_eq!(ledger.count_missing(1, &shown(1, value(2, 1))), 1);
+    assert_eq!(ledger.count_missing(0, &shown(9, 9)), 0);
+    assert_eq!(ledger.finish().reasons["why"], 1);
 }
 
 #[test]
 fn values_of_earlier_rounds_are_still_expected() {
-    let account = |pushes: &[Push]| Account { pushes: pushes.to_vec(), ..Account::default() };
-    let mut left = Left::default();
+    let account = |pushes: &[Push]| RequestLog { pushes: pushes.to_vec(), ..RequestLog::default() };
+    let mut left = ExpectedState::default();
     left.add(1, &account(&[0, 1, 2, 3].map(|group| push(0, group, 0, Outcome::Acknowledged))));
     let ends = [(0, Outcome::Acknowledged), (1, Outcome::Failed), (2, Outcome::Unknown)];
     left.add(2, &account(&ends.map(|(group, outcome)| push(0, group, 0, outcome))));

@@ -10,19 +10,19 @@ use std::ffi::OsString;
 use std::time::Duration;
 
 use crate::ctl::Environment;
-use crate::drill::args::{Asked, parse};
-use crate::drill::cluster::Same;
-use crate::drill::course::{Check, Course, Round};
+use crate::drill::args::{Invocation, parse};
+use crate::drill::cluster::Comparison;
 use crate::drill::fault::Fault;
-use crate::drill::record::{Account, Outcome, Push, Scrape};
+use crate::drill::health::{HealthSignal, SignalEvent, from_metrics, from_readiness};
+use crate::drill::record::{Outcome, Push, RequestLog, Scrape};
 use crate::drill::report::Report;
+use crate::drill::rounds::{DrillRecord, Round, Verification};
 use crate::drill::settings::Settings;
-use crate::drill::signs::{Sign, Told, of_metrics, of_readiness};
 use crate::time::clock::UnixNanos;
 
 fn settings(line: &str) -> Settings {
     match parse(line.split_whitespace().map(OsString::from), &Environment::default()) {
-        Ok(Asked::Run(settings)) => *settings,
+        Ok(Invocation::Run(settings)) => *settings,
         other => panic!("{line}: {other:?}"),
     }
 }
@@ -39,14 +39,14 @@ const LEADERLESS: &str = "# TYPE quorumgate_has_leader gauge\nquorumgate_has_lea
     quorumgate_trouble{reason=\"behind\",severity=\"warning\"} 0\n\
     quorumgate_trouble{reason=\"no_leader\",severity=\"critical\"} 1\n";
 
-fn sign(endpoint: usize, at: u64, sign: Sign) -> Told {
-    Told { endpoint, at: ms(at), sign }
+fn signal_event(endpoint: usize, at: u64, sign: HealthSignal) -> SignalEvent {
+    SignalEvent { endpoint, at: ms(at), signal: sign }
 }
 
 /// A 10 s round with two endpoints. The first replica is down from 2 s to 6 s; the second
 /// acknowledges nothing from 2 s to 2.5 s.
 fn round() -> Round {
-    let mut account = Account::default();
+    let mut account = RequestLog::default();
     for group in 0..1000 {
         let due = group * 10;
         let out = (2000..6000).contains(&due);
@@ -64,29 +64,29 @@ fn round() -> Round {
         number: 1,
         leaders: ["a".to_owned(), "b".to_owned()],
         endpoints: 2,
-        away: vec![0],
+        down: vec![0],
         fault_at: ms(2000),
         healed_at: Some(ms(5000)),
-        whole_at: ms(6000),
+        recovered_at: ms(6000),
         end: ms(10_000),
-        troubles: Vec::new(),
-        signs: vec![
-            sign(0, 2100, of_readiness(None).unwrap()),
-            sign(1, 3200, of_metrics(LEADERLESS).remove(0)),
-            sign(1, 3250, of_metrics(LEADERLESS).remove(1)),
+        fault_errors: Vec::new(),
+        signals: vec![
+            signal_event(0, 2100, from_readiness(None).unwrap()),
+            signal_event(1, 3200, from_metrics(LEADERLESS).remove(0)),
+            signal_event(1, 3250, from_metrics(LEADERLESS).remove(1)),
         ],
-        account,
-        check: Check {
+        requests: account,
+        verification: Verification {
             missing_at: vec![Some(0), Some(0)],
-            digests: Same::Yes,
-            bytes: Same::Yes,
-            ..Check::nothing()
+            digests: Comparison::Identical,
+            bytes: Comparison::Identical,
+            ..Verification::empty()
         },
     }
 }
 
-fn course(rounds: Vec<Round>) -> Course {
-    Course {
+fn drill_record(rounds: Vec<Round>) -> DrillRecord {
+    DrillRecord {
         run: "run".to_owned(),
         endpoints: vec!["http://a<&\">".to_owned(), "http://b".to_owned()],
         names: vec!["a".to_owned(), "b".to_owned()],
@@ -94,12 +94,12 @@ fn course(rounds: Vec<Round>) -> Course {
         version: "1".to_owned(),
         pushed: true,
         rounds,
-        cut_short: Vec::new(),
+        errors: Vec::new(),
         skipped: vec![(Fault::PowerCut, "needs root".to_owned())],
         remarks: Vec::new(),
     }
 }
 
 fn report(line: &str, round: Round) -> Report {
-    Report::of(&settings(line), course(vec![round]), UnixNanos(0))
+    Report::new(&settings(line), drill_record(vec![round]), UnixNanos(0))
 }

@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 
-use super::{course, ms, report, round, settings};
-use crate::drill::cluster::Same;
-use crate::drill::course::{Course, Round};
+use super::{drill_record, ms, report, round, settings};
+use crate::drill::cluster::Comparison;
 use crate::drill::report::Report;
+use crate::drill::rounds::{DrillRecord, Round};
 use crate::time::clock::UnixNanos;
 
 #[test]
@@ -39,37 +39,53 @@ fn each_threshold_and_each_finding_fails_a_drill() {
             "kill: no push was acknowledged for 506 ms (--max-gap 500ms)",
         ),
         ("drill --max-p99 100ms", Box::new(|_| {}), "p99 during the fault is"),
-        ("drill", Box::new(|round| round.check.missing = 1), "1 acknowledged pushes are missing"),
-        ("drill", Box::new(|round| round.away.clear()), "400 pushes at surviving replicas"),
+        (
+            "drill",
+            Box::new(|round| round.verification.missing = 1),
+            "1 acknowledged pushes are missing",
+        ),
+        ("drill", Box::new(|round| round.down.clear()), "400 pushes at surviving replicas"),
         (
             "drill --max-failed 400",
-            Box::new(|round| round.away.clear()),
+            Box::new(|round| round.down.clear()),
             "no push was acknowledged for",
         ),
-        ("drill", Box::new(|round| round.account.scrapes[0].stale = 1), "1 scrapes were stale"),
+        ("drill", Box::new(|round| round.requests.scrapes[0].stale = 1), "1 scrapes were stale"),
         (
             "drill",
             Box::new(|round| {
-                round.account.scrapes.iter_mut().for_each(|scrape| scrape.succeeded = false);
+                round.requests.scrapes.iter_mut().for_each(|scrape| scrape.succeeded = false);
             }),
             "scrapes at surviving replicas failed (--max-failed 0)",
         ),
-        ("drill", Box::new(|round| round.check.refused_but_stored = 2), "2 rejected pushes"),
         (
             "drill",
-            Box::new(|round| round.check.not_whole = Some("b is down".to_owned())),
+            Box::new(|round| round.verification.rejected_but_stored = 2),
+            "2 rejected pushes",
+        ),
+        (
+            "drill",
+            Box::new(|round| round.verification.recovery_error = Some("b is down".to_owned())),
             "b is down",
         ),
         (
             "drill",
-            Box::new(|round| round.check.unread.push("b: x".to_owned())),
+            Box::new(|round| round.verification.scrape_errors.push("b: x".to_owned())),
             "scrape failed: b: x",
         ),
-        ("drill", Box::new(|round| round.check.digests = Same::No("d".to_owned())), "identical: d"),
-        ("drill", Box::new(|round| round.check.bytes = Same::No("e".to_owned())), "identical: e"),
         (
             "drill",
-            Box::new(|round| round.check.digests = Same::Unknown("f".to_owned())),
+            Box::new(|round| round.verification.digests = Comparison::Different("d".to_owned())),
+            "identical: d",
+        ),
+        (
+            "drill",
+            Box::new(|round| round.verification.bytes = Comparison::Different("e".to_owned())),
+            "identical: e",
+        ),
+        (
+            "drill",
+            Box::new(|round| round.verification.digests = Comparison::Unknown("f".to_owned())),
             "compared: f",
         ),
         (
@@ -77,10 +93,10 @@ fn each_threshold_and_each_finding_fails_a_drill() {
             Box::new(|round| round.fault_at = ms(1)),
             "acknowledged no push before the fault",
         ),
-        ("drill", Box::new(|round| round.away = vec![0, 1]), "2 replicas were down (--max-away 1)"),
+        ("drill", Box::new(|round| round.down = vec![0, 1]), "2 replicas were down (--max-away 1)"),
         (
             "drill",
-            Box::new(|round| round.troubles.push("no leader".to_owned())),
+            Box::new(|round| round.fault_errors.push("no leader".to_owned())),
             "round 1: no leader",
         ),
     ];
@@ -89,7 +105,7 @@ fn each_threshold_and_each_finding_fails_a_drill() {
         change(&mut round);
         if line.contains("--max-failed") {
             // Only the endpoints together have gaps.
-            round.account.pushes.retain(|push| push.endpoint == 0);
+            round.requests.pushes.retain(|push| push.endpoint == 0);
         }
         let report = report(line, round);
         let text = report.text();
@@ -97,22 +113,22 @@ fn each_threshold_and_each_finding_fails_a_drill() {
         assert!(text.ends_with("verdict: FAIL\n"), "{text}");
     }
     let mut missing = round();
-    missing.check.missing = 1;
+    missing.verification.missing = 1;
     assert!(report("drill --max-missing 1", missing).passed());
     let cut_short = vec!["round 2: b is down".to_owned()];
-    let course = Course { cut_short, ..course(vec![round()]) };
-    let text = Report::of(&settings("drill"), course, UnixNanos(0)).text();
+    let course = DrillRecord { errors: cut_short, ..drill_record(vec![round()]) };
+    let text = Report::new(&settings("drill"), course, UnixNanos(0)).text();
     assert!(text.contains("FAILED: round 2: b is down"), "{text}");
 }
 
 #[test]
 fn all_endpoints_count_if_all_replicas_were_down() {
     let mut all = round();
-    all.away = vec![0, 1];
-    assert!(all.survives(0) && all.survives(1));
+    all.down = vec![0, 1];
+    assert!(all.is_survivor(0) && all.is_survivor(1));
     let mut some = round();
-    some.away = vec![1];
-    assert!(some.survives(0) && !some.survives(1));
+    some.down = vec![1];
+    assert!(some.is_survivor(0) && !some.is_survivor(1));
     assert_eq!(some.gap().length(), ms(4010));
 }
 

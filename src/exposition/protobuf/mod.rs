@@ -15,7 +15,7 @@ use crate::exposition::name::{Escaping, is_legacy_label_name, is_legacy_metric_n
 use crate::exposition::prototext::FamilyHeader;
 use crate::exposition::wire::{Fields, LabelsIter, MetricsIter, write_metric};
 use crate::pb::client::LabelPair;
-pub(super) use parse::parse_protobuf_within;
+pub(super) use parse::parse_protobuf_metered;
 
 /// Encoded keys of the fields of `MetricFamily`.
 const NAME_KEY: u8 = 0x0a;

@@ -9,7 +9,7 @@ use std::str::from_utf8;
 use prost::Message as _;
 
 use crate::exposition::goquote::quote;
-use crate::exposition::meter::{FOLDED_BYTES, LABEL_BYTES, Meter, PART_BYTES, Room};
+use crate::exposition::meter::{FOLDED_BYTES, LABEL_BYTES, Meter, PART_BYTES, ReserveMemory};
 use crate::exposition::wire::{Fields, VARINT_BYTES_MAX, Wire};
 use crate::exposition::{ParseError, ParseRules};
 use crate::pb::client::{Metric, MetricFamily, MetricType};
@@ -17,14 +17,14 @@ use crate::pb::client::{Metric, MetricFamily, MetricType};
 /// Parses a delimited protobuf body. Families are in order of first appearance; a later family
 /// with the same name replaces the earlier one entirely.
 pub fn parse_protobuf(body: &[u8], rules: &ParseRules) -> Result<Vec<MetricFamily>, ParseError> {
-    parse_protobuf_within(body, rules, &mut |_| true)
+    parse_protobuf_metered(body, rules, &mut |_| true)
 }
 
 /// Like [`parse_protobuf`], but fails when `reserve` denies the memory that parsing needs.
-pub(in crate::exposition) fn parse_protobuf_within(
+pub(in crate::exposition) fn parse_protobuf_metered(
     body: &[u8],
     rules: &ParseRules,
-    reserve: Room<'_>,
+    reserve: ReserveMemory<'_>,
 ) -> Result<Vec<MetricFamily>, ParseError> {
     let mut parser = Parser { rules, meter: Meter::new(reserve), series: 0, parts: 0 };
     let mut families: Vec<MetricFamily> = Vec::new();
@@ -71,7 +71,7 @@ impl Parser<'_> {
         // Find the name first: every error message contains it, and it may be the last field.
         let name = family_name(message, self.rules)?;
         // The strings are no longer than the message, and a `Vec` starts with a capacity of four.
-        self.meter.take(size_of::<MetricFamily>() + message.len() + 3 * size_of::<Metric>())?;
+        self.meter.charge(size_of::<MetricFamily>() + message.len() + 3 * size_of::<Metric>())?;
         let mut family = MetricFamily {
             // A family without a type is a counter, whose number is 0.
             r#type: Some(MetricType::Counter.into()),
@@ -108,7 +108,7 @@ impl Parser<'_> {
         let reject = |text: String| {
             ParseError::Syntax(format!("metric family {}: {text}", quote(family.as_bytes())))
         };
-        if let Some(text) = self.rules.labels_refusal(labels) {
+        if let Some(text) = self.rules.labels_error(labels) {
             return Err(reject(text));
         }
         let metric = Metric::decode(message).map_err(|_| match invalid_utf8_label(message) {
@@ -116,11 +116,10 @@ impl Parser<'_> {
             None => malformed(),
         })?;
         self.meter
-            .take(size_of::<Metric>() + labels * LABEL_BYTES + parts_bytes(&metric, parts))?;
+            .charge(size_of::<Metric>() + labels * LABEL_BYTES + parts_bytes(&metric, parts))?;
         for label in &metric.label {
-            let error = self.rules.name_refusal("label", label.name().len());
-            let error =
-                error.or_else(|| self.rules.value_refusal(label.name(), label.value().len()));
+            let error = self.rules.name_error("label", label.name().len());
+            let error = error.or_else(|| self.rules.value_error(label.name(), label.value().len()));
             if let Some(text) = error {
                 return Err(reject(text));
             }
@@ -150,7 +149,7 @@ fn family_name(message: &[u8], rules: &ParseRules) -> Result<String, ParseError>
         return Err(malformed());
     }
     let reject = |text: String| Err(ParseError::Syntax(text));
-    if let Some(text) = rules.name_refusal("metric", name.len()) {
+    if let Some(text) = rules.name_error("metric", name.len()) {
         return reject(text);
     }
     match from_utf8(name) {

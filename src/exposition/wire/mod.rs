@@ -6,8 +6,8 @@
 //! Bytes are validated before they are stored. On malformed bytes the reader stops iterating; it
 //! never panics or reads outside its slice.
 
-mod beginning;
 mod fields;
+mod truncate;
 
 use prost::Message as _;
 use prost::encoding::{encode_varint, encoded_len_varint};

@@ -1,11 +1,11 @@
 //! Applies a log entry: deduplicates its requests, applies each change and advances the digest.
 
 use crate::group::apply::remove;
-use crate::group::change::mutation::{Batch, Change, Terms};
+use crate::group::change::mutation::{Batch, BatchHeader, Change};
 use crate::group::model::request::{Outcome, RequestId};
-use crate::group::model::times::as_read;
-use crate::group::state::recent::{RecentIndex, remembered};
-use crate::group::state::removed::Swept;
+use crate::group::model::times::clamp_future;
+use crate::group::state::recent::{RecentEntry, outcome_to_store};
+use crate::group::state::removed::RemovedGroups;
 use crate::group::state::store::GroupStore;
 use crate::instrument::fault_injection::{self, Bug};
 use crate::time::clock::UnixNanos;
@@ -31,10 +31,10 @@ impl GroupStore {
             self.adopt(rekeyed);
         }
         // A leader whose clock is a little behind its predecessor's must not turn back time.
-        let at = batch.terms.at.max(as_read(self.totals.last_at, batch.terms.at));
+        let at = batch.terms.at.max(clamp_future(self.totals.last_at, batch.terms.at));
         let agreed_at = batch.terms.agreed_at.or(Some(batch.terms.at));
-        let terms = Terms { at, agreed_at, ..batch.terms };
-        self.swept = Swept::default();
+        let terms = BatchHeader { at, agreed_at, ..batch.terms };
+        self.removed = RemovedGroups::default();
         let mut requests: Vec<(RequestId, Outcome)> = Vec::with_capacity(batch.mutations.len());
         let mut outcomes = Vec::with_capacity(batch.mutations.len());
         for mutation in &batch.mutations {
@@ -45,16 +45,16 @@ impl GroupStore {
                 continue;
             }
             let before = self.totals;
-            let outcome = self.change(terms, mutation);
-            self.book(&mutation.change, &outcome, &before);
-            if let Some(outcome) = remembered(&outcome) {
-                self.recent.note(&self.hashes, mutation.id, index);
+            let outcome = self.apply_change(terms, mutation);
+            self.charge_push(&mutation.change, &outcome, &before);
+            if let Some(outcome) = outcome_to_store(&outcome) {
+                self.recent.index_request(&self.hashes, mutation.id, index);
                 requests.push((mutation.id, outcome));
             }
             outcomes.push(outcome);
         }
         self.totals.format = self.totals.format.max(terms.format);
-        self.remember(index, &terms, requests);
+        self.record_outcomes(index, &terms, requests);
         self.advance(index, at);
         outcomes
     }
@@ -64,29 +64,34 @@ impl GroupStore {
     pub(crate) fn is_expensive(&self, batch: &Batch) -> bool {
         let mut changes = batch.mutations.iter().map(|mutation| &mutation.change);
         if self.total_cost() <= CHEAP_COST_MAX {
-            return changes.any(Change::selects);
+            return changes.any(Change::has_selectors);
         }
         let mut sum = 0;
         batch.terms.hash_key.is_some()
             || changes.any(|change| {
                 let group = change.key().and_then(|key| self.groups.get(key));
                 sum += group.map_or(0, |group| remove::cost(group));
-                sum > CHEAP_COST_MAX || change.sweeps() || matches!(change, Change::Wipe)
+                sum > CHEAP_COST_MAX || change.is_bulk() || matches!(change, Change::Wipe)
             })
     }
 
     /// Adds the outcomes of an entry to the deduplication window.
-    fn remember(&mut self, index: u64, terms: &Terms, requests: Vec<(RequestId, Outcome)>) {
+    fn record_outcomes(
+        &mut self,
+        index: u64,
+        terms: &BatchHeader,
+        requests: Vec<(RequestId, Outcome)>,
+    ) {
         if requests.is_empty() {
             return;
         }
-        let new = RecentIndex::new(&self.hashes, index, (terms.format, terms.at), requests);
+        let new = RecentEntry::new(&self.hashes, index, (terms.format, terms.at), requests);
         self.totals.digest = self.totals.digest.plus(new.digest);
-        for old in self.recent.remember(&self.hashes, new) {
+        for old in self.recent.add_and_evict(&self.hashes, new) {
             self.totals.digest = self.totals.digest.minus(old.digest);
-            self.dirty.recent(old.index);
+            self.dirty.mark_recent(old.index);
         }
-        self.dirty.recent(index);
+        self.dirty.mark_recent(index);
         self.totals.recent_indexes = self.recent.by_index().len() as u64;
     }
 

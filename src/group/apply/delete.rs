@@ -56,7 +56,9 @@ impl GroupStore {
     ) -> Outcome {
         let candidates = self.groups.iter().filter(|group| !keeps(group)).cloned();
         let found = selection.find(candidates, || true).unwrap_or_default();
-        self.swept.selected.push((id, found.iter().map(|group| Arc::clone(&group.key)).collect()));
+        self.removed
+            .selected
+            .push((id, found.iter().map(|group| Arc::clone(&group.key)).collect()));
         self.remove(found);
         Outcome::Applied
     }

@@ -8,23 +8,23 @@ use crate::group::check::plan::Plan;
 use crate::group::model::request::Outcome;
 use crate::group::model::schedule::{Deadlines, Expected};
 use crate::group::model::stored::Group;
-use crate::group::state::removed::Swept;
+use crate::group::state::removed::RemovedGroups;
 use crate::group::state::store::GroupStore;
 use crate::time::clock::UnixNanos;
 
 impl GroupStore {
     /// The earliest deadline of any group: when the next [`crate::group::Change::Expire`] is needed.
     pub fn next_deadline(&self) -> Option<UnixNanos> {
-        self.agenda.iter().next().map(|(at, _)| *at)
+        self.deadline_queue.iter().next().map(|(at, _)| *at)
     }
 
     /// Takes the keys of the groups that the last entry removed by expiry or selector.
-    pub fn take_swept(&mut self) -> Swept {
-        std::mem::take(&mut self.swept)
+    pub fn take_removed(&mut self) -> RemovedGroups {
+        std::mem::take(&mut self.removed)
     }
 
     pub(super) fn expire(&mut self, at: UnixNanos, until: UnixNanos, most: u32) -> Outcome {
-        let due = self.agenda.iter().take_while(|(at, _)| *at <= until).take(most as usize);
+        let due = self.deadline_queue.iter().take_while(|(at, _)| *at <= until).take(most as usize);
         let due: Vec<_> = due.filter_map(|(_, key)| self.groups.get(key).cloned()).collect();
         let (expired, overdue): (Vec<_>, Vec<_>) = due
             .into_iter()
@@ -32,7 +32,7 @@ impl GroupStore {
         for group in overdue {
             self.mark_overdue(&group, at);
         }
-        self.swept.expired.extend(expired.iter().map(|group| Arc::clone(&group.key)));
+        self.removed.expired.extend(expired.iter().map(|group| Arc::clone(&group.key)));
         self.remove(expired);
         Outcome::Applied
     }
@@ -41,7 +41,7 @@ impl GroupStore {
     fn mark_overdue(&mut self, old: &Arc<Group>, at: UnixNanos) {
         let (key, deadlines) = (&old.key, old.deadlines());
         let expected = deadlines.expected.map(|expected| Expected { overdue: true, ..expected });
-        let deadlines = Deadlines { expected, ..deadlines }.kept();
+        let deadlines = Deadlines { expected, ..deadlines }.into_stored();
         let mut group = Group { deadlines, ..Group::clone(old) };
         let (hasher, families) = (self.hashes.group(key), [overdue::family(key, true)]);
         let old = Some(Arc::clone(old));

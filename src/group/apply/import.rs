@@ -7,7 +7,7 @@ use std::borrow::Cow;
 
 use crate::group::apply::overdue;
 use crate::group::change::mutation::{
-    Change, Import, Mutation, PushMode, PushedFamily, StateLimits, Terms,
+    BatchHeader, Change, Import, Mutation, PushMode, PushedFamily, StateLimits,
 };
 use crate::group::check::plan::Plan;
 use crate::group::model::request::{GROUP_EXISTS, Outcome, RequestId};
@@ -18,20 +18,22 @@ impl Import {
     /// The imported families, plus `push_overdue` if the group expects pushes.
     fn stored_families(&self) -> Cow<'_, [PushedFamily]> {
         match self.schedule.expect_every {
-            Some(every) if !every.is_zero() => overdue::among(&self.key, &self.families).into(),
+            Some(every) if !every.is_zero() => {
+                overdue::add_to_push(&self.key, &self.families).into()
+            }
             _ => (&*self.families).into(),
         }
     }
 }
 
 impl GroupStore {
-    pub(super) fn import(&mut self, terms: Terms, import: &Import) -> Outcome {
+    pub(super) fn import(&mut self, terms: BatchHeader, import: &Import) -> Outcome {
         let families = import.stored_families();
         match self.plan_import(terms, import, &families) {
             Ok(plan) => {
                 let now = terms.agreed_at.unwrap_or(terms.at);
                 let deadlines = Deadlines::default().after_success(&import.schedule, now);
-                self.commit(plan, PushMode::Replace, terms.at, deadlines);
+                self.store_push(plan, PushMode::Replace, terms.at, deadlines);
                 Outcome::Applied
             }
             Err(outcome) => outcome,
@@ -42,10 +44,10 @@ impl GroupStore {
     /// entry. The mutations are equivalent only if they are the next entry applied to this store.
     pub(crate) fn import_in_older_format(
         &self,
-        terms: Terms,
+        terms: BatchHeader,
         id: RequestId,
         import: &Import,
-    ) -> Result<(Terms, Vec<Mutation>), Outcome> {
+    ) -> Result<(BatchHeader, Vec<Mutation>), Outcome> {
         if let Some(outcome) = self.recent.find(&self.hashes, id, (0, &[])) {
             return Err(outcome);
         }
@@ -58,13 +60,13 @@ impl GroupStore {
         });
         let push = Mutation { id, change: import.to_push() };
         // The limits have been checked; after the deletion the push would count as growth.
-        let terms = Terms { limits: StateLimits::default(), ..terms };
+        let terms = BatchHeader { limits: StateLimits::default(), ..terms };
         Ok((terms, delete.into_iter().chain([push]).collect()))
     }
 
     fn plan_import<'a>(
         &self,
-        terms: Terms,
+        terms: BatchHeader,
         Import { key, replace, .. }: &'a Import,
         families: &'a [PushedFamily],
     ) -> Result<Plan<'a>, Outcome> {
@@ -77,6 +79,7 @@ impl GroupStore {
         if let Some(reason) = self.checker(terms.format).check(&plan, terms.at) {
             return Err(Outcome::Rejected(reason));
         }
-        self.exceeded(terms, &plan.growth()).map_or(Ok(plan), |text| Err(Outcome::OverLimit(text)))
+        self.exceeded_limit(terms, &plan.growth())
+            .map_or(Ok(plan), |text| Err(Outcome::OverLimit(text)))
     }
 }

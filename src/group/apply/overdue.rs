@@ -25,7 +25,7 @@ pub(crate) fn family(key: &GroupingKey, overdue: bool) -> PushedFamily {
 }
 
 /// Returns the pushed families with `push_overdue` set to 0, replacing a pushed one of that name.
-pub(crate) fn among(key: &GroupingKey, pushed: &[PushedFamily]) -> Vec<PushedFamily> {
+pub(crate) fn add_to_push(key: &GroupingKey, pushed: &[PushedFamily]) -> Vec<PushedFamily> {
     let mut all: Vec<_> = pushed.iter().filter(|one| one.name != PUSH_OVERDUE).cloned().collect();
     all.insert(all.partition_point(|one| &*one.name < PUSH_OVERDUE), family(key, false));
     all

@@ -3,18 +3,18 @@
 use std::sync::Arc;
 
 use crate::group::apply::overdue::{self, PUSH_OVERDUE};
-use crate::group::apply::usage::kept_reason;
-use crate::group::change::mutation::{Change, Mutation, PushMode, PushedFamily, Terms};
+use crate::group::apply::usage::truncate_reason;
+use crate::group::change::mutation::{BatchHeader, Change, Mutation, PushMode, PushedFamily};
 use crate::group::check::consistency::Checker;
 use crate::group::check::inspect::fingerprints;
-use crate::group::check::plan::{Delta, Growth, Plan, Planned};
+use crate::group::check::plan::{Delta, Growth, Plan, PlannedFamily};
 use crate::group::model::format::BatchFormat;
 use crate::group::model::hash::{Digest, GroupHasher};
 use crate::group::model::key::GroupingKey;
 use crate::group::model::packed::Packed;
 use crate::group::model::request::Outcome;
 use crate::group::model::schedule::{Deadlines, Schedule};
-use crate::group::model::stored::{Group, Member, StoredFamily};
+use crate::group::model::stored::{FamilyMember, Group, StoredFamily};
 use crate::group::model::time_families::{time_family, time_help};
 use crate::group::model::times::{
     GroupTimes, PUSH_FAILURE_TIME, PUSH_TIME, TIME_FAMILIES, is_time_family,
@@ -39,21 +39,25 @@ fn with_clamped_times<'a>(
     now: UnixNanos,
     changing: &'a [&'a str],
 ) -> (Group, &'a [&'a str]) {
-    let times = old.times.as_read(now);
+    let times = old.times.clamp_future(now);
     let changed = if times == old.times { changing } else { &TIME_FAMILIES };
     (Group { times, ..Group::clone(old) }, changed)
 }
 
 impl GroupStore {
     /// Applies one change.
-    pub(crate) fn change(&mut self, terms: Terms, Mutation { id, change }: &Mutation) -> Outcome {
+    pub(crate) fn apply_change(
+        &mut self,
+        terms: BatchHeader,
+        Mutation { id, change }: &Mutation,
+    ) -> Outcome {
         let schedule = &change.schedule().copied().unwrap_or_default();
         match change {
             Change::Push { key, mode, families, .. } => {
                 self.push(terms, key, schedule, *mode, families)
             }
             Change::FailedPush { key, reason, .. } => {
-                self.fail(terms, key, schedule, reason.clone())
+                self.record_failure(terms, key, schedule, reason.clone())
             }
             Change::Import(import) => self.import(terms, import),
             Change::Delete { key } => {
@@ -72,7 +76,7 @@ impl GroupStore {
     }
 
     /// Returns why a push would fail the consistency check at `at`, without applying it.
-    pub fn refusal(&self, at: UnixNanos, change: &Change) -> Option<String> {
+    pub fn rejection_reason(&self, at: UnixNanos, change: &Change) -> Option<String> {
         let Change::Push { key, mode, families, .. } = change else { return None };
         let group = self.groups.get(key).cloned();
         match Plan::new(&self.hashes, &self.families, group, key, *mode, families) {
@@ -83,7 +87,7 @@ impl GroupStore {
 
     fn push(
         &mut self,
-        terms: Terms,
+        terms: BatchHeader,
         key: &GroupingKey,
         schedule: &Schedule,
         mode: PushMode,
@@ -92,7 +96,7 @@ impl GroupStore {
         let group = self.groups.get(key).cloned();
         let before = group.as_deref().map(Group::deadlines).unwrap_or_default();
         let deadlines = before.after_success(schedule, terms.agreed_at.unwrap_or(terms.at));
-        let with_overdue = deadlines.expected.map(|_| overdue::among(key, families));
+        let with_overdue = deadlines.expected.map(|_| overdue::add_to_push(key, families));
         let families = with_overdue.as_deref().unwrap_or(families);
         let mut plan = match self.plan(group, key, mode, families) {
             Ok(plan) => plan,
@@ -102,12 +106,12 @@ impl GroupStore {
             plan.remove_unless_pushed(PUSH_OVERDUE);
         }
         if let Some(reason) = self.checker(terms.format).check(&plan, terms.at) {
-            return self.fail(terms, key, schedule, reason);
+            return self.record_failure(terms, key, schedule, reason);
         }
-        if let Some(text) = self.exceeded(terms, &plan.growth()) {
+        if let Some(text) = self.exceeded_limit(terms, &plan.growth()) {
             return Outcome::OverLimit(text);
         }
-        self.commit(plan, mode, terms.at, deadlines);
+        self.store_push(plan, mode, terms.at, deadlines);
         Outcome::Applied
     }
 
@@ -128,14 +132,14 @@ impl GroupStore {
     }
 
     /// Returns an error text if `growth` exceeds a limit. What does not grow passes even above a limit.
-    pub(super) fn exceeded(&self, terms: Terms, growth: &Growth) -> Option<String> {
+    pub(super) fn exceeded_limit(&self, terms: BatchHeader, growth: &Growth) -> Option<String> {
         let (totals, max) = (&self.totals, terms.limits);
         let checks = [
             ("groups", "groups", totals.groups, growth.groups, max.groups),
             ("series", "series", totals.series, growth.series, max.series),
             ("bytes", "state-bytes", totals.state_bytes, growth.bytes, max.bytes),
         ];
-        checks.into_iter().find_map(|(what, flag, now, Delta { added, gone }, max)| {
+        checks.into_iter().find_map(|(what, flag, now, Delta { added, removed: gone }, max)| {
             let then = now.saturating_add(added).saturating_sub(gone);
             let exceeds = added > gone && max > 0 && then > max;
             exceeds.then(|| over_limit(what, flag, then, max))
@@ -143,9 +147,9 @@ impl GroupStore {
     }
 
     /// Records a failed push on its group, creating the group if that is valid and within the limits.
-    fn fail(
+    fn record_failure(
         &mut self,
-        terms: Terms,
+        terms: BatchHeader,
         key: &GroupingKey,
         schedule: &Schedule,
         reason: String,
@@ -153,8 +157,9 @@ impl GroupStore {
         let record_failure = |group: &mut Group| {
             let now = terms.agreed_at.unwrap_or(terms.at);
             let has_succeeded = group.times.succeeded.is_some();
-            group.deadlines = group.deadlines().after_failure(schedule, now, has_succeeded).kept();
-            group.failure = Some(kept_reason(&reason));
+            group.deadlines =
+                group.deadlines().after_failure(schedule, now, has_succeeded).into_stored();
+            group.failure = Some(truncate_reason(&reason));
         };
         if let Some(old) = self.groups.get(key).cloned() {
             let (mut group, changed_times) =
@@ -166,8 +171,8 @@ impl GroupStore {
             let hasher = self.hashes.group(key);
             self.store_group(group, &hasher, changed_times);
         } else if key.is_exposable()
-            && !self.checker(terms.format).times_collide(key)
-            && self.exceeded(terms, &Growth::of_new_group(key)).is_none()
+            && !self.checker(terms.format).has_time_collision(key)
+            && self.exceeded_limit(terms, &Growth::for_new_group(key)).is_none()
         {
             let times = GroupTimes { created: terms.at, succeeded: None, failed: Some(terms.at) };
             let hasher = self.hashes.group(key);
@@ -179,7 +184,7 @@ impl GroupStore {
     }
 
     /// Stores a push that has passed all checks.
-    pub(super) fn commit(
+    pub(super) fn store_push(
         &mut self,
         plan: Plan<'_>,
         mode: PushMode,
@@ -199,7 +204,7 @@ impl GroupStore {
             (self.new_group(plan.key, &hasher, times), &[PUSH_FAILURE_TIME, PUSH_TIME])
         };
         group.times.succeeded = Some(at.max(group.times.failed.unwrap_or(at)));
-        group.deadlines = deadlines.kept();
+        group.deadlines = deadlines.into_stored();
         group.families.retain(|old| {
             is_time_family(&old.name) || (mode == PushMode::Merge && !plan.displaces(&old.name))
         });
@@ -254,13 +259,13 @@ impl GroupStore {
             self.put_family(&group.key, family, old.as_deref());
         }
         group.families.sort_unstable_by(|a, b| a.name.cmp(&b.name));
-        self.dirty.group(&group.key);
+        self.dirty.mark_group(&group.key);
         self.totals.digest = self.totals.digest.minus(group.digest);
         group.digest = group.times.digest(hasher, group.deadlines.as_deref());
         self.totals.digest = self.totals.digest.plus(group.digest);
         let group = Arc::new(group);
         let old = self.groups.insert(Arc::clone(&group));
-        self.agenda.follow(old.as_deref(), Some(&group));
+        self.deadline_queue.update(old.as_deref(), Some(&group));
     }
 
     /// Stores one pushed family, and updates the series index, totals and digest.
@@ -268,11 +273,11 @@ impl GroupStore {
         &mut self,
         group: &Group,
         hasher: &GroupHasher,
-        planned: Planned<'_>,
+        planned: PlannedFamily<'_>,
         at: UnixNanos,
     ) -> Arc<StoredFamily> {
         let (name, help) = planned.shared_texts();
-        let Planned { family, replaced, examined, series: series_hasher, .. } = planned;
+        let PlannedFamily { family, replaced, inspection: examined, series_hasher, .. } = planned;
         if let Some(new) = examined.fingerprints {
             if let Some(old) = &replaced {
                 for series in fingerprints(&old.metrics(), &series_hasher) {
@@ -295,7 +300,7 @@ impl GroupStore {
             kind: family.kind,
             needs_escaping: examined.needs_escaping,
         });
-        self.dirty.group(&group.key).insert(Arc::clone(&stored.name));
+        self.dirty.mark_group(&group.key).insert(Arc::clone(&stored.name));
         self.totals.family_items += u64::from(replaced.is_none());
         let old_digest = replaced.as_ref().map_or_else(Digest::default, |old| old.digest);
         self.totals.digest = self.totals.digest.minus(old_digest).plus(stored.digest);
@@ -316,7 +321,7 @@ impl GroupStore {
             totals.series -= u64::from(old.series);
             totals.state_bytes -= old.state_bytes();
         }
-        self.families.put(&self.hashes, Member { key: Arc::clone(key), family });
+        self.families.put(&self.hashes, FamilyMember { key: Arc::clone(key), family });
     }
 
     /// Removes a family from the indexes, totals and digest, but not from its group.
@@ -324,13 +329,13 @@ impl GroupStore {
         for series in fingerprints(&family.metrics(), &self.hashes.series(&family.name)) {
             self.index.remove(series);
         }
-        self.families.take(&family.name, key);
+        self.families.remove(&family.name, key);
         self.totals.series -= u64::from(family.series);
         self.totals.state_bytes -= family.state_bytes();
         if !is_time_family(&family.name) {
             self.totals.family_items -= 1;
             self.totals.digest = self.totals.digest.minus(family.digest);
-            self.dirty.group(key).insert(Arc::clone(&family.name));
+            self.dirty.mark_group(key).insert(Arc::clone(&family.name));
         }
     }
 

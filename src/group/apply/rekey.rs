@@ -5,14 +5,14 @@
 
 use std::sync::Arc;
 
-use crate::group::change::mutation::{PushMode, PushedFamily, Terms};
+use crate::group::change::mutation::{BatchHeader, PushMode, PushedFamily};
 use crate::group::check::plan::Plan;
 use crate::group::model::format::HashKey;
 use crate::group::model::hash::Hashes;
 use crate::group::model::stored::{Group, StoredFamily};
 use crate::group::model::times::{TIME_FAMILIES, is_time_family};
-use crate::group::restore::{Builder, Loaded};
-use crate::group::state::dirty::DirtyNames;
+use crate::group::restore::{LoadedGroup, StoreBuilder};
+use crate::group::state::dirty::DirtyKeys;
 use crate::group::state::items::{LoadedFamily, Totals};
 use crate::group::state::store::GroupStore;
 use crate::group::state::view::View;
@@ -22,22 +22,22 @@ use crate::group::state::view::View;
 pub struct Rekeyed {
     store: GroupStore,
     /// The state that `store` is a copy of.
-    of: View,
+    source: View,
 }
 
 impl View {
     /// Rehashes the state under the key in a batch header; `None` if the header has no key or an earlier
     /// entry has set one. As expensive as loading the entire state.
-    pub fn rekeyed(&self, terms: &Terms) -> Option<Rekeyed> {
+    pub fn rekeyed(&self, terms: &BatchHeader) -> Option<Rekeyed> {
         let key = terms.hash_key.filter(|_| self.totals().hash_key.is_none())?;
-        Some(self.under(key))
+        Some(self.rehash(key))
     }
 
     /// Rehashes the state under `key`.
-    pub(crate) fn under(&self, key: HashKey) -> Rekeyed {
+    pub(crate) fn rehash(&self, key: HashKey) -> Rekeyed {
         let (hashes, now) = (Hashes::new(&key), self.totals());
         let totals = Totals::new(now.format, Some(key));
-        let mut builder = Builder::new(hashes, totals, (now.applied_index, now.last_at));
+        let mut builder = StoreBuilder::new(hashes, totals, (now.applied_index, now.last_at));
         for group in self.groups() {
             let added = builder.add_group(group.key().clone(), loaded(group));
             added.expect("the stored groups are consistent");
@@ -45,7 +45,7 @@ impl View {
         for recent in self.recent().iter() {
             builder.add_recent(recent.rekeyed(&hashes));
         }
-        Rekeyed { store: builder.finish(), of: self.clone() }
+        Rekeyed { store: builder.finish(), source: self.clone() }
     }
 }
 
@@ -58,21 +58,21 @@ impl Rekeyed {
     pub(crate) fn catch_up(&mut self, now: View) -> u64 {
         let store = &mut self.store;
         // All removals come first: a series may have moved to another group.
-        for old in changed_groups(&self.of, &now) {
+        for old in changed_groups(&self.source, &now) {
             if let Some(group) = store.groups.get(old.key()).cloned() {
                 store.unlink(&group);
             }
         }
         let mut series = 0;
-        for group in changed_groups(&now, &self.of) {
+        for group in changed_groups(&now, &self.source) {
             store.insert_copy(group);
             series += group.series();
         }
         store.copy_recent(&now);
         store.totals.format = now.totals().format;
         store.advance(now.applied_index(), now.last_at());
-        store.dirty = DirtyNames::default();
-        self.of = now;
+        store.dirty = DirtyKeys::default();
+        self.source = now;
         series
     }
 }
@@ -139,7 +139,7 @@ impl GroupStore {
     }
 }
 
-fn loaded(group: &Group) -> Loaded {
+fn loaded(group: &Group) -> LoadedGroup {
     let own = group.families.iter().filter(|family| !is_time_family(&family.name));
     let family = |family: &Arc<StoredFamily>| {
         let loaded = LoadedFamily {
@@ -150,7 +150,7 @@ fn loaded(group: &Group) -> Loaded {
         };
         (family.name.as_ref().to_owned(), loaded)
     };
-    Loaded {
+    LoadedGroup {
         times: Some(group.times),
         deadlines: group.deadlines.clone(),
         failure: group.failure.clone(),

@@ -45,7 +45,7 @@ impl GroupStore {
         for group in groups {
             let before = self.totals;
             self.unlink(group);
-            self.book_group(&group.key, false, &Outcome::Applied, &before);
+            self.update_usage(&group.key, false, &Outcome::Applied, &before);
         }
     }
 
@@ -56,7 +56,7 @@ impl GroupStore {
             self.drop_family(&group.key, family);
         }
         self.uncount_group(group);
-        self.dirty.group(&group.key);
+        self.dirty.mark_group(&group.key);
     }
 
     pub(crate) fn remove_in_one_pass(&mut self, mut groups: Vec<Arc<Group>>) {
@@ -68,7 +68,7 @@ impl GroupStore {
         self.groups = Chunked::from_sorted(remaining.cloned().collect());
         self.families.retain(|member| !keys.contains(&Arc::as_ptr(&member.key)));
         self.index.retain(|slot| !slots.contains(&slot));
-        self.unbook(&groups);
+        self.subtract_usage(&groups);
         for group in &groups {
             self.uncount_group(group);
             for family in &group.families {
@@ -80,11 +80,11 @@ impl GroupStore {
                 }
             }
         }
-        self.dirty.removed(groups);
+        self.dirty.mark_removed(groups);
     }
 
     fn uncount_group(&mut self, group: &Group) {
-        self.agenda.follow(Some(group), None);
+        self.deadline_queue.update(Some(group), None);
         self.totals.groups -= 1;
         self.totals.digest = self.totals.digest.minus(group.digest);
     }

@@ -15,14 +15,14 @@ use crate::limits::FAILURE_REASON_BYTES_MAX;
 impl GroupStore {
     /// Charges a push or import to its job. It touched one group, so the entire change in the totals
     /// belongs to that job. Removals update usage themselves.
-    pub(crate) fn book(&mut self, change: &Change, outcome: &Outcome, before: &Totals) {
+    pub(crate) fn charge_push(&mut self, change: &Change, outcome: &Outcome, before: &Totals) {
         if let Some(key) = change.key().filter(|_| !matches!(change, Change::Delete { .. })) {
-            self.book_group(key, true, outcome, before);
+            self.update_usage(key, true, outcome, before);
         }
     }
 
     /// Subtracts removed groups, sorted by key, from the usage of their jobs.
-    pub(super) fn unbook(&mut self, removed: &[Arc<Group>]) {
+    pub(super) fn subtract_usage(&mut self, removed: &[Arc<Group>]) {
         let mut removed = removed.iter().peekable();
         let remaining = self.jobs.iter().cloned().filter_map(|mut job| {
             while let Some(group) = removed.next_if(|group| group.key.job() == job.job()) {
@@ -36,7 +36,7 @@ impl GroupStore {
     }
 
     /// Adds the change in the totals since `before` to the usage of the job of `key`.
-    pub(super) fn book_group(
+    pub(super) fn update_usage(
         &mut self,
         key: &GroupingKey,
         is_push: bool,
@@ -66,7 +66,7 @@ impl GroupStore {
 }
 
 /// Cuts out the middle of a long reason, since its start names the metric and its end the error.
-pub(crate) fn kept_reason(reason: &str) -> Arc<str> {
+pub(crate) fn truncate_reason(reason: &str) -> Arc<str> {
     if reason.len() <= FAILURE_REASON_BYTES_MAX {
         return reason.into();
     }

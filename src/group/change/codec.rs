@@ -7,7 +7,7 @@ use prost::Message;
 
 use crate::group::change::deletion::Deletion;
 use crate::group::change::mutation::{
-    Batch, Change, Import, Mutation, PushMode, PushedFamily, StateLimits, Terms,
+    Batch, BatchHeader, Change, Import, Mutation, PushMode, PushedFamily, StateLimits,
 };
 use crate::group::model::format::{BatchFormat, decode_hash_key};
 use crate::group::model::key::GroupingKey;
@@ -70,7 +70,7 @@ impl Batch {
         };
         let (at, agreed_at) = (UnixNanos(batch.at_nanos), batch.agreed_at_nanos.map(UnixNanos));
         Ok(Batch {
-            terms: Terms { format, hash_key, at, agreed_at, limits },
+            terms: BatchHeader { format, hash_key, at, agreed_at, limits },
             mutations: batch
                 .mutations
                 .into_iter()
@@ -82,10 +82,10 @@ impl Batch {
 
 /// Like [`Batch::encode`], for a header and mutations that are not in a [`Batch`].
 pub(crate) fn encode_batch<'a>(
-    terms: &Terms,
+    terms: &BatchHeader,
     mutations: impl Iterator<Item = &'a Mutation>,
 ) -> Bytes {
-    let Terms { format, hash_key, at, agreed_at, limits } = *terms;
+    let BatchHeader { format, hash_key, at, agreed_at, limits } = *terms;
     let mutations = mutations.map(encode_mutation).collect();
     let batch = v1::Batch {
         format: format.number(),

@@ -32,7 +32,7 @@ impl Deletion {
     }
 
     /// Whether the deletion has any exemptions.
-    pub(crate) fn keeps_any(&self) -> bool {
+    pub(crate) fn has_exemptions(&self) -> bool {
         self.keep_scheduled || !self.keep_jobs.is_empty()
     }
 

@@ -147,13 +147,13 @@ impl Change {
     }
 
     /// Whether the change matches selectors against all groups.
-    pub(crate) fn selects(&self) -> bool {
+    pub(crate) fn has_selectors(&self) -> bool {
         matches!(self, Change::DeleteSelected(_) | Change::DeleteGroups(_))
     }
 
     /// Whether the change is an expiry or a deletion by selector, which can affect many groups.
-    pub fn sweeps(&self) -> bool {
-        self.selects() || matches!(self, Change::Expire { .. })
+    pub fn is_bulk(&self) -> bool {
+        self.has_selectors() || matches!(self, Change::Expire { .. })
     }
 
     /// The oldest log format that can express this change.
@@ -163,7 +163,7 @@ impl Change {
                 BatchFormat::V4
             }
             Change::Upgrade => BatchFormat::NEWEST,
-            _ if self.sweeps() || self.schedule().is_some() => BatchFormat::V3,
+            _ if self.is_bulk() || self.schedule().is_some() => BatchFormat::V3,
             _ => BatchFormat::V1,
         }
     }
@@ -202,7 +202,7 @@ pub struct StateLimits {
 
 /// The parameters that all mutations of a log entry share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Terms {
+pub struct BatchHeader {
     /// The log format, which decides the rules for applying the entry.
     pub format: BatchFormat,
     /// The secret hash key to use from this entry on. Ignored if an earlier entry has set one.
@@ -215,10 +215,10 @@ pub struct Terms {
     pub limits: StateLimits,
 }
 
-impl Terms {
+impl BatchHeader {
     /// Creates a header in the newest format.
-    pub fn new(at: UnixNanos, limits: StateLimits) -> Terms {
-        Terms { format: BatchFormat::NEWEST, hash_key: None, at, agreed_at: None, limits }
+    pub fn new(at: UnixNanos, limits: StateLimits) -> BatchHeader {
+        BatchHeader { format: BatchFormat::NEWEST, hash_key: None, at, agreed_at: None, limits }
     }
 }
 
@@ -226,7 +226,7 @@ impl Terms {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Batch {
     /// The header: format, time and limits.
-    pub terms: Terms,
+    pub terms: BatchHeader,
     /// The mutations, applied in this order.
     pub mutations: Vec<Mutation>,
 }
@@ -234,7 +234,7 @@ pub struct Batch {
 impl Batch {
     /// Creates a batch in the newest format.
     pub fn new(at: UnixNanos, limits: StateLimits, mutations: Vec<Mutation>) -> Batch {
-        Batch { terms: Terms::new(at, limits), mutations }
+        Batch { terms: BatchHeader::new(at, limits), mutations }
     }
 }
 

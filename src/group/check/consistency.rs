@@ -7,11 +7,11 @@
 use crate::exposition::goquote::quote;
 use crate::exposition::wire::MetricsIter;
 use crate::group::check::inspect::fingerprints;
-use crate::group::check::plan::{Plan, Planned};
+use crate::group::check::plan::{Plan, PlannedFamily};
 use crate::group::model::format::BatchFormat;
 use crate::group::model::hash::{Fingerprint, Hashes};
 use crate::group::model::key::GroupingKey;
-use crate::group::model::rejection::{Reasons, about_stored};
+use crate::group::model::rejection::{Reasons, encoded_metric_reason};
 use crate::group::model::time_families::time_metrics;
 use crate::group::model::times::{PUSH_FAILURE_TIME, PUSH_TIME};
 use crate::group::state::families::Families;
@@ -48,7 +48,7 @@ impl Checker<'_> {
         let (before, rest) = plan.pushed.split_at_checked(split).unwrap_or_default();
         let split = rest.partition_point(|p| &*p.family.name < PUSH_TIME);
         let (between, after) = rest.split_at_checked(split).unwrap_or_default();
-        let check = |some: &[Planned<'_>], findings: &mut Findings| {
+        let check = |some: &[PlannedFamily<'_>], findings: &mut Findings| {
             for planned in some {
                 self.check_family(plan, planned, findings);
             }
@@ -63,7 +63,7 @@ impl Checker<'_> {
 
     /// Whether a new group's push time series would duplicate another group's. This happens when two
     /// keys differ only in that one has an empty `instance` and the other has none.
-    pub(crate) fn times_collide(&self, key: &GroupingKey) -> bool {
+    pub(crate) fn has_time_collision(&self, key: &GroupingKey) -> bool {
         let metrics = time_metrics(key, None);
         [PUSH_FAILURE_TIME, PUSH_TIME].iter().any(|name| {
             fingerprints(&metrics, &self.hashes.series(name)).any(|f| self.index.owner(f).is_some())
@@ -86,12 +86,13 @@ impl Checker<'_> {
         self.check_series(plan, (name, &metrics), &taken, &mut findings.reasons);
     }
 
-    fn check_family(&self, plan: &Plan<'_>, planned: &Planned<'_>, findings: &mut Findings) {
+    fn check_family(&self, plan: &Plan<'_>, planned: &PlannedFamily<'_>, findings: &mut Findings) {
         let (family, reasons) = (planned.family, &mut findings.reasons);
         let colliding = &mut findings.colliding;
         let present = |name: &str| {
             let pushed = || plan.pushed(name).filter(|p| p.family.name < family.name);
-            let is_valid = |p: &&Planned<'_>| colliding.binary_search(&p.family.name).is_err();
+            let is_valid =
+                |p: &&PlannedFamily<'_>| colliding.binary_search(&p.family.name).is_err();
             let pushed = || pushed().filter(is_valid).map(|p| p.family.kind);
             self.remaining_kind(plan, name).or_else(pushed)
         };
@@ -105,11 +106,11 @@ impl Checker<'_> {
             }
             for metric in MetricsIter::new(&family.metrics) {
                 let what = || format!("is not a {}", kind.as_str_name());
-                reasons.add(|| about_stored(&family.name, metric, &what(), self.format));
+                reasons.add(|| encoded_metric_reason(&family.name, metric, &what(), self.format));
             }
             return;
         }
-        if let Some(fingerprints) = &planned.examined.fingerprints {
+        if let Some(fingerprints) = &planned.inspection.fingerprints {
             self.check_series(plan, (&family.name, &family.metrics), fingerprints, reasons);
         }
     }
@@ -132,7 +133,7 @@ impl Checker<'_> {
         for (metric, fingerprint) in MetricsIter::new(metrics).zip(fingerprints) {
             // A series that this group already owns is replaced by the push.
             if self.index.owner(*fingerprint).is_some_and(|owner| Some(owner) != slot) {
-                reasons.add(|| about_stored(name, metric, COLLECTED_BEFORE, self.format));
+                reasons.add(|| encoded_metric_reason(name, metric, COLLECTED_BEFORE, self.format));
             }
         }
     }

@@ -13,7 +13,7 @@ const METRIC_LABEL: u32 = 1;
 
 /// The result of inspecting the encoded metrics of a family.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Examined {
+pub(crate) struct Inspection {
     /// Number of metrics.
     pub(crate) series: u32,
     /// Whether a metric or label name is outside the legacy character set.
@@ -25,18 +25,18 @@ pub(crate) struct Examined {
 /// Inspects the metrics of one family. `replaced` is the version that its group stores now.
 ///
 /// Returns `None` if [`crate::group::sanitize`] cannot have produced the bytes: do not store them.
-pub(crate) fn examine(
+pub(crate) fn inspect(
     name: &str,
     kind: MetricType,
     metrics: &[u8],
     hasher: &SeriesHasher,
     replaced: Option<&StoredFamily>,
-) -> Option<Examined> {
+) -> Option<Inspection> {
     if let Some(old) =
         replaced.filter(|old| old.kind == kind && same_series(&old.metrics(), metrics))
     {
         let (series, needs_escaping) = (old.series, old.needs_escaping);
-        return Some(Examined { series, needs_escaping, fingerprints: None });
+        return Some(Inspection { series, needs_escaping, fingerprints: None });
     }
     let mut needs_escaping = !is_legacy_metric_name(name);
     let mut fingerprints = Vec::new();
@@ -50,7 +50,7 @@ pub(crate) fn examine(
         return None;
     }
     let series = u32::try_from(fingerprints.len()).ok()?;
-    Some(Examined { series, needs_escaping, fingerprints: Some(fingerprints) })
+    Some(Inspection { series, needs_escaping, fingerprints: Some(fingerprints) })
 }
 
 /// The fingerprints of metrics that have already passed [`inspect`].
@@ -130,9 +130,9 @@ mod tests {
         Metric { label, untyped: Some(Untyped { value: Some(1.0) }), ..Metric::default() }
     }
 
-    fn examined(metrics: &[u8]) -> Option<Examined> {
+    fn examined(metrics: &[u8]) -> Option<Inspection> {
         let hasher = Hashes::new(&[7; 16]).series("a");
-        examine("a", MetricType::Untyped, metrics, &hasher, None)
+        inspect("a", MetricType::Untyped, metrics, &hasher, None)
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::group::change::mutation::{PushMode, PushedFamily};
-use crate::group::check::inspect::{Examined, examine};
+use crate::group::check::inspect::{Inspection, inspect};
 use crate::group::model::hash::{Hashes, SeriesHasher};
 use crate::group::model::key::GroupingKey;
 use crate::group::model::stored::{Group, StoredFamily, family_bytes};
@@ -19,24 +19,24 @@ pub(crate) struct Plan<'a> {
     /// The existing group, if any.
     pub(crate) group: Option<Arc<Group>>,
     /// The families to store, sorted by name.
-    pub(crate) pushed: Vec<Planned<'a>>,
+    pub(crate) pushed: Vec<PlannedFamily<'a>>,
     /// The stored families to remove without replacement, sorted by name.
     pub(crate) removed: Vec<Arc<StoredFamily>>,
 }
 
 /// One pushed family, with what the state already holds under its name.
 #[derive(Debug)]
-pub(crate) struct Planned<'a> {
+pub(crate) struct PlannedFamily<'a> {
     pub(crate) family: &'a PushedFamily,
     /// The group's current family of this name.
     pub(crate) replaced: Option<Arc<StoredFamily>>,
-    pub(crate) examined: Examined,
+    pub(crate) inspection: Inspection,
     /// The type of this name in other groups, if any has it.
     pub(crate) kind_of_others: Option<MetricType>,
     /// The name and help text that are already stored, for sharing their allocations.
     pub(crate) texts: Option<(Arc<str>, Arc<str>)>,
     /// Computes the fingerprints of the family's series.
-    pub(crate) series: SeriesHasher,
+    pub(crate) series_hasher: SeriesHasher,
 }
 
 impl<'a> Plan<'a> {
@@ -54,7 +54,7 @@ impl<'a> Plan<'a> {
         }
         let pushed = families
             .iter()
-            .map(|family| Planned::new(hashes, stored, group.as_deref(), family))
+            .map(|family| PlannedFamily::new(hashes, stored, group.as_deref(), family))
             .collect::<Option<Vec<_>>>()?;
         let is_pushed = |name: &str| families.binary_search_by(|f| (*f.name).cmp(name)).is_ok();
         let removed = match (mode, &group) {
@@ -77,7 +77,7 @@ impl<'a> Plan<'a> {
     }
 
     /// The pushed family with this name.
-    pub(crate) fn pushed(&self, name: &str) -> Option<&Planned<'a>> {
+    pub(crate) fn pushed(&self, name: &str) -> Option<&PlannedFamily<'a>> {
         let at = self.pushed.binary_search_by(|p| (*p.family.name).cmp(name)).ok()?;
         self.pushed.get(at)
     }
@@ -92,17 +92,17 @@ impl<'a> Plan<'a> {
     pub(crate) fn growth(&self) -> Growth {
         let mut growth = match self.group {
             Some(_) => Growth::default(),
-            None => Growth::of_new_group(self.key),
+            None => Growth::for_new_group(self.key),
         };
         for pushed in &self.pushed {
             let PushedFamily { name, help, metrics, .. } = pushed.family;
-            growth.series.added += u64::from(pushed.examined.series);
+            growth.series.added += u64::from(pushed.inspection.series);
             growth.bytes.added += family_bytes(name, help, metrics.len());
         }
         let replaced = self.pushed.iter().filter_map(|p| p.replaced.as_ref());
         for old in replaced.chain(&self.removed) {
-            growth.series.gone += u64::from(old.series);
-            growth.bytes.gone += old.state_bytes();
+            growth.series.removed += u64::from(old.series);
+            growth.bytes.removed += old.state_bytes();
         }
         growth
     }
@@ -120,13 +120,13 @@ pub(crate) struct Growth {
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Delta {
     pub(crate) added: u64,
-    pub(crate) gone: u64,
+    pub(crate) removed: u64,
 }
 
 impl Growth {
     /// The growth from a new group that has only the two push time families.
-    pub(crate) fn of_new_group(key: &GroupingKey) -> Growth {
-        let added = |added| Delta { added, gone: 0 };
+    pub(crate) fn for_new_group(key: &GroupingKey) -> Growth {
+        let added = |added| Delta { added, removed: 0 };
         Growth {
             groups: added(1),
             series: added(TIME_FAMILIES.len() as u64),
@@ -135,7 +135,7 @@ impl Growth {
     }
 }
 
-impl<'a> Planned<'a> {
+impl<'a> PlannedFamily<'a> {
     /// The name and help text, sharing the stored allocations where equal, as they usually are.
     pub(crate) fn shared_texts(&self) -> (Arc<str>, Arc<str>) {
         let Some((name, help)) = &self.texts else {
@@ -158,7 +158,7 @@ impl<'a> Planned<'a> {
         let replaced = group.and_then(|group| group.family(&family.name)).map(Arc::clone);
         let series = hashes.series(&family.name);
         let examined =
-            examine(&family.name, family.kind, &family.metrics, &series, replaced.as_deref())?;
+            inspect(&family.name, family.kind, &family.metrics, &series, replaced.as_deref())?;
         let entry = stored.get(&family.name);
         let of_group = usize::from(replaced.is_some());
         let kind_of_others = entry.filter(|entry| entry.members.len() > of_group).map(|e| e.kind);
@@ -167,6 +167,13 @@ impl<'a> Planned<'a> {
             let sample = replaced.as_ref().or_else(first)?;
             Some((Arc::clone(&entry.name), Arc::clone(&sample.help)))
         });
-        Some(Planned { family, replaced, examined, kind_of_others, texts, series })
+        Some(PlannedFamily {
+            family,
+            replaced,
+            inspection: examined,
+            kind_of_others,
+            texts,
+            series_hasher: series,
+        })
     }
 }

@@ -82,9 +82,9 @@ impl From<u128> for Digest {
 
 /// A pass-through hasher for maps whose keys are already good hashes.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Identity(u64);
+pub(crate) struct IdentityHasher(u64);
 
-impl Hasher for Identity {
+impl Hasher for IdentityHasher {
     fn write(&mut self, bytes: &[u8]) {
         // Only fingerprints are hashed with this, and they call write_u64.
         for chunk in bytes.chunks(8) {

@@ -49,23 +49,23 @@ impl Reasons {
 }
 
 /// Formats a reason that concerns one metric, as the Pushgateway does.
-pub(crate) fn about_metric(family: &str, metric: &Metric, what: &str) -> String {
+pub(crate) fn metric_reason(family: &str, metric: &Metric, what: &str) -> String {
     let shown = dump(metric, REJECTION_BYTES_MAX);
     format!("collected metric {} {shown} {what}", quote(family.as_bytes()))
 }
 
 /// Like [`metric_reason`], for an encoded metric in a log entry of this format.
-pub(crate) fn about_stored(
+pub(crate) fn encoded_metric_reason(
     family: &str,
     metric: MetricRef<'_>,
     what: &str,
     format: BatchFormat,
 ) -> String {
-    let mut metric = metric.decode_beginning(REJECTION_BYTES_MAX).unwrap_or_default();
+    let mut metric = metric.decode_truncated(REJECTION_BYTES_MAX).unwrap_or_default();
     if format >= BatchFormat::V2 {
         (metric.summary, metric.histogram) = (None, None);
     }
-    about_metric(family, &metric, what)
+    metric_reason(family, &metric, what)
 }
 
 /// Truncates a text to about `bytes_max` bytes, ending it with `...`.

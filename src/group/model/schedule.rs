@@ -19,7 +19,7 @@ pub struct Schedule {
 
 impl Schedule {
     /// Whether the client set a TTL or an expected interval.
-    pub fn is_asked_for(&self) -> bool {
+    pub fn is_set_by_client(&self) -> bool {
         self.ttl.is_some() || self.expect_every.is_some()
     }
 }
@@ -89,7 +89,7 @@ impl Deadlines {
     }
 
     /// The form that a group stores: `None` for the default, so that most groups pay only a pointer.
-    pub(crate) fn kept(self) -> Option<Arc<Deadlines>> {
+    pub(crate) fn into_stored(self) -> Option<Arc<Deadlines>> {
         (self != Deadlines::default()).then(|| Arc::new(self))
     }
 

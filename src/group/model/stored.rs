@@ -101,12 +101,12 @@ pub(crate) fn family_bytes(name: &str, help: &str, metrics_bytes: usize) -> u64 
 /// The key is stored here and not in the family, so that a search among thousands of groups touches
 /// only keys, which all metric names share and which are therefore likely in the CPU cache.
 #[derive(Debug, Clone)]
-pub(crate) struct Member {
+pub(crate) struct FamilyMember {
     pub(crate) key: Arc<GroupingKey>,
     pub(crate) family: Arc<StoredFamily>,
 }
 
-impl Entry for Member {
+impl Entry for FamilyMember {
     type Key = GroupingKey;
     type Cache = RenderCache;
     type PageCache = JoinedCache;

@@ -53,7 +53,7 @@ pub(crate) fn time_family(
     times: &GroupTimes,
     (name, help): (Arc<str>, Arc<str>),
 ) -> StoredFamily {
-    let (value, pushed_at) = times.of_family(&name);
+    let (value, pushed_at) = times.for_family(&name);
     StoredFamily {
         metrics: Packed::new(&time_metrics(key, value)),
         pushed_at,

@@ -19,7 +19,7 @@ pub(crate) fn is_time_family(name: &str) -> bool {
 }
 
 /// Returns a recorded time, or `now` if it is so far in the future that a wrong clock must have set it.
-pub(crate) fn as_read(recorded: UnixNanos, now: UnixNanos) -> UnixNanos {
+pub(crate) fn clamp_future(recorded: UnixNanos, now: UnixNanos) -> UnixNanos {
     if recorded.since(now) > CLOCK_BEHIND_MAX { now } else { recorded }
 }
 
@@ -33,8 +33,8 @@ pub(crate) struct GroupTimes {
 
 impl GroupTimes {
     /// Applies [`clamp_future`] to each time.
-    pub(crate) fn as_read(self, now: UnixNanos) -> GroupTimes {
-        let clamp = |recorded| as_read(recorded, now);
+    pub(crate) fn clamp_future(self, now: UnixNanos) -> GroupTimes {
+        let clamp = |recorded| clamp_future(recorded, now);
         GroupTimes {
             created: clamp(self.created),
             succeeded: self.succeeded.map(clamp),
@@ -48,7 +48,7 @@ impl GroupTimes {
     }
 
     /// The value of a push time family, and when that value last changed.
-    pub(crate) fn of_family(&self, name: &str) -> (Option<UnixNanos>, UnixNanos) {
+    pub(crate) fn for_family(&self, name: &str) -> (Option<UnixNanos>, UnixNanos) {
         let value = if name == PUSH_TIME { self.succeeded } else { self.failed };
         (value, value.unwrap_or(self.created))
     }

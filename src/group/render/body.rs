@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::group::render_cache::FormCache;
+use crate::group::render_cache::EncodingCache;
 use crate::group::render_cache::deflate::{Deflated, Deflater, Gzip};
 
 /// Uncached output is collected into frames of about this size.
@@ -65,13 +65,17 @@ impl<'r> Body<'r> {
     }
 
     /// Appends a cacheable piece, calling `render` on a cache miss.
-    pub(crate) fn kept(&mut self, cache: &FormCache, render: impl FnOnce(&mut Vec<u8>)) {
+    pub(crate) fn append_cached(
+        &mut self,
+        cache: &EncodingCache,
+        render: impl FnOnce(&mut Vec<u8>),
+    ) {
         if !self.keep {
             return self.append_without_caching(cache, render);
         }
         if self.is_compressed() {
             let piece = self.deflated(cache, render);
-            return self.compressed(piece);
+            return self.append_compressed(piece);
         }
         self.flush_pending();
         self.push(cache.plain.get_or_init(|| rendered(render)), Ownership::Cached);
@@ -80,7 +84,7 @@ impl<'r> Body<'r> {
     /// Returns the compressed piece from the cache, filling the cache on a miss.
     pub(crate) fn deflated<'c>(
         &mut self,
-        cache: &'c FormCache,
+        cache: &'c EncodingCache,
         render: impl FnOnce(&mut Vec<u8>),
     ) -> &'c Deflated {
         cache.deflated.get_or_init(|| {
@@ -90,7 +94,7 @@ impl<'r> Body<'r> {
     }
 
     /// Appends a cached, compressed piece. Does nothing unless the body is compressed.
-    pub(crate) fn compressed(&mut self, piece: &Deflated) {
+    pub(crate) fn append_compressed(&mut self, piece: &Deflated) {
         self.flush_pending();
         if let Some(gzip) = &mut self.gzip {
             gzip.add(piece);
@@ -99,9 +103,9 @@ impl<'r> Body<'r> {
     }
 
     /// Like [`Body::append_cached`], but does not fill the cache on a miss.
-    fn append_without_caching(&mut self, cache: &FormCache, render: impl FnOnce(&mut Vec<u8>)) {
+    fn append_without_caching(&mut self, cache: &EncodingCache, render: impl FnOnce(&mut Vec<u8>)) {
         if self.gzip.is_none() && cache.plain.get().is_none() {
-            return render(self.write());
+            return render(self.buffer());
         }
         self.flush_pending();
         let Body { gzip, deflater, .. } = self;
@@ -130,7 +134,7 @@ impl<'r> Body<'r> {
     }
 
     /// Whether new renderings are cached for the next scrape.
-    pub(crate) fn keeps(&self) -> bool {
+    pub(crate) fn is_caching(&self) -> bool {
         self.keep
     }
 
@@ -140,7 +144,7 @@ impl<'r> Body<'r> {
     }
 
     /// The buffer for uncached output.
-    pub(crate) fn write(&mut self) -> &mut Vec<u8> {
+    pub(crate) fn buffer(&mut self) -> &mut Vec<u8> {
         if self.pending.len() >= FRAME_BYTES {
             self.flush_pending();
         }
@@ -151,7 +155,7 @@ impl<'r> Body<'r> {
     }
 
     /// Reserves memory for `bytes` more before they are rendered. Returns whether that succeeded.
-    pub(crate) fn claim(&mut self, bytes: usize) -> bool {
+    pub(crate) fn try_reserve(&mut self, bytes: usize) -> bool {
         let bytes = self.unshared_bytes.saturating_add(self.pending.len()).saturating_add(bytes);
         self.over_budget = self.over_budget || !(self.reserve)(bytes);
         !self.over_budget
@@ -164,7 +168,7 @@ impl<'r> Body<'r> {
             self.open.extend_from_slice(&gzip.finish());
         }
         self.close_frame();
-        self.claim(0).then_some(self.done)
+        self.try_reserve(0).then_some(self.done)
     }
 
     fn flush_pending(&mut self) {
@@ -186,7 +190,7 @@ impl<'r> Body<'r> {
         let is_small = piece.len() < SHARED_FRAME_MIN;
         self.unshared_bytes +=
             if is_small || ownership == Ownership::Exclusive { piece.len() } else { 0 };
-        if !self.claim(0) {
+        if !self.try_reserve(0) {
             return;
         }
         if !is_small {

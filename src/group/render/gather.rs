@@ -19,10 +19,10 @@ use crate::exposition::text::render::{write_header, write_samples};
 use crate::exposition::wire::{MetricsIter, encode_metrics};
 use crate::group::check::consistency::suffix_collision;
 use crate::group::chunked::{Chunk, Page};
-use crate::group::model::stored::Member;
+use crate::group::model::stored::FamilyMember;
 use crate::group::render::body::{Body, Exposition};
 use crate::group::render_cache::deflate::Deflated;
-use crate::group::render_cache::{Facts, Form, RenderCache};
+use crate::group::render_cache::{CachedEncoding, ChunkInfo, RenderCache};
 use crate::group::state::families::FamilyEntry;
 use crate::group::state::view::View;
 use crate::instrument::fault_injection::{self, Bug};
@@ -33,7 +33,7 @@ impl View {
     /// name of a stored family, its header wins and its samples come first. It is omitted if the types
     /// differ, or if its sample names would collide with a stored family's.
     pub fn exposition(&self, own: &[MetricFamily], format: Format, gzip: bool) -> Exposition {
-        let options = Wish { gzip, keep: true };
+        let options = RenderOptions { gzip, keep: true };
         self.exposition_within(own, format, options, &mut |_| true).unwrap_or_default()
     }
 
@@ -43,7 +43,7 @@ impl View {
         &self,
         own: &[MetricFamily],
         format: Format,
-        options: Wish,
+        options: RenderOptions,
         reserve: &mut dyn FnMut(usize) -> bool,
     ) -> Option<Exposition> {
         let mut own = encode_self_metrics(own);
@@ -54,7 +54,7 @@ impl View {
             Gatherer { body: Body::new(options.gzip, options.keep, reserve), format };
         let mut own = &*own;
         for chunk in self.families().list().chunks() {
-            if !gatherer.body.claim(0) {
+            if !gatherer.body.try_reserve(0) {
                 return None;
             }
             let last = chunk.entries().last().map_or("", |entry| &*entry.name);
@@ -63,7 +63,7 @@ impl View {
             let (within, after) = split_at_name(rest, |name| name <= last);
             gatherer.write_self_metrics(before);
             if within.is_empty() {
-                gatherer.chunk(chunk);
+                gatherer.write_chunk(chunk);
             } else {
                 gatherer.write_mixed(chunk.entries(), within);
             }
@@ -78,7 +78,7 @@ impl View {
         let of_families = self.families().list().chunks().map(|chunk| {
             let large = chunk.entries().iter().filter(|family| family.is_large());
             let pages = large.flat_map(|family| family.members.pages());
-            let of_page = |page: &Page<Member>| {
+            let of_page = |page: &Page<FamilyMember>| {
                 let chunks = page.iter().map(|chunk| chunk.cache().bytes());
                 page.cache().bytes() + chunks.sum::<usize>()
             };
@@ -90,7 +90,7 @@ impl View {
 
 /// Options for rendering a scrape body.
 #[derive(Debug, Clone, Copy)]
-pub struct Wish {
+pub struct RenderOptions {
     /// Whether to compress the body.
     pub gzip: bool,
     /// Whether to cache new renderings for the next scrape. Existing caches are used either way.
@@ -130,31 +130,32 @@ struct Gatherer<'r> {
 
 impl Gatherer<'_> {
     /// The requested encoding, if renderings in it can be cached.
-    fn form(&self) -> Option<Form> {
+    fn form(&self) -> Option<CachedEncoding> {
         match self.format.encoding {
-            Encoding::Text => Some(Form::Text),
-            Encoding::ProtoDelimited => Some(Form::Delimited),
+            Encoding::Text => Some(CachedEncoding::Text),
+            Encoding::ProtoDelimited => Some(CachedEncoding::Delimited),
             Encoding::ProtoText | Encoding::ProtoCompact => None,
         }
     }
 
     /// The encoding to cache a chunk under; `None` if its output depends on the escaping scheme.
-    fn cacheable_encoding(&self, facts: &Facts) -> Option<Form> {
+    fn cacheable_encoding(&self, facts: &ChunkInfo) -> Option<CachedEncoding> {
         let form = self.form()?;
-        let as_stored = form == Form::Delimited && self.format.escaping == Escaping::AllowUtf8;
+        let as_stored =
+            form == CachedEncoding::Delimited && self.format.escaping == Escaping::AllowUtf8;
         (as_stored || !facts.needs_escaping).then_some(form)
     }
 
-    fn chunk(&mut self, chunk: &Chunk<Arc<FamilyEntry>>) {
+    fn write_chunk(&mut self, chunk: &Chunk<Arc<FamilyEntry>>) {
         match chunk.entries() {
-            [family] if family.is_large() => self.large(family, Some(chunk.cache()), None),
+            [family] if family.is_large() => self.write_large(family, Some(chunk.cache()), None),
             families => self.write_small(families, chunk.cache()),
         }
     }
 
     /// Renders small families that share a chunk.
     fn write_small(&mut self, families: &[Arc<FamilyEntry>], cache: &RenderCache) {
-        let facts = cache.facts(|| Facts {
+        let facts = cache.info(|| ChunkInfo {
             needs_escaping: families
                 .iter()
                 .flat_map(|f| f.members.iter())
@@ -163,7 +164,7 @@ impl Gatherer<'_> {
         });
         if let Some(form) = self.cacheable_encoding(facts) {
             let format = self.format;
-            self.body.kept(cache.form(form), |out| {
+            self.body.append_cached(cache.for_encoding(form), |out| {
                 for family in families {
                     write_family(out, format, Some(family), None);
                 }
@@ -184,7 +185,7 @@ impl Gatherer<'_> {
             self.write_self_metrics(before);
             let same = same.first().filter(|own| own.kind == family.kind);
             if family.is_large() {
-                self.large(family, None, same);
+                self.write_large(family, None, same);
             } else {
                 self.write_family(Some(family), same);
             }
@@ -194,69 +195,69 @@ impl Gatherer<'_> {
     }
 
     /// Renders a family whose samples are cached per chunk. `cache` holds its header.
-    fn large(
+    fn write_large(
         &mut self,
         family: &FamilyEntry,
         cache: Option<&RenderCache>,
         own: Option<&SelfMetric<'_>>,
     ) {
-        let facts = Facts { needs_escaping: family.needs_escaping(), help: None };
+        let facts = ChunkInfo { needs_escaping: family.needs_escaping(), help: None };
         let Some(form) = self.form() else { return self.write_family(Some(family), own) };
         let cacheable_encoding = self.cacheable_encoding(&facts);
-        if form == Form::Delimited && cacheable_encoding.is_none() {
+        if form == CachedEncoding::Delimited && cacheable_encoding.is_none() {
             // The family's length prefix depends on the escaped names.
             return self.write_family(Some(family), own);
         }
         let format = self.format;
         match cache.filter(|_| own.is_none() && cacheable_encoding.is_some()) {
-            Some(cache) => self.body.kept(cache.form(form), |out| {
+            Some(cache) => self.body.append_cached(cache.for_encoding(form), |out| {
                 write_preamble(out, format, Some(family), None);
             }),
-            None => write_preamble(self.body.write(), format, Some(family), own),
+            None => write_preamble(self.body.buffer(), format, Some(family), own),
         }
         for page in family.members.pages() {
-            if !self.body.claim(0) {
+            if !self.body.try_reserve(0) {
                 return;
             }
             match cacheable_encoding.filter(|_| self.body.is_compressed()) {
-                Some(form) => self.page(page, form),
+                Some(form) => self.write_page(page, form),
                 None => page.iter().for_each(|chunk| self.write_chunk_samples(chunk)),
             }
         }
     }
 
     /// Appends the compressed samples of a page. All its chunks must be cacheable in `form`.
-    fn page(&mut self, page: &Page<Member>, form: Form) {
-        let (format, joined) = (self.format, page.cache().form(form));
-        if !self.body.keeps() && joined.get().is_none() {
+    fn write_page(&mut self, page: &Page<FamilyMember>, form: CachedEncoding) {
+        let (format, joined) = (self.format, page.cache().for_encoding(form));
+        if !self.body.is_caching() && joined.get().is_none() {
             page.iter().for_each(|chunk| self.write_chunk_samples(chunk));
             return;
         }
         let joined = joined.get_or_init(|| {
             Deflated::join(page.iter().map(|chunk| {
-                self.body.deflated(chunk.cache().form(form), |out| {
+                self.body.deflated(chunk.cache().for_encoding(form), |out| {
                     write_members(out, format, chunk.entries());
                 })
             }))
         });
-        self.body.compressed(joined);
+        self.body.append_compressed(joined);
     }
 
     /// Renders the samples of one chunk of a large family.
-    fn write_chunk_samples(&mut self, chunk: &Chunk<Member>) {
+    fn write_chunk_samples(&mut self, chunk: &Chunk<FamilyMember>) {
         let format = self.format;
         let render = |out: &mut Vec<u8>| write_members(out, format, chunk.entries());
         // Rendering uncompressed protobuf is only a copy, so a cache would not be faster.
-        let is_copy = self.form() == Some(Form::Delimited) && !self.body.is_compressed();
+        let is_copy = self.form() == Some(CachedEncoding::Delimited) && !self.body.is_compressed();
         let cacheable_encoding = self.cacheable_encoding(member_facts(chunk)).filter(|_| !is_copy);
         // Uncached output needs a reservation before its length is known.
-        let is_uncached = cacheable_encoding.is_none() || !self.body.keeps();
-        if !self.body.claim(if is_uncached { estimate_rendered_bytes(chunk) } else { 0 }) {
+        let is_uncached = cacheable_encoding.is_none() || !self.body.is_caching();
+        if !self.body.try_reserve(if is_uncached { estimate_rendered_bytes(chunk) } else { 0 }) {
             return;
         }
         match cacheable_encoding {
-            Some(form) => self.body.kept(chunk.cache().form(form), render),
-            None => render(self.body.write()),
+            Some(form) => self.body.append_cached(chunk.cache().for_encoding(form), render),
+            None => render(self.body.buffer()),
         }
     }
 
@@ -273,8 +274,8 @@ impl Gatherer<'_> {
             Encoding::Text | Encoding::ProtoDelimited => {
                 // The family is written in one piece, and assembled in a buffer first if names are escaped.
                 let bytes = family.map_or(0, |family| len(family.bytes));
-                if self.body.claim(bytes.saturating_mul(3)) {
-                    write_family(self.body.write(), self.format, family, own);
+                if self.body.try_reserve(bytes.saturating_mul(3)) {
+                    write_family(self.body.buffer(), self.format, family, own);
                 }
             }
         }
@@ -289,31 +290,31 @@ impl Gatherer<'_> {
     ) {
         let Some(header) = header(family, own) else { return };
         let escaping = self.format.escaping;
-        prototext::write_header(self.body.write(), layout, header, escaping);
+        prototext::write_header(self.body.buffer(), layout, header, escaping);
         let own = own.map(|own| Cow::Borrowed(&*own.metrics));
         for metrics in own.into_iter().chain(members(family).map(|member| member.family.metrics()))
         {
             for metric in MetricsIter::new(&metrics).map_while(|metric| metric.decode()) {
-                if !self.body.claim(0) {
+                if !self.body.try_reserve(0) {
                     return;
                 }
-                prototext::write_metric(self.body.write(), layout, &metric, escaping);
+                prototext::write_metric(self.body.buffer(), layout, &metric, escaping);
             }
         }
-        self.body.write().push(b'\n');
+        self.body.buffer().push(b'\n');
     }
 }
 
-fn member_facts(chunk: &Chunk<Member>) -> &Facts {
+fn member_facts(chunk: &Chunk<FamilyMember>) -> &ChunkInfo {
     let mut helps = chunk.entries().iter().map(|member| &member.family.help);
-    chunk.cache().facts(|| Facts {
+    chunk.cache().info(|| ChunkInfo {
         needs_escaping: chunk.entries().iter().any(|member| member.family.needs_escaping),
         help: helps.find(|help| !help.is_empty()).map(Arc::clone),
     })
 }
 
 /// Estimates the rendered size of a chunk's samples.
-fn estimate_rendered_bytes(chunk: &Chunk<Member>) -> usize {
+fn estimate_rendered_bytes(chunk: &Chunk<FamilyMember>) -> usize {
     let stored: usize = chunk.entries().iter().map(|member| member.family.metrics.len()).sum();
     stored.saturating_mul(2)
 }
@@ -323,9 +324,9 @@ fn len(bytes: u64) -> usize {
 }
 
 /// The members of a family in exposition order.
-fn members(family: Option<&FamilyEntry>) -> impl Iterator<Item = &Member> {
+fn members(family: Option<&FamilyEntry>) -> impl Iterator<Item = &FamilyMember> {
     let members = family.into_iter().flat_map(|family| family.members.iter());
-    fault_injection::ordered(Bug::HashOrder, members, |member| member.family.mark.into())
+    fault_injection::shuffle_if_enabled(Bug::HashOrder, members, |member| member.family.mark.into())
 }
 
 /// Writes a stored family, a self-metric or both merged, as text or delimited protobuf, without caching.
@@ -373,9 +374,9 @@ fn write_preamble(
 fn write_members<'a>(
     out: &mut Vec<u8>,
     format: Format,
-    members: impl IntoIterator<Item = &'a Member>,
+    members: impl IntoIterator<Item = &'a FamilyMember>,
 ) {
-    for Member { family, .. } in members {
+    for FamilyMember { family, .. } in members {
         if format.encoding == Encoding::Text {
             write_samples(out, &family.name, family.kind, &family.metrics(), format.escaping);
         } else {

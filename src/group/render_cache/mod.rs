@@ -10,7 +10,7 @@ use crate::group::render_cache::deflate::Deflated;
 
 /// The encodings whose renderings are cached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Form {
+pub(crate) enum CachedEncoding {
     Text,
     Delimited,
 }
@@ -18,15 +18,15 @@ pub(crate) enum Form {
 /// The cache of one chunk. It is cleared when the chunk changes, so it is never stale.
 #[derive(Debug, Default)]
 pub(crate) struct RenderCache {
-    facts: OnceLock<Facts>,
-    text: FormCache,
+    info: OnceLock<ChunkInfo>,
+    text: EncodingCache,
     /// Allocated on first use, since few scrapers request protobuf.
-    delimited: OnceLock<Box<FormCache>>,
+    delimited: OnceLock<Box<EncodingCache>>,
 }
 
 /// Cached properties of a chunk's entries that every scrape needs.
 #[derive(Debug, Default)]
-pub(crate) struct Facts {
+pub(crate) struct ChunkInfo {
     /// Whether a name is outside the legacy character set, so that output depends on the escaping scheme.
     pub(crate) needs_escaping: bool,
     /// The first help text that is not empty.
@@ -35,7 +35,7 @@ pub(crate) struct Facts {
 
 /// A chunk's cached output in one encoding, plain and compressed.
 #[derive(Debug, Default)]
-pub(crate) struct FormCache {
+pub(crate) struct EncodingCache {
     pub(crate) plain: OnceLock<Bytes>,
     pub(crate) deflated: OnceLock<Deflated>,
 }
@@ -49,10 +49,10 @@ pub(crate) struct JoinedCache {
 }
 
 impl JoinedCache {
-    pub(crate) fn form(&self, form: Form) -> &OnceLock<Deflated> {
+    pub(crate) fn for_encoding(&self, form: CachedEncoding) -> &OnceLock<Deflated> {
         match form {
-            Form::Text => &self.text,
-            Form::Delimited => &self.delimited,
+            CachedEncoding::Text => &self.text,
+            CachedEncoding::Delimited => &self.delimited,
         }
     }
 
@@ -64,14 +64,14 @@ impl JoinedCache {
 }
 
 impl RenderCache {
-    pub(crate) fn facts(&self, find: impl FnOnce() -> Facts) -> &Facts {
-        self.facts.get_or_init(find)
+    pub(crate) fn info(&self, find: impl FnOnce() -> ChunkInfo) -> &ChunkInfo {
+        self.info.get_or_init(find)
     }
 
-    pub(crate) fn form(&self, form: Form) -> &FormCache {
+    pub(crate) fn for_encoding(&self, form: CachedEncoding) -> &EncodingCache {
         match form {
-            Form::Text => &self.text,
-            Form::Delimited => self.delimited.get_or_init(Box::default),
+            CachedEncoding::Text => &self.text,
+            CachedEncoding::Delimited => self.delimited.get_or_init(Box::default),
         }
     }
 
@@ -82,7 +82,7 @@ impl RenderCache {
     }
 }
 
-impl FormCache {
+impl EncodingCache {
     fn bytes(&self) -> usize {
         let plain = self.plain.get().map_or(0, Bytes::len);
         plain + self.deflated.get().map_or(0, |deflated| deflated.bytes.len())

@@ -14,7 +14,7 @@ use crate::exposition::wire::encode_metrics;
 use crate::group::change::mutation::{Change, PushMode, PushedFamily};
 use crate::group::check::consistency::{COLLECTED_BEFORE, suffix_collision, wrong_family_kind};
 use crate::group::model::key::{GroupingKey, INSTANCE};
-use crate::group::model::rejection::{Reasons, about_metric};
+use crate::group::model::rejection::{Reasons, metric_reason};
 use crate::group::model::time_families::time_metric;
 use crate::group::model::times::{PUSH_FAILURE_TIME, PUSH_TIME, is_time_family};
 use crate::pb::client::{LabelPair, Metric, MetricFamily, MetricType};
@@ -62,7 +62,7 @@ pub fn prepare_push(
     let mut by_name: BTreeMap<String, MetricFamily> =
         families.into_iter().map(|family| (family.name().to_owned(), family)).collect();
     by_name.retain(|name, _| !is_time_family(name));
-    if !is_showable(&key) {
+    if !is_valid_key(&key) {
         // The push time series would carry the invalid labels, even if the push is empty.
         for name in [PUSH_FAILURE_TIME, PUSH_TIME] {
             by_name.insert(name.to_owned(), time_family(name, &key));
@@ -81,7 +81,7 @@ pub fn prepare_push(
 
 /// Whether the key's label names are valid under every escaping scheme. A push to an invalid key must
 /// not reach the state machine, since even its failure time series would break scrapes.
-pub fn is_showable(key: &GroupingKey) -> bool {
+pub fn is_valid_key(key: &GroupingKey) -> bool {
     key.is_exposable() && names::labels_fault(&key.labels().map(|(name, _)| name)).is_none()
 }
 
@@ -172,7 +172,7 @@ fn check_metrics(
     for ((metric, fault), repeated) in metrics.iter().zip(faults).zip(repeated) {
         let fault = fault.or_else(|| repeated.then(|| COLLECTED_BEFORE.to_owned()));
         if let Some(fault) = fault {
-            reasons.add(|| about_metric(name, metric, &fault));
+            reasons.add(|| metric_reason(name, metric, &fault));
         }
     }
 }

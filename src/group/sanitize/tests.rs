@@ -244,7 +244,7 @@ fn keys_with_invalid_label_names_are_rejected() {
         (&[("job", "j"), ("a\0", "x")], false),
         (&[("job", "j"), ("__x", "x")], false),
     ] {
-        assert_eq!(is_showable(&key(labels)), is_valid, "{labels:?}");
+        assert_eq!(is_valid_key(&key(labels)), is_valid, "{labels:?}");
         assert_eq!(prepare(&key(labels), vec![]).is_ok(), is_valid, "{labels:?}");
     }
 }

@@ -11,7 +11,7 @@ use regex_syntax::ast::parse::ParserBuilder;
 use regex_syntax::hir::translate::TranslatorBuilder;
 use regex_syntax::hir::{Capture, Hir, HirKind, Look, Repetition};
 
-use super::allowance::Allowance;
+use super::budget::RegexBudget;
 use super::dialect;
 use crate::limits::{
     EXPRESSION_BYTES_MAX, EXPRESSION_CACHE_BYTES, EXPRESSION_DEPTH_MAX, EXPRESSION_SMALL_BYTES,
@@ -20,7 +20,7 @@ use crate::limits::{
 /// A regular expression in expanded text form. It is small until [`Expression::compile`] is called.
 #[derive(Debug, Clone)]
 pub(super) struct Expression {
-    spelt_out: String,
+    expanded: String,
     /// The most NFA states that can be active at once; 0 for an expression read from the log.
     states: usize,
     /// The length in bytes of the longest possible match.
@@ -35,11 +35,11 @@ pub(super) struct Compiled {
 
 impl Expression {
     /// Parses an expression in the syntax of Prometheus.
-    pub(super) fn new(text: &str, allowance: &mut Allowance) -> Result<Expression, String> {
+    pub(super) fn new(text: &str, allowance: &mut RegexBudget) -> Result<Expression, String> {
         let text = &dialect::translate(text)?;
         let parsed = ParserBuilder::new().nest_limit(EXPRESSION_DEPTH_MAX).build().parse(text);
         let parsed = parsed.map_err(|error| error.kind().to_string())?;
-        allowance.take(&parsed)?;
+        allowance.charge(&parsed)?;
         let mut translator = TranslatorBuilder::new().dot_matches_new_line(true).build();
         let hir = translator.translate(text, &parsed).map_err(|error| error.kind().to_string())?;
         if hir.properties().look_set().contains_word_unicode() {
@@ -48,7 +48,7 @@ impl Expression {
         let spelt_out = expand(&hir);
         let fits = |bytes| nfa(&spelt_out, bytes, EXPRESSION_DEPTH_MAX).is_some();
         if !fits(EXPRESSION_SMALL_BYTES) {
-            allowance.take_large()?;
+            allowance.charge_large()?;
             if !fits(EXPRESSION_BYTES_MAX) {
                 return Err(
                     r"it is too large; use smaller classes, such as [a-z] for \pL".to_owned()
@@ -56,27 +56,27 @@ impl Expression {
             }
         }
         let longest = hir.properties().maximum_len().unwrap_or(usize::MAX);
-        Ok(Expression { spelt_out, states: states(&hir), longest })
+        Ok(Expression { expanded: spelt_out, states: states(&hir), longest })
     }
 
     /// Builds an expression that matches exactly these strings, in one step per byte.
     pub(super) fn any_of<'a>(texts: impl Iterator<Item = &'a str>) -> Expression {
         let hir = Hir::alternation(texts.map(|text| Hir::literal(text.as_bytes())).collect());
-        Expression { spelt_out: expand(&hir), states: 1, longest: usize::MAX }
+        Expression { expanded: expand(&hir), states: 1, longest: usize::MAX }
     }
 
     /// Reads an expanded expression from the log; `None` if it does not compile.
-    pub(super) fn of_log(spelt_out: String) -> Option<Expression> {
+    pub(super) fn from_log(spelt_out: String) -> Option<Expression> {
         compile(&spelt_out)?;
-        Some(Expression { spelt_out, states: 0, longest: usize::MAX })
+        Some(Expression { expanded: spelt_out, states: 0, longest: usize::MAX })
     }
 
-    pub(super) fn spelt_out(&self) -> &str {
-        &self.spelt_out
+    pub(super) fn expanded(&self) -> &str {
+        &self.expanded
     }
 
     pub(super) fn compile(&self) -> Compiled {
-        compile(&self.spelt_out).expect("it was compiled when it was read")
+        compile(&self.expanded).expect("it was compiled when it was read")
     }
 
     /// The worst-case number of steps per byte of input.
@@ -159,6 +159,6 @@ fn strip_captures(hir: &Hir) -> Hir {
 
 impl PartialEq for Expression {
     fn eq(&self, other: &Self) -> bool {
-        self.spelt_out == other.spelt_out
+        self.expanded == other.expanded
     }
 }

@@ -3,7 +3,7 @@
 //! Selectors are Prometheus selectors, matched against grouping keys: a missing label is empty, and a
 //! regular expression must match the entire value.
 
-mod allowance;
+mod budget;
 mod dialect;
 mod expression;
 mod parse;
@@ -141,7 +141,7 @@ impl Selection {
         let matcher = |Matcher { label, negated, value }: &Matcher| {
             let (value, is_expression) = match value {
                 Value::Exact(text) => (text.clone(), false),
-                Value::Regex(expression) => (expression.spelt_out().to_owned(), true),
+                Value::Regex(expression) => (expression.expanded().to_owned(), true),
             };
             v1::Matcher { label: label.clone(), negated: *negated, value, is_expression }
         };
@@ -153,7 +153,7 @@ impl Selection {
     pub(super) fn from_pb(pb: v1::Selection) -> Option<Selection> {
         let matcher = |v1::Matcher { label, negated, value, is_expression }| {
             let value = if is_expression {
-                Value::Regex(Expression::of_log(value)?)
+                Value::Regex(Expression::from_log(value)?)
             } else {
                 Value::Exact(value)
             };
@@ -178,7 +178,7 @@ impl Selector {
     }
 
     /// Whether the selector matches a key without labels, as when a script's variable was unset.
-    pub fn is_open(&self) -> bool {
+    pub fn is_unconstrained(&self) -> bool {
         self.cheapest_first().all(|matcher| matcher.compile()(""))
     }
 

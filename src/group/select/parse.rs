@@ -2,7 +2,7 @@
 
 use std::str::Chars;
 
-use super::allowance::Allowance;
+use super::budget::RegexBudget;
 use super::expression::Expression;
 use super::{Matcher, Selector, Value};
 use crate::exposition::goquote::quote;
@@ -16,7 +16,7 @@ impl Selector {
         if texts.iter().map(|text| text.len()).sum::<usize>() > SELECTION_BYTES_MAX {
             return Err(format!("selectors may have at most {SELECTION_BYTES_MAX} bytes in total"));
         }
-        let mut parser = Parser { rest: "", allowance: Allowance::default() };
+        let mut parser = Parser { rest: "", allowance: RegexBudget::default() };
         let one = |text| {
             parser.rest = text;
             let shown = str::replace(text, char::is_control, " ");
@@ -28,7 +28,7 @@ impl Selector {
 
 struct Parser<'a> {
     rest: &'a str,
-    allowance: Allowance,
+    allowance: RegexBudget,
 }
 
 impl Parser<'_> {

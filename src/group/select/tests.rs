@@ -79,19 +79,18 @@ fn parsing_uses_bounded_memory_for_accepted_and_rejected_selectors() {
         (one("host-1234|", 800), true),
     ] {
         let (parsed, memory) =
-            crate::instrument::peak_memory::measured(|| Selector::parse_all(&[&text]));
+            crate::instrument::peak_memory::measure(|| Selector::parse_all(&[&text]));
         assert_eq!(parsed.is_ok(), is_accepted, "{text:.40}");
-        assert!(memory.most < 32 << 20, "{text:.40}: {memory:?}");
+        assert!(memory.peak < 32 << 20, "{text:.40}: {memory:?}");
     }
 }
 
 #[test]
 fn the_log_gets_no_capture_groups() {
     let expression =
-        Expression::new(r"(a(.+)?)+|\(\?P<repeated>", &mut allowance::Allowance::default())
-            .unwrap();
-    let hir = regex_syntax::parse(expression.spelt_out()).unwrap();
-    assert_eq!(hir.properties().explicit_captures_len(), 0, "{}", expression.spelt_out());
+        Expression::new(r"(a(.+)?)+|\(\?P<repeated>", &mut budget::RegexBudget::default()).unwrap();
+    let hir = regex_syntax::parse(expression.expanded()).unwrap();
+    assert_eq!(hir.properties().explicit_captures_len(), 0, "{}", expression.expanded());
     assert!(expression.compile().matches("(?P<repeated>"));
 }
 
@@ -101,8 +100,8 @@ fn thousands_of_jobs_can_be_excluded_from_one_selector_only() {
     let jobs = names.iter().map(String::as_str).collect();
     let except = Selection::default().except_jobs(&jobs).unwrap();
     let (read, memory) =
-        crate::instrument::peak_memory::measured(|| Selection::from_pb(except.to_pb()).unwrap());
-    assert!(memory.most < 32 << 20, "{memory:?}");
+        crate::instrument::peak_memory::measure(|| Selection::from_pb(except.to_pb()).unwrap());
+    assert!(memory.peak < 32 << 20, "{memory:?}");
     let matches = |job| read.selectors[0].matches(&key(job));
     let found = ["monthly.report-42", "monthly.report-42x", "monthly-report-42"].map(matches);
     assert_eq!(found, [false, true, true]);
@@ -123,7 +122,7 @@ proptest! {
         pattern in r"((a|b|\.|\^|\||\(\?:[ab]([+*?]|\{2\})?\)|\((a\||ab|)\))([+*?]|\{2\}|\?\?)?){0,4}",
         values in prop::collection::vec("[ab]{0,4}", 20),
     ) {
-        if let Ok(expression) = Expression::new(&pattern, &mut allowance::Allowance::default()) {
+        if let Ok(expression) = Expression::new(&pattern, &mut budget::RegexBudget::default()) {
             let plain = Regex::new(&format!("^(?s:{pattern})$")).unwrap();
             for value in values {
                 prop_assert_eq!(expression.compile().matches(&value), plain.is_match(&value), "{}", value);

@@ -11,15 +11,15 @@ type Due = (UnixNanos, Arc<GroupingKey>);
 
 /// The groups that have a deadline, earliest first. Derived from the groups and not persisted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Agenda(BTreeSet<Due>);
+pub(crate) struct DeadlineQueue(BTreeSet<Due>);
 
-impl Agenda {
-    pub(crate) fn of_all<'a>(groups: impl Iterator<Item = &'a Arc<Group>>) -> Agenda {
-        Agenda(groups.filter_map(|group| due(group)).collect())
+impl DeadlineQueue {
+    pub(crate) fn from_groups<'a>(groups: impl Iterator<Item = &'a Arc<Group>>) -> DeadlineQueue {
+        DeadlineQueue(groups.filter_map(|group| due(group)).collect())
     }
 
     /// Updates the queue for a group that was created, changed or removed.
-    pub(crate) fn follow(&mut self, old: Option<&Group>, new: Option<&Group>) {
+    pub(crate) fn update(&mut self, old: Option<&Group>, new: Option<&Group>) {
         if let Some(old) = old.and_then(due) {
             self.0.remove(&old);
         }

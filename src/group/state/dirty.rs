@@ -13,24 +13,24 @@ use crate::group::state::view::View;
 
 /// The keys of changed items. An item that changes twice is recorded once.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct DirtyNames {
+pub(crate) struct DirtyKeys {
     groups: BTreeMap<Arc<GroupingKey>, BTreeSet<Arc<str>>>,
     /// Groups removed in bulk. [`Dirty::into_items`] lists their items later, off the apply path.
     removed: Vec<Arc<Group>>,
     recent: BTreeSet<u64>,
 }
 
-impl DirtyNames {
+impl DirtyKeys {
     /// Marks a group as changed, and returns the set of its changed family names.
-    pub(crate) fn group(&mut self, key: &Arc<GroupingKey>) -> &mut BTreeSet<Arc<str>> {
+    pub(crate) fn mark_group(&mut self, key: &Arc<GroupingKey>) -> &mut BTreeSet<Arc<str>> {
         self.groups.entry(Arc::clone(key)).or_default()
     }
 
-    pub(crate) fn removed(&mut self, groups: Vec<Arc<Group>>) {
+    pub(crate) fn mark_removed(&mut self, groups: Vec<Arc<Group>>) {
         self.removed.extend(groups);
     }
 
-    pub(crate) fn recent(&mut self, index: u64) {
+    pub(crate) fn mark_recent(&mut self, index: u64) {
         self.recent.insert(index);
     }
 }
@@ -38,18 +38,18 @@ impl DirtyNames {
 /// The changed items with a view of their values. Encoding is deferred, so it does not block applying.
 #[derive(Debug)]
 pub struct Dirty {
-    names: DirtyNames,
-    now: View,
+    names: DirtyKeys,
+    view: View,
 }
 
 impl Dirty {
-    pub(crate) fn new(names: DirtyNames, now: View) -> Self {
-        Dirty { names, now }
+    pub(crate) fn new(names: DirtyKeys, now: View) -> Self {
+        Dirty { names, view: now }
     }
 
     /// The state after the changes, for a caller that rewrites everything.
     pub(crate) fn into_view(self) -> View {
-        self.now
+        self.view
     }
 
     /// Estimates how many of the items belong to groups that were removed in bulk.
@@ -62,11 +62,11 @@ impl Dirty {
     pub fn into_items(mut self) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
         for group in std::mem::take(&mut self.names.removed) {
             let names = group.families.iter().map(|family| Arc::clone(&family.name));
-            self.names.group(&group.key).extend(names.filter(|name| !is_time_family(name)));
+            self.names.mark_group(&group.key).extend(names.filter(|name| !is_time_family(name)));
         }
         let mut items = Vec::new();
         for (key, names) in &self.names.groups {
-            let group = self.now.group(key);
+            let group = self.view.group(key);
             items.push((group_key(key), group.map(group_value)));
             for name in names {
                 let family = group.and_then(|group| group.family(name));
@@ -74,10 +74,10 @@ impl Dirty {
             }
         }
         for index in &self.names.recent {
-            let recent = self.now.recent().get(index);
+            let recent = self.view.recent().get(index);
             items.push((recent_key(*index), recent.map(|recent| recent_value(recent))));
         }
-        let meta = meta_item(self.now.totals());
+        let meta = meta_item(self.view.totals());
         items.push((meta.key.into(), Some(meta.value.into())));
         items
     }

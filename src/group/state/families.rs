@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::group::chunked::{Chunked, Entry};
 use crate::group::model::hash::Hashes;
 use crate::group::model::key::GroupingKey;
-use crate::group::model::stored::{CHUNK_BYTES, Member, StoredFamily, opens_chunk_of_bytes};
+use crate::group::model::stored::{CHUNK_BYTES, FamilyMember, StoredFamily, opens_chunk_of_bytes};
 use crate::group::render_cache::RenderCache;
 use crate::pb::client::MetricType;
 
@@ -16,7 +16,7 @@ pub(crate) struct FamilyEntry {
     /// The type that all members have.
     pub(crate) kind: MetricType,
     /// Sorted by grouping key; never empty.
-    pub(crate) members: Chunked<Member>,
+    pub(crate) members: Chunked<FamilyMember>,
     pub(crate) series: u64,
     /// Encoded bytes of all metrics.
     pub(crate) bytes: u64,
@@ -86,7 +86,7 @@ impl Families {
     }
 
     /// Adds the family of one group, or replaces the one that the group has.
-    pub(crate) fn put(&mut self, hashes: &Hashes, member: Member) {
+    pub(crate) fn put(&mut self, hashes: &Hashes, member: FamilyMember) {
         let found = self.list.modify(&member.family.name, |entry| {
             let entry = Arc::make_mut(entry);
             let old = entry.members.insert(member.clone()).map(|old| old.family);
@@ -100,7 +100,7 @@ impl Families {
     }
 
     /// Removes the family of one group.
-    pub(crate) fn take(&mut self, name: &str, key: &GroupingKey) {
+    pub(crate) fn remove(&mut self, name: &str, key: &GroupingKey) {
         let emptied = self.list.modify(name, |entry| {
             let entry = Arc::make_mut(entry);
             let old = entry.members.remove(key).map(|old| old.family);
@@ -113,7 +113,7 @@ impl Families {
     }
 
     /// Keeps only the members that satisfy `keep`. Unchanged entries keep their render caches.
-    pub(crate) fn retain(&mut self, keep: impl Fn(&Member) -> bool) {
+    pub(crate) fn retain(&mut self, keep: impl Fn(&FamilyMember) -> bool) {
         let retained = |entry: &Arc<FamilyEntry>| {
             if entry.members.iter().all(&keep) {
                 return Some(Arc::clone(entry));
@@ -125,15 +125,15 @@ impl Families {
     }
 
     /// Builds the index from one member list per name, sorted by name and then by grouping key.
-    pub(crate) fn from_sorted(hashes: &Hashes, by_name: Vec<Vec<Member>>) -> Self {
-        let entry = |members: Vec<Member>| {
+    pub(crate) fn from_sorted(hashes: &Hashes, by_name: Vec<Vec<FamilyMember>>) -> Self {
+        let entry = |members: Vec<FamilyMember>| {
             let mark = members.first().map_or(0, |m| hashes.mark(m.family.name.as_bytes()));
             Arc::new(Self::entry(mark, members))
         };
         Families { list: Chunked::from_sorted(by_name.into_iter().map(entry).collect()) }
     }
 
-    fn entry(mark: u32, members: Vec<Member>) -> FamilyEntry {
+    fn entry(mark: u32, members: Vec<FamilyMember>) -> FamilyEntry {
         let first = members.first().map(|first| &first.family);
         let mut entry = FamilyEntry {
             name: first.map_or_else(|| Arc::from(""), |first| Arc::clone(&first.name)),

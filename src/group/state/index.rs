@@ -4,12 +4,12 @@ use std::hash::BuildHasherDefault;
 
 use hashbrown::HashMap;
 
-use crate::group::model::hash::{Fingerprint, Identity};
+use crate::group::model::hash::{Fingerprint, IdentityHasher};
 
 /// Number of shards. Resizing a map moves all its entries; small maps keep that pause short.
 const SHARDS: usize = 256;
 
-type Shard = HashMap<Fingerprint, u64, BuildHasherDefault<Identity>>;
+type Shard = HashMap<Fingerprint, u64, BuildHasherDefault<IdentityHasher>>;
 
 /// Maps the fingerprint of each stored series to the slot (process-local id) of its group.
 /// Nothing depends on the iteration order.

@@ -21,7 +21,7 @@ use crate::group::model::request::{Outcome, RequestId, decode_request_id};
 use crate::group::model::schedule::Deadlines;
 use crate::group::model::stored::{Group, StoredFamily};
 use crate::group::model::times::GroupTimes;
-use crate::group::state::recent::{RecentIndex, Stamp};
+use crate::group::state::recent::{RecentEntry, Stamp};
 use crate::instrument::fault_injection::{self, Bug};
 use crate::pb::client::MetricType;
 use crate::pb::v1;
@@ -96,7 +96,7 @@ impl Item {
 
 /// A decoded [`Item`].
 #[derive(Debug)]
-pub(crate) enum Piece {
+pub(crate) enum DecodedItem {
     Family { key: GroupingKey, name: String, family: LoadedFamily },
     Group { key: GroupingKey, times: GroupTimes, deadlines: Deadlines },
     Meta(LoadedMeta),
@@ -176,7 +176,7 @@ pub(crate) fn group_value(group: &Group) -> Vec<u8> {
     value.encode_to_vec()
 }
 
-pub(crate) fn recent_value(recent: &RecentIndex) -> Vec<u8> {
+pub(crate) fn recent_value(recent: &RecentEntry) -> Vec<u8> {
     let request = |(id, rejected): (&RequestId, Option<&str>)| v1::RecentRequest {
         request_id: Bytes::copy_from_slice(&id.0),
         rejected: rejected.map(str::to_owned),
@@ -203,12 +203,12 @@ pub(crate) fn meta_item(totals: &Totals) -> Item {
 }
 
 /// Decodes an item; `None` if it is corrupt or of an unknown kind.
-pub(crate) fn read(key: &[u8], value: &[u8]) -> Option<Piece> {
+pub(crate) fn decode_item(key: &[u8], value: &[u8]) -> Option<DecodedItem> {
     match key.split_first()? {
         (&FAMILY, rest) => {
             let (key, name) = GroupingKey::read_canonical(rest)?;
             let value = v1::StoredFamily::decode(value).ok()?;
-            Some(Piece::Family {
+            Some(DecodedItem::Family {
                 key,
                 name: std::str::from_utf8(name).ok()?.to_owned(),
                 family: LoadedFamily {
@@ -228,16 +228,16 @@ pub(crate) fn read(key: &[u8], value: &[u8]) -> Option<Piece> {
                 failed: value.failure_at_nanos.map(UnixNanos),
             };
             let deadlines = value.deadlines.map(Deadlines::from_pb).unwrap_or_default();
-            Some(Piece::Group { key, times, deadlines })
+            Some(DecodedItem::Group { key, times, deadlines })
         }
-        (&META, []) => read_meta(&v1::StateMeta::decode(value).ok()?).map(Piece::Meta),
+        (&META, []) => read_meta(&v1::StateMeta::decode(value).ok()?).map(DecodedItem::Meta),
         (&RECENT, index) => {
             let index = u64::from_be_bytes(index.try_into().ok()?);
             let value = v1::RecentRequests::decode(value).ok()?;
             let format = BatchFormat::of_number(value.format.max(1))?;
             let stamp = (format, UnixNanos(value.at_nanos));
             let requests = value.requests.into_iter().map(read_request).collect::<Option<_>>()?;
-            Some(Piece::Recent { index, stamp, requests })
+            Some(DecodedItem::Recent { index, stamp, requests })
         }
         _ => None,
     }

@@ -28,7 +28,7 @@ pub(crate) type Stamp = (BatchFormat, UnixNanos);
 
 /// The request ids and outcomes of one log entry.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct RecentIndex {
+pub(crate) struct RecentEntry {
     pub(crate) index: u64,
     /// The entry's format.
     pub(crate) format: BatchFormat,
@@ -41,7 +41,7 @@ pub(crate) struct RecentIndex {
     pub(crate) digest: Digest,
 }
 
-impl RecentIndex {
+impl RecentEntry {
     /// The outcomes in `requests` must come from [`outcome_to_store`].
     pub(crate) fn new(
         hashes: &Hashes,
@@ -56,7 +56,7 @@ impl RecentIndex {
             Outcome::Applied | Outcome::OverLimit(_) => None,
         };
         let rejected = requests.into_iter().enumerate().filter_map(reason).collect();
-        RecentIndex { index, format, at, ids, rejected, digest }
+        RecentEntry { index, format, at, ids, rejected, digest }
     }
 
     /// Copies the entry, with its digest recomputed under another hash key.
@@ -65,7 +65,7 @@ impl RecentIndex {
             reason.map_or(Outcome::Applied, |reason| Outcome::Rejected(reason.to_owned()))
         };
         let requests = self.requests().map(|(id, rejected)| (*id, outcome(rejected))).collect();
-        RecentIndex::new(hashes, self.index, (self.format, self.at), requests)
+        RecentEntry::new(hashes, self.index, (self.format, self.at), requests)
     }
 
     /// The requests in order, each with the reason if it was rejected.
@@ -85,7 +85,7 @@ impl RecentIndex {
     }
 }
 
-impl Entry for Arc<RecentIndex> {
+impl Entry for Arc<RecentEntry> {
     type Key = u64;
     type Cache = ();
     type PageCache = ();
@@ -113,15 +113,15 @@ struct Location {
 
 /// The deduplication window. It evicts complete log entries, oldest first.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Recent {
-    by_index: Chunked<Arc<RecentIndex>>,
+pub(crate) struct DedupWindow {
+    by_index: Chunked<Arc<RecentEntry>>,
     /// The log index of each request. Never iterated.
-    known: HashTable<Location>,
+    by_id: HashTable<Location>,
 }
 
-impl Recent {
+impl DedupWindow {
     /// The entries in the window, by log index.
-    pub(crate) fn by_index(&self) -> &Chunked<Arc<RecentIndex>> {
+    pub(crate) fn by_index(&self) -> &Chunked<Arc<RecentEntry>> {
         &self.by_index
     }
 
@@ -134,7 +134,7 @@ impl Recent {
         (index, so_far): (u64, &[(RequestId, Outcome)]),
     ) -> Option<Outcome> {
         let hash = hashes.request(&id);
-        let location = self.known.find(hash, |location| location.hash == hash)?;
+        let location = self.by_id.find(hash, |location| location.hash == hash)?;
         match self.by_index.get(&location.index) {
             Some(recent) => recent.outcome(id),
             None if location.index == index => {
@@ -145,29 +145,29 @@ impl Recent {
     }
 
     /// Records the log index at which a request was applied.
-    pub(crate) fn note(&mut self, hashes: &Hashes, id: RequestId, index: u64) {
+    pub(crate) fn index_request(&mut self, hashes: &Hashes, id: RequestId, index: u64) {
         let hash = hashes.request(&id);
         let new = Location { hash, index };
         *self
-            .known
+            .by_id
             .entry(hash, |location| location.hash == hash, |location| location.hash)
             .or_insert(new)
             .get_mut() = new;
     }
 
     /// Adds an entry, evicts those that are too old or too many, and returns the evicted ones.
-    pub(crate) fn remember(
+    pub(crate) fn add_and_evict(
         &mut self,
         hashes: &Hashes,
-        recent: RecentIndex,
-    ) -> Vec<Arc<RecentIndex>> {
+        recent: RecentEntry,
+    ) -> Vec<Arc<RecentEntry>> {
         let now = recent.at;
         self.add(hashes, recent);
         let mut evicted = Vec::new();
         while let Some(oldest) = self.oldest() {
-            let left = self.known.len().saturating_sub(oldest.ids.len());
+            let left = self.by_id.len().saturating_sub(oldest.ids.len());
             let aged = left >= RECENT_REQUESTS_MIN && is_expired(&oldest, now);
-            if self.known.len() <= RECENT_REQUESTS_MAX
+            if self.by_id.len() <= RECENT_REQUESTS_MAX
                 && !(aged && evicted.len() < EVICTIONS_PER_ENTRY)
             {
                 break;
@@ -179,43 +179,43 @@ impl Recent {
     }
 
     /// Adds an entry without evicting any.
-    pub(crate) fn add(&mut self, hashes: &Hashes, recent: RecentIndex) {
+    pub(crate) fn add(&mut self, hashes: &Hashes, recent: RecentEntry) {
         for id in &recent.ids {
-            self.note(hashes, *id, recent.index);
+            self.index_request(hashes, *id, recent.index);
         }
         self.by_index.insert(Arc::new(recent));
     }
 
-    fn oldest(&self) -> Option<Arc<RecentIndex>> {
+    fn oldest(&self) -> Option<Arc<RecentEntry>> {
         self.by_index.iter().next().cloned()
     }
 
-    fn evict(&mut self, hashes: &Hashes, oldest: &RecentIndex) {
+    fn evict(&mut self, hashes: &Hashes, oldest: &RecentEntry) {
         self.by_index.remove(&oldest.index);
         for id in &oldest.ids {
             let hash = hashes.request(id);
             let here =
                 |location: &Location| location.hash == hash && location.index == oldest.index;
-            if let Ok(found) = self.known.find_entry(hash, here) {
+            if let Ok(found) = self.by_id.find_entry(hash, here) {
                 found.remove();
             }
         }
         // Release memory after a burst.
-        if self.known.len() < self.known.capacity() / 4 {
-            self.known.shrink_to(2 * self.known.len(), |location| location.hash);
+        if self.by_id.len() < self.by_id.capacity() / 4 {
+            self.by_id.shrink_to(2 * self.by_id.len(), |location| location.hash);
         }
     }
 }
 
 /// Whether an entry is older than [`RECENT_SPAN`].
-fn is_expired(recent: &RecentIndex, now: UnixNanos) -> bool {
+fn is_expired(recent: &RecentEntry, now: UnixNanos) -> bool {
     let age = now.0.saturating_sub(recent.at.0);
     u128::try_from(age).is_ok_and(|age| age > RECENT_SPAN.as_nanos())
 }
 
 /// The outcome to keep in the window, with its reason truncated. `None` for a change over a limit:
 /// it had no effect, so a retry should run again.
-pub(crate) fn remembered(outcome: &Outcome) -> Option<Outcome> {
+pub(crate) fn outcome_to_store(outcome: &Outcome) -> Option<Outcome> {
     match outcome {
         Outcome::Applied => Some(Outcome::Applied),
         Outcome::Rejected(reason) => {

@@ -6,13 +6,13 @@ use crate::group::model::key::GroupingKey;
 use crate::group::model::request::RequestId;
 
 /// The keys of the groups that one change removed.
-pub type Gone = Arc<[Arc<GroupingKey>]>;
+pub type RemovedKeys = Arc<[Arc<GroupingKey>]>;
 
 /// The groups that a log entry removed by expiry or selector. For reporting: no outcome depends on it.
 #[derive(Debug, Clone, Default)]
-pub struct Swept {
+pub struct RemovedGroups {
     /// Groups that expired.
     pub expired: Vec<Arc<GroupingKey>>,
     /// Groups deleted by selector, per request.
-    pub selected: Vec<(RequestId, Gone)>,
+    pub selected: Vec<(RequestId, RemovedKeys)>,
 }

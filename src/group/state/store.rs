@@ -6,13 +6,13 @@ use crate::group::chunked::Chunked;
 use crate::group::model::format::{BatchFormat, HashKey};
 use crate::group::model::hash::Hashes;
 use crate::group::model::stored::Group;
-use crate::group::state::deadline_queue::Agenda;
-use crate::group::state::dirty::{Dirty, DirtyNames};
+use crate::group::state::deadline_queue::DeadlineQueue;
+use crate::group::state::dirty::{Dirty, DirtyKeys};
 use crate::group::state::families::Families;
 use crate::group::state::index::SeriesIndex;
 use crate::group::state::items::Totals;
-use crate::group::state::recent::Recent;
-use crate::group::state::removed::Swept;
+use crate::group::state::recent::DedupWindow;
+use crate::group::state::removed::RemovedGroups;
 use crate::group::state::usage::JobUsage;
 use crate::group::state::view::View;
 
@@ -24,13 +24,13 @@ pub struct GroupStore {
     pub(crate) jobs: Chunked<JobUsage>,
     pub(crate) families: Families,
     pub(crate) index: SeriesIndex,
-    pub(crate) agenda: Agenda,
-    pub(crate) swept: Swept,
-    pub(crate) recent: Recent,
+    pub(crate) deadline_queue: DeadlineQueue,
+    pub(crate) removed: RemovedGroups,
+    pub(crate) recent: DedupWindow,
     pub(crate) totals: Totals,
     /// The series index id of the next new group. Slots are never reused.
     pub(crate) next_slot: u64,
-    pub(crate) dirty: DirtyNames,
+    pub(crate) dirty: DirtyKeys,
 }
 
 impl GroupStore {
@@ -46,12 +46,12 @@ impl GroupStore {
             jobs: Chunked::default(),
             families: Families::default(),
             index: SeriesIndex::default(),
-            agenda: Agenda::default(),
-            swept: Swept::default(),
-            recent: Recent::default(),
+            deadline_queue: DeadlineQueue::default(),
+            removed: RemovedGroups::default(),
+            recent: DedupWindow::default(),
             totals,
             next_slot: 0,
-            dirty: DirtyNames::default(),
+            dirty: DirtyKeys::default(),
         }
     }
 

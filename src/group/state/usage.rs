@@ -40,7 +40,7 @@ impl JobUsage {
     }
 
     /// Computes the usage of every job from groups sorted by key.
-    pub(crate) fn of_all(groups: &[Arc<Group>]) -> Chunked<JobUsage> {
+    pub(crate) fn from_groups(groups: &[Arc<Group>]) -> Chunked<JobUsage> {
         let of_job = |groups: &[Arc<Group>]| {
             Some(JobUsage {
                 groups: groups.len() as u64,

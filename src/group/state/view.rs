@@ -12,7 +12,7 @@ use crate::group::state::items::{
     Item, Totals, family_key, family_value, group_key, group_value, meta_item, recent_key,
     recent_value,
 };
-use crate::group::state::recent::RecentIndex;
+use crate::group::state::recent::RecentEntry;
 use crate::group::state::usage::JobUsage;
 use crate::instrument::fault_injection::{self, Bug};
 use crate::time::clock::UnixNanos;
@@ -23,7 +23,7 @@ pub struct View {
     groups: Chunked<Arc<Group>>,
     jobs: Chunked<JobUsage>,
     families: Families,
-    recent: Chunked<Arc<RecentIndex>>,
+    recent: Chunked<Arc<RecentEntry>>,
     totals: Totals,
 }
 
@@ -32,7 +32,7 @@ impl View {
         groups: Chunked<Arc<Group>>,
         jobs: Chunked<JobUsage>,
         families: Families,
-        recent: Chunked<Arc<RecentIndex>>,
+        recent: Chunked<Arc<RecentEntry>>,
         totals: Totals,
     ) -> Self {
         View { groups, jobs, families, recent, totals }
@@ -107,7 +107,7 @@ impl View {
     /// Encodes the entire state as items, for a snapshot.
     pub fn items(&self) -> impl Iterator<Item = Item> + '_ {
         let of_recent =
-            |recent: &Arc<RecentIndex>| Item::new(recent_key(recent.index), recent_value(recent));
+            |recent: &Arc<RecentEntry>| Item::new(recent_key(recent.index), recent_value(recent));
         std::iter::once_with(|| meta_item(&self.totals))
             .chain(self.groups.iter().flat_map(|group| group_items(group)))
             .chain(
@@ -118,7 +118,7 @@ impl View {
             )
     }
 
-    pub(crate) fn recent(&self) -> &Chunked<Arc<RecentIndex>> {
+    pub(crate) fn recent(&self) -> &Chunked<Arc<RecentEntry>> {
         &self.recent
     }
 

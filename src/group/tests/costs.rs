@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::*;
 use crate::group::{Deletion, Import, Schedule, Selection, Selector};
-use crate::instrument::peak_memory::measured;
+use crate::instrument::peak_memory::measure;
 use crate::pb::v1;
 
 const GROUPS: usize = 1000;
@@ -35,9 +35,9 @@ fn peak(store: &GroupStore, batch: &Batch) -> usize {
     let (mut store, bytes) = (store.clone(), batch.encode());
     drop(store.take_dirty());
     let _scrape = store.view();
-    let (outcomes, memory) = measured(|| store.apply(1 << 20, &Batch::decode(bytes).unwrap()));
+    let (outcomes, memory) = measure(|| store.apply(1 << 20, &Batch::decode(bytes).unwrap()));
     assert!(outcomes.iter().all(|it| !matches!(it, Outcome::OverLimit(_))), "{outcomes:?}");
-    memory.most
+    memory.peak
 }
 
 fn entry(changes: impl IntoIterator<Item = Change>) -> Batch {
@@ -52,7 +52,7 @@ fn each_kind_of_entry_stays_within_its_bound() {
     let Change::Push { key: new, families, .. } = put("new", &body(5000, 1)) else { panic!() };
     let import = Import { key: new, families, schedule: Schedule::default(), replace: true };
     let everything = selection(r#"job=~".+""#);
-    let rehash = Terms { hash_key: Some([3; 16]), ..entry([]).terms };
+    let rehash = BatchHeader { hash_key: Some([3; 16]), ..entry([]).terms };
     let reason = "x".repeat(100_000);
     for (name, batch, of_state) in [
         ("a push of one family", entry([put("j/i=1", &body(1, 5000))]), 0),
@@ -153,7 +153,7 @@ fn groups_that_a_wrong_clock_has_dated_ahead_count_as_tried() {
     let mut store = GroupStore::new(HASH_KEY);
     let ahead = entry([put(&format!("j/v={}", "ab".repeat(50_000)), "m 1\n")]);
     store.apply(1, &ahead);
-    let terms = Terms { at: UnixNanos(SECOND), ..ahead.terms };
+    let terms = BatchHeader { at: UnixNanos(SECOND), ..ahead.terms };
     store.apply(2, &Batch { terms, mutations: Vec::new() });
     let deletion = Deletion::new(selection(r#"v=~"c[ab]{0,9000}""#), &store.view());
     let mutations = vec![Mutation { id: id(3), change: Change::DeleteGroups(deletion.into()) }];

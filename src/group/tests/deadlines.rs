@@ -108,6 +108,6 @@ fn a_selection_deletes_matching_groups_that_are_old_enough() {
     let before = Some(UnixNanos(5 * SECOND));
     fixture.apply(Change::DeleteSelected(Selection { selectors, before }));
     assert_eq!(jobs(&fixture), "ace");
-    let gone = fixture.store.take_swept().selected.remove(0).1;
+    let gone = fixture.store.take_removed().selected.remove(0).1;
     assert_eq!(gone.iter().map(|key| key.job()).collect::<String>(), "bd");
 }

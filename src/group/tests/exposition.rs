@@ -184,7 +184,7 @@ fn a_non_caching_scrape_keeps_the_order() {
 }
 
 fn without_caching(view: &View, own: &[MetricFamily], format: Format, gzip: bool) -> Vec<u8> {
-    let options = Wish { gzip, keep: false };
+    let options = RenderOptions { gzip, keep: false };
     view.exposition_within(own, format, options, &mut |_| true).unwrap().to_vec()
 }
 
@@ -205,7 +205,8 @@ fn rendering_stops_at_the_memory_budget() {
                     asked = asked.max(bytes);
                     bytes <= max
                 };
-                let made = view.exposition_within(&[], format, Wish { gzip, keep }, &mut room);
+                let made =
+                    view.exposition_within(&[], format, RenderOptions { gzip, keep }, &mut room);
                 (made, asked)
             };
             let (complete, most) = within(usize::MAX);

@@ -7,8 +7,8 @@ use proptest::prelude::*;
 
 use super::{RULES, id, key, post};
 use crate::group::{
-    Batch, BatchFormat, Change, Deletion, GroupStore, GroupingKey, Import, Mutation, PushMode,
-    Schedule, Selection, Selector, StateLimits, Terms, is_showable, prepare_push,
+    Batch, BatchFormat, BatchHeader, Change, Deletion, GroupStore, GroupingKey, Import, Mutation,
+    PushMode, Schedule, Selection, Selector, StateLimits, is_valid_key, prepare_push,
 };
 use crate::pb::client::{
     Bucket, Gauge, Histogram, LabelPair, Metric, MetricFamily, MetricType, Quantile, Summary,
@@ -180,7 +180,7 @@ pub(crate) fn change() -> impl Strategy<Value = Change> {
     let push = (grouping_key(), mode, vec(family(), 0..4)).prop_map(|(key, mode, families)| {
         match prepare_push(key, mode, families, &RULES) {
             // Rejected by the receiving replica.
-            Change::FailedPush { key, .. } if !is_showable(&key) => Change::Delete { key },
+            Change::FailedPush { key, .. } if !is_valid_key(&key) => Change::Delete { key },
             change => change,
         }
     });
@@ -233,7 +233,7 @@ pub(crate) fn batches(len: std::ops::Range<usize>) -> impl Strategy<Value = Vec<
             at += step * 300_000_000;
             let agreed_at = (step == 4).then_some(UnixNanos(BEGIN));
             Batch {
-                terms: Terms { format, hash_key, at: UnixNanos(at), agreed_at, limits },
+                terms: BatchHeader { format, hash_key, at: UnixNanos(at), agreed_at, limits },
                 mutations,
             }
         };

@@ -23,10 +23,10 @@ use crate::exposition::negotiate::{Encoding, Format};
 use crate::exposition::text::parse::parse_text;
 use crate::exposition::wire::MetricsIter;
 use crate::group::check::inspect::label_bytes;
-use crate::group::state::deadline_queue::Agenda;
+use crate::group::state::deadline_queue::DeadlineQueue;
 use crate::group::{
-    Batch, BatchFormat, Change, GroupStore, GroupingKey, HashKey, Mutation, Outcome, PushMode,
-    PushRules, RequestId, StateLimits, Terms, View, Wish, prepare_push,
+    Batch, BatchFormat, BatchHeader, Change, GroupStore, GroupingKey, HashKey, Mutation, Outcome,
+    PushMode, PushRules, RenderOptions, RequestId, StateLimits, View, prepare_push,
 };
 use crate::limits::Limits;
 use crate::pb::client::MetricFamily;
@@ -101,7 +101,7 @@ impl Fixture {
         let mutation = Mutation { id: id(self.next), change };
         let at = UnixNanos(self.next.cast_signed() * SECOND);
         let (format, hash_key) = (self.format, self.hash_key);
-        let terms = Terms { format, hash_key, at, agreed_at: None, limits };
+        let terms = BatchHeader { format, hash_key, at, agreed_at: None, limits };
         let batch = Batch { terms, mutations: vec![mutation] };
         let mut outcomes = self.store.apply(self.next, &batch);
         self.next += 1;
@@ -179,7 +179,7 @@ pub(crate) fn assert_index(store: &GroupStore) {
             bytes += family.state_bytes();
         }
     }
-    assert_eq!(store.agenda, Agenda::of_all(store.groups.iter()));
+    assert_eq!(store.deadline_queue, DeadlineQueue::from_groups(store.groups.iter()));
     assert_eq!(store.index.len(), series);
     assert_eq!(view.series_count(), series as u64);
     assert_eq!(view.state_bytes(), bytes);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::exposition::wire::{MetricsIter, encode_metrics};
 use crate::group::apply::overdue;
-use crate::group::model::rejection::{Reasons, about_metric};
+use crate::group::model::rejection::{Reasons, metric_reason};
 use crate::group::{
     Batch, BatchFormat, Change, Deadlines, GROUP_EXISTS, GroupingKey, Import, Outcome,
     PUSH_FAILURE_TIME, PUSH_OVERDUE, PUSH_TIME, PushMode, PushedFamily, RequestId, Selection, View,
@@ -64,7 +64,7 @@ impl Model {
                 Some(known) => known.clone(),
                 None => self.change(batch, &mutation.change),
             };
-            if let Some(remembered) = crate::group::state::recent::remembered(&outcome) {
+            if let Some(remembered) = crate::group::state::recent::outcome_to_store(&outcome) {
                 self.requests.entry(mutation.id).or_insert(remembered);
             }
             outcomes.push(outcome);
@@ -108,7 +108,7 @@ impl Model {
                 group.deadlines = group.deadlines.after_success(&schedule, now);
                 let expects = group.deadlines.expected.is_some();
                 let families =
-                    &if expects { overdue::among(key, families) } else { families.clone() };
+                    &if expects { overdue::add_to_push(key, families) } else { families.clone() };
                 if *mode == PushMode::Replace {
                     group.families.clear();
                 }
@@ -229,7 +229,7 @@ impl Model {
             if batch.terms.format >= BatchFormat::V2 {
                 (metric.summary, metric.histogram) = (None, None);
             }
-            about_metric(name, &metric, what)
+            metric_reason(name, &metric, what)
         };
         for (name, family) in pushed {
             if let Some(reason) = collision(&name, family.kind, &present) {
@@ -264,14 +264,14 @@ impl Model {
     }
 
     /// The observable contents of the model's groups.
-    pub(crate) fn picture(&self) -> Vec<(GroupingKey, BTreeMap<String, Family>, bool)> {
+    pub(crate) fn contents(&self) -> Vec<(GroupingKey, BTreeMap<String, Family>, bool)> {
         let groups = self.groups.iter();
         groups.map(|(k, g)| (k.clone(), all_families(k, g), g.failed <= g.succeeded)).collect()
     }
 }
 
 /// Like [`Model::contents`], for a real view.
-pub(crate) fn picture(view: &View) -> Vec<(GroupingKey, BTreeMap<String, Family>, bool)> {
+pub(crate) fn contents(view: &View) -> Vec<(GroupingKey, BTreeMap<String, Family>, bool)> {
     let families = |group: &crate::group::Group| {
         let family = |f: &crate::group::StoredFamily| Family {
             help: f.help().to_owned(),

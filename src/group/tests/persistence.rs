@@ -94,8 +94,10 @@ fn example() -> GroupStore {
 
 /// An example store whose hash key was set by a log entry.
 fn keyed_example() -> GroupStore {
-    let terms =
-        Terms { hash_key: Some([3; 16]), ..Terms::new(UnixNanos(0), StateLimits::default()) };
+    let terms = BatchHeader {
+        hash_key: Some([3; 16]),
+        ..BatchHeader::new(UnixNanos(0), StateLimits::default())
+    };
     let mut store = example();
     let mutations = vec![Mutation { id: id(90), change: post("j", "b 6\n") }];
     store.apply(90, &Batch { terms, mutations });

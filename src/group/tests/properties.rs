@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use prost::Message;
 
 use super::generate::batches;
-use super::model::{Model, picture};
+use super::model::{Model, contents};
 use super::*;
 use crate::pb::client::LabelPair;
 
@@ -56,7 +56,7 @@ proptest! {
         let (mut store, mut model) = (GroupStore::new(HASH_KEY), Model::default());
         for (batch, index) in batches.iter().zip(1..) {
             prop_assert_eq!(store.apply(index, batch), model.apply(batch));
-            prop_assert_eq!(picture(&store.view()), model.picture());
+            prop_assert_eq!(contents(&store.view()), model.contents());
         }
         assert_index(&store);
     }
@@ -128,6 +128,6 @@ proptest! {
             }
         }
         prop_assert_eq!(all_bodies(&whole.view(), &[]), all_bodies(&split.view(), &[]));
-        prop_assert_eq!(picture(&whole.view()), picture(&split.view()));
+        prop_assert_eq!(contents(&whole.view()), contents(&split.view()));
     }
 }

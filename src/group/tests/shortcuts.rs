@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 
 use super::generate::{batches, import};
-use super::model::picture;
+use super::model::contents;
 use super::persistence::assert_same;
 use super::usage::sizes;
 use super::*;
@@ -14,7 +14,7 @@ use crate::group::Group;
 fn after(batches: &[Batch]) -> GroupStore {
     let mut store = GroupStore::new(HASH_KEY);
     for (batch, index) in batches.iter().zip(1..) {
-        let terms = Terms { hash_key: None, ..batch.terms };
+        let terms = BatchHeader { hash_key: None, ..batch.terms };
         store.apply(index, &Batch { terms, ..batch.clone() });
     }
     store
@@ -41,16 +41,16 @@ proptest! {
     #[test]
     fn catching_up_equals_rehashing_the_later_state(batches in batches(6..30)) {
         let mut store = after(&batches[..3]);
-        let mut early = store.view().under([9; 16]);
+        let mut early = store.view().rehash([9; 16]);
         for (batch, index) in batches[3..].iter().zip(4..) {
-            let terms = Terms { hash_key: None, ..batch.terms };
+            let terms = BatchHeader { hash_key: None, ..batch.terms };
             store.apply(index, &Batch { terms, ..batch.clone() });
             if index % 4 == 0 {
                 early.catch_up(store.view());
             }
         }
         early.catch_up(store.view());
-        let (mut plain, late) = (store.clone(), store.view().under([9; 16]));
+        let (mut plain, late) = (store.clone(), store.view().rehash([9; 16]));
         plain.adopt(late);
         store.adopt(early);
         assert_same(&plain, &store);
@@ -60,10 +60,10 @@ proptest! {
     fn an_import_has_the_same_effect_in_format_3(batches in batches(5..30), import in import()) {
         let (mut newest, mut older) = (after(&batches), after(&batches));
         let last = batches.last().unwrap().terms;
-        let terms = Terms::new(UnixNanos(last.at.0 + 3600 * SECOND), last.limits);
+        let terms = BatchHeader::new(UnixNanos(last.at.0 + 3600 * SECOND), last.limits);
         let mutation = Mutation { id: id(999), change: Change::Import(import.clone().into()) };
         let outcome = newest.apply(99, &Batch { terms, mutations: vec![mutation] }).pop();
-        let terms = Terms { format: BatchFormat::V3, ..terms };
+        let terms = BatchHeader { format: BatchFormat::V3, ..terms };
         match older.import_in_older_format(terms, id(999), &import) {
             Ok((terms, mutations)) => {
                 prop_assert!(mutations.iter().all(|it| it.change.format() <= BatchFormat::V3));
@@ -73,7 +73,7 @@ proptest! {
             }
             Err(decided) => {
                 prop_assert_eq!(Some(decided), outcome);
-                prop_assert_eq!(picture(&older.view()), picture(&newest.view()));
+                prop_assert_eq!(contents(&older.view()), contents(&newest.view()));
             }
         }
         prop_assert_eq!(samples(&older.view()), samples(&newest.view()));

@@ -12,7 +12,7 @@ use serde::Deserialize;
 use super::principal::{ANONYMOUS, Caller, Principal};
 use super::rights::{Grant, Verb};
 use crate::http::job_pattern::JobPattern;
-use crate::reload::{Sources, Verdict};
+use crate::reload::{ReloadDecision, Sources};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -45,22 +45,22 @@ struct Rule {
 
 /// A credential that identifies a principal.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Proof {
+pub(super) enum Credential {
     User(String),
     /// The SHA-256 of a bearer token, so that comparison time reveals nothing about the token.
     Token(Vec<u8>),
     Certificate(String),
 }
 
-impl Proof {
-    pub(super) fn of_token(token: &[u8]) -> Proof {
-        Proof::Token(digest(&SHA256, token).as_ref().to_vec())
+impl Credential {
+    pub(super) fn from_token(token: &[u8]) -> Credential {
+        Credential::Token(digest(&SHA256, token).as_ref().to_vec())
     }
 }
 
 /// The validated contents of `--auth.config.file`.
 pub(super) struct AuthFile {
-    pub(super) callers: BTreeMap<Proof, Caller>,
+    pub(super) callers: BTreeMap<Credential, Caller>,
     /// The grants of `anonymous`, which every caller has too.
     pub(super) public: Arc<[Arc<Grant>]>,
     /// Total number of principals, verbs and jobs in the rules; used to detect truncation.
@@ -117,11 +117,11 @@ impl AuthFile {
     }
 
     /// Decides whether to reload: a file with fewer entries may be only partly written.
-    pub(super) fn judge(&self, new: &AuthFile) -> Verdict {
+    pub(super) fn check_reload(&self, new: &AuthFile) -> ReloadDecision {
         if new.callers.len() < self.callers.len() || new.rule_item_count < self.rule_item_count {
-            return Verdict::Doubt("it has fewer credentials or rights");
+            return ReloadDecision::Defer("it has fewer credentials or rights");
         }
-        Verdict::Take
+        ReloadDecision::Accept
     }
 }
 
@@ -141,9 +141,9 @@ impl Rule {
 }
 
 impl PrincipalEntry {
-    fn credentials(&self) -> Result<BTreeSet<Proof>, &'static str> {
-        let users = self.users.iter().cloned().map(Proof::User);
-        let certificates = self.certificates.iter().cloned().map(Proof::Certificate);
+    fn credentials(&self) -> Result<BTreeSet<Credential>, &'static str> {
+        let users = self.users.iter().cloned().map(Credential::User);
+        let certificates = self.certificates.iter().cloned().map(Credential::Certificate);
         users
             .chain(certificates)
             .map(Ok)
@@ -152,13 +152,13 @@ impl PrincipalEntry {
     }
 }
 
-fn parse_token_hash(hex: &str) -> Result<Proof, &'static str> {
+fn parse_token_hash(hex: &str) -> Result<Credential, &'static str> {
     let byte = |at| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok();
     let hash: Option<Vec<u8>> = (0..hex.len()).step_by(2).map(byte).collect();
-    match hash.filter(|hash| hash.len() == SHA256_OUTPUT_LEN).map(Proof::Token) {
+    match hash.filter(|hash| hash.len() == SHA256_OUTPUT_LEN).map(Credential::Token) {
         None => Err("tokens_sha256 takes 64 hexadecimal digits: printf %s TOKEN | sha256sum"),
         // The hash of the empty string, which usually comes from an unset shell variable.
-        Some(credential) if credential == Proof::of_token(b"") => {
+        Some(credential) if credential == Credential::from_token(b"") => {
             Err("tokens_sha256 contains the hash of an empty token")
         }
         Some(credential) => Ok(credential),

@@ -12,20 +12,20 @@ pub(super) struct Rate {
     pub(super) burst: u32,
 }
 
-pub(super) struct Bucket {
+pub(super) struct TokenBucket {
     rate: Rate,
     created: Instant,
     /// When the bucket will be full again, as time since `created`.
     full_at: Mutex<Duration>,
 }
 
-impl Bucket {
-    pub(super) fn full(rate: Rate) -> Bucket {
-        Bucket { rate, created: Instant::now(), full_at: Mutex::default() }
+impl TokenBucket {
+    pub(super) fn full(rate: Rate) -> TokenBucket {
+        TokenBucket { rate, created: Instant::now(), full_at: Mutex::default() }
     }
 
     /// Takes a token; returns false if none is left.
-    pub(super) fn take(&self) -> bool {
+    pub(super) fn try_take(&self) -> bool {
         let Rate { interval, burst } = self.rate;
         let mut full_at = self.full_at.lock();
         let age = self.created.elapsed();
@@ -44,10 +44,10 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn refills_one_token_per_interval_up_to_the_burst() {
-        let bucket = Bucket::full(Rate { interval: Duration::from_secs(1), burst: 3 });
+        let bucket = TokenBucket::full(Rate { interval: Duration::from_secs(1), burst: 3 });
         for (millis, tokens) in [(0, 3), (999, 0), (1, 1), (2500, 2), (500, 1), (60_000, 3)] {
             tokio::time::advance(Duration::from_millis(millis)).await;
-            assert_eq!((0..9).filter(|_| bucket.take()).count(), tokens, "after {millis} ms");
+            assert_eq!((0..9).filter(|_| bucket.try_take()).count(), tokens, "after {millis} ms");
         }
     }
 }

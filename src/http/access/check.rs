@@ -8,14 +8,14 @@ use http::header::{ACCESS_CONTROL_ALLOW_ORIGIN, AUTHORIZATION};
 use http::request::Parts;
 use http::{Extensions, StatusCode};
 
-use super::auth_file::{AuthFile, Proof};
+use super::auth_file::{AuthFile, Credential};
 use super::passwords::Login;
-use super::rights::{Need, Verb};
+use super::rights::{RequiredAccess, Verb};
 use super::web_file::WebFile;
-use super::{Caller, Guard, Principal, Secured, cross_site};
-use crate::http::answer::denial::Denial;
-use crate::http::answer::reply::Reply;
+use super::{AccessGuard, Caller, Principal, TlsInfo, cross_site};
 use crate::http::listener::Peer;
+use crate::http::response::denial::Denial;
+use crate::http::response::reply::Reply;
 use crate::reload::Reloaded;
 
 /// The web and auth configuration that was active when a request arrived.
@@ -25,20 +25,20 @@ struct AccessConfig<'a> {
     auth: Option<&'a AuthFile>,
 }
 
-impl Guard {
+impl AccessGuard {
     /// Identifies the caller, and decides whether the request is allowed.
     pub(in crate::http) async fn check(
         &self,
         head: &Parts,
         peer: Peer,
-        required: impl FnOnce() -> Option<Need>,
+        required: impl FnOnce() -> Option<RequiredAccess>,
         timeout: Duration,
         external_url: Option<&str>,
     ) -> (Caller, Result<(), Denial>) {
         let (web, auth) = (self.web(), self.auth.as_ref().map(Reloaded::current));
         let config = AccessConfig { web: &web, auth: auth.as_deref() };
         let identified = match &self.requests {
-            Some(bucket) if !bucket.take() => Err(Denial::RateLimit),
+            Some(bucket) if !bucket.try_take() => Err(Denial::RateLimit),
             _ => self.identify(config, head, peer, timeout).await,
         };
         let caller = match identified {
@@ -47,7 +47,7 @@ impl Guard {
         };
         let has_credentials =
             caller.principal != Principal::Anonymous || has_certificate(&head.extensions);
-        if has_credentials && cross_site::is_foreign_change(head, external_url) {
+        if has_credentials && cross_site::is_cross_site_write(head, external_url) {
             return (caller, Err(Denial::CrossSite));
         }
         let required = config.auth.and_then(|_| required());
@@ -70,7 +70,7 @@ impl Guard {
         let unauthorized = || config.unauthorized();
         let (scheme, rest) = split(header.as_bytes(), b' ').ok_or_else(unauthorized)?;
         if scheme.eq_ignore_ascii_case("bearer") {
-            return config.find_caller(&Proof::of_token(rest)).ok_or_else(unauthorized);
+            return config.find_caller(&Credential::from_token(rest)).ok_or_else(unauthorized);
         }
         let decoded = STANDARD.decode(rest).ok().filter(|_| scheme.eq_ignore_ascii_case("basic"));
         let (name, password) =
@@ -79,12 +79,12 @@ impl Guard {
         if !self.passwords.check(&config.web.users, login, timeout).await? {
             return Err(unauthorized());
         }
-        let named = config.find_caller(&Proof::User(name.to_owned()));
+        let named = config.find_caller(&Credential::User(name.to_owned()));
         Ok(named.unwrap_or_else(|| config.unlisted_caller(Principal::User(name.to_owned()))))
     }
 
     /// Adds the headers from `--web.config.file` that the response does not have yet.
-    pub(in crate::http) fn finish(&self, has_certificate: bool, reply: &mut Reply) {
+    pub(in crate::http) fn add_response_headers(&self, has_certificate: bool, reply: &mut Reply) {
         if reply.status() == StatusCode::TOO_MANY_REQUESTS {
             return;
         }
@@ -99,7 +99,7 @@ impl Guard {
 }
 
 impl AccessConfig<'_> {
-    fn find_caller(self, credential: &Proof) -> Option<Caller> {
+    fn find_caller(self, credential: &Credential) -> Option<Caller> {
         self.auth?.callers.get(credential).cloned()
     }
 
@@ -109,15 +109,15 @@ impl AccessConfig<'_> {
     }
 
     fn caller_by_certificate(self, head: &Parts) -> Caller {
-        let names = head.extensions.get::<Secured>().map_or(&[][..], |secured| &secured.names);
+        let names = head.extensions.get::<TlsInfo>().map_or(&[][..], |secured| &secured.names);
         let known =
-            names.iter().find_map(|name| self.find_caller(&Proof::Certificate(name.clone())));
+            names.iter().find_map(|name| self.find_caller(&Credential::Certificate(name.clone())));
         let first = || names.first().cloned().map(Principal::Certificate).unwrap_or_default();
         known.unwrap_or_else(|| self.unlisted_caller(first()))
     }
 
     /// Checks the caller's grants. `required` is `None` for a public route, or without an auth file.
-    fn authorize(self, caller: &Caller, required: Option<Need>) -> Result<(), Denial> {
+    fn authorize(self, caller: &Caller, required: Option<RequiredAccess>) -> Result<(), Denial> {
         let principal = &caller.principal;
         let needs_password = !self.web.users.is_empty()
             && matches!(principal, Principal::Anonymous | Principal::Certificate(_));
@@ -139,7 +139,7 @@ impl AccessConfig<'_> {
 }
 
 pub(crate) fn has_certificate(extensions: &Extensions) -> bool {
-    extensions.get::<Secured>().is_some_and(|secured| secured.has_certificate)
+    extensions.get::<TlsInfo>().is_some_and(|secured| secured.has_certificate)
 }
 
 /// The text before the first separator, and the bytes after it.

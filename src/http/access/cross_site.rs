@@ -4,7 +4,7 @@ use http::header::{HOST, ORIGIN};
 use http::request::Parts;
 
 /// Whether browser headers show a mutating request from another origin. False for other clients.
-pub(super) fn is_foreign_change(head: &Parts, external_url: Option<&str>) -> bool {
+pub(super) fn is_cross_site_write(head: &Parts, external_url: Option<&str>) -> bool {
     if head.method.is_safe() {
         return false;
     }

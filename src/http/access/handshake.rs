@@ -7,9 +7,9 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::Guard;
-use crate::http::answer::denial::HANDSHAKE;
+use super::AccessGuard;
 use crate::http::listener::Peer;
+use crate::http::response::denial::HANDSHAKE;
 use crate::limits::BODY_LINGER;
 use crate::limits::Limits;
 use crate::telemetry::Metrics;
@@ -20,13 +20,13 @@ const NOT_TLS: &[u8] =
 
 /// Request extension that describes the TLS session of the request.
 #[derive(Debug, Clone)]
-pub(crate) struct Secured {
+pub(crate) struct TlsInfo {
     pub(super) has_certificate: bool,
     /// The names in the client certificate; empty unless a trusted CA has verified it.
     pub(super) names: Arc<[String]>,
 }
 
-impl Guard {
+impl AccessGuard {
     /// Performs the handshake. Returns `None` if the client disconnected or was rejected.
     pub(in crate::http) async fn handshake<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
@@ -34,7 +34,7 @@ impl Guard {
         limits: &Limits,
         mut socket: S,
         peer: Peer,
-    ) -> Option<(Box<TlsStream<S>>, Secured)> {
+    ) -> Option<(Box<TlsStream<S>>, TlsInfo)> {
         // A TCP health check sends nothing, and does not count as a failure.
         let first = socket.read_u8().await.ok()?;
         let (why, mut socket) = if first.is_ascii_uppercase() {
@@ -48,16 +48,17 @@ impl Guard {
             match accepted.into_fallible().await {
                 Ok(stream) => {
                     let leaf = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-                    let names = leaf.filter(|_| settings.verifies_clients).map(tls::names);
+                    let names =
+                        leaf.filter(|_| settings.verifies_clients).map(tls::subject_alt_names);
                     let names = names.unwrap_or_default().into();
-                    let tls_info = Secured { has_certificate: leaf.is_some(), names };
+                    let tls_info = TlsInfo { has_certificate: leaf.is_some(), names };
                     return Some((Box::new(stream), tls_info));
                 }
                 Err((error, socket)) => (reason(&error), socket),
             }
         };
         metrics.count_denials(HANDSHAKE, 1);
-        if self.warnings.take() {
+        if self.warnings.try_take() {
             tracing::warn!(source = %peer, err = why, "TLS handshake with a client failed");
         }
         // Drain first: closing with unread bytes resets the connection, and the error would be lost.

@@ -14,17 +14,17 @@ const DIGEST_LEN: usize = 31;
 
 /// A bcrypt hash, normalized to the `$2b$` format that the bcrypt crate accepts.
 #[derive(Clone)]
-pub(super) struct Hash(String);
+pub(super) struct BcryptHash(String);
 
-impl Hash {
+impl BcryptHash {
     /// Parses a hash. The error continues the phrase "the password", and never quotes the input.
-    pub(super) fn parse(text: &str) -> Result<Hash, String> {
+    pub(super) fn parse(text: &str) -> Result<BcryptHash, String> {
         let (cost, salt, digest) =
             parts(text).ok_or("is not a bcrypt hash; `htpasswd -nBC 10 NAME` makes one")?;
         if !(4..=PASSWORD_COST_MAX).contains(&cost) {
             return Err(format!("has bcrypt cost {cost}; allowed are 4 to {PASSWORD_COST_MAX}"));
         }
-        Ok(Hash(format!("$2b${cost:02}${salt}{digest}")))
+        Ok(BcryptHash(format!("$2b${cost:02}${salt}{digest}")))
     }
 
     pub(super) fn as_bytes(&self) -> &[u8] {
@@ -32,7 +32,7 @@ impl Hash {
     }
 
     /// Whether `password` matches. CPU-bound; the time depends on the hash's cost.
-    pub(super) fn is_of(&self, password: &[u8]) -> bool {
+    pub(super) fn verify(&self, password: &[u8]) -> bool {
         bcrypt::verify(password, &self.0).unwrap_or(false)
     }
 }

@@ -19,55 +19,57 @@ mod web_file;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use self::auth_file::{AuthFile, Proof};
-use self::bucket::{Bucket, Rate};
+use self::auth_file::{AuthFile, Credential};
+use self::bucket::{Rate, TokenBucket};
 pub(crate) use self::check::has_certificate;
-pub(crate) use self::handshake::Secured;
-use self::passwords::Passwords;
+pub(crate) use self::handshake::TlsInfo;
+use self::passwords::PasswordVerifier;
 pub(crate) use self::principal::{Caller, Principal};
-pub(crate) use self::rights::{Need, Verb};
+pub(crate) use self::rights::{RequiredAccess, Verb};
 use self::web_file::WebFile;
-use crate::http::answer::denial;
+use crate::http::response::denial;
 use crate::limits::{HANDSHAKE_WARNING_INTERVAL, HANDSHAKE_WARNINGS_MAX};
-use crate::reload::{Reloaded, Sources, Verdict};
+use crate::reload::{ReloadDecision, Reloaded, Sources};
 use crate::telemetry::Metrics;
 
 /// Enforces `--web.config.file` and `--auth.config.file`.
-pub(crate) struct Guard {
+pub(crate) struct AccessGuard {
     web: Option<Reloaded<WebFile>>,
     auth: Option<Reloaded<AuthFile>>,
-    passwords: Passwords,
-    requests: Option<Bucket>,
+    passwords: PasswordVerifier,
+    requests: Option<TokenBucket>,
     /// Rate limit for log lines about failed handshakes, which any client can cause.
-    warnings: Bucket,
+    warnings: TokenBucket,
 }
 
-impl std::fmt::Debug for Guard {
+impl std::fmt::Debug for AccessGuard {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Guard").finish_non_exhaustive()
     }
 }
 
-impl Guard {
+impl AccessGuard {
     /// Loads the files and watches them for changes. Returns `None` if neither is configured.
     pub(crate) fn open(
         web: Option<PathBuf>,
         auth: Option<PathBuf>,
         metrics: &Metrics,
-    ) -> Result<Option<Arc<Guard>>, String> {
+    ) -> Result<Option<Arc<AccessGuard>>, String> {
         if web.is_none() && auth.is_none() {
             return Ok(None);
         }
-        let web = web.map(|path| open("web", path, WebFile::load, WebFile::judge)).transpose()?;
-        let auth =
-            auth.map(|path| open("auth", path, AuthFile::load, AuthFile::judge)).transpose()?;
+        let web =
+            web.map(|path| open("web", path, WebFile::load, WebFile::check_reload)).transpose()?;
+        let auth = auth
+            .map(|path| open("auth", path, AuthFile::load, AuthFile::check_reload))
+            .transpose()?;
         let rate = current(web.as_ref()).rate;
         if let Some(web) = &web {
-            web.watch_and(metrics, move |file, metrics| report_web_config(file, rate, metrics));
+            web.watch_with(metrics, move |file, metrics| report_web_config(file, rate, metrics));
         }
         if let Some(auth) = &auth {
             let web = web.clone();
-            auth.watch_and(metrics, move |file, _| {
+            auth.watch_with(metrics, move |file, _| {
                 warn_of_unusable_credentials(file, &current(web.as_ref()));
             });
         }
@@ -76,8 +78,14 @@ impl Guard {
             metrics.count_denials(reason, 0);
         }
         let warnings = Rate { interval: HANDSHAKE_WARNING_INTERVAL, burst: HANDSHAKE_WARNINGS_MAX };
-        let (requests, warnings) = (rate.map(Bucket::full), Bucket::full(warnings));
-        Ok(Some(Arc::new(Guard { web, auth, passwords: Passwords::new(), requests, warnings })))
+        let (requests, warnings) = (rate.map(TokenBucket::full), TokenBucket::full(warnings));
+        Ok(Some(Arc::new(AccessGuard {
+            web,
+            auth,
+            passwords: PasswordVerifier::new(),
+            requests,
+            warnings,
+        })))
     }
 
     /// Whether TLS is enabled. A reload cannot change this.
@@ -98,9 +106,9 @@ fn open<T: Send + Sync + 'static>(
     name: &'static str,
     path: PathBuf,
     load: fn(&mut Sources, &Path) -> Result<T, String>,
-    judge: fn(&T, &T) -> Verdict,
+    judge: fn(&T, &T) -> ReloadDecision,
 ) -> Result<Reloaded<T>, String> {
-    Reloaded::open_judged(name, move |sources| load(sources, &path), judge)
+    Reloaded::open_with_check(name, move |sources| load(sources, &path), judge)
         .map_err(|why| format!("{why} (--{name}.config.file)"))
 }
 
@@ -116,8 +124,8 @@ fn report_web_config(file: &WebFile, rate: Option<Rate>, metrics: &Metrics) {
         tracing::warn!("rate_limit has changed; restart to apply it");
     }
     let Some(tls) = &file.tls else { return };
-    metrics.set_certificate_end("web", tls.certificate_end);
-    metrics.set_certificate_end("web_client_ca", tls.client_ca_end);
+    metrics.set_certificate_expiry("web", tls.certificate_expiry);
+    metrics.set_certificate_expiry("web_client_ca", tls.client_ca_expiry);
     for warning in &tls.warnings {
         tracing::warn!("tls_server_config: {warning}");
     }
@@ -128,10 +136,10 @@ fn warn_of_unusable_credentials(file: &AuthFile, web: &WebFile) {
     let verifies = web.tls.as_ref().is_some_and(|tls| tls.verifies_clients);
     for (credential, Caller { principal, .. }) in &file.callers {
         match credential {
-            Proof::User(user) if !web.users.contains_key(user) => {
+            Credential::User(user) if !web.users.contains_key(user) => {
                 tracing::warn!(%principal, user, "a principal's user is not in --web.config.file");
             }
-            Proof::Certificate(name) if !verifies => {
+            Credential::Certificate(name) if !verifies => {
                 tracing::warn!(%principal, name, "a principal has a certificate, but --web.config.file verifies no client certificate");
             }
             _ => {}

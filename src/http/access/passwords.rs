@@ -13,8 +13,8 @@ use parking_lot::RwLock;
 use ring::hmac;
 use tokio::sync::{Mutex, MutexGuard, Semaphore};
 
-use super::hash::Hash;
-use crate::http::answer::denial::Denial;
+use super::hash::BcryptHash;
+use crate::http::response::denial::Denial;
 use crate::limits::{PASSWORD_CHECKS_MAX, PASSWORD_LANES, PASSWORDS_REMEMBERED_MAX};
 
 /// bcrypt ignores any further bytes.
@@ -28,7 +28,7 @@ pub(super) struct Login<'a> {
 }
 
 /// Verifies passwords, with a result cache and a limit on concurrent bcrypt runs.
-pub(super) struct Passwords {
+pub(super) struct PasswordVerifier {
     key: hmac::Key,
     cache: Arc<ResultCache>,
     names: ShardedLocks,
@@ -36,10 +36,10 @@ pub(super) struct Passwords {
     permits: Arc<Semaphore>,
 }
 
-impl Passwords {
-    pub(super) fn new() -> Passwords {
+impl PasswordVerifier {
+    pub(super) fn new() -> PasswordVerifier {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        Passwords {
+        PasswordVerifier {
             key: hmac::Key::new(hmac::HMAC_SHA256, &rand::random::<[u8; 32]>()),
             cache: Arc::default(),
             names: ShardedLocks::new(),
@@ -51,7 +51,7 @@ impl Passwords {
     /// Whether the password is correct for the user. Fails if it cannot be verified within `timeout`.
     pub(super) async fn check(
         &self,
-        users: &BTreeMap<String, Hash>,
+        users: &BTreeMap<String, BcryptHash>,
         mut login: Login<'_>,
         timeout: Duration,
     ) -> Result<bool, Denial> {
@@ -71,7 +71,7 @@ impl Passwords {
             return Ok(is_right);
         }
         let (hash, password) = (hash.clone(), login.password.to_vec());
-        let checked = self.verify_queued(&login, tag, move || hash.is_of(&password) && exists);
+        let checked = self.verify_queued(&login, tag, move || hash.verify(&password) && exists);
         let checked = Box::pin(tokio::time::timeout(timeout, checked)).await;
         checked.ok().flatten().ok_or(Denial::PasswordsBusy)
     }
@@ -151,14 +151,15 @@ mod tests {
 
     const LONG: Duration = Duration::from_mins(1);
 
-    fn with_one_permit() -> Passwords {
-        Passwords { permits: Arc::new(Semaphore::new(1)), ..Passwords::new() }
+    fn with_one_permit() -> PasswordVerifier {
+        PasswordVerifier { permits: Arc::new(Semaphore::new(1)), ..PasswordVerifier::new() }
     }
 
     #[tokio::test]
     async fn cached_password_needs_no_permit_after_many_failures() {
         let passwords = with_one_permit();
-        let users = [("a".to_owned(), Hash::parse(&bcrypt::hash("p", 4).unwrap()).unwrap())].into();
+        let users =
+            [("a".to_owned(), BcryptHash::parse(&bcrypt::hash("p", 4).unwrap()).unwrap())].into();
         let check = |name, password, timeout| {
             passwords.check(&users, Login { name, password, from: None }, timeout)
         };
@@ -178,7 +179,7 @@ mod tests {
     #[tokio::test]
     async fn other_logins_overtake_a_guesser_and_duplicates_are_verified_once() {
         let [here, there] = [1, 2].map(|last| Some(IpAddr::from([127, 0, 0, last])));
-        let has_no_collisions = |p: &Passwords| {
+        let has_no_collisions = |p: &PasswordVerifier| {
             let names = [(here, "a"), (here, "b"), (there, "a")].map(|key| p.names.shard(key));
             let lanes = names.into_iter().chain([here, there].map(|key| p.addresses.shard(key)));
             lanes.flatten().map(std::ptr::from_ref).collect::<BTreeSet<_>>().len() == 5

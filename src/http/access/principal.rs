@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use super::rights::{Grant, Verb};
 use crate::group::Selector;
-use crate::http::answer::denial::Denial;
 use crate::http::job_pattern::JobPattern;
+use crate::http::response::denial::Denial;
 
 pub(super) const ANONYMOUS: &str = "anonymous";
 

@@ -23,7 +23,7 @@ pub(super) struct Grant {
 
 /// The permission that a request requires: a verb, and the job if it concerns only one.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Need {
+pub(crate) struct RequiredAccess {
     pub(crate) verb: Verb,
     pub(crate) job: Option<String>,
 }
@@ -35,7 +35,7 @@ impl Grant {
     }
 }
 
-impl fmt::Display for Need {
+impl fmt::Display for RequiredAccess {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self.verb {
             Verb::Push => "push",

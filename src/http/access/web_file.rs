@@ -9,10 +9,10 @@ use http::{HeaderName, HeaderValue};
 use serde::Deserialize;
 
 use super::bucket::Rate;
-use super::hash::Hash;
-use crate::reload::{Sources, Verdict};
+use super::hash::BcryptHash;
+use crate::reload::{ReloadDecision, Sources};
 use crate::time::go_duration::parse_duration;
-use crate::tls::web::{Section, WebTls};
+use crate::tls::web::{TlsServerConfig, WebTls};
 
 /// The configurable response headers, each with its allowed values (empty: any value).
 const HEADERS: [(&str, &[&str]); 5] = [
@@ -26,7 +26,7 @@ const HEADERS: [(&str, &[&str]); 5] = [
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct RawWebFile {
-    tls_server_config: Option<Section>,
+    tls_server_config: Option<TlsServerConfig>,
     http_server_config: Option<HttpSection>,
     basic_auth_users: Option<BTreeMap<String, Option<String>>>,
     rate_limit: Option<RateLimitSection>,
@@ -51,7 +51,7 @@ struct RateLimitSection {
 pub(super) struct WebFile {
     pub(super) tls: Option<Arc<WebTls>>,
     pub(super) headers: Vec<(HeaderName, HeaderValue)>,
-    pub(super) users: BTreeMap<String, Hash>,
+    pub(super) users: BTreeMap<String, BcryptHash>,
     pub(super) rate: Option<Rate>,
 }
 
@@ -75,20 +75,20 @@ impl WebFile {
     }
 
     /// Decides whether to reload. A truncated file is often valid YAML, but has fewer settings.
-    pub(super) fn judge(&self, new: &WebFile) -> Verdict {
-        let settings = |file: &WebFile| file.tls.as_ref().map(|tls| tls.settings);
+    pub(super) fn check_reload(&self, new: &WebFile) -> ReloadDecision {
+        let settings = |file: &WebFile| file.tls.as_ref().map(|tls| tls.setting_count);
         if new.tls.is_some() != self.tls.is_some() {
-            Verdict::Refuse("tls_server_config: switching TLS on or off requires a restart")
+            ReloadDecision::Reject("tls_server_config: switching TLS on or off requires a restart")
         } else if new.users.is_empty() && !self.users.is_empty() {
-            Verdict::Opens("it has no users")
+            ReloadDecision::WeakensAccess("it has no users")
         } else if settings(new) < settings(self) {
-            Verdict::Opens("it has fewer TLS settings")
+            ReloadDecision::WeakensAccess("it has fewer TLS settings")
         } else if new.users.len() < self.users.len() {
-            Verdict::Doubt("it has fewer users")
+            ReloadDecision::Defer("it has fewer users")
         } else if new.headers.len() < self.headers.len() {
-            Verdict::Doubt("it has fewer headers")
+            ReloadDecision::Defer("it has fewer headers")
         } else {
-            Verdict::Take
+            ReloadDecision::Accept
         }
     }
 }
@@ -109,8 +109,8 @@ fn parse_header(
     header.ok_or_else(|| format!("{name} has a control character"))
 }
 
-fn parse_user((name, hash): (String, Option<String>)) -> Result<(String, Hash), String> {
-    match Hash::parse(&hash.unwrap_or_default()) {
+fn parse_user((name, hash): (String, Option<String>)) -> Result<(String, BcryptHash), String> {
+    match BcryptHash::parse(&hash.unwrap_or_default()) {
         Ok(hash) => Ok((name, hash)),
         Err(why) => {
             // In `name:hash` as htpasswd prints it, YAML reads the hash as part of the name. Omit it.

@@ -5,23 +5,26 @@ use http::StatusCode;
 use http::header::{CONTENT_TYPE, HeaderValue};
 
 use crate::group::{Change, Outcome};
-use crate::http::answer::error::ApiError;
-use crate::http::answer::reply::{self, Reply};
-use crate::http::edge::{Call, EdgeState, Stamp};
 use crate::http::request::parameters::Parameters;
 use crate::http::request::{request_id, selection};
-use crate::raft::Exported;
+use crate::http::response::error::ApiError;
+use crate::http::response::reply::{self, Reply};
+use crate::http::state::{LogPosition, RequestContext, SharedState};
+use crate::raft::SnapshotExport;
 
 /// Deletes all groups, and responds once that is committed. The Pushgateway only queues the wipe.
-pub(crate) async fn wipe(State(state): EdgeState, ctx: Call) -> Result<Reply, ApiError> {
-    selection::refuse_dry_run(ctx.query())?;
-    let id = request_id::of_wipe(&ctx.head, &ctx.caller.principal);
-    let applied = state.replica.propose(id, Change::Wipe, state.deadline(&ctx)).await?;
+pub(crate) async fn wipe(
+    State(state): SharedState,
+    ctx: RequestContext,
+) -> Result<Reply, ApiError> {
+    selection::reject_dry_run(ctx.query())?;
+    let id = request_id::for_wipe(&ctx.head, &ctx.caller.principal);
+    let applied = state.replica.propose(id, Change::Wipe, state.write_deadline(&ctx)).await?;
     match applied.outcome {
         Outcome::Applied => {
             tracing::info!(index = applied.index, "wiped all groups");
-            let position = Stamp::after(&applied);
-            Ok(state.stamp(reply::empty(StatusCode::ACCEPTED), position))
+            let position = LogPosition::from_write(&applied);
+            Ok(state.with_position(reply::empty(StatusCode::ACCEPTED), position))
         }
         Outcome::Rejected(text) | Outcome::OverLimit(text) => Err(ApiError::Internal(text)),
     }
@@ -29,18 +32,18 @@ pub(crate) async fn wipe(State(state): EdgeState, ctx: Call) -> Result<Reply, Ap
 
 /// Streams a snapshot file. With `?consistency=stale`, exports the local state without a quorum.
 pub(crate) async fn snapshot(
-    State(state): EdgeState,
+    State(state): SharedState,
     parameters: Parameters,
-    ctx: Call,
+    ctx: RequestContext,
 ) -> Result<Reply, ApiError> {
     // Only the request can opt in: `--read.consistency=stale` must not make backups stale.
     let exported = match parameters.text("consistency") {
         Some("stale") => state.replica.export_stale()?,
         _ => state.replica.export(state.read_deadline(&ctx)).await?,
     };
-    let Exported { index, term, age, blocks } = exported;
+    let SnapshotExport { index, term, age, blocks } = exported;
     let mut reply = reply::streamed(StatusCode::OK, blocks);
     let octets = HeaderValue::from_static("application/octet-stream");
     reply.headers_mut().insert(CONTENT_TYPE, octets);
-    Ok(state.stamp(reply, Stamp { index, term, age }))
+    Ok(state.with_position(reply, LogPosition { index, term, age }))
 }

@@ -8,17 +8,17 @@ use http::StatusCode;
 
 use crate::exposition::wire::MetricsIter;
 use crate::group::{Group, StoredFamily, View};
-use crate::http::answer::document::{answer, begin_success};
-use crate::http::answer::error::ApiError;
-use crate::http::answer::gojson::JsonWriter;
-use crate::http::answer::metric_json::write_metric;
-use crate::http::answer::reply::{self, Reply};
 use crate::http::budget::{Exhausted, Lease};
-use crate::http::edge::{Call, EdgeState, HEAVY_SERIES, Stamp, offload};
+use crate::http::response::document::{begin_success, json_response};
+use crate::http::response::error::ApiError;
+use crate::http::response::gojson::JsonWriter;
+use crate::http::response::metric_json::write_metric;
+use crate::http::response::reply::{self, Reply};
+use crate::http::state::{HEAVY_SERIES, LogPosition, RequestContext, SharedState, offload};
 use crate::time::clock::{UnixNanos, rfc3339};
 
 /// Returns build information, flags and start time.
-pub(crate) async fn status(State(state): EdgeState) -> Reply {
+pub(crate) async fn status(State(state): SharedState) -> Reply {
     let options = &state.options;
     let mut json = JsonWriter::default();
     begin_success(&mut json);
@@ -30,26 +30,29 @@ pub(crate) async fn status(State(state): EdgeState) -> Reply {
     json.member_string("start_time", &rfc3339(options.started));
     json.end_object();
     json.end_object();
-    answer(json.finish())
+    json_response(json.finish())
 }
 
 /// Returns all groups with all their metrics.
-pub(crate) async fn metrics(State(state): EdgeState, ctx: Call) -> Result<Reply, ApiError> {
+pub(crate) async fn metrics(
+    State(state): SharedState,
+    ctx: RequestContext,
+) -> Result<Reply, ApiError> {
     let reading = state.read(&ctx).await?;
-    let position = Stamp::of(&reading);
+    let position = LogPosition::from_read(&reading);
     let heavy = reading.view.series_count() > HEAVY_SERIES;
-    let mut lease = state.answer_lease();
+    let mut lease = state.response_lease();
     let write = move || write_groups(&reading.view, &mut lease).map(|document| (document, lease));
     let written = offload(heavy, write).await?;
-    let (document, lease) = written.map_err(|Exhausted| ApiError::OutOfAnswerMemory)?;
-    let reply = reply::hold(answer(document), lease);
-    Ok(state.stamp(reply, position))
+    let (document, lease) = written.map_err(|Exhausted| ApiError::OutOfResponseMemory)?;
+    let reply = reply::hold(json_response(document), lease);
+    Ok(state.with_position(reply, position))
 }
 
 /// Responds to a CORS preflight request.
 pub(crate) async fn preflight() -> Reply {
     let mut reply = reply::empty(StatusCode::OK);
-    reply::allow_other_origins(&mut reply);
+    reply::add_cors_headers(&mut reply);
     reply
 }
 
@@ -127,7 +130,7 @@ mod tests {
         Batch, Change, GroupStore, GroupingKey, Mutation, PushMode, PushedFamily, RequestId,
         StateLimits,
     };
-    use crate::http::budget::Budget;
+    use crate::http::budget::MemoryBudget;
     use crate::limits::Limits;
     use crate::pb::client::MetricType;
     use crate::time::clock::UnixNanos;
@@ -150,7 +153,7 @@ mod tests {
     }
 
     fn document(view: &View) -> String {
-        let mut lease = Budget::of_answers(&Limits::default()).lease();
+        let mut lease = MemoryBudget::for_responses(&Limits::default()).lease();
         String::from_utf8(write_groups(view, &mut lease).unwrap().concat()).unwrap()
     }
 

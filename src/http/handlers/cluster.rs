@@ -7,14 +7,14 @@ use crate::api::cluster::{
 };
 use crate::api::json;
 use crate::group::BatchFormat;
-use crate::http::answer::document::answer;
-use crate::http::answer::reply::Reply;
-use crate::http::edge::EdgeState;
+use crate::http::response::document::json_response;
+use crate::http::response::reply::Reply;
+use crate::http::state::SharedState;
 use crate::raft::{MemberStatus, Role, UpgradePhase, UpgradeStatus};
 use crate::time::clock::rfc3339;
 
 /// Reports this replica's view of the cluster. Needs no leader, so that it works during an outage.
-pub(crate) async fn status(State(state): EdgeState) -> Reply {
+pub(crate) async fn status(State(state): SharedState) -> Reply {
     let status = state.replica.status();
     let cluster_id = status.cluster_id.map(|id| format!("{:032x}", u128::from_be_bytes(id)));
     let issues = status.troubles.into_iter().map(|finding| Issue {
@@ -23,7 +23,7 @@ pub(crate) async fn status(State(state): EdgeState) -> Reply {
         text: finding.text,
         remedy: finding.remedy,
     });
-    answer(json::success(&ClusterInfo {
+    json_response(json::success(&ClusterInfo {
         replica: status.replica,
         cluster_id: cluster_id.unwrap_or_default(),
         leader: status.leader.unwrap_or_default(),

@@ -8,24 +8,28 @@ use serde::Serialize;
 use crate::api::groups::{GroupEntry, GroupList, Summary};
 use crate::api::json::{self, LazyList};
 use crate::group::{Change, Group, GroupingKey, Outcome, View};
-use crate::http::answer::document::answer;
-use crate::http::answer::error::ApiError;
-use crate::http::answer::reply::{self, Reply};
 use crate::http::budget::Lease;
-use crate::http::edge::{Call, Edge, EdgeState, Stamp, offload};
 use crate::http::request::parameters::Parameters;
 use crate::http::request::request_id;
 use crate::http::request::schedule::TtlRules;
 use crate::http::request::selection::{
-    self, DRY_RUN, Found, KEEP_SCHEDULED, MATCH, OLDER_THAN, Scope, Wanted, is_scheduled,
+    self, DRY_RUN, GroupQuery, KEEP_SCHEDULED, MATCH, MatchedGroups, OLDER_THAN, QueryScope,
+    is_scheduled,
 };
+use crate::http::response::document::json_response;
+use crate::http::response::error::ApiError;
+use crate::http::response::reply::{self, Reply};
+use crate::http::state::{AppState, LogPosition, RequestContext, SharedState, offload};
 use crate::raft::Consistency;
 use crate::telemetry::audit;
 use crate::time::clock::{UnixNanos, rfc3339};
 use crate::time::period;
 
 /// Lists the selected groups with their timestamps, without their metrics.
-pub(crate) async fn list(State(edge): EdgeState, call: Call) -> Result<Reply, ApiError> {
+pub(crate) async fn list(
+    State(edge): SharedState,
+    call: RequestContext,
+) -> Result<Reply, ApiError> {
     let parameters = selection::parameters(call.query())?;
     let limit = parameters.number("limit")?.unwrap_or(usize::MAX);
     let wanted =
@@ -33,17 +37,20 @@ pub(crate) async fn list(State(edge): EdgeState, call: Call) -> Result<Reply, Ap
             .await?;
     let now = reference_time(&edge, &call, &wanted).await?;
     let reading = edge.read(&call).await?;
-    let (stamp, lease) = (Stamp::of(&reading), edge.answer_lease());
+    let (stamp, lease) = (LogPosition::from_read(&reading), edge.response_lease());
     let listed = with_matches(&edge, &call, (wanted, now), reading.view, move |found, rules| {
         let groups = found.groups.iter().take(limit).map(|group| full_entry(group, rules));
         list_response(summarize(None, &found), groups, lease)
     });
-    Ok(edge.stamp(listed.await?, stamp))
+    Ok(edge.with_position(listed.await?, stamp))
 }
 
 /// Deletes the groups that match when the entry is applied, and lists them.
-pub(crate) async fn delete(State(edge): EdgeState, call: Call) -> Result<Reply, ApiError> {
-    let (parameters, deadline) = (selection::parameters(call.query())?, edge.deadline(&call));
+pub(crate) async fn delete(
+    State(edge): SharedState,
+    call: RequestContext,
+) -> Result<Reply, ApiError> {
+    let (parameters, deadline) = (selection::parameters(call.query())?, edge.write_deadline(&call));
     let dry_run = is_dry_run(&call, &parameters)?;
     let wanted = parse_selection(&edge, &call, parameters, &[DRY_RUN]).await?;
     wanted.check_for_deletion()?;
@@ -51,7 +58,7 @@ pub(crate) async fn delete(State(edge): EdgeState, call: Call) -> Result<Reply, 
     let now = reference_time(&edge, &call, &wanted).await?;
     // Evaluate the selectors here first: one that is too expensive would stall every replica.
     let reading = edge.replica.read(Consistency::Linearizable, deadline).await?;
-    let (stamp, lease) = (Stamp::of(&reading), edge.answer_lease());
+    let (stamp, lease) = (LogPosition::from_read(&reading), edge.response_lease());
     let evaluated = with_matches(&edge, &call, (wanted, now), reading.view, move |found, rules| {
         let summary = summarize(Some(dry_run), &found);
         let groups = found.groups.iter().map(|group| schedule_entry(group, rules));
@@ -60,28 +67,28 @@ pub(crate) async fn delete(State(edge): EdgeState, call: Call) -> Result<Reply, 
     });
     let (plan, summary, deletion) = evaluated.await?;
     if let Some(reply) = plan {
-        let reply = edge.stamp(reply, stamp);
-        audit::note(|line| (line.verb, line.index) = ("dry-run", None));
+        let reply = edge.with_position(reply, stamp);
+        audit::update_current(|line| (line.verb, line.index) = ("dry-run", None));
         return Ok(reply);
     }
-    let id = request_id::of_selection(&call.head, &call.caller.principal);
+    let id = request_id::for_selection(&call.head, &call.caller.principal);
     let applied = edge.replica.propose(id, Change::DeleteGroups(deletion.into()), deadline).await?;
     if let Outcome::OverLimit(text) = applied.outcome {
         return Err(ApiError::Query(text));
     }
     let deleted = edge.replica.deleted(id, applied.index, deadline).await;
-    let (count, lease) = (deleted.as_ref().map(|deleted| deleted.len()), edge.answer_lease());
+    let (count, lease) = (deleted.as_ref().map(|deleted| deleted.len()), edge.response_lease());
     if let Some(count) = count {
-        audit::note(|line| line.detail("groups", &count.to_string()));
+        audit::update_current(|line| line.add_detail("groups", &count.to_string()));
     }
     tracing::info!(index = applied.index, groups = count, "deleted groups by selector");
     let summary = Summary { count, ..summary };
     let listed = offload(true, move || {
         list_response(summary, deleted.as_ref()?.iter().map(|key| labels_entry(key)), lease).ok()
     });
-    Ok(edge.stamp(
+    Ok(edge.with_position(
         listed.await?.unwrap_or_else(|| response_without_list(summary)),
-        Stamp::after(&applied),
+        LogPosition::from_write(&applied),
     ))
 }
 
@@ -91,29 +98,33 @@ pub(crate) async fn deny_preflight() -> StatusCode {
 }
 
 /// Rejects a request with a body: ignoring a `dry_run` in it would delete groups by accident.
-fn is_dry_run(call: &Call, parameters: &Parameters) -> Result<bool, ApiError> {
+fn is_dry_run(call: &RequestContext, parameters: &Parameters) -> Result<bool, ApiError> {
     let headers = &call.head.headers;
     let has_length = headers.get(CONTENT_LENGTH).is_some_and(|length| length != "0");
     if has_length || headers.contains_key(TRANSFER_ENCODING) {
         let text = "parameters belong in the URL, not in a body; with curl, add -G";
         return Err(ApiError::Query(text.to_owned()));
     }
-    parameters.switch(DRY_RUN)
+    parameters.flag(DRY_RUN)
 }
 
 /// Parses the selectors. Rejects parameters that are neither for selecting nor in `others`.
 async fn parse_selection(
-    edge: &Edge,
-    call: &Call,
+    edge: &AppState,
+    call: &RequestContext,
     parameters: Parameters,
     others: &[&str],
-) -> Result<Wanted, ApiError> {
-    parameters.none_but(&[&MATCH[..], &[OLDER_THAN, KEEP_SCHEDULED], others].concat())?;
-    in_turn(edge, call, move || Wanted::of(&parameters)).await
+) -> Result<GroupQuery, ApiError> {
+    parameters.reject_unknown(&[&MATCH[..], &[OLDER_THAN, KEEP_SCHEDULED], others].concat())?;
+    in_turn(edge, call, move || GroupQuery::from_parameters(&parameters)).await
 }
 
 /// The cluster's current time, if `older_than` needs it.
-async fn reference_time(edge: &Edge, call: &Call, wanted: &Wanted) -> Result<UnixNanos, ApiError> {
+async fn reference_time(
+    edge: &AppState,
+    call: &RequestContext,
+    wanted: &GroupQuery,
+) -> Result<UnixNanos, ApiError> {
     Ok(match wanted.older_than {
         Some(_) => edge.replica.agreed_time(edge.read_deadline(call)).await?,
         None => UnixNanos::default(),
@@ -122,25 +133,25 @@ async fn reference_time(edge: &Edge, call: &Call, wanted: &Wanted) -> Result<Uni
 
 /// Finds the groups that match at `now`, and passes them to `then`.
 async fn with_matches<T: Send + 'static>(
-    edge: &Edge,
-    call: &Call,
-    (wanted, now): (Wanted, UnixNanos),
+    edge: &AppState,
+    call: &RequestContext,
+    (wanted, now): (GroupQuery, UnixNanos),
     view: View,
-    then: impl FnOnce(Found<'_>, &TtlRules) -> Result<T, ApiError> + Send + 'static,
+    then: impl FnOnce(MatchedGroups<'_>, &TtlRules) -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
     let (rules, format) = (edge.options.ttl.clone(), edge.replica.log_format());
     let work =
-        move || then(wanted.find(Scope { view: &view, now, rules: &rules, format })?, &rules);
+        move || then(wanted.find(QueryScope { view: &view, now, rules: &rules, format })?, &rules);
     in_turn(edge, call, work).await
 }
 
 /// Runs `work` in a parser slot: regular expressions cost as much CPU and memory as large bodies.
 pub(super) async fn in_turn<T: Send + 'static>(
-    edge: &Edge,
-    call: &Call,
+    edge: &AppState,
+    call: &RequestContext,
     work: impl FnOnce() -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
-    let turn = edge.parsers.turn(usize::MAX, edge.deadline(call)).await?;
+    let turn = edge.parsers.acquire(usize::MAX, edge.write_deadline(call)).await?;
     let work = move || {
         let _turn = turn;
         work()
@@ -151,10 +162,10 @@ pub(super) async fn in_turn<T: Send + 'static>(
 /// Builds a JSON response whose memory is counted against `lease` until it has been sent.
 pub(super) fn leased_response(data: &impl Serialize, mut lease: Lease) -> Result<Reply, ApiError> {
     let chunks = json::success_within(data, |bytes| lease.grow_to(bytes).is_ok());
-    Ok(reply::hold(answer(chunks.ok_or(ApiError::OutOfAnswerMemory)?), lease))
+    Ok(reply::hold(json_response(chunks.ok_or(ApiError::OutOfResponseMemory)?), lease))
 }
 
-fn summarize(dry_run: Option<bool>, found: &Found<'_>) -> Summary {
+fn summarize(dry_run: Option<bool>, found: &MatchedGroups<'_>) -> Summary {
     let kept_until_upgraded = Some(found.postponed).filter(|count| *count > 0);
     Summary { dry_run, count: Some(found.groups.len()), kept: found.kept, kept_until_upgraded }
 }
@@ -174,7 +185,7 @@ fn response_without_list(summary: Summary) -> Reply {
         None => "deleted, but this replica does not know which groups went",
     };
     let list: GroupList = GroupList { summary, groups: None, warning: Some(warning.to_owned()) };
-    answer(json::success(&list))
+    json_response(json::success(&list))
 }
 
 fn labels_entry(key: &GroupingKey) -> GroupEntry {
@@ -189,11 +200,11 @@ fn schedule_entry(group: &Group, rules: &TtlRules) -> GroupEntry {
         return entry;
     }
     let ttl = match deadlines.ttl {
-        Some(ttl) if !ttl.is_zero() => Some(period::show(ttl)),
-        None if !rules.says_never(group.key().job()) => None,
+        Some(ttl) if !ttl.is_zero() => Some(period::format(ttl)),
+        None if !rules.never_expires(group.key().job()) => None,
         _ => Some("never".to_owned()),
     };
-    let expect_every = deadlines.expected.map(|expected| period::show(expected.every));
+    let expect_every = deadlines.expected.map(|expected| period::format(expected.every));
     GroupEntry { scheduled: true, ttl, expect_every, ..entry }
 }
 

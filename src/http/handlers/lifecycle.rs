@@ -7,18 +7,18 @@ use axum::response::IntoResponse as _;
 use http::header::{ALLOW, HeaderValue};
 use http::{Method, StatusCode, Uri};
 
-use crate::http::answer::reply::{self, Reply};
-use crate::http::edge::{Call, Edge, EdgeState};
+use crate::http::response::reply::{self, Reply};
 use crate::http::routing::url;
+use crate::http::state::{AppState, RequestContext, SharedState};
 use crate::raft::{Check, Consistency, Health};
 
 /// `/-/healthy`.
-pub(crate) async fn health_probe(State(state): EdgeState, method: Method) -> Reply {
+pub(crate) async fn health_probe(State(state): SharedState, method: Method) -> Reply {
     adapt_to_options(&method, healthy(&state.replica.health()))
 }
 
 /// `/-/ready`.
-pub(crate) async fn ready_probe(State(state): EdgeState, method: Method, uri: Uri) -> Reply {
+pub(crate) async fn ready_probe(State(state): SharedState, method: Method, uri: Uri) -> Reply {
     adapt_to_options(&method, readiness(&state, uri.query()))
 }
 
@@ -26,14 +26,14 @@ pub(crate) async fn ready_probe(State(state): EdgeState, method: Method, uri: Ur
 pub(crate) fn healthy(health: &Health) -> Reply {
     match &health.healthy {
         Ok(()) => ok(),
-        Err(text) => reply::line(StatusCode::INTERNAL_SERVER_ERROR, text),
+        Err(text) => reply::text_line(StatusCode::INTERNAL_SERVER_ERROR, text),
     }
 }
 
 /// Whether this replica can serve requests, or with `?consistency=stale` at least stale reads.
 ///
 /// `--read.consistency` has no effect here: a probe must opt in.
-pub(crate) fn readiness(state: &Edge, query: Option<&str>) -> Reply {
+pub(crate) fn readiness(state: &AppState, query: Option<&str>) -> Reply {
     let opts_in = url::query_pairs(query.unwrap_or_default())
         .into_iter()
         .any(|(name, value)| name == "consistency" && value == "stale");
@@ -58,7 +58,7 @@ fn ready(health: &Health, query: Option<&str>) -> Reply {
     let shown = health.ready.iter().filter(|check| verbose || !check.ok);
     let mut lines = shown.map(format_check).collect::<String>();
     lines.push_str(if ready { "ready" } else { "not ready" });
-    reply::line(status, &lines)
+    reply::text_line(status, &lines)
 }
 
 /// Turns a successful response to an OPTIONS probe into the Pushgateway's empty one with `Allow`.
@@ -82,11 +82,11 @@ fn format_check(Check { name, ok, detail }: &Check) -> String {
 }
 
 fn ok() -> Reply {
-    reply::words(StatusCode::OK, "OK")
+    reply::plain_text(StatusCode::OK, "OK")
 }
 
 /// Shuts down the process if `--web.enable-lifecycle` is set.
-pub(crate) async fn quit(State(state): EdgeState, ctx: Call) -> Reply {
+pub(crate) async fn quit(State(state): SharedState, ctx: RequestContext) -> Reply {
     let enabled = state.options.enable_lifecycle;
     if enabled {
         tracing::warn!(logged_source = %ctx.exchange.peer, "received termination request via web service, exiting gracefully");
@@ -97,26 +97,26 @@ pub(crate) async fn quit(State(state): EdgeState, ctx: Call) -> Reply {
 
 fn quit_response(enabled: bool) -> Reply {
     if enabled {
-        reply::words(StatusCode::OK, "Requesting termination... Goodbye!")
+        reply::plain_text(StatusCode::OK, "Requesting termination... Goodbye!")
     } else {
-        reply::words(StatusCode::FORBIDDEN, "Lifecycle API is not enabled.")
+        reply::plain_text(StatusCode::FORBIDDEN, "Lifecycle API is not enabled.")
     }
 }
 
 /// Responds to a GET of `/-/quit` with 405.
 pub(crate) async fn quit_help() -> Reply {
-    reply::words(StatusCode::METHOD_NOT_ALLOWED, "Only POST or PUT requests allowed.")
+    reply::plain_text(StatusCode::METHOD_NOT_ALLOWED, "Only POST or PUT requests allowed.")
 }
 
 /// Responds with 404 where the Pushgateway serves Go's profiler.
 pub(crate) async fn pprof() -> Reply {
-    reply::line(StatusCode::NOT_FOUND, "404: profiles of Go's runtime are not provided")
+    reply::text_line(StatusCode::NOT_FOUND, "404: profiles of Go's runtime are not provided")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::answer::reply::testing::body;
+    use crate::http::response::reply::testing::body;
 
     fn health(ready: &[(&'static str, bool, &str)]) -> Health {
         let check = |&(name, ok, detail): &(&'static str, bool, &str)| Check {

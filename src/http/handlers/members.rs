@@ -3,60 +3,80 @@
 use axum::extract::State;
 use http::StatusCode;
 
-use crate::http::answer::error::ApiError;
-use crate::http::answer::reply::{self, Reply};
-use crate::http::edge::{Call, Edge, EdgeState};
 use crate::http::request::parameters::Parameters;
 use crate::http::request::selection;
+use crate::http::response::error::ApiError;
+use crate::http::response::reply::{self, Reply};
+use crate::http::state::{AppState, RequestContext, SharedState};
 use crate::raft::MemberChange;
 
 type Response = Result<Reply, ApiError>;
 
 /// Adds the replica at `?address=` as a learner.
-pub(crate) async fn add(State(state): EdgeState, query: Parameters, ctx: Call) -> Response {
+pub(crate) async fn add(
+    State(state): SharedState,
+    query: Parameters,
+    ctx: RequestContext,
+) -> Response {
     let missing = || ApiError::Query("address is missing".to_owned());
     let address = query.text("address").map(str::to_owned).ok_or_else(missing);
     submit(&state, &ctx, address.map(|address| MemberChange::Add { address })).await
 }
 
-pub(crate) async fn remove(State(state): EdgeState, query: Parameters, ctx: Call) -> Response {
+pub(crate) async fn remove(
+    State(state): SharedState,
+    query: Parameters,
+    ctx: RequestContext,
+) -> Response {
     submit(&state, &ctx, member(&state, &query).map(MemberChange::Remove)).await
 }
 
 /// Makes a learner a voter.
-pub(crate) async fn promote(State(state): EdgeState, query: Parameters, ctx: Call) -> Response {
+pub(crate) async fn promote(
+    State(state): SharedState,
+    query: Parameters,
+    ctx: RequestContext,
+) -> Response {
     submit(&state, &ctx, member(&state, &query).map(MemberChange::Promote)).await
 }
 
 /// Transfers leadership to `?member=`, or else to a voter that the leader chooses.
-pub(crate) async fn transfer(State(state): EdgeState, query: Parameters, ctx: Call) -> Response {
+pub(crate) async fn transfer(
+    State(state): SharedState,
+    query: Parameters,
+    ctx: RequestContext,
+) -> Response {
     let target = query.text("member").map(|_| member(&state, &query)).transpose();
-    submit(&state, &ctx, target.map(MemberChange::Lead)).await
+    submit(&state, &ctx, target.map(MemberChange::TransferLeader)).await
 }
 
 /// Ends the downgrade window.
-pub(crate) async fn finish_upgrade(State(state): EdgeState, ctx: Call) -> Response {
+pub(crate) async fn finish_upgrade(State(state): SharedState, ctx: RequestContext) -> Response {
     submit(&state, &ctx, Ok(MemberChange::FinishUpgrade)).await
 }
 
 /// Lifts the split-brain fence of this replica.
-pub(crate) async fn unfence(State(state): EdgeState, ctx: Call) -> Response {
+pub(crate) async fn unfence(State(state): SharedState, ctx: RequestContext) -> Response {
     submit(&state, &ctx, Ok(MemberChange::Unfence)).await
 }
 
 /// Submits the change. Rejects `dry_run`, which these routes do not support.
-async fn submit(state: &Edge, ctx: &Call, change: Result<MemberChange, ApiError>) -> Response {
-    selection::refuse_dry_run(ctx.query())?;
+async fn submit(
+    state: &AppState,
+    ctx: &RequestContext,
+    change: Result<MemberChange, ApiError>,
+) -> Response {
+    selection::reject_dry_run(ctx.query())?;
     state
         .replica
-        .change_members(change?, state.deadline(ctx))
+        .change_members(change?, state.write_deadline(ctx))
         .await
         .map_err(ApiError::Membership)?;
-    Ok(reply::line(StatusCode::OK, "done"))
+    Ok(reply::text_line(StatusCode::OK, "done"))
 }
 
 /// The node id of the member that `?member=` names.
-fn member(state: &Edge, query: &Parameters) -> Result<u64, ApiError> {
+fn member(state: &AppState, query: &Parameters) -> Result<u64, ApiError> {
     let wanted = query.text("member").unwrap_or_default();
     let members = state.replica.status().members;
     let matching: Vec<_> = members

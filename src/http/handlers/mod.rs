@@ -9,6 +9,6 @@ pub(super) mod lifecycle;
 pub(super) mod members;
 pub(super) mod push;
 pub(super) mod scrape;
-pub(super) mod status_page;
 pub(super) mod unmatched;
 pub(super) mod usage;
+pub(super) mod web_ui;

@@ -10,22 +10,22 @@ use http::{Method, StatusCode};
 use tokio::time::Instant;
 
 use crate::exposition::media::{BodyFormat, body_format};
-use crate::exposition::{ParseError, ParseRules, Understood, understand};
-use crate::group::{Change, Outcome, PushMode, PushRules, is_showable, prepare_push};
-use crate::http::answer::error::ApiError;
-use crate::http::answer::reply::Reply;
+use crate::exposition::{ParseError, ParseRules, ParsedBody, parse_lenient};
+use crate::group::{Change, Outcome, PushMode, PushRules, is_valid_key, prepare_push};
 use crate::http::budget::Lease;
-use crate::http::edge::{Call, Edge, EdgeState, Stamp, offload};
 use crate::http::request::body::{Decoded, Encoded};
+use crate::http::request::cost::{label_bytes, parsed_bytes};
 use crate::http::request::import::{IMPORT, ImportMode};
 use crate::http::request::path::PathLabels;
-use crate::http::request::weight::{label_bytes, parsed_bytes};
-use crate::http::request::{doubts, request_id, schedule};
+use crate::http::request::{request_id, schedule, warnings};
+use crate::http::response::error::ApiError;
+use crate::http::response::reply::Reply;
 use crate::http::routing::GroupPath;
 use crate::http::spans;
+use crate::http::state::{AppState, LogPosition, RequestContext, SharedState, offload};
 use crate::limits::{ENTRY_BYTES_MAX, Limits};
 use crate::pb::client::{MetricFamily, MetricType};
-use crate::telemetry::audit::Notes;
+use crate::telemetry::audit::LineHandle;
 use crate::telemetry::trace::{self, Span};
 
 /// The only self-metric that pushes may not collide with. A pushed family hides any of the others.
@@ -33,18 +33,18 @@ const RESERVED_FAMILIES: &[(&str, MetricType)] = &[("pushgateway_build_info", Me
 
 /// Handles a push, and responds once it is committed.
 pub(crate) async fn push(
-    State(state): EdgeState,
+    State(state): SharedState,
     route: GroupPath,
-    mut ctx: Call,
+    mut ctx: RequestContext,
 ) -> Result<Reply, ApiError> {
     let options = &state.options;
     let labels = PathLabels::parse(&route, options.utf8_names)?;
     labels.check_limits(&options.limits)?;
-    let mut schedule = schedule::asked(&ctx.head.headers)?;
+    let mut schedule = schedule::from_headers(&ctx.head.headers)?;
     let mode = if ctx.head.method == Method::PUT { PushMode::Replace } else { PushMode::Merge };
-    let import = ImportMode::of(&ctx.head.headers, mode)?;
+    let import = ImportMode::from_headers(&ctx.head.headers, mode)?;
     let mut body = ctx.exchange.body.lock().await;
-    let encoded = spans::end(Span::step("read body"), body.read_all().await)?;
+    let encoded = spans::end_step(Span::child_of_current("read body"), body.read_all().await)?;
     ctx.waited = body.waited;
     let content_type = ctx.head.headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
     let pushed = PendingPush {
@@ -54,31 +54,31 @@ pub(crate) async fn push(
         rules: ParseRules::new(&options.limits, options.utf8_names),
         limits: options.limits.clone(),
         inline_self_metrics: options.inline_self_metrics,
-        audit: Notes::current(),
+        audit: LineHandle::current(),
     };
-    let deadline = state.deadline(&ctx);
+    let deadline = state.write_deadline(&ctx);
     // The change stays in memory until it is committed, so the lease is held until then.
     let (mut change, _lease, mut warnings) =
         Box::pin(pushed.prepare(&state, encoded, deadline)).await?;
     if let Some(key) = change.key() {
-        schedule.ttl_by_rule = options.ttl.of(key.job());
+        schedule.ttl_by_rule = options.ttl.ttl_for(key.job());
     }
     change.set_schedule(schedule);
     if let Some(import) = import {
         change = import.import(change)?;
     }
 
-    let id = request_id::of_group_change(&ctx.head, &ctx.caller.principal, &route);
+    let id = request_id::for_group_change(&ctx.head, &ctx.caller.principal, &route);
     let applied = state.replica.propose(id, change, deadline).await?;
-    let position = Stamp::after(&applied);
-    let success = if options.checked { StatusCode::OK } else { StatusCode::ACCEPTED };
+    let position = LogPosition::from_write(&applied);
+    let success = if options.consistency_check { StatusCode::OK } else { StatusCode::ACCEPTED };
     let mut reply = match applied.outcome {
         Outcome::Applied => {
-            warnings.extend(doubts::of_slashes(ctx.head.uri.path()));
+            warnings.extend(warnings::escaped_slashes(ctx.head.uri.path()));
             ctx.accept(success, &warnings)
         }
         outcome if outcome.is_group_exists() => ApiError::GroupExists.into_response(),
-        Outcome::Rejected(reason) if options.checked || import.is_some() => {
+        Outcome::Rejected(reason) if options.consistency_check || import.is_some() => {
             ApiError::Rejected(reason).into_response()
         }
         // The client gets a success status, as from the Pushgateway, but the layers log the error.
@@ -88,7 +88,7 @@ pub(crate) async fn push(
         Outcome::OverLimit(text) => ApiError::OverLimit(text).into_response(),
     };
     reply.headers_mut().extend(ctx.head.headers.get(IMPORT).map(|mode| (IMPORT, mode.clone())));
-    Ok(state.stamp(reply, position))
+    Ok(state.with_position(reply, position))
 }
 
 /// Everything needed to turn the body of a push into a change.
@@ -100,7 +100,7 @@ struct PendingPush {
     limits: Limits,
     /// Whether scrapes include self-metrics, which pushed families can collide with.
     inline_self_metrics: bool,
-    audit: Notes,
+    audit: LineHandle,
 }
 
 /// The change to commit, its lease on the memory budget, and warnings for the client.
@@ -110,13 +110,13 @@ impl PendingPush {
     /// Decompresses and parses the body. Queues again if it is larger than its parser permit allows.
     async fn prepare(
         mut self,
-        state: &Edge,
+        state: &AppState,
         mut encoded: Encoded,
         deadline: Instant,
     ) -> Result<Prepared, ApiError> {
         let mut bytes = encoded.expected_bytes();
         loop {
-            let permit = state.parsers.turn(bytes, deadline).await?;
+            let permit = state.parsers.acquire(bytes, deadline).await?;
             let (heavy, bytes_max) = (permit.is_heavy(), permit.bytes_max);
             let work = move || {
                 // Hold the permit until the work ends, even if the request is cancelled.
@@ -126,7 +126,9 @@ impl PendingPush {
                     ControlFlow::Continue(encoded) => ControlFlow::Continue((self, encoded)),
                 })
             };
-            match offload(heavy, move || spans::end(Span::step("parse"), work())).await?? {
+            match offload(heavy, move || spans::end_step(Span::child_of_current("parse"), work()))
+                .await??
+            {
                 ControlFlow::Break(prepared) => return Ok(prepared),
                 ControlFlow::Continue(longer) => (self, encoded) = longer,
             }
@@ -136,9 +138,10 @@ impl PendingPush {
 
     fn into_change(self, Decoded { bytes, mut lease }: Decoded) -> Result<Prepared, ApiError> {
         let (len, budget) = (bytes.len(), self.limits.inflight_bytes);
-        let mut reserve = |more| lease.unfold_to(len.saturating_add(more), budget).is_ok();
-        let understood = understand(self.format, &bytes, &self.rules, &mut reserve);
-        let Understood { families, clean, warning } = understood.map_err(|error| match error {
+        let mut reserve =
+            |more| lease.grow_leaving_reserve(len.saturating_add(more), budget).is_ok();
+        let understood = parse_lenient(self.format, &bytes, &self.rules, &mut reserve);
+        let ParsedBody { families, clean, warning } = understood.map_err(|error| match error {
             ParseError::NoRoom => ApiError::OutOfBodyMemory,
             ParseError::TooLarge(text) => ApiError::TooManySeries(text),
             ParseError::Syntax(text) => ApiError::Parse(text),
@@ -147,10 +150,10 @@ impl PendingPush {
             .labels
             .into_key()
             .map_err(|fault| ApiError::Rejected(fault.reason(first_family_name(&families))))?;
-        spans::group(&key);
+        spans::record_group(&key);
         let series: usize = families.iter().map(|family| family.metric.len()).sum();
-        Span::current().number(trace::key::SERIES, series).number(trace::key::BYTES, len);
-        self.audit.note(|line| (line.series, line.bytes) = (Some(series), Some(len as u64)));
+        Span::current().set_number(trace::key::SERIES, series).set_number(trace::key::BYTES, len);
+        self.audit.update(|line| (line.series, line.bytes) = (Some(series), Some(len as u64)));
         let (exposed, max) = (label_bytes(&key, &families), self.limits.decoded_body_bytes);
         if exposed > max {
             return Err(ApiError::TooManySeries(format!(
@@ -163,16 +166,16 @@ impl PendingPush {
         }
         let mut warnings = Vec::from_iter(warning.map(str::to_owned));
         if self.format == BodyFormat::Text {
-            warnings.extend(doubts::of_format(&clean, &families));
+            warnings.extend(warnings::openmetrics_body(&clean, &families));
         }
         if self.inline_self_metrics {
-            warnings.extend(doubts::of_own_names(&families));
+            warnings.extend(warnings::self_metric_collision(&families));
         }
         drop(clean);
         drop(bytes);
         let rules = PushRules { labels_max: self.rules.labels_max, own: RESERVED_FAMILIES };
         match prepare_push(key, self.mode, families, &rules) {
-            Change::FailedPush { key, reason, .. } if !is_showable(&key) => {
+            Change::FailedPush { key, reason, .. } if !is_valid_key(&key) => {
                 Err(ApiError::Rejected(reason))
             }
             change => {

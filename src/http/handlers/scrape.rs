@@ -6,17 +6,19 @@ use http::{HeaderMap, StatusCode};
 use tokio::time::Instant;
 
 use super::usage::gauges;
-use crate::group::{Exposition, GroupStore, View, Wish};
-use crate::http::answer::error::ApiError;
-use crate::http::answer::reply::{self, Reply};
-use crate::http::edge::{Call, Edge, EdgeState, HEAVY_SERIES, Stamp, offload};
-use crate::http::request::accept::Wanted;
+use crate::group::{Exposition, GroupStore, RenderOptions, View};
+use crate::http::request::accept::AcceptedFormat;
+use crate::http::response::error::ApiError;
+use crate::http::response::reply::{self, Reply};
 use crate::http::spans;
+use crate::http::state::{
+    AppState, HEAVY_SERIES, LogPosition, RequestContext, SharedState, offload,
+};
 use crate::pb::client::{LabelPair, MetricFamily};
 use crate::telemetry::trace::{Span, key};
 
 /// Wraps a rendered exposition in a response with its content type and encoding.
-fn reply(accepted: Wanted, exposition: Exposition) -> Reply {
+fn reply(accepted: AcceptedFormat, exposition: Exposition) -> Reply {
     let mut reply = reply::with_frames(StatusCode::OK, None, exposition.frames);
     let headers = reply.headers_mut();
     reply::set_text(headers, CONTENT_TYPE, &accepted.format.content_type());
@@ -27,9 +29,12 @@ fn reply(accepted: Wanted, exposition: Exposition) -> Reply {
 }
 
 /// Handles a scrape of all groups.
-pub(crate) async fn scrape(State(state): EdgeState, ctx: Call) -> Result<Reply, ApiError> {
+pub(crate) async fn scrape(
+    State(state): SharedState,
+    ctx: RequestContext,
+) -> Result<Reply, ApiError> {
     let started = Instant::now();
-    let accepted = Wanted::by(&ctx.head.headers);
+    let accepted = AcceptedFormat::from_headers(&ctx.head.headers);
     let reading = state.read(&ctx).await?;
     state.metrics.observe_read_index(started.elapsed());
     let self_metrics = if state.options.inline_self_metrics {
@@ -42,16 +47,16 @@ pub(crate) async fn scrape(State(state): EdgeState, ctx: Call) -> Result<Reply, 
     } else {
         vec![state.options.build.family()]
     };
-    let position = Stamp::of(&reading);
-    let cache = state.demand.comes_again(accepted.is_protobuf(), accepted.gzip, started);
-    let render = Span::step("render");
-    render.number(key::SERIES, reading.view.series_count());
-    let reply = spans::end(
+    let position = LogPosition::from_read(&reading);
+    let cache = state.scrape_history.record_scrape(accepted.is_protobuf(), accepted.gzip, started);
+    let render = Span::child_of_current("render");
+    render.set_number(key::SERIES, reading.view.series_count());
+    let reply = spans::end_step(
         render,
         render_response(&state, accepted, reading.view, self_metrics, cache).await,
     )?;
     state.metrics.observe_scrape(started.elapsed());
-    Ok(state.stamp(reply, position))
+    Ok(state.with_position(reply, position))
 }
 
 /// Adds a label to every metric, keeping the labels sorted.
@@ -64,33 +69,38 @@ fn add_label(families: &mut [MetricFamily], name: &str, value: &str) {
 }
 
 /// Handles a scrape of the self-metrics. Needs no quorum, so it works during an outage.
-pub(crate) async fn own_metrics(
-    State(state): EdgeState,
+pub(crate) async fn self_metrics(
+    State(state): SharedState,
     headers: HeaderMap,
 ) -> Result<Reply, ApiError> {
     let self_metrics = state.metrics.gather(&gauges(&state).await?);
     let no_groups = GroupStore::new([0; 16]).view();
-    render_response(&state, Wanted::by(&headers), no_groups, self_metrics, false).await
+    render_response(&state, AcceptedFormat::from_headers(&headers), no_groups, self_metrics, false)
+        .await
 }
 
 /// Renders `view` and `self_metrics`. With `cache`, the rendered bytes are kept for later scrapes.
 async fn render_response(
-    state: &Edge,
-    accepted: Wanted,
+    state: &AppState,
+    accepted: AcceptedFormat,
     view: View,
     self_metrics: Vec<MetricFamily>,
     cache: bool,
 ) -> Result<Reply, ApiError> {
     let heavy = view.series_count() > HEAVY_SERIES;
-    let Wanted { format, gzip } = accepted;
-    let mut lease = state.answer_lease();
+    let AcceptedFormat { format, gzip } = accepted;
+    let mut lease = state.response_lease();
     let render = move || {
         let reserve = &mut |bytes| lease.grow_to(bytes).is_ok();
-        let exposition =
-            view.exposition_within(&self_metrics, format, Wish { gzip, keep: cache }, reserve)?;
+        let exposition = view.exposition_within(
+            &self_metrics,
+            format,
+            RenderOptions { gzip, keep: cache },
+            reserve,
+        )?;
         Some((exposition, lease))
     };
     let rendered = offload(heavy, render).await?;
-    let (exposition, lease) = rendered.ok_or(ApiError::OutOfAnswerMemory)?;
+    let (exposition, lease) = rendered.ok_or(ApiError::OutOfResponseMemory)?;
     Ok(reply::hold(reply(accepted, exposition), lease))
 }

@@ -6,11 +6,13 @@ use super::groups::leased_response;
 use crate::api::json::LazyList;
 use crate::api::usage::{JobEntry, Totals, Usage};
 use crate::group::JobUsage;
-use crate::http::answer::error::ApiError;
-use crate::http::answer::ranking::ranked;
-use crate::http::answer::reply::Reply;
-use crate::http::edge::{Call, Edge, EdgeState, HEAVY_SERIES, Stamp, offload};
 use crate::http::request::parameters::Parameters;
+use crate::http::response::error::ApiError;
+use crate::http::response::ranking::ranked;
+use crate::http::response::reply::Reply;
+use crate::http::state::{
+    AppState, HEAVY_SERIES, LogPosition, RequestContext, SharedState, offload,
+};
 use crate::limits::USAGE_NAME_BYTES_MAX;
 use crate::telemetry::StateGauges;
 
@@ -30,16 +32,16 @@ pub(super) const JOB_ORDERS: &[(&str, SortKey)] = &[
 
 /// Lists one page of jobs (`?sort=`, `?from=`, `?limit=`), or a single `?job=`.
 pub(crate) async fn usage(
-    State(edge): EdgeState,
+    State(edge): SharedState,
     parameters: Parameters,
-    call: Call,
+    call: RequestContext,
 ) -> Result<Reply, ApiError> {
     let (_, sort_key) = parameters.choice("sort", JOB_ORDERS)?;
     let from = parameters.number("from")?.unwrap_or(0);
     let limit = parameters.number("limit")?.unwrap_or(DEFAULT_LIMIT);
     let reading = edge.read(&call).await?;
-    let (stamp, view) = (Stamp::of(&reading), reading.view);
-    let lease = edge.answer_lease();
+    let (stamp, view) = (LogPosition::from_read(&reading), reading.view);
+    let lease = edge.response_lease();
     let response = offload(view.job_count() > HEAVY_SERIES, move || {
         let wanted = parameters.text("job");
         let jobs = view.jobs().filter(|job| wanted.is_none_or(|wanted| wanted == job.job()));
@@ -56,11 +58,11 @@ pub(crate) async fn usage(
         });
         leased_response(&Usage { total, jobs: LazyList(jobs) }, lease)
     });
-    Ok(edge.stamp(response.await??, stamp))
+    Ok(edge.with_position(response.await??, stamp))
 }
 
 /// The replica's state gauges, including those of the largest jobs.
-pub(super) async fn gauges(edge: &Edge) -> Result<StateGauges, ApiError> {
+pub(super) async fn gauges(edge: &AppState) -> Result<StateGauges, ApiError> {
     let (mut gauges, view) = (edge.replica.gauges(), edge.replica.view());
     let count = edge.options.limits.usage_jobs;
     offload(view.job_count() > HEAVY_SERIES, move || {

@@ -12,22 +12,22 @@ use tokio::time::Instant;
 use super::context::RouteContext;
 use super::head;
 use crate::api::error::Effect;
-use crate::http::answer::document;
-use crate::http::answer::error::ApiError;
-use crate::http::answer::reply::{self, Reply};
-use crate::http::edge::QueueTime;
-use crate::http::exchange::Shared;
+use crate::http::exchange::SharedExchange;
+use crate::http::response::document;
+use crate::http::response::error::ApiError;
+use crate::http::response::reply::{self, Reply};
 use crate::http::routing::Slot;
+use crate::http::state::QueueTime;
 use crate::telemetry::audit;
 use crate::telemetry::trace::Span;
 
 pub(super) async fn admit(
     State(route): State<Arc<RouteContext>>,
-    Shared(exchange): Shared,
+    SharedExchange(exchange): SharedExchange,
     mut request: Request,
     next: Next,
 ) -> Reply {
-    let (start, span, spec) = (Instant::now(), Span::step("admission"), &route.spec);
+    let (start, span, spec) = (Instant::now(), Span::child_of_current("admission"), &route.spec);
     let fail = |reply: Reply| {
         span.fail(reply.status());
         reply
@@ -47,7 +47,7 @@ pub(super) async fn admit(
     exchange.admission_start.get_or_init(|| start);
     let mut slot = None;
     if spec.slot != Slot::None {
-        match route.slots.take().await {
+        match route.slots.acquire().await {
             Ok((permit, waited)) => {
                 request.extensions_mut().insert(QueueTime(waited));
                 slot = Some(permit);
@@ -69,7 +69,7 @@ pub(super) async fn admit(
 fn format_error(route: &RouteContext, reply: Reply) -> Reply {
     let error = route.spec.json_errors.then(|| reply.extensions().get::<ApiError>()).flatten();
     match error.map(ApiError::text) {
-        Some(text) => document::failure(reply, &text),
+        Some(text) => document::json_error(reply, &text),
         None => reply,
     }
 }

@@ -11,14 +11,14 @@ use tokio::time::timeout;
 use super::context::RouteContext;
 use crate::api::error::Effect;
 use crate::http::access::{Principal, has_certificate};
-use crate::http::answer::error::ApiError;
-use crate::http::answer::reply::Reply;
-use crate::http::exchange::Shared;
+use crate::http::exchange::SharedExchange;
 use crate::http::listener::Peer;
 use crate::http::request::parameters::Parameters;
 use crate::http::request::path::PathLabels;
 use crate::http::request::{schedule, selection};
-use crate::telemetry::audit::{self, Ending, Line, Record};
+use crate::http::response::error::ApiError;
+use crate::http::response::reply::Reply;
+use crate::telemetry::audit::{self, AuditOutcome, Line, Record};
 use crate::telemetry::trace::Span;
 
 /// The query parameters that are logged besides selectors. Others may hold a proxy's token.
@@ -27,7 +27,7 @@ const PARAMETERS: &[&str] =
 
 pub(super) async fn audit(
     State(route): State<Arc<RouteContext>>,
-    Shared(exchange): Shared,
+    SharedExchange(exchange): SharedExchange,
     request: Request,
     next: Next,
 ) -> Reply {
@@ -36,19 +36,19 @@ pub(super) async fn audit(
     };
     line.bytes = exchange.content_length;
     let (options, has_certificate) = (&route.state.options, has_certificate(request.extensions()));
-    let record = Record::begin(line);
-    let reply = record.around(next.run(request)).await;
-    record.note(|line| finish_line(line, &reply));
+    let record = Record::new(line);
+    let reply = record.scope(next.run(request)).await;
+    record.update(|line| finish_line(line, &reply));
     if reply.status().is_success()
         && route.spec.changes_groups
         && audit::is_required()
-        && timeout(options.limits.request_timeout, record.written()).await != Ok(true)
+        && timeout(options.limits.request_timeout, record.finish()).await != Ok(true)
     {
         // An unchecked push that was rejected has a success status, too.
         let effect = reply.extensions().get().map_or(Effect::Applied, ApiError::effect);
         let mut error = ApiError::Unaudited(effect).into_response();
         if let Some(guard) = &options.guard {
-            guard.finish(has_certificate, &mut error);
+            guard.add_response_headers(has_certificate, &mut error);
         }
         return error;
     }
@@ -62,8 +62,8 @@ fn start_line(route: &RouteContext, request: &Request, peer: Peer) -> Option<Lin
     let verb = route.spec.audit_verb.or(unmatched)?;
     let address = peer.address().map_or_else(|| peer.to_string(), |at| at.to_string());
     let mut line = Line::new(verb, address, Span::current().context());
-    line.principal(&Principal::Anonymous.to_string());
-    line.method(request.method().as_str());
+    line.set_principal(&Principal::Anonymous.to_string());
+    line.set_method(request.method().as_str());
     if let Some(group) = route.group(request.uri())
         && let Ok(Ok(key)) =
             PathLabels::parse(&group, route.state.options.utf8_names).map(PathLabels::into_key)
@@ -71,23 +71,23 @@ fn start_line(route: &RouteContext, request: &Request, peer: Peer) -> Option<Lin
         // Expiry is not audited, so this line records which client set the TTL.
         for (name, header) in [("ttl", schedule::TTL), ("expect_every", schedule::EXPECT_EVERY)] {
             if let Some(Ok(value)) = request.headers().get(header).map(HeaderValue::to_str) {
-                line.detail(name, value);
+                line.add_detail(name, value);
             }
         }
         // The job comes first, so that truncation of a long label list cannot drop it.
         let (job, others): (Vec<_>, Vec<_>) = key.labels().partition(|(name, _)| *name == "job");
-        job.into_iter().chain(others).for_each(|(name, value)| line.label(name, value));
+        job.into_iter().chain(others).for_each(|(name, value)| line.add_label(name, value));
         return Some(line);
     }
-    line.detail("path", request.uri().path());
+    line.add_detail("path", request.uri().path());
     for (name, value) in selection::parameters(request.uri().query())
-        .unwrap_or_else(|_| Parameters::of(request.uri().query()))
+        .unwrap_or_else(|_| Parameters::from_query(request.uri().query()))
         .0
     {
         if selection::MATCH.contains(&name.as_str()) {
-            line.detail(selection::MATCH[0], &value);
+            line.add_detail(selection::MATCH[0], &value);
         } else if PARAMETERS.contains(&name.as_str()) {
-            line.detail(&name, &value);
+            line.add_detail(&name, &value);
         }
     }
     Some(line)
@@ -97,15 +97,18 @@ fn start_line(route: &RouteContext, request: &Request, peer: Peer) -> Option<Lin
 fn finish_line(line: &mut Line, reply: &Reply) {
     if let Some(error) = reply.extensions().get::<ApiError>() {
         let is_unknown = error.effect() == Effect::Unknown;
-        line.fail(if is_unknown { Ending::Unknown } else { Ending::Refused }, &error.logged());
+        line.fail(
+            if is_unknown { AuditOutcome::Unknown } else { AuditOutcome::Refused },
+            &error.redacted_text(),
+        );
     }
     let status = reply.status();
     line.status = Some(status.as_u16());
     line.result = match status {
-        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => Ending::Denied,
+        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => AuditOutcome::Denied,
         // Keep a failure even with a success status, which unchecked pushes always get.
         _ if line.has_failed() => line.result,
-        _ if status.is_success() => Ending::Done,
-        _ => Ending::Refused,
+        _ if status.is_success() => AuditOutcome::Done,
+        _ => AuditOutcome::Refused,
     };
 }

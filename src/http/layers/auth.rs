@@ -8,17 +8,17 @@ use axum::response::IntoResponse as _;
 use http::Uri;
 
 use super::context::RouteContext;
-use crate::http::access::{Guard, Need, Verb, has_certificate};
-use crate::http::answer::error::ApiError;
-use crate::http::answer::reply::Reply;
-use crate::http::exchange::Shared;
+use crate::http::access::{AccessGuard, RequiredAccess, Verb, has_certificate};
+use crate::http::exchange::SharedExchange;
 use crate::http::request::path::decoded_job;
+use crate::http::response::error::ApiError;
+use crate::http::response::reply::Reply;
 use crate::http::routing::Permission;
 use crate::telemetry::audit;
 
 pub(super) async fn authorize(
-    State((route, guard)): State<(Arc<RouteContext>, Arc<Guard>)>,
-    Shared(exchange): Shared,
+    State((route, guard)): State<(Arc<RouteContext>, Arc<AccessGuard>)>,
+    SharedExchange(exchange): SharedExchange,
     request: Request,
     next: Next,
 ) -> Reply {
@@ -28,7 +28,7 @@ pub(super) async fn authorize(
     let (caller, verdict) =
         guard.check(&head, exchange.peer, required_access, timeout, external_url).await;
     // Record it now, because the client may disconnect before the response.
-    audit::note(|line| line.principal(&caller.principal.to_string()));
+    audit::update_current(|line| line.set_principal(&caller.principal.to_string()));
     let has_certificate = has_certificate(&head.extensions);
     let mut reply = match verdict {
         Ok(()) => {
@@ -37,12 +37,12 @@ pub(super) async fn authorize(
         }
         Err(denial) => ApiError::Denied(denial).into_response(),
     };
-    guard.finish(has_certificate, &mut reply);
+    guard.add_response_headers(has_certificate, &mut reply);
     reply
 }
 
 /// The permission that this request requires; `None` for a public route.
-fn required_access(route: &RouteContext, uri: &Uri) -> Option<Need> {
+fn required_access(route: &RouteContext, uri: &Uri) -> Option<RequiredAccess> {
     let verb = match route.spec.permission {
         Permission::Public => return None,
         Permission::Read => Verb::Read,
@@ -55,5 +55,5 @@ fn required_access(route: &RouteContext, uri: &Uri) -> Option<Need> {
         let job = route.group(uri).and_then(|group| decoded_job(&group).ok());
         String::from_utf8_lossy(&job.unwrap_or_default()).into_owned()
     });
-    Some(Need { verb, job })
+    Some(RequiredAccess { verb, job })
 }

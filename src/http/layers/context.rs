@@ -4,17 +4,17 @@ use std::sync::Arc;
 
 use http::Uri;
 
-use crate::http::edge::Edge;
-use crate::http::places::Places;
+use crate::http::concurrency::ConcurrencyLimit;
 use crate::http::routing::{GroupPath, Paths, RouteSpec};
+use crate::http::state::AppState;
 
 /// What the layers know about the route that they wrap.
 pub(super) struct RouteContext {
-    pub(super) state: Arc<Edge>,
+    pub(super) state: Arc<AppState>,
     pub(super) spec: RouteSpec,
     pub(super) paths: Arc<Paths>,
     /// The concurrency slots that all routes share. Pushes have their own.
-    pub(super) slots: Arc<Places>,
+    pub(super) slots: Arc<ConcurrencyLimit>,
 }
 
 impl RouteContext {

@@ -4,23 +4,26 @@ use axum::extract::Request;
 use http::header::{HOST, HeaderName, TRANSFER_ENCODING};
 use http::{StatusCode, Version};
 
-use crate::http::answer::reply::{self, Reply};
-use crate::http::edge::Edge;
-use crate::telemetry::Refusal;
+use crate::http::response::reply::{self, Reply};
+use crate::http::state::AppState;
+use crate::telemetry::RejectReason;
 
 /// The error response for a request head that is malformed or too large; `None` if it is valid.
-pub(super) fn rejection(state: &Edge, head: &Request) -> Option<Reply> {
+pub(super) fn rejection(state: &AppState, head: &Request) -> Option<Reply> {
     if head_bytes(head) > state.options.limits.header_bytes as u64 {
-        state.metrics.observe_refusal(Refusal::Header);
+        state.metrics.observe_rejection(RejectReason::Header);
         let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
-        return Some(reply::closing(status, "431 Request Header Fields Too Large"));
+        return Some(reply::text_and_close(status, "431 Request Header Fields Too Large"));
     }
     // hyper checks only the last coding, and would pass on a body still encoded by the others.
     let mut codings = head.headers().get_all(TRANSFER_ENCODING).iter();
     if let Some(first) = codings.next()
         && (!first.as_bytes().eq_ignore_ascii_case(b"chunked") || codings.next().is_some())
     {
-        return Some(reply::closing(StatusCode::NOT_IMPLEMENTED, "Unsupported transfer encoding"));
+        return Some(reply::text_and_close(
+            StatusCode::NOT_IMPLEMENTED,
+            "Unsupported transfer encoding",
+        ));
     }
     // hyper parses a target without a leading slash as a host name.
     if head.uri().path().is_empty() {
@@ -52,7 +55,7 @@ fn is_host(host: &[u8]) -> bool {
 }
 
 fn bad_request(text: &'static str) -> Reply {
-    reply::closing(StatusCode::BAD_REQUEST, text)
+    reply::text_and_close(StatusCode::BAD_REQUEST, text)
 }
 
 /// The approximate size of the request line and headers on the wire.

@@ -18,27 +18,27 @@ use futures_util::FutureExt as _;
 use tower::{Service, ServiceBuilder};
 
 use self::context::RouteContext;
-use super::edge::Edge;
-use super::places::Places;
+use super::concurrency::ConcurrencyLimit;
 use super::routing::{ErasedHandler, Paths, RouteSpec};
+use super::state::AppState;
 
 /// Wraps handlers in the layers.
 pub(super) struct Layers {
-    state: Arc<Edge>,
+    state: Arc<AppState>,
     paths: Arc<Paths>,
-    slots: Arc<Places>,
+    slots: Arc<ConcurrencyLimit>,
 }
 
 impl Layers {
-    pub(super) fn new(state: &Arc<Edge>, paths: &Arc<Paths>) -> Layers {
-        let slots = Arc::new(Places::new(&state.options.limits));
+    pub(super) fn new(state: &Arc<AppState>, paths: &Arc<Paths>) -> Layers {
+        let slots = Arc::new(ConcurrencyLimit::new(&state.options.limits));
         Layers { state: Arc::clone(state), paths: Arc::clone(paths), slots }
     }
 
     /// Leaves out audit and authentication if they are not configured, so that they cost nothing.
     pub(super) fn wrap(
         &self,
-        handler: &ErasedHandler<Arc<Edge>>,
+        handler: &ErasedHandler<Arc<AppState>>,
         spec: RouteSpec,
     ) -> impl Service<Request, Response = Response, Error = Infallible, Future: Send> + Clone + use<>
     {
@@ -46,7 +46,7 @@ impl Layers {
         let (paths, slots) = (Arc::clone(paths), Arc::clone(slots));
         let route = Arc::new(RouteContext { state: Arc::clone(state), spec, paths, slots });
         let route = || Arc::clone(&route);
-        let audited = crate::telemetry::audit::is_on();
+        let audited = crate::telemetry::audit::is_enabled();
         let guard = state.options.guard.clone();
         let (handler, state) = (Arc::clone(handler), Arc::clone(state));
         ServiceBuilder::new()

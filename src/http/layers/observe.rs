@@ -10,17 +10,17 @@ use super::context::RouteContext;
 use super::head::head_bytes;
 use crate::api::error::ErrorHeader;
 use crate::group::shorten;
-use crate::http::answer::error::ApiError;
-use crate::http::answer::reply::Reply;
-use crate::http::exchange::{Exchange, Shared};
+use crate::http::exchange::{Exchange, SharedExchange};
 use crate::http::listener::Peer;
+use crate::http::response::error::ApiError;
+use crate::http::response::reply::Reply;
 use crate::http::spans;
 use crate::limits::REFUSAL_BYTES_LOGGED;
 use crate::telemetry::{Handler, Metrics};
 
 pub(super) async fn observe(
     State(route): State<Arc<RouteContext>>,
-    Shared(exchange): Shared,
+    SharedExchange(exchange): SharedExchange,
     mut request: Request,
     next: Next,
 ) -> Reply {
@@ -30,16 +30,16 @@ pub(super) async fn observe(
     }
     let (method, uri) = (request.method().clone(), request.uri().clone());
     let bytes = head_bytes(&request).saturating_add(exchange.content_length.unwrap_or_default());
-    let span = spans::request(&route.state.options, &route.spec, &request, &exchange);
-    let span = span.or_fail("the client went away");
-    let mut reply = span.around(next.run(request)).await;
+    let span = spans::start_request(&route.state.options, &route.spec, &request, &exchange);
+    let span = span.fail_on_drop("the client went away");
+    let mut reply = span.scope(next.run(request)).await;
     if let Some(error) = reply.extensions().get() {
-        span.during(|| report(&route.state.metrics, error, &method, uri.path(), exchange.peer));
+        span.sync_scope(|| report(&route.state.metrics, error, &method, uri.path(), exchange.peer));
     } else if let Some(header) = ErrorHeader::for_status(reply.status()) {
         header.write(reply.headers_mut());
     }
     count(&route, &exchange, &method, bytes, reply.status());
-    spans::answer(span.done(), reply)
+    spans::end_request(span.disarm(), reply)
 }
 
 /// Updates the request metrics. As in the Pushgateway, only requests that reach their route count.
@@ -65,14 +65,14 @@ fn count(
 
 /// Counts an error, logs it, and adds it to the span.
 fn report(metrics: &Metrics, error: &ApiError, method: &Method, path: &str, logged_source: Peer) {
-    if let Some(reason) = error.refusal() {
-        metrics.observe_refusal(reason);
+    if let Some(reason) = error.reject_reason() {
+        metrics.observe_rejection(reason);
     }
     if let ApiError::Denied(denial) = error {
         metrics.count_denials(denial.reason(), 1);
     }
-    let err = error.logged();
-    spans::refused(error, &err);
+    let err = error.redacted_text();
+    spans::record_error(error, &err);
     let err = &*shorten(&err, REFUSAL_BYTES_LOGGED);
     let path = &*shorten(path, REFUSAL_BYTES_LOGGED / 4);
     match error {

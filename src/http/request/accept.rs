@@ -7,15 +7,15 @@ use crate::exposition::negotiate::{Encoding, Format, accepts_gzip, negotiate};
 
 /// The format and compression negotiated from `Accept` and `Accept-Encoding`.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Wanted {
+pub(crate) struct AcceptedFormat {
     pub(crate) format: Format,
     pub(crate) gzip: bool,
 }
 
-impl Wanted {
-    pub(crate) fn by(headers: &HeaderMap) -> Wanted {
+impl AcceptedFormat {
+    pub(crate) fn from_headers(headers: &HeaderMap) -> AcceptedFormat {
         let (formats, encodings) = (joined(headers, ACCEPT), joined(headers, ACCEPT_ENCODING));
-        Wanted { format: negotiate(&formats), gzip: accepts_gzip(&encodings) }
+        AcceptedFormat { format: negotiate(&formats), gzip: accepts_gzip(&encodings) }
     }
 
     pub(crate) fn is_protobuf(self) -> bool {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use http::{HeaderMap, HeaderName};
 
-use crate::http::answer::error::ApiError;
+use crate::http::response::error::ApiError;
 use crate::http::routing::url;
 use crate::raft::Consistency;
 

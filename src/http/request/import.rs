@@ -4,7 +4,7 @@ use http::HeaderMap;
 use http::header::HeaderName;
 
 use crate::group::{Change, Import, PushMode};
-use crate::http::answer::error::ApiError;
+use crate::http::response::error::ApiError;
 
 /// The response echoes this header, so a client can detect an older version that ignores it.
 pub(crate) const IMPORT: HeaderName = HeaderName::from_static("x-quorumgate-import");
@@ -18,7 +18,10 @@ pub(crate) enum ImportMode {
 
 impl ImportMode {
     /// Parses the import header. Returns `None` for an ordinary push.
-    pub(crate) fn of(headers: &HeaderMap, mode: PushMode) -> Result<Option<ImportMode>, ApiError> {
+    pub(crate) fn from_headers(
+        headers: &HeaderMap,
+        mode: PushMode,
+    ) -> Result<Option<ImportMode>, ApiError> {
         let mut values = headers.get_all(IMPORT).into_iter().map(http::HeaderValue::as_bytes);
         match (values.next(), values.next(), mode) {
             (None, ..) => Ok(None),

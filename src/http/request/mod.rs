@@ -3,8 +3,8 @@
 pub(super) mod accept;
 pub(super) mod body;
 pub(super) mod consistency;
+pub(super) mod cost;
 pub(super) mod decode;
-pub(super) mod doubts;
 mod gobase64;
 pub(super) mod import;
 pub(super) mod parameters;
@@ -12,4 +12,4 @@ pub(super) mod path;
 pub(super) mod request_id;
 pub(super) mod schedule;
 pub(super) mod selection;
-pub(super) mod weight;
+pub(super) mod warnings;

@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use axum::extract::FromRequestParts;
 use http::request::Parts;
 
-use crate::http::answer::error::ApiError;
+use crate::http::response::error::ApiError;
 use crate::http::routing::url::query_pairs;
 
 /// Extractor for the decoded query parameters, in their order.
@@ -16,12 +16,12 @@ impl<S: Sync> FromRequestParts<S> for Parameters {
     type Rejection = Infallible;
 
     async fn from_request_parts(head: &mut Parts, _: &S) -> Result<Parameters, Infallible> {
-        Ok(Parameters::of(head.uri.query()))
+        Ok(Parameters::from_query(head.uri.query()))
     }
 }
 
 impl Parameters {
-    pub(crate) fn of(query: Option<&str>) -> Parameters {
+    pub(crate) fn from_query(query: Option<&str>) -> Parameters {
         Parameters(query_pairs(query.unwrap_or_default()))
     }
 
@@ -37,7 +37,7 @@ impl Parameters {
     }
 
     /// The value of `name`; an error if it is repeated.
-    pub(crate) fn only<'a>(&'a self, name: &'a str) -> Result<Option<&'a str>, ApiError> {
+    pub(crate) fn single<'a>(&'a self, name: &'a str) -> Result<Option<&'a str>, ApiError> {
         let mut all = self.all(name);
         let first = all.next();
         all.next()
@@ -45,8 +45,8 @@ impl Parameters {
     }
 
     /// A boolean parameter: false if absent, true if given without a value.
-    pub(crate) fn switch(&self, name: &str) -> Result<bool, ApiError> {
-        match self.only(name)?.map(str::to_ascii_lowercase).as_deref() {
+    pub(crate) fn flag(&self, name: &str) -> Result<bool, ApiError> {
+        match self.single(name)?.map(str::to_ascii_lowercase).as_deref() {
             None | Some("false" | "0") => Ok(false),
             Some("true" | "1" | "") => Ok(true),
             Some(_) => Err(ApiError::Query(format!("{name} must be true or false"))),
@@ -54,7 +54,7 @@ impl Parameters {
     }
 
     /// Rejects any parameter that is not in `known`; for routes where a typo would do harm.
-    pub(crate) fn none_but(&self, known: &[&str]) -> Result<(), ApiError> {
+    pub(crate) fn reject_unknown(&self, known: &[&str]) -> Result<(), ApiError> {
         let unknown = self.0.iter().find(|(name, _)| !known.contains(&name.as_str()));
         let Some((name, _)) = unknown else { return Ok(()) };
         Err(ApiError::Query(format!("unknown parameter {name:?}; supported: {}", known.join(", "))))

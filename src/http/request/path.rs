@@ -6,7 +6,7 @@ use super::gobase64::{self, Corrupt};
 use crate::exposition::goquote::quote;
 use crate::exposition::name;
 use crate::group::GroupingKey;
-use crate::http::answer::error::ApiError;
+use crate::http::response::error::ApiError;
 use crate::http::routing::GroupPath;
 use crate::limits::Limits;
 

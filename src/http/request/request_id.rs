@@ -13,7 +13,7 @@ use crate::telemetry::audit;
 const IDEMPOTENCY_KEY: &str = "idempotency-key";
 
 /// The id of a push or delete. Equal only for the same principal, idempotency key, method and group.
-pub(crate) fn of_group_change(
+pub(crate) fn for_group_change(
     request: &Parts,
     principal: &Principal,
     route: &GroupPath,
@@ -22,12 +22,12 @@ pub(crate) fn of_group_change(
     assign_id(request, principal, &[base64, &route.job, &route.labels])
 }
 
-pub(crate) fn of_wipe(request: &Parts, principal: &Principal) -> RequestId {
+pub(crate) fn for_wipe(request: &Parts, principal: &Principal) -> RequestId {
     // Cannot collide with a group change, whose first part is "base64" or empty.
     assign_id(request, principal, &[b"wipe"])
 }
 
-pub(crate) fn of_selection(request: &Parts, principal: &Principal) -> RequestId {
+pub(crate) fn for_selection(request: &Parts, principal: &Principal) -> RequestId {
     assign_id(
         request,
         principal,
@@ -38,7 +38,7 @@ pub(crate) fn of_selection(request: &Parts, principal: &Principal) -> RequestId 
 /// Computes the id of a change that is about to be proposed, and adds it to the audit line.
 fn assign_id(request: &Parts, principal: &Principal, target: &[&[u8]]) -> RequestId {
     let id = compute_id(request, principal, target);
-    audit::note(|line| line.id = Some(format!("{:032x}", u128::from_be_bytes(id.0))));
+    audit::update_current(|line| line.id = Some(format!("{:032x}", u128::from_be_bytes(id.0))));
     id
 }
 
@@ -79,12 +79,12 @@ mod tests {
     fn id(method: &str, job: &str, key: &[&str]) -> RequestId {
         let route =
             GroupPath { job_base64: false, job: job.as_bytes().to_vec(), labels: Vec::new() };
-        of_group_change(&request(method, key), &Principal::Anonymous, &route)
+        for_group_change(&request(method, key), &Principal::Anonymous, &route)
     }
 
     #[test]
     fn only_a_retry_gets_the_same_id() {
-        let wipe = |key: &[&str]| of_wipe(&request("PUT", key), &Principal::Anonymous);
+        let wipe = |key: &[&str]| for_wipe(&request("PUT", key), &Principal::Anonymous);
         assert_eq!(id("PUT", "a", &["k"]), id("PUT", "a", &["k"]));
         assert_eq!(wipe(&["k"]), wipe(&["k"]));
         let others = [

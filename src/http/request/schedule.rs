@@ -8,8 +8,8 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
 use crate::group::Schedule;
-use crate::http::answer::error::ApiError;
 use crate::http::job_pattern::JobPattern;
+use crate::http::response::error::ApiError;
 use crate::reload::Reloaded;
 use crate::telemetry::Metrics;
 use crate::time::period;
@@ -18,7 +18,7 @@ pub(crate) const TTL: &str = "X-Pushgateway-TTL";
 pub(crate) const EXPECT_EVERY: &str = "X-Pushgateway-Expect-Every";
 
 /// Parses the TTL and expect-every headers of a push.
-pub(crate) fn asked(headers: &HeaderMap) -> Result<Schedule, ApiError> {
+pub(crate) fn from_headers(headers: &HeaderMap) -> Result<Schedule, ApiError> {
     let (ttl, expect_every) = (period_header(headers, TTL)?, period_header(headers, EXPECT_EVERY)?);
     Ok(Schedule { ttl, expect_every, ttl_by_rule: Duration::ZERO })
 }
@@ -75,12 +75,12 @@ impl TtlRules {
     }
 
     /// The TTL of the first matching rule, or else the default. Zero means no expiry.
-    pub(crate) fn of(&self, job: &str) -> Duration {
+    pub(crate) fn ttl_for(&self, job: &str) -> Duration {
         self.by_rule(job).unwrap_or(self.default)
     }
 
     /// Whether a rule gives this job the TTL `never`.
-    pub(crate) fn says_never(&self, job: &str) -> bool {
+    pub(crate) fn never_expires(&self, job: &str) -> bool {
         self.by_rule(job).is_some_and(|ttl| ttl.is_zero())
     }
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use super::parameters::Parameters;
 use super::schedule::TtlRules;
 use crate::group::{BatchFormat, Deletion, Group, Selection, Selector, View};
-use crate::http::answer::error::ApiError;
+use crate::http::response::error::ApiError;
 use crate::limits::{SELECTION_STEPS_MAX, SELECTION_TIME_MAX};
 use crate::time::clock::UnixNanos;
 use crate::time::period;
@@ -21,7 +21,7 @@ pub(crate) const DRY_RUN: &str = "dry_run";
 const ALWAYS_ESCAPED: [char; 8] = ['=', '{', '}', '"', '`', '|', '^', '\\'];
 
 /// The parsed selection parameters, before `older_than` is resolved to a point in time.
-pub(crate) struct Wanted {
+pub(crate) struct GroupQuery {
     pub(crate) selectors: Vec<Selector>,
     pub(crate) older_than: Option<Duration>,
     keep_scheduled: bool,
@@ -29,7 +29,7 @@ pub(crate) struct Wanted {
 
 /// What a selection is resolved against.
 #[derive(Clone, Copy)]
-pub(crate) struct Scope<'a> {
+pub(crate) struct QueryScope<'a> {
     pub(crate) view: &'a View,
     /// The cluster's agreed time; used only with `older_than`.
     pub(crate) now: UnixNanos,
@@ -38,7 +38,7 @@ pub(crate) struct Scope<'a> {
 }
 
 /// The selected groups of a view.
-pub(crate) struct Found<'a> {
+pub(crate) struct MatchedGroups<'a> {
     /// The matching groups in key order, without those that `keep_scheduled` excludes.
     pub(crate) groups: Vec<&'a Group>,
     /// How many groups `keep_scheduled` excludes; `None` if it is not set.
@@ -66,13 +66,13 @@ pub(crate) fn parameters(query: Option<&str>) -> Result<Parameters, ApiError> {
     };
     let pairs: Vec<_> =
         query.unwrap_or_default().split('&').map(escape_plus).collect::<Result<_, _>>()?;
-    Ok(Parameters::of(Some(&pairs.join("&"))))
+    Ok(Parameters::from_query(Some(&pairs.join("&"))))
 }
 
 /// Rejects `dry_run` on routes that do not support it, so that a dry run never changes anything.
-pub(crate) fn refuse_dry_run(query: Option<&str>) -> Result<(), ApiError> {
+pub(crate) fn reject_dry_run(query: Option<&str>) -> Result<(), ApiError> {
     let is_false = |value: &str| matches!(&*value.to_ascii_lowercase(), "false" | "0");
-    if Parameters::of(query).all(DRY_RUN).all(is_false) {
+    if Parameters::from_query(query).all(DRY_RUN).all(is_false) {
         return Ok(());
     }
     Err(ApiError::Query(format!(
@@ -80,22 +80,22 @@ pub(crate) fn refuse_dry_run(query: Option<&str>) -> Result<(), ApiError> {
     )))
 }
 
-impl Wanted {
+impl GroupQuery {
     /// Parses the parameters; compiling regexes can be slow. An empty value is an error, since ignoring
     /// it would select more groups.
-    pub(crate) fn of(parameters: &Parameters) -> Result<Wanted, ApiError> {
+    pub(crate) fn from_parameters(parameters: &Parameters) -> Result<GroupQuery, ApiError> {
         let texts: Vec<_> = MATCH.iter().flat_map(|name| parameters.all(name)).collect();
-        let older_than = parameters.only(OLDER_THAN)?.map(period::parse).transpose();
-        Ok(Wanted {
+        let older_than = parameters.single(OLDER_THAN)?.map(period::parse).transpose();
+        Ok(GroupQuery {
             older_than: older_than.map_err(|why| ApiError::Query(format!("{OLDER_THAN} {why}")))?,
             selectors: Selector::parse_all(&texts).map_err(ApiError::Query)?,
-            keep_scheduled: parameters.switch(KEEP_SCHEDULED)?,
+            keep_scheduled: parameters.flag(KEEP_SCHEDULED)?,
         })
     }
 
     /// Rejects a selection that could delete all groups by accident.
     pub(crate) fn check_for_deletion(&self) -> Result<(), ApiError> {
-        let why = if self.selectors.iter().any(Selector::is_open) {
+        let why = if self.selectors.iter().any(Selector::is_unconstrained) {
             "each selector needs a matcher that does not match the empty string"
         } else if self.selectors.is_empty() && self.older_than.is_none_or(|age| age.is_zero()) {
             "specify what to delete, with a selector (match[]) or an age (older_than)"
@@ -106,14 +106,14 @@ impl Wanted {
     }
 
     /// Finds the matching groups. Fails if that exceeds the limit on steps or time.
-    pub(crate) fn find(self, scope: Scope<'_>) -> Result<Found<'_>, ApiError> {
-        let Scope { view, now, rules, format } = scope;
+    pub(crate) fn find(self, scope: QueryScope<'_>) -> Result<MatchedGroups<'_>, ApiError> {
+        let QueryScope { view, now, rules, format } = scope;
         let before = self.older_than.map(|age| now.minus(age));
         let selection = Selection { selectors: self.selectors, before };
         let matched = find(view, &selection)?;
         let mut deletion = Deletion::new(selection, view);
         if !self.keep_scheduled {
-            return Ok(Found { groups: matched, kept: None, postponed: 0, deletion });
+            return Ok(MatchedGroups { groups: matched, kept: None, postponed: 0, deletion });
         }
         let (kept, mut groups): (Vec<&Group>, Vec<&Group>) =
             matched.iter().partition(|group| is_scheduled(group, rules));
@@ -127,17 +127,20 @@ impl Wanted {
             groups = find(view, &deletion.selection)?;
         } else {
             deletion.keep_scheduled = true;
-            deletion.keep_jobs =
-                jobs.into_iter().filter(|job| rules.says_never(job)).map(str::to_owned).collect();
+            deletion.keep_jobs = jobs
+                .into_iter()
+                .filter(|job| rules.never_expires(job))
+                .map(str::to_owned)
+                .collect();
         }
         let (kept, postponed) = (Some(matched.len() - groups.len()), unscheduled - groups.len());
-        Ok(Found { groups, kept, postponed, deletion })
+        Ok(MatchedGroups { groups, kept, postponed, deletion })
     }
 }
 
 /// Whether `keep_scheduled` keeps this group.
 pub(crate) fn is_scheduled(group: &Group, rules: &TtlRules) -> bool {
-    group.is_scheduled() || rules.says_never(group.key().job())
+    group.is_scheduled() || rules.never_expires(group.key().job())
 }
 
 fn find<'a>(view: &'a View, selection: &Selection) -> Result<Vec<&'a Group>, ApiError> {

@@ -4,16 +4,16 @@ use std::sync::Arc;
 
 use http::Method;
 
-use super::edge::Edge;
 use super::handlers::{
-    admin, api_v1, cluster, delete, groups, lifecycle, members, push, scrape, status_page, usage,
+    admin, api_v1, cluster, delete, groups, lifecycle, members, push, scrape, usage, web_ui,
 };
 use super::routing::Pattern::{self, Below, Exact, Group};
 use super::routing::Permission::{Admin, DeleteJob, DeleteSelected, Public, PushJob, Read};
 use super::routing::{Route, RouteSpec, Slot, url};
+use super::state::AppState;
 use crate::telemetry::Handler;
 
-pub(super) type Routes = Vec<Route<Arc<Edge>>>;
+pub(super) type Routes = Vec<Route<Arc<AppState>>>;
 
 const GET: Method = Method::GET;
 const HEAD: Method = Method::HEAD;
@@ -63,7 +63,7 @@ fn lifecycle_routes(prefix: &str) -> Routes {
     let quit = RouteSpec::new(Admin).audited("quit");
     let read = RouteSpec::new(Read).slot(Slot::None);
     let mut routes = vec![
-        Route::new(GET, at("/-/metrics"), scrape::own_metrics, read),
+        Route::new(GET, at("/-/metrics"), scrape::self_metrics, read),
         Route::new(PUT, at("/-/quit"), lifecycle::quit, quit),
         Route::new(POST, at("/-/quit"), lifecycle::quit, quit),
         // Without the prefix, as in the Pushgateway.
@@ -88,14 +88,9 @@ fn ui_routes(prefix: &str) -> Routes {
     let (at, below) = (exact(prefix), |path| Below(format!("{prefix}{path}")));
     let (page, public) = (RouteSpec::new(Read).counted(Handler::Status), RouteSpec::new(Public));
     vec![
-        Route::new(GET, at("/"), status_page::status_page, page),
-        Route::new(GET, at("/status"), status_page::status_page, page),
-        Route::new(
-            GET,
-            below("/static/"),
-            status_page::static_file,
-            public.counted(Handler::Static),
-        ),
+        Route::new(GET, at("/"), web_ui::status_page, page),
+        Route::new(GET, at("/status"), web_ui::status_page, page),
+        Route::new(GET, below("/static/"), web_ui::static_file, public.counted(Handler::Static)),
         Route::new(GET, below("/debug/pprof/"), lifecycle::pprof, public),
     ]
 }

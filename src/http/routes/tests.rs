@@ -38,8 +38,8 @@ impl Table {
                 route.map(|it| (Extension(it.method.clone()), Extension(it.pattern.clone())));
             service_fn(move |_| std::future::ready(Ok((found.clone(), ()).into_response())))
         };
-        let router = routing::router(&routes, |route| echo(Some(route)), &echo(None));
-        Table { router, paths, prefix }
+        let app = routing::router(&routes, |route| echo(Some(route)), &echo(None));
+        Table { router: app, paths, prefix }
     }
 
     fn route(&self, method: &str, target: &str) -> Routed {

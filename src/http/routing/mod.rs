@@ -80,7 +80,7 @@ where
             by_path.entry(path).or_default().extend(routes.iter().filter(covers));
         }
     }
-    let mut router = Router::new().fallback_service(unmatched.clone());
+    let mut app = Router::new().fallback_service(unmatched.clone());
     for (path, routes) in by_path {
         let services = routes.iter().map(|route| (route.method.clone(), service(route)));
         let (mut methods, mut taken) = (any_service(unmatched.clone()), Vec::new());
@@ -93,7 +93,7 @@ where
                 taken.push(filter);
             }
         }
-        router = router.route(&path, methods);
+        app = app.route(&path, methods);
     }
-    router
+    app
 }

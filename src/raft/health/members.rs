@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use crate::pb::v1;
-use crate::raft::members::places::{Voter, place_for};
+use crate::raft::members::slots::{Voter, slot_for};
 use crate::raft::node::running::Running;
-use crate::raft::peers::followers::{alive, matched};
+use crate::raft::peers::followers::{is_member_alive, matched};
 use crate::raft::types::Metrics;
 use crate::telemetry::BuildInfo;
 use crate::time::clock::{UnixNanos, rfc3339};
@@ -45,8 +45,8 @@ pub(crate) struct MemberStatus {
 
 impl MemberStatus {
     /// Describes why the member does not follow the leader, and since when.
-    pub(super) fn trouble(&self) -> String {
-        let since = self.since.map(|at| format!(" since {}", to_the_second(at)));
+    pub(super) fn describe_problem(&self) -> String {
+        let since = self.since.map(|at| format!(" since {}", rfc3339_seconds(at)));
         let since = since.unwrap_or_default();
         let what = if self.reachable { "cannot follow" } else { "no answer" };
         format!("{}: {what}{since}: {}", self.name, self.detail)
@@ -54,7 +54,7 @@ impl MemberStatus {
 }
 
 /// Formats a time as RFC 3339, truncated to seconds.
-pub(super) fn to_the_second(UnixNanos(nanos): UnixNanos) -> String {
+pub(super) fn rfc3339_seconds(UnixNanos(nanos): UnixNanos) -> String {
     rfc3339(UnixNanos(nanos - nanos.rem_euclid(1_000_000_000)))
 }
 
@@ -67,9 +67,9 @@ pub(in crate::raft) fn members(running: &Running, metrics: &Metrics) -> Vec<Memb
     // Only the leader knows how long a voter has been down, and replaces it when that is due.
     let is_down = |id| members.iter().any(|member| member.id == id && !member.reachable);
     let voters = Voter::all(membership, |id| is_down(id).then_some(Duration::ZERO));
-    let (wanted, policy) = (running.members.wanted(membership), running.members.policy());
+    let (wanted, policy) = (running.members.target_voters(membership), running.members.policy());
     for learner in members.iter_mut().filter(|member| !member.voter && member.follows) {
-        if let Err(waits) = place_for(&learner.name, &voters, wanted, policy.replace_after) {
+        if let Err(waits) = slot_for(&learner.name, &voters, wanted, policy.replace_after) {
             learner.detail = waits.to_string();
         }
     }
@@ -83,9 +83,9 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
     let is_leader = metrics.current_leader == Some(running.identity.node);
     let last = metrics.last_log_index.unwrap_or(0);
     let report = running.peer_table.report(id);
-    let reachable = is_me || report.is_ok() || (is_leader && alive(metrics, id));
+    let reachable = is_me || report.is_ok() || (is_leader && is_member_alive(metrics, id));
     let obstacle = match &report {
-        _ if is_me => running.cannot_follow(),
+        _ if is_me => running.follow_error(),
         Ok(report) => Some(report.cannot_follow.clone()).filter(|why| !why.is_empty()),
         Err(why) => Some(why.clone()).filter(|_| !reachable),
     };
@@ -96,7 +96,7 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
         (Err(_), None) => None,
     };
     let voter = membership.voter_ids().any(|voter| voter == id);
-    let since = running.peer_table.hindered_since(id).filter(|_| !is_me && obstacle.is_some());
+    let since = running.peer_table.failing_since(id).filter(|_| !is_me && obstacle.is_some());
     Some(MemberStatus {
         name: member.name.clone(),
         id,
@@ -116,7 +116,7 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
         detail: obstacle.unwrap_or_default(),
         match_index,
         lag: match_index.map(|index| last.saturating_sub(index)),
-        applied: if is_me { Some(applied_here(running)) } else { reported_applied(&report) },
+        applied: if is_me { Some(local_applied(running)) } else { reported_applied(&report) },
         version: match report {
             _ if is_me => BuildInfo::current().version.to_owned(),
             Ok(report) => report.version,
@@ -127,11 +127,11 @@ fn member(running: &Running, metrics: &Metrics, id: u64) -> Option<MemberStatus>
 
 /// The target voter count; 0: unlimited.
 pub(in crate::raft) fn voters_wanted(running: &Running, metrics: &Metrics) -> usize {
-    running.members.wanted(metrics.membership_config.membership())
+    running.members.target_voters(metrics.membership_config.membership())
 }
 
 /// The local applied index and state digest.
-pub(in crate::raft) fn applied_here(running: &Running) -> (u64, u128) {
+pub(in crate::raft) fn local_applied(running: &Running) -> (u64, u128) {
     let (view, last_applied) = running.machine.view_at();
     (last_applied.index().unwrap_or(0), view.digest())
 }

@@ -4,11 +4,11 @@
 //! Promises: any cause of rejected pushes is reported within seconds, with a remedy. Never: one health
 //! signal reports healthy while another reports an issue.
 
+pub(super) mod diagnosis;
+pub(super) mod logger;
 pub(super) mod members;
 pub(super) mod ready;
 pub(super) mod stale;
-pub(super) mod trouble;
-pub(super) mod voice;
 
 use std::time::Duration;
 
@@ -22,15 +22,15 @@ use crate::raft::node::state::NodeState;
 use crate::raft::types::Metrics;
 use crate::telemetry::audit;
 
+use self::diagnosis::{DiskState, Finding, HealthInputs, client_summary, diagnose};
+use self::logger::HealthLogger;
 use self::members::{members, voters_wanted};
-use self::trouble::{Facts, Finding, Room, client_summary, diagnose};
-use self::voice::Voice;
 
 /// How long pushes may fail before that is reported as an issue: longer than most elections.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(2);
 
 /// The health issues of a running replica and its cluster, worst first.
-pub(super) fn troubles(
+pub(super) fn current_issues(
     running: &Running,
     failure: Option<&str>,
     state: &NodeState,
@@ -38,23 +38,23 @@ pub(super) fn troubles(
     if bug(Bug::SilentSigns) {
         return Vec::new();
     }
-    diagnose(&facts(running, failure, state), SILENCE_MAX)
+    diagnose(&collect_inputs(running, failure, state), SILENCE_MAX)
 }
 
 /// Logs the current health issues, and those that are resolved.
-pub(super) fn log_troubles(logger: &mut Voice, running: &Running, state: &NodeState) {
+pub(super) fn log_issues(logger: &mut HealthLogger, running: &Running, state: &NodeState) {
     if !bug(Bug::SilentSigns) {
-        logger.tell(&facts(running, None, state), Instant::now());
+        logger.log(&collect_inputs(running, None, state), Instant::now());
     }
 }
 
 /// Why a request found no quorum, in a few words for the client.
 pub(super) fn explain(running: &Running, state: &NodeState) -> String {
-    client_summary(&facts(running, None, state))
+    client_summary(&collect_inputs(running, None, state))
 }
 
 /// Collects the inputs of [`diagnose`].
-fn facts(running: &Running, failure: Option<&str>, state: &NodeState) -> Facts {
+fn collect_inputs(running: &Running, failure: Option<&str>, state: &NodeState) -> HealthInputs {
     let metrics = running.metrics();
     let me = running.identity.node;
     let is_leader = metrics.current_leader == Some(me);
@@ -64,35 +64,35 @@ fn facts(running: &Running, failure: Option<&str>, state: &NodeState) -> Facts {
         why => format!("this replica is not a member of its cluster yet: {why}"),
     });
     let (uncommitted, is_slow) = match metrics.current_leader.filter(|_| !is_leader) {
-        Some(leader) => running.peer_table.stall_at(leader),
-        None => (running.stall.lasts(), running.stall.is_slow()),
+        Some(leader) => running.peer_table.leader_stall(leader),
+        None => (running.stall.duration(), running.stall.is_slow()),
     };
     let stopped = metrics.running_state.as_ref().err().map(ToString::to_string);
     let others = metrics.membership_config.membership().nodes().filter(|(id, _)| **id != me);
-    Facts {
+    HealthInputs {
         now: running.time.clock.now(),
         failure: failure.map(str::to_owned).or(stopped),
         removed: match state.problem() {
             Some(Problem::Removed(by)) => Some((by.clone(), state.removal_remedy())),
             _ => None,
         },
-        joins,
+        joining: joins,
         members: members(running, &metrics),
         voters_wanted: voters_wanted(running, &metrics),
         leader: metrics.current_leader,
         is_leader,
-        silence: running.leaderless_for().unwrap_or_else(|| running.begun.elapsed()),
+        leaderless_for: running.leaderless_for().unwrap_or_else(|| running.started_at.elapsed()),
         uncommitted,
         is_slow,
         differing: running.peer_table.differing(),
         agreeing: running.peer_table.agreeing(),
         behind: running.staleness().filter(|_| !is_leader),
-        room: room(running, &running.disk_space, &metrics),
+        disk: disk_state(running, &running.disk_space, &metrics),
         is_unaudited: audit::forbids_changes(),
-        refusing: others
-            .filter_map(|(id, _)| Some((*id, running.peer_table.refuses(*id)?)))
+        rejecting: others
+            .filter_map(|(id, _)| Some((*id, running.peer_table.push_reject_reason(*id)?)))
             .collect(),
-        way_out: match state.problem() {
+        recovery_hint: match state.problem() {
             Some(Problem::Unrecoverable(recovery)) => recovery.to_string(),
             _ => String::new(),
         },
@@ -101,16 +101,16 @@ fn facts(running: &Running, failure: Option<&str>, state: &NodeState) -> Facts {
 }
 
 /// Combines the free disk space of this replica, the leader and the other voters.
-fn room(running: &Running, here: &DiskSpace, metrics: &Metrics) -> Room {
+fn disk_state(running: &Running, here: &DiskSpace, metrics: &Metrics) -> DiskState {
     let is_full = here.check().is_err();
     let leader_is_full = match metrics.current_leader {
-        Some(leader) if leader != running.identity.node => running.peer_table.is_full(leader),
+        Some(leader) if leader != running.identity.node => running.peer_table.is_disk_full(leader),
         _ => is_full,
     };
-    let (mine, others) = (here.is_roomy(), running.others_have_room());
+    let (mine, others) = (here.has_headroom(), running.other_voter_can_accept_pushes());
     match (leader_is_full, is_full) {
-        (true, _) if !mine && !others => Room::Nowhere,
-        (_, true) => Room::Elsewhere,
-        _ => Room::Enough,
+        (true, _) if !mine && !others => DiskState::FullEverywhere,
+        (_, true) => DiskState::FullHere,
+        _ => DiskState::Enough,
     }
 }

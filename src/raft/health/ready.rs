@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use crate::raft::node::running::Running;
 use crate::raft::node::state::NodeState;
-use crate::telemetry::Trouble;
+use crate::telemetry::HealthIssue;
 
-use super::facts;
-use super::trouble::{BEHIND_MAX, Finding, diagnose};
+use super::collect_inputs;
+use super::diagnosis::{BEHIND_MAX, Finding, diagnose};
 
 /// How long the cluster may lack a leader before its replicas report not ready. Longer than any
 /// election, so that an election takes no replica out of service.
@@ -45,7 +45,7 @@ pub(in crate::raft) fn starting(waits_for: &str, failure: Option<String>) -> Hea
 }
 
 /// The health of a running replica. `drain_reason` is set if it is about to stop or be removed.
-pub(in crate::raft) fn of(
+pub(in crate::raft) fn from_running(
     running: &Running,
     failure: Option<String>,
     drain_reason: Option<&'static str>,
@@ -53,33 +53,37 @@ pub(in crate::raft) fn of(
 ) -> Health {
     // Read before the inputs, so that a leaderless period over the limit always has a finding.
     let silence = running.leaderless_for();
-    let facts = facts(running, failure.as_deref(), state);
+    let facts = collect_inputs(running, failure.as_deref(), state);
     let found = diagnose(&facts, LEADERLESS_MAX);
-    let describe = |troubles: &[Trouble]| {
+    let describe = |troubles: &[HealthIssue]| {
         found.iter().find(|f| troubles.contains(&f.trouble)).map(Finding::to_string)
     };
     let metrics = running.metrics();
     let running_state = metrics.running_state.map_err(|fatal| fatal.to_string());
     let healthy = failure.map_or(running_state, Err);
-    let disk = match describe(&[Trouble::DiskFull]) {
+    let disk = match describe(&[HealthIssue::DiskFull]) {
         Some(full) => Err(full),
         // All disks are full: stay ready, since scrapes and deletes still work.
-        None => Ok(describe(&[Trouble::NoRoom]).unwrap_or_else(|| "enough space".to_owned())),
+        None => Ok(describe(&[HealthIssue::NoRoom]).unwrap_or_else(|| "enough space".to_owned())),
     };
     // If replicas diverge, those that agree with the leader stay ready.
     let agrees =
         |node| node == running.identity.node || running.peer_table.agreeing().contains(&node);
-    let diverged = describe(&[Trouble::Disagrees]).filter(|_| !facts.leader.is_some_and(agrees));
+    let diverged =
+        describe(&[HealthIssue::Disagrees]).filter(|_| !facts.leader.is_some_and(agrees));
     let mut ready = vec![
         check("raft", healthy.clone().map(|()| "running".to_owned())),
-        check("member", member(running, describe(&[Trouble::Removed, Trouble::NoCluster]))),
+        check("member", member(running, describe(&[HealthIssue::Removed, HealthIssue::NoCluster]))),
         check("leader", leader(running, silence, &found)),
         check("caught-up", diverged.map_or_else(|| caught_up(running), Err)),
         check("disk", disk),
     ];
-    if let Some(why) = describe(&[Trouble::Unaudited]) {
+    if let Some(why) = describe(&[HealthIssue::Unaudited]) {
         // If no other replica accepts pushes either, stay ready for scrapes.
-        ready.push(check("audit", if running.others_have_room() { Err(why) } else { Ok(why) }));
+        ready.push(check(
+            "audit",
+            if running.other_voter_can_accept_pushes() { Err(why) } else { Ok(why) },
+        ));
     }
     if let Some(why) = drain_reason {
         ready.push(check("stopping", Err(why.to_owned())));
@@ -94,8 +98,8 @@ fn member(running: &Running, trouble: Option<String>) -> Result<String, String> 
     let metrics = running.metrics();
     let membership = metrics.membership_config.membership();
     let voters = membership.voter_ids().count();
-    let awaits_promotion =
-        running.begun.elapsed() < PROMOTION_WAIT_MAX && running.members.may_vote(membership);
+    let awaits_promotion = running.started_at.elapsed() < PROMOTION_WAIT_MAX
+        && running.members.may_be_promoted(membership);
     if membership.voter_ids().any(|id| id == running.identity.node) {
         Ok(format!("one of {voters} voters"))
     } else if awaits_promotion {
@@ -116,8 +120,8 @@ fn leader(
     let is_old = running.staleness().is_none_or(|age| age > BEHIND_MAX);
     let blocks_readiness = |f: &&Finding| match f.trouble {
         // Otherwise stay ready: scrapes still work, and no other replica accepts pushes either.
-        Trouble::NoQuorum | Trouble::NoLeader => is_silent || is_old,
-        Trouble::LeaderUnreachable => true,
+        HealthIssue::NoQuorum | HealthIssue::NoLeader => is_silent || is_old,
+        HealthIssue::LeaderUnreachable => true,
         _ => false,
     };
     if let Some(finding) = found.iter().find(blocks_readiness) {

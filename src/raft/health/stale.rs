@@ -9,10 +9,10 @@ use std::time::Duration;
 use crate::raft::error::Unavailable;
 use crate::raft::node::running::Running;
 use crate::raft::node::state::NodeState;
-use crate::telemetry::Trouble;
+use crate::telemetry::HealthIssue;
 
+use super::current_issues;
 use super::ready::{Health, check};
-use super::troubles;
 
 /// The checks that a stale read does not depend on.
 const WAIVED: [&str; 4] = ["leader", "caught-up", "disk", "audit"];
@@ -27,9 +27,9 @@ pub(in crate::raft) fn relax(
     if health.ready.iter().all(|check| check.ok) {
         return health;
     }
-    let found = troubles(running, None, state);
+    let found = current_issues(running, None, state);
     let has = |trouble| found.iter().any(|finding| finding.trouble == trouble);
-    if !has(Trouble::NoQuorum) || has(Trouble::Disagrees) {
+    if !has(HealthIssue::NoQuorum) || has(HealthIssue::Disagrees) {
         return health;
     }
     let staleness = match running.staleness() {

@@ -16,7 +16,7 @@ const LEADER_RECORD_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A time at which the leader was known to have a quorum.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::raft) struct Heard {
+pub(in crate::raft) struct LeaderContact {
     pub(in crate::raft) at: Instant,
     /// The leader's commit index at that time; `None`: it did not know that yet.
     pub(in crate::raft) commit: Option<u64>,
@@ -30,13 +30,13 @@ pub(in crate::raft) fn commit_known_to(leader: &Vote, committed: Option<LogId>) 
 
 /// The latest contacts with the leader, oldest first.
 #[derive(Debug, Default)]
-pub(in crate::raft) struct Contact {
-    heard: Mutex<VecDeque<Heard>>,
+pub(in crate::raft) struct ContactHistory {
+    contacts: Mutex<VecDeque<LeaderContact>>,
 }
 
-impl Contact {
-    pub(in crate::raft) fn heard(&self, contact: Heard) {
-        let mut heard = self.heard.lock();
+impl ContactHistory {
+    pub(in crate::raft) fn record(&self, contact: LeaderContact) {
+        let mut heard = self.contacts.lock();
         if heard.len() == CONTACTS_KEPT {
             heard.pop_front();
         }
@@ -44,21 +44,22 @@ impl Contact {
     }
 
     /// Records a contact while this replica is the leader, at most once per [`LEADER_RECORD_INTERVAL`].
-    pub(in crate::raft) fn led(&self, contact: Heard) {
+    pub(in crate::raft) fn record_as_leader(&self, contact: LeaderContact) {
         if self.newest().is_none_or(|newest| newest.at + LEADER_RECORD_INTERVAL <= contact.at) {
-            self.heard(contact);
+            self.record(contact);
         }
     }
 
     /// The latest contact.
-    pub(in crate::raft) fn newest(&self) -> Option<Heard> {
-        self.heard.lock().back().copied()
+    pub(in crate::raft) fn newest(&self) -> Option<LeaderContact> {
+        self.contacts.lock().back().copied()
     }
 
     /// The last time at which a state applied up to `applied` was up to date; `None`: too long ago.
     pub(in crate::raft) fn fresh_at(&self, applied: Option<u64>) -> Option<Instant> {
-        let heard = self.heard.lock();
-        let is_applied = |contact: &&Heard| contact.commit.is_some() && contact.commit <= applied;
+        let heard = self.contacts.lock();
+        let is_applied =
+            |contact: &&LeaderContact| contact.commit.is_some() && contact.commit <= applied;
         heard.iter().rev().find(is_applied).map(|contact| contact.at)
     }
 }
@@ -69,12 +70,12 @@ mod tests {
 
     #[test]
     fn freshness_follows_the_newest_applied_commit() {
-        let contact = Contact::default();
+        let contact = ContactHistory::default();
         assert!(contact.newest().is_none() && contact.fresh_at(Some(9)).is_none());
         let start = Instant::now();
         let second = |n| start + Duration::from_secs(n);
         for (at, commit) in [(0, Some(3)), (1, Some(5)), (2, Some(5)), (3, Some(8)), (4, None)] {
-            contact.heard(Heard { at: second(at), commit });
+            contact.record(LeaderContact { at: second(at), commit });
         }
         assert_eq!(contact.fresh_at(None), None);
         assert_eq!(contact.fresh_at(Some(4)), Some(second(0)));
@@ -82,7 +83,7 @@ mod tests {
         assert_eq!(contact.fresh_at(Some(8)), Some(second(3)));
         assert_eq!(contact.newest().unwrap().at, second(4));
         for _ in 0..CONTACTS_KEPT {
-            contact.heard(Heard { at: second(4), commit: Some(9) });
+            contact.record(LeaderContact { at: second(4), commit: Some(9) });
         }
         assert_eq!(contact.fresh_at(Some(8)), None, "older contacts are dropped");
     }

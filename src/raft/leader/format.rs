@@ -13,10 +13,10 @@ use crate::group::{BatchFormat, Change};
 use crate::raft::leader::contact::commit_known_to;
 use crate::raft::leader::upgrade::{UpgradePhase, UpgradeStatus};
 use crate::raft::leader::view::Leader;
-use crate::raft::leader::window::Window;
+use crate::raft::leader::window::DowngradeWindow;
 use crate::raft::peers::time::AgreedTime;
+use crate::raft::runtime::log_throttle::LogThrottle;
 use crate::raft::runtime::random::random;
-use crate::raft::runtime::seldom::Seldom;
 use crate::raft::state::machine::Machine;
 
 /// How long a change waits for the version of a member that has never responded.
@@ -34,32 +34,32 @@ pub(in crate::raft) fn new_cluster_id() -> [u8; 16] {
 }
 
 /// Chooses the format of log entries, and reports the progress of an upgrade.
-pub(in crate::raft) struct Formats {
+pub(in crate::raft) struct FormatSelector {
     machine: Arc<Machine>,
     time: AgreedTime,
-    pub(in crate::raft) window: Window,
+    pub(in crate::raft) window: DowngradeWindow,
     /// Whether the cluster was created with the newest format, so that there is no version to roll back to.
     pub(in crate::raft) began_with_newest: bool,
-    warned: Seldom,
+    log_throttle: LogThrottle,
 }
 
 /// The format of the next entry.
-pub(in crate::raft) enum Choice {
+pub(in crate::raft) enum FormatChoice {
     Newest,
     Older {
         format: BatchFormat,
         why: String,
     },
     /// Not known yet; retry shortly.
-    Open,
+    Undecided,
 }
 
-impl Choice {
+impl FormatChoice {
     pub(in crate::raft) fn format(&self) -> Option<BatchFormat> {
         match self {
-            Choice::Newest => Some(BatchFormat::NEWEST),
-            Choice::Older { format, .. } => Some(*format),
-            Choice::Open => None,
+            FormatChoice::Newest => Some(BatchFormat::NEWEST),
+            FormatChoice::Older { format, .. } => Some(*format),
+            FormatChoice::Undecided => None,
         }
     }
 }
@@ -71,19 +71,19 @@ struct Peer {
     format: Option<u32>,
 }
 
-impl Formats {
+impl FormatSelector {
     pub(in crate::raft) fn new(
         machine: &Arc<Machine>,
         time: &AgreedTime,
-        window: Window,
+        window: DowngradeWindow,
         cluster: [u8; 16],
-    ) -> Formats {
-        Formats {
+    ) -> FormatSelector {
+        FormatSelector {
             machine: Arc::clone(machine),
             time: time.clone(),
             window,
             began_with_newest: cluster.ends_with(&FOUNDING_MARK),
-            warned: Seldom::default(),
+            log_throttle: LogThrottle::default(),
         }
     }
 
@@ -92,44 +92,46 @@ impl Formats {
         &self,
         leader: &Leader,
         changes: impl Iterator<Item = &'a Change> + Clone,
-    ) -> Choice {
+    ) -> FormatChoice {
         let written = self.machine.newest_format();
         if written == Some(BatchFormat::NEWEST) {
-            return Choice::Newest;
+            return FormatChoice::Newest;
         }
         let at_least = written.unwrap_or(BatchFormat::V1);
         let needs_newer = changes.clone().any(|change| change.format() > at_least);
         let UpgradeStatus { format, phase } = match leader {
-            Leader::Unknown => return Choice::Newest,
-            Leader::At(peer) => match self.time.peer_table.batch_format_max(peer.id()) {
-                None if needs_newer => return Choice::Open,
+            Leader::Unknown => return FormatChoice::Newest,
+            Leader::Remote(peer) => match self.time.peer_table.batch_format_max(peer.id()) {
+                None if needs_newer => return FormatChoice::Undecided,
                 Some(known) if known < BatchFormat::NEWEST.number() => UpgradeStatus {
                     format: common_format([Some(known)].into_iter()),
                     phase: UpgradePhase::OlderMember(peer.name().to_owned()),
                 },
-                _ => return Choice::Newest,
+                _ => return FormatChoice::Newest,
             },
             // Wait: a first entry in an old format would put a new cluster through a full downgrade window.
-            Leader::Here(_)
+            Leader::Local(_)
                 if (needs_newer || written.is_none())
                     && (!self.is_current() || self.awaits_version_report()) =>
             {
-                return Choice::Open;
+                return FormatChoice::Undecided;
             }
-            Leader::Here(_) => self.status(),
+            Leader::Local(_) => self.status(),
         };
         let ends_window = matches!(phase, UpgradePhase::Window(_))
             && changes.clone().any(|change| matches!(change, Change::Upgrade));
-        let Some(why) = phase.reason().filter(|_| !ends_window) else { return Choice::Newest };
+        let Some(why) = phase.reason().filter(|_| !ends_window) else {
+            return FormatChoice::Newest;
+        };
         let loses_deadlines =
             format < BatchFormat::V3 && { changes }.any(|c| c.schedule().is_some());
-        if loses_deadlines && self.warned.is_due("upgrade") {
+        if loses_deadlines && self.log_throttle.is_due("upgrade") {
             tracing::warn!(
                 err = why,
                 "TTLs and push intervals are not applied until the upgrade has ended"
             );
         }
-        Choice::Older { format, why }
+        FormatChoice::Older { format, why }
     }
 
     /// Whether this replica has applied all entries of earlier leaders.
@@ -167,7 +169,7 @@ impl Formats {
     /// Whether a member's first report of its version may come any moment.
     fn awaits_version_report(&self) -> bool {
         self.peers().iter().any(|peer| {
-            let silent = self.time.peer_table.hindered_since(peer.id);
+            let silent = self.time.peer_table.failing_since(peer.id);
             peer.format.is_none() && silent.is_none_or(|since| since.elapsed() < VERSION_WAIT)
         })
     }

@@ -28,7 +28,7 @@ struct PendingEntry {
 
 impl Latency {
     /// Samples the leader's commit index and last log index.
-    pub(super) fn look(&mut self, committed: u64, last: u64, now: Instant) {
+    pub(super) fn observe(&mut self, committed: u64, last: u64, now: Instant) {
         if let Some(done) = self.pending.take_if(|pending| pending.index <= committed) {
             let before = if self.is_recent(done.since) { self.slow_in_a_row } else { 0 };
             self.slow_in_a_row = if done.is_slow { before.saturating_add(1) } else { 0 };
@@ -59,10 +59,10 @@ mod tests {
         let (mut latency, mut now) = (Latency::default(), Instant::now());
         for (index, quarters) in (1..).zip(commits) {
             for _ in 0..*quarters {
-                latency.look(index - 1, index, now);
+                latency.observe(index - 1, index, now);
                 now += Duration::from_millis(250);
             }
-            latency.look(index, index, now);
+            latency.observe(index, index, now);
             now += pause;
         }
         latency.is_slow(now)

@@ -20,15 +20,15 @@ type Pending = Option<(u64, Instant)>;
 
 /// Monitors the progress of commits. Clones share their state.
 #[derive(Debug, Clone, Default)]
-pub(in crate::raft) struct Stall {
+pub(in crate::raft) struct StallMonitor {
     pending: Arc<Mutex<Pending>>,
     latency: Arc<Mutex<Latency>>,
 }
 
-impl Stall {
+impl StallMonitor {
     /// Spawns the monitoring task.
     pub(in crate::raft) fn start(&self, raft: Raft) -> AbortHandle {
-        let Stall { pending, latency } = self.clone();
+        let StallMonitor { pending, latency } = self.clone();
         let task = async move {
             let mut ticks = tokio::time::interval(INTERVAL);
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -40,7 +40,7 @@ impl Stall {
                 let mut latency = latency.lock();
                 match (metrics.local_committed, metrics.last_log_index) {
                     (Some(committed), Some(last)) if metrics.state.is_leader() => {
-                        latency.look(committed.index, last, Instant::now());
+                        latency.observe(committed.index, last, Instant::now());
                     }
                     _ => *latency = Latency::default(),
                 }
@@ -55,7 +55,7 @@ impl Stall {
     }
 
     /// How long entries have been pending without any commit; zero if none are pending.
-    pub(in crate::raft) fn lasts(&self) -> Duration {
+    pub(in crate::raft) fn duration(&self) -> Duration {
         let pending = self.pending.lock();
         pending.map_or(Duration::ZERO, |(_, since)| since.elapsed())
     }

@@ -38,7 +38,7 @@ impl UpgradePhase {
             }
             UpgradePhase::Window(end) => {
                 let left = end.map(|(_, left)| Duration::from_secs(left.as_secs() + 1));
-                let left = left.map(|left| format!(" for {} more", period::show(left)));
+                let left = left.map(|left| format!(" for {} more", period::format(left)));
                 format!(
                     "the downgrade window is open{}; `quorumgate ctl upgrade finish` or \
                      --storage.downgrade-window=0 ends it",

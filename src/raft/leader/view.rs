@@ -6,9 +6,9 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 
 use crate::pb::v1;
-use crate::raft::peers::connections::Peers;
+use crate::raft::peers::connections::PeerPool;
 use crate::raft::state::store::Raft;
-use crate::raft::transport::{Answer, Call, CallError, Lane, Peer};
+use crate::raft::transport::{Call, CallError, Lane, Peer, ResponseFuture};
 use crate::raft::types::{Member, ServerMetrics};
 
 /// Added to the timeout of a call, for the network round trip.
@@ -19,21 +19,21 @@ const ROUND_TRIP_MARGIN: Duration = Duration::from_millis(250);
 pub(in crate::raft) struct LeaderView {
     raft: Raft,
     me: u64,
-    peers: Arc<Peers>,
+    peers: Arc<PeerPool>,
 }
 
 /// The current leader.
 pub(in crate::raft) enum Leader {
     /// This replica, with its node id, as far as it knows.
-    Here(u64),
+    Local(u64),
     /// Another replica.
-    At(LeaderPeer),
+    Remote(LeaderPeer),
     /// An election is due or under way.
     Unknown,
 }
 
 impl LeaderView {
-    pub(in crate::raft) fn new(raft: Raft, me: u64, peers: Arc<Peers>) -> LeaderView {
+    pub(in crate::raft) fn new(raft: Raft, me: u64, peers: Arc<PeerPool>) -> LeaderView {
         LeaderView { raft, me, peers }
     }
 
@@ -46,9 +46,9 @@ impl LeaderView {
         let metrics = self.metrics();
         match metrics.current_leader {
             None => Leader::Unknown,
-            Some(id) if id == self.me => Leader::Here(id),
+            Some(id) if id == self.me => Leader::Local(id),
             Some(id) => match metrics.membership_config.membership().get_node(&id) {
-                Some(member) => Leader::At(LeaderPeer {
+                Some(member) => Leader::Remote(LeaderPeer {
                     id,
                     member: member.clone(),
                     peers: Arc::clone(&self.peers),
@@ -59,7 +59,7 @@ impl LeaderView {
     }
 
     /// Waits until the current leader is no longer `leader`.
-    pub(in crate::raft) async fn replaced(&self, leader: Option<u64>) {
+    pub(in crate::raft) async fn wait_for_change(&self, leader: Option<u64>) {
         let mut metrics = self.raft.server_metrics();
         while metrics.borrow_watched().current_leader == leader {
             if metrics.changed().await.is_err() {
@@ -70,9 +70,9 @@ impl LeaderView {
     }
 
     /// Waits up to `timeout` for a leader to be elected.
-    pub(in crate::raft) async fn elected(&self, timeout: Duration) {
+    pub(in crate::raft) async fn wait_for_leader(&self, timeout: Duration) {
         // The caller checks the leader again, also after a timeout.
-        let _elapsed = tokio::time::timeout(timeout, self.replaced(None)).await;
+        let _elapsed = tokio::time::timeout(timeout, self.wait_for_change(None)).await;
     }
 }
 
@@ -80,7 +80,7 @@ impl LeaderView {
 pub(in crate::raft) struct LeaderPeer {
     id: u64,
     member: Member,
-    peers: Arc<Peers>,
+    peers: Arc<PeerPool>,
 }
 
 impl LeaderPeer {
@@ -114,7 +114,7 @@ impl LeaderPeer {
         timeout: Duration,
         request: v1::ProposeRequest,
     ) -> Result<v1::ProposeResponse, CallError> {
-        self.ask(Lane::Log, timeout, |peer, call| peer.propose(call, request)).await
+        self.request(Lane::Log, timeout, |peer, call| peer.propose(call, request)).await
     }
 
     pub(in crate::raft) async fn read_index(
@@ -122,7 +122,7 @@ impl LeaderPeer {
         timeout: Duration,
         request: v1::ReadIndexRequest,
     ) -> Result<v1::ReadIndexResponse, CallError> {
-        self.ask(Lane::Control, timeout, |peer, call| peer.read_index(call, request)).await
+        self.request(Lane::Control, timeout, |peer, call| peer.read_index(call, request)).await
     }
 
     pub(in crate::raft) async fn change_members(
@@ -138,17 +138,17 @@ impl LeaderPeer {
             }
             peer.change_members(call, request)
         };
-        self.ask(Lane::Control, timeout, change).await
+        self.request(Lane::Control, timeout, change).await
     }
 
-    async fn ask<T>(
+    async fn request<T>(
         &self,
         lane: Lane,
         timeout: Duration,
-        send: impl FnOnce(&dyn Peer, Call) -> Answer<T>,
+        send: impl FnOnce(&dyn Peer, Call) -> ResponseFuture<T>,
     ) -> Result<T, CallError> {
         let call = self.peers.call(self.id, timeout + ROUND_TRIP_MARGIN);
         let address = &self.member.address;
-        self.peers.ask_node(self.id, address, lane, |peer| send(peer, call)).await
+        self.peers.request_node(self.id, address, lane, |peer| send(peer, call)).await
     }
 }

@@ -16,68 +16,78 @@ use crate::raft::error::Error;
 use crate::raft::peers::time::AgreedTime;
 use crate::raft::recovery::recovered::Recovered;
 use crate::raft::runtime::blocking;
-use crate::raft::runtime::seldom::Seldom;
+use crate::raft::runtime::log_throttle::LogThrottle;
 use crate::raft::types::convert;
-use crate::storage::{Folder, Identity, Upgraded};
+use crate::storage::{DataDir, Identity, UpgradeRecord};
 use crate::time::clock::UnixNanos;
 
 const NOT_STORED: &str = "cannot store the start of the downgrade window";
 
 /// The downgrade window record of a data directory, as loaded when Raft starts.
-pub(in crate::raft) struct Stored {
-    upgraded: Option<Upgraded>,
+pub(in crate::raft) struct StoredWindow {
+    upgraded: Option<UpgradeRecord>,
     /// Whether it has no log yet, so that no older version has used it.
     is_blank: bool,
     /// The lowest term that this start will reach, and the time of the last loaded entry.
     term: u64,
     last_entry_at: UnixNanos,
-    folder: Arc<Folder>,
+    data_dir: Arc<DataDir>,
     identity: Identity,
 }
 
-impl Stored {
+impl StoredWindow {
     /// Loads the record; a rollback invalidates it. An older version in a cluster drops it from the file.
     /// A standalone one leaves the file alone and is detected by the term of its election, so each start
     /// of this version records the term of its own election in advance.
-    pub(in crate::raft) fn read(recovered: &Recovered) -> Result<Stored, Error> {
-        let Recovered { folder, identity, log, machine, .. } = recovered;
+    pub(in crate::raft) fn read(recovered: &Recovered) -> Result<StoredWindow, Error> {
+        let Recovered { data_dir: folder, identity, log, machine, .. } = recovered;
         let vote = log.vote().and_then(|bytes| convert::decode_vote(&bytes).ok());
         let last_term = vote.map_or(0, |vote| vote.leader_id.term);
         let is_alone = machine.last_applied().membership.nodes().count() == 1;
-        let is_valid = |it: &Upgraded| {
+        let is_valid = |it: &UpgradeRecord| {
             let is_open = machine.newest_format() < Some(BatchFormat::NEWEST);
             let was_rolled_back = is_alone && it.term < last_term;
             is_open && it.format == BatchFormat::NEWEST.number() && !was_rolled_back
         };
-        let (term, upgraded) = (last_term + 1, folder.notes(identity)?.upgraded.filter(is_valid));
-        let upgraded = upgraded.map(|upgraded| Upgraded { term, ..upgraded });
+        let (term, upgraded) =
+            (last_term + 1, folder.metadata(identity)?.upgraded.filter(is_valid));
+        let upgraded = upgraded.map(|upgraded| UpgradeRecord { term, ..upgraded });
         if upgraded.is_some()
-            && let Err(err) = folder.change_notes(identity, |notes| notes.upgraded = upgraded)
+            && let Err(err) = folder.update_metadata(identity, |notes| notes.upgraded = upgraded)
         {
             tracing::warn!(err = %err, "{NOT_STORED}");
         }
-        Ok(Stored {
+        Ok(StoredWindow {
             upgraded,
-            is_blank: !recovered.initialized(),
+            is_blank: !recovered.is_initialized(),
             term,
             last_entry_at: machine.view().last_at(),
-            folder: Arc::clone(folder),
+            data_dir: Arc::clone(folder),
             identity: identity.clone(),
         })
     }
 }
 
 /// Stores when this replica was upgraded, and computes the cluster's downgrade window.
-pub(in crate::raft) struct Window {
+pub(in crate::raft) struct DowngradeWindow {
     length: Duration,
     time: AgreedTime,
-    stored: Mutex<Stored>,
-    warned: Seldom,
+    stored: Mutex<StoredWindow>,
+    log_throttle: LogThrottle,
 }
 
-impl Window {
-    pub(in crate::raft) fn new(length: Duration, time: &AgreedTime, stored: Stored) -> Window {
-        Window { length, time: time.clone(), stored: Mutex::new(stored), warned: Seldom::default() }
+impl DowngradeWindow {
+    pub(in crate::raft) fn new(
+        length: Duration,
+        time: &AgreedTime,
+        stored: StoredWindow,
+    ) -> DowngradeWindow {
+        DowngradeWindow {
+            length,
+            time: time.clone(),
+            stored: Mutex::new(stored),
+            log_throttle: LogThrottle::default(),
+        }
     }
 
     /// When this replica was upgraded to this version; `None`: not stored yet.
@@ -90,7 +100,7 @@ impl Window {
         let start =
             peers.map(|id| self.time.peer_table.upgraded_at(id)).chain([self.upgraded_at()]);
         let start = start.collect::<Option<Vec<_>>>().and_then(|all| all.into_iter().max());
-        match start.map(|start| start.plus(self.length)).zip(self.time.passed()) {
+        match start.map(|start| start.plus(self.length)).zip(self.time.lower_bound()) {
             _ if self.length.is_zero() => UpgradePhase::Finished,
             Some((end, now)) if end <= now => UpgradePhase::Finished,
             known => UpgradePhase::Window(known.map(|(end, now)| (end, end.since(now)))),
@@ -105,12 +115,13 @@ impl Window {
         };
         let (folder, identity) = {
             let stored = self.stored.lock();
-            (Arc::clone(&stored.folder), stored.identity.clone())
+            (Arc::clone(&stored.data_dir), stored.identity.clone())
         };
-        let write = move || folder.change_notes(&identity, |notes| notes.upgraded = Some(upgraded));
-        match blocking::aside(write).await {
+        let write =
+            move || folder.update_metadata(&identity, |notes| notes.upgraded = Some(upgraded));
+        match blocking::spawn_blocking(write).await {
             Ok(Ok(())) => self.stored.lock().upgraded = Some(upgraded),
-            Ok(Err(err)) if self.warned.is_due("store") => {
+            Ok(Err(err)) if self.log_throttle.is_due("store") => {
                 tracing::warn!(err = %err, "{NOT_STORED}");
             }
             _ => {}
@@ -118,10 +129,10 @@ impl Window {
     }
 
     /// The record to store; `None` while there is no agreed time.
-    fn record(&self) -> Option<Upgraded> {
+    fn record(&self) -> Option<UpgradeRecord> {
         let (format, peer_table) = (BatchFormat::NEWEST.number(), &self.time.peer_table);
         let term = self.time.raft.metrics().borrow_watched().current_term;
-        let Stored { is_blank, term: first_term, last_entry_at, .. } = *self.stored.lock();
+        let StoredWindow { is_blank, term: first_term, last_entry_at, .. } = *self.stored.lock();
         // A replica that joins during the window does not extend it.
         let joined = || {
             let joins = is_blank && !peer_table.knows_of_format_below(format);
@@ -132,6 +143,6 @@ impl Window {
             let (_, now) = self.time.medians()?;
             Some(joined().unwrap_or_else(|| now.max(last_entry_at)))
         });
-        Some(Upgraded { format, at_nanos: at?.0, term: term.max(first_term) })
+        Some(UpgradeRecord { format, at_nanos: at?.0, term: term.max(first_term) })
     }
 }

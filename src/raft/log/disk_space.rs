@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::group::{Change, Mutation};
 use crate::raft::error::Unavailable;
-use crate::raft::runtime::seldom::Seldom;
+use crate::raft::runtime::log_throttle::LogThrottle;
 
 /// The value of `free` before the first sample.
 const UNKNOWN: u64 = u64::MAX;
@@ -20,12 +20,12 @@ pub(in crate::raft) struct DiskSpace {
     reserved: AtomicU64,
     /// Free space below which pushes are rejected (`--limits.disk-free-bytes`); 0 disables the check.
     reserve: u64,
-    log_throttle: Seldom,
+    log_throttle: LogThrottle,
 }
 
 /// Disk space reserved for a write. When dropped, it counts as used until the next sample.
 #[derive(Debug)]
-pub(in crate::raft) struct Promise {
+pub(in crate::raft) struct Reservation {
     space: Arc<DiskSpace>,
     bytes: u64,
 }
@@ -36,7 +36,7 @@ impl DiskSpace {
             free: AtomicU64::new(UNKNOWN),
             reserved: AtomicU64::new(0),
             reserve,
-            log_throttle: Seldom::default(),
+            log_throttle: LogThrottle::default(),
         }
     }
 
@@ -61,13 +61,13 @@ impl DiskSpace {
     }
 
     /// Whether less than 1.25 times the reserve is free: pushes are rejected, or soon will be.
-    pub(in crate::raft) fn is_short(&self) -> bool {
+    pub(in crate::raft) fn is_low(&self) -> bool {
         self.free.load(Ordering::Relaxed) < self.reserve.saturating_add(self.reserve / 4)
     }
 
     /// Whether at least 1.5 times the reserve is free, so that this replica may take over leadership.
     /// The gap to `is_low` keeps leadership from circling among disks that fill up together.
-    pub(in crate::raft) fn is_roomy(&self) -> bool {
+    pub(in crate::raft) fn has_headroom(&self) -> bool {
         self.free.load(Ordering::Relaxed) >= self.reserve.saturating_add(self.reserve / 2)
     }
 
@@ -83,14 +83,14 @@ impl DiskSpace {
     }
 
     /// Like [`DiskSpace::check_replicated`], and logs when replication stops and resumes.
-    pub(in crate::raft) fn takes_replicated(&self, bytes: u64) -> bool {
+    pub(in crate::raft) fn accepts_replicated(&self, bytes: u64) -> bool {
         const BLOCKED: &str = "cannot follow the leader";
         let result = self.check_replicated(bytes);
         match &result {
             Err(full) if self.log_throttle.is_due(BLOCKED) => {
                 tracing::warn!(err = %full, "{BLOCKED}");
             }
-            Ok(()) if self.log_throttle.ends(BLOCKED) => {
+            Ok(()) if self.log_throttle.clear(BLOCKED) => {
                 tracing::info!("disk space is available again; replication resumes");
             }
             _ => {}
@@ -99,13 +99,13 @@ impl DiskSpace {
     }
 
     /// Reserves log space for a mutation. Mutations that store no group data are always admitted.
-    pub(in crate::raft) fn promise_for(
+    pub(in crate::raft) fn try_reserve_for(
         self: &Arc<Self>,
         mutation: &Mutation,
-    ) -> Result<Option<Promise>, Unavailable> {
+    ) -> Result<Option<Reservation>, Unavailable> {
         match mutation.change {
             Change::Push { .. } | Change::FailedPush { .. } | Change::Import(_) => {
-                self.promise(mutation.encoded_len() as u64).map(Some)
+                self.try_reserve(mutation.encoded_len() as u64).map(Some)
             }
             Change::Delete { .. }
             | Change::Wipe
@@ -118,9 +118,12 @@ impl DiskSpace {
     }
 
     /// Reserves `bytes`, if that leaves the reserve untouched.
-    pub(in crate::raft) fn promise(self: &Arc<Self>, bytes: u64) -> Result<Promise, Unavailable> {
+    pub(in crate::raft) fn try_reserve(
+        self: &Arc<Self>,
+        bytes: u64,
+    ) -> Result<Reservation, Unavailable> {
         let others = self.reserved.fetch_add(bytes, Ordering::Relaxed);
-        let promise = Promise { space: Arc::clone(self), bytes };
+        let promise = Reservation { space: Arc::clone(self), bytes };
         match self.check_fits(others.saturating_add(bytes)) {
             Ok(()) => Ok(promise),
             Err(err) => {
@@ -140,7 +143,7 @@ impl DiskSpace {
     }
 }
 
-impl Promise {
+impl Reservation {
     /// Releases the reservation unused.
     fn cancel(mut self) {
         self.space.reserved.fetch_sub(self.bytes, Ordering::Relaxed);
@@ -148,7 +151,7 @@ impl Promise {
     }
 }
 
-impl Drop for Promise {
+impl Drop for Reservation {
     fn drop(&mut self) {
         // The space counts as used until the next sample.
         let used = |free: u64| (free != UNKNOWN).then(|| free.saturating_sub(self.bytes));
@@ -165,21 +168,21 @@ mod tests {
     #[test]
     fn reserves_no_more_than_is_free() {
         let space = Arc::new(DiskSpace::new(100));
-        drop(space.promise(u64::MAX).unwrap());
+        drop(space.try_reserve(u64::MAX).unwrap());
         space.set_free(150);
-        let first = space.promise(30).unwrap();
+        let first = space.try_reserve(30).unwrap();
         let err = Unavailable::DiskFull { free: 150, needed: 160 };
-        assert_eq!(space.promise(30).unwrap_err(), err);
-        let second = space.promise(20).unwrap();
+        assert_eq!(space.try_reserve(30).unwrap_err(), err);
+        let second = space.try_reserve(20).unwrap();
         assert_eq!(space.check(), Ok(()));
         // A dropped reservation counts as used until the next sample.
         drop(first);
         assert_eq!(space.free(), Some(120));
-        assert!(space.promise(1).is_err());
+        assert!(space.try_reserve(1).is_err());
         drop(second);
         space.set_free(140);
-        assert!(space.promise(40).is_ok());
-        assert!(space.promise(1).is_err());
+        assert!(space.try_reserve(40).is_ok());
+        assert!(space.try_reserve(1).is_err());
         space.set_free(99);
         assert!(space.check().is_err());
         assert!(space.check_replicated(49).is_ok());
@@ -189,8 +192,8 @@ mod tests {
     #[test]
     fn is_low_before_it_rejects() {
         let space = Arc::new(DiskSpace::new(100));
-        assert!(!space.is_short(), "no sample yet");
-        assert!(space.is_roomy());
+        assert!(!space.is_low(), "no sample yet");
+        assert!(space.has_headroom());
         for (free, roomy, short, rejects) in [
             (150, true, false, false),
             (149, false, false, false),
@@ -200,7 +203,7 @@ mod tests {
             (99, false, true, true),
         ] {
             space.set_free(free);
-            let actual = (space.is_roomy(), space.is_short(), space.check().is_err());
+            let actual = (space.has_headroom(), space.is_low(), space.check().is_err());
             assert_eq!(actual, (roomy, short, rejects), "{free}");
         }
     }
@@ -209,8 +212,8 @@ mod tests {
     fn a_zero_reserve_disables_the_check() {
         let space = Arc::new(DiskSpace::new(0));
         space.set_free(0);
-        assert!(space.promise(1000).is_ok());
+        assert!(space.try_reserve(1000).is_ok());
         assert_eq!(space.check(), Ok(()));
-        assert!(space.is_roomy() && !space.is_short());
+        assert!(space.has_headroom() && !space.is_low());
     }
 }

@@ -10,13 +10,13 @@ use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 use tokio::sync::oneshot;
 
-use crate::instrument::fault_injection::{self, Place};
+use crate::instrument::fault_injection::{self, FailPoint};
 use crate::raft::runtime::blocking;
 use crate::raft::types::{Entry, LogId, TypeConfig, Vote, convert, traces};
-use crate::storage::{Done, Folder, Identity, Notes, RaftLog, Record};
+use crate::storage::{DataDir, Identity, NodeMetadata, OnDurable, RaftLog, Record};
 
 use super::tail::LogTail;
-use super::traced::Traced;
+use super::traced::TraceContexts;
 
 /// The byte limit of one limited read, so that a message to a peer stays small.
 const READ_BYTES_MAX: usize = 4 << 20;
@@ -26,15 +26,15 @@ const READ_BYTES_MAX: usize = 4 << 20;
 pub(in crate::raft) struct LogStore {
     log: Arc<RaftLog>,
     tail: Arc<LogTail>,
-    traced: Arc<Traced>,
+    traced: Arc<TraceContexts>,
     /// The log's data directory and identity, for marking it as untrusted.
-    owner: (Arc<Folder>, Identity),
+    owner: (Arc<DataDir>, Identity),
 }
 
 impl LogStore {
     pub(in crate::raft) fn new(
         log: Arc<RaftLog>,
-        folder: Arc<Folder>,
+        folder: Arc<DataDir>,
         identity: Identity,
     ) -> LogStore {
         LogStore { log, tail: Arc::default(), traced: Arc::default(), owner: (folder, identity) }
@@ -55,9 +55,9 @@ impl LogStore {
             index(committed)
         );
         let (folder, identity) = &self.owner;
-        let marked = folder
-            .notes(identity)
-            .and_then(|notes| folder.note(identity, &Notes { distrusted: why.clone(), ..notes }));
+        let marked = folder.metadata(identity).and_then(|notes| {
+            folder.write_metadata(identity, &NodeMetadata { distrust_reason: why.clone(), ..notes })
+        });
         marked.map_err(io::Error::other)?;
         Err(io::Error::other(format!("{why}; after a restart, this replica rejoins the cluster")))
     }
@@ -142,9 +142,9 @@ fn bounds(range: &impl RangeBounds<u64>) -> Range<u64> {
 }
 
 /// A completion that can be awaited.
-fn completion() -> (Done, oneshot::Receiver<io::Result<()>>) {
+fn completion() -> (OnDurable, oneshot::Receiver<io::Result<()>>) {
     let (sender, receiver) = oneshot::channel();
-    let done: Done = Box::new(move |result| {
+    let done: OnDurable = Box::new(move |result| {
         // The receiver is gone during a shutdown.
         let _ignored = sender.send(result);
     });
@@ -219,11 +219,11 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
-        fault_injection::at(Place::VoteSaveBefore)?;
+        fault_injection::at(FailPoint::VoteSaveBefore)?;
         let (done, receiver) = completion();
         self.submit(|log| log.save_vote(convert::encode_vote(vote), done));
         durable(receiver).await?;
-        fault_injection::at(Place::VoteSaveAfter)
+        fault_injection::at(FailPoint::VoteSaveAfter)
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
@@ -242,7 +242,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        fault_injection::at(Place::LogAppendBefore)?;
+        fault_injection::at(FailPoint::LogAppendBefore)?;
         let (mut records, mut kept, mut spans) = (Vec::new(), Vec::new(), Vec::new());
         for entry in entries {
             spans.extend(traces::span_of(&entry, |trace| trace.child("append and fsync")));
@@ -254,11 +254,11 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         }
         // First, so that the cache never ends before the log does.
         self.tail.append(kept);
-        let done: Done = Box::new(move |result| {
+        let done: OnDurable = Box::new(move |result| {
             callback.io_completed(spans.into_iter().fold(result, |result, span| span.end(result)));
         });
         self.submit(|log| log.append(records, done));
-        fault_injection::at(Place::LogAppendAfter)
+        fault_injection::at(FailPoint::LogAppendAfter)
     }
 
     async fn truncate_after(&mut self, last_kept: Option<LogId>) -> io::Result<()> {

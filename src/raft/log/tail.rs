@@ -63,7 +63,7 @@ impl LogTail {
 
     /// Drops the entries that were already cached at the previous call. They have been replicated and
     /// applied by now, and a lagging follower gets them from disk.
-    pub(in crate::raft) fn age(&self) {
+    pub(in crate::raft) fn evict_old(&self) {
         let mut cache = self.cache.lock();
         while cache
             .entries
@@ -159,16 +159,16 @@ mod tests {
     fn old_entries_are_evicted() {
         let tail = LogTail::default();
         tail.append(entries(5..9, 10));
-        tail.age();
+        tail.evict_old();
         tail.append(entries(9..11, 10));
         assert_eq!(read(&tail, 5, 6, 999), Some(vec![5]));
-        tail.age();
+        tail.evict_old();
         assert_eq!((read(&tail, 8, 99, 999), read(&tail, 9, 99, 999)), (None, Some(vec![9, 10])));
         // The log continues at a lower index.
         tail.truncate_after(None);
         tail.append(entries(3..4, 10));
-        tail.age();
-        tail.age();
+        tail.evict_old();
+        tail.evict_old();
         assert_eq!(read(&tail, 3, 99, 999), None);
         assert_eq!(tail.cache.lock().bytes, 0);
     }

@@ -11,9 +11,9 @@ use crate::telemetry::trace::Context;
 
 /// Trace contexts by log id, so that an entry does not inherit the trace of one that it overwrote.
 #[derive(Default)]
-pub(super) struct Traced(Mutex<BTreeMap<LogId, Context>>);
+pub(super) struct TraceContexts(Mutex<BTreeMap<LogId, Context>>);
 
-impl Traced {
+impl TraceContexts {
     pub(super) fn remember(&self, entry: &Entry) {
         let Some(context) = traces::context_of(entry) else { return };
         let mut known = self.0.lock();
@@ -26,6 +26,6 @@ impl Traced {
     /// Reattaches its trace context to an entry that was read from disk.
     pub(super) fn restored(&self, entry: Entry) -> Entry {
         let context = self.0.lock().get(&entry.log_id).cloned().unwrap_or_default();
-        traces::within(entry, context)
+        traces::with_context(entry, context)
     }
 }

@@ -8,13 +8,13 @@ use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::pb::v1::change_members_request::Change;
 use crate::raft::peers::followers::ALIVE_FOR;
-use crate::raft::runtime::seldom::Seldom;
+use crate::raft::runtime::log_throttle::LogThrottle;
 use crate::raft::types::{Membership, Metrics};
 
 use super::changes::Members;
-use super::lag::lacks;
-use super::places::{Place, Voter, place_for};
-use super::wanted::said;
+use super::lag::lag_reason;
+use super::slots::{Voter, VoterSlot, slot_for};
+use super::target::stored_target;
 
 const INTERVAL: Duration = Duration::from_millis(250);
 /// How long a learner has to keep up before it becomes a voter.
@@ -39,23 +39,23 @@ async fn run(members: Members, clean_up: Option<CleanUp>) {
     let mut ticks = tokio::time::interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut autopilot = Autopilot { members, clean_up, caught_up: BTreeMap::new() };
-    let log_throttle = Seldom::default();
+    let log_throttle = LogThrottle::default();
     loop {
         ticks.tick().await;
         let members = autopilot.members.clone();
         let metrics = members.metrics();
         if metrics.current_leader != Some(me) {
             autopilot.caught_up.clear();
-            members.absent().forget();
+            members.absent().clear();
             continue;
         }
         // Without a quorum, each attempt would only produce a log line.
-        let due = autopilot.next_action(&metrics, me).filter(|_| members.is_followed());
+        let due = autopilot.next_action(&metrics, me).filter(|_| members.has_quorum());
         let Some(change) = due else { continue };
         let done = match change {
-            Action::CompleteJoint => members.complete().await,
-            Action::StoreTarget => members.say_wanted().await,
-            Action::Promote(id, slot) => members.seat(&metrics, id, slot).await,
+            Action::CompleteJoint => members.complete_joint_config().await,
+            Action::StoreTarget => members.store_target_voters().await,
+            Action::Promote(id, slot) => members.promote_into(&metrics, id, slot).await,
             Action::Change(change) => members.change_as_leader(change).await,
         };
         if let Err(err) = done
@@ -73,7 +73,7 @@ enum Action {
     /// Store the target voter count in the membership.
     StoreTarget,
     /// Promote a learner into this slot.
-    Promote(u64, Place),
+    Promote(u64, VoterSlot),
     Change(Change),
 }
 
@@ -95,7 +95,7 @@ impl Autopilot {
         }
         self.observe(metrics);
         self.members.absent().observe(metrics, me);
-        if said(membership) == 0 && self.members.wanted(membership) > 0 {
+        if stored_target(membership) == 0 && self.members.target_voters(membership) > 0 {
             return Some(Action::StoreTarget);
         }
         if let Some((slot, id)) = self.next_promotion(membership) {
@@ -103,26 +103,27 @@ impl Autopilot {
         }
         let CleanUp { after, voters_min } = self.clean_up?;
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
-        let is_dead = |id: &u64| self.members.absent().away(*id).is_some_and(|away| away >= after);
+        let is_dead =
+            |id: &u64| self.members.absent().down_for(*id).is_some_and(|away| away >= after);
         let dead = membership.nodes().map(|(id, _)| *id).filter(is_dead);
         let mut removable = dead.filter(|id| !voters.contains(id) || voters.len() > voters_min);
         removable.next().map(|id| Action::Change(Change::Remove(id)))
     }
 
     /// The highest-priority slot that a stable learner can take, and that learner.
-    fn next_promotion(&self, membership: &Membership) -> Option<(Place, u64)> {
+    fn next_promotion(&self, membership: &Membership) -> Option<(VoterSlot, u64)> {
         let (absent, policy) = (self.members.absent(), self.members.policy());
-        let voters = Voter::all(membership, |id| absent.away(id));
+        let voters = Voter::all(membership, |id| absent.down_for(id));
         let mut invited = self.members.invited(membership);
-        invited.retain(|id| absent.away(*id).is_none_or(|away| away < ALIVE_FOR));
-        let wanted = self.members.wanted(membership);
+        invited.retain(|id| absent.down_for(*id).is_none_or(|away| away < ALIVE_FOR));
+        let wanted = self.members.target_voters(membership);
         let stable = self.caught_up.iter().filter(|(_, since)| since.elapsed() >= STABLE_FOR);
         let slots = stable.filter_map(|(id, _)| {
             let reserved = if invited.contains(id) { 0 } else { invited.len() };
             // Slots reserved for invited learners must not reduce it to 0, which means unlimited.
             let wanted = if wanted == 0 { 0 } else { wanted.saturating_sub(reserved).max(1) };
             let name = &membership.get_node(id)?.name;
-            Some((place_for(name, &voters, wanted, policy.replace_after).ok()?, *id))
+            Some((slot_for(name, &voters, wanted, policy.replace_after).ok()?, *id))
         });
         slots.min()
     }
@@ -131,7 +132,7 @@ impl Autopilot {
     fn observe(&mut self, metrics: &Metrics) {
         let membership = metrics.membership_config.membership();
         let now = Instant::now();
-        let caught_up = |id: u64| lacks(metrics, id).is_none();
+        let caught_up = |id: u64| lag_reason(metrics, id).is_none();
         let learners: BTreeSet<u64> = membership.learner_ids().collect();
         self.caught_up.retain(|id, _| learners.contains(id) && caught_up(*id));
         for id in learners.into_iter().filter(|id| caught_up(*id)) {

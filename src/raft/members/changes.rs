@@ -18,19 +18,19 @@ use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
 use crate::raft::error::Unavailable;
 use crate::raft::leader::view::{Leader, LeaderView};
-use crate::raft::peers::connections::Peers;
-use crate::raft::peers::followers::{ALIVE_FOR, silence};
+use crate::raft::peers::connections::PeerPool;
+use crate::raft::peers::followers::{ALIVE_FOR, time_since_ack};
 use crate::raft::requests::proposer::Proposer;
 use crate::raft::state::store::Raft;
 use crate::raft::types::{Member, Membership, Metrics, NodeId, TypeConfig, name_of};
 use crate::telemetry::trace::Span;
 
-use super::absent::Absent;
+use super::down::DownTracker;
+use super::error::{MembershipError, error_from_pb};
 use super::invited::Invited;
-use super::places::Policy;
-use super::refused::{Refused, refused_from_pb};
-use super::transfer::{Cause, Transfer};
-use super::wish::Wish;
+use super::request::MembershipRequest;
+use super::slots::Policy;
+use super::transfer::{Cause, LeaderTransfer};
 
 /// How long one change may take to be committed.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -50,12 +50,12 @@ pub(in crate::raft) struct Members {
 pub(super) struct Inner {
     raft: Raft,
     pub(super) me: u64,
-    pub(super) peers: Arc<Peers>,
+    pub(super) peers: Arc<PeerPool>,
     leader: LeaderView,
-    transfer: Transfer,
+    transfer: LeaderTransfer,
     proposer: Proposer,
     pub(super) policy: Policy,
-    pub(super) absent: Absent,
+    pub(super) absent: DownTracker,
     pub(super) invited: Invited,
     changing: Mutex<()>,
 }
@@ -63,14 +63,15 @@ pub(super) struct Inner {
 impl Members {
     pub(in crate::raft) fn new(
         raft: Raft,
-        peers: &Arc<Peers>,
+        peers: &Arc<PeerPool>,
         leader: LeaderView,
-        transfer: Transfer,
+        transfer: LeaderTransfer,
         proposer: Proposer,
         policy: Policy,
     ) -> Members {
         let (me, peers) = (peers.me(), Arc::clone(peers));
-        let (absent, invited, changing) = (Absent::default(), Invited::default(), Mutex::default());
+        let (absent, invited, changing) =
+            (DownTracker::default(), Invited::default(), Mutex::default());
         let inner = Inner {
             raft,
             me,
@@ -89,9 +90,9 @@ impl Members {
     /// Makes a change through the current leader, retrying until the deadline.
     pub(in crate::raft) async fn change(
         &self,
-        change_request: impl Into<Wish>,
+        change_request: impl Into<MembershipRequest>,
         deadline: Instant,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), MembershipError> {
         let change_request = change_request.into();
         let first = self.metrics().current_leader;
         loop {
@@ -103,8 +104,8 @@ impl Members {
                 return Ok(());
             }
             let error = match self.inner.leader.current() {
-                Leader::Here(_) => self.change_as_leader(change_request.clone()).await.err(),
-                Leader::At(peer) => {
+                Leader::Local(_) => self.change_as_leader(change_request.clone()).await.err(),
+                Leader::Remote(peer) => {
                     let request = v1::ChangeMembersRequest {
                         change: Some(change_request.change.clone()),
                         label: String::new(),
@@ -113,18 +114,18 @@ impl Members {
                     let changed =
                         peer.change_members(CHANGE_TIMEOUT, request, change_request.by_operator);
                     match changed.await {
-                        Ok(response) => refused_from_pb(response),
-                        Err(err) => Some(Refused::Now(format!(
+                        Ok(response) => error_from_pb(response),
+                        Err(err) => Some(MembershipError::Retryable(format!(
                             "the leader {}: {err}; if this persists, start its other members, with their disks",
                             peer.name()
                         ))),
                     }
                 }
-                Leader::Unknown => Some(Refused::Now(NO_LEADER.to_owned())),
+                Leader::Unknown => Some(MembershipError::Retryable(NO_LEADER.to_owned())),
             };
             match error {
                 None => return Ok(()),
-                Some(Refused::Now(_)) if Instant::now() + RETRY_PAUSE < deadline => {
+                Some(MembershipError::Retryable(_)) if Instant::now() + RETRY_PAUSE < deadline => {
                     tokio::time::sleep(RETRY_PAUSE).await;
                 }
                 Some(error) => return Err(error),
@@ -135,42 +136,50 @@ impl Members {
     /// Makes a change locally. Fails unless this replica is the leader.
     pub(in crate::raft) async fn change_as_leader(
         &self,
-        change_request: impl Into<Wish>,
-    ) -> Result<(), Refused> {
-        let Wish { change, by_operator, keep } = change_request.into();
-        let _guard = self.turn().await?;
+        change_request: impl Into<MembershipRequest>,
+    ) -> Result<(), MembershipError> {
+        let MembershipRequest { change, by_operator, keep } = change_request.into();
+        let _guard = self.lock_changes().await?;
         let metrics = self.metrics();
         if metrics.current_leader != Some(self.inner.me) {
-            return Err(Refused::Now("this replica is not the leader".to_owned()));
+            return Err(MembershipError::Retryable("this replica is not the leader".to_owned()));
         }
         match change {
             Change::Join(member) => self.join(&metrics, member, by_operator).await,
             Change::Promote(id) => self.promote(&metrics, id, None).await,
             Change::Remove(id) => self.remove(&metrics, id).await,
-            Change::TransferLeader(0) => self.inner.transfer.hand_over(Cause::Asked).await,
-            Change::TransferLeader(id) => self.inner.transfer.have_lead(&metrics, id).await,
-            Change::WantVoters(voters) => self.want(&metrics, voters as usize, keep).await,
-            Change::Unfence(_) => Err(Refused::Never("this replica is not fenced".to_owned())),
+            Change::TransferLeader(0) => self.inner.transfer.transfer(Cause::Requested).await,
+            Change::TransferLeader(id) => {
+                self.inner.transfer.transfer_to_exactly(&metrics, id).await
+            }
+            Change::WantVoters(voters) => {
+                self.set_target_voters(&metrics, voters as usize, keep).await
+            }
+            Change::Unfence(_) => {
+                Err(MembershipError::Permanent("this replica is not fenced".to_owned()))
+            }
             Change::FinishUpgrade(_) => {
                 let deadline = Instant::now() + CHANGE_TIMEOUT;
                 let proposed = self.inner.proposer.propose_own(group::Change::Upgrade, deadline);
                 proposed.await.map_err(|unavailable| match unavailable {
-                    Unavailable::NotUpgraded(why) => Refused::Never(why),
-                    other => Refused::Now(other.to_string()),
+                    Unavailable::NotUpgraded(why) => MembershipError::Permanent(why),
+                    other => MembershipError::Retryable(other.to_string()),
                 })
             }
         }
     }
 
     /// Takes the lock that serializes membership changes.
-    pub(super) async fn turn(&self) -> Result<MutexGuard<'_, ()>, Refused> {
+    pub(super) async fn lock_changes(&self) -> Result<MutexGuard<'_, ()>, MembershipError> {
         let guard = timeout(CHANGE_TIMEOUT, self.inner.changing.lock()).await;
-        guard.map_err(|_| Refused::Now("another membership change is in progress".to_owned()))
+        guard.map_err(|_| {
+            MembershipError::Retryable("another membership change is in progress".to_owned())
+        })
     }
 
     /// Completes a joint configuration that an earlier leader left, if there is one.
-    pub(super) async fn complete(&self) -> Result<(), Refused> {
-        let _guard = self.turn().await?;
+    pub(super) async fn complete_joint_config(&self) -> Result<(), MembershipError> {
+        let _guard = self.lock_changes().await?;
         let metrics = self.metrics();
         if metrics.membership_config.membership().get_joint_config().len() < 2 {
             return Ok(());
@@ -190,7 +199,7 @@ impl Members {
         self.inner.policy
     }
 
-    pub(super) fn absent(&self) -> &Absent {
+    pub(super) fn absent(&self) -> &DownTracker {
         &self.inner.absent
     }
 
@@ -199,7 +208,7 @@ impl Members {
         self.inner.invited.among(membership)
     }
 
-    async fn remove(&self, metrics: &Metrics, id: u64) -> Result<(), Refused> {
+    async fn remove(&self, metrics: &Metrics, id: u64) -> Result<(), MembershipError> {
         let membership = metrics.membership_config.membership();
         // Idempotent: a retrying client cannot know that its first attempt succeeded.
         if membership.get_node(&id).is_none() {
@@ -211,8 +220,8 @@ impl Members {
             let left: Vec<u64> = voters.iter().copied().filter(|voter| *voter != id).collect();
             self.check_quorum(&left, &format!("without {name}")).await?;
             if id == self.inner.me {
-                self.inner.transfer.hand_over(Cause::Removal).await?;
-                return Err(Refused::Now(
+                self.inner.transfer.transfer(Cause::Removal).await?;
+                return Err(MembershipError::Retryable(
                     "leadership was transferred first; retry the removal".to_owned(),
                 ));
             }
@@ -227,14 +236,20 @@ impl Members {
 
     /// Rejects a change unless a majority of the resulting `voters` responds. `changed` describes the
     /// change in the error.
-    pub(super) async fn check_quorum(&self, voters: &[u64], changed: &str) -> Result<(), Refused> {
+    pub(super) async fn check_quorum(
+        &self,
+        voters: &[u64],
+        changed: &str,
+    ) -> Result<(), MembershipError> {
         let needed = voters.len() / 2 + 1;
         let up = self.count_responding(voters, needed).await;
         if self.metrics().current_leader != Some(self.inner.me) {
-            return Err(Refused::Now("this replica is no longer the leader".to_owned()));
+            return Err(MembershipError::Retryable(
+                "this replica is no longer the leader".to_owned(),
+            ));
         }
         if up < needed {
-            return Err(Refused::Never(format!(
+            return Err(MembershipError::Permanent(format!(
                 "{changed}, {up} of {} voters would be alive and {needed} are needed: the cluster \
                  would lose its quorum",
                 voters.len()
@@ -250,7 +265,7 @@ impl Members {
         loop {
             let metrics = self.metrics();
             let responds = |voter: u64| {
-                silence(&metrics, voter).is_some_and(|silence| silence < start.elapsed())
+                time_since_ack(&metrics, voter).is_some_and(|silence| silence < start.elapsed())
             };
             let up = voters.iter().filter(|id| **id == self.inner.me || responds(**id)).count();
             if up >= needed || start.elapsed() >= ALIVE_FOR {
@@ -261,7 +276,7 @@ impl Members {
     }
 
     /// Whether this leader has a quorum, as far as it knows.
-    pub(super) fn is_followed(&self) -> bool {
+    pub(super) fn has_quorum(&self) -> bool {
         let (raft, metrics) = (&self.inner.raft, self.metrics());
         let lease = Duration::from_millis(raft.config().election_timeout_max);
         let is_alone = metrics.membership_config.membership().voter_ids().eq([self.inner.me]);
@@ -273,23 +288,23 @@ impl Members {
         &self,
         metrics: &Metrics,
         change: ChangeMembers<u64, Member>,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), MembershipError> {
         // openraft would reject it too, but log an error for each attempt.
-        if !self.is_followed() {
-            return Err(Refused::Now(TOO_FEW.to_owned()));
+        if !self.has_quorum() {
+            return Err(MembershipError::Retryable(TOO_FEW.to_owned()));
         }
         let last_membership_log_id = *metrics.membership_config.log_id();
         let precondition = [Precondition::LastMembershipLogId { last_membership_log_id }];
-        let span = Span::rare("change members");
-        span.text("quorumgate.change", &change);
+        let span = Span::always_sampled("change members");
+        span.set_text("quorumgate.change", &change);
         let changed = self.inner.raft.change_membership_if(change, false, precondition);
         let changed = timeout(CHANGE_TIMEOUT, changed).await;
         if let Ok(Ok(made)) = &changed
             && let Some(membership) = &made.membership
         {
-            span.at(made.log_id.index, made.log_id.leader_id.term)
-                .text("quorumgate.voters", names(membership, membership.voter_ids()))
-                .text("quorumgate.learners", names(membership, membership.learner_ids()));
+            span.set_log_id(made.log_id.index, made.log_id.leader_id.term)
+                .set_text("quorumgate.voters", names(membership, membership.voter_ids()))
+                .set_text("quorumgate.learners", names(membership, membership.learner_ids()));
         }
         span.end(to_result(changed))
     }
@@ -307,7 +322,7 @@ fn to_result<T>(
         Result<T, RaftError<TypeConfig, ClientWriteError<TypeConfig>>>,
         tokio::time::error::Elapsed,
     >,
-) -> Result<(), Refused> {
+) -> Result<(), MembershipError> {
     match result {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(RaftError::APIError(err))) => {
@@ -318,9 +333,9 @@ fn to_result<T>(
                 }
                 _ => "the leader or the membership changed concurrently",
             };
-            Err(Refused::Now(why.to_owned()))
+            Err(MembershipError::Retryable(why.to_owned()))
         }
-        Ok(Err(err)) => Err(Refused::Now(err.to_string())),
-        Err(_) => Err(Refused::Now("not committed in time".to_owned())),
+        Ok(Err(err)) => Err(MembershipError::Retryable(err.to_string())),
+        Err(_) => Err(MembershipError::Retryable("not committed in time".to_owned())),
     }
 }

@@ -7,30 +7,33 @@ use openraft::ChangeMembers;
 
 use crate::limits::MEMBERS_MAX;
 use crate::pb::v1;
-use crate::raft::peers::followers::{ALIVE_FOR, alive};
+use crate::raft::peers::followers::{ALIVE_FOR, is_member_alive};
 use crate::raft::transport::Lane;
 use crate::raft::types::{Member, Membership, Metrics, NodeId};
 
 use super::changes::Members;
-use super::refused::Refused;
-use super::wanted::{carried, said, with_room};
+use super::error::MembershipError;
+use super::target::{members_with_target, raise_target, stored_target};
 
 /// The timeout for identifying a replica that an operator adds.
 const INVITE_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Members {
     /// Identifies the replica at `address`, which must not belong to a cluster yet.
-    pub(in crate::raft) async fn invite(&self, address: &str) -> Result<v1::Member, Refused> {
+    pub(in crate::raft) async fn invite(
+        &self,
+        address: &str,
+    ) -> Result<v1::Member, MembershipError> {
         let (call, request) =
             (self.inner.peers.call(0, INVITE_TIMEOUT), v1::IdentifyRequest::default());
         let response =
-            self.inner.peers.ask(address, Lane::Control, |peer| peer.identify(call, request));
-        let info = response
-            .await
-            .map_err(|err| Refused::Now(format!("{address}: {}", err.at_first_call())))?;
+            self.inner.peers.request(address, Lane::Control, |peer| peer.identify(call, request));
+        let info = response.await.map_err(|err| {
+            MembershipError::Retryable(format!("{address}: {}", err.describe_first_call()))
+        })?;
         if info.initialized {
             let name = info.name;
-            return Err(Refused::Never(format!(
+            return Err(MembershipError::Permanent(format!(
                 "{name} at {address} belongs to a cluster already"
             )));
         }
@@ -48,24 +51,24 @@ impl Members {
         metrics: &Metrics,
         joining: v1::Member,
         by_operator: bool,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), MembershipError> {
         let membership = metrics.membership_config.membership();
         let (id, name, address) = (joining.node_id, joining.name, joining.address);
         let wanted = if by_operator {
             self.target_after_add(membership, id, &name)
         } else {
-            self.wanted(membership)
+            self.target_voters(membership)
         };
         let kept_names = membership.nodes().map(|(_, member)| &member.kept_names).max();
         let kept_names = kept_names.cloned().unwrap_or_default();
         let member = Member { name, address, voters_wanted: wanted, kept_names };
         let known = membership.get_node(&id);
-        if known.is_some_and(|known| member.is_known_as(known))
-            && (!by_operator || wanted == said(membership))
+        if known.is_some_and(|known| member.has_same_name_and_address(known))
+            && (!by_operator || wanted == stored_target(membership))
         {
             return Ok(());
         }
-        let mut updated = carried(membership.nodes(), wanted);
+        let mut updated = members_with_target(membership.nodes(), wanted);
         if known.is_some() {
             // A replica rejects calls addressed to another node id, so a wrong address cannot turn another
             // node into a voter.
@@ -93,7 +96,7 @@ impl Members {
     /// The target voter count after an operator adds this replica: raised, if needed, to cover it, the
     /// current voters and the learners invited earlier.
     fn target_after_add(&self, membership: &Membership, id: u64, name: &str) -> usize {
-        let wanted = self.wanted(membership);
+        let wanted = self.target_voters(membership);
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
         let is_voter_of_same_name =
             |(other, known): (&u64, &Member)| voters.contains(other) && known.name == name;
@@ -102,18 +105,18 @@ impl Members {
         }
         let mut invited = self.inner.invited.among(membership);
         invited.insert(id);
-        with_room(wanted, voters.len() + invited.len())
+        raise_target(wanted, voters.len() + invited.len())
     }
 
     /// The learners to remove when a replica of this name joins. Fails if the name is in use.
-    fn replaced_by(&self, metrics: &Metrics, name: &str) -> Result<BTreeSet<u64>, Refused> {
+    fn replaced_by(&self, metrics: &Metrics, name: &str) -> Result<BTreeSet<u64>, MembershipError> {
         let membership = metrics.membership_config.membership();
-        let is_alive = |id: u64| id == self.inner.me || alive(metrics, id);
+        let is_alive = |id: u64| id == self.inner.me || is_member_alive(metrics, id);
         let namesakes = membership.nodes().filter(|(_, known)| known.name == name);
         let (live, dead): (Vec<u64>, Vec<u64>) =
             namesakes.map(|(other, _)| *other).partition(|other| is_alive(*other));
         if let Some(other) = live.first().copied().map(NodeId) {
-            return Err(Refused::Now(format!(
+            return Err(MembershipError::Retryable(format!(
                 "a member named {name} is already running (node {other}); give each replica a \
                  unique --cluster.name"
             )));
@@ -125,14 +128,14 @@ impl Members {
         // So would replicas that return under a new name each time.
         let mut lost: Vec<(Duration, u64)> = learners
             .difference(&replaced)
-            .filter_map(|id| Some((self.inner.absent.away(*id)?, *id)))
+            .filter_map(|id| Some((self.inner.absent.down_for(*id)?, *id)))
             .filter(|(away, _)| *away >= ALIVE_FOR)
             .collect();
         lost.sort_unstable();
         while membership.nodes().count() - replaced.len() >= MEMBERS_MAX {
             let Some((_, longest)) = lost.pop() else {
                 let text = format!("the cluster has {MEMBERS_MAX} members already");
-                return Err(Refused::Never(text));
+                return Err(MembershipError::Permanent(text));
             };
             replaced.insert(longest);
         }

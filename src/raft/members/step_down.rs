@@ -9,28 +9,28 @@ use tokio::time::MissedTickBehavior;
 
 use crate::raft::log::disk_space::DiskSpace;
 
-use super::transfer::{Cause, Transfer};
+use super::transfer::{Cause, LeaderTransfer};
 
 const INTERVAL: Duration = Duration::from_millis(100);
 /// Pause after an attempt, whether or not it succeeded.
 const PAUSE: Duration = Duration::from_secs(5);
 
 /// Spawns the task that watches the free disk space.
-pub(in crate::raft) fn start(transfer: Transfer, disk: Arc<DiskSpace>) -> AbortHandle {
+pub(in crate::raft) fn start(transfer: LeaderTransfer, disk: Arc<DiskSpace>) -> AbortHandle {
     tokio::spawn(run(transfer, disk)).abort_handle()
 }
 
-async fn run(transfer: Transfer, disk: Arc<DiskSpace>) {
+async fn run(transfer: LeaderTransfer, disk: Arc<DiskSpace>) {
     let mut ticks = tokio::time::interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        if !disk.is_short() {
+        if !disk.is_low() {
             continue;
         }
-        let Some(successor) = transfer.successor_with_room() else { continue };
+        let Some(successor) = transfer.successor_with_space() else { continue };
         tracing::warn!(free = disk.free(), "low on disk space; transferring leadership");
-        if let Err(err) = transfer.hand_over_to(successor, Cause::Disk).await {
+        if let Err(err) = transfer.transfer_to(successor, Cause::Disk).await {
             tracing::warn!(err = %err, "leadership transfer failed");
         }
         tokio::time::sleep(PAUSE).await;

@@ -8,14 +8,14 @@ use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 use tokio::time::{Instant, timeout_at};
 
-use crate::raft::peers::followers::{ALIVE_FOR, alive, silence};
+use crate::raft::peers::followers::{ALIVE_FOR, is_member_alive, time_since_ack};
 use crate::raft::peers::table::PeerTable;
 use crate::raft::state::store::Raft;
 use crate::raft::types::{Metrics, name_of};
 use crate::telemetry::trace::{Span, key};
 
-use super::lag::lacks;
-use super::refused::Refused;
+use super::error::MembershipError;
+use super::lag::lag_reason;
 
 /// How long a successor may take to become the leader.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -23,29 +23,29 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Why leadership is transferred.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::raft) enum Cause {
-    Asked,
+    Requested,
     Shutdown,
     Removal,
     Disk,
     /// Another replica started the transfer; its log has the reason.
-    Untold,
+    Remote,
 }
 
 impl Cause {
     pub(in crate::raft) fn text(self) -> &'static str {
         match self {
-            Cause::Asked => "handed over: on request",
+            Cause::Requested => "handed over: on request",
             Cause::Shutdown => "handed over: the leader shuts down",
             Cause::Removal => "handed over: the leader is to be removed",
             Cause::Disk => "handed over: the leader is low on disk space",
-            Cause::Untold => "handed over",
+            Cause::Remote => "handed over",
         }
     }
 }
 
 /// Transfers this replica's leadership, and remembers the latest transfer. Cheap to clone.
 #[derive(Clone)]
-pub(in crate::raft) struct Transfer {
+pub(in crate::raft) struct LeaderTransfer {
     raft: Raft,
     me: u64,
     peer_table: Arc<PeerTable>,
@@ -53,14 +53,14 @@ pub(in crate::raft) struct Transfer {
     last: Arc<Mutex<Option<(u64, Cause)>>>,
 }
 
-impl Transfer {
-    pub(in crate::raft) fn new(raft: Raft, me: u64, peer_table: Arc<PeerTable>) -> Transfer {
-        Transfer { raft, me, peer_table, last: Arc::default() }
+impl LeaderTransfer {
+    pub(in crate::raft) fn new(raft: Raft, me: u64, peer_table: Arc<PeerTable>) -> LeaderTransfer {
+        LeaderTransfer { raft, me, peer_table, last: Arc::default() }
     }
 
     /// Records that the leader of `term`, another replica, is transferring leadership.
-    pub(in crate::raft) fn heard_of(&self, term: u64) {
-        self.record(term, Cause::Untold);
+    pub(in crate::raft) fn record_remote(&self, term: u64) {
+        self.record(term, Cause::Remote);
     }
 
     fn record(&self, term: u64, cause: Cause) {
@@ -87,22 +87,22 @@ impl Transfer {
 
     /// If this replica is the leader, transfers leadership to the most up-to-date voter, preferring those
     /// with enough disk space.
-    pub(in crate::raft) async fn hand_over(&self, cause: Cause) -> Result<(), Refused> {
+    pub(in crate::raft) async fn transfer(&self, cause: Cause) -> Result<(), MembershipError> {
         if self.metrics().current_leader != Some(self.me) {
             return Ok(());
         }
         let best =
-            self.successor_with_room().or_else(|| self.successor(|id| !self.is_low_on_disk(id)));
+            self.successor_with_space().or_else(|| self.successor(|id| !self.is_low_on_disk(id)));
         match best.or_else(|| self.successor(|_| true)) {
-            Some(id) => self.hand_over_to(id, cause).await,
-            None => Err(Refused::Never("no other voter is alive".to_owned())),
+            Some(id) => self.transfer_to(id, cause).await,
+            None => Err(MembershipError::Permanent("no other voter is alive".to_owned())),
         }
     }
 
     /// The most up-to-date other voter that is alive, ready and has enough disk space; `None` if there is
     /// none, or this replica is not the leader.
-    pub(super) fn successor_with_room(&self) -> Option<u64> {
-        self.successor(|id| self.peer_table.has_room(id))
+    pub(super) fn successor_with_space(&self) -> Option<u64> {
+        self.successor(|id| self.peer_table.can_accept_pushes(id))
     }
 
     /// The most up-to-date other voter that is alive and satisfies `fits`.
@@ -112,68 +112,81 @@ impl Transfer {
         // Only a leader knows what is replicated.
         let matched = metrics.replication.iter().flatten();
         matched
-            .filter(|(id, _)| **id != me && voters.contains(id) && alive(&metrics, **id))
+            .filter(|(id, _)| **id != me && voters.contains(id) && is_member_alive(&metrics, **id))
             .filter(|(id, _)| fits(**id))
             .max_by_key(|(_, matched)| matched.map(|id| id.index))
             .map(|(id, _)| *id)
     }
 
     /// Transfers leadership to exactly this voter. It must be caught up, since writes pause until it is.
-    pub(super) async fn have_lead(&self, metrics: &Metrics, to: u64) -> Result<(), Refused> {
+    pub(super) async fn transfer_to_exactly(
+        &self,
+        metrics: &Metrics,
+        to: u64,
+    ) -> Result<(), MembershipError> {
         let name = name_of(metrics, to);
-        let can_catch_up = to != self.me && !self.is_low_on_disk(to) && alive(metrics, to);
-        if let Some(lacks) = lacks(metrics, to).filter(|_| can_catch_up) {
-            return Err(Refused::Now(format!("{name} cannot become the leader yet: {lacks}")));
+        let can_catch_up =
+            to != self.me && !self.is_low_on_disk(to) && is_member_alive(metrics, to);
+        if let Some(lacks) = lag_reason(metrics, to).filter(|_| can_catch_up) {
+            return Err(MembershipError::Retryable(format!(
+                "{name} cannot become the leader yet: {lacks}"
+            )));
         }
-        self.hand_over_to(to, Cause::Asked).await?;
+        self.transfer_to(to, Cause::Requested).await?;
         let other = self.metrics().current_leader.filter(|leader| *leader != to);
         let refused = |other| {
-            Refused::Now(format!("{} became the leader, not {name}", name_of(metrics, other)))
+            MembershipError::Retryable(format!(
+                "{} became the leader, not {name}",
+                name_of(metrics, other)
+            ))
         };
         other.map_or(Ok(()), |other| Err(refused(other)))
     }
 
     /// Transfers leadership to this voter. Also succeeds if another voter wins the election.
-    pub(super) async fn hand_over_to(&self, to: u64, cause: Cause) -> Result<(), Refused> {
+    pub(super) async fn transfer_to(&self, to: u64, cause: Cause) -> Result<(), MembershipError> {
         let metrics = self.metrics();
         let name = name_of(&metrics, to);
         if to == self.me {
             return Ok(());
         }
         if !metrics.membership_config.membership().voter_ids().any(|id| id == to) {
-            return Err(Refused::Never(format!("{name} is not a voter")));
+            return Err(MembershipError::Permanent(format!("{name} is not a voter")));
         }
-        match silence(&metrics, to) {
+        match time_since_ack(&metrics, to) {
             Some(silence) if silence < ALIVE_FOR => {}
-            Some(_) => return Err(Refused::Never(format!("{name} does not respond"))),
+            Some(_) => return Err(MembershipError::Permanent(format!("{name} does not respond"))),
             // This replica has only just become the leader.
-            None => return Err(Refused::Now(format!("{name} has not responded yet"))),
+            None => {
+                return Err(MembershipError::Retryable(format!("{name} has not responded yet")));
+            }
         }
         // A leader that must step down accepts any successor.
-        if cause == Cause::Asked && self.is_low_on_disk(to) {
-            return Err(Refused::Never(format!(
+        if cause == Cause::Requested && self.is_low_on_disk(to) {
+            return Err(MembershipError::Permanent(format!(
                 "the disk of {name} is nearly full, and a leader needs space for all pushes: free \
                  some space there"
             )));
         }
         self.record(metrics.current_term, cause);
         tracing::info!(to = name, reason = cause.text(), "transferring leadership");
-        let span = Span::rare("hand over lead");
+        let span = Span::always_sampled("hand over lead");
         if let Some(successor) = metrics.membership_config.membership().get_node(&to) {
-            span.text(key::PEER, &successor.name).number(key::TERM, metrics.current_term);
+            span.set_text(key::PEER, &successor.name).set_number(key::TERM, metrics.current_term);
         }
         span.end(self.transfer_and_wait(to, &name).await)
     }
 
     /// Starts the transfer, and waits until another replica is the leader.
-    async fn transfer_and_wait(&self, to: u64, name: &str) -> Result<(), Refused> {
-        let fatal = |err: &dyn std::fmt::Display| Refused::Now(err.to_string());
+    async fn transfer_and_wait(&self, to: u64, name: &str) -> Result<(), MembershipError> {
+        let fatal = |err: &dyn std::fmt::Display| MembershipError::Retryable(err.to_string());
         self.raft.trigger().transfer_leader(to).await.map_err(|err| fatal(&err))?;
         let deadline = Instant::now() + TRANSFER_TIMEOUT;
         let mut server = self.raft.server_metrics();
         while server.borrow_watched().current_leader.is_none_or(|id| id == self.me) {
             let changed = timeout_at(deadline, server.changed()).await;
-            let late = |_| Refused::Now(format!("{name} did not become the leader in time"));
+            let late =
+                |_| MembershipError::Retryable(format!("{name} did not become the leader in time"));
             changed.map_err(late)?.map_err(|err| fatal(&err))?;
         }
         Ok(())

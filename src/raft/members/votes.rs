@@ -5,44 +5,49 @@ use std::collections::BTreeSet;
 use openraft::ChangeMembers;
 
 use crate::limits::MEMBERS_MAX;
-use crate::raft::peers::followers::alive;
+use crate::raft::peers::followers::is_member_alive;
 use crate::raft::types::{Membership, Metrics, NodeId};
 
 use super::changes::Members;
-use super::lag::lacks;
-use super::places::{Place, Voter, Waits, place_for};
-use super::refused::Refused;
-use super::wanted::{carried, said, wanted, with_room};
+use super::error::MembershipError;
+use super::lag::lag_reason;
+use super::slots::{PromotionBlocker, Voter, VoterSlot, slot_for};
+use super::target::{effective_target, members_with_target, raise_target, stored_target};
 
 impl Members {
     /// The target voter count of this membership; 0: every caught-up learner is promoted.
-    pub(in crate::raft) fn wanted(&self, membership: &Membership) -> usize {
-        wanted(membership, self.inner.policy.expect)
+    pub(in crate::raft) fn target_voters(&self, membership: &Membership) -> usize {
+        effective_target(membership, self.inner.policy.expect)
     }
 
     /// Whether this replica, a learner, could be promoted if all voters were up.
-    pub(in crate::raft) fn may_vote(&self, membership: &Membership) -> bool {
+    pub(in crate::raft) fn may_be_promoted(&self, membership: &Membership) -> bool {
         let Some(me) = membership.get_node(&self.inner.me) else { return false };
         let voters = Voter::all(membership, |_| None);
-        !matches!(place_for(&me.name, &voters, self.wanted(membership), None), Err(Waits::Full(_)))
+        !matches!(
+            slot_for(&me.name, &voters, self.target_voters(membership), None),
+            Err(PromotionBlocker::Full(_))
+        )
     }
 
     /// Sets the target voter count, and the names to keep unless `keep` is empty.
-    pub(super) async fn want(
+    pub(super) async fn set_target_voters(
         &self,
         metrics: &Metrics,
         voters: usize,
         keep: Vec<String>,
-    ) -> Result<(), Refused> {
+    ) -> Result<(), MembershipError> {
         if !(1..=MEMBERS_MAX).contains(&voters) || keep.len() > MEMBERS_MAX {
-            return Err(Refused::Never(format!("a cluster has 1 to {MEMBERS_MAX} voters")));
+            return Err(MembershipError::Permanent(format!(
+                "a cluster has 1 to {MEMBERS_MAX} voters"
+            )));
         }
         let membership = metrics.membership_config.membership();
         let knows_names = keep.is_empty() || membership.nodes().any(|(_, m)| m.kept_names == keep);
-        if said(membership) == voters && knows_names {
+        if stored_target(membership) == voters && knows_names {
             return Ok(());
         }
-        let mut updated = carried(membership.nodes(), voters);
+        let mut updated = members_with_target(membership.nodes(), voters);
         for member in updated.values_mut().filter(|_| !keep.is_empty()) {
             member.kept_names.clone_from(&keep);
         }
@@ -57,31 +62,33 @@ impl Members {
         &self,
         metrics: &Metrics,
         id: u64,
-        slot: Option<Place>,
-    ) -> Result<(), Refused> {
+        slot: Option<VoterSlot>,
+    ) -> Result<(), MembershipError> {
         let membership = metrics.membership_config.membership();
         let node = NodeId(id);
-        let unknown = || Refused::Never(format!("node {node} is not a member"));
+        let unknown = || MembershipError::Permanent(format!("node {node} is not a member"));
         let name = &membership.get_node(&id).ok_or_else(unknown)?.name;
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
         if voters.contains(&id) {
             return Ok(());
         }
-        if let Some(lacks) = lacks(metrics, id) {
-            return Err(Refused::Now(format!("{name} (node {node}) cannot vote yet: {lacks}")));
+        if let Some(lacks) = lag_reason(metrics, id) {
+            return Err(MembershipError::Retryable(format!(
+                "{name} (node {node}) cannot vote yet: {lacks}"
+            )));
         }
         let same_name = membership.nodes().filter(|(other, m)| **other != id && m.name == *name);
         let (mut old_voters, old_learners): (BTreeSet<u64>, BTreeSet<u64>) =
             same_name.map(|(other, _)| *other).partition(|other| voters.contains(other));
-        if let Some(Place::Of(dead)) = slot {
+        if let Some(VoterSlot::Replacing(dead)) = slot {
             old_voters.insert(dead);
         }
         let new_voters: Vec<u64> = voters.difference(&old_voters).copied().chain([id]).collect();
         self.check_quorum(&new_voters, &format!("with {name} among the voters")).await?;
-        let wanted = self.wanted(membership);
-        let wanted = if slot.is_none() { with_room(wanted, new_voters.len()) } else { wanted };
+        let wanted = self.target_voters(membership);
+        let wanted = if slot.is_none() { raise_target(wanted, new_voters.len()) } else { wanted };
         let mut changes = vec![
-            ChangeMembers::SetNodes(carried(membership.nodes(), wanted)),
+            ChangeMembers::SetNodes(members_with_target(membership.nodes(), wanted)),
             ChangeMembers::AddVoterIds(BTreeSet::from([id])),
         ];
         let replaced: Vec<String> = old_voters
@@ -100,26 +107,26 @@ impl Members {
     }
 
     /// Stores the target voter count in the membership, if it has none yet.
-    pub(super) async fn say_wanted(&self) -> Result<(), Refused> {
-        let _guard = self.turn().await?;
+    pub(super) async fn store_target_voters(&self) -> Result<(), MembershipError> {
+        let _guard = self.lock_changes().await?;
         let metrics = self.metrics();
         let membership = metrics.membership_config.membership();
-        match said(membership) {
-            0 => self.want(&metrics, self.wanted(membership), Vec::new()).await,
+        match stored_target(membership) {
+            0 => self.set_target_voters(&metrics, self.target_voters(membership), Vec::new()).await,
             _ => Ok(()),
         }
     }
 
     /// Promotes a learner into `slot`, unless the membership has changed or the replaced voter is back.
-    pub(super) async fn seat(
+    pub(super) async fn promote_into(
         &self,
         observed: &Metrics,
         id: u64,
-        slot: Place,
-    ) -> Result<(), Refused> {
-        let _guard = self.turn().await?;
+        slot: VoterSlot,
+    ) -> Result<(), MembershipError> {
+        let _guard = self.lock_changes().await?;
         let metrics = self.metrics();
-        let is_back = matches!(slot, Place::Of(dead) if alive(&metrics, dead));
+        let is_back = matches!(slot, VoterSlot::Replacing(dead) if is_member_alive(&metrics, dead));
         if is_back || metrics.membership_config != observed.membership_config {
             return Ok(());
         }

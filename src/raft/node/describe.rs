@@ -22,11 +22,11 @@ impl NodeState {
         let has_cluster = self.identity.cluster != NO_CLUSTER;
         let holds_cluster = has_cluster && !matches!(self.disk, Disk::Empty);
         let distrusted = match (&self.phase, &self.disk) {
-            (Phase::Fenced { .. }, _) => self.waits_for(),
+            (Phase::Fenced { .. }, _) => self.wait_reason(),
             (_, Disk::Corrupt(why)) => why.clone(),
             _ => String::new(),
         };
-        let persisted = self.standing();
+        let persisted = self.persisted();
         let committed = persisted.and_then(|persisted| persisted.committed);
         v1::IdentifyResponse {
             node_id: self.identity.node,
@@ -43,14 +43,14 @@ impl NodeState {
             adopted: has_cluster,
             claim: Some(lineage_to_pb(&self.lineage())),
             history: self.history().to_pb(),
-            moves: self.notes.moves.clone(),
+            moves: self.metadata.moves.clone(),
             unserved_since: self.unserved_since(),
             loading: self.phase == Phase::Loading,
             provisional: persisted.is_some_and(|it| self.is_provisional(&it.membership)),
             incarnation: self.incarnation(),
-            lives: self.notes.incarnation,
+            lives: self.metadata.incarnation,
             distrusted,
-            cannot_follow: self.waits_for(),
+            cannot_follow: self.wait_reason(),
             initialized: persisted.is_some(),
             members: persisted.map(|persisted| convert::membership_to_pb(&persisted.membership)),
             last_log_index: persisted.map_or(0, |persisted| persisted.last_index),
@@ -66,10 +66,10 @@ impl NodeState {
         let (metrics, table) = (running.metrics(), &running.peer_table);
         let membership = metrics.membership_config.membership();
         let (applied_index, digest) = running.machine.digest();
-        let history = running.machine.history().with(&self.notes.memberships);
+        let history = running.machine.history().with(&self.metadata.memberships);
         v1::IdentifyResponse {
             cluster_id: running.identity.cluster.to_vec().into(),
-            initialized: running.initialized(),
+            initialized: running.is_initialized(),
             members: Some(convert::membership_to_pb(membership)),
             history: history.to_pb(),
             provisional: self.is_provisional(membership),
@@ -88,10 +88,10 @@ impl NodeState {
             digest,
             agrees_with: table.agreeing().into_iter().collect(),
             differs_from: table.differing().into_iter().collect(),
-            disk_short: !running.disk_space.is_roomy(),
-            cannot_follow: running.cannot_follow().unwrap_or_default(),
+            disk_short: !running.disk_space.has_headroom(),
+            cannot_follow: running.follow_error().unwrap_or_default(),
             disk_full: running.disk_space.check().is_err(),
-            uncommitted_ms: convert::millis(running.stall.lasts()),
+            uncommitted_ms: convert::millis(running.stall.duration()),
             commits_slowly: running.stall.is_slow(),
             ..self.describe(table)
         }
@@ -101,7 +101,7 @@ impl NodeState {
     pub(in crate::raft) fn known_index(&self, node: u64) -> u64 {
         match &self.disk {
             Disk::Unread(known) => known.get(&node),
-            Disk::Intact(persisted) => persisted.known.get(&node),
+            Disk::Intact(persisted) => persisted.peer_indexes.get(&node),
             Disk::Empty | Disk::Corrupt(_) | Disk::InUse => None,
         }
         .map_or(0, |index| *index)
@@ -112,7 +112,7 @@ impl NodeState {
     pub(in crate::raft) fn is_provisional(&self, membership: &Membership) -> bool {
         let lineage = self.lineage();
         let is_founded_together = lineage.sources.is_empty() && membership.nodes().count() != 1;
-        let is_standalone = self.standing().is_some() && !lineage.settled;
-        lineage.unserved && !is_founded_together || is_standalone || self.is_relisted()
+        let is_standalone = self.persisted().is_some() && !lineage.settled;
+        lineage.unserved && !is_founded_together || is_standalone || self.has_new_join_list()
     }
 }

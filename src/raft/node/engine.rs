@@ -30,7 +30,7 @@ pub(super) async fn start(
 ) -> Result<Raft, Error> {
     let failed = |err: &dyn std::fmt::Display| Error::Raft(err.to_string());
     let config = Arc::new(config(timing).validate().map_err(|err| failed(&err))?);
-    let metrics = Arc::clone(&network.quorum);
+    let metrics = Arc::clone(&network.metrics);
     let raft = Raft::new(network.me, config, network, log_store, state_store).await;
     let raft = raft.map_err(|err| failed(&err))?;
     // This is the only place that sets it.

@@ -9,19 +9,19 @@ use tokio::task::JoinHandle;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use crate::group::{Batch, BatchFormat, StateLimits, Terms};
+use crate::group::{Batch, BatchFormat, BatchHeader, StateLimits};
 use crate::limits::{LOG_FILE_BYTES, SNAPSHOT_TIMEOUT};
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::log::meter::LogMeter;
 use crate::raft::log::tail::LogTail;
-use crate::raft::peers::followers::{Followers, silence};
-use crate::raft::peers::snapshot_transfer::time_for;
+use crate::raft::peers::followers::{Followers, time_since_ack};
+use crate::raft::peers::snapshot_transfer::transfer_time;
 use crate::raft::runtime::blocking;
 use crate::raft::state::machine::Machine;
 use crate::raft::state::snapshots::Snapshots;
 use crate::raft::state::store::Raft;
 use crate::raft::types::{Command, LogId, Metrics, TypeConfig};
-use crate::storage::{Folder, RaftLog};
+use crate::storage::{DataDir, RaftLog};
 use crate::telemetry::trace::Context;
 
 const INTERVAL: Duration = Duration::from_millis(250);
@@ -41,7 +41,7 @@ pub(crate) struct Policy {
 /// The components that the housekeeping task works on.
 pub(super) struct Housekeeper {
     pub(super) raft: Raft,
-    pub(super) folder: Arc<Folder>,
+    pub(super) data_dir: Arc<DataDir>,
     pub(super) log: Arc<RaftLog>,
     pub(super) meter: Arc<LogMeter>,
     pub(super) tail: Arc<LogTail>,
@@ -53,12 +53,12 @@ pub(super) struct Housekeeper {
 }
 
 /// The handle of the running housekeeping task.
-pub(super) struct Housekeeping {
+pub(super) struct HousekeepingTask {
     stop: CancellationToken,
     task: Mutex<Option<JoinHandle<Option<()>>>>,
 }
 
-impl Housekeeping {
+impl HousekeepingTask {
     /// Stops the task, and waits until it has released its resources.
     pub(super) async fn stop(&self) {
         self.stop.cancel();
@@ -72,10 +72,10 @@ impl Housekeeping {
 
 impl Housekeeper {
     /// Starts the task.
-    pub(super) fn start(self) -> Housekeeping {
+    pub(super) fn start(self) -> HousekeepingTask {
         let stop = CancellationToken::new();
         let task = tokio::spawn(stop.clone().run_until_cancelled_owned(self.run()));
-        Housekeeping { stop, task: Mutex::new(Some(task)) }
+        HousekeepingTask { stop, task: Mutex::new(Some(task)) }
     }
 
     async fn run(self) {
@@ -89,7 +89,7 @@ impl Housekeeper {
             ticks.tick().await;
             self.watch_disk(&mut disk_unknown);
             self.watch_log(&mut reclaim_failing);
-            self.tail.age();
+            self.tail.evict_old();
             let result = async {
                 let has_space = state.snapshot_if_due(&self).await?;
                 let needs_space = self.needs_space();
@@ -108,7 +108,7 @@ impl Housekeeper {
 
     /// Updates the free disk space. `unknown` tracks a failure, so that it is logged only once.
     fn watch_disk(&self, unknown: &mut bool) {
-        let free = self.folder.free_bytes();
+        let free = self.data_dir.free_bytes();
         let was_unknown = std::mem::replace(unknown, free.is_err());
         match free {
             Ok(free) => {
@@ -154,7 +154,7 @@ impl Housekeeper {
     async fn free_space(&self) -> Result<(), Fatal> {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let (newest, older) = (index(metrics.snapshot), self.snapshots.second_newest_index());
-        if index(metrics.purged) < older || self.snapshots.is_put_off() {
+        if index(metrics.purged) < older || self.snapshots.is_postponed() {
             return Ok(());
         }
         if index(metrics.last_applied) > newest {
@@ -166,7 +166,8 @@ impl Housekeeper {
             // Another snapshot needs another entry, and no push is coming, so write an empty batch.
             let view = self.machine.view();
             let format = view.newest_format().unwrap_or(BatchFormat::V1);
-            let header = Terms { format, ..Terms::new(view.last_at(), StateLimits::default()) };
+            let header =
+                BatchHeader { format, ..BatchHeader::new(view.last_at(), StateLimits::default()) };
             let empty = Command(
                 Batch { terms: header, mutations: Vec::new() }.encode(),
                 Context::default(),
@@ -189,14 +190,14 @@ impl Housekeeper {
         }
         let entries = upto - purged.unwrap_or(0);
         let newest = self.snapshots.newest().map_or(0, |file| file.bytes);
-        let needed =
-            has_space && is_needed_by_member(&metrics, upto, SNAPSHOT_TIMEOUT + time_for(newest));
+        let needed = has_space
+            && is_needed_by_member(&metrics, upto, SNAPSHOT_TIMEOUT + transfer_time(newest));
         if needed && retention.may_grow(entries, self.meter.bytes(), self.policy) {
             return Ok(());
         }
         *retention = Retention::default();
         self.raft.trigger().purge_log(upto).await?;
-        self.followers.log_is_purged(upto);
+        self.followers.set_purged_index(upto);
         Ok(())
     }
 }
@@ -207,7 +208,7 @@ struct SinceSnapshot {
     snapshot: Option<u64>,
     bytes_before: u64,
     /// Whether the next snapshot has been triggered.
-    asked: bool,
+    requested: bool,
     /// Whether the warning was logged that the next snapshot lacks disk space.
     postponed: bool,
 }
@@ -236,13 +237,13 @@ impl SinceSnapshot {
         let needed = keeper.disk_space.reserve().saturating_add(needed);
         let free = keeper.disk_space.free();
         let has_space = free.is_none_or(|free| free >= needed);
-        if keeper.snapshots.is_put_off() {
+        if keeper.snapshots.is_postponed() {
             // The reason has already been logged.
         } else if due && entries > 0 && has_space {
             self.bytes_before = appended;
-            self.asked = true;
+            self.requested = true;
             keeper.raft.trigger().snapshot().await?;
-        } else if due && entries > 0 && !self.asked && !self.postponed {
+        } else if due && entries > 0 && !self.requested && !self.postponed {
             // A snapshot in progress uses space too, but must not cause this warning.
             self.postponed = true;
             tracing::warn!(
@@ -266,7 +267,7 @@ fn index(id: Option<LogId>) -> Option<u64> {
 fn is_needed_by_member(metrics: &Metrics, upto: u64, timeout: Duration) -> bool {
     let mut matched = metrics.replication.iter().flatten();
     matched.any(|(id, matched)| {
-        let is_alive = silence(metrics, *id).is_some_and(|silence| silence < timeout);
+        let is_alive = time_since_ack(metrics, *id).is_some_and(|silence| silence < timeout);
         *id != metrics.id && is_alive && index(*matched) < Some(upto)
     })
 }

@@ -6,11 +6,13 @@ use std::fmt;
 
 use crate::limits::SET_ASIDE_KEPT_MAX;
 use crate::raft::peers::info::Mismatch;
-use crate::raft::peers::round::{Cause, Silent};
+use crate::raft::peers::round::{Cause, SilentAddress};
 use crate::raft::timings::{CALL_WAIT, JOIN_GIVE_UP, SILENCE_WAIT};
-use crate::storage::{Fence, FenceKind, NO_CLUSTER, Party};
+use crate::storage::{Fence, FenceKind, NO_CLUSTER, ReplicaRef};
 
-use super::reason::{Bootstrap, Distrust, Obstacle, Reason, Recovery, Reset, Unconfirmed};
+use super::reason::{
+    BootstrapBlocker, Distrust, Reason, RecoveryCandidate, RejoinBlocker, Reset, Unconfirmed,
+};
 use super::state::{Disk, NodeState, Phase};
 
 const START_MEMBERS: &str = "start its other members, with their disks";
@@ -18,7 +20,7 @@ const UNFENCE: &str = "`quorumgate ctl unfence`";
 
 impl NodeState {
     /// Explains why Raft is not running.
-    pub(in crate::raft) fn waits_for(&self) -> String {
+    pub(in crate::raft) fn wait_reason(&self) -> String {
         match &self.phase {
             Phase::Loading => "reading the data directory".to_owned(),
             Phase::Discovering(reason) | Phase::Fenced { reason, .. } => self.explain(reason),
@@ -102,7 +104,7 @@ impl NodeState {
         }
     }
 
-    fn served_copy(&self, by: &Party) -> String {
+    fn served_copy(&self, by: &ReplicaRef) -> String {
         format!(
             "{} runs a restored copy of this cluster, has accepted pushes, and lists this replica. \
              To continue with that copy, {}; to continue with this cluster, stop the copy or run \
@@ -112,7 +114,7 @@ impl NodeState {
         )
     }
 
-    fn served_clone(&self, by: &Party) -> String {
+    fn served_clone(&self, by: &ReplicaRef) -> String {
         format!(
             "{} has accepted pushes and lists this replica: this cluster has moved there, or was \
              cloned. To join it, {}; only if this disk belongs to a cluster that must continue \
@@ -148,7 +150,7 @@ impl NodeState {
                  and takes precedence. To join that one, {}; to continue with this disk instead, stop \
                  that cluster and run {UNFENCE}",
                 self.identity.name,
-                self.standing().map_or(0, |persisted| persisted.groups),
+                self.persisted().map_or(0, |persisted| persisted.groups),
                 self.export_steps()
             ),
             FenceKind::Duplicate => format!(
@@ -160,20 +162,20 @@ impl NodeState {
         }
     }
 
-    fn untrusted(&self, why: &Distrust, obstacle: &Obstacle) -> String {
+    fn untrusted(&self, why: &Distrust, obstacle: &RejoinBlocker) -> String {
         let waits = "this replica rejoins once its cluster has a leader";
         match obstacle {
-            Obstacle::NoPeers => {
+            RejoinBlocker::NoPeers => {
                 format!("{why}: {}, with the other members in --cluster.join", self.move_away())
             }
-            Obstacle::NoLeader(Some(recovery)) => format!("{waits}: {why}. {recovery}"),
-            Obstacle::NoLeader(None) => format!("{waits}: {why}; {START_MEMBERS}"),
-            Obstacle::NotLinked => format!(
+            RejoinBlocker::NoLeader(Some(recovery)) => format!("{waits}: {why}. {recovery}"),
+            RejoinBlocker::NoLeader(None) => format!("{waits}: {why}; {START_MEMBERS}"),
+            RejoinBlocker::NotLinked => format!(
                 "{why}. The cluster that responds has another address for this replica and may be a \
                  clone: correct --cluster.join, or {}",
                 self.move_away()
             ),
-            Obstacle::SetAsideLimit => format!(
+            RejoinBlocker::SetAsideLimit => format!(
                 "{why}. This replica rejoins once fewer than {} set-aside directories are in {}: move \
                  them to another disk, and keep them, since they may hold pushes that the cluster lacks",
                 SET_ASIDE_KEPT_MAX,
@@ -205,14 +207,16 @@ impl NodeState {
 }
 
 /// The message and the remedy of the health issue "replicas of another cluster were seen".
-pub(in crate::raft) fn foreign(replicas: &[(Party, Mismatch)]) -> (String, &'static str) {
+pub(in crate::raft) fn describe_foreign(
+    replicas: &[(ReplicaRef, Mismatch)],
+) -> (String, &'static str) {
     let text = join(replicas, |(party, mismatch)| mismatched(party, *mismatch));
     let remedy = "its calls are rejected; correct --cluster.join or the DNS record that points to it, or stop it. \
                   If clients reach both clusters, continue with one and import the other's groups";
     (text, remedy)
 }
 
-fn mismatched(party: &Party, mismatch: Mismatch) -> String {
+fn mismatched(party: &ReplicaRef, mismatch: Mismatch) -> String {
     let detail = match mismatch {
         Mismatch::Label => format!("it has the --cluster.label {:?}", party.label),
         Mismatch::ClusterId => format!("id {:032x}", u128::from_be_bytes(party.cluster)),
@@ -229,7 +233,7 @@ fn leaderless(peer: &str) -> String {
     )
 }
 
-fn not_named(by: &Party) -> String {
+fn not_named(by: &ReplicaRef) -> String {
     format!(
         "{} belongs to a cluster that does not name this replica, and some --cluster.join addresses \
              are not its members: correct that list; to join that cluster, give this replica its --cluster.label, or name \
@@ -238,43 +242,45 @@ fn not_named(by: &Party) -> String {
     )
 }
 
-fn bootstrap(why: &Bootstrap, expect: usize) -> String {
-    let rest = |here: &[String], silent: &[Silent]| match (silent.is_empty(), here.len()) {
+fn bootstrap(why: &BootstrapBlocker, expect: usize) -> String {
+    let rest = |here: &[String], silent: &[SilentAddress]| match (silent.is_empty(), here.len()) {
         (false, _) => no_response(silent),
         (true, 1) => "--cluster.join resolves to this replica only".to_owned(),
         (true, _) => "--cluster.join resolves to no other replicas".to_owned(),
     };
     match why {
-        Bootstrap::NotExpected { here, silent } => format!(
+        BootstrapBlocker::NotExpected { here, silent } => format!(
             "no peer belongs to a cluster to join, and without --cluster.bootstrap-expect none is \
              formed; {}",
             rest(here, silent)
         ),
-        Bootstrap::Count { here, silent } if here.len() < expect => {
+        BootstrapBlocker::Count { here, silent } if here.len() < expect => {
             let (count, names) = (here.len(), here.join(", "));
             format!("{count} of {expect} replicas are here: {names}; {}", rest(here, silent))
         }
-        Bootstrap::Count { here, .. } => format!(
+        BootstrapBlocker::Count { here, .. } => format!(
             "{} replicas are here, not {expect}: {}. Stop those that do not belong, or correct \
              --cluster.bootstrap-expect",
             here.len(),
             here.join(", ")
         ),
-        Bootstrap::SameName(members) => format!(
+        BootstrapBlocker::SameName(members) => format!(
             "several replicas have the same name (--cluster.name): {}; a data directory keeps its first \
              name, so use a new directory along with the new name",
             join(members, |member| format!("{} at {}", member.name, member.address))
         ),
-        Bootstrap::OtherExpect(peer, theirs) => {
+        BootstrapBlocker::OtherExpect(peer, theirs) => {
             format!("{peer} expects {theirs} replicas (--cluster.bootstrap-expect), not {expect}")
         }
-        Bootstrap::Silent(silent) => no_response(silent),
-        Bootstrap::Blind(peer) => format!("{peer} does not see all of --cluster.join yet"),
-        Bootstrap::Adopted(peer) => format!(
+        BootstrapBlocker::Silent(silent) => no_response(silent),
+        BootstrapBlocker::PartialView(peer) => {
+            format!("{peer} does not see all of --cluster.join yet")
+        }
+        BootstrapBlocker::Adopted(peer) => format!(
             "waiting for {peer} to form the cluster or to take a new node id; if this persists, move its \
              data directory away"
         ),
-        Bootstrap::Founder(peer) => format!("waiting for {peer} to form the cluster"),
+        BootstrapBlocker::Founder(peer) => format!("waiting for {peer} to form the cluster"),
     }
 }
 
@@ -318,9 +324,9 @@ impl fmt::Display for Reset {
     }
 }
 
-impl fmt::Display for Recovery {
+impl fmt::Display for RecoveryCandidate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Recovery { replica, last_index } = self;
+        let RecoveryCandidate { replica, last_index } = self;
         write!(
             f,
             "Too few disks are usable to elect a leader: stop all replicas, run `quorumgate recover \
@@ -332,9 +338,9 @@ impl fmt::Display for Recovery {
 
 impl fmt::Display for Unconfirmed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Unconfirmed { confirmed, needed, silent, strangers: foreign, recovery } = self;
+        let Unconfirmed { confirmed, needed, silent, foreign, recovery } = self;
         let foreign = foreign.iter().map(|party| format!("{}: not of this cluster", party.name));
-        let others: Vec<_> = foreign.chain(silent.iter().map(Silent::to_string)).collect();
+        let others: Vec<_> = foreign.chain(silent.iter().map(SilentAddress::to_string)).collect();
         write!(
             f,
             "{confirmed} of {needed} other voters have confirmed this disk ({}); if they are \
@@ -345,26 +351,26 @@ impl fmt::Display for Unconfirmed {
     }
 }
 
-impl fmt::Display for Silent {
+impl fmt::Display for SilentAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.name != self.address {
             write!(f, "{} at ", self.name)?;
         }
         let cause = match &self.cause {
             Cause::Lookup(err) => err.clone(),
-            Cause::Call(err) => err.at_first_call(),
+            Cause::Call(err) => err.describe_first_call(),
             Cause::Foreign(party, mismatch) => mismatched(party, *mismatch),
         };
         write!(f, "{}: {cause}", self.address)
     }
 }
 
-fn no_response(silent: &[Silent]) -> String {
-    format!("no response from {}", join(silent, Silent::to_string))
+fn no_response(silent: &[SilentAddress]) -> String {
+    format!("no response from {}", join(silent, SilentAddress::to_string))
 }
 
 /// Formats a replica as "NAME at ADDRESS".
-fn locate(party: &Party) -> String {
+fn locate(party: &ReplicaRef) -> String {
     format!("{} at {}", party.name, party.address)
 }
 

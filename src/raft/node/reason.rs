@@ -1,8 +1,8 @@
 //! Why a replica waits, is fenced, or cannot serve. `messages.rs` has the operator messages.
 
-use crate::raft::peers::round::Silent;
+use crate::raft::peers::round::SilentAddress;
 use crate::raft::types::Member;
-use crate::storage::{Fence, Party};
+use crate::storage::{Fence, ReplicaRef};
 
 /// Why a replica is not running Raft. A `String` is the name of a peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -10,28 +10,28 @@ pub(in crate::raft) enum Reason {
     /// A persisted fence, which survives a restart.
     Stored(Fence),
     /// Another process on a copy of this disk takes precedence.
-    Duplicate(Party),
+    Duplicate(ReplicaRef),
     /// The named member has seen a newer process on a copy of this disk.
     Superseded(String),
     /// A restored copy of this cluster has accepted pushes, and lists this replica.
-    ServedCopy(Party),
+    ServedCopy(ReplicaRef),
     /// A moved or cloned instance of this cluster has accepted pushes, and lists this replica.
-    ServedClone(Party),
+    ServedClone(ReplicaRef),
     /// Another cluster takes precedence if it elects a leader.
-    Contender(Party),
+    Contender(ReplicaRef),
     /// A replica of another cluster has not probed this one yet.
-    Undecided(Party),
+    Undecided(ReplicaRef),
     /// A listed peer is still reading its disk.
     PeerLoading(String),
     /// Listed peers do not respond, or fewer are listed than expected.
-    Unanswered(Vec<Silent>),
+    Unanswered(Vec<SilentAddress>),
     /// A replica that would run alone waits for calls from an existing cluster.
     AwaitingCalls,
     /// A cluster of an older version has called, which does not report the member that it expects.
     AnonymousCaller,
 
     /// The disk cannot be used, and the replica cannot rejoin yet.
-    Untrusted(Distrust, Obstacle),
+    Untrusted(Distrust, RejoinBlocker),
     /// The named peer follows a leader whose log conflicts with this replica's.
     Contradicted(String),
     /// The named peer reports that this replica was removed.
@@ -48,8 +48,8 @@ pub(in crate::raft) enum Reason {
     /// The named peer's cluster could be joined, but has no leader.
     Leaderless(String),
     /// The peer's cluster is not the one that this replica is configured for.
-    NotNamed(Party),
-    Bootstrap(Bootstrap),
+    NotNamed(ReplicaRef),
+    Bootstrap(BootstrapBlocker),
 }
 
 /// Why a disk must not be used again.
@@ -71,10 +71,10 @@ pub(in crate::raft) enum Distrust {
 
 /// Why a replica with an untrusted disk does not rejoin.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::raft) enum Obstacle {
+pub(in crate::raft) enum RejoinBlocker {
     /// `--cluster.join` is not set.
     NoPeers,
-    NoLeader(Option<Recovery>),
+    NoLeader(Option<RecoveryCandidate>),
     /// The peers with a leader may be a clone: no configuration links this replica to them.
     NotLinked,
     /// Too many set-aside directories exist that only an operator may delete.
@@ -83,7 +83,7 @@ pub(in crate::raft) enum Obstacle {
 
 /// The disk to recover from, when too few disks are usable to elect a leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::raft) struct Recovery {
+pub(in crate::raft) struct RecoveryCandidate {
     pub(in crate::raft) replica: String,
     pub(in crate::raft) last_index: u64,
 }
@@ -93,31 +93,31 @@ pub(in crate::raft) struct Recovery {
 pub(in crate::raft) struct Unconfirmed {
     pub(in crate::raft) confirmed: usize,
     pub(in crate::raft) needed: usize,
-    pub(in crate::raft) silent: Vec<Silent>,
+    pub(in crate::raft) silent: Vec<SilentAddress>,
     /// Peers that responded, but belong to another cluster or to none.
-    pub(in crate::raft) strangers: Vec<Party>,
-    pub(in crate::raft) recovery: Option<Recovery>,
+    pub(in crate::raft) foreign: Vec<ReplicaRef>,
+    pub(in crate::raft) recovery: Option<RecoveryCandidate>,
 }
 
 /// Why empty replicas do not form a cluster yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::raft) enum Bootstrap {
+pub(in crate::raft) enum BootstrapBlocker {
     /// `--cluster.bootstrap-expect` is 0. `here` has the names of the replicas, this one included.
     NotExpected {
         here: Vec<String>,
-        silent: Vec<Silent>,
+        silent: Vec<SilentAddress>,
     },
     /// More or fewer replicas respond than expected.
     Count {
         here: Vec<String>,
-        silent: Vec<Silent>,
+        silent: Vec<SilentAddress>,
     },
     SameName(Vec<Member>),
     /// The named peer has this other `--cluster.bootstrap-expect`.
     OtherExpect(String, usize),
-    Silent(Vec<Silent>),
+    Silent(Vec<SilentAddress>),
     /// The named peer does not see all the others yet.
-    Blind(String),
+    PartialView(String),
     /// The named peer had begun to join a cluster, and must take a new node id first.
     Adopted(String),
     /// The named peer has the lowest name, and will form the cluster.
@@ -145,5 +145,5 @@ pub(in crate::raft) enum Problem {
     /// The leader has a different address for this replica.
     WrongAddress,
     /// No leader can be elected.
-    Unrecoverable(Recovery),
+    Unrecoverable(RecoveryCandidate),
 }

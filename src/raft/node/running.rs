@@ -10,25 +10,25 @@ use tokio::sync::RwLock;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
-use crate::instrument::fault_injection::{self, Place};
+use crate::instrument::fault_injection::{self, FailPoint};
 use crate::limits::Limits;
 use crate::raft::error::{Error, Unavailable};
-use crate::raft::leader::candidacy::Candidacy;
-use crate::raft::leader::contact::{self, Contact, Heard};
-use crate::raft::leader::format::Formats;
+use crate::raft::leader::contact::{self, ContactHistory, LeaderContact};
+use crate::raft::leader::election_timer::ElectionTimer;
+use crate::raft::leader::format::FormatSelector;
 use crate::raft::leader::heartbeat;
-use crate::raft::leader::stall::Stall;
+use crate::raft::leader::stall::StallMonitor;
 use crate::raft::leader::view::LeaderView;
-use crate::raft::leader::window::{self, Window};
+use crate::raft::leader::window::{self, DowngradeWindow};
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::log::store::LogStore;
 use crate::raft::log::tail::LogTail;
 use crate::raft::members::autopilot::{self, CleanUp};
 use crate::raft::members::changes::Members;
-use crate::raft::members::transfer::Transfer;
-use crate::raft::members::wanted::carried;
-use crate::raft::members::{places, step_down};
-use crate::raft::peers::connections::Peers;
+use crate::raft::members::target::members_with_target;
+use crate::raft::members::transfer::LeaderTransfer;
+use crate::raft::members::{slots, step_down};
+use crate::raft::peers::connections::PeerPool;
 use crate::raft::peers::followers::{Followers, matched};
 use crate::raft::peers::incarnations::Incarnations;
 use crate::raft::peers::network::Network;
@@ -46,12 +46,12 @@ use crate::raft::state::store::Raft;
 use crate::raft::state::writer::StateWriter;
 use crate::raft::transport::{Route, Transport};
 use crate::raft::types::{Member, Metrics};
-use crate::storage::{Folder, Identity, RaftLog};
+use crate::storage::{DataDir, Identity, RaftLog};
 use crate::telemetry;
 use crate::time::clock::Clock;
 
 use super::engine::{self, Timing};
-use super::housekeeping::{self, Housekeeper, Housekeeping};
+use super::housekeeping::{self, Housekeeper, HousekeepingTask};
 
 /// Shutdown timeout for closing the log, which is the last step.
 const LOG_STOP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -65,7 +65,7 @@ const RAFT_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) struct Options {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) timing: Timing,
-    pub(crate) voters: places::Policy,
+    pub(crate) voters: slots::Policy,
     pub(crate) clean_up: Option<CleanUp>,
     pub(crate) snapshots: housekeeping::Policy,
     /// How long a rollback to the previous version stays possible after all members are upgraded.
@@ -79,41 +79,41 @@ pub(crate) struct Options {
 pub(in crate::raft) struct Running {
     pub(in crate::raft) identity: Identity,
     pub(in crate::raft) raft: Raft,
-    pub(in crate::raft) peers: Arc<Peers>,
+    pub(in crate::raft) peers: Arc<PeerPool>,
     pub(in crate::raft) proposer: Proposer,
     pub(in crate::raft) reader: Reader,
     pub(in crate::raft) members: Members,
-    pub(in crate::raft) transfer: Transfer,
+    pub(in crate::raft) transfer: LeaderTransfer,
     pub(in crate::raft) peer_table: Arc<PeerTable>,
-    pub(in crate::raft) contact: Arc<Contact>,
+    pub(in crate::raft) contact: Arc<ContactHistory>,
     pub(in crate::raft) incarnations: Arc<Incarnations>,
     followers: Arc<Followers>,
-    pub(in crate::raft) candidacy: Candidacy,
-    pub(in crate::raft) stall: Stall,
+    pub(in crate::raft) candidacy: ElectionTimer,
+    pub(in crate::raft) stall: StallMonitor,
     pub(in crate::raft) machine: Arc<Machine>,
     pub(in crate::raft) log: Arc<RaftLog>,
     pub(in crate::raft) snapshots: Arc<Snapshots>,
     pub(in crate::raft) writer: StateWriter,
     pub(in crate::raft) time: AgreedTime,
-    pub(in crate::raft) formats: Arc<Formats>,
+    pub(in crate::raft) formats: Arc<FormatSelector>,
     /// The number of leader changes observed.
     pub(in crate::raft) leader_changes: AtomicU64,
-    pub(in crate::raft) begun: Instant,
+    pub(in crate::raft) started_at: Instant,
     pub(in crate::raft) disk_space: Arc<DiskSpace>,
-    housekeeping: Housekeeping,
+    housekeeping: HousekeepingTask,
     tasks: [AbortHandle; 7],
     /// Why the last request to join was rejected; empty if it was not.
     join_error: Mutex<String>,
-    pub(in crate::raft) folder: Arc<Folder>,
+    pub(in crate::raft) data_dir: Arc<DataDir>,
 }
 
 /// Starts Raft on a recovered disk. Also returns the in-memory log tail and the follower tracker.
 async fn start_raft(
     recovered: &Recovered,
     timing: Timing,
-    peers: &Arc<Peers>,
+    peers: &Arc<PeerPool>,
 ) -> Result<(Raft, Arc<LogTail>, Arc<Followers>), Error> {
-    let Recovered { identity, log, folder: data_dir, .. } = recovered;
+    let Recovered { identity, log, data_dir, .. } = recovered;
     let log_store = LogStore::new(Arc::clone(log), Arc::clone(data_dir), identity.clone());
     let (tail, followers) = (log_store.tail(), Arc::default());
     let network = Network::new(identity.node, peers, &followers);
@@ -126,18 +126,18 @@ fn new_committer(
     recovered: &Recovered,
     options: &Options,
     raft: &Raft,
-    peers: &Arc<Peers>,
+    peers: &Arc<PeerPool>,
     peer_table: &Arc<PeerTable>,
-    stored: window::Stored,
+    stored: window::StoredWindow,
 ) -> Arc<Committer> {
     let Recovered { identity, machine, .. } = recovered;
     let (me, clock) = (identity.node, options.clock.clone());
     let time = AgreedTime { raft: raft.clone(), me, peer_table: Arc::clone(peer_table), clock };
-    let window = Window::new(options.downgrade_window, &time, stored);
+    let window = DowngradeWindow::new(options.downgrade_window, &time, stored);
     Arc::new(Committer {
         raft: raft.clone(),
         leader: LeaderView::new(raft.clone(), me, Arc::clone(peers)),
-        formats: Arc::new(Formats::new(machine, &time, window, identity.cluster)),
+        formats: Arc::new(FormatSelector::new(machine, &time, window, identity.cluster)),
         machine: Arc::clone(machine),
         time,
         limits: options.limits.clone(),
@@ -156,16 +156,15 @@ impl Running {
         peer_table: Arc<PeerTable>,
     ) -> Result<Running, Error> {
         let Options { timing, voters, clean_up, .. } = options;
-        let peers = Arc::new(Peers::new(Arc::clone(&options.transport), route));
-        let stored = blocking::in_place(|| window::Stored::read(&recovered))?;
+        let peers = Arc::new(PeerPool::new(Arc::clone(&options.transport), route));
+        let stored = blocking::in_place(|| window::StoredWindow::read(&recovered))?;
         let (raft, tail, followers) = start_raft(&recovered, timing, &peers).await?;
         let committer = new_committer(&recovered, &options, &raft, &peers, &peer_table, stored);
-        let Recovered { identity, machine, log, meter, snapshots, writer, folder: data_dir } =
-            recovered;
+        let Recovered { identity, machine, log, meter, snapshots, writer, data_dir } = recovered;
 
         let (leader, disk_space) = (committer.leader.clone(), Arc::clone(&committer.disk_space));
         let proposer = Proposer::start(Arc::clone(&committer));
-        let transfer = Transfer::new(raft.clone(), identity.node, Arc::clone(&peer_table));
+        let transfer = LeaderTransfer::new(raft.clone(), identity.node, Arc::clone(&peer_table));
         let members = Members::new(
             raft.clone(),
             &peers,
@@ -174,7 +173,7 @@ impl Running {
             proposer.clone(),
             voters,
         );
-        let (candidacy, stall) = (Candidacy::new(timing.election), Stall::default());
+        let (candidacy, stall) = (ElectionTimer::new(timing.election), StallMonitor::default());
         let tasks = [
             autopilot::start(members.clone(), clean_up),
             step_down::start(transfer.clone(), Arc::clone(&disk_space)),
@@ -186,7 +185,7 @@ impl Running {
         ];
         let housekeeper = Housekeeper {
             raft: raft.clone(),
-            folder: Arc::clone(&data_dir),
+            data_dir: Arc::clone(&data_dir),
             log: Arc::clone(&log),
             meter,
             tail,
@@ -205,7 +204,7 @@ impl Running {
             members,
             transfer,
             peer_table,
-            contact: Arc::new(Contact::default()),
+            contact: Arc::new(ContactHistory::default()),
             incarnations: Arc::default(),
             followers,
             candidacy,
@@ -217,12 +216,12 @@ impl Running {
             time: committer.time.clone(),
             formats: Arc::clone(&committer.formats),
             leader_changes: AtomicU64::new(0),
-            begun: Instant::now(),
+            started_at: Instant::now(),
             disk_space,
             housekeeping: housekeeper.start(),
             tasks,
             join_error: Mutex::default(),
-            folder: data_dir,
+            data_dir,
         })
     }
 
@@ -235,10 +234,10 @@ impl Running {
         if self.raft.is_initialized().await.map_err(|err| failed(&err))? {
             return Ok(());
         }
-        fault_injection::at(Place::InitializeBefore).map_err(|err| failed(&err))?;
-        let members = carried(&members, self.members.policy().expect);
+        fault_injection::at(FailPoint::InitializeBefore).map_err(|err| failed(&err))?;
+        let members = members_with_target(&members, self.members.policy().expect);
         self.raft.initialize(members).await.map_err(|err| failed(&err))?;
-        fault_injection::at(Place::InitializeAfter).map_err(|err| failed(&err))
+        fault_injection::at(FailPoint::InitializeAfter).map_err(|err| failed(&err))
     }
 
     pub(in crate::raft) fn join_error(&self) -> String {
@@ -250,7 +249,7 @@ impl Running {
     }
 
     /// Whether this replica is the only voter.
-    pub(in crate::raft) fn is_alone(&self) -> bool {
+    pub(in crate::raft) fn is_only_voter(&self) -> bool {
         self.metrics().membership_config.membership().voter_ids().eq([self.identity.node])
     }
 
@@ -267,7 +266,7 @@ impl Running {
 
     /// Whether part of the cluster's log is durable here. Entries in memory do not count: after a
     /// power failure, peers would have joined a cluster that no replica holds.
-    pub(in crate::raft) fn initialized(&self) -> bool {
+    pub(in crate::raft) fn is_initialized(&self) -> bool {
         self.log.durable_index().is_some() || self.machine.last_applied().log_id.is_some()
     }
 
@@ -293,15 +292,15 @@ impl Running {
     }
 
     /// Whether another voter is ready and has enough free disk space.
-    pub(in crate::raft) fn others_have_room(&self) -> bool {
+    pub(in crate::raft) fn other_voter_can_accept_pushes(&self) -> bool {
         let metrics = self.metrics();
         let others = metrics.membership_config.membership().voter_ids();
         let mut others = others.filter(|id| *id != self.identity.node);
-        others.any(|id| self.peer_table.has_room(id))
+        others.any(|id| self.peer_table.can_accept_pushes(id))
     }
 
     /// Why this replica cannot accept entries from a leader; `None` if it can.
-    pub(in crate::raft) fn cannot_follow(&self) -> Option<String> {
+    pub(in crate::raft) fn follow_error(&self) -> Option<String> {
         let stopped = self.metrics().running_state.err().map(|fatal| fatal.to_string());
         let full = || self.disk_space.check_replicated(0).err().map(|_| "disk full".to_owned());
         stopped.or_else(full)
@@ -313,34 +312,34 @@ impl Running {
         // Entries that earlier leaders acknowledged precede a new leader's first entry. Until that is
         // applied, the leader is only as fresh as it was as a follower.
         let own = contact::commit_known_to(&vote, applied.log_id);
-        let quorum_age = self.followed().filter(|_| own.is_some());
+        let quorum_age = self.quorum_age().filter(|_| own.is_some());
         quorum_age.or_else(|| self.contact.fresh_at(applied.index()).map(|at| at.elapsed()))
     }
 
     /// Time since a quorum last acknowledged any leader; `None` if not since the start.
     pub(in crate::raft) fn leaderless_for(&self) -> Option<Duration> {
-        self.followed().or_else(|| self.contact.newest().map(|heard| heard.at.elapsed()))
+        self.quorum_age().or_else(|| self.contact.newest().map(|heard| heard.at.elapsed()))
     }
 
     /// Time since a quorum last acknowledged this replica as the leader; `None` if it is no leader.
-    fn followed(&self) -> Option<Duration> {
+    fn quorum_age(&self) -> Option<Duration> {
         let metrics = self.metrics();
         if metrics.current_leader != Some(self.identity.node) {
             return None;
         }
-        if self.is_alone() {
+        if self.is_only_voter() {
             return Some(Duration::ZERO);
         }
         let at = self.followers.quorum_at(&metrics)?;
         // Record this as the last leader contact, in case leadership is lost. Peers and load balancers
         // call this often enough to keep the record fresh.
         let commit = contact::commit_known_to(&metrics.vote, metrics.local_committed);
-        self.contact.led(Heard { at, commit });
+        self.contact.record_as_leader(LeaderContact { at, commit });
         Some(at.elapsed())
     }
 
     /// Waits until everything up to `index` is applied.
-    pub(in crate::raft) async fn applied(
+    pub(in crate::raft) async fn wait_for_applied(
         &self,
         index: u64,
         deadline: Instant,
@@ -366,13 +365,14 @@ impl Running {
             tracing::warn!("timed out stopping Raft; all acknowledged changes are on disk");
         }
         let writer = self.writer.clone();
-        let flushed = blocking::aside(move || writer.stop());
+        let flushed = blocking::spawn_blocking(move || writer.stop());
         if !matches!(tokio::time::timeout(STATE_STOP_TIMEOUT, flushed).await, Ok(Ok(()))) {
             tracing::warn!("timed out flushing the state database; the next start replays the log");
         }
         // Close here, with a timeout. The last `Arc`'s drop would wait for a hung disk forever.
         let log = Arc::clone(&self.log);
-        let closed = tokio::time::timeout(LOG_STOP_TIMEOUT, blocking::aside(move || log.close()));
-        closed.await.map_or(Err(Error::Stuck(LOG_STOP_TIMEOUT)), |_| Ok(()))
+        let closed =
+            tokio::time::timeout(LOG_STOP_TIMEOUT, blocking::spawn_blocking(move || log.close()));
+        closed.await.map_or(Err(Error::CloseTimeout(LOG_STOP_TIMEOUT)), |_| Ok(()))
     }
 }

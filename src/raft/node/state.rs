@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use crate::raft::recovery::standing::Standing;
+use crate::raft::recovery::member_state::PersistedMemberState;
 use crate::raft::state::history::{History, stable_hash};
-use crate::storage::{Identity, Known, Lineage, Notes};
+use crate::storage::{Identity, Lineage, NodeMetadata, PeerDurableIndexes};
 
 use super::reason::{Problem, Reason};
 
@@ -45,10 +45,10 @@ impl ClusterOptions {
 #[derive(Debug, Clone)]
 pub(in crate::raft) enum Disk {
     /// Not read yet, except for the indexes known to be durable on peers.
-    Unread(Known),
+    Unread(PeerDurableIndexes),
     /// Holds no entries of any cluster's log.
     Empty,
-    Intact(Arc<Standing>),
+    Intact(Arc<PersistedMemberState>),
     /// Holds a member's data, which cannot be read. Contains the error.
     Corrupt(String),
     /// Raft is running on the directory.
@@ -93,7 +93,7 @@ pub(in crate::raft) struct NodeState {
     /// A random id of this process.
     pub(in crate::raft) process: u64,
     pub(in crate::raft) identity: Identity,
-    pub(in crate::raft) notes: Notes,
+    pub(in crate::raft) metadata: NodeMetadata,
     pub(in crate::raft) disk: Disk,
     /// The number of set-aside directories that only an operator may delete.
     pub(in crate::raft) irreplaceable: usize,
@@ -103,7 +103,7 @@ pub(in crate::raft) struct NodeState {
 }
 
 impl NodeState {
-    pub(in crate::raft) fn standing(&self) -> Option<&Standing> {
+    pub(in crate::raft) fn persisted(&self) -> Option<&PersistedMemberState> {
         match &self.disk {
             Disk::Intact(persisted) => Some(persisted),
             _ => None,
@@ -124,40 +124,41 @@ impl NodeState {
     /// The incarnation of the running or starting Raft; otherwise 0.
     pub(in crate::raft) fn incarnation(&self) -> u64 {
         let runs = matches!(self.phase, Phase::Joining | Phase::Running(_));
-        if runs { self.notes.incarnation } else { 0 }
+        if runs { self.metadata.incarnation } else { 0 }
     }
 
     /// Whether the replica starts at an address other than the one in its log: moved, or cloned.
     pub(in crate::raft) fn has_moved(&self) -> bool {
-        let known = self.standing().and_then(|it| it.membership.get_node(&self.identity.node));
+        let known = self.persisted().and_then(|it| it.membership.get_node(&self.identity.node));
         known.is_some_and(|known| known.address != self.options.address)
     }
 
     /// Hashes of the replica's latest new addresses, newest first, including this start's.
     pub(in crate::raft) fn moves(&self) -> Vec<u64> {
         let here = self.has_moved().then(|| stable_hash([&self.options.address]));
-        let before = self.notes.moves.iter().copied().filter(|hash| Some(*hash) != here);
+        let before = self.metadata.moves.iter().copied().filter(|hash| Some(*hash) != here);
         here.into_iter().chain(before).take(MOVES_MAX).collect()
     }
 
     /// The last log index at this or an earlier address change, if no client has written since.
     pub(in crate::raft) fn unserved_since(&self) -> Option<u64> {
-        let moving = self.standing().filter(|_| self.has_moved());
-        self.notes.unserved_since.or_else(|| moving.map(|persisted| persisted.last_index))
+        let moving = self.persisted().filter(|_| self.has_moved());
+        self.metadata.unserved_since.or_else(|| moving.map(|persisted| persisted.last_index))
     }
 
     /// Whether the replica starts as the only voter, and `--cluster.join` changed since the last start.
-    pub(in crate::raft) fn is_relisted(&self) -> bool {
-        self.standing().is_some_and(|persisted| persisted.is_alone(self.identity.node))
-            && ![0, self.options.join_hash()].contains(&self.notes.join_hash)
+    pub(in crate::raft) fn has_new_join_list(&self) -> bool {
+        self.persisted().is_some_and(|persisted| persisted.is_only_voter(self.identity.node))
+            && ![0, self.options.join_hash()].contains(&self.metadata.join_hash)
     }
 
     /// The stored lineage, updated from the log if this gateway may be ranked against others.
     pub(in crate::raft) fn lineage(&self) -> Lineage {
-        let mut lineage = self.notes.lineage.clone();
-        if let Some(persisted) = self.standing().filter(|_| !lineage.settled || self.is_relisted())
+        let mut lineage = self.metadata.lineage.clone();
+        if let Some(persisted) =
+            self.persisted().filter(|_| !lineage.settled || self.has_new_join_list())
         {
-            lineage.settled |= persisted.had_others();
+            lineage.settled |= persisted.was_clustered();
             lineage.name.clone_from(&self.identity.name);
             lineage.groups = persisted.groups;
         }
@@ -166,7 +167,7 @@ impl NodeState {
 
     /// The committed memberships that are known while Raft is not running.
     pub(in crate::raft) fn history(&self) -> History {
-        let in_log = self.standing().map(|persisted| persisted.history.clone());
-        in_log.unwrap_or_default().with(&self.notes.memberships)
+        let in_log = self.persisted().map(|persisted| persisted.history.clone());
+        in_log.unwrap_or_default().with(&self.metadata.memberships)
     }
 }

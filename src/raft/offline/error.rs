@@ -24,10 +24,10 @@ pub(crate) enum Error {
     InUse { path: PathBuf },
     /// There is nothing to recover.
     #[error("{} {why}", path.display())]
-    Nothing { path: PathBuf, why: &'static str },
+    NothingToRecover { path: PathBuf, why: &'static str },
     /// An error in a scratch copy, with the paths rewritten to those of the real directory.
     #[error("{0}")]
-    OfCopy(String),
+    InCopy(String),
     /// An I/O error, or corrupt data.
     #[error(transparent)]
     Replica(#[from] ReplicaError),

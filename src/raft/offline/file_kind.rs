@@ -5,7 +5,7 @@ use std::io::Read as _;
 use std::path::Path;
 
 use crate::persistence::is_persistence_file;
-use crate::storage::begins_snapshot;
+use crate::storage::is_snapshot_start;
 
 use super::error::Error;
 
@@ -27,12 +27,12 @@ pub(super) enum FileKind {
 
 /// Whether a file is the persistence file of a Pushgateway.
 pub(crate) fn is_pushgateway_file(path: &Path) -> bool {
-    FileKind::of(path) == Some(FileKind::Pushgateway)
+    FileKind::detect(path) == Some(FileKind::Pushgateway)
 }
 
 impl FileKind {
     /// Detects the kind from the first bytes. `None` if the file is unreadable or not recognized.
-    pub(super) fn of(path: &Path) -> Option<FileKind> {
+    pub(super) fn detect(path: &Path) -> Option<FileKind> {
         // Reading from a pipe would consume its data.
         if !path.is_file() {
             return path.is_dir().then_some(FileKind::Directory);
@@ -41,7 +41,7 @@ impl FileKind {
         File::open(path).ok()?.take(HEAD_BYTES).read_to_end(&mut head).ok()?;
         let kinds = [
             (FileKind::Empty, head.is_empty()),
-            (FileKind::Snapshot, begins_snapshot(&head)),
+            (FileKind::Snapshot, is_snapshot_start(&head)),
             (FileKind::Pushgateway, is_persistence_file(&head)),
             (FileKind::Compressed, COMPRESSED_MAGIC.iter().any(|magic| head.starts_with(magic))),
             (FileKind::Scrape, head.starts_with(b"# HELP ") || head.starts_with(b"# TYPE ")),
@@ -51,7 +51,9 @@ impl FileKind {
 
     /// Rejects a file that is recognizably of another kind.
     pub(super) fn check(self, path: &Path) -> Result<(), Error> {
-        let Some(other) = FileKind::of(path).filter(|kind| *kind != self) else { return Ok(()) };
+        let Some(other) = FileKind::detect(path).filter(|kind| *kind != self) else {
+            return Ok(());
+        };
         let detail = match other {
             FileKind::Snapshot => {
                 "it is a snapshot of quorumgate, not the persistence file of a Pushgateway; \

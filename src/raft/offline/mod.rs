@@ -6,26 +6,29 @@
 //! Old content is moved to a set-aside directory, never deleted.
 
 mod error;
-mod facts;
 mod file_kind;
-mod heritage;
+mod import_pushgateway;
 mod owner;
+mod read_only;
 mod rebuild;
 mod recover;
-mod sight;
 mod snapshot;
 mod stored;
+mod summary;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use error::Error;
-pub(crate) use facts::{Facts, Made};
 pub(crate) use file_kind::is_pushgateway_file;
-pub(crate) use recover::Remains;
-pub(crate) use sight::Sight;
+pub(crate) use read_only::ReadOnlyDataDir;
+pub(crate) use recover::OfflineReplica;
 pub(crate) use snapshot::{
-    Inspected, RestoreOptions, inherit, inspect, is_used, restore, would_set_aside,
+    InspectedSnapshot, RestoreOptions, import_persistence_file, inspect, is_used, restore,
+    would_set_aside,
 };
-pub(crate) use stored::Stored;
+pub(crate) use stored::StoredGroups;
+pub(crate) use summary::{NewReplica, StateSummary};
 
-pub(crate) use crate::storage::{SNAPSHOT_END_BYTES, drop_scratch, ends_snapshot, is_stored};
+pub(crate) use crate::storage::{
+    SNAPSHOT_END_BYTES, is_replica_file, is_snapshot_end, remove_temp_copies,
+};

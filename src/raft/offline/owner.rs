@@ -7,20 +7,20 @@ use std::path::{Path, PathBuf};
 
 /// On drop, changes the files that this process created in a directory to the directory's owner.
 /// Create it first, so that it drops last. A missing directory takes the owner of its parent.
-pub(super) struct Owner {
+pub(super) struct ChownGuard {
     dir: PathBuf,
     user: u32,
     group: u32,
 }
 
-impl Owner {
+impl ChownGuard {
     /// Returns `None` if this process's user already owns the directory, or the owner is unknown.
-    pub(super) fn of(dir: &Path) -> Option<Owner> {
+    pub(super) fn new(dir: &Path) -> Option<ChownGuard> {
         let absolute = std::path::absolute(dir).ok()?;
         let found = absolute.ancestors().find_map(|path| fs::metadata(path).ok())?;
         let (user, group) = (found.uid(), found.gid());
         let is_other = user != rustix::process::geteuid().as_raw();
-        is_other.then_some(Owner { dir: absolute, user, group })
+        is_other.then_some(ChownGuard { dir: absolute, user, group })
     }
 
     /// Changes the owner of one file or directory, if this process's user owns it.
@@ -47,7 +47,7 @@ impl Owner {
     }
 }
 
-impl Drop for Owner {
+impl Drop for ChownGuard {
     fn drop(&mut self) {
         if let Err(err) = self.chown_all(&self.dir) {
             tracing::warn!(
@@ -73,7 +73,7 @@ mod tests {
         std::os::unix::fs::chown(home.path(), Some(1234), Some(1235)).unwrap();
         fs::write(at("elsewhere"), "").unwrap();
         let data = at("data");
-        let owner = Owner::of(&data).unwrap();
+        let owner = ChownGuard::new(&data).unwrap();
         fs::create_dir_all(data.join("inner")).unwrap();
         fs::write(data.join("inner/file"), "").unwrap();
         fs::write(data.join("third"), "").unwrap();
@@ -90,6 +90,6 @@ mod tests {
         }
         assert_eq!(owner_of(&data.join("third")).0, 77);
         assert_eq!(owner_of(&at("elsewhere")).0, 0);
-        assert!(Owner::of(Path::new("/")).is_none(), "already owned by root");
+        assert!(ChownGuard::new(Path::new("/")).is_none(), "already owned by root");
     }
 }

@@ -8,21 +8,21 @@ use openraft::vote::RaftLeaderId as _;
 
 use crate::group::GroupStore;
 use crate::raft::error::Error as ReplicaError;
-use crate::raft::recovery::folder;
+use crate::raft::recovery::data_dir;
 use crate::raft::runtime::random::random;
 use crate::raft::state::last_applied::LastApplied;
 use crate::raft::state::snapshots::Snapshots;
 use crate::raft::types::{LeaderId, LogId, Member, Membership, StoredMembership, Vote, convert};
 use crate::storage::{
-    Done, Folder, Identity, Lineage, Notes, Options as LogOptions, RaftLog, SnapshotFile,
-    Snapshots as SnapshotDir,
+    DataDir, Identity, Lineage, NodeMetadata, OnDurable, Options as LogOptions, RaftLog,
+    SnapshotFile, Snapshots as SnapshotDir,
 };
 
 use super::error::Error;
-use super::facts::{Facts, Made};
+use super::summary::{NewReplica, StateSummary};
 
 /// The state that a new replica starts with.
-pub(super) struct Start {
+pub(super) struct InitialState {
     /// Hashed with the new cluster's id as the key.
     pub(super) store: GroupStore,
     /// The last log entry applied to `store`.
@@ -37,7 +37,7 @@ pub(super) struct Start {
 
 /// What to do with the existing content of the data directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Old {
+pub(super) enum ExistingData {
     /// The directory holds no data.
     None,
     SetAside,
@@ -45,25 +45,25 @@ pub(super) enum Old {
 
 /// An identity with a new cluster id and a new node id.
 pub(super) fn new_identity(name: &str) -> Identity {
-    Identity { cluster: random(), ..folder::new_identity(name) }
+    Identity { cluster: random(), ..data_dir::new_identity(name) }
 }
 
 /// Fills the data directory so that its replica is the only voter of a new cluster.
 pub(super) fn rebuild(
-    data_dir: &Folder,
-    old: Old,
+    data_dir: &DataDir,
+    old: ExistingData,
     identity: Identity,
-    start: Start,
-) -> Result<Made, Error> {
-    let new = data_dir.new_content()?;
+    start: InitialState,
+) -> Result<NewReplica, Error> {
+    let new = data_dir.create_staging()?;
     let summary = write(&new, &identity, start)?;
     let set_aside = match old {
-        Old::None => None,
-        Old::SetAside => Some(data_dir.set_aside()?),
+        ExistingData::None => None,
+        ExistingData::SetAside => Some(data_dir.set_aside()?),
     };
-    data_dir.take_over(new).map_err(|err| with_old_data_path(err, set_aside.as_ref()))?;
+    data_dir.commit_staging(new).map_err(|err| with_old_data_path(err, set_aside.as_ref()))?;
     let Identity { cluster, node, name } = identity;
-    Ok(Made { cluster, node, name, facts: summary, aside: set_aside })
+    Ok(NewReplica { cluster, node, name, summary, set_aside })
 }
 
 fn with_old_data_path(mut err: crate::storage::Error, set_aside: Option<&PathBuf>) -> Error {
@@ -74,8 +74,8 @@ fn with_old_data_path(mut err: crate::storage::Error, set_aside: Option<&PathBuf
 }
 
 /// Durably writes a complete data directory, with the identity file last.
-fn write(new: &Folder, identity: &Identity, start: Start) -> Result<Facts, Error> {
-    let Start { store, applied, term, sources, replaces_sources } = start;
+fn write(new: &DataDir, identity: &Identity, start: InitialState) -> Result<StateSummary, Error> {
+    let InitialState { store, applied, term, sources, replaces_sources } = start;
     new.prepare()?;
     create_log(new, identity, applied, term.max(applied.leader_id.term))?;
 
@@ -102,19 +102,19 @@ fn write(new: &Folder, identity: &Identity, start: Start) -> Result<Facts, Error
         groups: view.group_count(),
         name: identity.name.clone(),
     };
-    new.note(identity, &Notes { lineage, ..Notes::default() })?;
+    new.write_metadata(identity, &NodeMetadata { lineage, ..NodeMetadata::default() })?;
     // Verify before the old data is moved: this snapshot is the new replica's only data.
     SnapshotFile::verify(&written.path)?;
-    new.identify(identity)?;
-    Ok(Facts::of(&view, &last_applied, Some(identity.cluster)))
+    new.write_identity(identity)?;
+    Ok(StateSummary::new(&view, &last_applied, Some(identity.cluster)))
 }
 
 /// Creates a log that starts after `applied`, with a vote in the unused term `term + 1`.
-fn create_log(new: &Folder, identity: &Identity, applied: LogId, term: u64) -> Result<(), Error> {
+fn create_log(new: &DataDir, identity: &Identity, applied: LogId, term: u64) -> Result<(), Error> {
     let options = LogOptions::default();
     let (log, _empty) = RaftLog::open(&new.raft_log(), &new.high_water(), options)?;
     let (sender, results) = sync_channel(2);
-    let done = || -> Done {
+    let done = || -> OnDurable {
         let sender = sender.clone();
         Box::new(move |result| drop(sender.send(result)))
     };

@@ -4,29 +4,29 @@ use std::path::Path;
 
 use crate::group::{Restore, View};
 use crate::raft::error::Error as ReplicaError;
-use crate::raft::export::Exported;
+use crate::raft::export::SnapshotExport;
 use crate::raft::log::store::known_committed;
-use crate::raft::recovery::content::{Content, Picture, made_good};
+use crate::raft::recovery::content::{Checkpoint, DiskContent, repair_point};
 use crate::raft::state::last_applied::LastApplied;
 use crate::raft::state::machine::Machine;
 use crate::raft::types::{LogId, convert};
-use crate::storage::{Folder, Identity, NO_CLUSTER, Options as LogOptions, RaftLog};
+use crate::storage::{DataDir, Identity, NO_CLUSTER, Options as LogOptions, RaftLog};
 use crate::telemetry::Metrics;
 
 use super::error::Error;
-use super::facts::{Facts, Made};
-use super::owner::Owner;
-use super::rebuild::{Old, Start, new_identity, rebuild};
+use super::owner::ChownGuard;
+use super::rebuild::{ExistingData, InitialState, new_identity, rebuild};
 use super::snapshot::clusters_of;
+use super::summary::{NewReplica, StateSummary};
 
 /// Limit on the bytes of log read at once.
 const READ_BYTES_MAX: usize = 4 << 20;
 
 /// A stopped replica's verified data, with its entire log applied.
-pub(crate) struct Remains {
-    folder: Folder,
+pub(crate) struct OfflineReplica {
+    data_dir: DataDir,
     pub(crate) identity: Identity,
-    pub(crate) facts: Facts,
+    pub(crate) summary: StateSummary,
     /// The highest index known to be committed. Later entries may or may not have been committed.
     pub(crate) committed: u64,
     /// The highest term that this replica has seen.
@@ -35,22 +35,22 @@ pub(crate) struct Remains {
     applied: LogId,
 }
 
-impl Remains {
+impl OfflineReplica {
     /// Reads and verifies the data directory, and applies the rest of the log, committed or not.
     /// Modifies only what a normal start would. Blocks.
-    pub(crate) fn read(path: &Path) -> Result<Remains, Error> {
-        let nothing = |why| Error::Nothing { path: path.to_path_buf(), why };
-        check_is_folder(path)?;
-        let _owner = Owner::of(path);
-        let data_dir = Folder::lock(path)?;
+    pub(crate) fn read(path: &Path) -> Result<OfflineReplica, Error> {
+        let nothing = |why| Error::NothingToRecover { path: path.to_path_buf(), why };
+        check_is_dir(path)?;
+        let _owner = ChownGuard::new(path);
+        let data_dir = DataDir::lock(path)?;
         let identity = data_dir.identity()?.ok_or_else(|| nothing("holds no replica data"))?;
         if identity.cluster == NO_CLUSTER {
             return Err(nothing("belongs to a replica that never had a cluster: just start it"));
         }
-        let content = Content::read(&data_dir, &identity, LogOptions::default())?;
-        let repair_point = made_good(&content.found, &content.picture, path)?;
+        let content = DiskContent::read(&data_dir, &identity, LogOptions::default())?;
+        let repair_point = repair_point(&content.found, &content.checkpoint, path)?;
         let lost_tail = content.found.lost_tail.is_some();
-        let Content { log, picture: Picture { store, last_applied }, .. } = content;
+        let DiskContent { log, checkpoint: Checkpoint { store, last_applied }, .. } = content;
         let machine = Machine::new(store, last_applied, Metrics::new());
         let term = vote_term(&log)?;
         // If the entry is corrupt, the commit index is unknown.
@@ -63,17 +63,9 @@ impl Remains {
         let last_applied = machine.last_applied();
         let applied =
             last_applied.log_id.ok_or_else(|| nothing("has an empty log: just start it"))?;
-        let summary = Facts::of(&machine.view(), &last_applied, Some(identity.cluster));
+        let summary = StateSummary::new(&machine.view(), &last_applied, Some(identity.cluster));
         let committed = certain.min(applied.index);
-        Ok(Remains {
-            folder: data_dir,
-            identity,
-            facts: summary,
-            committed,
-            term,
-            machine,
-            applied,
-        })
+        Ok(OfflineReplica { data_dir, identity, summary, committed, term, machine, applied })
     }
 
     /// A view of all groups.
@@ -82,14 +74,14 @@ impl Remains {
     }
 
     /// The state as a snapshot file of the old cluster. Needs a Tokio runtime.
-    pub(crate) fn export(&self) -> Exported {
-        Exported::of(&self.machine, self.identity.cluster)
+    pub(crate) fn export(&self) -> SnapshotExport {
+        SnapshotExport::start(&self.machine, self.identity.cluster)
     }
 
     /// Makes this replica the only voter of a new cluster, with a new node id and its full state.
-    pub(crate) fn force_new_cluster(self) -> Result<Made, Error> {
-        let Remains { folder: data_dir, identity, term, machine, applied, .. } = self;
-        let _owner = Owner::of(data_dir.path());
+    pub(crate) fn force_new_cluster(self) -> Result<NewReplica, Error> {
+        let OfflineReplica { data_dir, identity, term, machine, applied, .. } = self;
+        let _owner = ChownGuard::new(data_dir.path());
         let sources = Some(clusters_of(&data_dir, &identity)?);
         let identity = new_identity(&identity.name);
         let mut items = Restore::new(identity.cluster);
@@ -101,14 +93,18 @@ impl Remains {
         }
         drop(machine);
         let store = items.finish_under_new_key().map_err(inconsistent)?;
-        let start = Start { store, applied, term, sources, replaces_sources: true };
-        rebuild(&data_dir, Old::SetAside, identity, start)
+        let start = InitialState { store, applied, term, sources, replaces_sources: true };
+        rebuild(&data_dir, ExistingData::SetAside, identity, start)
     }
 }
 
-pub(super) fn check_is_folder(path: &Path) -> Result<(), Error> {
+pub(super) fn check_is_dir(path: &Path) -> Result<(), Error> {
     let why = "is not a data directory: no such directory";
-    if path.is_dir() { Ok(()) } else { Err(Error::Nothing { path: path.to_path_buf(), why }) }
+    if path.is_dir() {
+        Ok(())
+    } else {
+        Err(Error::NothingToRecover { path: path.to_path_buf(), why })
+    }
 }
 
 fn unreadable(source: std::io::Error) -> Error {

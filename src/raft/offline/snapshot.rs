@@ -4,40 +4,40 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use crate::group::{GroupStore, Restore};
-use crate::persistence::Past;
+use crate::persistence::FileContents;
 use crate::raft::state::last_applied::LastApplied;
-use crate::storage::{self, Folder, Identity, NO_CLUSTER, Scratch, SnapshotFile, hold_still};
+use crate::storage::{self, DataDir, Identity, NO_CLUSTER, SnapshotFile, TempCopy, lock_shared};
 
 use super::error::Error;
-use super::facts::{Facts, Made};
 use super::file_kind::FileKind;
-use super::heritage;
-use super::owner::Owner;
-use super::rebuild::{Old, Start, new_identity, rebuild};
+use super::import_pushgateway;
+use super::owner::ChownGuard;
+use super::rebuild::{ExistingData, InitialState, new_identity, rebuild};
+use super::summary::{NewReplica, StateSummary};
 
 /// A snapshot file whose checksums and state have been verified.
-pub(crate) struct Inspected {
-    pub(crate) facts: Facts,
+pub(crate) struct InspectedSnapshot {
+    pub(crate) summary: StateSummary,
     pub(crate) bytes: u64,
     file: SnapshotFile,
     last_applied: LastApplied,
 }
 
 /// Verifies an entire snapshot file, and rebuilds its state in memory. Blocks.
-pub(crate) fn inspect(path: &Path) -> Result<Inspected, Error> {
+pub(crate) fn inspect(path: &Path) -> Result<InspectedSnapshot, Error> {
     FileKind::Snapshot.check(path)?;
     let file = SnapshotFile::verify(path).map_err(Error::Snapshot)?;
     let state = |detail: String| Error::State { path: path.to_path_buf(), detail };
     let last_applied = LastApplied::decode(&file.meta).map_err(|err| state(err.to_string()))?;
-    let cluster = LastApplied::cluster_of(&file.meta);
+    let cluster = LastApplied::decode_cluster(&file.meta);
     let items = read_items(&file, cluster.unwrap_or_default())?;
     let store = match cluster {
         Some(_) => items.finish(),
         None => items.finish_under_new_key(),
     };
     let store = store.map_err(|err| state(err.to_string()))?;
-    let summary = Facts::of(&store.view(), &last_applied, cluster);
-    Ok(Inspected { facts: summary, bytes: file.bytes, file, last_applied })
+    let summary = StateSummary::new(&store.view(), &last_applied, cluster);
+    Ok(InspectedSnapshot { summary, bytes: file.bytes, file, last_applied })
 }
 
 fn read_items(file: &SnapshotFile, hash_key: [u8; 16]) -> Result<Restore, Error> {
@@ -52,23 +52,23 @@ fn read_items(file: &SnapshotFile, hash_key: [u8; 16]) -> Result<Restore, Error>
 
 /// A verified file that a replica can be restored from.
 pub(super) enum Source {
-    Snapshot(Box<Inspected>),
-    Pushgateway(Past),
+    Snapshot(Box<InspectedSnapshot>),
+    Pushgateway(FileContents),
 }
 
 impl Source {
     pub(super) fn open(path: &Path) -> Result<Source, Error> {
-        if FileKind::of(path) == Some(FileKind::Pushgateway) {
-            return heritage::read(path).map(Source::Pushgateway);
+        if FileKind::detect(path) == Some(FileKind::Pushgateway) {
+            return import_pushgateway::read(path).map(Source::Pushgateway);
         }
         Ok(Source::Snapshot(Box::new(inspect(path)?)))
     }
 
-    pub(super) fn start(self, identity: &Identity) -> Result<Start, Error> {
-        let Inspected { facts: summary, file, last_applied, .. } = match self {
+    pub(super) fn into_initial_state(self, identity: &Identity) -> Result<InitialState, Error> {
+        let InspectedSnapshot { summary, file, last_applied, .. } = match self {
             Source::Snapshot(inspected) => *inspected,
             Source::Pushgateway(past) => {
-                return Ok(heritage::start(past, identity));
+                return Ok(import_pushgateway::initial_state(past, identity));
             }
         };
         let state = |detail: String| Error::State { path: file.path.clone(), detail };
@@ -80,21 +80,27 @@ impl Source {
         let store = store.map_err(|err| state(err.to_string()))?;
         // The source cluster's replicas may return with their old disks.
         let sources = Some(summary.cluster.into_iter().collect());
-        Ok(Start { store, applied, term: applied.leader_id.term, sources, replaces_sources: false })
+        Ok(InitialState {
+            store,
+            applied,
+            term: applied.leader_id.term,
+            sources,
+            replaces_sources: false,
+        })
     }
 }
 
 /// A data directory's cluster id and the ids that it replaced, but not those that it only copies.
-pub(super) fn clusters_of(data_dir: &Folder, identity: &Identity) -> Result<Vec<[u8; 16]>, Error> {
-    let lineage = data_dir.notes(identity)?.lineage;
+pub(super) fn clusters_of(data_dir: &DataDir, identity: &Identity) -> Result<Vec<[u8; 16]>, Error> {
+    let lineage = data_dir.metadata(identity)?.lineage;
     let before = if lineage.replaces_sources { lineage.sources } else { Vec::new() };
     Ok([identity.cluster].into_iter().chain(before).filter(|id| *id != NO_CLUSTER).collect())
 }
 
 /// Whether a directory already belongs to a replica.
 pub(crate) fn is_used(path: &Path) -> Result<bool, Error> {
-    let _owner = Owner::of(path);
-    Ok(path.is_dir() && !matches!(Folder::lock(path)?.identity(), Ok(None)))
+    let _owner = ChownGuard::new(path);
+    Ok(path.is_dir() && !matches!(DataDir::lock(path)?.identity(), Ok(None)))
 }
 
 /// How a file is restored.
@@ -112,10 +118,10 @@ pub(crate) fn restore(
     path: &Path,
     name: &str,
     RestoreOptions { force, replace_cluster }: RestoreOptions,
-) -> Result<Made, Error> {
+) -> Result<NewReplica, Error> {
     let source = Source::open(file)?;
-    let _owner = Owner::of(path);
-    let data_dir = Folder::lock(path)?;
+    let _owner = ChownGuard::new(path);
+    let data_dir = DataDir::lock(path)?;
     let found = data_dir.identity();
     let before = match &found {
         Ok(Some(identity)) => clusters_of(&data_dir, identity)?,
@@ -123,7 +129,7 @@ pub(crate) fn restore(
     };
     let old = old_content(found, path, force)?;
     let identity = new_identity(name);
-    let mut start = source.start(&identity)?;
+    let mut start = source.into_initial_state(&identity)?;
     // The other members of this directory's former cluster may return as well.
     if !before.is_empty() {
         start.sources.get_or_insert_default().extend(before);
@@ -138,20 +144,20 @@ pub(crate) fn would_set_aside(path: &Path, force: bool) -> Result<bool, Error> {
     if !path.exists() {
         return Ok(false);
     }
-    let _lock = hold_still(path)?;
-    let copy = Scratch::of(path)?;
-    let found = Folder::lock(copy.path())?.identity();
-    Ok(old_content(found, path, force)? == Old::SetAside)
+    let _lock = lock_shared(path)?;
+    let copy = TempCopy::create(path)?;
+    let found = DataDir::lock(copy.path())?.identity();
+    Ok(old_content(found, path, force)? == ExistingData::SetAside)
 }
 
 fn old_content(
     found: Result<Option<Identity>, storage::Error>,
     path: &Path,
     force: bool,
-) -> Result<Old, Error> {
+) -> Result<ExistingData, Error> {
     let whose = match found {
-        Ok(None) => return Ok(Old::None),
-        _ if force => return Ok(Old::SetAside),
+        Ok(None) => return Ok(ExistingData::None),
+        _ if force => return Ok(ExistingData::SetAside),
         Ok(Some(identity)) => format!(" (of replica {})", identity.name),
         Err(_) => String::new(),
     };
@@ -160,7 +166,11 @@ fn old_content(
 
 /// Imports the Pushgateway's persistence file into the data directory at `path`. Returns `None`
 /// if the file is missing or empty, or if the directory is already initialized.
-pub(crate) fn inherit(file: &Path, path: &Path, name: &str) -> Result<Option<Made>, Error> {
+pub(crate) fn import_persistence_file(
+    file: &Path,
+    path: &Path,
+    name: &str,
+) -> Result<Option<NewReplica>, Error> {
     match std::fs::metadata(file) {
         Err(err) if err.kind() == ErrorKind::NotFound => {
             if !path.exists() {
@@ -181,10 +191,10 @@ pub(crate) fn inherit(file: &Path, path: &Path, name: &str) -> Result<Option<Mad
         }
         _ => {}
     }
-    let data_dir = Folder::lock(path)?;
+    let data_dir = DataDir::lock(path)?;
     if data_dir.identity()?.is_some() {
         let written = std::fs::metadata(file).and_then(|file| file.modified());
-        if let (Ok(written), Ok(created)) = (written, data_dir.begun())
+        if let (Ok(written), Ok(created)) = (written, data_dir.created_at())
             && written > created
         {
             tracing::warn!(
@@ -197,6 +207,6 @@ pub(crate) fn inherit(file: &Path, path: &Path, name: &str) -> Result<Option<Mad
         return Ok(None);
     }
     let identity = new_identity(name);
-    let start = heritage::start(heritage::read(file)?, &identity);
-    rebuild(&data_dir, Old::None, identity, start).map(Some)
+    let start = import_pushgateway::initial_state(import_pushgateway::read(file)?, &identity);
+    rebuild(&data_dir, ExistingData::None, identity, start).map(Some)
 }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use tempfile::TempDir;
 
 use super::super::replica::Replica;
-use super::super::tests::{id, let_go, newest, push, soon, start};
+use super::super::tests::{id, push, read_latest, shut_down, soon, start};
 use super::*;
 use crate::group::View;
 
@@ -38,20 +38,20 @@ fn forcing(force: bool) -> RestoreOptions {
 async fn a_snapshot_file_becomes_a_new_cluster() {
     let (dir, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (replica, file) = replica_and_file(&dir).await;
-    let old = newest(&replica).await;
+    let old = read_latest(&replica).await;
     let inspected = inspect(&file).unwrap();
-    assert_eq!(inspected.facts.digest, old.view.digest());
-    assert_eq!((inspected.facts.index, inspected.facts.groups), (old.index, 17));
-    assert_eq!(inspected.facts.cluster, replica.status().cluster_id);
-    assert_eq!(inspected.facts.members.len(), 1);
+    assert_eq!(inspected.summary.digest, old.view.digest());
+    assert_eq!((inspected.summary.index, inspected.summary.groups), (old.index, 17));
+    assert_eq!(inspected.summary.cluster, replica.status().cluster_id);
+    assert_eq!(inspected.summary.members.len(), 1);
 
     let data = other.path().join("data");
     let made = restore(&file, &data, "new", forcing(false)).unwrap();
-    assert_ne!(Some(made.cluster), inspected.facts.cluster);
-    assert_ne!(made.facts.digest, old.view.digest(), "the digest is keyed by the cluster");
-    assert_eq!(made.aside, None);
+    assert_ne!(Some(made.cluster), inspected.summary.cluster);
+    assert_ne!(made.summary.digest, old.view.digest(), "the digest is keyed by the cluster");
+    assert_eq!(made.set_aside, None);
     let restored = start(&other, 5).await;
-    let read = newest(&restored).await;
+    let read = read_latest(&restored).await;
     assert!(read.index > old.index && read.term > old.term);
     assert_eq!(read.view.groups().count(), 17);
     assert!(texts(&read.view) == texts(&old.view));
@@ -59,17 +59,17 @@ async fn a_snapshot_file_becomes_a_new_cluster() {
     // The restored replica still deduplicates old request ids, and accepts new ones.
     restored.propose(id(3), push("again", 2.0), soon()).await.unwrap();
     restored.propose(id(100), push("more", 2.0), soon()).await.unwrap();
-    assert_eq!(newest(&restored).await.view.group_count(), 18);
-    let_go(restored, &other).await;
+    assert_eq!(read_latest(&restored).await.view.group_count(), 18);
+    shut_down(restored, &other).await;
 
     let err = restore(&file, &data, "new", forcing(false)).unwrap_err();
     assert!(matches!(err, Error::Occupied { .. }), "{err}");
     let made = restore(&file, &data, "newer", forcing(true)).unwrap();
-    assert!(made.aside.unwrap().join("IDENTITY").exists());
+    assert!(made.set_aside.unwrap().join("IDENTITY").exists());
     let restored = start(&other, 5).await;
-    assert_eq!(newest(&restored).await.view.group_count(), 17);
-    let_go(restored, &other).await;
-    let_go(replica, &dir).await;
+    assert_eq!(read_latest(&restored).await.view.group_count(), 17);
+    shut_down(restored, &other).await;
+    shut_down(replica, &dir).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -87,33 +87,33 @@ async fn any_flipped_bit_of_a_file_is_noticed() {
     }
     std::fs::write(&file, &good[..good.len() - 1]).unwrap();
     assert!(inspect(&file).is_err());
-    let_go(replica, &dir).await;
+    shut_down(replica, &dir).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_recovered_disk_becomes_a_new_cluster() {
     let dir = tempfile::tempdir().unwrap();
     let (replica, _) = replica_and_file(&dir).await;
-    let (old, status) = (newest(&replica).await, replica.status());
+    let (old, status) = (read_latest(&replica).await, replica.status());
     let data = dir.path().join("data");
-    assert!(Remains::read(&data).is_err(), "a running replica has locked it");
-    let_go(replica, &dir).await;
+    assert!(OfflineReplica::read(&data).is_err(), "a running replica has locked it");
+    shut_down(replica, &dir).await;
 
-    let offline = Remains::read(&data).unwrap();
-    assert_eq!(offline.facts.digest, old.view.digest());
+    let offline = OfflineReplica::read(&data).unwrap();
+    assert_eq!(offline.summary.digest, old.view.digest());
     assert_eq!(Some(offline.identity.cluster), status.cluster_id);
-    assert!(offline.facts.index >= old.index && offline.committed <= offline.facts.index);
+    assert!(offline.summary.index >= old.index && offline.committed <= offline.summary.index);
     drop(offline);
-    let made = Remains::read(&data).unwrap().force_new_cluster().unwrap();
+    let made = OfflineReplica::read(&data).unwrap().force_new_cluster().unwrap();
     assert_ne!(Some(made.cluster), status.cluster_id);
     assert_ne!(made.node, status.members[0].id);
-    assert!(made.aside.unwrap().join("raft-log").exists());
+    assert!(made.set_aside.unwrap().join("raft-log").exists());
     let replica = start(&dir, 5).await;
-    let new = newest(&replica).await;
+    let new = read_latest(&replica).await;
     assert!(texts(&new.view) == texts(&old.view));
     assert!(new.term > old.term);
     replica.propose(id(100), push("more", 2.0), soon()).await.unwrap();
-    let_go(replica, &dir).await;
+    shut_down(replica, &dir).await;
     let empty = tempfile::tempdir().unwrap();
-    assert!(matches!(Remains::read(empty.path()), Err(Error::Nothing { .. })));
+    assert!(matches!(OfflineReplica::read(empty.path()), Err(Error::NothingToRecover { .. })));
 }

@@ -11,19 +11,19 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::pb::v1;
-use crate::raft::transport::{Answers, CallError};
+use crate::raft::transport::{CallError, ResponseStream};
 use crate::raft::types::{AppendResult, Entry, Member, TypeConfig, convert, traces};
-use crate::telemetry::trace::Awaited;
+use crate::telemetry::trace::CancelGuard;
 
-use super::failures::{Failures, senseless};
 use super::followers::{Followers, Moment};
+use super::rpc_errors::{RpcErrorMapper, protocol_error};
 use super::snapshot_transfer;
 
 /// Timeout for an append, plus a transfer time by size. openraft itself would wait forever.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The appends in flight to one peer, oldest first. Each gets one response, in request order.
-pub(super) struct Owed {
+pub(super) struct PendingAppends {
     peer: u64,
     pub(super) followers: Arc<Followers>,
     appends: Mutex<VecDeque<Append>>,
@@ -35,39 +35,42 @@ struct Append {
     since: Instant,
     bytes: u64,
     /// The spans of its traced entries.
-    spans: Vec<Awaited>,
+    spans: Vec<CancelGuard>,
 }
 
 /// Starts a span for each traced entry. Also returns the trace contexts to send to the peer.
-pub(super) fn replicating(entries: &[Entry], to: &Member) -> (Vec<Awaited>, Vec<v1::TraceContext>) {
+pub(super) fn start_replication_spans(
+    entries: &[Entry],
+    to: &Member,
+) -> (Vec<CancelGuard>, Vec<v1::TraceContext>) {
     let traced = entries.iter().enumerate().filter_map(|(position, entry)| {
-        let span = traces::span_of(entry, |trace| trace.calling("replicate", "Append"))?;
+        let span = traces::span_of(entry, |trace| trace.rpc_client("replicate", "Append"))?;
         to.describe(&span);
         let context = span.context().to_pb(position)?;
-        Some((span.or_fail("the follower did not acknowledge the entry"), context))
+        Some((span.fail_on_drop("the follower did not acknowledge the entry"), context))
     });
     traced.unzip()
 }
 
-impl Owed {
-    pub(super) fn by(peer: u64, followers: &Arc<Followers>) -> Owed {
-        Owed { peer, followers: Arc::clone(followers), appends: Mutex::default() }
+impl PendingAppends {
+    pub(super) fn new(peer: u64, followers: &Arc<Followers>) -> PendingAppends {
+        PendingAppends { peer, followers: Arc::clone(followers), appends: Mutex::default() }
     }
 
     /// Records that an append of this size was sent.
-    pub(super) fn sent(&self, bytes: u64, spans: Vec<Awaited>) {
+    pub(super) fn record_sent(&self, bytes: u64, spans: Vec<CancelGuard>) {
         let append = Append { sent: self.followers.now(), since: Instant::now(), bytes, spans };
         self.appends.lock().push_back(append);
     }
 
-    fn answered(&self, result: &AppendResult) {
+    fn record_response(&self, result: &AppendResult) {
         let mut appends = self.appends.lock();
         if let Some(Append { sent, spans, .. }) = appends.pop_front()
             && !matches!(result, Err(StreamAppendError::HigherVote(_)))
         {
-            self.followers.answered(self.peer, sent);
+            self.followers.record_ack(self.peer, sent);
             if result.is_ok() {
-                spans.into_iter().map(Awaited::done).for_each(drop);
+                spans.into_iter().map(CancelGuard::disarm).for_each(drop);
             }
         }
         // The next append was queued behind this one, so its timeout starts now.
@@ -79,32 +82,34 @@ impl Owed {
     /// Whether the peer is still being sent entries that are due to be purged from the log.
     fn is_left_behind(&self, result: &AppendResult) -> bool {
         let matched = result.as_ref().ok().and_then(Option::as_ref);
-        matched.is_some_and(|id| self.followers.needs_snapshot(id.index)) && self.due().is_some()
+        matched.is_some_and(|id| self.followers.needs_snapshot(id.index))
+            && self.deadline().is_some()
     }
 
     /// When the oldest pending append times out; `None` if none is pending.
-    fn due(&self) -> Option<Instant> {
+    fn deadline(&self) -> Option<Instant> {
         let appends = self.appends.lock();
         let Append { since, bytes, .. } = appends.front()?;
-        Some(*since + APPEND_TIMEOUT + snapshot_transfer::time_for(*bytes))
+        Some(*since + APPEND_TIMEOUT + snapshot_transfer::transfer_time(*bytes))
     }
 }
 
 /// Decodes the response stream, and ends it with an error if a response is overdue.
-pub(super) fn watched(
-    responses: Answers<v1::AppendResponse>,
-    pending: Arc<Owed>,
-    failures: Failures,
+pub(super) fn decode_with_timeout(
+    responses: ResponseStream<v1::AppendResponse>,
+    pending: Arc<PendingAppends>,
+    failures: RpcErrorMapper,
 ) -> impl Stream<Item = Result<AppendResult, RPCError<TypeConfig>>> {
     stream::try_unfold(responses, move |mut responses| {
         let pending = Arc::clone(&pending);
         async move {
             let response = loop {
-                let deadline = pending.due().unwrap_or_else(|| Instant::now() + APPEND_TIMEOUT);
+                let deadline =
+                    pending.deadline().unwrap_or_else(|| Instant::now() + APPEND_TIMEOUT);
                 match tokio::time::timeout_at(deadline, responses.next()).await {
                     Ok(response) => break response,
-                    Err(_) if pending.due().is_some_and(|due| due <= Instant::now()) => {
-                        return Err(failures.of(APPEND_TIMEOUT)(CallError::Timeout));
+                    Err(_) if pending.deadline().is_some_and(|due| due <= Instant::now()) => {
+                        return Err(failures.with_timeout(APPEND_TIMEOUT)(CallError::Timeout));
                     }
                     Err(_) => {}
                 }
@@ -112,17 +117,19 @@ pub(super) fn watched(
             let Some(response) = response else {
                 // Without an error, openraft would retry in a busy loop.
                 let lost = || CallError::Lost("the peer closed the stream".to_owned());
-                return match pending.due() {
-                    Some(_) => Err(failures.of(APPEND_TIMEOUT)(lost())),
+                return match pending.deadline() {
+                    Some(_) => Err(failures.with_timeout(APPEND_TIMEOUT)(lost())),
                     None => Ok(None),
                 };
             };
-            let response = response.map_err(failures.of(APPEND_TIMEOUT))?;
+            let response = response.map_err(failures.with_timeout(APPEND_TIMEOUT))?;
             let result =
-                convert::append_result_from_pb(&response).map_err(|err| senseless(&err))?;
-            pending.answered(&result);
+                convert::append_result_from_pb(&response).map_err(|err| protocol_error(&err))?;
+            pending.record_response(&result);
             if pending.is_left_behind(&result) {
-                return Err(senseless(&"the follower lags too far behind and needs a snapshot"));
+                return Err(protocol_error(
+                    &"the follower lags too far behind and needs a snapshot",
+                ));
             }
             Ok(Some((result, responses)))
         }
@@ -135,18 +142,18 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn append_timeout_grows_with_size() {
-        let (pending, start) = (Owed::by(1, &Arc::default()), Instant::now());
-        assert_eq!(pending.due(), None);
+        let (pending, start) = (PendingAppends::new(1, &Arc::default()), Instant::now());
+        assert_eq!(pending.deadline(), None);
         let large = 1 << 30;
-        let timeout = APPEND_TIMEOUT + snapshot_transfer::time_for(large);
+        let timeout = APPEND_TIMEOUT + snapshot_transfer::transfer_time(large);
         assert!(timeout > 2 * APPEND_TIMEOUT);
-        pending.sent(large, Vec::new());
-        pending.sent(1, Vec::new());
-        assert_eq!(pending.due(), Some(start + timeout));
+        pending.record_sent(large, Vec::new());
+        pending.record_sent(1, Vec::new());
+        assert_eq!(pending.deadline(), Some(start + timeout));
         tokio::time::advance(timeout).await;
-        pending.answered(&Ok(None));
-        assert_eq!(pending.due(), Some(start + timeout + APPEND_TIMEOUT));
-        pending.answered(&Ok(None));
-        assert_eq!(pending.due(), None);
+        pending.record_response(&Ok(None));
+        assert_eq!(pending.deadline(), Some(start + timeout + APPEND_TIMEOUT));
+        pending.record_response(&Ok(None));
+        assert_eq!(pending.deadline(), None);
     }
 }

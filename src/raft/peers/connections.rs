@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::limits::{PEER_CONNECT_TIMEOUT, PEER_CONNECTIONS_MAX, PEER_LOOKUP_TIMEOUT};
-use crate::raft::transport::{Answer, Call, CallError, Lane, Peer, Route, Transport};
+use crate::raft::transport::{Call, CallError, Lane, Peer, ResponseFuture, Route, Transport};
 
 use super::info::PeerInfo;
 
@@ -22,88 +22,90 @@ const NO_RESPONSE_TIMEOUT: Duration =
     PEER_LOOKUP_TIMEOUT.saturating_add(PEER_CONNECT_TIMEOUT).saturating_add(MIN_LIFETIME);
 
 /// One cached connection per peer address and lane. Calls carry this replica's cluster and node id.
-pub(in crate::raft) struct Peers {
+pub(in crate::raft) struct PeerPool {
     transport: Arc<dyn Transport>,
     route: Route,
     open: Mutex<BTreeMap<(String, Lane), Connection>>,
     /// Addresses at which members were observed, by node id. They override those in the membership.
-    met: Mutex<BTreeMap<u64, Met>>,
+    observed: Mutex<BTreeMap<u64, ObservedAddress>>,
 }
 
-struct Met {
-    at: String,
+struct ObservedAddress {
+    address: String,
     /// The member's address in the membership when this override was first used.
     instead_of: Option<String>,
 }
 
 struct Connection {
     peer: Arc<dyn Peer>,
-    made: Instant,
+    created_at: Instant,
     /// When the last response arrived; initially, when the connection was created.
-    answered: Instant,
+    responded_at: Instant,
 }
 
-impl Peers {
+impl PeerPool {
     /// `route` identifies this replica as the sender.
-    pub(in crate::raft) fn new(transport: Arc<dyn Transport>, route: Route) -> Peers {
-        Peers { transport, route, open: Mutex::default(), met: Mutex::default() }
+    pub(in crate::raft) fn new(transport: Arc<dyn Transport>, route: Route) -> PeerPool {
+        PeerPool { transport, route, open: Mutex::default(), observed: Mutex::default() }
     }
 
     /// Sends a request to `address`. A failure may drop the connection: it may lead to the wrong
     /// replica, another service or a proxy without a backend, and only a reconnect resolves DNS again.
-    pub(in crate::raft) async fn ask<T>(
+    pub(in crate::raft) async fn request<T>(
         &self,
         address: &str,
         lane: Lane,
-        send: impl FnOnce(&dyn Peer) -> Answer<T>,
+        send: impl FnOnce(&dyn Peer) -> ResponseFuture<T>,
     ) -> Result<T, CallError> {
-        let peer = self.at(address, lane);
+        let peer = self.connection(address, lane);
         let response = send(&*peer).await;
-        self.judge(address, lane, response.as_ref().err());
+        self.record_result(address, lane, response.as_ref().err());
         response
     }
 
     /// Sends a request to a node at its observed address, or else at `address`.
-    pub(in crate::raft) async fn ask_node<T>(
+    pub(in crate::raft) async fn request_node<T>(
         &self,
         node: u64,
         address: &str,
         lane: Lane,
-        send: impl FnOnce(&dyn Peer) -> Answer<T>,
+        send: impl FnOnce(&dyn Peer) -> ResponseFuture<T>,
     ) -> Result<T, CallError> {
-        let observed = self.met_at(node, address);
-        let response = self.ask(observed.as_deref().unwrap_or(address), lane, send).await;
+        let observed = self.observed_address(node, address);
+        let response = self.request(observed.as_deref().unwrap_or(address), lane, send).await;
         let has_failed = response.as_ref().is_err_and(|err| *err != CallError::Timeout);
         if has_failed && observed.is_some() {
-            self.met.lock().remove(&node);
+            self.observed.lock().remove(&node);
         }
         response
     }
 
     /// The node's observed address. It is dropped once `address`, the one in the membership, changes.
-    fn met_at(&self, node: u64, address: &str) -> Option<String> {
-        let mut all = self.met.lock();
+    fn observed_address(&self, node: u64, address: &str) -> Option<String> {
+        let mut all = self.observed.lock();
         let met = all.get_mut(&node)?;
         if met.instead_of.get_or_insert_with(|| address.to_owned()) == address {
-            return Some(met.at.clone());
+            return Some(met.address.clone());
         }
         all.remove(&node);
         None
     }
 
     /// Records the advertised addresses of those peers that belong to this cluster.
-    pub(in crate::raft) fn met<'a>(&self, peers: impl Iterator<Item = &'a PeerInfo>) {
+    pub(in crate::raft) fn record_addresses<'a>(&self, peers: impl Iterator<Item = &'a PeerInfo>) {
         let members = peers.filter(|peer| peer.cluster == self.route.cluster);
-        members.for_each(|peer| self.met_one(peer.node, &peer.member.address));
+        members.for_each(|peer| self.record_address(peer.node, &peer.member.address));
     }
 
     /// Records the address that a node advertises.
-    pub(in crate::raft) fn met_one(&self, node: u64, address: &str) {
-        self.met.lock().insert(node, Met { at: address.to_owned(), instead_of: None });
+    pub(in crate::raft) fn record_address(&self, node: u64, address: &str) {
+        self.observed
+            .lock()
+            .insert(node, ObservedAddress { address: address.to_owned(), instead_of: None });
     }
 
     /// Returns the cached connection, or creates one.
-    fn at(&self, address: &str, lane: Lane) -> Arc<dyn Peer> {
+    fn connection(&self, address: &str, lane: Lane) -> Arc<dyn Peer> {
         let mut open = self.open.lock();
         let key = (address.to_owned(), lane);
         if let Some(connection) = open.get(&key) {
@@ -115,25 +117,28 @@ impl Peers {
         }
         let peer = self.transport.connect(address, lane);
         let made = Instant::now();
-        open.insert(key, Connection { peer: Arc::clone(&peer), made, answered: made });
+        open.insert(
+            key,
+            Connection { peer: Arc::clone(&peer), created_at: made, responded_at: made },
+        );
         peer
     }
 
     /// Drops the connection if the result of a call shows that it is unusable.
-    fn judge(&self, address: &str, lane: Lane, failure: Option<&CallError>) {
+    fn record_result(&self, address: &str, lane: Lane, failure: Option<&CallError>) {
         let mut open = self.open.lock();
         let key = (address.to_owned(), lane);
         let Some(connection) = open.get_mut(&key) else { return };
         let should_drop = match failure {
             None => {
-                connection.answered = Instant::now();
+                connection.responded_at = Instant::now();
                 false
             }
             // The transport reconnects on the next call.
             Some(CallError::Unreachable(_)) => false,
-            Some(CallError::Timeout) => connection.answered.elapsed() >= NO_RESPONSE_TIMEOUT,
+            Some(CallError::Timeout) => connection.responded_at.elapsed() >= NO_RESPONSE_TIMEOUT,
             Some(CallError::Refused(_) | CallError::Lost(_) | CallError::Failed(_)) => {
-                connection.made.elapsed() >= MIN_LIFETIME
+                connection.created_at.elapsed() >= MIN_LIFETIME
             }
         };
         if should_drop {

@@ -20,38 +20,38 @@ type MetricsReceiver = WatchReceiverOf<TypeConfig, Metrics>;
 
 /// The trace context of the latest election, and the last term that it covers. Cheap to clone.
 #[derive(Clone, Default)]
-pub(super) struct Elections(Arc<Mutex<(Context, Option<u64>)>>);
+pub(super) struct ElectionTracer(Arc<Mutex<(Context, Option<u64>)>>);
 
-impl Elections {
+impl ElectionTracer {
     /// Returns the trace context for vote requests in `term`. Starts a span for a new election.
-    pub(super) fn of(&self, term: u64, metrics: &MetricsReceiver) -> Context {
+    pub(super) fn context_for_term(&self, term: u64, metrics: &MetricsReceiver) -> Context {
         let mut newest = self.0.lock();
         if newest.1 < Some(term) {
-            let span = Span::rare("election");
+            let span = Span::always_sampled("election");
             if span.is_recorded() {
                 *newest = (span.context().clone(), Some(u64::MAX));
-                tokio::spawn(self.clone().follow(span, term, metrics.clone()));
+                tokio::spawn(self.clone().finish_span(span, term, metrics.clone()));
             }
         }
         newest.0.clone()
     }
 
     /// Ends the span with the election's outcome.
-    async fn follow(self, span: Span, term: u64, metrics: MetricsReceiver) {
+    async fn finish_span(self, span: Span, term: u64, metrics: MetricsReceiver) {
         let elected = tokio::time::timeout(SPAN_DURATION_MAX, wait_for_leader(term, metrics))
             .await
             .ok()
             .flatten();
         self.0.lock().1 = elected.as_ref().map(|elected| elected.current_term);
         let Some(elected) = elected else {
-            span.number(key::TERM, term).text(key::OUTCOME, "undecided");
+            span.set_number(key::TERM, term).set_text(key::OUTCOME, "undecided");
             return span.fail("no leader was elected");
         };
         let outcome = if elected.current_leader == Some(elected.id) { "won" } else { "lost" };
-        span.number(key::TERM, elected.current_term).text(key::OUTCOME, outcome);
+        span.set_number(key::TERM, elected.current_term).set_text(key::OUTCOME, outcome);
         let members = elected.membership_config.membership();
         if let Some(leader) = elected.current_leader.and_then(|id| members.get_node(&id)) {
-            span.text("quorumgate.leader", &leader.name);
+            span.set_text("quorumgate.leader", &leader.name);
         }
     }
 }

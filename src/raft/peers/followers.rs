@@ -33,7 +33,7 @@ pub(in crate::raft) struct Moment {
 #[derive(Default)]
 pub(in crate::raft) struct Followers {
     next: AtomicU64,
-    answered: watch::Sender<BTreeMap<u64, Moment>>,
+    acked: watch::Sender<BTreeMap<u64, Moment>>,
     /// The index up to which the log is purged, or about to be.
     purged: AtomicU64,
 }
@@ -45,8 +45,8 @@ impl Followers {
     }
 
     /// Records that a member responded, without a higher vote, to the request sent at `sent`.
-    pub(super) fn answered(&self, member: u64, sent: Moment) {
-        self.answered.send_modify(|acked| {
+    pub(super) fn record_ack(&self, member: u64, sent: Moment) {
+        self.acked.send_modify(|acked| {
             let newest = acked.entry(member).or_insert(sent);
             *newest = sent.max(*newest);
         });
@@ -57,7 +57,7 @@ impl Followers {
         // openraft resets this at each election. Acknowledgements from earlier terms do not count.
         metrics.last_quorum_acked?;
         let members = metrics.membership_config.membership();
-        quorum(&self.answered.borrow(), metrics.id, members).map(|moment| moment.at)
+        quorum(&self.acked.borrow(), metrics.id, members).map(|moment| moment.at)
     }
 
     /// Time since a quorum last acknowledged this leader, as sent to followers in appends.
@@ -68,7 +68,7 @@ impl Followers {
     }
 
     /// Records that the log is purged up to `index`, even if members lack some of those entries.
-    pub(in crate::raft) fn log_is_purged(&self, index: u64) {
+    pub(in crate::raft) fn set_purged_index(&self, index: u64) {
         self.purged.fetch_max(index, Ordering::Relaxed);
     }
 
@@ -78,13 +78,13 @@ impl Followers {
     }
 
     /// Waits until a quorum, `me` included, has acknowledged requests sent after `moment`.
-    pub(in crate::raft) async fn quorum_after(
+    pub(in crate::raft) async fn wait_for_quorum_after(
         &self,
         moment: Moment,
         me: u64,
         members: &Membership,
     ) {
-        let mut acked = self.answered.subscribe();
+        let mut acked = self.acked.subscribe();
         // This cannot fail, because `self` holds the sender.
         let _acked = acked.wait_for(|acked| quorum(acked, me, members) > Some(moment)).await;
     }
@@ -103,12 +103,12 @@ fn quorum(acked: &BTreeMap<u64, Moment>, me: u64, members: &Membership) -> Optio
 }
 
 /// Whether a member has recently responded to this leader's heartbeats.
-pub(in crate::raft) fn alive(metrics: &Metrics, id: u64) -> bool {
-    silence(metrics, id).is_some_and(|silence| silence < ALIVE_FOR)
+pub(in crate::raft) fn is_member_alive(metrics: &Metrics, id: u64) -> bool {
+    time_since_ack(metrics, id).is_some_and(|silence| silence < ALIVE_FOR)
 }
 
 /// Time since a member last acknowledged a heartbeat of this leader; `None` if it never has.
-pub(in crate::raft) fn silence(metrics: &Metrics, id: u64) -> Option<Duration> {
+pub(in crate::raft) fn time_since_ack(metrics: &Metrics, id: u64) -> Option<Duration> {
     let acked_at = metrics.heartbeat.as_ref()?.get(&id)?.as_ref()?;
     Some(acked_at.elapsed())
 }
@@ -138,13 +138,14 @@ mod tests {
         let early = followers.now();
         let moment = followers.now();
         let late = followers.now();
-        let is_followed = || followers.quorum_after(moment, 1, &joint).now_or_never().is_some();
-        (2..=5).for_each(|id| followers.answered(id, early));
+        let is_followed =
+            || followers.wait_for_quorum_after(moment, 1, &joint).now_or_never().is_some();
+        (2..=5).for_each(|id| followers.record_ack(id, early));
         assert!(!is_followed());
-        followers.answered(2, late);
+        followers.record_ack(2, late);
         assert!(!is_followed(), "a majority in only one of two voter sets");
-        followers.answered(5, late);
-        followers.answered(5, early);
+        followers.record_ack(5, late);
+        followers.record_ack(5, early);
         assert!(is_followed());
     }
 

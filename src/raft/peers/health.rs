@@ -9,14 +9,14 @@ use crate::pb::v1;
 use crate::raft::timings::{REACHABLE_AFTER_FAILURE, REACHABLE_FOR};
 use crate::raft::transport::CallError;
 use crate::raft::types::Membership;
-use crate::storage::Known;
+use crate::storage::PeerDurableIndexes;
 use crate::time::clock::UnixNanos;
 
-use super::member::{Asked, MemberHealth, Report};
+use super::member::{MemberHealth, ProbeTime, Report};
 use super::table::PeerTable;
 
 /// Clocks that differ by at most this much agree, and a smaller clock step is ignored.
-pub(super) const CLOSE: Duration = Duration::from_secs(1);
+pub(super) const CLOCK_TOLERANCE: Duration = Duration::from_secs(1);
 
 pub(super) fn distance(a: UnixNanos, b: UnixNanos) -> Duration {
     a.since(b).max(b.since(a))
@@ -24,7 +24,7 @@ pub(super) fn distance(a: UnixNanos, b: UnixNanos) -> Duration {
 
 impl PeerTable {
     /// Resets the member records to their persisted durable indexes. Called before Raft starts.
-    pub(in crate::raft) fn reset_members(&self, known: &Known) {
+    pub(in crate::raft) fn reset_members(&self, known: &PeerDurableIndexes) {
         let health = |index| MemberHealth { known_index: index, ..MemberHealth::default() };
         self.lock().members = known.iter().map(|(id, index)| (*id, health(*index))).collect();
     }
@@ -41,7 +41,7 @@ impl PeerTable {
         &self,
         id: u64,
         name: &str,
-        sent: Asked,
+        sent: ProbeTime,
         response: Result<v1::IdentifyResponse, CallError>,
         committed: u64,
     ) {
@@ -66,35 +66,35 @@ impl PeerTable {
         let limit = if failure.is_some() { REACHABLE_AFTER_FAILURE } else { REACHABLE_FOR };
         let last = health.and_then(|health| health.last.as_ref());
         match last.filter(|report| report.at.elapsed() < limit) {
-            Some(report) => Ok(report.answer.clone()),
+            Some(report) => Ok(report.response.clone()),
             None => Err(failure.unwrap_or_else(|| "not probed yet".to_owned())),
         }
     }
 
     /// Since when a member has been unreachable or unable to accept the leader's entries.
-    pub(in crate::raft) fn hindered_since(&self, node: u64) -> Option<Instant> {
-        self.lock().members.get(&node)?.hindered_since
+    pub(in crate::raft) fn failing_since(&self, node: u64) -> Option<Instant> {
+        self.lock().members.get(&node)?.failing_since
     }
 
     /// How long the leader has had pending entries without a commit, and whether it commits slowly.
-    pub(in crate::raft) fn stall_at(&self, leader: u64) -> (Duration, bool) {
+    pub(in crate::raft) fn leader_stall(&self, leader: u64) -> (Duration, bool) {
         let report = self.report(leader).unwrap_or_default();
         (Duration::from_millis(report.uncommitted_ms.into()), report.commits_slowly)
     }
 
     /// The members whose state recently matched this replica's at the same log index.
     pub(in crate::raft) fn agreeing(&self) -> BTreeSet<u64> {
-        self.compared(true)
+        self.members_by_agreement(true)
     }
 
     /// The members whose state recently differed from this replica's at the same log index.
     pub(in crate::raft) fn differing(&self) -> BTreeSet<u64> {
-        self.compared(false)
+        self.members_by_agreement(false)
     }
 
-    fn compared(&self, agrees: bool) -> BTreeSet<u64> {
+    fn members_by_agreement(&self, agrees: bool) -> BTreeSet<u64> {
         let is_match = |report: &Report| {
-            report.answer.agrees == Some(agrees) && report.at.elapsed() < REACHABLE_FOR
+            report.response.agrees == Some(agrees) && report.at.elapsed() < REACHABLE_FOR
         };
         let entries = self.lock();
         let found = entries.members.iter().filter(|(_, m)| m.last.as_ref().is_some_and(is_match));
@@ -102,54 +102,53 @@ impl PeerTable {
     }
 
     /// Whether a member has too little free disk space for pushes.
-    pub(in crate::raft) fn is_full(&self, node: u64) -> bool {
+    pub(in crate::raft) fn is_disk_full(&self, node: u64) -> bool {
         self.report(node).is_ok_and(|report| report.disk_full)
     }
 
     /// The newest log format that a member supports, by its last response of any age.
     pub(in crate::raft) fn batch_format_max(&self, node: u64) -> Option<u32> {
-        Some(self.lock().members.get(&node)?.last.as_ref()?.answer.batch_format_max)
+        Some(self.lock().members.get(&node)?.last.as_ref()?.response.batch_format_max)
     }
 
     /// Whether some member has reported that it does not support this format.
     pub(in crate::raft) fn knows_of_format_below(&self, format: u32) -> bool {
         let entries = self.lock();
         let mut reports = entries.members.values().flat_map(|member| &member.last);
-        reports.any(|last| last.answer.batch_format_max < format)
+        reports.any(|last| last.response.batch_format_max < format)
     }
 
     /// When a member was upgraded to its current version, according to its last response.
     pub(in crate::raft) fn upgraded_at(&self, node: u64) -> Option<UnixNanos> {
-        self.lock().members.get(&node)?.last.as_ref()?.answer.upgraded_at_nanos.map(UnixNanos)
+        self.lock().members.get(&node)?.last.as_ref()?.response.upgraded_at_nanos.map(UnixNanos)
     }
 
     /// The latest upgrade time that any member has reported.
     pub(in crate::raft) fn latest_upgrade(&self) -> Option<UnixNanos> {
         let entries = self.lock();
         let reports = entries.members.values().flat_map(|member| &member.last);
-        reports.filter_map(|last| last.answer.upgraded_at_nanos).max().map(UnixNanos)
+        reports.filter_map(|last| last.response.upgraded_at_nanos).max().map(UnixNanos)
     }
 
     /// Lower and upper bounds on a member's clock, extrapolated from its last response, when this
     /// replica's shows `own`. `None` if the local clock has stepped since: the member's may have, too.
-    pub(super) fn clock(&self, node: u64, own: UnixNanos) -> Option<(UnixNanos, UnixNanos)> {
+    pub(super) fn clock_bounds(&self, node: u64, own: UnixNanos) -> Option<(UnixNanos, UnixNanos)> {
         let entries = self.lock();
-        let Report { asked: sent, at, answer: response } =
-            entries.members.get(&node)?.last.as_ref()?;
+        let Report { sent, at, response } = entries.members.get(&node)?.last.as_ref()?;
         let (reported, elapsed) = (UnixNanos(response.clock_nanos?), sent.at.elapsed());
-        let is_steady = distance(sent.wall_clock.plus(elapsed), own) <= CLOSE;
+        let is_steady = distance(sent.wall_clock.plus(elapsed), own) <= CLOCK_TOLERANCE;
         is_steady.then(|| (reported.plus(at.elapsed()), reported.plus(elapsed)))
     }
 
     /// Why a member rejects pushes from clients, if it does.
-    pub(in crate::raft) fn refuses(&self, node: u64) -> Option<&'static str> {
+    pub(in crate::raft) fn push_reject_reason(&self, node: u64) -> Option<&'static str> {
         let report = self.report(node).ok()?;
         let full = report.disk_full.then_some("its disk is nearly full");
         full.or_else(|| report.unaudited.then_some("it cannot write its audit log"))
     }
 
     /// Whether a member is ready, has enough free disk space, and can write its audit log.
-    pub(in crate::raft) fn has_room(&self, node: u64) -> bool {
+    pub(in crate::raft) fn can_accept_pushes(&self, node: u64) -> bool {
         self.report(node).is_ok_and(|it| it.ready && !it.disk_short && !it.unaudited)
     }
 
@@ -159,7 +158,7 @@ impl PeerTable {
     }
 
     /// The durable and committed index of each member.
-    pub(in crate::raft) fn known_indexes(&self) -> Known {
+    pub(in crate::raft) fn known_indexes(&self) -> PeerDurableIndexes {
         self.lock().members.iter().map(|(id, member)| (*id, member.known_index)).collect()
     }
 }

@@ -14,7 +14,7 @@ const NODES_MAX: usize = 1024;
 /// The highest incarnation seen of each node id.
 #[derive(Debug, Default)]
 pub(in crate::raft) struct Incarnations {
-    met: Mutex<BTreeMap<u64, u64>>,
+    seen: Mutex<BTreeMap<u64, u64>>,
 }
 
 impl Incarnations {
@@ -24,7 +24,7 @@ impl Incarnations {
         if node == 0 || incarnation == 0 {
             return true;
         }
-        let mut seen = self.met.lock();
+        let mut seen = self.seen.lock();
         if seen.len() >= NODES_MAX && !seen.contains_key(&node) {
             // The next call from each member restores its entry.
             seen.clear();
@@ -36,12 +36,12 @@ impl Incarnations {
 
     /// Forgets a process that has turned out to belong to a cloned cluster.
     pub(in crate::raft) fn forget(&self, node: u64, incarnation: u64) {
-        self.met.lock().retain(|id, newest| (*id, *newest) != (node, incarnation));
+        self.seen.lock().retain(|id, newest| (*id, *newest) != (node, incarnation));
     }
 
     /// The highest incarnation seen of a node, or 0 if none.
-    pub(in crate::raft) fn of(&self, node: u64) -> u64 {
-        self.met.lock().get(&node).copied().unwrap_or(0)
+    pub(in crate::raft) fn highest(&self, node: u64) -> u64 {
+        self.seen.lock().get(&node).copied().unwrap_or(0)
     }
 }
 
@@ -69,10 +69,10 @@ mod tests {
             seen.admits(0, other) && seen.admits(0, one),
             "any replica forwards operator requests"
         );
-        assert_eq!((seen.of(1), seen.of(3)), (other, 0));
+        assert_eq!((seen.highest(1), seen.highest(3)), (other, 0));
         seen.forget(1, one);
         assert!(!seen.admits(1, one));
         seen.forget(1, other);
-        assert!(seen.admits(1, one) && seen.of(2) == first);
+        assert!(seen.admits(1, one) && seen.highest(2) == first);
     }
 }

@@ -11,7 +11,7 @@ use crate::raft::state::history::{History, stable_hash};
 use crate::raft::timings::LEADER_WITHIN;
 use crate::raft::transport::CallError;
 use crate::raft::types::{Member, Membership, convert};
-use crate::storage::{Lineage, NO_CLUSTER, Party};
+use crate::storage::{Lineage, NO_CLUSTER, ReplicaRef};
 
 /// How this replica came into contact with a peer, from the weakest to the strongest evidence.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,7 +20,7 @@ pub(in crate::raft) enum Contact {
     #[default]
     Called,
     /// The peer responded at the address of a member.
-    Answered,
+    Responded,
     /// The peer responded at an address from `--cluster.join`.
     Listed,
 }
@@ -213,12 +213,12 @@ impl PeerInfo {
     }
 
     /// Whether the replica knows a leader that a quorum has acknowledged within `time`.
-    pub(in crate::raft) fn is_led_within(&self, time: Duration) -> bool {
+    pub(in crate::raft) fn has_leader_within(&self, time: Duration) -> bool {
         self.has_leader && self.quorum_age < time
     }
 
-    pub(in crate::raft) fn is_led(&self) -> bool {
-        self.is_led_within(LEADER_WITHIN)
+    pub(in crate::raft) fn has_live_leader(&self) -> bool {
+        self.has_leader_within(LEADER_WITHIN)
     }
 
     /// Whether the replica runs Raft. The oldest version does not report this, and always does.
@@ -231,9 +231,9 @@ impl PeerInfo {
     }
 
     /// The identity of this replica, as used in fences and messages.
-    pub(in crate::raft) fn party(&self) -> Party {
+    pub(in crate::raft) fn party(&self) -> ReplicaRef {
         let Member { name, address, .. } = self.member.clone();
-        Party { cluster: self.cluster, name, address, label: self.label.clone() }
+        ReplicaRef { cluster: self.cluster, name, address, label: self.label.clone() }
     }
 }
 

@@ -8,7 +8,7 @@ use crate::time::clock::UnixNanos;
 
 /// When a probe was sent, by this replica's monotonic and wall clocks.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Asked {
+pub(super) struct ProbeTime {
     pub(super) at: Instant,
     pub(super) wall_clock: UnixNanos,
 }
@@ -16,9 +16,9 @@ pub(super) struct Asked {
 /// A member's last probe response. `at` is when it was recorded.
 #[derive(Debug, Clone)]
 pub(super) struct Report {
-    pub(super) asked: Asked,
+    pub(super) sent: ProbeTime,
     pub(super) at: Instant,
-    pub(super) answer: v1::IdentifyResponse,
+    pub(super) response: v1::IdentifyResponse,
 }
 
 #[derive(Debug, Default)]
@@ -27,7 +27,7 @@ pub(super) struct MemberHealth {
     /// Why the last probe failed, if it did.
     pub(super) failure: Option<String>,
     /// Since when the member has been unreachable or unable to accept the leader's entries.
-    pub(super) hindered_since: Option<Instant>,
+    pub(super) failing_since: Option<Instant>,
     /// The highest log index that is known to be committed and durable on the member.
     pub(super) known_index: u64,
 }
@@ -36,7 +36,7 @@ impl MemberHealth {
     /// Records a probe result. `committed` is this replica's commit index.
     pub(super) fn record(
         &mut self,
-        sent: Asked,
+        sent: ProbeTime,
         response: Result<v1::IdentifyResponse, CallError>,
         committed: u64,
     ) {
@@ -44,17 +44,17 @@ impl MemberHealth {
         match response {
             Ok(response) => {
                 self.known_index = self.known_index.max(response.durable_index.min(committed));
-                let is_new = self.failure.take().is_some() || self.hindered_since.is_none();
-                self.hindered_since = match response.cannot_follow.is_empty() {
+                let is_new = self.failure.take().is_some() || self.failing_since.is_none();
+                self.failing_since = match response.cannot_follow.is_empty() {
                     true => None,
                     false if is_new => Some(now),
-                    false => self.hindered_since,
+                    false => self.failing_since,
                 };
-                self.last = Some(Report { asked: sent, at: now, answer: response });
+                self.last = Some(Report { sent, at: now, response });
             }
             Err(err) => {
                 if self.failure.replace(err.to_string()).is_none() {
-                    self.hindered_since = Some(self.last.as_ref().map_or(now, |last| last.at));
+                    self.failing_since = Some(self.last.as_ref().map_or(now, |last| last.at));
                 }
             }
         }

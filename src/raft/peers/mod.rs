@@ -6,7 +6,6 @@
 mod appends;
 pub(super) mod connections;
 mod elections;
-mod failures;
 pub(super) mod followers;
 mod health;
 pub(super) mod incarnations;
@@ -16,6 +15,7 @@ pub(super) mod network;
 pub(super) mod prober;
 mod resolve;
 pub(super) mod round;
+mod rpc_errors;
 pub(super) mod snapshot_transfer;
 pub(super) mod table;
 pub(super) mod time;

@@ -21,15 +21,15 @@ use prost::Message as _;
 
 use crate::pb::v1;
 use crate::raft::state::snapshots::SnapshotData;
-use crate::raft::transport::{Answer, Call, CallError, Lane, Peer};
+use crate::raft::transport::{Call, CallError, Lane, Peer, ResponseFuture};
 use crate::raft::types::{AppendResult, Member, Metrics, TypeConfig, convert};
 use crate::telemetry::trace::{Span, key};
 
-use super::appends::{Owed, replicating, watched};
-use super::connections::Peers;
-use super::elections::Elections;
-use super::failures::{Failures, senseless};
+use super::appends::{PendingAppends, decode_with_timeout, start_replication_spans};
+use super::connections::PeerPool;
+use super::elections::ElectionTracer;
 use super::followers::Followers;
+use super::rpc_errors::{RpcErrorMapper, protocol_error};
 use super::snapshot_transfer;
 
 /// Timeout for opening an append stream, which takes one round trip, or two on a new connection.
@@ -41,23 +41,33 @@ type SharedMetrics = Arc<OnceLock<WatchReceiverOf<TypeConfig, Metrics>>>;
 /// Creates openraft's connections to peers.
 pub(in crate::raft) struct Network {
     pub(in crate::raft) me: u64,
-    peers: Arc<Peers>,
-    pub(in crate::raft) quorum: SharedMetrics,
+    peers: Arc<PeerPool>,
+    pub(in crate::raft) metrics: SharedMetrics,
     followers: Arc<Followers>,
-    elections: Elections,
+    elections: ElectionTracer,
 }
 
 impl Network {
-    pub(in crate::raft) fn new(me: u64, peers: &Arc<Peers>, followers: &Arc<Followers>) -> Network {
+    pub(in crate::raft) fn new(
+        me: u64,
+        peers: &Arc<PeerPool>,
+        followers: &Arc<Followers>,
+    ) -> Network {
         let (peers, followers) = (Arc::clone(peers), Arc::clone(followers));
-        Network { me, peers, quorum: Arc::default(), followers, elections: Elections::default() }
+        Network {
+            me,
+            peers,
+            metrics: Arc::default(),
+            followers,
+            elections: ElectionTracer::default(),
+        }
     }
 
     fn connection(&self, target: u64, member: &Member, lane: Lane) -> Connection {
         Connection {
             me: self.me,
             peers: Arc::clone(&self.peers),
-            quorum: Arc::clone(&self.quorum),
+            metrics: Arc::clone(&self.metrics),
             followers: Arc::clone(&self.followers),
             target,
             elections: self.elections.clone(),
@@ -86,10 +96,10 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 /// One of openraft's connections to a peer.
 pub(in crate::raft) struct Connection {
     me: u64,
-    peers: Arc<Peers>,
-    quorum: SharedMetrics,
+    peers: Arc<PeerPool>,
+    metrics: SharedMetrics,
     followers: Arc<Followers>,
-    elections: Elections,
+    elections: ElectionTracer,
     target: u64,
     /// The target's name and address when openraft created the connection.
     member: Arc<Member>,
@@ -99,26 +109,26 @@ pub(in crate::raft) struct Connection {
 impl Connection {
     /// Sends a request to the target's address in the current membership. openraft keeps a connection
     /// for as long as the target is a member, even if its address changes.
-    async fn ask<T>(
+    async fn request<T>(
         &self,
         lane: Lane,
-        send: impl FnOnce(&dyn Peer) -> Answer<T>,
+        send: impl FnOnce(&dyn Peer) -> ResponseFuture<T>,
     ) -> Result<T, CallError> {
-        let address = self.quorum.get().and_then(|metrics| {
+        let address = self.metrics.get().and_then(|metrics| {
             let metrics = metrics.borrow_watched();
             let member = metrics.membership_config.membership().get_node(&self.target)?;
             Some(member.address.clone())
         });
         let address = address.as_ref().unwrap_or(&self.member.address);
-        self.peers.ask_node(self.target, address, lane, send).await
+        self.peers.request_node(self.target, address, lane, send).await
     }
 
     fn call(&self, timeout: Duration) -> Call {
         self.peers.call(self.target, timeout)
     }
 
-    fn failures(&self, action: RPCTypes) -> Failures {
-        Failures { me: self.me, target: self.target, action }
+    fn error_mapper(&self, action: RPCTypes) -> RpcErrorMapper {
+        RpcErrorMapper { me: self.me, target: self.target, action }
     }
 }
 
@@ -130,20 +140,24 @@ impl Connection {
         pre_vote: bool,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         let term = request.vote.leader_id.term;
-        let election = self.quorum.get().map(|metrics| self.elections.of(term, metrics));
+        let election =
+            self.metrics.get().map(|metrics| self.elections.context_for_term(term, metrics));
         let name = if pre_vote { "request pre-vote" } else { "request vote" };
-        let span = election.unwrap_or_default().calling(name, "Vote").or_fail("timed out");
-        self.member.describe(span.number(key::TERM, term));
+        let span = election.unwrap_or_default().rpc_client(name, "Vote").fail_on_drop("timed out");
+        self.member.describe(span.set_number(key::TERM, term));
         // The soft timeout is 25% shorter, which would lose votes over slow links.
         let timeout = option.hard_ttl();
         let (call, request) = (self.call(timeout), convert::vote_request_to_pb(&request, pre_vote));
-        let response = span.around(self.ask(Lane::Control, |peer| peer.vote(call, request))).await;
-        if let Ok(response) = &response {
-            span.text(key::OUTCOME, if response.granted { "granted" } else { "denied" });
-        }
         let response =
-            span.done().end(response).map_err(self.failures(RPCTypes::Vote).of(timeout))?;
-        convert::vote_reply_from_pb(&response).map_err(|err| senseless(&err))
+            span.scope(self.request(Lane::Control, |peer| peer.vote(call, request))).await;
+        if let Ok(response) = &response {
+            span.set_text(key::OUTCOME, if response.granted { "granted" } else { "denied" });
+        }
+        let response = span
+            .disarm()
+            .end(response)
+            .map_err(self.error_mapper(RPCTypes::Vote).with_timeout(timeout))?;
+        convert::vote_reply_from_pb(&response).map_err(|err| protocol_error(&err))
     }
 }
 
@@ -159,7 +173,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         let mut responses = self.stream_append(one, option).await?;
         match responses.next().await {
             Some(response) => response.map(AppendEntriesResponse::from),
-            None => Err(senseless(&io::Error::from(io::ErrorKind::UnexpectedEof))),
+            None => Err(protocol_error(&io::Error::from(io::ErrorKind::UnexpectedEof))),
         }
     }
 
@@ -180,9 +194,9 @@ impl RaftNetworkV2<TypeConfig> for Connection {
             let Some(first) = input.next().await else {
                 return Ok::<Results, RPCError<TypeConfig>>(stream::empty().boxed());
             };
-            let failures = self.failures(RPCTypes::AppendEntries);
-            let pending = Arc::new(Owed::by(self.target, &self.followers));
-            let (tracker, metrics) = (Arc::clone(&pending), Arc::clone(&self.quorum));
+            let failures = self.error_mapper(RPCTypes::AppendEntries);
+            let pending = Arc::new(PendingAppends::new(self.target, &self.followers));
+            let (tracker, metrics) = (Arc::clone(&pending), Arc::clone(&self.metrics));
             let member = Arc::clone(&self.member);
             let requests = stream::iter([first]).chain(input).map(move |request| {
                 let quorum_age_ms = {
@@ -190,16 +204,16 @@ impl RaftNetworkV2<TypeConfig> for Connection {
                     let metrics = metrics.get().map(|metrics| metrics.borrow_watched());
                     tracker.followers.quorum_age_ms(metrics.as_deref())
                 };
-                let (spans, traces) = replicating(&request.entries, &member);
+                let (spans, traces) = start_replication_spans(&request.entries, &member);
                 let request =
                     v1::AppendRequest { quorum_age_ms, traces, ..convert::append_to_pb(&request) };
-                tracker.sent(request.encoded_len() as u64, spans);
+                tracker.record_sent(request.encoded_len() as u64, spans);
                 request
             });
             let (call, requests) = (self.call(APPEND_OPEN_TIMEOUT), requests.boxed());
-            let responses = self.ask(self.lane, |peer| peer.append(call, requests)).await;
-            let responses = responses.map_err(failures.of(APPEND_OPEN_TIMEOUT))?;
-            Ok(watched(responses, pending, failures).boxed())
+            let responses = self.request(self.lane, |peer| peer.append(call, requests)).await;
+            let responses = responses.map_err(failures.with_timeout(APPEND_OPEN_TIMEOUT))?;
+            Ok(decode_with_timeout(responses, pending, failures).boxed())
         });
         Box::pin(std::future::ready(Ok(responses.try_flatten().boxed())))
     }
@@ -228,20 +242,23 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         // Larger snapshots get more time.
-        let timeout = option.hard_ttl() + snapshot_transfer::time_for(snapshot.snapshot.bytes);
+        let timeout = option.hard_ttl() + snapshot_transfer::transfer_time(snapshot.snapshot.bytes);
         let chunks = snapshot_transfer::chunks(vote, &snapshot.snapshot);
         let call = self.call(timeout);
-        let (span, file) = (Span::rare("send snapshot").or_fail("cancelled"), &snapshot.snapshot);
-        self.member.describe(span.at(file.index, file.term).number(key::BYTES, file.bytes));
-        let sending = self.ask(Lane::Snapshot, |peer| peer.install_snapshot(call, chunks));
+        let (span, file) =
+            (Span::always_sampled("send snapshot").fail_on_drop("cancelled"), &snapshot.snapshot);
+        self.member
+            .describe(span.set_log_id(file.index, file.term).set_number(key::BYTES, file.bytes));
+        let sending = self.request(Lane::Snapshot, |peer| peer.install_snapshot(call, chunks));
         let response = tokio::select! {
             biased;
             closed = cancel => return Err(StreamingError::Closed(closed)),
-            response = span.around(sending) => span.done().end(response),
+            response = span.scope(sending) => span.disarm().end(response),
         };
-        let response = response.map_err(self.failures(RPCTypes::InstallSnapshot).of(timeout))?;
+        let response =
+            response.map_err(self.error_mapper(RPCTypes::InstallSnapshot).with_timeout(timeout))?;
         let vote = response.vote.as_ref().map(convert::vote_from_pb);
-        let vote = vote.ok_or_else(|| senseless(&"the snapshot response has no vote"))?;
+        let vote = vote.ok_or_else(|| protocol_error(&"the snapshot response has no vote"))?;
         Ok(SnapshotResponse::new(vote))
     }
 
@@ -252,8 +269,9 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
         let timeout = option.soft_ttl();
         let (call, pb) = (self.call(timeout), convert::transfer_to_pb(&request));
-        let response = self.ask(Lane::Control, |peer| peer.transfer_leader(call, pb)).await;
-        let response = response.map_err(self.failures(RPCTypes::TransferLeader).of(timeout))?;
+        let response = self.request(Lane::Control, |peer| peer.transfer_leader(call, pb)).await;
+        let response =
+            response.map_err(self.error_mapper(RPCTypes::TransferLeader).with_timeout(timeout))?;
         Ok(convert::transfer_reply_from_pb(&response, &request))
     }
 }

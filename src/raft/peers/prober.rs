@@ -16,19 +16,19 @@ use crate::raft::transport::{Call, CallError, Lane, Route, Transport};
 use crate::raft::types::{Membership, convert};
 use crate::time::clock::Clock;
 
-use super::connections::Peers;
+use super::connections::PeerPool;
 use super::info::{Contact, Mismatch, PeerInfo};
-use super::member::Asked;
-use super::resolve::{Target, resolve, spare_addresses};
-use super::round::{Cause, Round, Silent};
+use super::member::ProbeTime;
+use super::resolve::{Target, optional_addresses, resolve};
+use super::round::{Cause, ProbeRound, SilentAddress};
 use super::table::PeerTable;
 
 /// Limit on probed non-member addresses. The other half of the connections is reserved for Raft.
 const ADDRESSES_MAX: usize = PEER_CONNECTIONS_MAX / 2;
 
 /// The parts of a running Raft that a probe uses.
-pub(in crate::raft) struct Live<'a> {
-    pub(in crate::raft) connections: &'a Peers,
+pub(in crate::raft) struct RaftParts<'a> {
+    pub(in crate::raft) connections: &'a PeerPool,
     pub(in crate::raft) machine: &'a Machine,
     pub(in crate::raft) clock: &'a Clock,
     pub(in crate::raft) committed: u64,
@@ -41,7 +41,7 @@ pub(in crate::raft) struct Probe<'a> {
     pub(in crate::raft) me: PeerInfo,
     /// Whether to also resolve DNS names again and compare logs.
     pub(in crate::raft) is_full: bool,
-    pub(in crate::raft) live: Option<Live<'a>>,
+    pub(in crate::raft) raft: Option<RaftParts<'a>>,
 }
 
 /// The result of probing one address.
@@ -62,7 +62,7 @@ pub(in crate::raft) struct Prober {
     /// Member addresses reported by peers. A copy of a disk may have announced another address.
     learned: BTreeSet<String>,
     /// The ids of the processes that responded in the last round.
-    answered: Vec<u64>,
+    responders: Vec<u64>,
     resolved: Vec<Target>,
     /// A background lookup, so that slow DNS does not delay the probes of members.
     resolving: Option<AbortOnDropHandle<Vec<Target>>>,
@@ -75,11 +75,11 @@ impl Prober {
         join: Vec<String>,
     ) -> Prober {
         let (learned, answered, resolved) = (BTreeSet::new(), Vec::new(), Vec::new());
-        Prober { transport, table, join, learned, answered, resolved, resolving: None }
+        Prober { transport, table, join, learned, responders: answered, resolved, resolving: None }
     }
 
     /// Adds to later rounds the addresses that a cluster's replicas advertise or have for members.
-    pub(in crate::raft) fn learn_addresses(&mut self, round: &Round, cluster: [u8; 16]) {
+    pub(in crate::raft) fn learn_addresses(&mut self, round: &ProbeRound, cluster: [u8; 16]) {
         let peers = round.of_cluster(cluster);
         let advertised = peers.clone().map(|peer| peer.member.address.clone());
         let known = peers.flat_map(|peer| addresses_in(&peer.membership));
@@ -90,12 +90,12 @@ impl Prober {
     }
 
     /// Probes the members, the addresses from `--cluster.join`, and the learned addresses.
-    pub(in crate::raft) async fn probe(&mut self, probe: Probe<'_>) -> Round {
+    pub(in crate::raft) async fn probe(&mut self, probe: Probe<'_>) -> ProbeRound {
         self.table.set_local(&probe.me);
         self.resolve(&probe).await;
         let sample = probe.me.committed.filter(|_| probe.is_full);
         let (applied_index, digest) =
-            probe.live.as_ref().map(|live| live.machine.digest()).unwrap_or_default();
+            probe.raft.as_ref().map(|live| live.machine.digest()).unwrap_or_default();
         let request = v1::IdentifyRequest {
             sees: probe.sender.sees.clone(),
             committed: sample.map(|sample| convert::log_id_to_pb(&sample.id)),
@@ -103,14 +103,15 @@ impl Prober {
             applied_index,
             digest,
             sender: Some(probe.sender.clone()),
-            answered: self.answered.clone(),
+            answered: self.responders.clone(),
         };
         let started_at = Instant::now();
         let (members, others) =
             join(self.probe_members(&probe, &request), self.probe_others(&probe, &request)).await;
-        let mut round = Round { is_full: probe.is_full, ..Round::new(probe.me, started_at) };
+        let mut round =
+            ProbeRound { is_full: probe.is_full, ..ProbeRound::new(probe.me, started_at) };
         let results: Vec<ProbeResult> = members.into_iter().chain(others).collect();
-        self.answered = responses(&results).map(|peer| peer.process).collect();
+        self.responders = responses(&results).map(|peer| peer.process).collect();
         self.classify(results, &mut round);
         self.table.complete(&mut round);
         round
@@ -119,7 +120,7 @@ impl Prober {
     /// Refreshes the resolved non-member targets, in the background while Raft runs.
     async fn resolve(&mut self, probe: &Probe<'_>) {
         let mut names: BTreeSet<String> = self.learned.clone();
-        if probe.live.is_none() {
+        if probe.raft.is_none() {
             names.extend(addresses_in(&probe.me.membership));
         } else {
             names.retain(|name| addresses_in(&probe.me.membership).all(|known| known != *name));
@@ -127,7 +128,7 @@ impl Prober {
         names.retain(|name| *name != probe.me.member.address && !self.join.contains(name));
         let names: Vec<String> = self.join.iter().cloned().chain(names).collect();
         // The first probe of a replica that has just joined must reach the leader.
-        if probe.live.is_none() || probe.me.membership.nodes().next().is_none() {
+        if probe.raft.is_none() || probe.me.membership.nodes().next().is_none() {
             self.resolving = None;
             self.resolved = resolve(names).await;
             return;
@@ -146,10 +147,10 @@ impl Prober {
         probe: &Probe<'_>,
         request: &v1::IdentifyRequest,
     ) -> Vec<ProbeResult> {
-        let Some(live) = &probe.live else { return Vec::new() };
+        let Some(live) = &probe.raft else { return Vec::new() };
         let others = probe.me.membership.nodes().filter(|(id, _)| **id != probe.me.node);
         self.table.retain_members(&probe.me.membership);
-        let sent = Asked { at: Instant::now(), wall_clock: live.clock.now() };
+        let sent = ProbeTime { at: Instant::now(), wall_clock: live.clock.now() };
         let me = Arc::new(probe.me.clone());
         let others: Vec<_> = others.collect();
         let calls =
@@ -175,7 +176,7 @@ impl Prober {
         let (me, mut results, mut sockets) = (&probe.me, Vec::new(), BTreeMap::new());
         let is_member = |name: &str| {
             let mut others = me.membership.nodes().filter(|(id, _)| **id != me.node);
-            probe.live.is_some() && others.any(|(_, member)| member.address == name)
+            probe.raft.is_some() && others.any(|(_, member)| member.address == name)
         };
         for Target { name, addresses } in self.resolved.iter().filter(|t| !is_member(&t.name)) {
             let is_listed = self.join.contains(name);
@@ -192,7 +193,7 @@ impl Prober {
         }
         let calls = sockets.into_iter().take(ADDRESSES_MAX).map(|(address, target)| async move {
             let (name, is_listed, socket) = target;
-            let response = self.ask(probe, &socket, request.clone()).await;
+            let response = self.probe_socket(probe, &socket, request.clone()).await;
             let result = response.and_then(|pb| PeerInfo::from_pb(&pb, me)).map_err(Cause::Call);
             ProbeResult { name: name.clone(), address: address.clone(), is_listed, result }
         });
@@ -201,7 +202,7 @@ impl Prober {
     }
 
     /// Probes a socket address, without expecting a particular node id.
-    async fn ask(
+    async fn probe_socket(
         &self,
         probe: &Probe<'_>,
         socket: &str,
@@ -209,22 +210,22 @@ impl Prober {
     ) -> Result<v1::IdentifyResponse, CallError> {
         let PeerInfo { node: from, incarnation, process, .. } = probe.me;
         let route = Route { from, incarnation, process, ..Route::default() };
-        if let Some(live) = &probe.live {
+        if let Some(live) = &probe.raft {
             let call = Call { route, timeout: PROBE_TIMEOUT };
             let pool = live.connections;
-            return pool.ask(socket, Lane::Control, |peer| peer.identify(call, request)).await;
+            return pool.request(socket, Lane::Control, |peer| peer.identify(call, request)).await;
         }
         let call = Call { route, timeout: ROUND_TRIP_TIMEOUT * self.transport.first_round_trips() };
         self.transport.connect(socket, Lane::Control).identify(call, request).await
     }
 
     /// Adds each result to `round` as a usable peer, a clone or a silent address.
-    fn classify(&self, mut results: Vec<ProbeResult>, round: &mut Round) {
+    fn classify(&self, mut results: Vec<ProbeResult>, round: &mut ProbeRound) {
         let source = live_member(&results, &round.me).cloned();
         let mut peers = Vec::new();
         for ProbeResult { address, is_listed, result, .. } in &mut results {
             let Ok(peer) = result else { continue };
-            peer.contact = if *is_listed { Contact::Listed } else { Contact::Answered };
+            peer.contact = if *is_listed { Contact::Listed } else { Contact::Responded };
             peer.reached_at.clone_from(address);
             self.table.record_peer(peer.clone());
             let by_source = || source.as_ref().and_then(|source| peer.mismatch(source));
@@ -239,10 +240,10 @@ impl Prober {
                 Some(Mismatch::ClusterId) | None => peers.push(peer.clone()),
             }
         }
-        let spare = spare_addresses(&self.resolved, &peers);
+        let spare = optional_addresses(&self.resolved, &peers);
         for ProbeResult { name, address, is_listed, result } in results {
             if let Some(cause) = result.err().filter(|_| !spare.contains(&*address)) {
-                round.silent.push(Silent { name, address, is_listed, cause });
+                round.silent.push(SilentAddress { name, address, is_listed, cause });
             }
         }
         for peer in peers {
@@ -254,14 +255,14 @@ impl Prober {
 /// Probes one member. Returns the replica that responded, and the response if that is the expected
 /// member. The response's `agrees` is set if either side could compare the two states.
 async fn probe_member(
-    live: &Live<'_>,
+    live: &RaftParts<'_>,
     me: &Arc<PeerInfo>,
     id: u64,
     address: &str,
     request: &v1::IdentifyRequest,
 ) -> (Option<PeerInfo>, Result<v1::IdentifyResponse, CallError>) {
     let (call, found) = (live.connections.call(id, PROBE_TIMEOUT), Arc::new(OnceLock::new()));
-    let call_result = live.connections.ask_node(id, address, Lane::Control, |peer| {
+    let call_result = live.connections.request_node(id, address, Lane::Control, |peer| {
         let response = peer.identify(call, request.clone());
         let (me, found) = (Arc::clone(me), Arc::clone(&found));
         // An error here closes the connection, so that the member's name is resolved again.
@@ -292,7 +293,7 @@ fn responses(results: &[ProbeResult]) -> impl Iterator<Item = &PeerInfo> {
 /// replica whose address has changed cannot always detect from its own log.
 fn live_member<'a>(results: &'a [ProbeResult], me: &PeerInfo) -> Option<&'a PeerInfo> {
     responses(results).find(|peer| {
-        peer.is_led() && peer.membership == me.membership && peer.mismatch(me).is_none()
+        peer.has_live_leader() && peer.membership == me.membership && peer.mismatch(me).is_none()
     })
 }
 

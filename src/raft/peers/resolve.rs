@@ -45,7 +45,10 @@ async fn lookup(name: &str) -> io::Result<BTreeMap<String, SocketAddr>> {
 /// Normally every address counts: a name may cover all replicas, and a silent one may hold the
 /// cluster. The exception is the name of a single replica, such as `localhost`, that listens on only
 /// one of the name's addresses.
-pub(super) fn spare_addresses<'a>(targets: &'a [Target], peers: &[PeerInfo]) -> BTreeSet<&'a str> {
+pub(super) fn optional_addresses<'a>(
+    targets: &'a [Target],
+    peers: &[PeerInfo],
+) -> BTreeSet<&'a str> {
     let of_one_replica = targets.iter().filter_map(|Target { name, addresses }| {
         let addresses = addresses.as_ref().ok()?;
         let responding = peers.iter().filter(|peer| addresses.contains_key(&peer.reached_at));
@@ -76,7 +79,7 @@ mod tests {
             member: Member { address: (*address).to_owned(), ..Member::default() },
             ..PeerInfo::default()
         };
-        let optional = spare_addresses(targets, &responses.iter().map(peer).collect::<Vec<_>>());
+        let optional = optional_addresses(targets, &responses.iter().map(peer).collect::<Vec<_>>());
         let all = targets.iter().flat_map(|target| target.addresses.clone().unwrap().into_keys());
         all.filter(|at| {
             !optional.contains(&**at) && responses.iter().all(|response| response.0 != at)

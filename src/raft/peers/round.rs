@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tokio::time::Instant;
 
 use crate::raft::transport::CallError;
-use crate::storage::Party;
+use crate::storage::ReplicaRef;
 
 use super::info::{Contact, Mismatch, PeerInfo};
 
@@ -16,12 +16,12 @@ pub(in crate::raft) enum Cause {
     Lookup(String),
     Call(CallError),
     /// A replica responded, but has another label or belongs to a clone.
-    Foreign(Party, Mismatch),
+    Foreign(ReplicaRef, Mismatch),
 }
 
 /// A probed address without a usable peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::raft) struct Silent {
+pub(in crate::raft) struct SilentAddress {
     /// The configured name.
     pub(in crate::raft) name: String,
     /// One of the addresses that the name resolves to, or the name itself.
@@ -33,11 +33,11 @@ pub(in crate::raft) struct Silent {
 
 /// The result of probing all peers once.
 #[derive(Debug, Clone)]
-pub(in crate::raft) struct Round {
+pub(in crate::raft) struct ProbeRound {
     /// This replica's state after the responses arrived.
     pub(in crate::raft) me: PeerInfo,
     /// When the probes were sent.
-    pub(in crate::raft) asked: Instant,
+    pub(in crate::raft) started_at: Instant,
     /// Whether logs were compared.
     pub(in crate::raft) is_full: bool,
     /// By node id. Excludes replicas with another label and those in `clones`.
@@ -46,18 +46,18 @@ pub(in crate::raft) struct Round {
     pub(in crate::raft) duplicates: Vec<PeerInfo>,
     /// The replicas of a clone of this replica's cluster, or of the source that it was cloned from.
     pub(in crate::raft) clones: Vec<PeerInfo>,
-    pub(in crate::raft) silent: Vec<Silent>,
+    pub(in crate::raft) silent: Vec<SilentAddress>,
     /// A cluster that has called this replica by its node id, and therefore counts it as a member.
     pub(in crate::raft) invited_to: Option<[u8; 16]>,
     /// Whether an older version's cluster member has just called, without identifying itself.
     pub(in crate::raft) has_anonymous_caller: bool,
 }
 
-impl Round {
-    pub(in crate::raft) fn new(me: PeerInfo, started_at: Instant) -> Round {
-        Round {
+impl ProbeRound {
+    pub(in crate::raft) fn new(me: PeerInfo, started_at: Instant) -> ProbeRound {
+        ProbeRound {
             me,
-            asked: started_at,
+            started_at,
             is_full: true,
             peers: BTreeMap::new(),
             duplicates: Vec::new(),
@@ -95,7 +95,7 @@ impl Round {
     }
 
     /// This cluster's peers that responded, and thereby reported what they know about this replica.
-    pub(in crate::raft) fn witnesses(&self) -> impl Iterator<Item = &PeerInfo> + Clone {
+    pub(in crate::raft) fn responding_members(&self) -> impl Iterator<Item = &PeerInfo> + Clone {
         self.of_cluster(self.me.cluster).filter(|peer| peer.contact > Contact::Called)
     }
 
@@ -105,7 +105,7 @@ impl Round {
     }
 
     /// The addresses from `--cluster.join` without a usable peer.
-    pub(in crate::raft) fn listed_silent(&self) -> Vec<Silent> {
+    pub(in crate::raft) fn listed_silent(&self) -> Vec<SilentAddress> {
         self.silent.iter().filter(|silent| silent.is_listed).cloned().collect()
     }
 }

@@ -10,22 +10,22 @@ use tokio::sync::mpsc;
 
 use crate::limits::{SNAPSHOT_BYTES_PER_SECOND_MIN, SNAPSHOT_CHUNK_BYTES};
 use crate::pb::v1;
-use crate::raft::log::disk_space::Promise;
+use crate::raft::log::disk_space::Reservation;
 use crate::raft::runtime::blocking;
 use crate::raft::state::snapshots::{SnapshotData, Snapshots};
-use crate::raft::transport::{CallError, Requests};
+use crate::raft::transport::{CallError, RequestStream};
 use crate::raft::types::{Vote, convert};
 
 /// Chunks read ahead of the network.
 const CHUNKS_AHEAD: usize = 4;
 
 /// The extra timeout for transferring `bytes` at the slowest tolerated rate.
-pub(in crate::raft) fn time_for(bytes: u64) -> Duration {
+pub(in crate::raft) fn transfer_time(bytes: u64) -> Duration {
     Duration::from_secs(bytes / SNAPSHOT_BYTES_PER_SECOND_MIN)
 }
 
 /// Streams a snapshot file. A read error ends the stream early, which the receiver detects.
-pub(super) fn chunks(vote: Vote, file: &SnapshotData) -> Requests<v1::SnapshotChunk> {
+pub(super) fn chunks(vote: Vote, file: &SnapshotData) -> RequestStream<v1::SnapshotChunk> {
     let (sender, receiver) = mpsc::channel(CHUNKS_AHEAD);
     let file = SnapshotData::clone(file);
     let header = v1::SnapshotHeader { vote: Some(convert::vote_to_pb(&vote)), bytes: file.bytes };
@@ -47,10 +47,10 @@ async fn read_chunks(
     sender: &mpsc::Sender<v1::SnapshotChunk>,
 ) -> io::Result<()> {
     let (path, mut header) = (snapshot.path.clone(), Some(header));
-    let mut file = blocking::aside(move || File::open(path)).await??;
+    let mut file = blocking::spawn_blocking(move || File::open(path)).await??;
     loop {
         let (data, crc32);
-        (file, data, crc32) = blocking::aside(move || read_chunk(file)).await??;
+        (file, data, crc32) = blocking::spawn_blocking(move || read_chunk(file)).await??;
         if data.is_empty() && header.is_none() {
             return Ok(());
         }
@@ -73,7 +73,7 @@ fn read_chunk(mut file: File) -> io::Result<(File, Bytes, u32)> {
 pub(in crate::raft) async fn receive(
     snapshots: &Snapshots,
     mut chunks: impl Stream<Item = Result<v1::SnapshotChunk, CallError>> + Unpin,
-    reserve: impl FnOnce(u64) -> Result<Promise, String>,
+    reserve: impl FnOnce(u64) -> Result<Reservation, String>,
 ) -> Result<(Vote, SnapshotData), CallError> {
     let failed = |err: &dyn std::fmt::Display| CallError::Failed(format!("snapshot: {err}"));
     let mut next = chunks.next().await;
@@ -112,7 +112,7 @@ mod tests {
     fn a_large_snapshot_has_more_time() {
         let mib = SNAPSHOT_BYTES_PER_SECOND_MIN;
         for (bytes, seconds) in [(0, 0), (mib - 1, 0), (mib, 1), (4096 * mib, 4096)] {
-            assert_eq!(time_for(bytes), Duration::from_secs(seconds));
+            assert_eq!(transfer_time(bytes), Duration::from_secs(seconds));
         }
     }
 }

@@ -10,11 +10,11 @@ use tokio::time::Instant;
 use crate::pb::v1;
 use crate::raft::timings::{CALL_WAIT, FOREIGN_FOR};
 use crate::raft::transport::Route;
-use crate::storage::{NO_CLUSTER, Party};
+use crate::storage::{NO_CLUSTER, ReplicaRef};
 
 use super::info::{Contact, Mismatch, PeerInfo};
 use super::member::MemberHealth;
-use super::round::Round;
+use super::round::ProbeRound;
 
 /// Limit on tracked processes. The least recently seen one is evicted first.
 const PROCESSES_MAX: usize = 128;
@@ -47,7 +47,7 @@ pub(super) struct Entries {
 #[derive(Default)]
 pub(in crate::raft) struct PeerTable {
     entries: Mutex<Entries>,
-    hurry: Notify,
+    probe_request: Notify,
 }
 
 impl PeerTable {
@@ -56,12 +56,12 @@ impl PeerTable {
     }
 
     /// Requests that the next round of probes starts early.
-    pub(in crate::raft) fn hurry(&self) {
-        self.hurry.notify_one();
+    pub(in crate::raft) fn request_probe(&self) {
+        self.probe_request.notify_one();
     }
 
-    pub(in crate::raft) async fn hurried(&self) {
-        self.hurry.notified().await;
+    pub(in crate::raft) async fn probe_requested(&self) {
+        self.probe_request.notified().await;
     }
 
     /// Updates this replica's description, and each peer's mismatch with it.
@@ -125,7 +125,7 @@ impl PeerTable {
     }
 
     /// Adds the recent callers to a round, and records the round's listed peers.
-    pub(super) fn complete(&self, round: &mut Round) {
+    pub(super) fn complete(&self, round: &mut ProbeRound) {
         let mut entries = self.lock();
         for Process { info, last_seen, mismatch } in entries.processes.values() {
             if info.contact != Contact::Called || last_seen.elapsed() >= CALL_WAIT {
@@ -175,7 +175,7 @@ impl PeerTable {
     }
 
     /// The recently seen replicas of other clusters, one per address.
-    pub(in crate::raft) fn foreign(&self) -> Vec<(Party, Mismatch)> {
+    pub(in crate::raft) fn foreign(&self) -> Vec<(ReplicaRef, Mismatch)> {
         let entries = self.lock();
         let mut latest: BTreeMap<&str, &Process> = BTreeMap::new();
         for known in entries.processes.values().filter(|p| p.last_seen.elapsed() < FOREIGN_FOR) {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use openraft::async_runtime::WatchReceiver;
 
-use super::health::{CLOSE, distance};
+use super::health::{CLOCK_TOLERANCE, distance};
 use super::table::PeerTable;
 use crate::raft::state::store::Raft;
 use crate::time::clock::{Clock, UnixNanos};
@@ -23,7 +23,7 @@ pub(in crate::raft) struct AgreedTime {
 
 impl AgreedTime {
     /// A time that a quorum of clocks has certainly passed; `None` if too few clocks are known.
-    pub(in crate::raft) fn passed(&self) -> Option<UnixNanos> {
+    pub(in crate::raft) fn lower_bound(&self) -> Option<UnixNanos> {
         let mut clocks = self.clocks(self.clock.now(), |(earliest, _)| earliest);
         // Unknown clocks (`None`) sort first, as the earliest.
         clocks.sort_unstable();
@@ -41,7 +41,9 @@ impl AgreedTime {
         }
         known.sort_unstable();
         let median = |at: usize| {
-            known.get(at).map(|time| if distance(*time, own) > CLOSE { *time } else { own })
+            known
+                .get(at)
+                .map(|time| if distance(*time, own) > CLOCK_TOLERANCE { *time } else { own })
         };
         median((known.len() - 1) / 2).zip(median(known.len() / 2))
     }
@@ -53,8 +55,9 @@ impl AgreedTime {
         bound: fn((UnixNanos, UnixNanos)) -> UnixNanos,
     ) -> Vec<Option<UnixNanos>> {
         let members = Arc::clone(&self.raft.server_metrics().borrow_watched().membership_config);
-        let clock =
-            |id| if id == self.me { Some(own) } else { self.peer_table.clock(id, own).map(bound) };
+        let clock = |id| {
+            if id == self.me { Some(own) } else { self.peer_table.clock_bounds(id, own).map(bound) }
+        };
         members.membership().voter_ids().map(clock).collect()
     }
 }

@@ -12,8 +12,8 @@ use crate::raft::state::snapshots;
 use crate::raft::state::writer::LAST_APPLIED_KEY;
 use crate::raft::types::{LogId, convert};
 use crate::storage::{
-    self, Damage, Folder, Identity, LostTail, Newest, Opened, Options as LogOptions, RaftLog,
-    Snapshots as SnapshotDir, StateDb,
+    self, CorruptEntries, DataDir, Identity, LostTail, NewestSnapshot, OpenOutcome,
+    Options as LogOptions, RaftLog, Snapshots as SnapshotDir, StateDb,
 };
 
 /// The last-resort advice for a corrupt disk. A new data directory imports `--persistence.file`,
@@ -21,44 +21,44 @@ use crate::storage::{
 const START_EMPTY: &str = "move it away, and any --persistence.file with it, to start empty";
 
 /// A verified state and the log position that it reflects.
-pub(in crate::raft) struct Picture {
+pub(in crate::raft) struct Checkpoint {
     pub(in crate::raft) store: GroupStore,
     pub(in crate::raft) last_applied: LastApplied,
 }
 
 /// The verified content of a data directory.
-pub(in crate::raft) struct Content {
+pub(in crate::raft) struct DiskContent {
     pub(in crate::raft) log: RaftLog,
     pub(in crate::raft) found: storage::Recovered,
     /// The newest usable checkpoint.
-    pub(in crate::raft) picture: Picture,
+    pub(in crate::raft) checkpoint: Checkpoint,
     /// The index up to which the log is purged.
     pub(super) purged: Option<u64>,
     pub(super) db: Option<StateDb>,
     pub(super) snapshots: SnapshotDir,
     pub(super) newest: Option<storage::SnapshotFile>,
-    pub(super) damaged: Vec<storage::Error>,
+    pub(super) unusable: Vec<storage::Error>,
 }
 
-impl Content {
+impl DiskContent {
     /// Reads and verifies the entire directory. Blocks.
     pub(in crate::raft) fn read(
-        data_dir: &Folder,
+        data_dir: &DataDir,
         identity: &Identity,
         log_options: LogOptions,
-    ) -> Result<Content, Error> {
+    ) -> Result<DiskContent, Error> {
         let snapshots = SnapshotDir::open(&data_dir.snapshots())?;
-        let Newest { file: newest, damaged: unusable } = snapshots.newest()?;
+        let NewestSnapshot { file: newest, skipped: unusable } = snapshots.newest()?;
         for err in &unusable {
             tracing::warn!(err = %err, "skipping an unusable snapshot");
         }
         #[cfg(test)]
-        let without_state = log_options.by_hand.is_some();
+        let without_state = log_options.manual_writer.is_some();
         #[cfg(not(test))]
         let without_state = false;
         let (log, found) =
             RaftLog::open(&data_dir.raft_log(), &data_dir.high_water(), log_options)?;
-        if found.mark_slot_spoiled {
+        if found.mark_slot_corrupt {
             tracing::warn!(
                 "one copy of the high-water mark is corrupt (power failure?); using the other"
             );
@@ -79,34 +79,28 @@ impl Content {
             (_, Some(file)) => (from_snapshot(file, hash_key)?, None),
             // No checkpoint yet: both the state and the database are empty.
             (_, None) => (
-                Picture { store: GroupStore::new(hash_key), last_applied: LastApplied::default() },
+                Checkpoint {
+                    store: GroupStore::new(hash_key),
+                    last_applied: LastApplied::default(),
+                },
                 db,
             ),
         };
         if checkpoint.last_applied.index() < purged {
             return Err(checkpoint_too_old(data_dir.path(), &checkpoint, purged));
         }
-        Ok(Content {
-            log,
-            found,
-            picture: checkpoint,
-            purged,
-            db,
-            snapshots,
-            newest,
-            damaged: unusable,
-        })
+        Ok(DiskContent { log, found, checkpoint, purged, db, snapshots, newest, unusable })
     }
 }
 
 /// Opens the state database. Returns it if it can be reused, and its checkpoint if it has one.
 pub(in crate::raft) fn load_state(
-    data_dir: &Folder,
+    data_dir: &DataDir,
     hash_key: [u8; 16],
-) -> Result<(Option<StateDb>, Option<Picture>), Error> {
+) -> Result<(Option<StateDb>, Option<Checkpoint>), Error> {
     let (db, items) = match StateDb::open(data_dir)? {
-        Opened::Loaded { db, items } => (db, items),
-        Opened::Rebuild { db, reason } => {
+        OpenOutcome::Loaded { db, items } => (db, items),
+        OpenOutcome::Rebuild { db, reason } => {
             tracing::warn!(reason, "the state database was set aside; rebuilding it");
             return Ok((Some(db), None));
         }
@@ -123,7 +117,7 @@ pub(in crate::raft) fn load_state(
     }
 }
 
-fn decode_checkpoint(items: Vec<storage::Item>, hash_key: [u8; 16]) -> Result<Picture, String> {
+fn decode_checkpoint(items: Vec<storage::Item>, hash_key: [u8; 16]) -> Result<Checkpoint, String> {
     let mut restore = Restore::new(hash_key);
     let mut last_applied = None;
     for (key, value) in items {
@@ -134,15 +128,15 @@ fn decode_checkpoint(items: Vec<storage::Item>, hash_key: [u8; 16]) -> Result<Pi
         }
     }
     let last_applied = last_applied.ok_or("it has no log position")?;
-    Ok(Picture { store: restore.finish().map_err(|err| err.to_string())?, last_applied })
+    Ok(Checkpoint { store: restore.finish().map_err(|err| err.to_string())?, last_applied })
 }
 
-fn from_snapshot(file: &storage::SnapshotFile, hash_key: [u8; 16]) -> Result<Picture, Error> {
+fn from_snapshot(file: &storage::SnapshotFile, hash_key: [u8; 16]) -> Result<Checkpoint, Error> {
     let store = snapshots::restore(file, hash_key)
         .map_err(|source| Error::Decode { what: "a snapshot", source })?;
     let last_applied = LastApplied::decode(&file.meta)
         .map_err(|source| Error::Decode { what: "the position of a snapshot", source })?;
-    Ok(Picture { store, last_applied })
+    Ok(Checkpoint { store, last_applied })
 }
 
 fn decode_purged(marker: &[u8]) -> Result<u64, Error> {
@@ -153,13 +147,13 @@ fn decode_purged(marker: &[u8]) -> Result<u64, Error> {
 
 /// For a corrupt or truncated log, returns the checkpoint's log id, from which the log can restart.
 /// Fails if the checkpoint does not cover all affected entries. `None` if the log is intact.
-pub(in crate::raft) fn made_good(
+pub(in crate::raft) fn repair_point(
     found: &storage::Recovered,
-    checkpoint: &Picture,
+    checkpoint: &Checkpoint,
     path: &Path,
 ) -> Result<Option<LogId>, Error> {
     let needed = [
-        found.damage.as_ref().map(|Damage { last, .. }| *last),
+        found.corruption.as_ref().map(|CorruptEntries { last, .. }| *last),
         found.lost_tail.as_ref().map(|LostTail { mark_next, .. }| mark_next.saturating_sub(1)),
     ];
     let Some(needed) = needed.into_iter().flatten().max() else { return Ok(None) };
@@ -168,16 +162,16 @@ pub(in crate::raft) fn made_good(
         Error::Untrusted(format!(
             "{}; the state reaches entry {} only, so acknowledged pushes would be lost: restore \
              {} from a backup, or {START_EMPTY}",
-            describe(found),
+            describe_corruption(found),
             checkpoint.last_applied.index().unwrap_or(0),
             path.display(),
         ))
     })
 }
 
-pub(super) fn describe(found: &storage::Recovered) -> String {
+pub(super) fn describe_corruption(found: &storage::Recovered) -> String {
     let mut parts = Vec::new();
-    if let Some(Damage { first, last, detail }) = &found.damage {
+    if let Some(CorruptEntries { first, last, detail }) = &found.corruption {
         parts.push(format!("the raft log is corrupt at entries {first} to {last}: {detail}"));
     }
     if let Some(LostTail { mark_next, next, batches }) = &found.lost_tail {
@@ -190,7 +184,7 @@ pub(super) fn describe(found: &storage::Recovered) -> String {
     parts.join("; ")
 }
 
-fn checkpoint_too_old(path: &Path, checkpoint: &Picture, purged: Option<u64>) -> Error {
+fn checkpoint_too_old(path: &Path, checkpoint: &Checkpoint, purged: Option<u64>) -> Error {
     Error::Untrusted(format!(
         "the log begins after entry {}, but the state database and the snapshots are corrupt or \
          missing and reach entry {} only: restore {} from a backup, or {START_EMPTY}",

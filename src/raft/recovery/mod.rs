@@ -4,6 +4,6 @@
 //! if a verified checkpoint covers all affected entries.
 
 pub(super) mod content;
-pub(super) mod folder;
+pub(super) mod data_dir;
+pub(super) mod member_state;
 pub(super) mod recovered;
-pub(super) mod standing;

@@ -18,11 +18,11 @@ use crate::raft::state::snapshots::{self, Snapshots};
 use crate::raft::state::store::StateStore;
 use crate::raft::state::writer::StateWriter;
 use crate::raft::types::{Membership, convert};
-use crate::storage::{self, Folder, Identity, Kind, Options as LogOptions, RaftLog, Record};
+use crate::storage::{self, DataDir, Identity, Kind, Options as LogOptions, RaftLog, Record};
 use crate::telemetry::Metrics;
 
-use super::content::{Content, Picture, describe, made_good};
-use super::folder::Options;
+use super::content::{Checkpoint, DiskContent, describe_corruption, repair_point};
+use super::data_dir::Options;
 
 /// Limit on the bytes of log read at once.
 const READ_BYTES: usize = 4 << 20;
@@ -35,13 +35,13 @@ pub(in crate::raft) struct Recovered {
     pub(in crate::raft) meter: Arc<LogMeter>,
     pub(in crate::raft) snapshots: Arc<Snapshots>,
     pub(in crate::raft) writer: StateWriter,
-    pub(in crate::raft) folder: Arc<Folder>,
+    pub(in crate::raft) data_dir: Arc<DataDir>,
 }
 
 impl Recovered {
     /// Opens the data directory, and repairs what can be repaired. Blocks.
     pub(in crate::raft) fn open(
-        data_dir: Arc<Folder>,
+        data_dir: Arc<DataDir>,
         identity: Identity,
         options: &Options,
         metrics: &Metrics,
@@ -50,20 +50,12 @@ impl Recovered {
         let log_options = LogOptions {
             on_sync: meter.observer(metrics),
             #[cfg(test)]
-            by_hand: options.by_hand.as_ref().map(crate::raft::tests::sim::HandsOn::hands),
+            manual_writer: options.by_hand.as_ref().map(crate::raft::tests::sim::LogDriver::hooks),
             ..LogOptions::default()
         };
-        let content = Content::read(&data_dir, &identity, log_options)?;
-        let Content {
-            log,
-            found,
-            picture: checkpoint,
-            purged,
-            db,
-            snapshots,
-            newest,
-            damaged: unusable,
-        } = content;
+        let content = DiskContent::read(&data_dir, &identity, log_options)?;
+        let DiskContent { log, found, checkpoint, purged, db, snapshots, newest, unusable } =
+            content;
         let snapshots = Arc::new(Snapshots::new(snapshots, identity.cluster, newest));
         repair_log(&log, &found, &checkpoint, &snapshots, &options.path)?;
         advance_log(&log, &checkpoint, &snapshots)?;
@@ -73,13 +65,13 @@ impl Recovered {
         }
         // A snapshot that was just written may have the same file name as a corrupt one.
         let newest = snapshots.newest().map(|file| file.path.clone());
-        for err in unusable.iter().filter(|err| err.kind == Kind::Damaged) {
+        for err in unusable.iter().filter(|err| err.kind == Kind::Corrupt) {
             if newest.as_ref() != Some(&err.path) {
                 snapshots::discard(&err.path);
             }
         }
 
-        let Picture { store, last_applied } = checkpoint;
+        let Checkpoint { store, last_applied } = checkpoint;
         // Log the absolute path, since the reader may not know the working directory.
         let path = std::path::absolute(&options.path).unwrap_or_else(|_| options.path.clone());
         tracing::info!(
@@ -94,15 +86,7 @@ impl Recovered {
         #[cfg(test)]
         if options.by_hand.is_some() {
             let (log, writer) = (Arc::new(log), StateWriter::absent());
-            return Ok(Recovered {
-                identity,
-                machine,
-                log,
-                meter,
-                snapshots,
-                writer,
-                folder: data_dir,
-            });
+            return Ok(Recovered { identity, machine, log, meter, snapshots, writer, data_dir });
         }
         let writer = StateWriter::start(
             db,
@@ -111,19 +95,11 @@ impl Recovered {
             options.disk_free_min,
         )
         .map_err(|source| Error::Thread { source })?;
-        Ok(Recovered {
-            identity,
-            machine,
-            log: Arc::new(log),
-            meter,
-            snapshots,
-            writer,
-            folder: data_dir,
-        })
+        Ok(Recovered { identity, machine, log: Arc::new(log), meter, snapshots, writer, data_dir })
     }
 
     /// Whether the disk holds part of its cluster's log.
-    pub(in crate::raft) fn initialized(&self) -> bool {
+    pub(in crate::raft) fn is_initialized(&self) -> bool {
         self.log.last_index().is_some() || self.machine.last_applied().log_id.is_some()
     }
 
@@ -217,12 +193,12 @@ fn for_each_record(
 fn repair_log(
     log: &RaftLog,
     found: &storage::Recovered,
-    checkpoint: &Picture,
+    checkpoint: &Checkpoint,
     snapshots: &Snapshots,
     path: &Path,
 ) -> Result<(), Error> {
-    let Some(applied) = made_good(found, checkpoint, path)? else { return Ok(()) };
-    let what = describe(found);
+    let Some(applied) = repair_point(found, checkpoint, path)? else { return Ok(()) };
+    let what = describe_corruption(found);
     // The last vote may be lost as well. That is harmless for the only voter, but any other could
     // vote twice in one term.
     if checkpoint.last_applied.membership.membership().voter_ids().count() > 1 {
@@ -241,7 +217,7 @@ fn repair_log(
 /// If the state is ahead of the log, restarts the log after it. An entry is applied once a quorum
 /// has it on disk, which need not include this replica. Any conflicting tail was never committed.
 /// Writes a snapshot, because followers cannot get the skipped entries otherwise.
-fn advance_log(log: &RaftLog, checkpoint: &Picture, snapshots: &Snapshots) -> Result<(), Error> {
+fn advance_log(log: &RaftLog, checkpoint: &Checkpoint, snapshots: &Snapshots) -> Result<(), Error> {
     let last =
         last_log_id(log).map_err(|source| Error::Decode { what: "the last log entry", source })?;
     let Some(applied) = checkpoint.last_applied.log_id.filter(|applied| last < Some(*applied))
@@ -257,7 +233,7 @@ fn advance_log(log: &RaftLog, checkpoint: &Picture, snapshots: &Snapshots) -> Re
 }
 
 /// Writes the state as a snapshot.
-fn write_snapshot(checkpoint: &Picture, snapshots: &Snapshots) -> Result<(), Error> {
+fn write_snapshot(checkpoint: &Checkpoint, snapshots: &Snapshots) -> Result<(), Error> {
     let written = snapshots.write(&checkpoint.store.view(), &checkpoint.last_applied);
     written.map(drop).map_err(|source| Error::Decode { what: "the state into a snapshot", source })
 }

@@ -17,10 +17,10 @@ pub(crate) struct Applied {
 }
 
 /// The result of an attempt for one mutation.
-pub(super) enum Fate {
+pub(super) enum MutationResult {
     Decided(Result<Applied, Unavailable>),
     /// Undecided: retry with the same request id.
-    Again {
+    Retry {
         /// Whether the attempt may have been committed nevertheless.
         proposed: bool,
     },
@@ -29,50 +29,51 @@ pub(super) enum Fate {
 /// The result of an attempt for a batch.
 pub(super) struct Attempt {
     /// One for each mutation.
-    pub(super) fates: Vec<Fate>,
+    pub(super) results: Vec<MutationResult>,
     /// Why some mutations need a retry. Clients may see it, so it is short.
     pub(super) detail: String,
 }
 
 impl Attempt {
-    pub(super) fn again(count: usize, proposed: bool, detail: impl Into<String>) -> Attempt {
-        let fates = std::iter::repeat_with(|| Fate::Again { proposed }).take(count).collect();
-        Attempt { fates, detail: detail.into() }
+    pub(super) fn retry(count: usize, proposed: bool, detail: impl Into<String>) -> Attempt {
+        let fates =
+            std::iter::repeat_with(|| MutationResult::Retry { proposed }).take(count).collect();
+        Attempt { results: fates, detail: detail.into() }
     }
 
     pub(super) fn failed(count: usize, unavailable: &Unavailable) -> Attempt {
-        let fate = || Fate::Decided(Err(unavailable.clone()));
+        let fate = || MutationResult::Decided(Err(unavailable.clone()));
         let fates = std::iter::repeat_with(fate).take(count).collect();
-        Attempt { fates, detail: String::new() }
+        Attempt { results: fates, detail: String::new() }
     }
 
     /// Decodes the leader's response to a forwarded batch.
     pub(super) fn from_pb(results: Vec<v1::Proposed>) -> Attempt {
         let mut detail = String::new();
-        let fates = results.into_iter().map(|one| fate_from_pb(one, &mut detail)).collect();
-        Attempt { fates, detail }
+        let fates = results.into_iter().map(|one| result_from_pb(one, &mut detail)).collect();
+        Attempt { results: fates, detail }
     }
 }
 
-fn fate_from_pb(proposed: v1::Proposed, detail: &mut String) -> Fate {
+fn result_from_pb(proposed: v1::Proposed, detail: &mut String) -> MutationResult {
     use v1::proposed::Result as Pb;
     match proposed.result {
         Some(Pb::Applied(applied)) => match applied_from_pb(applied) {
-            Some(applied) => Fate::Decided(Ok(applied)),
-            None => Fate::Again { proposed: true },
+            Some(applied) => MutationResult::Decided(Ok(applied)),
+            None => MutationResult::Retry { proposed: true },
         },
         Some(Pb::Unavailable(why)) => match why.kind() {
-            Kind::DiskFull => Fate::Decided(Err(Unavailable::DiskFull {
+            Kind::DiskFull => MutationResult::Decided(Err(Unavailable::DiskFull {
                 free: why.free_bytes,
                 needed: why.needed_bytes,
             })),
-            Kind::NotUpgraded => Fate::Decided(Err(Unavailable::NotUpgraded(why.detail))),
+            Kind::NotUpgraded => MutationResult::Decided(Err(Unavailable::NotUpgraded(why.detail))),
             kind => {
                 *detail = why.detail;
-                Fate::Again { proposed: kind == Kind::Unknown }
+                MutationResult::Retry { proposed: kind == Kind::Unknown }
             }
         },
-        None => Fate::Again { proposed: true },
+        None => MutationResult::Retry { proposed: true },
     }
 }
 

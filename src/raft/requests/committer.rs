@@ -14,13 +14,13 @@ use tokio::sync::RwLock;
 use tokio::time::{Instant, timeout_at};
 
 use crate::group::{
-    BatchFormat, Import, Mutation, StateLimits, Terms, encode_batch, encode_mutation,
+    BatchFormat, BatchHeader, Import, Mutation, StateLimits, encode_batch, encode_mutation,
 };
-use crate::instrument::fault_injection::{self, Place};
+use crate::instrument::fault_injection::{self, FailPoint};
 use crate::limits::{CLOCK_BEHIND_MAX, Limits};
 use crate::pb::v1;
 use crate::raft::error::Unavailable;
-use crate::raft::leader::format::{Choice, Formats};
+use crate::raft::leader::format::{FormatChoice, FormatSelector};
 use crate::raft::leader::view::{Leader, LeaderPeer, LeaderView};
 use crate::raft::log::disk_space::DiskSpace;
 use crate::raft::peers::time::AgreedTime;
@@ -33,10 +33,10 @@ use crate::telemetry;
 use crate::telemetry::trace::key;
 use crate::time::clock::UnixNanos;
 
-use super::attempt::{Applied, Attempt, Fate};
-use super::older_format::{fit, import_of};
-use super::trail::BatchSpan;
-use super::waiting::Waiting;
+use super::attempt::{Applied, Attempt, MutationResult};
+use super::older_format::{downgrade, import_of};
+use super::pending::PendingChange;
+use super::spans::BatchSpan;
 
 /// Pause before an undecided proposal is retried.
 const RETRY_PAUSE: Duration = Duration::from_millis(5);
@@ -47,7 +47,7 @@ const CLOCK_WAIT: Duration = Duration::from_secs(2);
 pub(in crate::raft) struct Committer {
     pub(in crate::raft) raft: Raft,
     pub(in crate::raft) leader: LeaderView,
-    pub(in crate::raft) formats: Arc<Formats>,
+    pub(in crate::raft) formats: Arc<FormatSelector>,
     pub(in crate::raft) machine: Arc<Machine>,
     pub(in crate::raft) time: AgreedTime,
     pub(in crate::raft) limits: Limits,
@@ -61,7 +61,7 @@ pub(in crate::raft) struct Committer {
 
 impl Committer {
     /// Returns once every change in the batch has a result.
-    pub(super) async fn commit(&self, mut waiting: Vec<Waiting>) {
+    pub(super) async fn commit(&self, mut waiting: Vec<PendingChange>) {
         let start = Instant::now();
         let mut detail = "the log is overloaded".to_owned();
         self.metrics.observe_batch(waiting.len());
@@ -69,16 +69,18 @@ impl Committer {
             waiting = without_expired(waiting, &detail);
             let leader = self.leader.current();
             let choice = self.formats.choose(&leader, waiting.iter().map(|w| &w.mutation.change));
-            if let Choice::Older { format, why } = &choice {
-                waiting =
-                    waiting.into_iter().filter_map(|one| fit(one, *format, &leader, why)).collect();
+            if let FormatChoice::Older { format, why } = &choice {
+                waiting = waiting
+                    .into_iter()
+                    .filter_map(|one| downgrade(one, *format, &leader, why))
+                    .collect();
             }
             let Some(deadline) = waiting.iter().map(|w| w.deadline).max() else { return };
             // A forwarded change is never forwarded again.
             for one in
-                waiting.iter_mut().filter(|w| !w.forwarded || !matches!(leader, Leader::At(_)))
+                waiting.iter_mut().filter(|w| !w.forwarded || !matches!(leader, Leader::Remote(_)))
             {
-                one.trail.heads_for(&leader);
+                one.trace.start_attempt(&leader);
             }
             let attempt = match choice.format() {
                 Some(format) => self.attempt(leader, format, &waiting, deadline).await,
@@ -86,12 +88,12 @@ impl Committer {
             };
             detail = attempt.detail;
             let mut retries = Vec::new();
-            for (mut one, fate) in waiting.into_iter().zip(attempt.fates) {
+            for (mut one, fate) in waiting.into_iter().zip(attempt.results) {
                 match fate {
-                    Fate::Decided(result) => one.decide(result),
-                    Fate::Again { proposed } => {
+                    MutationResult::Decided(result) => one.decide(result),
+                    MutationResult::Retry { proposed } => {
                         one.proposed |= proposed;
-                        one.trail.set_back(&detail);
+                        one.trace.record_error(&detail);
                         if one.forwarded { one.give_up(&detail) } else { retries.push(one) }
                     }
                 }
@@ -106,7 +108,7 @@ impl Committer {
     }
 
     /// The header of the log entry for these changes; `None`: the agreed time is not known yet.
-    fn batch_header(&self, format: BatchFormat, waiting: &[Waiting]) -> Option<Terms> {
+    fn batch_header(&self, format: BatchFormat, waiting: &[PendingChange]) -> Option<BatchHeader> {
         let (early, late) = self.now(waiting)?;
         // If the two medians differ, one that is behind the last entry is wrong. Otherwise the earlier dates
         // the push and the later its expiry, so that no alert fires late and no group expires early.
@@ -117,12 +119,12 @@ impl Committer {
         let limits =
             StateLimits { groups: groups as u64, series: series as u64, bytes: state_bytes };
         let hash_key = self.machine.next_hash_key(format);
-        Some(Terms { format, hash_key, at, agreed_at, limits })
+        Some(BatchHeader { format, hash_key, at, agreed_at, limits })
     }
 
     /// The [`AgreedTime::medians`]. They are unknown just after a start or a clock step, and changes wait.
     /// If they stay unknown, changes that set or renew no expiry time use the local clock.
-    fn now(&self, waiting: &[Waiting]) -> Option<(UnixNanos, UnixNanos)> {
+    fn now(&self, waiting: &[PendingChange]) -> Option<(UnixNanos, UnixNanos)> {
         let mut since = self.lacks_time_since.lock();
         if let Some(agreed) = self.time.medians() {
             *since = None;
@@ -141,8 +143,8 @@ impl Committer {
 
     /// Triggers a probe of the peers, and retries the batch: their clocks or versions are unknown.
     fn retry_after_probe(&self, count: usize) -> Attempt {
-        self.time.peer_table.hurry();
-        Attempt::again(
+        self.time.peer_table.request_probe();
+        Attempt::retry(
             count,
             false,
             "the leader is waiting for its peers to report their time and version",
@@ -154,34 +156,34 @@ impl Committer {
         &self,
         leader: Leader,
         format: BatchFormat,
-        waiting: &[Waiting],
+        waiting: &[PendingChange],
         deadline: Instant,
     ) -> Attempt {
         let count = waiting.len();
         match leader {
-            Leader::Here(me) => tokio::select! {
+            Leader::Local(me) => tokio::select! {
                 biased;
                 attempt = Box::pin(self.write_what_fits(format, waiting, deadline)) => attempt,
-                () = self.leader.replaced(Some(me)) => {
-                    Attempt::again(count, true, "this replica lost leadership")
+                () = self.leader.wait_for_change(Some(me)) => {
+                    Attempt::retry(count, true, "this replica lost leadership")
                 }
             },
             // The forwarding replica finds the new leader itself.
-            Leader::At(peer) if waiting.iter().any(|w| w.forwarded) => {
+            Leader::Remote(peer) if waiting.iter().any(|w| w.forwarded) => {
                 let detail = format!("leadership has moved to {}", peer.name());
-                Attempt::again(count, false, detail)
+                Attempt::retry(count, false, detail)
             }
-            Leader::At(peer) => tokio::select! {
+            Leader::Remote(peer) => tokio::select! {
                 biased;
                 attempt = Box::pin(forward(&peer, waiting, deadline)) => attempt,
-                () = self.leader.replaced(Some(peer.id())) => {
-                    Attempt::again(count, true, "the leader has changed")
+                () = self.leader.wait_for_change(Some(peer.id())) => {
+                    Attempt::retry(count, true, "the leader has changed")
                 }
             },
             Leader::Unknown => {
                 let timeout = deadline.saturating_duration_since(Instant::now());
-                self.leader.elected(timeout).await;
-                Attempt::again(count, false, "no leader is known")
+                self.leader.wait_for_leader(timeout).await;
+                Attempt::retry(count, false, "no leader is known")
             }
         }
     }
@@ -191,33 +193,33 @@ impl Committer {
     async fn write_what_fits(
         &self,
         format: BatchFormat,
-        waiting: &[Waiting],
+        waiting: &[PendingChange],
         deadline: Instant,
     ) -> Attempt {
         let Some(header) = self.batch_header(format, waiting) else {
             return self.retry_after_probe(waiting.len());
         };
-        let reservations = waiting.iter().map(|w| self.disk_space.promise_for(&w.mutation));
+        let reservations = waiting.iter().map(|w| self.disk_space.try_reserve_for(&w.mutation));
         let reservations: Vec<_> = reservations.collect();
         let reserved =
             std::iter::zip(waiting, &reservations).filter(|(_, reservation)| reservation.is_ok());
         let fitting: Vec<_> = reserved.map(|(w, _)| w).collect();
         let written = if fitting.is_empty() {
-            Attempt::again(0, false, "")
+            Attempt::retry(0, false, "")
         } else if format < BatchFormat::V4 && fitting.iter().any(|w| import_of(w).is_some()) {
             Box::pin(self.write_with_imports(header, &fitting, deadline)).await
         } else if let Ok(_shared) = timeout_at(deadline, self.log_access.read()).await {
             self.write(header, &fitting, deadline).await.0
         } else {
-            Attempt::again(fitting.len(), false, "the log is overloaded")
+            Attempt::retry(fitting.len(), false, "the log is overloaded")
         };
-        let mut results = written.fates.into_iter();
+        let mut results = written.results.into_iter();
         let fate = |reservation: Result<_, _>| match reservation {
             Ok(_reservation) => results.next(),
-            Err(full) => Some(Fate::Decided(Err(full))),
+            Err(full) => Some(MutationResult::Decided(Err(full))),
         };
         Attempt {
-            fates: reservations.into_iter().filter_map(fate).collect(),
+            results: reservations.into_iter().filter_map(fate).collect(),
             detail: written.detail,
         }
     }
@@ -228,38 +230,38 @@ impl Committer {
     /// as the very next entry of its term. So no push can come between evaluation and effect.
     async fn write_with_imports(
         &self,
-        header: Terms,
-        waiting: &[&Waiting],
+        header: BatchHeader,
+        waiting: &[&PendingChange],
         deadline: Instant,
     ) -> Attempt {
         let Ok(_exclusive) = timeout_at(deadline, self.log_access.write()).await else {
-            return Attempt::again(waiting.len(), false, "the log is overloaded");
+            return Attempt::retry(waiting.len(), false, "the log is overloaded");
         };
         // Written even if it is empty: once it is applied, so is everything proposed before it.
         let others: Vec<_> = waiting.iter().copied().filter(|w| import_of(w).is_none()).collect();
         let (first, mut last) = self.write(header, &others, deadline).await;
-        let (mut other_results, mut detail) = (first.fates.into_iter(), first.detail);
+        let (mut other_results, mut detail) = (first.results.into_iter(), first.detail);
         let mut fates = Vec::with_capacity(waiting.len());
         for one in waiting {
             match (import_of(one), last) {
                 (None, _) => fates.extend(other_results.next()),
-                (Some(_), None) => fates.push(Fate::Again { proposed: false }),
+                (Some(_), None) => fates.push(MutationResult::Retry { proposed: false }),
                 (Some(import), Some(after)) => {
                     let (mut attempt, written) =
                         self.write_import(header, one, import, after, deadline).await;
-                    fates.extend(attempt.fates.pop());
+                    fates.extend(attempt.results.pop());
                     (last, detail) = (written, attempt.detail);
                 }
             }
         }
-        Attempt { fates, detail }
+        Attempt { results: fates, detail }
     }
 
     /// Writes one import, whose result is the attempt's last. Also returns the last entry known to be applied.
     async fn write_import(
         &self,
-        header: Terms,
-        one: &Waiting,
+        header: BatchHeader,
+        one: &PendingChange,
         import: &Import,
         after: LogId,
         deadline: Instant,
@@ -272,8 +274,8 @@ impl Committer {
             }
             Err(outcome) => {
                 let applied = Applied { outcome, index: after.index, term: after.leader_id.term };
-                let fates = vec![Fate::Decided(Ok(applied))];
-                (Attempt { fates, detail: String::new() }, Some(after))
+                let fates = vec![MutationResult::Decided(Ok(applied))];
+                (Attempt { results: fates, detail: String::new() }, Some(after))
             }
         }
     }
@@ -281,8 +283,8 @@ impl Committer {
     /// Writes one entry with these changes. Also returns its log id, if it was applied.
     async fn write(
         &self,
-        header: Terms,
-        waiting: &[&Waiting],
+        header: BatchHeader,
+        waiting: &[&PendingChange],
         deadline: Instant,
     ) -> (Attempt, Option<LogId>) {
         let mutations: Vec<_> = waiting.iter().map(|w| &w.mutation).collect();
@@ -292,37 +294,37 @@ impl Committer {
     /// Writes one entry with `mutations` on behalf of `waiting`. With `after`, only in that entry's term.
     async fn append(
         &self,
-        header: Terms,
+        header: BatchHeader,
         mutations: &[&Mutation],
-        waiting: &[&Waiting],
+        waiting: &[&PendingChange],
         after: Option<LogId>,
         deadline: Instant,
     ) -> (Attempt, Option<LogId>) {
         let count = mutations.len();
-        let mut batch = BatchSpan::of(waiting.iter().map(|w| &w.trail));
+        let mut batch = BatchSpan::new(waiting.iter().map(|w| &w.trace));
         let bytes = encode_batch(&header, mutations.iter().copied());
-        batch.span.number("quorumgate.changes", count).number(key::BYTES, bytes.len());
+        batch.span.set_number("quorumgate.changes", count).set_number(key::BYTES, bytes.len());
         let command = Command(bytes, batch.span.context().clone());
         let failed = match timeout_at(deadline, self.client_write(command, after)).await {
             Ok(Ok(Ok(response))) => {
                 let (index, term) = (response.log_id.index, response.log_id.leader_id.term);
-                batch.span.at(index, term);
+                batch.span.set_log_id(index, term);
                 batch.failure = None;
                 let outcomes = response.data.0.into_iter();
                 let applied = outcomes.map(|outcome| Applied { outcome, index, term });
-                let results = applied.map(|applied| Fate::Decided(Ok(applied))).collect();
-                return (Attempt { fates: results, detail: String::new() }, Some(response.log_id));
+                let results = applied.map(|applied| MutationResult::Decided(Ok(applied))).collect();
+                return (Attempt { results, detail: String::new() }, Some(response.log_id));
             }
             Ok(Ok(Err(err))) => {
                 let proposed = !matches!(err, ClientWriteError::ForwardToLeader(_));
                 if !proposed {
                     batch.discard();
                 }
-                Attempt::again(count, proposed, "the leader cannot reach a quorum")
+                Attempt::retry(count, proposed, "the leader cannot reach a quorum")
             }
             Ok(Err(fatal)) => Attempt::failed(count, &Unavailable::Fatal(fatal.to_string())),
             Err(_elapsed) => {
-                Attempt::again(count, true, *batch.failure.insert("not committed in time"))
+                Attempt::retry(count, true, *batch.failure.insert("not committed in time"))
             }
         };
         (failed, None)
@@ -347,7 +349,7 @@ impl Committer {
 }
 
 /// Fails the changes that have timed out or whose client is gone, and returns the others.
-fn without_expired(waiting: Vec<Waiting>, detail: &str) -> Vec<Waiting> {
+fn without_expired(waiting: Vec<PendingChange>, detail: &str) -> Vec<PendingChange> {
     let now = Instant::now();
     let (waiting, expired): (Vec<_>, Vec<_>) =
         waiting.into_iter().partition(|w| w.deadline > now && !w.reply.is_closed());
@@ -358,30 +360,30 @@ fn without_expired(waiting: Vec<Waiting>, detail: &str) -> Vec<Waiting> {
 }
 
 /// Forwards a batch to the leader.
-async fn forward(peer: &LeaderPeer, waiting: &[Waiting], deadline: Instant) -> Attempt {
+async fn forward(peer: &LeaderPeer, waiting: &[PendingChange], deadline: Instant) -> Attempt {
     let timeout = deadline.saturating_duration_since(Instant::now());
     let mutations = waiting.iter().map(|w| encode_mutation(&w.mutation)).collect();
     let traces =
-        waiting.iter().enumerate().filter_map(|(at, w)| w.trail.step()?.to_pb(at)).collect();
+        waiting.iter().enumerate().filter_map(|(at, w)| w.trace.step()?.to_pb(at)).collect();
     let request = v1::ProposeRequest { mutations, traces, timeout_ms: convert::millis(timeout) };
     let count = waiting.len();
-    if let Err(err) = fault_injection::at(Place::ForwardBefore) {
-        return Attempt::again(count, false, err.to_string());
+    if let Err(err) = fault_injection::at(FailPoint::ForwardBefore) {
+        return Attempt::retry(count, false, err.to_string());
     }
     let response = peer.propose(timeout, request).await;
-    if let Err(err) = fault_injection::at(Place::ForwardAfter) {
-        return Attempt::again(count, true, err.to_string());
+    if let Err(err) = fault_injection::at(FailPoint::ForwardAfter) {
+        return Attempt::retry(count, true, err.to_string());
     }
     match response {
         Ok(response) if response.results.len() == count => Attempt::from_pb(response.results),
-        Ok(_) => Attempt::again(
+        Ok(_) => Attempt::retry(
             count,
             true,
             format!("incomplete response from the leader {}", peer.name()),
         ),
         Err(err) => {
             let proposed = !matches!(err, CallError::Refused(_) | CallError::Unreachable(_));
-            Attempt::again(count, proposed, peer.summarize(&err))
+            Attempt::retry(count, proposed, peer.summarize(&err))
         }
     }
 }

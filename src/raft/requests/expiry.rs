@@ -41,6 +41,6 @@ fn is_due(committer: &Committer, now: UnixNanos) -> bool {
 
 /// The agreed time, if this replica is the leader and a group has expired.
 fn due(committer: &Committer) -> Option<UnixNanos> {
-    let now = committer.time.passed().filter(|now| is_due(committer, *now))?;
-    matches!(committer.leader.current(), Leader::Here(_)).then_some(now)
+    let now = committer.time.lower_bound().filter(|now| is_due(committer, *now))?;
+    matches!(committer.leader.current(), Leader::Local(_)).then_some(now)
 }

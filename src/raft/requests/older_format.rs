@@ -1,27 +1,29 @@
 //! Translates changes to an older log format while that is still in use, or rejects them.
 
-use super::waiting::Waiting;
+use super::pending::PendingChange;
 use crate::group::{BatchFormat, Change, Import, Schedule};
 use crate::raft::error::Unavailable;
 use crate::raft::leader::view::Leader;
 
 /// Rewrites a change for `format`, or rejects it until the upgrade has ended. The leader keeps an import
 /// unchanged, for `Committer::write_with_imports`.
-pub(super) fn fit(
-    mut one: Waiting,
+pub(super) fn downgrade(
+    mut one: PendingChange,
     format: BatchFormat,
     leader: &Leader,
     why: &str,
-) -> Option<Waiting> {
+) -> Option<PendingChange> {
     let change = &mut one.mutation.change;
     // Drop a TTL that comes from the operator's rules; only one that the client set fails the push.
-    if format < BatchFormat::V3 && change.schedule().is_some_and(|it| !it.is_asked_for()) {
+    if format < BatchFormat::V3 && change.schedule().is_some_and(|it| !it.is_set_by_client()) {
         change.set_schedule(Schedule::default());
     }
     let needed = match change {
         _ if change.format() <= format => format,
-        Change::Import(import) if matches!(leader, Leader::Here(_)) => import.to_push().format(),
-        Change::DeleteGroups(deletion) if format >= BatchFormat::V3 && !deletion.keeps_any() => {
+        Change::Import(import) if matches!(leader, Leader::Local(_)) => import.to_push().format(),
+        Change::DeleteGroups(deletion)
+            if format >= BatchFormat::V3 && !deletion.has_exemptions() =>
+        {
             *change = Change::DeleteSelected(deletion.selection.clone());
             format
         }
@@ -34,7 +36,7 @@ pub(super) fn fit(
     None
 }
 
-pub(super) fn import_of(one: &Waiting) -> Option<&Import> {
+pub(super) fn import_of(one: &PendingChange) -> Option<&Import> {
     match &one.mutation.change {
         Change::Import(import) => Some(import),
         _ => None,

@@ -17,8 +17,8 @@ use crate::telemetry::trace::{Context, Span};
 
 use super::attempt::Applied;
 use super::committer::Committer;
-use super::trail::{self, Trail};
-use super::waiting::Waiting;
+use super::pending::PendingChange;
+use super::spans::{self, ChangeTrace};
 
 /// How long after its deadline a change gets a result at the latest.
 const GRACE: Duration = Duration::from_millis(250);
@@ -26,7 +26,7 @@ const GRACE: Duration = Duration::from_millis(250);
 /// The entry point for changes. Cheap to clone.
 #[derive(Clone)]
 pub(in crate::raft) struct Proposer {
-    queue: mpsc::Sender<Waiting>,
+    queue: mpsc::Sender<PendingChange>,
     /// Deletions by selector are proposed one at a time, so that no push waits for more than one of them.
     selector_permit: Arc<Semaphore>,
 }
@@ -42,7 +42,7 @@ impl Proposer {
         Proposer::new(queue)
     }
 
-    fn new(queue: mpsc::Sender<Waiting>) -> Proposer {
+    fn new(queue: mpsc::Sender<PendingChange>) -> Proposer {
         Proposer { queue, selector_permit: Arc::new(Semaphore::new(1)) }
     }
 
@@ -52,9 +52,9 @@ impl Proposer {
         mutation: Mutation,
         deadline: Instant,
     ) -> Result<Applied, Unavailable> {
-        let span = Span::step("commit");
-        let result = self.enqueue(mutation, deadline, false, Trail::below(&span)).await;
-        trail::conclude(&span, &result);
+        let span = Span::child_of_current("commit");
+        let result = self.enqueue(mutation, deadline, false, ChangeTrace::child_of(&span)).await;
+        spans::record_result(&span, &result);
         result
     }
 
@@ -65,9 +65,9 @@ impl Proposer {
         deadline: Instant,
         trace: Context,
     ) -> Result<Applied, Unavailable> {
-        let span = trace.answering("propose", "Propose");
-        let result = self.enqueue(mutation, deadline, true, Trail::below(&span)).await;
-        trail::conclude(&span, &result);
+        let span = trace.rpc_server("propose", "Propose");
+        let result = self.enqueue(mutation, deadline, true, ChangeTrace::child_of(&span)).await;
+        spans::record_result(&span, &result);
         result
     }
 
@@ -86,17 +86,18 @@ impl Proposer {
         mutation: Mutation,
         deadline: Instant,
         forwarded: bool,
-        trail: Trail,
+        trail: ChangeTrace,
     ) -> Result<Applied, Unavailable> {
         let busy =
             |_| Unavailable::NoQuorum("other deletions by selector are in progress".to_owned());
-        let _permit = if mutation.change.selects() {
+        let _permit = if mutation.change.has_selectors() {
             Some(timeout_at(deadline, self.selector_permit.acquire()).await.map_err(busy)?)
         } else {
             None
         };
         let (reply, response) = oneshot::channel();
-        let waiting = Waiting { mutation, deadline, forwarded, proposed: false, trail, reply };
+        let waiting =
+            PendingChange { mutation, deadline, forwarded, proposed: false, trace: trail, reply };
         match timeout_at(deadline, self.queue.send(waiting)).await {
             Ok(sent) => sent.map_err(|_| Unavailable::ShuttingDown)?,
             Err(_) => return Err(Unavailable::NoQuorum("the proposal queue is full".to_owned())),
@@ -116,9 +117,9 @@ impl Proposer {
 }
 
 /// Passes queued changes to `commit` in batches, with up to [`BATCHES_IN_FLIGHT`] at once.
-async fn run<C, F>(mut queue: mpsc::Receiver<Waiting>, commit: C)
+async fn run<C, F>(mut queue: mpsc::Receiver<PendingChange>, commit: C)
 where
-    C: Fn(Vec<Waiting>) -> F,
+    C: Fn(Vec<PendingChange>) -> F,
     F: Future<Output = ()> + Send + 'static,
 {
     let in_flight = Arc::new(Semaphore::new(BATCHES_IN_FLIGHT));
@@ -142,9 +143,12 @@ where
 
 /// Collects queued changes up to the size of one log entry, and also returns the one that did not fit.
 /// Small changes must not wait for a large one, or for a deletion by selector.
-fn collect(first: Waiting, queue: &mut mpsc::Receiver<Waiting>) -> (Vec<Waiting>, Option<Waiting>) {
-    let weight = |Waiting { mutation, .. }: &Waiting| {
-        if mutation.change.selects() { BATCH_BYTES_MAX } else { mutation.encoded_len() }
+fn collect(
+    first: PendingChange,
+    queue: &mut mpsc::Receiver<PendingChange>,
+) -> (Vec<PendingChange>, Option<PendingChange>) {
+    let weight = |PendingChange { mutation, .. }: &PendingChange| {
+        if mutation.change.has_selectors() { BATCH_BYTES_MAX } else { mutation.encoded_len() }
     };
     let mut bytes = weight(&first);
     let mut batch = vec![first];
@@ -164,16 +168,16 @@ mod tests {
     use super::*;
     use crate::group::GroupingKey;
 
-    fn waiting() -> Waiting {
+    fn waiting() -> PendingChange {
         let mutation = Mutation { id: RequestId([0; 16]), change: Change::Wipe };
         let (reply, _) = oneshot::channel();
         let deadline = Instant::now();
-        Waiting {
+        PendingChange {
             mutation,
             deadline,
             forwarded: false,
             proposed: false,
-            trail: Trail::default(),
+            trace: ChangeTrace::default(),
             reply,
         }
     }
@@ -230,7 +234,7 @@ mod tests {
             let key = GroupingKey::new([("job".to_owned(), "j".to_owned())]);
             let change =
                 Change::FailedPush { key, reason: "x".repeat(BATCH_BYTES_MAX), schedule: None };
-            Waiting { mutation: Mutation { id: RequestId([0; 16]), change }, ..waiting() }
+            PendingChange { mutation: Mutation { id: RequestId([0; 16]), change }, ..waiting() }
         };
         for one in [waiting(), large(), waiting()] {
             queue.try_send(one).ok().unwrap();

@@ -87,10 +87,10 @@ impl Reader {
         &self,
         deadline: Instant,
     ) -> Result<ReadIndex, Unavailable> {
-        let span = Span::step("read index");
+        let span = Span::child_of_current("read index");
         let result = self.ask(deadline, false, span.context().clone()).await;
         if let Ok(ReadIndex { index, term }) = result {
-            span.at(index, term);
+            span.set_log_id(index, term);
         }
         span.end(result)
     }
@@ -146,7 +146,7 @@ where
             // The leader's span appears in the first sampled trace among these reads.
             let trace = waiting.iter().map(|w| &w.trace).find(|trace| trace.is_sampled());
             let span = Span::from(trace.cloned().unwrap_or_default());
-            let result = span.around(ask(last)).await;
+            let result = span.scope(ask(last)).await;
             if let Ok(Attempt::Retry(why)) = &result {
                 set_last_error(&last_error, why);
             }
@@ -208,14 +208,14 @@ impl Fetcher {
         let now = Instant::now();
         let timeout = deadline.saturating_duration_since(now).min(ATTEMPT_TIMEOUT);
         match self.leader.current() {
-            Leader::Here(me) => self.ask_followers(me, timeout).await,
-            Leader::At(peer) => Ok(tokio::select! {
+            Leader::Local(me) => self.ask_followers(me, timeout).await,
+            Leader::Remote(peer) => Ok(tokio::select! {
                 biased;
                 attempt = ask_leader(&peer, timeout) => attempt,
-                () = self.leader.replaced(Some(peer.id())) => Attempt::Retry("the leader has changed".to_owned()),
+                () = self.leader.wait_for_change(Some(peer.id())) => Attempt::Retry("the leader has changed".to_owned()),
             }),
             Leader::Unknown => {
-                self.leader.elected(timeout).await;
+                self.leader.wait_for_leader(timeout).await;
                 Ok(Attempt::Retry("no leader is known".to_owned()))
             }
         }
@@ -245,8 +245,8 @@ impl Fetcher {
                     tokio::select! {
                         // Checked first: a replica that has lost leadership must not be confirmed.
                         biased;
-                        () = self.leader.replaced(Some(me)) => false,
-                        () = self.followers.quorum_after(sent_at, me, members.membership()) => true,
+                        () = self.leader.wait_for_change(Some(me)) => false,
+                        () = self.followers.wait_for_quorum_after(sent_at, me, members.membership()) => true,
                     }
                 };
                 Ok(match timeout_at(until, followed).await {

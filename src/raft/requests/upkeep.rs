@@ -22,7 +22,7 @@ pub(in crate::raft) fn start(committer: Arc<Committer>, proposer: Proposer) -> A
     let run = async move {
         let machine = &committer.machine;
         let next_round = async |change: Option<Change>| {
-            let is_leader = matches!(committer.leader.current(), Leader::Here(_));
+            let is_leader = matches!(committer.leader.current(), Leader::Local(_));
             if let Some(change) = change.filter(|_| is_leader) {
                 // A proposal that fails is made again in the next round.
                 drop(proposer.propose_own(change, Instant::now() + TIMEOUT).await);
@@ -61,6 +61,6 @@ async fn rehash(committer: &Committer) -> Option<Change> {
         // A small state gets its key with the next entry.
         return (!machine.is_small()).then(|| Change::AnnounceHashKey(random()));
     }
-    let ready = blocking::aside(move || machine.rehash().prepare(|| machine.view()));
+    let ready = blocking::spawn_blocking(move || machine.rehash().prepare(|| machine.view()));
     ready.await.ok()?.map(Change::AnnounceHashKey)
 }

@@ -24,7 +24,7 @@ pub(in crate::raft) fn drop_in_background(large: impl Send + 'static) {
 }
 
 /// Runs long blocking work on a blocking thread. An error means that the work panicked.
-pub(in crate::raft) async fn aside<T: Send + 'static>(
+pub(in crate::raft) async fn spawn_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
     if is_multi_threaded() {

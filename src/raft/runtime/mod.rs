@@ -4,6 +4,6 @@
 //! on the disk.
 
 pub(super) mod blocking;
+pub(super) mod log_throttle;
 pub(super) mod random;
-pub(super) mod seldom;
 pub(super) mod watch;

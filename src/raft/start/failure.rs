@@ -20,7 +20,7 @@ use crate::storage;
 const INTERVAL: Duration = Duration::from_millis(500);
 
 /// Spawns a task that fails the replica on a fatal error of its Raft, and logs leader changes.
-pub(super) fn watch(replica: &Replica) {
+pub(super) fn spawn_watcher(replica: &Replica) {
     let replica = replica.clone();
     tokio::spawn(async move {
         let Ok(running) = replica.running() else { return };
@@ -46,7 +46,7 @@ async fn wait_for_failure(running: &Running) -> Error {
             record_leader_change(running, leader, term, previous_term);
         }
         previous_term = leader.map(|_| term).or(previous_term);
-        let check = || storage::check_in_place(&running.folder, &running.log);
+        let check = || storage::check_present(&running.data_dir, &running.log);
         let check_dir = || blocking::in_place(check);
         if let Err(fatal) = state {
             return check_dir().map_or_else(Error::Storage, |()| Error::Raft(fatal.to_string()));

@@ -7,11 +7,11 @@ use tokio::time::Instant;
 
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
-use crate::raft::members::refused::Refused;
+use crate::raft::members::error::MembershipError;
 use crate::raft::node::reason::Problem;
 use crate::raft::node::running::Running;
 use crate::raft::replica::Replica;
-use crate::raft::runtime::seldom::Seldom;
+use crate::raft::runtime::log_throttle::LogThrottle;
 use crate::raft::timings::{JOIN_INTERVAL, JOIN_TIMEOUT, PROBE_INTERVAL};
 use crate::raft::transport::Lane;
 use crate::raft::types::{Member, Metrics};
@@ -23,7 +23,8 @@ pub(super) async fn announce(replica: Replica, was_member: bool) {
     let state = replica.state();
     let (name, address) = (state.identity.name.clone(), state.options.address.clone());
     let me = Member { name, address, ..Member::default() };
-    let joiner = Joiner { replica: &replica, running: &running, me, logged: Seldom::default() };
+    let joiner =
+        Joiner { replica: &replica, running: &running, me, throttle: LogThrottle::default() };
     let voters = async {
         joiner.wait_for_membership(true).await;
         update_target_voters(&replica, &running).await;
@@ -35,7 +36,7 @@ struct Joiner<'a> {
     replica: &'a Replica,
     running: &'a Running,
     me: Member,
-    logged: Seldom,
+    throttle: LogThrottle,
 }
 
 impl Joiner<'_> {
@@ -46,7 +47,7 @@ impl Joiner<'_> {
             let members = metrics.committed_membership_config.membership();
             let known = members.get_node(&self.running.identity.node);
             was_member |= known.is_some();
-            let is_known = known.is_some_and(|known| self.me.is_known_as(known));
+            let is_known = known.is_some_and(|known| self.me.has_same_name_and_address(known));
             let why = if self.replica.state().problem() == Some(&Problem::WrongAddress) {
                 Some("the leader has another address for this replica")
             } else if known.is_some() {
@@ -74,7 +75,9 @@ impl Joiner<'_> {
         let mut metrics = self.running.raft.metrics();
         let is_known = |metrics: &Metrics| {
             let members = metrics.committed_membership_config.membership();
-            members.get_node(&self.running.identity.node).is_some_and(|it| self.me.is_known_as(it))
+            members
+                .get_node(&self.running.identity.node)
+                .is_some_and(|it| self.me.has_same_name_and_address(it))
         };
         while is_known(&metrics.borrow_watched()) != wanted {
             if metrics.changed().await.is_err() {
@@ -92,7 +95,7 @@ impl Joiner<'_> {
         let change =
             Change::Join(v1::Member { node_id: node, name, address, ..Default::default() });
         let report = |address: &str, detail: &str| {
-            if !detail.is_empty() && self.logged.is_due(detail) {
+            if !detail.is_empty() && self.throttle.is_due(detail) {
                 tracing::warn!(address, detail, reason = why, "join request failed; retrying");
             }
         };
@@ -109,7 +112,7 @@ impl Joiner<'_> {
                 v1::ChangeMembersRequest { change: Some(change.clone()), label, keep: vec![] };
             let response = running
                 .peers
-                .ask(&address, Lane::Control, |peer| peer.change_members(call, request));
+                .request(&address, Lane::Control, |peer| peer.change_members(call, request));
             let response = response.await;
             // A rejection is more informative than a connection error, so keep it.
             let is_informative = response.is_ok() || !has_response;
@@ -131,7 +134,7 @@ impl Joiner<'_> {
     fn targets(&self) -> Vec<(String, String)> {
         let (running, label) = (self.running, self.replica.state().options.label.clone());
         let peers = running.peer_table.cluster_peers();
-        running.peers.met(peers.iter());
+        running.peers.record_addresses(peers.iter());
         let metrics = running.metrics();
         let members = metrics.membership_config.membership().nodes();
         let members = members.filter(|(id, _)| **id != running.identity.node);
@@ -145,7 +148,8 @@ impl Joiner<'_> {
 /// If `--cluster.bootstrap-expect` changed since the last start, updates the cluster's target voter
 /// count once. The flag of a new member is ignored.
 async fn update_target_voters(replica: &Replica, running: &Running) {
-    let (expect, before) = (running.members.policy().expect as u64, replica.state().notes.expect);
+    let (expect, before) =
+        (running.members.policy().expect as u64, replica.state().metadata.bootstrap_expect);
     if expect == 0 || before == expect {
         return;
     }
@@ -154,14 +158,14 @@ async fn update_target_voters(replica: &Replica, running: &Running) {
         && let Err(err) =
             running.members.change(change.clone(), Instant::now() + JOIN_TIMEOUT).await
     {
-        if let Refused::Never(err) = err {
+        if let MembershipError::Permanent(err) = err {
             tracing::warn!(err, "cannot change the target voter count");
             break;
         }
         tokio::time::sleep(PROBE_INTERVAL).await;
     }
     // If this fails, the next start sends the change again.
-    if let Err(err) = replica.change_notes(|meta| meta.expect = expect) {
+    if let Err(err) = replica.update_metadata(|meta| meta.bootstrap_expect = expect) {
         tracing::warn!(err = %err, "cannot store the target voter count; retrying at the next start");
     }
 }

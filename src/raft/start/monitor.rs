@@ -8,17 +8,18 @@ use crate::raft::error::Error;
 use crate::raft::log::sample::Sample;
 use crate::raft::node::running::Running;
 use crate::raft::peers::info::PeerInfo;
-use crate::raft::peers::prober::{Live, Probe, Prober};
-use crate::raft::peers::round::Round;
+use crate::raft::peers::prober::{Probe, Prober, RaftParts};
+use crate::raft::peers::round::ProbeRound;
 use crate::raft::recovery::recovered::Recovered;
 use crate::raft::replica::Replica;
 use crate::raft::runtime::blocking;
-use crate::raft::runtime::seldom::Seldom;
+use crate::raft::runtime::log_throttle::LogThrottle;
 use crate::raft::state::history::History;
 use crate::raft::timings::{
-    CURRENT_LEADER_WITHIN, DISCOVERY_INTERVAL, FULL_PROBE_EVERY, HURRIED_INTERVAL, PROBE_INTERVAL,
+    CURRENT_LEADER_WITHIN, DISCOVERY_INTERVAL, FULL_PROBE_EVERY, PROBE_INTERVAL,
+    URGENT_PROBE_INTERVAL,
 };
-use crate::storage::{self, Known, Lineage, RaftLog};
+use crate::storage::{self, Lineage, PeerDurableIndexes, RaftLog};
 
 use super::starting::Starting;
 
@@ -29,10 +30,10 @@ pub(super) struct Monitor {
     /// The number of rounds since Raft started.
     probes: u64,
     /// The peers' durable indexes as last persisted.
-    stored: Known,
+    stored: PeerDurableIndexes,
     /// A background write, so that a hung disk does not delay the probes.
     storing: Option<tokio::task::JoinHandle<()>>,
-    failures: Arc<Seldom>,
+    throttle: Arc<LogThrottle>,
 }
 
 impl Monitor {
@@ -43,13 +44,13 @@ impl Monitor {
             replica: replica.clone(),
             prober: Prober::new(Arc::clone(&run.transport), table, join),
             probes: 0,
-            stored: Known::new(),
+            stored: PeerDurableIndexes::new(),
             storing: None,
-            failures: Arc::default(),
+            throttle: Arc::default(),
         }
     }
 
-    pub(super) fn learn_addresses(&mut self, round: &Round, cluster: [u8; 16]) {
+    pub(super) fn learn_addresses(&mut self, round: &ProbeRound, cluster: [u8; 16]) {
         self.prober.learn_addresses(round, cluster);
     }
 
@@ -57,14 +58,17 @@ impl Monitor {
     pub(super) async fn run(mut self) -> Error {
         loop {
             match self.probe(None).await {
-                Ok(round) => self.pause(&round).await,
+                Ok(round) => self.wait_for_next_round(&round).await,
                 Err(err) => return err,
             }
         }
     }
 
     /// Probes all peers once. `recovered` is this replica's intact disk while Raft is not running.
-    pub(super) async fn probe(&mut self, recovered: Option<&Recovered>) -> Result<Round, Error> {
+    pub(super) async fn probe(
+        &mut self,
+        recovered: Option<&Recovered>,
+    ) -> Result<ProbeRound, Error> {
         let running = self.replica.running().ok();
         let running = running.as_deref();
         self.probes = if running.is_some() { self.probes + 1 } else { 0 };
@@ -75,13 +79,13 @@ impl Monitor {
             || is_suspect
             || !self.replica.peer_table().foreign().is_empty()
             || !me.differs_from.is_empty()
-            || !me.is_led_within(PROBE_INTERVAL);
+            || !me.has_leader_within(PROBE_INTERVAL);
         if let Some(running) = running.filter(|_| is_full) {
             // An unreadable log is reported where it is needed.
             me.committed = blocking::in_place(|| Sample::newest(&running.log)).unwrap_or_default();
         }
-        let (committed, live) = (me.committed, running.map(live));
-        let mut round = self.prober.probe(Probe { sender, me, is_full, live }).await;
+        let (committed, live) = (me.committed, running.map(raft_parts));
+        let mut round = self.prober.probe(Probe { sender, me, is_full, raft: live }).await;
         if round.me.cluster != storage::NO_CLUSTER {
             self.prober.learn_addresses(&round, round.me.cluster);
         }
@@ -94,13 +98,13 @@ impl Monitor {
         }
         match running {
             Some(running) => self.observe(running, &mut round),
-            None => self.replica.count_set_aside(),
+            None => self.replica.refresh_set_aside_count(),
         }
         Ok(round)
     }
 
     /// Waits until the next probe is due.
-    pub(super) async fn pause(&self, round: &Round) {
+    pub(super) async fn wait_for_next_round(&self, round: &ProbeRound) {
         if self.replica.running().is_err() {
             return tokio::time::sleep(DISCOVERY_INTERVAL).await;
         }
@@ -109,34 +113,36 @@ impl Monitor {
         let interval = if knows_members { PROBE_INTERVAL } else { DISCOVERY_INTERVAL };
         tokio::select! {
             biased;
-            () = tokio::time::sleep_until(round.asked + interval) => {}
-            () = self.replica.peer_table().hurried() => tokio::time::sleep(HURRIED_INTERVAL).await,
+            () = tokio::time::sleep_until(round.started_at + interval) => {}
+            () = self.replica.peer_table().probe_requested() => tokio::time::sleep(URGENT_PROBE_INTERVAL).await,
         }
     }
 
     /// Merges the other members' lineage: whether the cluster has served, and which fences were lifted.
-    fn adopt_lineage(&self, round: &Round) {
+    fn adopt_lineage(&self, round: &ProbeRound) {
         let peers = round.of_cluster(round.me.cluster).filter(|peer| peer.initialized);
         let has_served = peers.clone().any(|peer| peer.unserved_since.is_none());
         let theirs = peers.map(|peer| peer.lineage.clone()).reduce(Lineage::merge);
         let Some(theirs) = theirs.filter(|_| round.me.cluster != storage::NO_CLUSTER) else {
             return;
         };
-        let changed = self.replica.change_notes(|meta| {
+        let changed = self.replica.update_metadata(|meta| {
             meta.lineage = meta.lineage.clone().merge(theirs.clone());
             meta.unserved_since = meta.unserved_since.filter(|_| !has_served);
         });
-        log_store_error(&self.failures, changed);
+        log_store_error(&self.throttle, changed);
     }
 
     /// Handles a round while Raft runs: compares logs, and persists peer indexes and memberships.
-    fn observe(&mut self, running: &Running, round: &mut Round) {
+    fn observe(&mut self, running: &Running, round: &mut ProbeRound) {
         if round.is_full {
             let _unreadable = mark_contradictions(&running.log, round);
         }
-        if !round.me.is_led_within(PROBE_INTERVAL) {
+        if !round.me.has_leader_within(PROBE_INTERVAL) {
             // If all members have moved, the addresses in the log cannot elect a leader.
-            running.peers.met(round.of_cluster(round.me.cluster).filter(|it| it.incarnation > 0));
+            running.peers.record_addresses(
+                round.of_cluster(round.me.cluster).filter(|it| it.incarnation > 0),
+            );
         }
         if self.storing.as_ref().is_some_and(|task| !task.is_finished()) {
             return;
@@ -144,31 +150,34 @@ impl Monitor {
         let known = Some(running.peer_table.known_indexes())
             .filter(|known| *known != self.stored && self.probes % FULL_PROBE_EVERY == 1);
         // Only a new membership needs storing. The log shows how long it has been in effect.
-        let stored = self.replica.state().notes.memberships.last().map(|span| span.first);
+        let stored = self.replica.state().metadata.memberships.last().map(|span| span.first);
         let history = Some(round.me.history.clone()).filter(|it| it.newest() != stored);
         if known.is_none() && history.is_none() {
             return;
         }
         self.stored = known.clone().unwrap_or_else(|| self.stored.clone());
-        let (replica, failures) = (self.replica.clone(), Arc::clone(&self.failures));
-        let (data_dir, node) = (Arc::clone(&running.folder), round.me.node);
+        let (replica, failures) = (self.replica.clone(), Arc::clone(&self.throttle));
+        let (data_dir, node) = (Arc::clone(&running.data_dir), round.me.node);
         let store = move || {
             if replica.state().identity.node == node {
-                log_store_error(&failures, known.map_or(Ok(()), |known| data_dir.remember(&known)));
+                log_store_error(
+                    &failures,
+                    known.map_or(Ok(()), |known| data_dir.write_peer_durable_indexes(&known)),
+                );
                 if let Some(History(spans)) = history {
                     log_store_error(
                         &failures,
-                        replica.change_notes(|it| it.memberships.clone_from(&spans)),
+                        replica.update_metadata(|it| it.memberships.clone_from(&spans)),
                     );
                 }
             }
         };
-        self.storing = Some(tokio::spawn(async { drop(blocking::aside(store).await) }));
+        self.storing = Some(tokio::spawn(async { drop(blocking::spawn_blocking(store).await) }));
     }
 }
 
-fn live(running: &Running) -> Live<'_> {
-    Live {
+fn raft_parts(running: &Running) -> RaftParts<'_> {
+    RaftParts {
         connections: &running.peers,
         machine: &running.machine,
         clock: &running.time.clock,
@@ -181,19 +190,19 @@ fn decode_description(description: &v1::IdentifyResponse) -> Result<PeerInfo, Er
 }
 
 /// Logs a failed write, throttled. A later round retries it.
-fn log_store_error(failures: &Seldom, result: Result<(), storage::Error>) {
+fn log_store_error(failures: &LogThrottle, result: Result<(), storage::Error>) {
     if let Some(err) = result.err().filter(|err| failures.is_due(&err.to_string())) {
         tracing::warn!(err = %err, "cannot store cluster metadata; retrying");
     }
 }
 
 /// Marks the peers whose committed entries conflict with the uncompacted part of this log.
-fn mark_contradictions(log: &RaftLog, round: &mut Round) -> io::Result<()> {
+fn mark_contradictions(log: &RaftLog, round: &mut ProbeRound) -> io::Result<()> {
     let committed = round.me.committed.map_or(0, |newest| newest.id.index);
     for peer in round.peers.values_mut().filter(|peer| peer.cluster == round.me.cluster) {
         // A leader has all committed entries, unless an old copy of a disk helped to elect it.
         peer.contradicts |= peer.is_leader
-            && peer.is_led_within(CURRENT_LEADER_WITHIN)
+            && peer.has_leader_within(CURRENT_LEADER_WITHIN)
             && peer.last_index < committed;
         if let Some(theirs) = peer.committed {
             peer.contradicts |= blocking::in_place(|| theirs.is_contradicted_by(log))?;

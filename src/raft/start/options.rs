@@ -2,11 +2,11 @@
 
 use crate::raft::node::running;
 use crate::raft::node::state::ClusterOptions;
-use crate::raft::recovery::folder;
+use crate::raft::recovery::data_dir;
 
 /// The storage, cluster and runtime options of a replica.
 pub(crate) struct Options {
-    pub(crate) storage: folder::Options,
+    pub(crate) storage: data_dir::Options,
     /// `None` runs a standalone replica, which fails if the disk belongs to a larger cluster.
     pub(crate) cluster: Option<ClusterOptions>,
     pub(crate) run: running::Options,

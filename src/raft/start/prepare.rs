@@ -9,16 +9,16 @@ use tokio::time::Instant;
 use crate::raft::error::{Error, Unavailable};
 use crate::raft::leader::format::new_cluster_id;
 use crate::raft::node::state::{ClusterOptions, Disk, NodeState, Phase};
-use crate::raft::recovery::folder;
-use crate::raft::recovery::standing::Standing;
+use crate::raft::recovery::data_dir;
+use crate::raft::recovery::member_state::PersistedMemberState;
 use crate::raft::replica::{Consistency, Replica};
 use crate::raft::runtime::random::random;
 use crate::raft::types::Member;
-use crate::storage::{Known, NO_CLUSTER};
+use crate::storage::{NO_CLUSTER, PeerDurableIndexes};
 
 use super::monitor::Monitor;
 use super::options::Options;
-use super::starting::{First, Starting, blocking};
+use super::starting::{FirstAction, Starting, blocking};
 use super::supervisor::Supervisor;
 
 /// How often a slow start logs its progress.
@@ -34,7 +34,7 @@ impl Replica {
         let Options { storage, cluster, run } = options;
         let (data_dir, identity) = {
             let storage = storage.clone();
-            blocking(move || folder::lock(&storage)).await?
+            blocking(move || data_dir::lock(&storage)).await?
         };
         let has_cluster = identity.cluster != NO_CLUSTER;
         let state = NodeState {
@@ -43,15 +43,19 @@ impl Replica {
                 .unwrap_or_else(|| ClusterOptions { expect: 1, ..Default::default() }),
             path: storage.path.clone(),
             process: random::<u64>().max(1),
-            notes: data_dir.notes(&identity)?,
+            metadata: data_dir.metadata(&identity)?,
             identity,
-            disk: Disk::Unread(if has_cluster { data_dir.known()? } else { Known::new() }),
+            disk: Disk::Unread(if has_cluster {
+                data_dir.peer_durable_indexes()?
+            } else {
+                PeerDurableIndexes::new()
+            }),
             irreplaceable: 0,
             phase: Phase::Loading,
             since: Instant::now(),
         };
         let replica = Replica::new(state, Arc::clone(&data_dir));
-        let starting = Starting { replica: replica.clone(), folder: data_dir, storage, run };
+        let starting = Starting { replica: replica.clone(), data_dir, storage, run };
         let rest = async move {
             if cluster.is_none() {
                 return start_standalone(starting).await;
@@ -66,21 +70,25 @@ impl Replica {
 }
 
 async fn start_standalone(starting: Starting) -> Result<(), Error> {
-    let Starting { replica, folder: data_dir, .. } = &starting;
+    let Starting { replica, data_dir, .. } = &starting;
     let mut identity = replica.state().identity.clone();
     if identity.cluster == NO_CLUSTER {
         identity.cluster = new_cluster_id();
-        replica.replace_identity(identity.clone(), || data_dir.identify(&identity))?;
+        replica.replace_identity(identity.clone(), || data_dir.write_identity(&identity))?;
     }
     let recovered = starting.recover(&identity).await?;
-    let (persisted, initialized) = (Standing::of(&recovered, data_dir)?, recovered.initialized());
-    if !persisted.is_alone(identity.node) && initialized {
-        return Err(Error::Member(describe_voters(&persisted)));
+    let (persisted, initialized) =
+        (PersistedMemberState::read(&recovered, data_dir)?, recovered.is_initialized());
+    if !persisted.is_only_voter(identity.node) && initialized {
+        return Err(Error::StandaloneMember(describe_voters(&persisted)));
     }
     let me = Member { name: identity.name, ..Member::default() };
-    let first =
-        if initialized { First::LeadAlone } else { First::Form([(identity.node, me)].into()) };
-    starting.begin(recovered, first, true).await?;
+    let first = if initialized {
+        FirstAction::LeadAlone
+    } else {
+        FirstAction::Form([(identity.node, me)].into())
+    };
+    starting.start_raft(recovered, first, true).await?;
     if persisted.membership.nodes().count() > 1 {
         // The only voter of a cluster still probes its learners.
         replica.supervise(Monitor::new(&starting).run());
@@ -89,7 +97,7 @@ async fn start_standalone(starting: Starting) -> Result<(), Error> {
 }
 
 /// Formats the count and the names of the voters.
-fn describe_voters(persisted: &Standing) -> String {
+fn describe_voters(persisted: &PersistedMemberState) -> String {
     let membership = &persisted.membership;
     let voters: Vec<&str> = membership
         .voter_ids()

@@ -8,19 +8,19 @@ use tokio::time::Instant;
 use crate::raft::error::Error;
 use crate::raft::node::running::{self, Running};
 use crate::raft::node::state::{Disk, Phase, Watchdog};
-use crate::raft::recovery::folder;
+use crate::raft::recovery::data_dir;
+use crate::raft::recovery::member_state::PersistedMemberState;
 use crate::raft::recovery::recovered::Recovered;
-use crate::raft::recovery::standing::Standing;
 use crate::raft::replica::Replica;
-use crate::raft::runtime::blocking::aside;
+use crate::raft::runtime::blocking::spawn_blocking;
 use crate::raft::transport::Route;
 use crate::raft::types::Member;
-use crate::storage::{Folder, Identity, Known, Notes};
+use crate::storage::{DataDir, Identity, NodeMetadata, PeerDurableIndexes};
 
 use super::failure;
 
 /// What Raft does first after it starts.
-pub(super) enum First {
+pub(super) enum FirstAction {
     Follow,
     /// Starts an election at once, as the only voter.
     LeadAlone,
@@ -30,8 +30,8 @@ pub(super) enum First {
 /// A replica that is being started.
 pub(super) struct Starting {
     pub(super) replica: Replica,
-    pub(super) folder: Arc<Folder>,
-    pub(super) storage: folder::Options,
+    pub(super) data_dir: Arc<DataDir>,
+    pub(super) storage: data_dir::Options,
     pub(super) run: running::Options,
 }
 
@@ -42,58 +42,61 @@ impl Starting {
         if let Some(by_hand) = &self.storage.by_hand {
             by_hand.until_closed().await;
         }
-        let (data_dir, identity) = (Arc::clone(&self.folder), identity.clone());
+        let (data_dir, identity) = (Arc::clone(&self.data_dir), identity.clone());
         let (storage, metrics) = (self.storage.clone(), self.run.metrics.clone());
         blocking(move || Recovered::open(data_dir, identity, &storage, &metrics)).await
     }
 
     /// Reads the member state that the rules need from an intact disk.
-    pub(super) fn standing(&self, recovered: &Recovered) -> Result<Standing, Error> {
+    pub(super) fn read_member_state(
+        &self,
+        recovered: &Recovered,
+    ) -> Result<PersistedMemberState, Error> {
         let state = self.replica.state();
         // A follower may have stored the first push before a probe reported that the cluster has served.
-        if let Some(index) = state.notes.unserved_after()
+        if let Some(index) = state.metadata.unserved_after()
             && recovered.has_client_change_after(index)?
         {
-            self.replica.change_notes(Notes::mark_served)?;
+            self.replica.update_metadata(NodeMetadata::mark_served)?;
         }
-        let persisted = Standing::of(recovered, &self.folder)?;
-        let may_be_ranked = state.notes.join_hash != state.options.join_hash();
-        if !(may_be_ranked && persisted.is_alone(state.identity.node)) {
+        let persisted = PersistedMemberState::read(recovered, &self.data_dir)?;
+        let may_be_ranked = state.metadata.join_hash != state.options.join_hash();
+        if !(may_be_ranked && persisted.is_only_voter(state.identity.node)) {
             return Ok(persisted);
         }
         // After a crash, the stored state lacks the newest groups.
         recovered.apply_log()?;
-        Standing::of(recovered, &self.folder)
+        PersistedMemberState::read(recovered, &self.data_dir)
     }
 
     /// Starts Raft, and lets the replica serve its cluster. A shutdown waits for this to finish,
     /// because it cannot stop a half-started Raft.
-    pub(super) async fn begin(
+    pub(super) async fn start_raft(
         &self,
         recovered: Recovered,
-        first: First,
+        first: FirstAction,
         was_member: bool,
     ) -> Result<(), Error> {
         let (replica, run, state) = (self.replica.clone(), self.run.clone(), self.replica.state());
         let Identity { cluster, node: from, .. } = state.identity;
         let (incarnation, process) = (state.incarnation(), state.process);
         let route = Route { cluster, from, to: 0, incarnation, process };
-        let known = self.folder.known().unwrap_or_else(|err| {
+        let known = self.data_dir.peer_durable_indexes().unwrap_or_else(|err| {
             tracing::warn!(err = %err, "cannot read the stored indexes of the peers; starting without them");
-            Known::new()
+            PeerDurableIndexes::new()
         });
         let table = Arc::clone(replica.peer_table());
         table.reset_members(&known);
         let task = tokio::spawn(async move {
-            let _guard = replica.turn().await;
+            let _guard = replica.lock_start().await;
             if replica.is_stopping() {
-                return Err(Error::Ended("the replica was stopped during start-up".to_owned()));
+                return Err(Error::Failed("the replica was stopped during start-up".to_owned()));
             }
             let running = Running::start(recovered, run, route, table).await?;
             match first {
-                First::Follow => {}
-                First::LeadAlone => running.lead_alone().await?,
-                First::Form(members) => running.form(members).await?,
+                FirstAction::Follow => {}
+                FirstAction::LeadAlone => running.lead_alone().await?,
+                FirstAction::Form(members) => running.form(members).await?,
             }
             replica.set_running(running);
             let now = Instant::now();
@@ -103,8 +106,8 @@ impl Starting {
                 (state.disk, state.phase, state.since) =
                     (Disk::InUse, Phase::Running(watchdog), now);
             });
-            failure::watch(&replica);
-            replica.tell_troubles();
+            failure::spawn_watcher(&replica);
+            replica.spawn_health_logger();
             Ok(())
         });
         task.await.map_err(|err| Error::Raft(err.to_string()))?
@@ -115,7 +118,7 @@ impl Starting {
 pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
-    aside(work).await.map_err(|err| Error::Raft(err.to_string()))?
+    spawn_blocking(work).await.map_err(|err| Error::Raft(err.to_string()))?
 }
 
 /// Closes a recovered disk that Raft will not run on.

@@ -10,8 +10,8 @@ use crate::raft::leader::format::new_cluster_id;
 use crate::raft::node::reason::{Reason, Reset};
 use crate::raft::node::state::{Disk, Phase};
 use crate::raft::peers::incarnations;
-use crate::raft::peers::round::Round;
-use crate::raft::recovery::folder;
+use crate::raft::peers::round::ProbeRound;
+use crate::raft::recovery::data_dir;
 use crate::raft::recovery::recovered::Recovered;
 use crate::raft::runtime::blocking;
 use crate::raft::runtime::random::random;
@@ -21,7 +21,7 @@ use crate::storage::{Identity, Lineage, NO_CLUSTER};
 use super::join;
 use super::monitor::Monitor;
 use super::rules::{Action, decide};
-use super::starting::{First, Starting, close};
+use super::starting::{FirstAction, Starting, close};
 
 /// Starts, fences and restarts Raft on a replica that has a peer port.
 pub(super) struct Supervisor {
@@ -56,13 +56,13 @@ impl Supervisor {
         if matches!(action, Action::Hold | Action::Wait(_) | Action::Fence(_) | Action::Continue(_))
         {
             self.act(action, &round).await?;
-            self.monitor.pause(&round).await;
+            self.monitor.wait_for_next_round(&round).await;
             return Ok(());
         }
         self.act(action, &round).await
     }
 
-    async fn act(&mut self, action: Action, round: &Round) -> Result<(), Error> {
+    async fn act(&mut self, action: Action, round: &ProbeRound) -> Result<(), Error> {
         let replica = &self.starting.replica;
         match action {
             Action::Hold => Ok(()),
@@ -74,16 +74,16 @@ impl Supervisor {
             Action::Fence(reason) => {
                 if let Reason::Stored(fence) = &reason {
                     // An operator may have lifted the fence since the decision.
-                    replica.change_notes(|meta| {
+                    replica.update_metadata(|meta| {
                         if !meta.lineage.overridden.contains(&fence.by.cluster) {
                             meta.fence = Some(fence.clone());
                         }
                     })?;
                 }
-                self.wait_in(Phase::Fenced { reason, confirmed: round.asked }).await
+                self.wait_in(Phase::Fenced { reason, confirmed: round.started_at }).await
             }
             Action::Distrust(why) => {
-                replica.change_notes(|meta| meta.distrusted = why.to_string())?;
+                replica.update_metadata(|meta| meta.distrust_reason = why.to_string())?;
                 tracing::warn!(reason = %why, "stopping Raft");
                 self.stop().await
             }
@@ -93,14 +93,15 @@ impl Supervisor {
             Action::Join(cluster) => {
                 let lineages = round.of_cluster(cluster).filter(|peer| peer.initialized);
                 let lineage = lineages.map(|peer| peer.lineage.clone()).reduce(Lineage::merge);
-                self.enter(cluster, lineage.unwrap_or_default(), First::Follow, round).await
+                self.start_empty(cluster, lineage.unwrap_or_default(), FirstAction::Follow, round)
+                    .await
             }
             Action::Form(members) => {
                 tracing::info!(voters = members.len(), "forming a cluster");
                 let (unserved, overridden) =
                     (members.len() == 1, round.me.lineage.overridden.clone());
                 let lineage = Lineage { unserved, overridden, ..Lineage::default() };
-                self.enter(new_cluster_id(), lineage, First::Form(members), round).await
+                self.start_empty(new_cluster_id(), lineage, FirstAction::Form(members), round).await
             }
         }
     }
@@ -111,12 +112,12 @@ impl Supervisor {
         let before = replica.state();
         let is_fenced = matches!(phase, Phase::Fenced { .. });
         replica.change_state(|state| state.phase = phase);
-        let detail = replica.state().waits_for();
+        let detail = replica.state().wait_reason();
         if before.watchdog().is_some() {
             tracing::warn!(reason = detail, "stopping Raft");
             return self.stop().await;
         }
-        match (detail != before.waits_for(), is_fenced) {
+        match (detail != before.wait_reason(), is_fenced) {
             (true, true) => tracing::warn!(detail, "fenced"),
             (true, false) => tracing::info!(detail, "waiting"),
             (false, _) => {}
@@ -131,7 +132,7 @@ impl Supervisor {
         self.starting.replica.change_state(|state| {
             (state.disk, state.phase) = (Disk::Unread(known), Phase::Loading);
         });
-        self.starting.replica.withdraw().await
+        self.starting.replica.stop_raft().await
     }
 
     /// Reads the disk, and records whether it is empty, intact or corrupt.
@@ -140,15 +141,15 @@ impl Supervisor {
         let disk = match identity.cluster {
             NO_CLUSTER => Disk::Empty,
             _ => match starting.recover(&identity).await {
-                Err(err) if err.is_distrust() => {
+                Err(err) if err.is_untrusted_disk() => {
                     tracing::error!(err = %err, "this replica's disk cannot be trusted");
                     Disk::Corrupt(err.to_string())
                 }
                 Err(err) => return Err(err),
                 // The replica had found a cluster, but has none of its log yet.
-                Ok(empty) if !empty.initialized() => close(empty).await.map(|()| Disk::Empty)?,
+                Ok(empty) if !empty.is_initialized() => close(empty).await.map(|()| Disk::Empty)?,
                 Ok(recovered) => {
-                    let persisted = blocking::in_place(|| starting.standing(&recovered))?;
+                    let persisted = blocking::in_place(|| starting.read_member_state(&recovered))?;
                     self.recovered = Some(recovered);
                     Disk::Intact(Arc::new(persisted))
                 }
@@ -160,14 +161,14 @@ impl Supervisor {
 
     /// Moves the data to a set-aside directory, and takes a new node id, since peers know the old one.
     async fn reset(&mut self, why: &Reset) -> Result<(), Error> {
-        let Starting { replica, folder: data_dir, storage, .. } = &self.starting;
+        let Starting { replica, data_dir, storage, .. } = &self.starting;
         if let Some(recovered) = self.recovered.take() {
             close(recovered).await?;
         }
         // An empty disk takes the configured name: the stored one may be that of the copied node.
         let state = replica.state();
         let name = if *why == Reset::KnownNodeId { &storage.name } else { &state.identity.name };
-        let identity = folder::new_identity(name);
+        let identity = data_dir::new_identity(name);
         let moved_to = replica.replace_identity(identity.clone(), || {
             let moved_to = data_dir.set_aside()?;
             data_dir.initialise(&identity)?;
@@ -188,43 +189,43 @@ impl Supervisor {
         Ok(())
     }
 
-    async fn resume(&mut self, round: &Round) -> Result<(), Error> {
+    async fn resume(&mut self, round: &ProbeRound) -> Result<(), Error> {
         let state = self.starting.replica.state();
-        let Some((recovered, persisted)) = self.recovered.take().zip(state.standing()) else {
+        let Some((recovered, persisted)) = self.recovered.take().zip(state.persisted()) else {
             return Err(Error::Untrusted("there is no log to resume".to_owned()));
         };
-        self.prepare(state.lineage(), round)?;
-        let is_alone = persisted.is_alone(state.identity.node);
-        let first = if is_alone { First::LeadAlone } else { First::Follow };
+        self.record_start(state.lineage(), round)?;
+        let is_alone = persisted.is_only_voter(state.identity.node);
+        let first = if is_alone { FirstAction::LeadAlone } else { FirstAction::Follow };
         self.start(recovered, first, persisted.was_member).await
     }
 
     /// Starts Raft with an empty disk.
-    async fn enter(
+    async fn start_empty(
         &mut self,
         cluster: [u8; 16],
         lineage: Lineage,
-        first: First,
-        round: &Round,
+        first: FirstAction,
+        round: &ProbeRound,
     ) -> Result<(), Error> {
-        let Starting { replica, folder: data_dir, .. } = &self.starting;
+        let Starting { replica, data_dir, .. } = &self.starting;
         let identity = Identity { cluster, ..replica.state().identity.clone() };
-        replica.replace_identity(identity.clone(), || data_dir.identify(&identity))?;
+        replica.replace_identity(identity.clone(), || data_dir.write_identity(&identity))?;
         self.monitor.learn_addresses(round, cluster);
-        self.prepare(lineage, round)?;
+        self.record_start(lineage, round)?;
         let recovered = self.starting.recover(&identity).await?;
         self.start(recovered, first, false).await
     }
 
     /// Persists the metadata for a start of Raft, with a higher incarnation than any peer has seen.
-    fn prepare(&self, lineage: Lineage, round: &Round) -> Result<(), Error> {
+    fn record_start(&self, lineage: Lineage, round: &ProbeRound) -> Result<(), Error> {
         let (replica, state) = (&self.starting.replica, self.starting.replica.state());
         let peers = round.of_cluster(state.identity.cluster);
         let seen = peers.map(|peer| peer.incarnation_met).max().unwrap_or(0);
         let name = if lineage.name.is_empty() { &state.identity.name } else { &lineage.name };
         let lineage = Lineage { settled: true, name: name.clone(), ..lineage };
-        let incarnation = incarnations::next(state.notes.incarnation.max(seen), random());
-        replica.change_notes(|meta| {
+        let incarnation = incarnations::next(state.metadata.incarnation.max(seen), random());
+        replica.update_metadata(|meta| {
             (meta.incarnation, meta.fence) = (incarnation, None);
             (meta.moves, meta.unserved_since) = (state.moves(), state.unserved_since());
             (meta.join_hash, meta.lineage) = (state.options.join_hash(), lineage.clone());
@@ -236,10 +237,10 @@ impl Supervisor {
     async fn start(
         &mut self,
         recovered: Recovered,
-        first: First,
+        first: FirstAction,
         was_member: bool,
     ) -> Result<(), Error> {
-        self.starting.begin(recovered, first, was_member).await?;
+        self.starting.start_raft(recovered, first, was_member).await?;
         let announce = join::announce(self.starting.replica.clone(), was_member);
         self.announcing = Some(AbortOnDropHandle::new(tokio::spawn(announce)));
         Ok(())

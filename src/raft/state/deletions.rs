@@ -5,15 +5,15 @@
 
 use std::collections::VecDeque;
 
-use crate::group::{Gone, RequestId};
+use crate::group::{RemovedKeys, RequestId};
 use crate::limits::{DELETED_KEYS_KEPT, DELETIONS_KEPT};
 
 /// Removed groups by request id, newest first. The newest is kept whatever its size.
 #[derive(Default)]
-pub(super) struct Deletions(VecDeque<(RequestId, Gone)>);
+pub(super) struct Deletions(VecDeque<(RequestId, RemovedKeys)>);
 
 impl Deletions {
-    pub(super) fn note(&mut self, id: RequestId, gone: Gone) {
+    pub(super) fn record(&mut self, id: RequestId, gone: RemovedKeys) {
         self.0.truncate(DELETIONS_KEPT - 1);
         let mut keys = 0;
         self.0.retain(|(_, gone)| {
@@ -23,7 +23,7 @@ impl Deletions {
         self.0.push_front((id, gone));
     }
 
-    pub(super) fn of(&self, id: RequestId) -> Option<Gone> {
-        self.0.iter().find(|(known, _)| *known == id).map(|(_, gone)| Gone::clone(gone))
+    pub(super) fn get(&self, id: RequestId) -> Option<RemovedKeys> {
+        self.0.iter().find(|(known, _)| *known == id).map(|(_, gone)| RemovedKeys::clone(gone))
     }
 }

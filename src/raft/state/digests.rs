@@ -13,7 +13,7 @@ const CHECKPOINT_EVERY: u64 = 128;
 pub(super) struct Digests(VecDeque<(u64, u128)>);
 
 impl Digests {
-    pub(super) fn note(&mut self, index: u64, digest: u128) {
+    pub(super) fn record(&mut self, index: u64, digest: u128) {
         if self.0.len() == KEPT {
             self.0.pop_front();
         }
@@ -41,10 +41,10 @@ mod tests {
     #[test]
     fn only_the_last_are_kept() {
         let mut digests = Digests::default();
-        digests.note(9, 90);
+        digests.record(9, 90);
         assert_eq!((digests.at(9), digests.checkpoint()), (Some(90), None));
         for index in 10..=5000 {
-            digests.note(index, u128::from(index) * 10);
+            digests.record(index, u128::from(index) * 10);
         }
         let found = [904, 905, 5000, 5001].map(|index| digests.at(index));
         assert_eq!(found, [None, Some(9050), Some(50_000), None]);

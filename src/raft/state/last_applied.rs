@@ -21,7 +21,7 @@ impl LastApplied {
     }
 
     /// Like [`LastApplied::encode`], plus the cluster id, so that a snapshot file identifies its cluster.
-    pub(in crate::raft) fn encode_of(&self, cluster: [u8; 16]) -> Bytes {
+    pub(in crate::raft) fn encode_with_cluster(&self, cluster: [u8; 16]) -> Bytes {
         self.encode_with(Bytes::copy_from_slice(&cluster))
     }
 
@@ -35,7 +35,7 @@ impl LastApplied {
     }
 
     /// The cluster id that [`LastApplied::encode_with_cluster`] stored.
-    pub(in crate::raft) fn cluster_of(bytes: &[u8]) -> Option<[u8; 16]> {
+    pub(in crate::raft) fn decode_cluster(bytes: &[u8]) -> Option<[u8; 16]> {
         v1::LastApplied::decode(bytes).ok()?.cluster_id.as_ref().try_into().ok()
     }
 

@@ -12,10 +12,10 @@ use openraft::EntryPayload;
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::group::{
-    Batch, BatchFormat, Change, Dirty, Gone, GroupStore, HashKey, Import, Mutation, Outcome,
-    RequestId, Swept, Terms, View,
+    Batch, BatchFormat, BatchHeader, Change, Dirty, GroupStore, HashKey, Import, Mutation, Outcome,
+    RemovedGroups, RemovedKeys, RequestId, View,
 };
-use crate::instrument::fault_injection::{self, Bug, Place};
+use crate::instrument::fault_injection::{self, Bug, FailPoint};
 use crate::raft::runtime::random::random;
 use crate::raft::runtime::{blocking, watch};
 use crate::raft::types::{Entry, LogId, Reply, StoredMembership};
@@ -111,7 +111,7 @@ impl State {
 
     fn record_digest(&mut self) {
         if let Some(index) = self.last_applied.index() {
-            self.digests.note(index, self.store.digest());
+            self.digests.record(index, self.store.digest());
         }
     }
 }
@@ -180,7 +180,7 @@ impl Machine {
     /// it would make replicas diverge.
     pub(in crate::raft) fn apply(&self, entry: &Entry) -> io::Result<Reply> {
         let (started, index) = (Instant::now(), entry.log_id.index);
-        fault_injection::at(Place::ApplyBefore)?;
+        fault_injection::at(FailPoint::ApplyBefore)?;
         let outcomes = if let EntryPayload::Normal(command) = &entry.payload {
             let outcomes = self.apply_batch(entry.log_id, &command.0)?;
             self.metrics.observe_apply(started.elapsed());
@@ -188,7 +188,7 @@ impl Machine {
         } else {
             let mut state = self.lock();
             if let EntryPayload::Membership(membership) = &entry.payload {
-                fault_injection::at(Place::MembershipApply)?;
+                fault_injection::at(FailPoint::MembershipApply)?;
                 state.record_membership();
                 state.last_applied.membership =
                     StoredMembership::new(Some(entry.log_id), membership.clone());
@@ -197,7 +197,7 @@ impl Machine {
             state.record_digest();
             Vec::new()
         };
-        fault_injection::at(Place::ApplyAfter)?;
+        fault_injection::at(FailPoint::ApplyAfter)?;
         self.applied.send_replace(Some(index));
         Ok(Reply(outcomes))
     }
@@ -241,12 +241,12 @@ impl Machine {
             self.record_format(&store.view());
         }
         self.next_deadline.store(next_deadline(store), Ordering::Relaxed);
-        let Swept { expired, selected } = store.take_swept();
+        let RemovedGroups { expired, selected } = store.take_removed();
         for key in expired {
             self.metrics.observe_expired(key.job());
         }
         for (id, gone) in selected {
-            state.deletions.note(id, gone);
+            state.deletions.record(id, gone);
         }
         for mutation in &batch.mutations {
             if let Change::AnnounceHashKey(key) = mutation.change {
@@ -260,10 +260,10 @@ impl Machine {
     /// See [`GroupStore::import_in_older_format`].
     pub(in crate::raft) fn import_in_older_format(
         &self,
-        terms: Terms,
+        terms: BatchHeader,
         id: RequestId,
         import: &Import,
-    ) -> Result<(Terms, Vec<Mutation>), Outcome> {
+    ) -> Result<(BatchHeader, Vec<Mutation>), Outcome> {
         let _lent = self.hold_store();
         self.lock().store.get_mut().import_in_older_format(terms, id, import)
     }
@@ -292,8 +292,8 @@ impl Machine {
     }
 
     /// The groups removed by a deletion by selector, if this replica applied it recently.
-    pub(in crate::raft) fn deleted(&self, id: RequestId) -> Option<Gone> {
-        self.lock().deletions.of(id)
+    pub(in crate::raft) fn deleted(&self, id: RequestId) -> Option<RemovedKeys> {
+        self.lock().deletions.get(id)
     }
 
     /// The newest format of a log entry in the state; `None`: there is none.
@@ -389,7 +389,7 @@ pub(in crate::raft) fn decode(index: u64, bytes: &Bytes) -> io::Result<Batch> {
 /// Returns the batch unchanged, unless the injected bug of using the local clock is on.
 fn inject_local_time(batch: Batch) -> Batch {
     if fault_injection::bug(Bug::ApplyLocalTime) {
-        let terms = Terms { at: Clock::System.now(), ..batch.terms };
+        let terms = BatchHeader { at: Clock::System.now(), ..batch.terms };
         return Batch { terms, ..batch };
     }
     batch

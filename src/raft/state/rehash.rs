@@ -5,7 +5,7 @@
 
 use parking_lot::Mutex;
 
-use crate::group::{HashKey, Rekeyed, Terms, View};
+use crate::group::{BatchHeader, HashKey, Rekeyed, View};
 use crate::raft::runtime::blocking;
 
 /// Series that are rehashed in a fraction of a second.
@@ -56,7 +56,7 @@ impl Rehash {
             so_far.catch_up(view)
         } else {
             *prepared = None;
-            *prepared = Some(view.under(key));
+            *prepared = Some(view.rehash(key));
             view.series_count()
         };
         let mut progress = self.progress.lock();
@@ -69,7 +69,7 @@ impl Rehash {
     }
 
     /// Completes the rehash, if this batch header sets the state's first hash key.
-    pub(super) fn finish(&self, view: &View, header: &Terms) -> Option<Rekeyed> {
+    pub(super) fn finish(&self, view: &View, header: &BatchHeader) -> Option<Rekeyed> {
         let key = header.hash_key.filter(|_| !view.has_hash_key())?;
         let prepared = self.prepared.lock().take().filter(|it| it.key() == Some(key));
         let Some(mut prepared) = prepared else { return view.rekeyed(header) };

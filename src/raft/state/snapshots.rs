@@ -10,9 +10,9 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::group::{GroupStore, Restore, View};
-use crate::instrument::fault_injection::{self, Bug, Place};
+use crate::instrument::fault_injection::{self, Bug, FailPoint};
 use crate::raft::types::{SnapshotMeta, TypeConfig};
-use crate::storage::{self, Incoming, SnapshotFile, Snapshots as SnapshotDir};
+use crate::storage::{self, IncomingSnapshot, SnapshotFile, Snapshots as SnapshotDir};
 use crate::time::clock::UnixNanos;
 
 use super::last_applied::LastApplied;
@@ -69,8 +69,8 @@ impl Snapshots {
         last_applied: &LastApplied,
     ) -> io::Result<SnapshotData> {
         let (index, term) = last_applied.index_and_term();
-        let meta = last_applied.encode_of(self.cluster);
-        fault_injection::at(Place::SnapshotBuild)?;
+        let meta = last_applied.encode_with_cluster(self.cluster);
+        fault_injection::at(FailPoint::SnapshotBuild)?;
         let mut writer = self.directory.create(index, term, &meta).map_err(io::Error::other)?;
         for item in view.items() {
             writer.write_item(&item.encode()).map_err(io::Error::other)?;
@@ -82,7 +82,7 @@ impl Snapshots {
 
     /// Handles a failed write: returns the previous snapshot and postpones the next attempt. A failed fsync
     /// is fatal, and is returned as an error.
-    pub(super) fn put_off(&self, err: io::Error) -> io::Result<Snapshot> {
+    pub(super) fn postpone(&self, err: io::Error) -> io::Result<Snapshot> {
         let cause = err.get_ref().and_then(|err| err.downcast_ref::<storage::Error>());
         if cause.is_some_and(storage::Error::is_fatal) {
             return Err(err);
@@ -101,13 +101,13 @@ impl Snapshots {
     }
 
     /// Whether the pause after a failed write is still running.
-    pub(in crate::raft) fn is_put_off(&self) -> bool {
+    pub(in crate::raft) fn is_postponed(&self) -> bool {
         let until = *self.retry_at.lock();
         until.is_some_and(|until| Instant::now() < until)
     }
 
     /// Starts receiving a snapshot from another replica.
-    pub(in crate::raft) fn receive(&self) -> Result<Incoming, storage::Error> {
+    pub(in crate::raft) fn receive(&self) -> Result<IncomingSnapshot, storage::Error> {
         self.directory.receive()
     }
 
@@ -190,7 +190,7 @@ mod tests {
         let open = || {
             let directory = SnapshotDir::open(dir.path()).unwrap();
             let newest = directory.newest().unwrap();
-            (Snapshots::new(directory, [7; 16], newest.file), newest.damaged.len())
+            (Snapshots::new(directory, [7; 16], newest.file), newest.skipped.len())
         };
         let (snapshots, _) = open();
         for index in [5, 10] {

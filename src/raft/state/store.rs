@@ -8,7 +8,7 @@ use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{OptionalSend, RaftSnapshotBuilder};
 
 use crate::group::View;
-use crate::instrument::fault_injection::{self, Place};
+use crate::instrument::fault_injection::{self, FailPoint};
 use crate::raft::runtime::blocking;
 use crate::raft::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig, traces};
 use crate::telemetry::trace::{Span, key};
@@ -48,7 +48,7 @@ impl RaftStateMachine<TypeConfig> for StateStore {
             let span = traces::span_of(&entry, |trace| trace.child("apply")).unwrap_or_default();
             let reply = span.end(self.machine.apply(&entry))?;
             if let Some(responder) = responder {
-                fault_injection::at(Place::Respond)?;
+                fault_injection::at(FailPoint::Respond)?;
                 responder.send(reply);
             }
         }
@@ -71,16 +71,16 @@ impl RaftStateMachine<TypeConfig> for StateStore {
         let machine = Arc::clone(&self.machine);
         let (last_applied, hash_key) = (snapshots::last_applied(meta), self.hash_key);
         let snapshots = Arc::clone(&self.snapshots);
-        let installed = blocking::aside(move || {
+        let installed = blocking::spawn_blocking(move || {
             let store = snapshots::restore(&data, hash_key)?;
-            fault_injection::at(Place::SnapshotInstallBefore)?;
+            fault_injection::at(FailPoint::SnapshotInstallBefore)?;
             machine.replace(store, last_applied);
             snapshots.adopt(data);
-            fault_injection::at(Place::SnapshotInstallAfter)?;
+            fault_injection::at(FailPoint::SnapshotInstallAfter)?;
             Ok::<_, io::Error>(())
         });
         installed.await??;
-        self.writer.start_anew();
+        self.writer.rebuild();
         Ok(())
     }
 
@@ -109,21 +109,24 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
     type SnapshotData = SnapshotData;
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
-        let span = Span::rare("build snapshot");
+        let span = Span::always_sampled("build snapshot");
         let (index, term) = self.last_applied.index_and_term();
-        span.at(index, term).number(key::SERIES, self.view.series_count());
+        span.set_log_id(index, term).set_number(key::SERIES, self.view.series_count());
         // The log below a snapshot will be compacted, so make the state database durable first.
         self.state_store.writer.checkpoint().await;
         let (view, last_applied) = (self.view.clone(), self.last_applied.clone());
         let snapshots = Arc::clone(&self.state_store.snapshots);
-        let written = blocking::aside(move || snapshots.write(&view, &last_applied)).await?;
+        let written =
+            blocking::spawn_blocking(move || snapshots.write(&view, &last_applied)).await?;
         match &written {
-            Ok(file) => _ = span.number(key::BYTES, file.bytes),
+            Ok(file) => _ = span.set_number(key::BYTES, file.bytes),
             Err(err) => span.fail(err),
         }
         match written {
             // An error would stop openraft, although the log and the state are intact.
-            Err(err) if !self.needed => span.during(|| self.state_store.snapshots.put_off(err)),
+            Err(err) if !self.needed => {
+                span.sync_scope(|| self.state_store.snapshots.postpone(err))
+            }
             written => snapshots::describe(written?),
         }
     }

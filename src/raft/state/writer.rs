@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 
 use crate::group::View;
 use crate::instrument::fault_injection::{self, Bug};
-use crate::storage::{self, Folder, StateDb};
+use crate::storage::{self, DataDir, StateDb};
 
 use super::last_applied::LastApplied;
 use super::machine::Machine;
@@ -64,7 +64,7 @@ impl StateWriter {
     /// Starts the thread. Without a database (`None`), one is written from scratch at once.
     pub(in crate::raft) fn start(
         db: Option<StateDb>,
-        folder: Arc<Folder>,
+        folder: Arc<DataDir>,
         machine: Arc<Machine>,
         disk_free_min: u64,
     ) -> std::io::Result<StateWriter> {
@@ -73,7 +73,7 @@ impl StateWriter {
         let taken_index = machine.last_applied().index();
         let thread = Thread {
             db,
-            folder,
+            data_dir: folder,
             machine,
             pending: BTreeMap::new(),
             taken_index,
@@ -116,7 +116,7 @@ impl StateWriter {
     }
 
     /// Rebuilds the database after the state was replaced.
-    pub(super) fn start_anew(&self) {
+    pub(super) fn rebuild(&self) {
         // The channel is only full if the thread is about to write, and closed if it has exited.
         let _full = self.commands.try_send(WriterCommand::Rebuild);
     }
@@ -134,7 +134,7 @@ impl StateWriter {
 
 struct Thread {
     db: Option<StateDb>,
-    folder: Arc<Folder>,
+    data_dir: Arc<DataDir>,
     machine: Arc<Machine>,
     /// Items that the database does not have yet, by key.
     pending: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
@@ -188,7 +188,7 @@ impl Thread {
             self.taken_index = changes.last_applied.index();
         }
         let written = if self.pending.is_empty() {
-            db.tidy()
+            db.collect_garbage()
         } else {
             let bytes = self.pending.values().flatten().map(Vec::len).sum::<usize>() as u64;
             // sled rewrites a small item's neighbours too, at worst the entire state.
@@ -215,7 +215,7 @@ impl Thread {
 
     fn handle_failure(&mut self, err: &storage::Error) {
         // If the data directory is gone, the replica exits and logs that instead.
-        if self.folder.check_in_place().is_ok() {
+        if self.data_dir.check_present().is_ok() {
             tracing::error!(
                 err = %err,
                 retry_seconds = RECREATE_PAUSE.as_secs(),
@@ -230,7 +230,7 @@ impl Thread {
         self.db = None;
         self.pending.clear();
         // A database that failed on a full disk must free the space for its successor.
-        if let Err(err) = StateDb::discard(&self.folder) {
+        if let Err(err) = StateDb::discard(&self.data_dir) {
             tracing::warn!(err = %err, "cannot remove the failed state database");
         }
         self.retry_at = Instant::now() + RECREATE_PAUSE;
@@ -242,14 +242,14 @@ impl Thread {
             return;
         }
         // Free the old database's space first.
-        if let Err(err) = StateDb::discard(&self.folder) {
+        if let Err(err) = StateDb::discard(&self.data_dir) {
             return self.handle_failure(&err);
         }
         if !self.has_space(self.machine.view().state_bytes().saturating_mul(REBUILD_SPACE_FACTOR)) {
             self.retry_at = Instant::now() + RECREATE_PAUSE;
             return;
         }
-        let mut db = match StateDb::rewrite(&self.folder) {
+        let mut db = match StateDb::recreate(&self.data_dir) {
             Ok(db) => db,
             Err(err) => return self.handle_failure(&err),
         };
@@ -273,7 +273,7 @@ impl Thread {
     fn has_space(&mut self, bytes: u64) -> bool {
         let needed = self.disk_free_min.saturating_add(bytes.saturating_mul(WRITE_AMPLIFICATION));
         // If the free space is unknown, try the write.
-        let free = self.folder.free_bytes().unwrap_or(u64::MAX);
+        let free = self.data_dir.free_bytes().unwrap_or(u64::MAX);
         if free < needed && !std::mem::replace(&mut self.lacks_space, true) {
             tracing::warn!(
                 free,
@@ -332,7 +332,7 @@ mod tests {
     use openraft::vote::RaftLeaderId as _;
 
     use super::*;
-    use crate::group::{Batch, GroupStore, Mutation, StateLimits, Terms};
+    use crate::group::{Batch, BatchHeader, GroupStore, Mutation, StateLimits};
     use crate::raft::tests::{id, push};
     use crate::raft::types::{Command, Entry, LeaderId, LogId};
     use crate::telemetry::Metrics;
@@ -342,20 +342,20 @@ mod tests {
     #[test]
     fn nothing_is_buffered_without_disk_space() {
         let dir = tempfile::tempdir().unwrap();
-        let folder = Arc::new(Folder::lock(dir.path()).unwrap());
+        let folder = Arc::new(DataDir::lock(dir.path()).unwrap());
         let store = GroupStore::new([7; 16]);
         let machine = Arc::new(Machine::new(store, LastApplied::default(), Metrics::new()));
         let apply = |index| {
             let mutations = vec![Mutation { id: id(index), change: push(&index.to_string(), 1.0) }];
-            let header = Terms::new(UnixNanos(1), StateLimits::default());
+            let header = BatchHeader::new(UnixNanos(1), StateLimits::default());
             let batch = Batch { terms: header, mutations };
             let log_id = LogId::new(LeaderId::new(1, 1).to_committed(), index);
             let payload = EntryPayload::Normal(Command::from(batch.encode()));
             machine.apply(&Entry { log_id, payload }).unwrap();
         };
         let mut thread = Thread {
-            db: Some(StateDb::rewrite(&folder).unwrap()),
-            folder,
+            db: Some(StateDb::recreate(&folder).unwrap()),
+            data_dir: folder,
             machine: Arc::clone(&machine),
             pending: BTreeMap::new(),
             taken_index: None,

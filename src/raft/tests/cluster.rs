@@ -11,22 +11,22 @@ use super::{TIMING, id, push, run_options, soon};
 use crate::group::Outcome;
 use crate::pb::v1::change_members_request::Change;
 use crate::raft::health::members::Role;
-use crate::raft::members::places::Policy as VoterPolicy;
+use crate::raft::members::slots::Policy as VoterPolicy;
 use crate::raft::node::engine::Timing;
 use crate::raft::node::running;
 use crate::raft::node::state::ClusterOptions;
-use crate::raft::recovery::folder;
-use crate::raft::replica::{Consistency, Reading, Replica};
+use crate::raft::recovery::data_dir;
+use crate::raft::replica::{Consistency, ReadResult, Replica};
 use crate::raft::service::Service;
 use crate::raft::start::options::Options;
-use crate::storage::Folder;
+use crate::storage::DataDir;
 
 /// Timeout for every wait in these tests.
-pub(super) const PATIENCE: Duration = Duration::from_secs(30);
+pub(super) const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) struct Node {
     pub(super) name: &'static str,
-    pub(super) folder: TempDir,
+    pub(super) dir: TempDir,
     pub(super) replica: Option<Replica>,
 }
 
@@ -44,7 +44,7 @@ pub(super) struct Cluster {
 }
 
 pub(super) async fn eventually<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + WAIT_TIMEOUT;
     loop {
         if let Some(found) = poll() {
             return found;
@@ -56,12 +56,12 @@ pub(super) async fn eventually<T>(what: &str, mut poll: impl FnMut() -> Option<T
 
 impl Cluster {
     /// Starts the replicas and waits until all are ready.
-    pub(super) async fn of(names: &[&'static str], snapshot_entries: u64) -> Cluster {
-        Cluster::timed(names, snapshot_entries, TIMING).await
+    pub(super) async fn new(names: &[&'static str], snapshot_entries: u64) -> Cluster {
+        Cluster::with_timing(names, snapshot_entries, TIMING).await
     }
 
     /// Starts the replicas with the given Raft timing, and waits until all are ready.
-    pub(super) async fn timed(
+    pub(super) async fn with_timing(
         names: &[&'static str],
         snapshot_entries: u64,
         timing: Timing,
@@ -85,7 +85,7 @@ impl Cluster {
 
     pub(super) async fn add(&mut self, name: &'static str) {
         let folder = tempfile::tempdir().unwrap();
-        self.nodes.push(Node { name, folder, replica: None });
+        self.nodes.push(Node { name, dir: folder, replica: None });
         self.start(name).await;
     }
 
@@ -113,9 +113,9 @@ impl Cluster {
             rejoin: false,
             label: String::new(),
         };
-        let path = self.node(name).folder.path().join("data");
+        let path = self.node(name).dir.path().join("data");
         let storage =
-            folder::Options { path, name: name.to_owned(), disk_free_min: 0, by_hand: None };
+            data_dir::Options { path, name: name.to_owned(), disk_free_min: 0, by_hand: None };
         let run = run_options(self.net.at(address), self.snapshot_entries);
         let voters = VoterPolicy { expect, replace_after: self.replace_after };
         let downgrade_window = self.downgrade_window;
@@ -134,13 +134,13 @@ impl Cluster {
         let replica = node.replica.take().unwrap();
         replica.shutdown().await.unwrap();
         drop(replica);
-        let data = node.folder.path().join("data");
-        eventually("the data directory to be unlocked", || Folder::lock(&data).ok()).await;
+        let data = node.dir.path().join("data");
+        eventually("the data directory to be unlocked", || DataDir::lock(&data).ok()).await;
     }
 
     /// Truncates the newest log file of a stopped replica to half its size.
-    pub(super) fn cut_log(&mut self, name: &str) {
-        let log = self.node(name).folder.path().join("data/raft-log");
+    pub(super) fn truncate_log(&mut self, name: &str) {
+        let log = self.node(name).dir.path().join("data/raft-log");
         let files = std::fs::read_dir(log).unwrap().map(|entry| entry.unwrap().path());
         let logs = files.filter(|path| path.extension().is_some_and(|e| e == "raftlog"));
         let file = logs.max().unwrap();
@@ -173,14 +173,14 @@ impl Cluster {
         assert_eq!(pushed.unwrap().outcome, Outcome::Applied, "{at} {request}");
     }
 
-    pub(super) async fn read(&self, at: &str) -> Reading {
+    pub(super) async fn read(&self, at: &str) -> ReadResult {
         self.replica(at).read(Consistency::Linearizable, soon()).await.unwrap()
     }
 
     /// Asserts that the replicas have the same digest at the same log index.
-    pub(super) async fn agree(&self, names: &[&str]) {
+    pub(super) async fn assert_converged(&self, names: &[&str]) {
         for name in names {
-            let deadline = Instant::now() + PATIENCE;
+            let deadline = Instant::now() + WAIT_TIMEOUT;
             loop {
                 let (first, other) = (self.read(names[0]).await, self.read(name).await);
                 if other.index == first.index {
@@ -198,7 +198,7 @@ impl Cluster {
     }
 
     /// Sets the target voter count through the replica `at`.
-    pub(super) async fn want(&self, at: &str, voters: u32) {
+    pub(super) async fn set_target_voters(&self, at: &str, voters: u32) {
         let members = &self.replica(at).running().unwrap().members;
         members.change(Change::WantVoters(voters), soon()).await.unwrap();
     }

@@ -3,7 +3,7 @@
 use super::cluster::{Cluster, THREE, eventually};
 use crate::group::GroupStore;
 use crate::raft::replica::Replica;
-use crate::telemetry::Trouble;
+use crate::telemetry::HealthIssue;
 
 /// Replaces a replica's state, as an entry that only its log contains would.
 fn diverge(replica: &Replica, mark: u8) {
@@ -17,9 +17,9 @@ fn node_ids(cluster: &Cluster) -> Vec<u64> {
 
 /// Starts three replicas, applies one push on all, and returns the cluster and its leader.
 async fn start_three() -> (Cluster, &'static str) {
-    let cluster = Cluster::of(THREE, 1000).await;
+    let cluster = Cluster::new(THREE, 1000).await;
     cluster.push("a", 1, "kept", 1.0).await;
-    cluster.agree(THREE).await;
+    cluster.assert_converged(THREE).await;
     let leader = cluster.leader_among(THREE).await;
     (cluster, leader)
 }
@@ -33,7 +33,7 @@ async fn one_differs(is_leader: bool) {
     expected[odd] =
         eventually("a new node id", || Some(node_ids(&cluster)[odd]).filter(is_new)).await;
     cluster.until_ready(THREE).await;
-    cluster.agree(THREE).await;
+    cluster.assert_converged(THREE).await;
     assert_eq!(cluster.read(THREE[odd]).await.view.group_count(), 1);
     assert_eq!(node_ids(&cluster), expected);
 }
@@ -51,7 +51,7 @@ async fn without_an_agreeing_quorum_only_the_leader_is_ready_and_all_report_it()
     let reports = |name: &&str| {
         let (gauges, health) = (cluster.replica(name).gauges(), cluster.replica(name).health());
         let why = health.ready.iter().find(|check| !check.ok).map(|check| &check.detail);
-        gauges.troubles.contains(&Trouble::Disagrees)
+        gauges.health_issues.contains(&HealthIssue::Disagrees)
             && why.is_none() == gauges.is_leader
             && why.is_none_or(|why| why.contains("`quorumgate ctl digest`"))
     };

@@ -11,23 +11,23 @@ use openraft::vote::RaftLeaderId as _;
 use tempfile::TempDir;
 use tokio::time::timeout;
 
-use super::cluster::{PATIENCE, eventually};
+use super::cluster::{WAIT_TIMEOUT, eventually};
 use super::{id, push, soon, start};
 use crate::pb::v1::{self, AppendRequest};
-use crate::raft::log::pace;
+use crate::raft::log::backpressure;
 use crate::raft::log::store::LogStore;
 use crate::raft::types::{Entry, LeaderId, LogId};
-use crate::storage::{ByHand, Folder, Hands, Identity, Options, RaftLog, Record};
+use crate::storage::{DataDir, Identity, ManualHooks, ManualWriter, Options, RaftLog, Record};
 
 /// Opens a log that writes only when the test drives the returned writer.
-fn slow_log(dir: &TempDir) -> (Arc<RaftLog>, ByHand, LogStore) {
+fn slow_log(dir: &TempDir) -> (Arc<RaftLog>, ManualWriter, LogStore) {
     let identity = Identity { cluster: [7; 16], node: 1, name: "a".to_owned() };
-    let folder = Arc::new(Folder::lock(dir.path()).unwrap());
+    let folder = Arc::new(DataDir::lock(dir.path()).unwrap());
     folder.initialise(&identity).unwrap();
     let (sender, receiver) = sync_channel(1);
     let take_over = Box::new(move |by_hand| sender.send(by_hand).unwrap());
-    let by_hand = Some(Hands { woken: Box::new(|| {}), take_over });
-    let options = Options { by_hand, ..Options::default() };
+    let by_hand = Some(ManualHooks { on_wake: Box::new(|| {}), on_open: take_over });
+    let options = Options { manual_writer: by_hand, ..Options::default() };
     let (log, _) = RaftLog::open(&folder.raft_log(), &folder.high_water(), options).unwrap();
     let log = Arc::new(log);
     let store = LogStore::new(Arc::clone(&log), folder, identity);
@@ -35,10 +35,10 @@ fn slow_log(dir: &TempDir) -> (Arc<RaftLog>, ByHand, LogStore) {
 }
 
 /// Writes queued batches until `done` returns true.
-fn drain(disk: &mut ByHand, done: impl Fn() -> bool) {
+fn drain(disk: &mut ManualWriter, done: impl Fn() -> bool) {
     while !done() {
         if let Some(waiting) = disk.take(usize::MAX) {
-            assert!(disk.work_off(waiting));
+            assert!(disk.write_batch(waiting));
         }
     }
 }
@@ -59,7 +59,7 @@ fn a_full_queue_blocks_only_the_appending_task() {
         let log_id = LogId::new(LeaderId::new(1, 1).to_committed(), 0);
         store.blocking_append([Entry { log_id, payload: EntryPayload::Blank }]).await
     });
-    others_run.recv_timeout(PATIENCE).expect("the append blocks other tasks");
+    others_run.recv_timeout(WAIT_TIMEOUT).expect("the append blocks other tasks");
     drain(&mut disk, || appending.is_finished());
     runtime.block_on(appending).unwrap().unwrap();
 }
@@ -72,7 +72,7 @@ async fn a_slow_disk_applies_backpressure() {
     let mut accepted = 0;
     // openraft accepts up to 64 appends ahead of the disk.
     for index in 0..64 {
-        let capacity = pace::wait_for_room(&log, &entries);
+        let capacity = backpressure::wait_for_capacity(&log, &entries);
         if timeout(Duration::from_millis(50), capacity).await.is_err() {
             break;
         }
@@ -82,9 +82,9 @@ async fn a_slow_disk_applies_backpressure() {
     }
     assert_eq!(accepted, 4, "of 4 MiB each");
     // Heartbeats still get through.
-    pace::wait_for_room(&log, &AppendRequest::default()).await;
-    drain(&mut disk, || log.waiting_bytes() == 0);
-    pace::wait_for_room(&log, &entries).await;
+    backpressure::wait_for_capacity(&log, &AppendRequest::default()).await;
+    drain(&mut disk, || log.queued_bytes() == 0);
+    backpressure::wait_for_capacity(&log, &entries).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -103,7 +103,7 @@ async fn a_failed_snapshot_does_not_stop_the_replica() {
     for n in 10..20 {
         replica.propose(id(n), push("j", 2.0), soon()).await.unwrap();
     }
-    eventually("a snapshot to fail", || running.snapshots.is_put_off().then_some(())).await;
+    eventually("a snapshot to fail", || running.snapshots.is_postponed().then_some(())).await;
     replica.propose(id(20), push("j", 3.0), soon()).await.unwrap();
     assert_eq!(replica.health().healthy, Ok(()));
     replica.shutdown().await.unwrap();
@@ -128,7 +128,7 @@ async fn nothing_is_acknowledged_after_the_data_directory_is_removed() {
         replica.propose(id(1), push("j", 1.0), soon()).await.unwrap();
         remove(&dir.path().join("data"));
         assert!(replica.propose(id(2), push("j", 2.0), soon()).await.is_err());
-        let why = timeout(PATIENCE, replica.failed()).await.expect("the replica to fail");
+        let why = timeout(WAIT_TIMEOUT, replica.failed()).await.expect("the replica to fail");
         assert!(why.to_string().contains("while the replica was running"), "{why}");
     }
 }
@@ -139,7 +139,8 @@ async fn a_replica_fails_when_its_identity_file_is_removed() {
     let replica = start(&dir, 1000).await;
     let identity = dir.path().join("data/IDENTITY");
     fs::remove_file(&identity).unwrap();
-    let why = timeout(PATIENCE, replica.failed()).await.expect("the replica to fail").to_string();
+    let why =
+        timeout(WAIT_TIMEOUT, replica.failed()).await.expect("the replica to fail").to_string();
     let line = format!("the data directory is missing: {}: it was removed", identity.display());
     assert!(why.starts_with(&line), "{why}");
 }

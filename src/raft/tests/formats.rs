@@ -45,8 +45,8 @@ async fn assert_new_format_rejected(cluster: &Cluster, why: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_of_the_previous_version_blocks_ttls() {
-    let mut cluster = Cluster::of(THREE, 20_000).await;
-    cluster.net.pass_for_old(&address("d"), true);
+    let mut cluster = Cluster::new(THREE, 20_000).await;
+    cluster.net.set_old_version(&address("d"), true);
     cluster.add("d").await;
     let leader = cluster.leader_among(THREE).await;
     eventually("the fourth to run", || cluster.replica("d").running().ok()).await;
@@ -58,24 +58,24 @@ async fn a_learner_of_the_previous_version_blocks_ttls() {
 /// The replica with the previous version can read every entry until it is upgraded.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_format_is_written_once_all_members_know_it() {
-    let cluster = Cluster::of(THREE, 20_000).await;
+    let cluster = Cluster::new(THREE, 20_000).await;
     let leader = cluster.leader_among(THREE).await;
     let old = *THREE.iter().find(|name| **name != leader).unwrap();
-    cluster.net.pass_for_old(&address(old), true);
+    cluster.net.set_old_version(&address(old), true);
     wait_for_peer_format(&cluster, leader, &[old], 1).await;
     assert_new_format_rejected(&cluster, &format!("the member {old} runs an older version")).await;
     for request in 1..=3 {
         cluster.push(old, request, "job", 1.0).await;
     }
-    cluster.agree(THREE).await;
+    cluster.assert_converged(THREE).await;
     for name in THREE {
         assert_eq!(applied_format(&cluster, name), Some(BatchFormat::V1), "{name}");
         assert!(!cluster.replica(name).running().unwrap().machine.has_hash_key());
     }
-    cluster.net.pass_for_old(&address(old), false);
+    cluster.net.set_old_version(&address(old), false);
     wait_for_peer_format(&cluster, leader, THREE, 4).await;
     cluster.push(old, 4, "job", 2.0).await;
-    cluster.agree(THREE).await;
+    cluster.assert_converged(THREE).await;
     for name in THREE {
         assert_eq!(applied_format(&cluster, name), Some(BatchFormat::NEWEST), "{name}");
         assert!(cluster.replica(name).running().unwrap().machine.has_hash_key());
@@ -85,18 +85,18 @@ async fn a_format_is_written_once_all_members_know_it() {
 /// All replicas are upgraded, but a rollback is still possible.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_previous_format_is_written_until_the_downgrade_window_ends() {
-    let mut cluster = Cluster::of(THREE, 20_000).await;
+    let mut cluster = Cluster::new(THREE, 20_000).await;
     let leader = cluster.leader_among(THREE).await;
     for name in THREE {
-        cluster.net.pass_for_old(&address(name), true);
+        cluster.net.set_old_version(&address(name), true);
     }
     wait_for_peer_format(&cluster, leader, THREE, 1).await;
     cluster.push(leader, 1, "job", 1.0).await;
-    cluster.agree(THREE).await;
+    cluster.assert_converged(THREE).await;
     cluster.downgrade_window = Duration::from_hours(1);
     for name in THREE {
         cluster.stop(name).await;
-        cluster.net.pass_for_old(&address(name), false);
+        cluster.net.set_old_version(&address(name), false);
         cluster.start(name).await;
         cluster.until_ready(THREE).await;
     }
@@ -106,7 +106,7 @@ async fn the_previous_format_is_written_until_the_downgrade_window_ends() {
     }
     assert_new_format_rejected(&cluster, "--storage.downgrade-window").await;
     cluster.push(leader, 2, "job", 2.0).await;
-    cluster.agree(THREE).await;
+    cluster.assert_converged(THREE).await;
     for name in THREE {
         assert_eq!(applied_format(&cluster, name), Some(BatchFormat::V1), "{name}");
     }

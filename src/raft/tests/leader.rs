@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::cluster::{Cluster, PATIENCE, THREE, address, eventually};
+use super::cluster::{Cluster, THREE, WAIT_TIMEOUT, address, eventually};
 use super::{id, push, soon};
 use crate::raft::error::Unavailable;
 use crate::raft::replica::{Consistency, MemberChange};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_isolated_leader_is_replaced_and_reports_no_quorum() {
-    let cluster = Cluster::of(THREE, 20_000).await;
+    let cluster = Cluster::new(THREE, 20_000).await;
     cluster.push("a", 1, "before", 1.0).await;
     let old = cluster.leader_among(THREE).await;
     let others: Vec<&str> = THREE.iter().copied().filter(|name| *name != old).collect();
@@ -31,22 +31,22 @@ async fn an_isolated_leader_is_replaced_and_reports_no_quorum() {
         .read(Consistency::Linearizable, Instant::now() + Duration::from_millis(500));
     assert!(matches!(read.await, Err(Unavailable::NoQuorum(_))));
     // The old leader still serves stale reads, and reports their maximum age.
-    let stale = Consistency::Stale(PATIENCE);
+    let stale = Consistency::Stale(WAIT_TIMEOUT);
     let stale = cluster.replica(old).read(stale, soon()).await.unwrap();
     assert!(stale.age.unwrap() > Duration::from_millis(300), "{:?}", stale.age);
     let fresh = cluster.replica(old).read(Consistency::Stale(Duration::from_millis(100)), soon());
     assert!(matches!(fresh.await, Err(Unavailable::TooStale { .. })));
-    cluster.agree(&others).await;
+    cluster.assert_converged(&others).await;
     cluster.net.heal();
     cluster.push(old, 4, "healed", 1.0).await;
-    cluster.agree(THREE).await;
+    cluster.assert_converged(THREE).await;
     let groups = cluster.read("a").await.view.group_count();
     assert!((3..=4).contains(&groups), "{groups}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_is_transferred_without_a_failed_push() {
-    let cluster = Cluster::of(THREE, 20_000).await;
+    let cluster = Cluster::new(THREE, 20_000).await;
     for round in 0..5_u64 {
         let leader = cluster.leader_among(THREE).await;
         let pushes = async {
@@ -63,7 +63,7 @@ async fn leadership_is_transferred_without_a_failed_push() {
             })
             .await;
             let transferred =
-                cluster.replica(leader).change_members(MemberChange::Lead(None), soon());
+                cluster.replica(leader).change_members(MemberChange::TransferLeader(None), soon());
             transferred.await.unwrap();
         };
         tokio::join!(pushes, transfer);
@@ -73,5 +73,5 @@ async fn leadership_is_transferred_without_a_failed_push() {
         })
         .await;
     }
-    cluster.agree(THREE).await;
+    cluster.assert_converged(THREE).await;
 }

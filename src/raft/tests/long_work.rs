@@ -7,9 +7,9 @@ use openraft::EntryPayload;
 use openraft::vote::RaftLeaderId as _;
 
 use super::cluster::eventually;
-use super::{id, let_go, newest, push, soon, start};
+use super::{id, push, read_latest, shut_down, soon, start};
 use crate::group::tests::put;
-use crate::group::{Batch, Change, GroupStore, Mutation, StateLimits, Terms};
+use crate::group::{Batch, BatchHeader, Change, GroupStore, Mutation, StateLimits};
 use crate::raft::state::last_applied::LastApplied;
 use crate::raft::state::machine::Machine;
 use crate::raft::types::{Command, Entry, LeaderId, LogId};
@@ -38,7 +38,7 @@ fn readers_get_the_state_before_an_expensive_entry_until_it_is_applied() {
     }
     let before = machine.digest();
     let mut wipe = batch(3, Change::Wipe);
-    wipe.terms = Terms { hash_key: Some([8; 16]), ..wipe.terms };
+    wipe.terms = BatchHeader { hash_key: Some([8; 16]), ..wipe.terms };
     let ((has_started, started), (release, released)) = (sync_channel(1), sync_channel::<()>(1));
     std::thread::scope(|scope| {
         // This thread holds the rehash lock that the entry needs, until the test releases it.
@@ -75,7 +75,7 @@ async fn a_large_state_gets_its_hash_key_after_an_announcement_and_a_replay_agre
         request += 1;
     }
     assert!(request > 3, "the first push did not wait for the key");
-    let view = newest(&replica).await.view;
+    let view = read_latest(&replica).await.view;
     assert_eq!(view.group_count(), request - 1);
 
     let replayed = Machine::new(
@@ -90,5 +90,5 @@ async fn a_large_state_gets_its_hash_key_after_an_announcement_and_a_replay_agre
     assert_eq!(replayed.digest(), (last, digest));
     eventually("the announcement", || replayed.rehash().announced()).await;
     drop(running);
-    let_go(replica, &dir).await;
+    shut_down(replica, &dir).await;
 }

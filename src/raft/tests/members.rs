@@ -11,8 +11,8 @@ use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
 use crate::raft::health::members::{MemberStatus, Role};
 use crate::raft::members::autopilot::STABLE_FOR;
-use crate::raft::members::lag::{LAG_MAX, lacks};
-use crate::raft::members::refused::Refused;
+use crate::raft::members::error::MembershipError;
+use crate::raft::members::lag::{LAG_MAX, lag_reason};
 use crate::raft::node::engine::Timing;
 use crate::raft::peers::followers;
 use crate::raft::replica::{Consistency, MemberChange};
@@ -24,20 +24,20 @@ fn member(cluster: &Cluster, at: &str, name: &str) -> Option<MemberStatus> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn members_come_and_go() {
-    let mut cluster = Cluster::of(&["a"], 20_000).await;
+    let mut cluster = Cluster::new(&["a"], 20_000).await;
     cluster.push("a", 1, "one", 1.0).await;
-    cluster.want("a", 3).await;
+    cluster.set_target_voters("a", 3).await;
     for (name, voters) in [("b", &["a", "b"][..]), ("c", THREE)] {
         cluster.add(name).await;
         cluster.until_voters("a", voters).await;
     }
     cluster.until_ready(THREE).await;
     cluster.push("c", 2, "two", 1.0).await;
-    cluster.agree(THREE).await;
+    cluster.assert_converged(THREE).await;
     // After losing its disk, b returns with a new node id and replaces its old member.
     cluster.stop("b").await;
     let before = cluster.replica("a").status();
-    let data = cluster.node("b").folder.path().join("data");
+    let data = cluster.node("b").dir.path().join("data");
     std::fs::remove_dir_all(data).unwrap();
     cluster.start("b").await;
     cluster.until_ready(&["b"]).await;
@@ -47,18 +47,21 @@ async fn members_come_and_go() {
         status.members.iter().find(|m| m.name == name).unwrap().id
     };
     assert_ne!(id_of(&before, "b"), id_of(&after, "b"));
-    cluster.agree(THREE).await;
+    cluster.assert_converged(THREE).await;
     // With c down, removing the live member b would leave no quorum.
     cluster.stop("c").await;
     let (b, c) = (id_of(&after, "b"), id_of(&after, "c"));
     let leader = cluster.leader_among(&["a", "b"]).await;
     eventually("the leader to miss c", || {
         let metrics = cluster.replica(leader).running().unwrap().metrics();
-        (!followers::alive(&metrics, c)).then_some(())
+        (!followers::is_member_alive(&metrics, c)).then_some(())
     })
     .await;
     let result = cluster.replica(leader).change_members(MemberChange::Remove(b), soon()).await;
-    assert!(matches!(&result, Err(Refused::Never(text)) if text.contains("needed")), "{result:?}");
+    assert!(
+        matches!(&result, Err(MembershipError::Permanent(text)) if text.contains("needed")),
+        "{result:?}"
+    );
     cluster.replica("b").change_members(MemberChange::Remove(c), soon()).await.unwrap();
     cluster.until_voters("b", &["a", "b"]).await;
     cluster.push("b", 3, "three", 1.0).await;
@@ -79,42 +82,45 @@ async fn members_come_and_go() {
 /// could never commit, and would block every other membership change.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_removal_does_not_count_a_member_that_just_died() {
-    let cluster = Cluster::of(THREE, 20_000).await;
+    let cluster = Cluster::new(THREE, 20_000).await;
     let leader = cluster.leader_among(THREE).await;
     let others: Vec<&str> = THREE.iter().copied().filter(|name| *name != leader).collect();
     let id_of = |name: &str| member(&cluster, leader, name).unwrap().id;
     let (dies, removed) = (id_of(others[0]), id_of(others[1]));
     let alive = || {
         let metrics = cluster.replica(leader).running().unwrap().metrics();
-        followers::alive(&metrics, dies)
+        followers::is_member_alive(&metrics, dies)
     };
     eventually("the leader to hear from it", || alive().then_some(())).await;
     cluster.net.isolate(&address(others[0]));
     let result =
         cluster.replica(leader).change_members(MemberChange::Remove(removed), soon()).await;
-    assert!(matches!(&result, Err(Refused::Never(text)) if text.contains("needed")), "{result:?}");
+    assert!(
+        matches!(&result, Err(MembershipError::Permanent(text)) if text.contains("needed")),
+        "{result:?}"
+    );
     // The other two stay available, and the third can return.
     cluster.push(leader, 1, "job", 1.0).await;
     cluster.push(others[1], 2, "job", 2.0).await;
     assert_eq!(cluster.members_of(leader).len(), THREE.len());
     cluster.net.heal();
-    cluster.agree(THREE).await;
+    cluster.assert_converged(THREE).await;
 }
 
 /// The learner receives heartbeats, but none of the log entries that a voter needs.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_becomes_a_voter_when_it_has_caught_up_for_a_while_and_not_before() {
-    let mut cluster = Cluster::of(&["a"], 20_000).await;
-    cluster.want("a", 2).await;
+    let mut cluster = Cluster::new(&["a"], 20_000).await;
+    cluster.set_target_voters("a", 2).await;
     for request in 0..LAG_MAX + 10 {
         cluster.push("a", request, "job", 1.0).await;
     }
-    cluster.net.starve(&address("a"), &address("b"));
+    cluster.net.cut_replication(&address("a"), &address("b"));
     cluster.add("b").await;
     let id = eventually("b to be a member", || Some(member(&cluster, "a", "b")?.id)).await;
     eventually("the leader to hear from it", || {
         let metrics = cluster.replica("a").running().unwrap().metrics();
-        followers::alive(&metrics, id).then_some(())
+        followers::is_member_alive(&metrics, id).then_some(())
     })
     .await;
     // Had it caught up, it would be a voter after this.
@@ -125,7 +131,7 @@ async fn a_learner_becomes_a_voter_when_it_has_caught_up_for_a_while_and_not_bef
     let shortly = Instant::now() + Duration::from_secs(1);
     let result = cluster.replica("a").change_members(MemberChange::Promote(id), shortly).await;
     assert!(
-        matches!(&result, Err(Refused::Now(text)) if text.contains("cannot vote yet: it lacks all")),
+        matches!(&result, Err(MembershipError::Retryable(text)) if text.contains("cannot vote yet: it lacks all")),
         "{result:?}"
     );
     cluster.push("a", 1000, "job", 2.0).await;
@@ -135,14 +141,14 @@ async fn a_learner_becomes_a_voter_when_it_has_caught_up_for_a_while_and_not_bef
     cluster.until_voters("a", &["a", "b"]).await;
     assert!(healed.elapsed() >= STABLE_FOR, "a voter after {:?}", healed.elapsed());
     cluster.push("b", 1001, "job", 3.0).await;
-    cluster.agree(&["a", "b"]).await;
+    cluster.assert_converged(&["a", "b"]).await;
 }
 
 /// With one voter, or with two of three alive, the new quorum would need the unreachable learner.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_that_is_gone_is_not_made_a_voter() {
     for founders in [&["a"][..], THREE] {
-        let cluster = Cluster::of(founders, 20_000).await;
+        let cluster = Cluster::new(founders, 20_000).await;
         let leader = cluster.leader_among(founders).await;
         if let Some(dies) = founders.iter().find(|name| **name != leader) {
             cluster.net.isolate(&address(dies));
@@ -158,7 +164,7 @@ async fn a_learner_that_is_gone_is_not_made_a_voter() {
         let shortly = Instant::now() + Duration::from_secs(1);
         let result = replica.change_members(MemberChange::Promote(99), shortly).await;
         assert!(
-            matches!(&result, Err(Refused::Now(text)) if text.contains("it does not respond")),
+            matches!(&result, Err(MembershipError::Retryable(text)) if text.contains("it does not respond")),
             "{result:?}"
         );
         assert_eq!(member(&cluster, leader, "z").unwrap().role, Role::Learner);
@@ -169,11 +175,11 @@ async fn a_learner_that_is_gone_is_not_made_a_voter() {
 /// A leader without followers counts as alive: its state is fresh, and it cannot be replaced.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_single_leader_needs_no_acknowledgements() {
-    let cluster = Cluster::of(&["a"], 20_000).await;
+    let cluster = Cluster::new(&["a"], 20_000).await;
     let me = member(&cluster, "a", "a").unwrap().id;
     eventually("the leader to have no recent acknowledgement", || {
         let metrics = cluster.replica("a").running().unwrap().metrics();
-        (!followers::alive(&metrics, me)).then_some(())
+        (!followers::is_member_alive(&metrics, me)).then_some(())
     })
     .await;
     let fresh = Consistency::Stale(Duration::from_secs(1));
@@ -187,7 +193,7 @@ async fn a_single_leader_needs_no_acknowledgements() {
     let members = &cluster.replica("a").running().unwrap().members;
     let result = members.change_as_leader(Change::Join(joins)).await;
     assert!(
-        matches!(&result, Err(Refused::Now(text)) if text.contains("is already running")),
+        matches!(&result, Err(MembershipError::Retryable(text)) if text.contains("is already running")),
         "{result:?}"
     );
     assert_eq!(cluster.members_of("a").len(), 1);
@@ -196,15 +202,15 @@ async fn a_single_leader_needs_no_acknowledgements() {
 /// The learner has caught up and responded a moment ago, but is now unreachable.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_promotion_does_not_count_a_member_that_just_died() {
-    let mut cluster = Cluster::of(&["a"], 20_000).await;
-    cluster.want("a", 2).await;
-    cluster.net.starve(&address("a"), &address("b"));
+    let mut cluster = Cluster::new(&["a"], 20_000).await;
+    cluster.set_target_voters("a", 2).await;
+    cluster.net.cut_replication(&address("a"), &address("b"));
     cluster.add("b").await;
     let id = eventually("b to be a member", || Some(member(&cluster, "a", "b")?.id)).await;
     cluster.net.heal();
     eventually("it to catch up", || {
         let metrics = cluster.replica("a").running().unwrap().metrics();
-        lacks(&metrics, id).is_none().then_some(())
+        lag_reason(&metrics, id).is_none().then_some(())
     })
     .await;
     cluster.net.isolate(&address("b"));
@@ -214,13 +220,13 @@ async fn a_promotion_does_not_count_a_member_that_just_died() {
     }
     let result = cluster.replica("a").change_members(MemberChange::Promote(id), soon()).await;
     assert!(
-        matches!(&result, Err(Refused::Never(text)) if text.contains("1 of 2 voters")),
+        matches!(&result, Err(MembershipError::Permanent(text)) if text.contains("1 of 2 voters")),
         "{result:?}"
     );
     cluster.push("a", 1, "job", 1.0).await;
     cluster.net.heal();
     cluster.until_voters("a", &["a", "b"]).await;
-    cluster.agree(&["a", "b"]).await;
+    cluster.assert_converged(&["a", "b"]).await;
 }
 
 /// The removed member gets no heartbeats, and its election attempts must not affect the others.
@@ -229,7 +235,7 @@ async fn a_removed_member_that_keeps_running_does_not_disrupt_the_cluster() {
     // Long timeouts, so that a busy machine does not cause an election.
     let timing =
         Timing { heartbeat: Duration::from_millis(100), election: Duration::from_millis(1500) };
-    let cluster = Cluster::timed(THREE, 20_000, timing).await;
+    let cluster = Cluster::with_timing(THREE, 20_000, timing).await;
     let leader = cluster.leader_among(THREE).await;
     let removed = THREE.iter().copied().find(|name| *name != leader).unwrap();
     let left: Vec<&str> = THREE.iter().copied().filter(|name| *name != removed).collect();
@@ -252,14 +258,14 @@ async fn a_removed_member_that_keeps_running_does_not_disrupt_the_cluster() {
         cluster.push(name, 1, "job", 1.0).await;
     }
     assert!(cluster.replica(removed).health().ready.iter().any(|check| !check.ok));
-    cluster.agree(&left).await;
+    cluster.assert_converged(&left).await;
 }
 
 /// One member is down; another has a new address and lacks an entry. Only the third can be elected,
 /// and it knows only the old address.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_only_electable_member_finds_a_member_that_moved() {
-    let mut cluster = Cluster::of(THREE, 20_000).await;
+    let mut cluster = Cluster::new(THREE, 20_000).await;
     let leader = cluster.leader_among(THREE).await;
     let others: Vec<&str> = THREE.iter().copied().filter(|name| *name != leader).collect();
     let (dies, moves) = (others[0], others[1]);
@@ -276,13 +282,13 @@ async fn the_only_electable_member_finds_a_member_that_moved() {
         (known == address("z")).then_some(())
     })
     .await;
-    cluster.agree(&[leader, moves]).await;
+    cluster.assert_converged(&[leader, moves]).await;
 }
 
 /// The learner loses its disk each time before it is promoted.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_that_rejoins_repeatedly_replaces_itself() {
-    let cluster = Cluster::of(&["a"], 20_000).await;
+    let cluster = Cluster::new(&["a"], 20_000).await;
     let members = &cluster.replica("a").running().unwrap().members;
     for node_id in 100..100 + 2 * MEMBERS_MAX as u64 {
         let joins = v1::Member {

@@ -25,25 +25,25 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tokio::time::Instant;
 
-use super::members::places::Policy as VoterPolicy;
+use super::members::slots::Policy as VoterPolicy;
 use super::node::engine::Timing;
 use super::node::housekeeping::Policy;
 use super::node::running;
-use super::recovery::folder;
-use super::replica::{Consistency, Reading, Replica};
+use super::recovery::data_dir;
+use super::replica::{Consistency, ReadResult, Replica};
 use super::start::options::Options;
 use super::transport::Transport;
 use crate::group::{Change, GroupingKey, PushMode, PushRules, RequestId, prepare_push};
 use crate::limits::Limits;
 use crate::pb::client::{Gauge, Metric, MetricFamily, MetricType};
-use crate::storage::Folder;
+use crate::storage::DataDir;
 use crate::telemetry::Metrics;
 use crate::time::clock::Clock;
 use net::Net;
 
-fn storage_in(folder: &TempDir) -> folder::Options {
+fn storage_in(folder: &TempDir) -> data_dir::Options {
     let (path, name) = (folder.path().join("data"), "a".to_owned());
-    folder::Options { path, name, disk_free_min: 0, by_hand: None }
+    data_dir::Options { path, name, disk_free_min: 0, by_hand: None }
 }
 
 pub(super) async fn start(folder: &TempDir, snapshot_entries: u64) -> Replica {
@@ -71,15 +71,15 @@ fn run_options(transport: Arc<dyn Transport>, snapshot_entries: u64) -> running:
     }
 }
 
-pub(super) async fn newest(replica: &Replica) -> Reading {
+pub(super) async fn read_latest(replica: &Replica) -> ReadResult {
     replica.read(Consistency::Linearizable, soon()).await.unwrap()
 }
 
 /// Shuts the replica down and waits until its tasks have unlocked the data directory.
-pub(super) async fn let_go(replica: Replica, folder: &TempDir) {
+pub(super) async fn shut_down(replica: Replica, folder: &TempDir) {
     replica.shutdown().await.unwrap();
     drop(replica);
-    while Folder::lock(&folder.path().join("data")).is_err() {
+    while DataDir::lock(&folder.path().join("data")).is_err() {
         tokio::task::yield_now().await;
     }
 }

@@ -12,7 +12,7 @@ use tokio::sync::Semaphore;
 use crate::pb::v1;
 use crate::raft::service::Service;
 use crate::raft::transport::{
-    Answer, Answers, Call, CallError, Lane, Peer, Requests, Route, Transport,
+    Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Route, Transport,
 };
 
 /// The replicas by address, and the state of the links between them. Cheap to clone.
@@ -59,12 +59,12 @@ impl Net {
     }
 
     /// Puts a service that is not a replica at `address`. Every call to it returns `error`.
-    pub(super) fn put_stranger(&self, address: &str, error: CallError) {
+    pub(super) fn add_non_replica(&self, address: &str, error: CallError) {
         self.inner.lock().non_replicas.insert(address.to_owned(), error);
     }
 
     /// Sets whether a replica reports only log format 1, like version 0.1.
-    pub(super) fn pass_for_old(&self, address: &str, is_old: bool) {
+    pub(super) fn set_old_version(&self, address: &str, is_old: bool) {
         let old = &mut self.inner.lock().old;
         if is_old {
             old.insert(address.to_owned())
@@ -79,7 +79,7 @@ impl Net {
     }
 
     /// Cuts one direction for log entries and snapshots only.
-    pub(super) fn starve(&self, from: &str, to: &str) {
+    pub(super) fn cut_replication(&self, from: &str, to: &str) {
         self.inner.lock().starved.insert((from.to_owned(), to.to_owned()));
     }
 
@@ -95,7 +95,7 @@ impl Net {
     }
 
     /// Makes `name` resolve to `address` for new connections.
-    pub(super) fn name(&self, name: &str, address: &str) {
+    pub(super) fn set_dns(&self, name: &str, address: &str) {
         self.inner.lock().names.insert(name.to_owned(), address.to_owned());
     }
 
@@ -123,12 +123,12 @@ impl Net {
     }
 
     /// The number of calls to addresses where nothing listens.
-    pub(super) fn calls_in_vain(&self) -> usize {
+    pub(super) fn unreachable_calls(&self) -> usize {
         self.inner.lock().unreachable_calls
     }
 
     /// The number of messages dropped on a link and lane.
-    pub(super) fn stopped(&self, from: &str, to: &str, lane: Lane) -> usize {
+    pub(super) fn dropped(&self, from: &str, to: &str, lane: Lane) -> usize {
         let link = (from.to_owned(), to.to_owned(), lane);
         self.inner.lock().stopped.get(&link).copied().unwrap_or(0)
     }
@@ -209,7 +209,7 @@ impl Link {
         call: Call,
         request: &Q,
         handler: impl FnOnce(Service, Route, Q) -> F + Send + 'static,
-    ) -> Answer<A>
+    ) -> ResponseFuture<A>
     where
         Q: Message + Default + 'static,
         A: Message + Default,
@@ -229,7 +229,7 @@ impl Link {
     /// Passes messages through the link. The first dropped message becomes an error.
     fn transmit<T: Message + Default + 'static>(
         &self,
-        messages: Requests<T>,
+        messages: RequestStream<T>,
     ) -> impl futures_util::Stream<Item = Result<T, CallError>> + Send + Unpin + 'static {
         let link = self.clone();
         messages.map(move |message| {
@@ -240,7 +240,11 @@ impl Link {
 }
 
 impl Peer for Link {
-    fn identify(&self, call: Call, request: v1::IdentifyRequest) -> Answer<v1::IdentifyResponse> {
+    fn identify(
+        &self,
+        call: Call,
+        request: v1::IdentifyRequest,
+    ) -> ResponseFuture<v1::IdentifyResponse> {
         let is_old = self.net.inner.lock().old.contains(&self.to);
         self.unary(call, &request, move |service, route, request| async move {
             let mut response = service.identify(route, &request);
@@ -251,7 +255,7 @@ impl Peer for Link {
         })
     }
 
-    fn vote(&self, call: Call, request: v1::VoteRequest) -> Answer<v1::VoteResponse> {
+    fn vote(&self, call: Call, request: v1::VoteRequest) -> ResponseFuture<v1::VoteResponse> {
         self.unary(call, &request, |service, route, request| async move {
             service.vote(route, request).await
         })
@@ -260,8 +264,8 @@ impl Peer for Link {
     fn append(
         &self,
         call: Call,
-        requests: Requests<v1::AppendRequest>,
-    ) -> Answer<Answers<v1::AppendResponse>> {
+        requests: RequestStream<v1::AppendRequest>,
+    ) -> ResponseFuture<ResponseStream<v1::AppendResponse>> {
         let link = self.clone();
         async move {
             let responses = link.target()?.append(call.route, link.transmit(requests))?;
@@ -282,8 +286,8 @@ impl Peer for Link {
     fn install_snapshot(
         &self,
         call: Call,
-        chunks: Requests<v1::SnapshotChunk>,
-    ) -> Answer<v1::InstallSnapshotResponse> {
+        chunks: RequestStream<v1::SnapshotChunk>,
+    ) -> ResponseFuture<v1::InstallSnapshotResponse> {
         let link = self.clone();
         async move {
             let response =
@@ -298,13 +302,17 @@ impl Peer for Link {
         &self,
         call: Call,
         request: v1::TransferLeaderRequest,
-    ) -> Answer<v1::TransferLeaderResponse> {
+    ) -> ResponseFuture<v1::TransferLeaderResponse> {
         self.unary(call, &request, |service, route, request| async move {
             service.transfer_leader(route, request).await
         })
     }
 
-    fn propose(&self, call: Call, request: v1::ProposeRequest) -> Answer<v1::ProposeResponse> {
+    fn propose(
+        &self,
+        call: Call,
+        request: v1::ProposeRequest,
+    ) -> ResponseFuture<v1::ProposeResponse> {
         self.unary(call, &request, |service, route, request| async move {
             service.propose(route, request).await
         })
@@ -314,7 +322,7 @@ impl Peer for Link {
         &self,
         call: Call,
         request: v1::ReadIndexRequest,
-    ) -> Answer<v1::ReadIndexResponse> {
+    ) -> ResponseFuture<v1::ReadIndexResponse> {
         self.unary(call, &request, |service, route, request| async move {
             service.read_index(route, request).await
         })
@@ -324,7 +332,7 @@ impl Peer for Link {
         &self,
         call: Call,
         request: v1::ChangeMembersRequest,
-    ) -> Answer<v1::ChangeMembersResponse> {
+    ) -> ResponseFuture<v1::ChangeMembersResponse> {
         self.unary(call, &request, |service, route, request| async move {
             service.change_members(route, request).await
         })

@@ -2,11 +2,11 @@
 
 use tokio::time::Instant;
 
-use super::cluster::{Cluster, PATIENCE, THREE, address, eventually};
+use super::cluster::{Cluster, THREE, WAIT_TIMEOUT, address, eventually};
 use super::{id, push, soon, start};
 use crate::group::Outcome;
 use crate::raft::health::members::Role;
-use crate::raft::replica::Reading;
+use crate::raft::replica::ReadResult;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_pushes_share_log_entries() {
@@ -27,7 +27,7 @@ async fn concurrent_pushes_share_log_entries() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_replica_accepts_pushes_and_all_agree() {
-    let cluster = Cluster::of(THREE, 20_000).await;
+    let cluster = Cluster::new(THREE, 20_000).await;
     for request in 0..60 {
         let at = THREE[usize::try_from(request).unwrap() % 3];
         cluster.push(at, request, &format!("job{}", request % 7), 1.0).await;
@@ -35,7 +35,7 @@ async fn every_replica_accepts_pushes_and_all_agree() {
         let other = THREE[usize::try_from(request + 1).unwrap() % 3];
         assert_eq!(cluster.read(other).await.view.group_count(), (request + 1).min(7));
     }
-    cluster.agree(THREE).await;
+    cluster.assert_converged(THREE).await;
     let status = eventually("all to be reachable", || {
         let status = cluster.replica("b").status();
         (status.healthy && status.failure_tolerance == 1).then_some(status)
@@ -46,7 +46,7 @@ async fn every_replica_accepts_pushes_and_all_agree() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_push_whose_response_is_lost_takes_effect_once() {
-    let cluster = Cluster::of(THREE, 20_000).await;
+    let cluster = Cluster::new(THREE, 20_000).await;
     let leader = cluster.leader_among(THREE).await;
     let follower = THREE.iter().copied().find(|name| *name != leader).unwrap();
     // Only the direction from the leader to the follower is cut.
@@ -54,7 +54,7 @@ async fn a_push_whose_response_is_lost_takes_effect_once() {
     let replica = cluster.replica(follower).clone();
     let first = tokio::spawn(async move { replica.propose(id(1), push("job", 1.0), soon()).await });
     // The push commits anyway, and another client overwrites it.
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + WAIT_TIMEOUT;
     while cluster.read(leader).await.view.group_count() == 0 {
         assert!(Instant::now() < deadline, "the push was not forwarded");
     }
@@ -66,7 +66,7 @@ async fn a_push_whose_response_is_lost_takes_effect_once() {
 }
 
 /// The pushed value in the exposition of the one group.
-fn value_of(reading: &Reading) -> String {
+fn value_of(reading: &ReadResult) -> String {
     use crate::exposition::negotiate::negotiate;
     let exposition = reading.view.exposition(&[], negotiate(""), false);
     let bytes: Vec<u8> = exposition.frames.iter().flat_map(|f| f.to_vec()).collect();

@@ -31,7 +31,7 @@ async fn call_errors(peer: &dyn Peer, call: Call) -> Vec<(&'static str, Option<C
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_call_for_another_cluster_or_replica_is_rejected() {
-    let cluster = Cluster::of(THREE, 20_000).await;
+    let cluster = Cluster::new(THREE, 20_000).await;
     let leader = cluster.leader_among(THREE).await;
     let before = cluster.replica(leader).status();
     let id_of = |name: &str| before.members.iter().find(|member| member.name == name).unwrap().id;
@@ -62,5 +62,5 @@ async fn a_call_for_another_cluster_or_replica_is_rejected() {
     for (name, error) in call_errors(&*peer, call).await {
         assert!(!matches!(error, Some(CallError::Refused(_))), "{name}: {error:?}");
     }
-    cluster.agree(THREE).await;
+    cluster.assert_converged(THREE).await;
 }

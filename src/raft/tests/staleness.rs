@@ -13,14 +13,14 @@ use crate::raft::transport::Lane;
 /// The leader has a quorum, but cannot know the commit index until it commits an entry of its term.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_leader_that_cannot_commit_does_not_claim_to_be_fresh() {
-    let cluster = Cluster::of(THREE, 20_000).await;
+    let cluster = Cluster::new(THREE, 20_000).await;
     let old = cluster.leader_among(THREE).await;
     let others: Vec<&str> = THREE.iter().copied().filter(|name| *name != old).collect();
     let (next, lags) = (others[0], others[1]);
-    cluster.net.starve(&address(old), &address(lags));
+    cluster.net.cut_replication(&address(old), &address(lags));
     cluster.push(old, 1, "job", 1.0).await;
-    cluster.agree(&[old, next]).await;
-    cluster.net.starve(&address(next), &address(lags));
+    cluster.assert_converged(&[old, next]).await;
+    cluster.net.cut_replication(&address(next), &address(lags));
     cluster.net.isolate(&address(old));
     cluster.leader_among(&[next]).await;
     let fresh = Consistency::Stale(Duration::from_millis(500));
@@ -33,7 +33,7 @@ async fn a_new_leader_that_cannot_commit_does_not_claim_to_be_fresh() {
     assert!(matches!(result, Err(Unavailable::TooStale { .. })), "{result:?}");
     assert!(cluster.replica(next).status().healthy, "the leader has a quorum");
     cluster.net.heal();
-    cluster.agree(THREE).await;
+    cluster.assert_converged(THREE).await;
     assert!(cluster.replica(next).read(fresh, soon()).await.is_ok());
 }
 
@@ -41,7 +41,7 @@ async fn a_new_leader_that_cannot_commit_does_not_claim_to_be_fresh() {
 /// predecessor acknowledged.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_leader_is_not_fresh_before_it_has_caught_up_with_its_log() {
-    let cluster = Cluster::of(THREE, 20_000).await;
+    let cluster = Cluster::new(THREE, 20_000).await;
     let leader = cluster.leader_among(THREE).await;
     cluster.push(leader, 1, "job", 1.0).await;
     let running = cluster.replica(leader).running().unwrap();
@@ -55,11 +55,11 @@ async fn a_new_leader_is_not_fresh_before_it_has_caught_up_with_its_log() {
 /// follower, whose late response must not be taken for a response to that.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deposed_leader_is_not_confirmed_by_late_responses() {
-    let cluster = Cluster::of(THREE, 20_000).await;
+    let cluster = Cluster::new(THREE, 20_000).await;
     let old = cluster.leader_among(THREE).await;
     let others: Vec<&str> = THREE.iter().copied().filter(|name| *name != old).collect();
     cluster.push(old, 1, "before", 1.0).await;
-    cluster.agree(THREE).await;
+    cluster.assert_converged(THREE).await;
     let last = |name: &str| cluster.replica(name).running().unwrap().log.last_index();
     let before = last(old);
     for other in &others {
@@ -77,7 +77,7 @@ async fn a_deposed_leader_is_not_confirmed_by_late_responses() {
 
     let replica = cluster.replica(old).clone();
     let read = tokio::spawn(async move { replica.read(Consistency::Linearizable, soon()).await });
-    let stopped = |to: &str, lane| cluster.net.stopped(&address(old), &address(to), lane);
+    let stopped = |to: &str, lane| cluster.net.dropped(&address(old), &address(to), lane);
     // The read triggers a heartbeat, and more heartbeats follow.
     let heartbeats = stopped(others[0], Lane::Control);
     eventually("the read's heartbeats", || {

@@ -17,28 +17,28 @@ use crate::raft::state::last_applied::LastApplied;
 use crate::raft::state::store::StateStore;
 use crate::raft::state::writer::write_all;
 use crate::raft::types::{Entry, LeaderId, LogId, TypeConfig, Vote};
-use crate::storage::{Folder, Identity, StateDb};
+use crate::storage::{DataDir, Identity, StateDb};
 use crate::telemetry::Metrics;
 use crate::time::clock::UnixNanos;
 
 struct Stores;
 
-impl StoreBuilder<TypeConfig, LogStore, StateStore, (TempDir, Arc<Folder>)> for Stores {
+impl StoreBuilder<TypeConfig, LogStore, StateStore, (TempDir, Arc<DataDir>)> for Stores {
     async fn build(
         &self,
-    ) -> Result<((TempDir, Arc<Folder>), LogStore, StateStore), openraft::StorageError<TypeConfig>>
+    ) -> Result<((TempDir, Arc<DataDir>), LogStore, StateStore), openraft::StorageError<TypeConfig>>
     {
         let folder = tempfile::tempdir().unwrap();
         // The suite carries snapshots from one store to another: all belong to one cluster.
         let identity = Identity { cluster: [7; 16], node: 1, name: "a".to_owned() };
         let storage = storage_in(&folder);
-        let lock = Arc::new(Folder::lock(&storage.path).unwrap());
+        let lock = Arc::new(DataDir::lock(&storage.path).unwrap());
         lock.initialise(&identity).unwrap();
         let recovered = Recovered::open(lock, identity, &storage, &Metrics::new()).unwrap();
         let state_store = recovered.state_store();
-        let disk = Arc::clone(&recovered.folder);
+        let disk = Arc::clone(&recovered.data_dir);
         let log = LogStore::new(recovered.log, disk, recovered.identity);
-        Ok(((folder, recovered.folder), log, state_store))
+        Ok(((folder, recovered.data_dir), log, state_store))
     }
 }
 
@@ -95,15 +95,15 @@ fn a_rewritten_state_database_counts_only_once_it_is_finished() {
     let last_applied = LastApplied::default();
 
     let dir = tempfile::tempdir().unwrap();
-    let folder = Folder::lock(dir.path()).unwrap();
-    let mut db = StateDb::rewrite(&folder).unwrap();
+    let folder = DataDir::lock(dir.path()).unwrap();
+    let mut db = StateDb::recreate(&folder).unwrap();
     write_all(&mut db, &view, &last_applied).unwrap();
     drop(db);
     let (db, checkpoint) = content::load_state(&folder, [7; 16]).unwrap();
     assert_eq!(checkpoint.unwrap().store.view().digest(), view.digest());
     drop(db);
 
-    let mut db = StateDb::rewrite(&folder).unwrap();
+    let mut db = StateDb::recreate(&folder).unwrap();
     let all = view.items().map(|item| (item.key.into(), Some(item.value.into())));
     db.write(all.collect()).unwrap();
     db.flush().unwrap();
@@ -123,7 +123,7 @@ async fn a_log_that_lags_behind_the_state_follows_it() {
         log.blocking_append((0..6).map(entry).collect::<Vec<_>>()).await.unwrap();
         parts.writer.stop();
         drop((log, parts));
-        let mut db = StateDb::rewrite(&lock).unwrap();
+        let mut db = StateDb::recreate(&lock).unwrap();
         let last_applied = LastApplied { log_id: Some(applied), ..LastApplied::default() };
         write_all(&mut db, &GroupStore::new([7; 16]).view(), &last_applied).unwrap();
         db.flush().unwrap();
@@ -138,7 +138,7 @@ async fn a_log_that_lags_behind_the_state_follows_it() {
                 Recovered::open(Arc::clone(&lock), identity, &storage, &Metrics::new()).unwrap();
             let mut log = LogStore::new(
                 Arc::clone(&recovered.log),
-                Arc::clone(&recovered.folder),
+                Arc::clone(&recovered.data_dir),
                 recovered.identity.clone(),
             );
             let state = log.get_log_state().await.unwrap();

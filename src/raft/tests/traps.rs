@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::cluster::{Cluster, PATIENCE, THREE, address, purged_beyond};
+use super::cluster::{Cluster, THREE, WAIT_TIMEOUT, address, purged_beyond};
 
 /// openraft backs off only inside the request stream. An error before the first request is polled
 /// would be retried immediately, tens of thousands of times a second.
@@ -12,35 +12,35 @@ use super::cluster::{Cluster, PATIENCE, THREE, address, purged_beyond};
 async fn a_dead_peer_is_not_called_in_a_busy_loop() {
     const CALLS_PER_SECOND_MAX: usize = 500;
     const SECONDS: usize = 2;
-    let mut cluster = Cluster::of(THREE, 20_000).await;
+    let mut cluster = Cluster::new(THREE, 20_000).await;
     cluster.push("a", 1, "before", 1.0).await;
     let leader = cluster.leader_among(THREE).await;
     let dead = THREE.iter().copied().find(|name| *name != leader).unwrap();
     cluster.stop(dead).await;
-    let before = cluster.net.calls_in_vain();
+    let before = cluster.net.unreachable_calls();
     // The leader calls the dead peer only while that peer lacks entries.
     for request in 2..22 {
         cluster.push(leader, request, "meanwhile", 1.0).await;
         tokio::time::sleep(Duration::from_secs(SECONDS as u64) / 20).await;
     }
-    let calls = cluster.net.calls_in_vain() - before;
+    let calls = cluster.net.unreachable_calls() - before;
     assert!(calls > 0, "the dead peer was never called");
     assert!(calls < SECONDS * CALLS_PER_SECOND_MAX, "{calls} calls in {SECONDS} s");
     cluster.start(dead).await;
     cluster.until_ready(&[dead]).await;
-    cluster.agree(THREE).await;
+    cluster.assert_converged(THREE).await;
 }
 
 /// openraft does not compact entries that are being replicated, so one slow replica would fill the
 /// disk of every leader.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_log_does_not_wait_for_ever_for_a_member_that_is_too_slow() {
-    let cluster = Cluster::of(THREE, 20).await;
+    let cluster = Cluster::new(THREE, 20).await;
     let leader = cluster.leader_among(THREE).await;
     let slow = THREE.iter().copied().find(|name| *name != leader).unwrap();
     let link = [address(slow), address(leader)];
     cluster.net.hold(&link[0], &link[1]);
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + WAIT_TIMEOUT;
     // Release responses more slowly than snapshots are taken.
     let (mut request, mut next_response) = (0, Instant::now());
     while !purged_beyond(cluster.replica(leader), 300) {
@@ -54,5 +54,5 @@ async fn the_log_does_not_wait_for_ever_for_a_member_that_is_too_slow() {
     }
     cluster.net.heal();
     cluster.until_ready(&[slow]).await;
-    cluster.agree(THREE).await;
+    cluster.assert_converged(THREE).await;
 }

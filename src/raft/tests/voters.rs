@@ -10,9 +10,9 @@ use super::soon;
 use crate::limits::MEMBERS_MAX;
 use crate::pb::v1;
 use crate::pb::v1::change_members_request::Change;
-use crate::raft::members::refused::Refused;
-use crate::raft::members::wanted::{carried, wanted};
-use crate::raft::members::wish::Wish;
+use crate::raft::members::error::MembershipError;
+use crate::raft::members::request::MembershipRequest;
+use crate::raft::members::target::{effective_target, members_with_target};
 use crate::raft::replica::MemberChange;
 use crate::raft::service::Service;
 use crate::raft::transport::Route;
@@ -22,7 +22,7 @@ const FOUR: &[&str] = &["a", "b", "c", "d"];
 /// The target voter count in a replica's membership.
 fn target_at(cluster: &Cluster, at: &str) -> usize {
     let metrics = cluster.replica(at).running().unwrap().metrics();
-    wanted(metrics.membership_config.membership(), 0)
+    effective_target(metrics.membership_config.membership(), 0)
 }
 
 async fn until_target(cluster: &Cluster, at: &[&str], voters: usize) {
@@ -57,7 +57,7 @@ async fn id_of(cluster: &Cluster, at: &str, name: &str) -> u64 {
 /// Regression: each replica that joined by mistake became a voter, and raised the quorum.
 #[tokio::test(flavor = "multi_thread")]
 async fn accidental_members_do_not_become_voters() {
-    let mut cluster = Cluster::of(&["a"], 20_000).await;
+    let mut cluster = Cluster::new(&["a"], 20_000).await;
     cluster.push("a", 1, "job", 1.0).await;
     for name in ["b", "c"] {
         cluster.add(name).await;
@@ -81,22 +81,23 @@ async fn accidental_members_do_not_become_voters() {
 /// All members, including new ones, have the same target, and it is restored if an old version drops it.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_target_voter_count_is_cluster_wide() {
-    let mut cluster = Cluster::of(THREE, 20_000).await;
+    let mut cluster = Cluster::new(THREE, 20_000).await;
     until_target(&cluster, THREE, 3).await;
     let leader = cluster.leader_among(THREE).await;
     for refused in [0, 1000] {
         let members = &cluster.replica(leader).running().unwrap().members;
         let refused = members.change(Change::WantVoters(refused), soon()).await;
-        assert!(matches!(refused, Err(Refused::Never(_))), "{refused:?}");
+        assert!(matches!(refused, Err(MembershipError::Permanent(_))), "{refused:?}");
     }
-    cluster.want("b", 4).await;
+    cluster.set_target_voters("b", 4).await;
     cluster.add("d").await;
     cluster.until_voters("a", FOUR).await;
     until_target(&cluster, FOUR, 4).await;
 
     let leader = cluster.leader_among(FOUR).await;
     let running = cluster.replica(leader).running().unwrap();
-    let without_target = carried(running.metrics().membership_config.membership().nodes(), 0);
+    let without_target =
+        members_with_target(running.metrics().membership_config.membership().nodes(), 0);
     let drop_target = || {
         let without_target = ChangeMembers::SetNodes(without_target.clone());
         running.raft.change_membership(without_target, false)
@@ -112,7 +113,7 @@ async fn the_target_voter_count_is_cluster_wide() {
 /// `ctl` may call a follower. The leader must not mistake the forwarded request for a replica's own.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_added_by_an_operator_raises_the_target() {
-    let cluster = Cluster::of(THREE, 20_000).await;
+    let cluster = Cluster::new(THREE, 20_000).await;
     let leader = cluster.leader_among(THREE).await;
     let follower = THREE.iter().copied().find(|name| *name != leader).unwrap();
     let request_change = |from, change| {
@@ -130,7 +131,7 @@ async fn a_member_added_by_an_operator_raises_the_target() {
     // A retry does not raise the target again.
     assert_eq!(request_change(0, joins(99, "y")).await, "");
     assert_eq!(target_at(&cluster, leader), 4);
-    let request_by_operator = Wish::of_operator(joins(100, "z"));
+    let request_by_operator = MembershipRequest::from_operator(joins(100, "z"));
     cluster
         .replica(leader)
         .running()
@@ -145,7 +146,7 @@ async fn a_member_added_by_an_operator_raises_the_target() {
 /// The address of a fenced replica may lead to another one by the time the call arrives.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unfence_for_another_node_is_rejected() {
-    let cluster = Cluster::of(THREE, 20_000).await;
+    let cluster = Cluster::new(THREE, 20_000).await;
     let service = Service::new(cluster.replica("a").clone());
     let unfence = |name| {
         let change = Some(Change::Unfence(cluster.replica(name).state().identity.node));
@@ -164,7 +165,7 @@ async fn an_unfence_for_another_node_is_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_promoted_by_an_operator_votes_immediately() {
-    let mut cluster = Cluster::of(THREE, 20_000).await;
+    let mut cluster = Cluster::new(THREE, 20_000).await;
     cluster.add("d").await;
     let id = id_of(&cluster, "a", "d").await;
     cluster.replica("b").change_members(MemberChange::Promote(id), soon()).await.unwrap();
@@ -176,7 +177,7 @@ async fn a_member_promoted_by_an_operator_votes_immediately() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_replaces_a_voter_that_is_down_for_long() {
     const AFTER: Duration = Duration::from_secs(4);
-    let mut cluster = Cluster::of(THREE, 20_000).await;
+    let mut cluster = Cluster::new(THREE, 20_000).await;
     for name in THREE {
         cluster.stop(name).await;
     }
@@ -204,7 +205,7 @@ async fn a_learner_replaces_a_voter_that_is_down_for_long() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn learners_that_are_gone_do_not_fill_the_cluster() {
-    let cluster = Cluster::of(&["a"], 20_000).await;
+    let cluster = Cluster::new(&["a"], 20_000).await;
     let members = &cluster.replica("a").running().unwrap().members;
     for node in 1..MEMBERS_MAX as u64 {
         members.change(joins(node, &format!("x{node}")), soon()).await.unwrap();

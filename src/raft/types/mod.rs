@@ -82,7 +82,7 @@ pub(crate) struct Member {
 
 impl Member {
     /// Whether both have the same name and address.
-    pub(crate) fn is_known_as(&self, known: &Member) -> bool {
+    pub(crate) fn has_same_name_and_address(&self, known: &Member) -> bool {
         (&self.name, &self.address) == (&known.name, &known.address)
     }
 }

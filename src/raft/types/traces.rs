@@ -15,7 +15,7 @@ pub(in crate::raft) fn context_of(entry: &Entry) -> Option<&Context> {
 }
 
 /// Attaches a trace context to an entry.
-pub(in crate::raft) fn within(mut entry: Entry, context: Context) -> Entry {
+pub(in crate::raft) fn with_context(mut entry: Entry, context: Context) -> Entry {
     if let EntryPayload::Normal(command) = &mut entry.payload {
         command.1 = context;
     }
@@ -29,19 +29,21 @@ pub(in crate::raft) fn span_of(
 ) -> Option<Span> {
     let EntryPayload::Normal(Command(bytes, _)) = &entry.payload else { return None };
     let span = begin(context_of(entry)?);
-    span.at(entry.log_id.index, entry.log_id.leader_id.term).number(key::BYTES, bytes.len());
+    span.set_log_id(entry.log_id.index, entry.log_id.leader_id.term)
+        .set_number(key::BYTES, bytes.len());
     Some(span)
 }
 
 impl Member {
     /// Adds this member's name and address to the span of a call to it.
     pub(in crate::raft) fn describe(&self, call: &Span) {
-        call.text(key::PEER, &self.name);
+        call.set_text(key::PEER, &self.name);
         if call.is_recorded()
             && let Some((host, port)) = self.address.rsplit_once(':')
             && let Ok(port) = port.parse::<u16>()
         {
-            call.text("server.address", host.trim_matches(['[', ']'])).number("server.port", port);
+            call.set_text("server.address", host.trim_matches(['[', ']']))
+                .set_number("server.port", port);
         }
     }
 }

@@ -24,13 +24,13 @@ use bytes::Bytes;
 use protobuf::well_known_types::BytesValue;
 use raft_engine::{Command, Config, Engine, LogBatch, MessageExt, ReadableSize, RecoveryMode};
 
-use super::super::codec::Fields;
-use super::super::error::{Error, Kind, Subject, Verb};
+use super::super::codec::FieldReader;
+use super::super::error::{Action, Error, Kind, Subject};
 use super::super::fsutil;
 use super::super::hard_state::HardState;
 use super::super::panics::{self, Scope};
 use super::Record;
-use super::files::Files;
+use super::files::LogFileSystem;
 
 const REGION: u64 = 1;
 const HARD_STATE: &[u8] = b"hard-state";
@@ -47,8 +47,8 @@ const PREFIX_BYTES: usize = 8 + 4;
 
 /// An open raft-engine instance.
 pub(super) struct LogEngine {
-    engine: Engine<Files>,
-    files: Arc<Files>,
+    engine: Engine<LogFileSystem>,
+    files: Arc<LogFileSystem>,
     dir: PathBuf,
     /// One past the last entry that may be in a rewrite file; 0 if there is nothing to clean up.
     rewrite_end: AtomicU64,
@@ -64,15 +64,15 @@ pub(super) struct Failure {
 }
 
 /// A failure to read an entry.
-pub(super) struct Unreadable {
+pub(super) struct ReadFailure {
     pub(super) detail: String,
     /// The cause is an I/O error, such as an outage of network storage, so a retry may succeed.
-    pub(super) withheld: bool,
+    pub(super) is_transient: bool,
 }
 
-impl<T: Into<String>> From<T> for Unreadable {
-    fn from(detail: T) -> Unreadable {
-        Unreadable { detail: detail.into(), withheld: false }
+impl<T: Into<String>> From<T> for ReadFailure {
+    fn from(detail: T) -> ReadFailure {
+        ReadFailure { detail: detail.into(), is_transient: false }
     }
 }
 
@@ -83,7 +83,7 @@ impl MessageExt for Entries {
     type Entry = BytesValue;
 
     fn index(entry: &BytesValue) -> u64 {
-        Fields(&entry.value).u64().unwrap_or(u64::MAX)
+        FieldReader(&entry.value).u64().unwrap_or(u64::MAX)
     }
 }
 
@@ -133,11 +133,11 @@ impl LogEngine {
     pub(super) fn open(dir: &Path, file_bytes: u64) -> Result<LogEngine, Error> {
         let corrupt = |why: &dyn std::fmt::Display| {
             let detail = format!("it cannot be opened, so its last index is unknown: {why}");
-            Err(Error::damaged(Subject::RaftLog, dir, detail))
+            Err(Error::corrupt(Subject::RaftLog, dir, detail))
         };
         let Some(name) = dir.to_str() else {
             let cause = io::Error::new(io::ErrorKind::InvalidInput, "the path is not UTF-8");
-            return Err(Error::io(Subject::RaftLog, Verb::Open, dir, &cause));
+            return Err(Error::io(Subject::RaftLog, Action::Open, dir, &cause));
         };
         let config = Config {
             dir: name.to_owned(),
@@ -149,24 +149,25 @@ impl LogEngine {
             enable_log_recycle: false,
             ..Config::default()
         };
-        let files = Arc::new(Files::default());
-        let engine = match panics::catching(Scope::RaftEngine, || {
+        let files = Arc::new(LogFileSystem::default());
+        let engine = match panics::catch(Scope::RaftEngine, || {
             Engine::open_with_file_system(config, Arc::clone(&files))
         }) {
             Ok(Ok(engine)) => engine,
             Ok(Err(e)) if e.to_string().contains("another instance") => {
-                return Err(Error::new(Kind::InUse, Subject::RaftLog, Verb::Open, dir, e));
+                return Err(Error::new(Kind::InUse, Subject::RaftLog, Action::Open, dir, e));
             }
             // `InvalidInput` is corruption: raft-engine tried to truncate an older, read-only file.
             Ok(Err(raft_engine::Error::Io(e))) if e.kind() != io::ErrorKind::InvalidInput => {
-                return Err(Error::io(Subject::RaftLog, Verb::Open, dir, &e));
+                return Err(Error::io(Subject::RaftLog, Action::Open, dir, &e));
             }
             Ok(Err(e)) => return corrupt(&e),
             Err(panic) => return corrupt(&panic),
         };
-        fsutil::sync_dir(dir).map_err(|e| Error::io(Subject::RaftLog, Verb::Sync, dir, &e))?;
+        fsutil::sync_dir(dir).map_err(|e| Error::io(Subject::RaftLog, Action::Sync, dir, &e))?;
         let rewritten = rewrite_bytes(dir);
-        let rewritten = rewritten.map_err(|e| Error::io(Subject::RaftLog, Verb::Read, dir, &e))?;
+        let rewritten =
+            rewritten.map_err(|e| Error::io(Subject::RaftLog, Action::Read, dir, &e))?;
         let rewrite_end = match engine.last_index(REGION) {
             _ if rewritten < REWRITE_BYTES_MIN => 0,
             last => last.unwrap_or(0).saturating_add(1),
@@ -177,7 +178,7 @@ impl LogEngine {
 
     /// The hard state of the newest batch, or `None` when none was ever written.
     pub(super) fn hard_state(&self) -> Result<Option<HardState>, Error> {
-        let corrupt = |detail| Error::damaged(Subject::RaftLog, &self.dir, detail);
+        let corrupt = |detail| Error::corrupt(Subject::RaftLog, &self.dir, detail);
         match self.engine.get(REGION, HARD_STATE) {
             Some(encoded) => HardState::decode(&encoded)
                 .map(Some)
@@ -203,19 +204,19 @@ impl LogEngine {
     }
 
     /// Fails if a file of the log was removed, moved or replaced.
-    pub(super) fn check_in_place(&self) -> Result<(), Error> {
+    pub(super) fn check_present(&self) -> Result<(), Error> {
         self.files.check_all()
     }
 
     /// Reads and verifies one entry. Only the reader thread may call this.
-    pub(super) fn read(&self, index: u64) -> Result<Record, Unreadable> {
+    pub(super) fn read(&self, index: u64) -> Result<Record, ReadFailure> {
         let read = || self.engine.get_entry::<Entries>(REGION, index);
-        let entry = panics::catching(Scope::Thread, read)?.map_err(|e| {
+        let entry = panics::catch(Scope::Thread, read)?.map_err(|e| {
             let withheld = matches!(&e, raft_engine::Error::Io(_));
-            Unreadable { detail: e.to_string(), withheld }
+            ReadFailure { detail: e.to_string(), is_transient: withheld }
         })?;
         let value = entry.ok_or("it is missing")?.value;
-        let mut fields = Fields(&value);
+        let mut fields = FieldReader(&value);
         let (found, sum) = fields.u64().zip(fields.u32()).ok_or("it is too short")?;
         if found != index {
             return Err(format!("found entry {found} instead").into());
@@ -260,7 +261,7 @@ impl LogEngine {
     /// the hook tolerates that panic.
     fn mutate<T>(&self, work: impl FnOnce() -> raft_engine::Result<T>) -> Result<T, Failure> {
         let files = Arc::clone(&self.files);
-        match panics::catching_if(move || files.check_all().is_err(), work) {
+        match panics::catch_if(move || files.check_all().is_err(), work) {
             Ok(result) => result.map_err(|e| Failure { cause: to_io(&e), fatal: false }),
             Err(why) => {
                 Err(self.mark_broken(io::Error::other(format!("raft-engine panicked: {why}"))))
@@ -274,14 +275,14 @@ impl LogEngine {
     }
 
     /// Builds the error for an entry that could not be read.
-    pub(super) fn unread_entry(&self, index: u64, why: &Unreadable) -> Error {
-        let kind = if why.withheld { Kind::Io } else { Kind::Damaged };
+    pub(super) fn read_error(&self, index: u64, why: &ReadFailure) -> Error {
+        let kind = if why.is_transient { Kind::Io } else { Kind::Corrupt };
         let detail = format_args!("entry {index}: {}", why.detail);
-        Error::new(kind, Subject::RaftLog, Verb::Read, &self.dir, detail)
+        Error::new(kind, Subject::RaftLog, Action::Read, &self.dir, detail)
     }
 
     /// Wraps an I/O error on the log.
-    pub(super) fn failed(&self, verb: Verb, cause: &io::Error) -> Error {
+    pub(super) fn io_error(&self, verb: Action, cause: &io::Error) -> Error {
         Error::io(Subject::RaftLog, verb, &self.dir, cause)
     }
 }

@@ -23,7 +23,7 @@ const APPEND_EXTENSION: &str = "raftlog";
 
 /// A [`FileSystem`] that tracks which files of the log are in use.
 #[derive(Default)]
-pub(super) struct Files {
+pub(super) struct LogFileSystem {
     /// The file that is currently appended to, and its path.
     newest: Mutex<Option<(Arc<File>, PathBuf)>>,
     /// Files that raft-engine has opened and still needs.
@@ -55,7 +55,7 @@ pub(super) struct LogFileWriter {
     position: u64,
 }
 
-impl Files {
+impl LogFileSystem {
     fn track(&self, inner: InnerHandle, path: &Path) -> io::Result<LogFile> {
         let (content, path) = (Arc::new(File::open(path)?), path.to_path_buf());
         if path.extension().is_some_and(|extension| extension == APPEND_EXTENSION) {
@@ -104,7 +104,7 @@ impl Files {
     }
 }
 
-impl FileSystem for Files {
+impl FileSystem for LogFileSystem {
     type Handle = LogFile;
     type Reader = LogFileReader;
     type Writer = LogFileWriter;
@@ -116,7 +116,7 @@ impl FileSystem for Files {
 
     fn open<P: AsRef<Path>>(&self, path: P, permission: Permission) -> io::Result<LogFile> {
         let path = path.as_ref();
-        fsutil::forget_cached(path)?;
+        fsutil::evict_from_page_cache(path)?;
         self.track(DefaultFileSystem.open(path, permission)?, path)
     }
 
@@ -166,7 +166,7 @@ impl Handle for LogFile {
         if fault_injection::bug(Bug::BareSledFlush) {
             return Ok(());
         }
-        match fsutil::synced(&self.path, || self.inner.sync()) {
+        match fsutil::sync_with(&self.path, || self.inner.sync()) {
             Err(_) if fault_injection::bug(Bug::FsyncErrorIgnored) => Ok(()),
             synced => synced,
         }
@@ -175,7 +175,7 @@ impl Handle for LogFile {
 
 impl Read for LogFileReader {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let read = fsutil::reading(&self.file.path)
+        let read = fsutil::before_read(&self.file.path)
             .and_then(|()| self.file.content.read_at(into, self.position))
             .inspect_err(|err| {
                 if err.kind() != io::ErrorKind::Interrupted {
@@ -203,7 +203,7 @@ impl Seek for LogFileReader {
 
 impl Write for LogFileWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        fsutil::writing(&self.file.path, self.position, bytes.len(), || Ok(Vec::new()))?;
+        fsutil::before_write(&self.file.path, self.position, bytes.len(), || Ok(Vec::new()))?;
         let written = self.inner.write(bytes)?;
         self.position += written as u64;
         Ok(written)

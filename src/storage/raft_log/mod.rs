@@ -14,15 +14,15 @@
 //! After a failed write or sync, every later operation returns the same error. The data of a failed
 //! fsync may or may not be on disk, and a retry could falsely report success.
 
-#[cfg(test)]
-mod by_hand;
 mod engine;
 mod files;
-mod live;
+#[cfg(test)]
+mod manual;
 mod open;
 mod options;
 mod reader;
 mod reclaimer;
+mod state;
 #[cfg(test)]
 mod tests;
 mod types;
@@ -39,12 +39,14 @@ use bytes::Bytes;
 use parking_lot::{Condvar, Mutex};
 
 #[cfg(test)]
-pub(crate) use self::by_hand::{ByHand, Hands};
-use self::live::{Live, Operation};
+pub(crate) use self::manual::{ManualHooks, ManualWriter};
 pub(crate) use self::options::Options;
 use self::reader::Reader;
-pub(crate) use self::types::{Damage, Done, LostTail, OnSync, Record, Recovered, Stats};
-use super::error::{Error, Subject, Verb};
+use self::state::{LogState, Operation};
+pub(crate) use self::types::{
+    CorruptEntries, LostTail, OnDurable, OnSync, Record, Recovered, Stats,
+};
+use super::error::{Action, Error, Subject};
 use super::fsutil;
 use super::hard_state::FIELD_BYTES_MAX;
 
@@ -58,21 +60,21 @@ pub(crate) struct RaftLog {
 }
 
 struct Shared {
-    live: Mutex<Live>,
+    live: Mutex<LogState>,
     /// Wakes the writer thread.
     work: Condvar,
     /// Wakes submitters that wait for space in the queue.
-    room: Condvar,
+    not_full: Condvar,
     /// Wakes a [`ManualWriter`].
     #[cfg(test)]
-    woken: Option<Box<dyn Fn() + Send + Sync>>,
+    on_wake: Option<Box<dyn Fn() + Send + Sync>>,
 }
 
 impl Shared {
     fn wake(&self) {
         self.work.notify_one();
         #[cfg(test)]
-        if let Some(woken) = &self.woken {
+        if let Some(woken) = &self.on_wake {
             woken();
         }
     }
@@ -81,12 +83,12 @@ impl Shared {
 impl RaftLog {
     /// Appends records after the last one; they are readable at once. Like all changes, this blocks
     /// only if the disk has stalled for so long that the queue [is full](RaftLog::is_full).
-    pub(crate) fn append(&self, records: Vec<Record>, done: Done) {
+    pub(crate) fn append(&self, records: Vec<Record>, done: OnDurable) {
         self.submit(Operation::Append(records), done);
     }
 
     /// Replaces the vote. At most [`FIELD_BYTES_MAX`] bytes.
-    pub(crate) fn save_vote(&self, vote: Bytes, done: Done) {
+    pub(crate) fn save_vote(&self, vote: Bytes, done: OnDurable) {
         self.submit(Operation::Vote(vote), done);
     }
 
@@ -99,14 +101,14 @@ impl RaftLog {
     }
 
     /// Drops every entry after `last_kept`, or all of them.
-    pub(crate) fn truncate_after(&self, last_kept: Option<u64>, done: Done) {
+    pub(crate) fn truncate_after(&self, last_kept: Option<u64>, done: OnDurable) {
         let next = last_kept.map_or(0, |index| index.saturating_add(1));
         self.submit(Operation::Truncate { next }, done);
     }
 
     /// Drops all entries up to and including `upto`. If that is beyond the end, the next entry is
     /// `upto + 1`. `marker` is stored for [`RaftLog::purged_marker`]. Space is freed asynchronously.
-    pub(crate) fn purge(&self, upto: u64, marker: Bytes, done: Done) {
+    pub(crate) fn purge(&self, upto: u64, marker: Bytes, done: OnDurable) {
         self.submit(Operation::Purge { first: upto.saturating_add(1), marker }, done);
     }
 
@@ -126,7 +128,7 @@ impl RaftLog {
             let reader = self.reader.lock().clone();
             let read = match reader {
                 Some(reader) => reader.read(cold.clone(), bytes_max),
-                None => return Err(self.error(Verb::Read, &closed())),
+                None => return Err(self.error(Action::Read, &closed())),
             };
             let live = self.shared.live.lock();
             if live.epoch != epoch {
@@ -189,7 +191,7 @@ impl RaftLog {
     }
 
     /// Size of the changes in the write queue.
-    pub(crate) fn waiting_bytes(&self) -> usize {
+    pub(crate) fn queued_bytes(&self) -> usize {
         self.shared.live.lock().queue_bytes
     }
 
@@ -199,15 +201,15 @@ impl RaftLog {
     }
 
     /// Fails if a file of the open log was removed, moved or replaced. May block.
-    pub(super) fn check_in_place(&self) -> Result<(), Error> {
+    pub(super) fn check_present(&self) -> Result<(), Error> {
         let reader = self.reader.lock().clone();
-        reader.map_or(Ok(()), |reader| reader.check_in_place())
+        reader.map_or(Ok(()), |reader| reader.check_present())
     }
 
     /// Returns disk usage, entry count and queue length. Reads file metadata, so it may block.
     pub(crate) fn stats(&self) -> Result<Stats, Error> {
         let bytes_on_disk =
-            fsutil::bytes_on_disk(&self.dir).map_err(|e| self.error(Verb::Read, &e))?;
+            fsutil::bytes_on_disk(&self.dir).map_err(|e| self.error(Action::Read, &e))?;
         let live = self.shared.live.lock();
         Ok(Stats { bytes_on_disk, entries: live.next - live.first, waiting: live.queue.len() })
     }
@@ -218,18 +220,18 @@ impl RaftLog {
     /// vote comes from the high-water mark. Blocks until durable.
     pub(crate) fn reset_to(&self, index: u64, marker: Bytes) -> Result<(), Error> {
         let (sender, receiver) = std::sync::mpsc::sync_channel(1);
-        let done: Done = Box::new(move |result| drop(sender.send(result)));
+        let done: OnDurable = Box::new(move |result| drop(sender.send(result)));
         let first = index.saturating_add(1);
         self.submit(Operation::Reset { first, next: first, vote: None, marker }, done);
         let result = receiver.recv().unwrap_or_else(|_| Err(closed()));
-        result.map_err(|e| self.error(Verb::Write, &e))
+        result.map_err(|e| self.error(Action::Write, &e))
     }
 
     /// Flushes the queue and stops the threads. Blocks on the disk; a concurrent second call does not.
     pub(crate) fn close(&self) {
         self.shared.live.lock().closing = true;
         self.shared.wake();
-        self.shared.room.notify_all();
+        self.shared.not_full.notify_all();
         // Stop the reader first, so that the writer holds the last reference and closes the engine.
         let reader = self.reader.lock().take();
         drop(reader);
@@ -239,25 +241,25 @@ impl RaftLog {
         }
     }
 
-    fn submit(&self, operation: Operation, done: Done) {
+    fn submit(&self, operation: Operation, done: OnDurable) {
         let mut live = self.shared.live.lock();
         while live.is_full() {
-            self.shared.room.wait(&mut live);
+            self.shared.not_full.wait(&mut live);
         }
         if live.closing {
             drop(live);
             return done(Err(closed()));
         }
         let was_empty = live.queue.is_empty();
-        live.accept(operation, done);
-        let complete = live.queue.len() == live.wanted;
+        live.enqueue(operation, done);
+        let complete = live.queue.len() == live.wake_at_len;
         drop(live);
         if was_empty || complete {
             self.shared.wake();
         }
     }
 
-    fn error(&self, verb: Verb, cause: &io::Error) -> Error {
+    fn error(&self, verb: Action, cause: &io::Error) -> Error {
         Error::io(Subject::RaftLog, verb, &self.dir, cause)
     }
 }

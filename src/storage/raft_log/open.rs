@@ -7,14 +7,14 @@ use std::time::Instant;
 
 use parking_lot::{Condvar, Mutex};
 
-use super::super::error::{Error, Kind, Subject, Verb};
+use super::super::error::{Action, Error, Kind, Subject};
 use super::super::hard_state::HardState;
 use super::super::high_water::{HighWater, Mark};
 use super::engine::{Batch, LogEngine};
-use super::live::{Held, Live};
 use super::reader::Reader;
 use super::reclaimer::Reclaimer;
-use super::writer::{Expected, Writer};
+use super::state::{LogState, RequiredReset};
+use super::writer::{ExpectedBatch, Writer};
 use super::{LostTail, Options, RaftLog, Recovered, Shared};
 
 impl RaftLog {
@@ -29,26 +29,26 @@ impl RaftLog {
         options: Options,
     ) -> Result<(RaftLog, Recovered), Error> {
         #[cfg(test)]
-        let (woken, take_over) = options.by_hand.map(|h| (h.woken, h.take_over)).unzip();
+        let (woken, take_over) = options.manual_writer.map(|h| (h.on_wake, h.on_open)).unzip();
         #[cfg(test)]
         let interval = woken.is_none().then_some(options.mark_interval);
         #[cfg(not(test))]
         let interval = Some(options.mark_interval);
-        let (high_water, Mark { state: mark, slot_spoiled }) =
+        let (high_water, Mark { state: mark, slot_corrupt: slot_spoiled }) =
             HighWater::open(high_water, interval)?;
-        if !fs::exists(dir).map_err(|e| Error::io(Subject::RaftLog, Verb::Open, dir, &e))? {
-            return Err(Error::damaged(Subject::RaftLog, dir, "the directory is missing"));
+        if !fs::exists(dir).map_err(|e| Error::io(Subject::RaftLog, Action::Open, dir, &e))? {
+            return Err(Error::corrupt(Subject::RaftLog, dir, "the directory is missing"));
         }
         let engine = Arc::new(LogEngine::open(dir, options.file_bytes)?);
         let state = engine.hard_state()?.unwrap_or_default();
         let reader = Reader::start(engine.clone())?;
         let recovered = Recovered {
-            damage: reader.verify(state.first..state.next)?,
+            corruption: reader.verify(state.first..state.next)?,
             lost_tail: lost_tail(dir, &state, &mark)?,
-            mark_slot_spoiled: slot_spoiled,
+            mark_slot_corrupt: slot_spoiled,
         };
-        let mut live = Live::new(&state);
-        live.held = required_reset(&recovered);
+        let mut live = LogState::new(&state);
+        live.required_reset = required_reset(&recovered);
         if recovered.lost_tail.is_some() {
             // The mark is newer than the log, so it holds the vote that peers have seen.
             live.vote.clone_from(&mark.vote);
@@ -56,44 +56,45 @@ impl RaftLog {
         let shared = Arc::new(Shared {
             live: Mutex::new(live),
             work: Condvar::new(),
-            room: Condvar::new(),
+            not_full: Condvar::new(),
             #[cfg(test)]
-            woken,
+            on_wake: woken,
         });
         let mut writer = Writer {
             shared: shared.clone(),
             engine,
             high_water,
             reclaimer: None,
-            hint: state.committed.clone(),
+            commit_hint: state.committed.clone(),
             state,
             sequence_min: mark.sequence,
             tail_bytes_max: options.tail_bytes_max,
             on_sync: options.on_sync,
             batch: Batch::default(),
-            expected: Expected { operations: 0, until: Instant::now() },
+            expected: ExpectedBatch { operations: 0, until: Instant::now() },
         };
-        if recovered.damage.is_none() && recovered.lost_tail.is_none() {
+        if recovered.corruption.is_none() && recovered.lost_tail.is_none() {
             writer.first_sync(dir)?;
         }
         let reader = Mutex::new(Some(Arc::new(reader)));
         #[cfg(test)]
         if let Some(take_over) = take_over {
-            take_over(super::by_hand::ByHand::new(writer));
+            take_over(super::manual::ManualWriter::new(writer));
             let dir = dir.to_path_buf();
             return Ok((RaftLog { shared, reader, writer: Mutex::default(), dir }, recovered));
         }
         let reclaimer = Reclaimer::start(&writer.engine, &shared);
-        let reclaimer = reclaimer.map_err(|e| Error::io(Subject::RaftLog, Verb::Open, dir, &e))?;
-        if recovered.damage.is_none() && recovered.lost_tail.is_none() {
+        let reclaimer =
+            reclaimer.map_err(|e| Error::io(Subject::RaftLog, Action::Open, dir, &e))?;
+        if recovered.corruption.is_none() && recovered.lost_tail.is_none() {
             // Delete purged files that a killed process left behind.
-            reclaimer.ask();
+            reclaimer.trigger();
         }
         writer.reclaimer = Some(reclaimer);
         let thread = std::thread::Builder::new()
             .name("raft-log".into())
             .spawn(move || writer.run())
-            .map_err(|e| Error::io(Subject::RaftLog, Verb::Open, dir, &e))?;
+            .map_err(|e| Error::io(Subject::RaftLog, Action::Open, dir, &e))?;
         let writer = Mutex::new(Some(thread));
         Ok((RaftLog { shared, reader, writer, dir: dir.to_path_buf() }, recovered))
     }
@@ -103,7 +104,7 @@ impl Writer {
     /// Makes the log durable before peers are notified of its content: after a kill, recent writes may
     /// be only in the page cache. The engine syncs only on a write, so this writes one more batch.
     fn first_sync(&mut self, dir: &Path) -> Result<(), Error> {
-        let failed = |e| Error::io(Subject::RaftLog, Verb::Sync, dir, &e);
+        let failed = |e| Error::io(Subject::RaftLog, Action::Sync, dir, &e);
         self.state.sequence += 1;
         // Purge again: purged entries may have reappeared from rewrite files and would pin them.
         self.batch.purge(self.state.first).map_err(failed)?;
@@ -117,7 +118,7 @@ impl Writer {
 fn lost_tail(dir: &Path, state: &HardState, mark: &HardState) -> Result<Option<LostTail>, Error> {
     if state.sequence == mark.sequence && state != mark {
         let detail = "its newest batch does not match the high-water mark";
-        return Err(Error::new(Kind::Damaged, Subject::RaftLog, Verb::Read, dir, detail));
+        return Err(Error::new(Kind::Corrupt, Subject::RaftLog, Action::Read, dir, detail));
     }
     let behind = mark.sequence.saturating_sub(state.sequence);
     let lost = LostTail { mark_next: mark.next, next: state.next, batches: behind };
@@ -125,10 +126,11 @@ fn lost_tail(dir: &Path, state: &HardState, mark: &HardState) -> Result<Option<L
 }
 
 /// Returns the reset that the log needs before it accepts changes, if any.
-fn required_reset(recovered: &Recovered) -> Option<Held> {
-    let damage_end = recovered.damage.as_ref().map_or(0, |damage| damage.last.saturating_add(1));
+fn required_reset(recovered: &Recovered) -> Option<RequiredReset> {
+    let damage_end =
+        recovered.corruption.as_ref().map_or(0, |damage| damage.last.saturating_add(1));
     let mark_end = recovered.lost_tail.as_ref().map_or(0, |lost| lost.mark_next);
-    let reason = match (&recovered.damage, &recovered.lost_tail) {
+    let reason = match (&recovered.corruption, &recovered.lost_tail) {
         (Some(damage), _) => {
             format!("entry {} of the raft log is corrupt: {}", damage.first, damage.detail)
         }
@@ -138,5 +140,5 @@ fn required_reset(recovered: &Recovered) -> Option<Held> {
         (None, None) => return None,
     };
     let drop_rest = recovered.lost_tail.is_some();
-    Some(Held { reason, first_min: damage_end.max(mark_end), drop_rest })
+    Some(RequiredReset { reason, first_min: damage_end.max(mark_end), drop_rest })
 }

@@ -17,7 +17,7 @@ pub(crate) struct Options {
     pub(crate) on_sync: OnSync,
     /// If set, no writer thread is started and the test drives the writer.
     #[cfg(test)]
-    pub(crate) by_hand: Option<super::Hands>,
+    pub(crate) manual_writer: Option<super::ManualHooks>,
 }
 
 impl Default for Options {
@@ -28,7 +28,7 @@ impl Default for Options {
             mark_interval: Duration::from_millis(100),
             on_sync: Box::new(|_, _, _| {}),
             #[cfg(test)]
-            by_hand: None,
+            manual_writer: None,
         }
     }
 }

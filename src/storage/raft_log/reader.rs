@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 
-use super::super::SECOND_LOOK_AFTER;
-use super::super::error::{Error, Verb};
-use super::engine::{LogEngine, Unreadable};
-use super::{Damage, Record, closed};
+use super::super::READ_RETRY_DELAY;
+use super::super::error::{Action, Error};
+use super::engine::{LogEngine, ReadFailure};
+use super::{CorruptEntries, Record, closed};
 
 /// Capacity of the request queue. Further callers block.
 const QUEUE_LEN_MAX: usize = 64;
@@ -23,7 +23,7 @@ pub(super) struct Reader {
 
 enum Request {
     Read { range: Range<u64>, bytes_max: usize, reply: SyncSender<Result<Vec<Record>, Error>> },
-    Verify { range: Range<u64>, reply: SyncSender<Option<Damage>> },
+    Verify { range: Range<u64>, reply: SyncSender<Option<CorruptEntries>> },
 }
 
 impl Reader {
@@ -33,7 +33,7 @@ impl Reader {
             let engine = engine.clone();
             move || serve(&engine, &received)
         });
-        let thread = thread.map_err(|e| engine.failed(Verb::Open, &e))?;
+        let thread = thread.map_err(|e| engine.io_error(Action::Open, &e))?;
         Ok(Reader { requests: Some(requests), thread: Some(thread), engine })
     }
 
@@ -43,20 +43,20 @@ impl Reader {
     }
 
     /// Verifies every entry in `range`, and returns the span of those that are unreadable.
-    pub(super) fn verify(&self, range: Range<u64>) -> Result<Option<Damage>, Error> {
+    pub(super) fn verify(&self, range: Range<u64>) -> Result<Option<CorruptEntries>, Error> {
         self.call(|reply| Request::Verify { range, reply })
     }
 
     /// Fails if a file of the log was removed, moved or replaced.
-    pub(super) fn check_in_place(&self) -> Result<(), Error> {
-        self.engine.check_in_place()
+    pub(super) fn check_present(&self) -> Result<(), Error> {
+        self.engine.check_present()
     }
 
     fn call<T>(&self, request: impl FnOnce(SyncSender<T>) -> Request) -> Result<T, Error> {
         let (reply, receiver) = sync_channel(1);
         let sent = self.requests.as_ref().and_then(|r| r.send(request(reply)).ok());
         let result = sent.and_then(|()| receiver.recv().ok());
-        result.ok_or_else(|| self.engine.failed(Verb::Read, &closed()))
+        result.ok_or_else(|| self.engine.io_error(Action::Read, &closed()))
     }
 }
 
@@ -86,13 +86,13 @@ fn read(engine: &LogEngine, range: Range<u64>, bytes_max: usize) -> Result<Vec<R
     let mut bytes = 0;
     for index in range {
         let record = match engine.read(index) {
-            Err(Unreadable { withheld: true, .. }) => {
-                std::thread::sleep(SECOND_LOOK_AFTER);
+            Err(ReadFailure { is_transient: true, .. }) => {
+                std::thread::sleep(READ_RETRY_DELAY);
                 engine.read(index)
             }
             read => read,
         };
-        let record = record.map_err(|why| engine.unread_entry(index, &why))?;
+        let record = record.map_err(|why| engine.read_error(index, &why))?;
         bytes += record.bytes.len();
         if bytes > bytes_max && !records.is_empty() {
             break;
@@ -102,22 +102,22 @@ fn read(engine: &LogEngine, range: Range<u64>, bytes_max: usize) -> Result<Vec<R
     Ok(records)
 }
 
-fn verify(engine: &LogEngine, range: Range<u64>) -> Option<Damage> {
+fn verify(engine: &LogEngine, range: Range<u64>) -> Option<CorruptEntries> {
     let (corruption, withheld) = find_corruption(engine, range.clone())?;
     if !withheld {
         return Some(corruption);
     }
-    std::thread::sleep(SECOND_LOOK_AFTER);
+    std::thread::sleep(READ_RETRY_DELAY);
     find_corruption(engine, range).map(|(corruption, _)| corruption)
 }
 
 /// Returns the span of unreadable entries, and whether any failed with an I/O error.
-fn find_corruption(engine: &LogEngine, range: Range<u64>) -> Option<(Damage, bool)> {
-    let mut found: Option<(Damage, bool)> = None;
+fn find_corruption(engine: &LogEngine, range: Range<u64>) -> Option<(CorruptEntries, bool)> {
+    let mut found: Option<(CorruptEntries, bool)> = None;
     for index in range {
-        if let Err(Unreadable { detail, withheld }) = engine.read(index) {
-            let (corruption, any_transient) =
-                found.get_or_insert((Damage { first: index, last: index, detail }, withheld));
+        if let Err(ReadFailure { detail, is_transient: withheld }) = engine.read(index) {
+            let (corruption, any_transient) = found
+                .get_or_insert((CorruptEntries { first: index, last: index, detail }, withheld));
             corruption.last = index;
             *any_transient |= withheld;
         }

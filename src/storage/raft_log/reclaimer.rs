@@ -7,7 +7,7 @@ use std::thread::JoinHandle;
 
 use super::Shared;
 use super::engine::{Failure, LogEngine};
-use crate::instrument::fault_injection::{self, Place};
+use crate::instrument::fault_injection::{self, FailPoint};
 
 /// Handle to the thread that deletes purged files. Dropping it waits for the current run.
 pub(super) struct Reclaimer {
@@ -30,7 +30,7 @@ impl Reclaimer {
     }
 
     /// Requests the deletion of all files that are purged so far.
-    pub(super) fn ask(&self) {
+    pub(super) fn trigger(&self) {
         // If the channel is full, the pending request covers this one.
         let _full = self.sender.as_ref().map(|sender| sender.try_send(()));
     }
@@ -48,7 +48,7 @@ impl Drop for Reclaimer {
 /// Deletes purged files. A failure only wastes space until the next purge retries, except that a
 /// failed sync fails the log.
 pub(super) fn reclaim(engine: &LogEngine, shared: &Shared) {
-    let result = fault_injection::at(Place::PurgeAfter)
+    let result = fault_injection::at(FailPoint::PurgeAfter)
         .map_err(|cause| Failure { cause, fatal: false })
         .and_then(|()| engine.reclaim());
     let mut live = shared.live.lock();

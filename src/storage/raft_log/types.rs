@@ -15,7 +15,7 @@ pub(crate) struct Record {
 
 /// Called once an operation is durable or has failed. It runs on the writer thread, so it must be
 /// quick and must not submit to the same log.
-pub(crate) type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
+pub(crate) type OnDurable = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 /// Called after each fsync with the duration of write and fsync, and the number of records and bytes.
 pub(crate) type OnSync = Box<dyn Fn(Duration, usize, usize) + Send + Sync>;
@@ -26,16 +26,16 @@ pub(crate) type OnSync = Box<dyn Fn(Duration, usize, usize) + Send + Sync>;
 #[must_use = "a corrupt log must not be treated as intact"]
 pub(crate) struct Recovered {
     /// Entries that are unreadable or missing.
-    pub(crate) damage: Option<Damage>,
+    pub(crate) corruption: Option<CorruptEntries>,
     /// The log ends before its high-water mark.
     pub(crate) lost_tail: Option<LostTail>,
     /// One of the high-water mark's two slots was invalid, as after a power loss; the other was used.
-    pub(crate) mark_slot_spoiled: bool,
+    pub(crate) mark_slot_corrupt: bool,
 }
 
 /// The span of log entries that cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Damage {
+pub(crate) struct CorruptEntries {
     /// The lowest index affected.
     pub(crate) first: u64,
     /// The highest index affected. A reset to this index or later repairs the log.

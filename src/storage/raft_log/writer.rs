@@ -10,10 +10,10 @@ use parking_lot::MutexGuard;
 use super::super::hard_state::HardState;
 use super::super::high_water::HighWater;
 use super::engine::{Batch, Failure, LogEngine};
-use super::live::{Live, Operation, Queued};
 use super::reclaimer::Reclaimer;
+use super::state::{LogState, Operation, Queued};
 use super::{OnSync, Shared, closed};
-use crate::instrument::fault_injection::{self, Bug, Place};
+use crate::instrument::fault_injection::{self, Bug, FailPoint};
 
 /// Maximum size of a batch, unless a single operation is larger.
 const BATCH_BYTES_MAX: usize = 8 << 20;
@@ -33,17 +33,17 @@ pub(super) struct Writer {
     /// The hard state of the last batch, which the next batch updates.
     pub(super) state: HardState,
     /// The commit hint to include in the next batch.
-    pub(super) hint: Option<Bytes>,
+    pub(super) commit_hint: Option<Bytes>,
     /// The high-water mark's sequence number at startup. A reset continues above it.
     pub(super) sequence_min: u64,
     pub(super) tail_bytes_max: usize,
     pub(super) on_sync: OnSync,
     pub(super) batch: Batch,
-    pub(super) expected: Expected,
+    pub(super) expected: ExpectedBatch,
 }
 
 /// The expected size of the next batch, and how long to wait for it.
-pub(super) struct Expected {
+pub(super) struct ExpectedBatch {
     /// The operations of the last batch, plus those that were queued while it was written.
     pub(super) operations: usize,
     pub(super) until: Instant,
@@ -52,12 +52,12 @@ pub(super) struct Expected {
 impl Writer {
     /// Writes batches until the log is closed and the queue is empty.
     pub(super) fn run(mut self) {
-        let _guard = Gone(self.shared.clone());
+        let _guard = CloseGuard(self.shared.clone());
         while let Some(pending) = self.take() {
             let purges = pending.iter().any(|queued| is_purge(&queued.operation));
-            let usable = self.work_off(pending);
+            let usable = self.write_batch(pending);
             if let Some(reclaimer) = self.reclaimer.as_ref().filter(|_| purges && usable) {
-                reclaimer.ask();
+                reclaimer.trigger();
             }
         }
         self.finish();
@@ -73,19 +73,19 @@ impl Writer {
             self.shared.work.wait(&mut live);
         }
         drop(self.gather(live));
-        Some(self.take_waiting(BATCH_BYTES_MAX))
+        Some(self.take_queued(BATCH_BYTES_MAX))
     }
 
     /// Dequeues up to `bytes_max` bytes of operations without waiting.
-    pub(super) fn take_waiting(&mut self, bytes_max: usize) -> Vec<Queued> {
+    pub(super) fn take_queued(&mut self, bytes_max: usize) -> Vec<Queued> {
         let mut live = self.shared.live.lock();
         let mut pending = live.take(bytes_max);
         // The hint may refer to entries that are still queued, so use it only once none are.
         if live.queue.is_empty() {
-            self.hint.clone_from(&live.committed);
+            self.commit_hint.clone_from(&live.committed);
         }
         drop(live);
-        self.shared.room.notify_all();
+        self.shared.not_full.notify_all();
         if fault_injection::bug(Bug::AckBeforeFsync) {
             acknowledge_early(&mut pending);
         }
@@ -94,12 +94,12 @@ impl Writer {
 
     /// Briefly waits for the expected number of operations. Clients of the last batch are about to submit
     /// again; otherwise they and those already queued would alternate in half-size batches.
-    fn gather<'a>(&self, mut live: MutexGuard<'a, Live>) -> MutexGuard<'a, Live> {
+    fn gather<'a>(&self, mut live: MutexGuard<'a, LogState>) -> MutexGuard<'a, LogState> {
         let expected = self.expected.operations;
         if expected < GATHER_MIN {
             return live;
         }
-        live.wanted = expected;
+        live.wake_at_len = expected;
         while live.queue.len() < expected && live.queue_bytes < BATCH_BYTES_MAX && !live.closing {
             let left = self.expected.until.saturating_duration_since(Instant::now());
             if left.is_zero() {
@@ -107,12 +107,12 @@ impl Writer {
             }
             self.shared.work.wait_for(&mut live, left);
         }
-        live.wanted = 0;
+        live.wake_at_len = 0;
         live
     }
 
     /// Writes and syncs a batch, and runs its callbacks. Returns whether the engine is still usable.
-    pub(super) fn work_off(&mut self, pending: Vec<Queued>) -> bool {
+    pub(super) fn write_batch(&mut self, pending: Vec<Queued>) -> bool {
         let start = Instant::now();
         let last = pending.last().map_or(0, |queued| queued.number);
         let written = self.write(&pending);
@@ -127,7 +127,7 @@ impl Writer {
                     (queued.done)(queued.operation.map(drop));
                 }
                 self.expected =
-                    Expected { operations, until: Instant::now() + elapsed / GATHER_DIVISOR };
+                    ExpectedBatch { operations, until: Instant::now() + elapsed / GATHER_DIVISOR };
                 if synced {
                     (self.on_sync)(elapsed, records, bytes);
                 }
@@ -161,11 +161,11 @@ impl Writer {
         }
         let (records, bytes) = (self.batch.records, self.batch.bytes);
         self.state.sequence += 1;
-        self.state.committed.clone_from(&self.hint);
+        self.state.committed.clone_from(&self.commit_hint);
         self.batch.hard_state(&self.state).map_err(not_fatal)?;
-        fault_injection::at(Place::LogFsyncBefore).map_err(not_fatal)?;
+        fault_injection::at(FailPoint::LogFsyncBefore).map_err(not_fatal)?;
         self.engine.write(&mut self.batch, true)?;
-        fault_injection::at(Place::LogFsyncAfter).map_err(not_fatal)?;
+        fault_injection::at(FailPoint::LogFsyncAfter).map_err(not_fatal)?;
         self.high_water.record(&self.state).map_err(not_fatal)?;
         Ok(Written { synced: true, records, bytes })
     }
@@ -197,7 +197,7 @@ impl Writer {
                 self.state.next = *next;
             }
             Operation::Purge { first, marker } => {
-                fault_injection::at(Place::PurgeBefore)?;
+                fault_injection::at(FailPoint::PurgeBefore)?;
                 self.batch.purge(*first)?;
                 self.state.first = *first;
                 self.state.next = self.state.next.max(*first);
@@ -227,7 +227,7 @@ impl Writer {
         let usable = !self.engine.is_broken();
         let live = self.shared.live.lock();
         let unchanged = live.committed == self.state.committed;
-        let idle = unchanged || live.held.is_some() || live.failed.is_some();
+        let idle = unchanged || live.required_reset.is_some() || live.failed.is_some();
         let committed = live.committed.clone();
         drop(live);
         if usable && !idle {
@@ -268,16 +268,16 @@ fn acknowledge_early(pending: &mut [Queued]) {
 }
 
 /// Closes the log and fails all queued operations when the writer exits, even by a panic.
-pub(super) struct Gone(pub(super) Arc<Shared>);
+pub(super) struct CloseGuard(pub(super) Arc<Shared>);
 
-impl Drop for Gone {
+impl Drop for CloseGuard {
     fn drop(&mut self) {
         let mut live = self.0.live.lock();
         live.closing = true;
         let rest = std::mem::take(&mut live.queue);
         live.queue_bytes = 0;
         drop(live);
-        self.0.room.notify_all();
+        self.0.not_full.notify_all();
         for queued in rest {
             (queued.done)(Err(closed()));
         }

@@ -24,14 +24,14 @@ pub(super) const FOOTER_BYTES: usize = 8 + 8 + 16;
 pub(crate) const SNAPSHOT_END_BYTES: usize = 1 + FOOTER_BYTES + 4;
 
 /// Whether `head` is the start of a snapshot file of any format version.
-pub(crate) fn begins_snapshot(head: &[u8]) -> bool {
+pub(crate) fn is_snapshot_start(head: &[u8]) -> bool {
     head.starts_with(MAGIC_STEM)
 }
 
 /// Whether `end`, the last bytes of a file, is a valid footer, so that the file is not truncated.
-pub(crate) fn ends_snapshot(end: &[u8]) -> bool {
+pub(crate) fn is_snapshot_end(end: &[u8]) -> bool {
     let is_footer = end.len() == SNAPSHOT_END_BYTES && end.first() == Some(&FOOTER);
-    is_footer && codec::unseal(end).is_some()
+    is_footer && codec::verify_checksum(end).is_some()
 }
 
 /// The hash over an entire file. It detects accidental corruption only, so its key is arbitrary.

@@ -29,12 +29,12 @@ use std::time::UNIX_EPOCH;
 
 use bytes::Bytes;
 
-pub(crate) use self::format::{SNAPSHOT_END_BYTES, begins_snapshot, ends_snapshot};
+pub(crate) use self::format::{SNAPSHOT_END_BYTES, is_snapshot_end, is_snapshot_start};
 pub(crate) use self::reader::Items;
-pub(crate) use self::writer::{Encoder, Incoming, SnapshotWriter};
-use super::error::{Error, Kind, Subject, Verb};
-use super::{SECOND_LOOK_AFTER, fsutil, removal};
-use crate::instrument::fault_injection::{self, Bug, Place};
+pub(crate) use self::writer::{Encoder, IncomingSnapshot, SnapshotWriter};
+use super::error::{Action, Error, Kind, Subject};
+use super::{READ_RETRY_DELAY, fsutil, removal};
+use crate::instrument::fault_injection::{self, Bug, FailPoint};
 use crate::time::clock::UnixNanos;
 
 /// The log id in a snapshot's file name.
@@ -66,17 +66,17 @@ pub(crate) struct SnapshotFile {
 
 /// The result of searching for the newest intact snapshot.
 #[derive(Debug, Default)]
-pub(crate) struct Newest {
+pub(crate) struct NewestSnapshot {
     /// The newest intact snapshot, if any.
     pub(crate) file: Option<SnapshotFile>,
     /// The errors of newer snapshots that were skipped.
-    pub(crate) damaged: Vec<Error>,
+    pub(crate) skipped: Vec<Error>,
 }
 
 impl Snapshots {
     /// Creates the directory if necessary, and removes temporary files of interrupted writes.
     pub(crate) fn open(dir: &Path) -> Result<Snapshots, Error> {
-        let io = |e| Error::io(Subject::Snapshot, Verb::Open, dir, &e);
+        let io = |e| Error::io(Subject::Snapshot, Action::Open, dir, &e);
         fsutil::create_dir(dir).map_err(io)?;
         let mut next = 0;
         for entry in fs::read_dir(dir).map_err(io)? {
@@ -102,13 +102,13 @@ impl Snapshots {
     }
 
     /// Starts receiving a snapshot file from another replica.
-    pub(crate) fn receive(&self) -> Result<Incoming, Error> {
-        Incoming::create(self)
+    pub(crate) fn receive(&self) -> Result<IncomingSnapshot, Error> {
+        IncomingSnapshot::create(self)
     }
 
     /// Finds the newest intact snapshot. Blocks while it verifies the entire file.
-    pub(crate) fn newest(&self) -> Result<Newest, Error> {
-        let mut newest = Newest::default();
+    pub(crate) fn newest(&self) -> Result<NewestSnapshot, Error> {
+        let mut newest = NewestSnapshot::default();
         for (_, path) in self.list()? {
             match verify_with_retry(&path) {
                 Ok(file) if file.path == self.path_of(file.index, file.term) => {
@@ -120,9 +120,9 @@ impl Snapshots {
                         "its name does not match its content, which is at index {}",
                         file.index
                     );
-                    newest.damaged.push(Error::damaged(Subject::Snapshot, &path, detail));
+                    newest.skipped.push(Error::corrupt(Subject::Snapshot, &path, detail));
                 }
-                Err(error) => newest.damaged.push(error),
+                Err(error) => newest.skipped.push(error),
             }
         }
         Ok(newest)
@@ -130,7 +130,7 @@ impl Snapshots {
 
     /// Lists the finished files with the log id in their name, newest first.
     fn list(&self) -> Result<Vec<(IndexAndTerm, PathBuf)>, Error> {
-        let io = |e| Error::io(Subject::Snapshot, Verb::Read, &self.dir, &e);
+        let io = |e| Error::io(Subject::Snapshot, Action::Read, &self.dir, &e);
         let mut names = Vec::new();
         for entry in fs::read_dir(&self.dir).map_err(io)? {
             let path = entry.map_err(io)?.path();
@@ -150,20 +150,20 @@ impl Snapshots {
     /// Wraps a write error. A missing directory is fatal; other errors only postpone the snapshot.
     fn write_error(&self, path: &Path, cause: &io::Error) -> Error {
         let gone = removal::check_exists(&self.dir).err();
-        gone.unwrap_or_else(|| Error::io(Subject::Snapshot, Verb::Write, path, cause))
+        gone.unwrap_or_else(|| Error::io(Subject::Snapshot, Action::Write, path, cause))
     }
 
     /// Durably renames a finished temporary file to its final name.
     fn publish(&self, temporary: &Path, file: &SnapshotFile) -> Result<(), Error> {
         let io = |e| self.write_error(&file.path, &e);
-        fault_injection::at(Place::SnapshotRenameBefore).map_err(io)?;
+        fault_injection::at(FailPoint::SnapshotRenameBefore).map_err(io)?;
         fsutil::rename(temporary, &file.path).map_err(io)?;
-        fault_injection::at(Place::SnapshotRenameAfter).map_err(io)?;
+        fault_injection::at(FailPoint::SnapshotRenameAfter).map_err(io)?;
         if fault_injection::bug(Bug::PurgeBeforeSnapshot) {
             return Ok(());
         }
         let synced = fsutil::sync_dir(&self.dir);
-        synced.map_err(|e| Error::io(Subject::Snapshot, Verb::Sync, &self.dir, &e))
+        synced.map_err(|e| Error::io(Subject::Snapshot, Action::Sync, &self.dir, &e))
     }
 
     /// Removes all files older than `oldest`, which must not be needed any more.
@@ -172,7 +172,7 @@ impl Snapshots {
         for (_, path) in self.list()?.into_iter().filter(|(id, _)| older(*id)) {
             match fs::remove_file(&path) {
                 Err(e) if e.kind() != io::ErrorKind::NotFound => {
-                    return Err(Error::io(Subject::Snapshot, Verb::Write, &path, &e));
+                    return Err(Error::io(Subject::Snapshot, Action::Write, &path, &e));
                 }
                 _ => {}
             }
@@ -199,7 +199,7 @@ fn verify_with_retry(path: &Path) -> Result<SnapshotFile, Error> {
         if err.kind != Kind::Io {
             return Err(err);
         }
-        std::thread::sleep(SECOND_LOOK_AFTER);
+        std::thread::sleep(READ_RETRY_DELAY);
         reader::verify(path)
     })
 }
@@ -211,7 +211,7 @@ fn parse_name(path: &Path) -> Option<IndexAndTerm> {
 }
 
 /// Returns a file's size and modification time.
-fn measure(file: &fs::File) -> io::Result<(u64, UnixNanos)> {
+fn size_and_mtime(file: &fs::File) -> io::Result<(u64, UnixNanos)> {
     let meta = file.metadata()?;
     let since_epoch = meta.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
     let created = UnixNanos(i64::try_from(since_epoch.as_nanos()).unwrap_or(i64::MAX));

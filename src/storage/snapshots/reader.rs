@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 
-use super::super::codec::{self, Fields};
-use super::super::error::{Error, Kind, Subject, Verb};
+use super::super::codec::{self, FieldReader};
+use super::super::error::{Action, Error, Kind, Subject};
 use super::super::fsutil;
 use super::format::{
     BLOCK, BLOCK_BYTES_MAX, BLOCK_HEADER_BYTES, FOOTER, FOOTER_BYTES, FileHash, HEADER_BYTES,
     MAGIC, MAGIC_STEM, META_BYTES_MAX,
 };
-use super::{SnapshotFile, measure};
+use super::{SnapshotFile, size_and_mtime};
 
 /// Iterator over the items of a snapshot, which ends at the first error. The file is fully verified
 /// only when the iterator returns `None` without an earlier error.
@@ -42,7 +42,7 @@ struct Header {
 pub(super) fn verify(path: &Path) -> Result<SnapshotFile, Error> {
     let mut items = Items::open(path)?;
     while items.skip_item()? {}
-    let measured = measure(items.file.get_ref());
+    let measured = size_and_mtime(items.file.get_ref());
     let (bytes, created) = measured.map_err(|e| items.io(&e))?;
     let Header { index, term, meta } = items.head;
     Ok(SnapshotFile { index, term, meta, path: items.path, bytes, created })
@@ -51,7 +51,7 @@ pub(super) fn verify(path: &Path) -> Result<SnapshotFile, Error> {
 impl Items {
     pub(super) fn open(path: &Path) -> Result<Items, Error> {
         let file = File::open(path);
-        let file = file.map_err(|e| Error::io(Subject::Snapshot, Verb::Open, path, &e))?;
+        let file = file.map_err(|e| Error::io(Subject::Snapshot, Action::Open, path, &e))?;
         let mut items = Items {
             file: BufReader::with_capacity(64 << 10, file),
             path: path.to_path_buf(),
@@ -69,14 +69,14 @@ impl Items {
 
     fn header(&mut self) -> Result<Header, Error> {
         let mut header = self.read_bytes(HEADER_BYTES)?;
-        let mut fields = Fields(&header);
+        let mut fields = FieldReader(&header);
         let truncated = || self.corrupt("its header is truncated");
         let magic: [u8; 8] = fields.array().ok_or_else(truncated)?;
         if magic != *MAGIC {
             if magic.starts_with(MAGIC_STEM) {
                 let detail = "a newer version wrote it, or its first bytes are corrupt";
-                let kind = Kind::WrongFormat;
-                return Err(Error::new(kind, Subject::Snapshot, Verb::Read, &self.path, detail));
+                let kind = Kind::UnknownFormat;
+                return Err(Error::new(kind, Subject::Snapshot, Action::Read, &self.path, detail));
             }
             return Err(self.corrupt("it is not a snapshot file"));
         }
@@ -86,7 +86,7 @@ impl Items {
         let meta_len = meta_len.ok_or_else(|| self.corrupt("its header is unreadable"))?;
         let rest = self.read_bytes(meta_len + 4)?;
         header.extend_from_slice(&rest);
-        let body = codec::unseal(&header);
+        let body = codec::verify_checksum(&header);
         let body = body.ok_or_else(|| self.corrupt("checksum mismatch in its header"))?;
         let meta = Bytes::copy_from_slice(body.get(HEADER_BYTES..).unwrap_or_default());
         self.hash.update(&header);
@@ -153,13 +153,13 @@ impl Items {
             _ => return Err(self.corrupt("a block has an unknown kind")),
         }
         kind.append(&mut self.read_bytes(BLOCK_HEADER_BYTES - 1)?);
-        let len = Fields(kind.get(1..).unwrap_or_default()).u32();
+        let len = FieldReader(kind.get(1..).unwrap_or_default()).u32();
         let len = len.and_then(|len| usize::try_from(len).ok());
         let len = len.filter(|len| (1..=BLOCK_BYTES_MAX).contains(len));
         let len = len.ok_or_else(|| self.corrupt("a block has an impossible length"))?;
         let mut sealed = kind;
         sealed.append(&mut self.read_bytes(len + 4)?);
-        if codec::unseal(&sealed).is_none() {
+        if codec::verify_checksum(&sealed).is_none() {
             return Err(self.corrupt("checksum mismatch in a block"));
         }
         self.hash.update(&sealed);
@@ -171,9 +171,9 @@ impl Items {
 
     fn footer(&mut self, mut sealed: Vec<u8>) -> Result<(), Error> {
         sealed.append(&mut self.read_bytes(FOOTER_BYTES + 4)?);
-        let body = codec::unseal(&sealed);
+        let body = codec::verify_checksum(&sealed);
         let body = body.ok_or_else(|| self.corrupt("checksum mismatch in its footer"))?;
-        let mut fields = Fields(body.get(1..).unwrap_or_default());
+        let mut fields = FieldReader(body.get(1..).unwrap_or_default());
         let found = (Some(self.item_count), Some(self.bytes), Some(self.hash.value()));
         if (fields.u64(), fields.u64(), fields.u128()) != found {
             return Err(self.corrupt("its content does not match its footer"));
@@ -190,7 +190,7 @@ impl Items {
     /// Reads exactly `len` bytes. The caller must have bounded `len`.
     fn read_bytes(&mut self, len: usize) -> Result<Vec<u8>, Error> {
         let mut bytes = vec![0; len];
-        let read = fsutil::reading(&self.path).and_then(|()| self.file.read_exact(&mut bytes));
+        let read = fsutil::before_read(&self.path).and_then(|()| self.file.read_exact(&mut bytes));
         read.map_err(|e| match e.kind() {
             io::ErrorKind::UnexpectedEof => self.corrupt("it is truncated"),
             _ => self.io(&e),
@@ -199,11 +199,11 @@ impl Items {
     }
 
     fn corrupt(&self, detail: &str) -> Error {
-        Error::damaged(Subject::Snapshot, &self.path, detail)
+        Error::corrupt(Subject::Snapshot, &self.path, detail)
     }
 
     fn io(&self, cause: &io::Error) -> Error {
-        Error::io(Subject::Snapshot, Verb::Read, &self.path, cause)
+        Error::io(Subject::Snapshot, Action::Read, &self.path, cause)
     }
 }
 

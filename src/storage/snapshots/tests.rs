@@ -1,5 +1,5 @@
 use super::super::error::Kind;
-use super::super::testing::{Rng, scratch, spoil};
+use super::super::testing::{Rng, corrupt_file, temp_dir};
 use super::*;
 
 fn items() -> Vec<Vec<u8>> {
@@ -22,7 +22,7 @@ fn read(file: &SnapshotFile) -> Result<Vec<Vec<u8>>, Error> {
 
 #[test]
 fn round_trip() {
-    let dir = scratch();
+    let dir = temp_dir();
     let snapshots = Snapshots::open(&dir.path().join("snapshots")).unwrap();
     assert_eq!(snapshots.newest().unwrap().file, None);
     for (index, items) in [(1, vec![]), (2, vec![vec![]]), (3, items())] {
@@ -30,7 +30,7 @@ fn round_trip() {
         assert_eq!((file.index, file.term, &file.meta[..]), (index, 3, &b"meta"[..]));
         assert_eq!(fs::metadata(&file.path).unwrap().len(), file.bytes);
         let newest = snapshots.newest().unwrap();
-        assert!(newest.damaged.is_empty());
+        assert!(newest.skipped.is_empty());
         assert_eq!(newest.file, Some(file.clone()));
         assert_eq!(read(&file).unwrap(), items);
     }
@@ -38,7 +38,7 @@ fn round_trip() {
 
 #[test]
 fn removes_only_older_snapshots() {
-    let dir = scratch();
+    let dir = temp_dir();
     let snapshots = Snapshots::open(dir.path()).unwrap();
     let files: Vec<_> = [9, 10, 20, 100].map(|index| write(&snapshots, index, &items())).into();
     snapshots.remove_older_than(&files[1]).unwrap();
@@ -48,7 +48,7 @@ fn removes_only_older_snapshots() {
 
 #[test]
 fn unfinished_files_leave_nothing() {
-    let dir = scratch();
+    let dir = temp_dir();
     let snapshots = Snapshots::open(dir.path()).unwrap();
     let mut writer = snapshots.create(9, 1, b"").unwrap();
     writer.write_item(b"item").unwrap();
@@ -62,7 +62,7 @@ fn unfinished_files_leave_nothing() {
 
 #[test]
 fn corrupt_newest_falls_back_to_the_older_one() {
-    let dir = scratch();
+    let dir = temp_dir();
     let snapshots = Snapshots::open(dir.path()).unwrap();
     let older = write(&snapshots, 10, &items());
     let newer = write(&snapshots, 20, &items());
@@ -71,17 +71,17 @@ fn corrupt_newest_falls_back_to_the_older_one() {
     fs::write(&newer.path, content).unwrap();
     let newest = snapshots.newest().unwrap();
     assert_eq!(newest.file, Some(older.clone()));
-    assert_eq!(newest.damaged.len(), 1);
-    assert_eq!(newest.damaged[0].kind, Kind::Damaged);
+    assert_eq!(newest.skipped.len(), 1);
+    assert_eq!(newest.skipped[0].kind, Kind::Corrupt);
     // A file whose name does not match its content is corrupt.
     fs::copy(&older.path, &newer.path).unwrap();
     let newest = snapshots.newest().unwrap();
-    assert_eq!((newest.file, newest.damaged.len()), (Some(older), 1));
+    assert_eq!((newest.file, newest.skipped.len()), (Some(older), 1));
 }
 
 #[test]
 fn detects_every_bit_flip_and_truncation() {
-    let dir = scratch();
+    let dir = temp_dir();
     let snapshots = Snapshots::open(dir.path()).unwrap();
     let file = write(&snapshots, 10, &[b"one".to_vec(), vec![], b"three".to_vec()]);
     let good = fs::read(&file.path).unwrap();
@@ -104,7 +104,7 @@ fn detects_every_bit_flip_and_truncation() {
 
 #[test]
 fn corruption_of_a_large_file_is_never_silent() {
-    let dir = scratch();
+    let dir = temp_dir();
     let snapshots = Snapshots::open(dir.path()).unwrap();
     let items = items();
     let file = write(&snapshots, 10, &items);
@@ -112,7 +112,7 @@ fn corruption_of_a_large_file_is_never_silent() {
     let mut rng = Rng(5);
     for trial in 0..12 {
         fs::write(&file.path, &good).unwrap();
-        let how = spoil(&file.path, &mut rng);
+        let how = corrupt_file(&file.path, &mut rng);
         let mut count = 0;
         let result = file.items().and_then(|mut reader| {
             reader.try_for_each(|item| {
@@ -127,24 +127,24 @@ fn corruption_of_a_large_file_is_never_silent() {
 
 #[test]
 fn announced_lengths_are_not_trusted() {
-    let dir = scratch();
+    let dir = temp_dir();
     let path = dir.path().join("s.snapshot");
     let mut header = format::MAGIC.to_vec();
     header.extend_from_slice(&[0; 16]);
     let mut huge_meta = header.clone();
     huge_meta.extend_from_slice(&u32::MAX.to_le_bytes());
     header.extend_from_slice(&0_u32.to_le_bytes());
-    super::super::codec::seal(&mut header);
+    super::super::codec::append_checksum(&mut header);
     let huge_block = [&header[..], &[format::BLOCK], &u32::MAX.to_le_bytes()].concat();
     // A valid block that announces a 4 GiB item: only the existing bytes may be read.
     let mut block = vec![format::BLOCK];
     block.extend_from_slice(&4_u32.to_le_bytes());
     block.extend_from_slice(&u32::MAX.to_le_bytes());
-    super::super::codec::seal(&mut block);
+    super::super::codec::append_checksum(&mut block);
     let huge_item = [&header[..], &block].concat();
     for content in [huge_meta, huge_block, huge_item] {
         fs::write(&path, content).unwrap();
         let read = Items::open(&path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-        assert_eq!(read.unwrap_err().kind, Kind::Damaged);
+        assert_eq!(read.unwrap_err().kind, Kind::Corrupt);
     }
 }

@@ -8,10 +8,10 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 
 use super::super::codec;
-use super::super::error::{Error, Subject, Verb};
+use super::super::error::{Action, Error, Subject};
 use super::super::fsutil;
 use super::format::{self, BLOCK, BLOCK_BYTES_MAX, FOOTER, FileHash, MAGIC, META_BYTES_MAX};
-use super::{SnapshotFile, Snapshots, measure, reader};
+use super::{SnapshotFile, Snapshots, reader, size_and_mtime};
 use crate::instrument::fault_injection::{self, Bug};
 
 /// A temporary file that is removed on drop unless it was renamed.
@@ -31,7 +31,7 @@ impl TempFile {
         Ok(TempFile { file, path, written: 0 })
     }
 
-    fn error(&self, verb: Verb, cause: &io::Error) -> Error {
+    fn error(&self, verb: Action, cause: &io::Error) -> Error {
         Error::io(Subject::Snapshot, verb, &self.path, cause)
     }
 
@@ -39,14 +39,14 @@ impl TempFile {
         if fault_injection::bug(Bug::PurgeBeforeSnapshot) {
             return Ok(());
         }
-        let synced = fsutil::synced(&self.path, || self.file.sync_all());
-        synced.map_err(|e| self.error(Verb::Sync, &e))
+        let synced = fsutil::sync_with(&self.path, || self.file.sync_all());
+        synced.map_err(|e| self.error(Action::Sync, &e))
     }
 }
 
 impl Write for TempFile {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        fsutil::writing(&self.path, self.written, bytes.len(), || Ok(Vec::new()))?;
+        fsutil::before_write(&self.path, self.written, bytes.len(), || Ok(Vec::new()))?;
         let written = self.file.write(bytes)?;
         self.written += written as u64;
         Ok(written)
@@ -87,7 +87,7 @@ impl<W: Write> Encoder<W> {
         header.extend_from_slice(&term.to_le_bytes());
         header.extend_from_slice(&meta_len.to_le_bytes());
         header.extend_from_slice(meta);
-        codec::seal(&mut header);
+        codec::append_checksum(&mut header);
         encoder.put(&header)?;
         Ok(encoder)
     }
@@ -108,7 +108,7 @@ impl<W: Write> Encoder<W> {
         footer.extend_from_slice(&self.items.to_le_bytes());
         footer.extend_from_slice(&self.bytes.to_le_bytes());
         footer.extend_from_slice(&self.hash.value().to_le_bytes());
-        codec::seal(&mut footer);
+        codec::append_checksum(&mut footer);
         self.put(&footer)?;
         Ok(self.out)
     }
@@ -136,7 +136,7 @@ impl<W: Write> Encoder<W> {
         out.push(BLOCK);
         out.extend_from_slice(&len.to_le_bytes());
         out.append(&mut self.block);
-        codec::seal(&mut out);
+        codec::append_checksum(&mut out);
         self.put(&out)
     }
 
@@ -172,7 +172,8 @@ impl SnapshotWriter {
         let temporary = TempFile::create(snapshots)?;
         let path = temporary.path.clone();
         let encoder = Encoder::begin(temporary, index, term, meta);
-        let encoder = encoder.map_err(|e| Error::io(Subject::Snapshot, Verb::Write, &path, &e))?;
+        let encoder =
+            encoder.map_err(|e| Error::io(Subject::Snapshot, Action::Write, &path, &e))?;
         let (snapshots, meta) = (snapshots.clone(), Bytes::copy_from_slice(meta));
         Ok(SnapshotWriter { snapshots, encoder, index, term, meta, path })
     }
@@ -180,7 +181,7 @@ impl SnapshotWriter {
     /// Adds an item.
     pub(crate) fn write_item(&mut self, item: &[u8]) -> Result<(), Error> {
         let written = self.encoder.item(item);
-        written.map_err(|e| Error::io(Subject::Snapshot, Verb::Write, &self.path, &e))
+        written.map_err(|e| Error::io(Subject::Snapshot, Action::Write, &self.path, &e))
     }
 
     /// Completes and syncs the file, then gives it its final name.
@@ -188,10 +189,10 @@ impl SnapshotWriter {
         let SnapshotWriter { snapshots, encoder, index, term, meta, path } = self;
         let temporary = encoder.finish();
         let temporary =
-            temporary.map_err(|e| Error::io(Subject::Snapshot, Verb::Write, &path, &e))?;
+            temporary.map_err(|e| Error::io(Subject::Snapshot, Action::Write, &path, &e))?;
         temporary.sync()?;
-        let measured = measure(&temporary.file);
-        let (bytes, created) = measured.map_err(|e| temporary.error(Verb::Read, &e))?;
+        let measured = size_and_mtime(&temporary.file);
+        let (bytes, created) = measured.map_err(|e| temporary.error(Action::Read, &e))?;
         let path = snapshots.path_of(index, term);
         let file = SnapshotFile { index, term, meta, path, bytes, created };
         snapshots.publish(&temporary.path, &file)?;
@@ -201,21 +202,21 @@ impl SnapshotWriter {
 
 /// A snapshot file being received from another replica. Dropping it before `finish` removes the file.
 #[derive(Debug)]
-pub(crate) struct Incoming {
+pub(crate) struct IncomingSnapshot {
     snapshots: Snapshots,
     temporary: TempFile,
 }
 
-impl Incoming {
-    pub(super) fn create(snapshots: &Snapshots) -> Result<Incoming, Error> {
+impl IncomingSnapshot {
+    pub(super) fn create(snapshots: &Snapshots) -> Result<IncomingSnapshot, Error> {
         let temporary = TempFile::create(snapshots)?;
-        Ok(Incoming { snapshots: snapshots.clone(), temporary })
+        Ok(IncomingSnapshot { snapshots: snapshots.clone(), temporary })
     }
 
     /// Adds the next bytes of the file.
     pub(crate) fn write(&mut self, bytes: &[u8]) -> Result<(), Error> {
         let written = self.temporary.write_all(bytes);
-        written.map_err(|e| self.temporary.error(Verb::Write, &e))
+        written.map_err(|e| self.temporary.error(Action::Write, &e))
     }
 
     /// Syncs and verifies the received file, then gives it its final name. A corrupt file is removed.

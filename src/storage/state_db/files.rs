@@ -6,11 +6,11 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::super::error::{Error, Subject, Verb};
+use super::super::error::{Action, Error, Subject};
 use super::super::panics::{self, Scope};
-use super::super::slots::Slots;
-use super::super::{Folder, fsutil};
-use super::aside_path;
+use super::super::slots::SlotFile;
+use super::super::{DataDir, fsutil};
+use super::quarantine_path;
 
 /// The paths of the state database, and the file operations that sled does not provide.
 #[derive(Debug, Clone)]
@@ -24,7 +24,7 @@ pub(super) struct Files {
 }
 
 impl Files {
-    pub(super) fn of(data_dir: &Folder) -> Files {
+    pub(super) fn new(data_dir: &DataDir) -> Files {
         let (parent, state) = (data_dir.path().to_path_buf(), data_dir.state());
         let (mark, opening) = (parent.join("state-mark"), parent.join("state.opening"));
         Files { parent, state, mark, opening, synced_blobs: BTreeSet::new() }
@@ -34,23 +34,23 @@ impl Files {
         &self.state
     }
 
-    pub(super) fn error(&self, verb: Verb, detail: &str) -> Error {
+    pub(super) fn error(&self, verb: Action, detail: &str) -> Error {
         Error::io(Subject::State, verb, &self.state, &io::Error::other(detail.to_owned()))
     }
 
     /// Whether neither the directory nor the flush mark exists.
     pub(super) fn is_new(&self) -> Result<bool, Error> {
         let exists = fs::exists(&self.state).and_then(|state| Ok(state || fs::exists(&self.mark)?));
-        Ok(!exists.map_err(|e| self.error(Verb::Open, &e.to_string()))?)
+        Ok(!exists.map_err(|e| self.error(Action::Open, &e.to_string()))?)
     }
 
     pub(super) fn create_mark(&self) -> Result<(), Error> {
-        Slots::create(&self.mark, Subject::State, &[])
+        SlotFile::create(&self.mark, Subject::State, &[])
     }
 
     /// Opens the flush mark, and returns it with the number of the last flushed write.
-    pub(super) fn open_mark(&self) -> Result<(Slots, u64), Error> {
-        let (mark, latest) = Slots::open(&self.mark, Subject::State)?;
+    pub(super) fn open_mark(&self) -> Result<(SlotFile, u64), Error> {
+        let (mark, latest) = SlotFile::open(&self.mark, Subject::State)?;
         Ok((mark, latest.sequence))
     }
 
@@ -60,20 +60,23 @@ impl Files {
 
     /// Runs `work`, which opens sled and may panic, abort or hang. A panic is returned as the inner
     /// error; after an abort or hang, the next start finds the marker file.
-    pub(super) fn guard<T>(&self, work: impl FnOnce() -> T) -> Result<Result<T, String>, Error> {
-        let io = |e: io::Error| self.error(Verb::Open, &e.to_string());
+    pub(super) fn guard_open<T>(
+        &self,
+        work: impl FnOnce() -> T,
+    ) -> Result<Result<T, String>, Error> {
+        let io = |e: io::Error| self.error(Action::Open, &e.to_string());
         File::create(&self.opening).map_err(io)?;
-        let result = panics::catching(Scope::Sled, work);
+        let result = panics::catch(Scope::Sled, work);
         fs::remove_file(&self.opening).map_err(io)?;
         Ok(result)
     }
 
     /// Moves the database to `state.damaged-N` for inspection, and deletes older such directories.
-    pub(super) fn set_aside(&self) -> Result<(), Error> {
-        let io = |e: io::Error| self.error(Verb::Write, &e.to_string());
+    pub(super) fn quarantine(&self) -> Result<(), Error> {
+        let io = |e: io::Error| self.error(Action::Write, &e.to_string());
         let older = self.list_quarantined().map_err(io)?;
         let number = older.iter().map(|(number, _)| *number).max().unwrap_or(0) + 1;
-        match fs::rename(&self.state, aside_path(&self.state, number)) {
+        match fs::rename(&self.state, quarantine_path(&self.state, number)) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
             moved => moved.map_err(io)?,
         }
@@ -87,9 +90,9 @@ impl Files {
 
     /// Deletes the database.
     pub(super) fn remove(&self) -> Result<(), Error> {
-        let io = |e: io::Error| self.error(Verb::Write, &e.to_string());
+        let io = |e: io::Error| self.error(Action::Write, &e.to_string());
         // Truncate first: a failed database is never closed, so its open files would keep their space.
-        fsutil::empty_files(&self.state).map_err(io)?;
+        fsutil::truncate_files(&self.state).map_err(io)?;
         match fs::remove_dir_all(&self.state) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => {}
             removed => removed.map_err(io)?,
@@ -111,13 +114,13 @@ impl Files {
     }
 
     /// Syncs the directories of sled's files, which sled never does.
-    pub(super) fn sync_names(&self) -> Result<(), Error> {
+    pub(super) fn sync_dirs(&self) -> Result<(), Error> {
         let sync = || {
             fsutil::sync_dir(&self.state.join("blobs"))?;
             fsutil::sync_dir(&self.state)?;
             fsutil::sync_dir(&self.parent)
         };
-        sync().map_err(|e| self.error(Verb::Sync, &e.to_string()))
+        sync().map_err(|e| self.error(Action::Sync, &e.to_string()))
     }
 
     /// Syncs sled's files, which its own flush does not.

@@ -16,7 +16,7 @@
 //! failed to write. After an error, every later call fails: the caller continues without the database
 //! or calls [`StateDb::recreate`].
 
-mod book;
+mod checksums;
 mod files;
 #[cfg(test)]
 mod tests;
@@ -25,12 +25,12 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::sync_channel;
 use std::time::Duration;
 
-use self::book::Book;
+use self::checksums::Checksums;
 use self::files::Files;
-use super::Folder;
-use super::error::{Error, Kind, Subject, Verb};
+use super::DataDir;
+use super::error::{Action, Error, Kind, Subject};
 use super::panics::{self, Scope};
-use super::slots::Slots;
+use super::slots::SlotFile;
 use crate::instrument::fault_injection::{self, Bug};
 
 /// A key and its value.
@@ -59,7 +59,7 @@ const OPERATION_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The result of opening the state database.
 #[derive(Debug)]
-pub(crate) enum Opened {
+pub(crate) enum OpenOutcome {
     /// The database is intact. It is empty at the first start.
     Loaded {
         db: StateDb,
@@ -81,56 +81,64 @@ pub(crate) struct StateDb {
     /// `None` after a failure, when the handle is leaked instead of closed.
     db: Option<sled::Db>,
     files: Files,
-    mark: Slots,
-    book: Book,
+    mark: SlotFile,
+    checksums: Checksums,
     /// Number of changes since the last [`StateDb::collect_garbage`].
     garbage: usize,
     failed: Option<String>,
-    patience: Duration,
+    timeout: Duration,
 }
 
 impl StateDb {
     /// Opens the database and verifies every item. Any corruption yields [`OpenOutcome::Rebuild`]; an
     /// error means that no database can be created here.
-    pub(crate) fn open(data_dir: &Folder) -> Result<Opened, Error> {
-        let files = Files::of(data_dir);
+    pub(crate) fn open(data_dir: &DataDir) -> Result<OpenOutcome, Error> {
+        let files = Files::new(data_dir);
         let reason = match load(&files) {
-            Ok((db, items)) => return Ok(Opened::Loaded { db, items }),
+            Ok((db, items)) => return Ok(OpenOutcome::Loaded { db, items }),
             Err(Unusable::Inaccessible(error)) => return Err(error),
             Err(Unusable::Corrupt(reason)) => reason,
         };
         let db = StateDb::replace_corrupt(data_dir)?;
-        Ok(Opened::Rebuild { db, reason })
+        Ok(OpenOutcome::Rebuild { db, reason })
     }
 
     /// Replaces a stale or failed database with an empty one.
-    pub(crate) fn rewrite(data_dir: &Folder) -> Result<StateDb, Error> {
+    pub(crate) fn recreate(data_dir: &DataDir) -> Result<StateDb, Error> {
         StateDb::discard(data_dir)?;
-        StateDb::create_empty(&Files::of(data_dir))
+        StateDb::create_empty(&Files::new(data_dir))
     }
 
     /// Deletes the database, which must not be in use.
-    pub(crate) fn discard(data_dir: &Folder) -> Result<(), Error> {
-        Files::of(data_dir).remove()
+    pub(crate) fn discard(data_dir: &DataDir) -> Result<(), Error> {
+        Files::new(data_dir).remove()
     }
 
     /// Quarantines a corrupt database and creates an empty one.
-    fn replace_corrupt(data_dir: &Folder) -> Result<StateDb, Error> {
-        let files = Files::of(data_dir);
-        files.set_aside()?;
+    fn replace_corrupt(data_dir: &DataDir) -> Result<StateDb, Error> {
+        let files = Files::new(data_dir);
+        files.quarantine()?;
         StateDb::create_empty(&files)
     }
 
     fn create_empty(files: &Files) -> Result<StateDb, Error> {
         // Reset the mark only after the old database is removed, or that one would pass as current.
         files.create_mark()?;
-        let created = files.guard(|| open_empty(files))?;
-        created.unwrap_or_else(|panic| Err(files.error(Verb::Open, &panic)))
+        let created = files.guard_open(|| open_empty(files))?;
+        created.unwrap_or_else(|panic| Err(files.error(Action::Open, &panic)))
     }
 
-    fn new(db: sled::Db, files: &Files, mark: Slots, book: Book) -> StateDb {
+    fn new(db: sled::Db, files: &Files, mark: SlotFile, book: Checksums) -> StateDb {
         let (files, patience) = (files.clone(), OPERATION_TIMEOUT);
-        StateDb { db: Some(db), files, mark, book, garbage: 0, failed: None, patience }
+        StateDb {
+            db: Some(db),
+            files,
+            mark,
+            checksums: book,
+            garbage: 0,
+            failed: None,
+            timeout: patience,
+        }
     }
 
     /// Applies the changes atomically. They are durable only after [`StateDb::flush`].
@@ -140,15 +148,15 @@ impl StateDb {
         for (key, value) in changes {
             match value {
                 Some(value) => {
-                    let (key, stored) = self.book.put(&key, &value);
+                    let (key, stored) = self.checksums.put(&key, &value);
                     batch.insert(key, stored);
                 }
-                None => batch.remove(self.book.remove(&key)),
+                None => batch.remove(self.checksums.remove(&key)),
             }
         }
-        let (key, stored) = self.book.close();
+        let (key, stored) = self.checksums.finish_write();
         batch.insert(key, stored);
-        self.run(Verb::Write, move |db| {
+        self.run(Action::Write, move |db| {
             db.apply_batch(batch).map_err(|e| e.to_string())?;
             // Passes sled's log buffers to the kernel; until then they exist only in this process.
             db.flush().map_err(|e| e.to_string())?;
@@ -161,10 +169,10 @@ impl StateDb {
 
     /// Frees memory that sled's threads still held after the last writes. Call it when idle; a
     /// repeated call is free.
-    pub(crate) fn tidy(&mut self) -> Result<(), Error> {
+    pub(crate) fn collect_garbage(&mut self) -> Result<(), Error> {
         match std::mem::take(&mut self.garbage) {
             0 => Ok(()),
-            changes => self.run(Verb::Write, move |_| {
+            changes => self.run(Action::Write, move |_| {
                 free_garbage(changes);
                 Ok(())
             }),
@@ -173,19 +181,19 @@ impl StateDb {
 
     /// Makes everything written so far durable.
     pub(crate) fn flush(&mut self) -> Result<(), Error> {
-        self.run(Verb::Sync, |db| db.flush().map(drop).map_err(|e| e.to_string()))?;
+        self.run(Action::Sync, |db| db.flush().map(drop).map_err(|e| e.to_string()))?;
         let bare = fault_injection::bug(Bug::BareSledFlush);
         let synced = if bare { Ok(()) } else { self.files.sync() };
-        let sequence = self.book.sequence();
+        let sequence = self.checksums.sequence();
         let synced = synced.and_then(|()| self.mark.write(sequence, &[]));
         let synced = synced.and_then(|()| self.mark.sync());
-        synced.map_err(|e| self.fail(Verb::Sync, e.to_string()))
+        synced.map_err(|e| self.fail(Action::Sync, e.to_string()))
     }
 
     /// Runs `work` on a new thread. An error, a panic or a timeout marks the database as failed.
     fn run(
         &mut self,
-        verb: Verb,
+        verb: Action,
         work: impl FnOnce(&sled::Db) -> Result<(), String> + Send + 'static,
     ) -> Result<(), Error> {
         if let Some(text) = &self.failed {
@@ -199,21 +207,20 @@ impl StateDb {
         // The thread is abandoned if it hangs.
         let thread =
             std::thread::Builder::new().name("state-db-work".to_owned()).spawn(move || {
-                let result =
-                    panics::catching(Scope::Thread, || work(&db)).and_then(|result| result);
+                let result = panics::catch(Scope::Thread, || work(&db)).and_then(|result| result);
                 drop(db);
                 // The send fails if the caller has timed out.
                 drop(sender.send(result));
             });
         let result = thread.map_err(|e| e.to_string()).and_then(|_| {
             let timed_out =
-                |_| format!("the operation timed out after {} s", self.patience.as_secs());
-            receiver.recv_timeout(self.patience).map_err(timed_out)?
+                |_| format!("the operation timed out after {} s", self.timeout.as_secs());
+            receiver.recv_timeout(self.timeout).map_err(timed_out)?
         });
         result.map_err(|text| self.fail(verb, text))
     }
 
-    fn fail(&mut self, verb: Verb, text: String) -> Error {
+    fn fail(&mut self, verb: Action, text: String) -> Error {
         let error = self.files.error(verb, &text);
         self.failed.get_or_insert(text);
         // Dropping a failed sled flushes, and may panic or block forever.
@@ -225,7 +232,7 @@ impl StateDb {
 impl Drop for StateDb {
     fn drop(&mut self) {
         if let Some(db) = self.db.take() {
-            drop(panics::catching(Scope::Thread, move || drop(db)));
+            drop(panics::catch(Scope::Thread, move || drop(db)));
         }
     }
 }
@@ -245,7 +252,7 @@ fn load(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
         let reason = "the process exited or was killed while it was being opened";
         return Err(Unusable::Corrupt(reason.to_owned()));
     }
-    let loaded = files.guard(|| read(files)).map_err(Unusable::Inaccessible)?;
+    let loaded = files.guard_open(|| read(files)).map_err(Unusable::Inaccessible)?;
     loaded.unwrap_or_else(|panic| Err(Unusable::Corrupt(panic)))
 }
 
@@ -259,7 +266,7 @@ fn read(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
     let db = open_sled(files)?;
     // Not dropped on failure: that would flush, and may panic or block forever.
     let db = std::mem::ManuallyDrop::new(db);
-    let mut book = Book::default();
+    let mut book = Checksums::default();
     let mut items = Vec::new();
     for item in db.iter() {
         let (key, stored) = item.map_err(|e| corrupt(e.to_string()))?;
@@ -268,7 +275,7 @@ fn read(files: &Files) -> Result<(StateDb, Vec<Item>), Unusable> {
         }
     }
     book.verify(flushed).map_err(corrupt)?;
-    files.sync_names().map_err(Unusable::Inaccessible)?;
+    files.sync_dirs().map_err(Unusable::Inaccessible)?;
     let db = std::mem::ManuallyDrop::into_inner(db);
     Ok((StateDb::new(db, files, mark, book), items))
 }
@@ -277,10 +284,10 @@ fn open_empty(files: &Files) -> Result<StateDb, Error> {
     let (mark, _) = files.open_mark()?;
     let db = open_sled(files).map_err(|unusable| match unusable {
         Unusable::Inaccessible(error) => error,
-        Unusable::Corrupt(text) => files.error(Verb::Open, &text),
+        Unusable::Corrupt(text) => files.error(Action::Open, &text),
     })?;
-    files.sync_names()?;
-    Ok(StateDb::new(db, files, mark, Book::default()))
+    files.sync_dirs()?;
+    Ok(StateDb::new(db, files, mark, Checksums::default()))
 }
 
 fn open_sled(files: &Files) -> Result<sled::Db, Unusable> {
@@ -301,7 +308,7 @@ fn open_sled(files: &Files) -> Result<sled::Db, Unusable> {
         }
     }
     let detail = "its lock is already held";
-    let error = Error::new(Kind::InUse, Subject::State, Verb::Open, files.dir(), detail);
+    let error = Error::new(Kind::InUse, Subject::State, Action::Open, files.dir(), detail);
     Err(Unusable::Inaccessible(error))
 }
 
@@ -314,6 +321,6 @@ fn free_garbage(changes: usize) {
 }
 
 /// The path of the quarantined database with this number.
-fn aside_path(state: &Path, number: u64) -> PathBuf {
+fn quarantine_path(state: &Path, number: u64) -> PathBuf {
     state.with_extension(format!("damaged-{number}"))
 }

@@ -2,24 +2,24 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use super::super::error::Kind;
-use super::super::testing::{Rng, copy_dir, files, scratch, spoil};
+use super::super::testing::{Rng, copy_dir, corrupt_file, files, temp_dir};
 use super::*;
 
 type Model = BTreeMap<Vec<u8>, Vec<u8>>;
 
 fn loaded(path: &Path) -> (StateDb, Model) {
-    let data_dir = Folder::lock(path).unwrap();
+    let data_dir = DataDir::lock(path).unwrap();
     match StateDb::open(&data_dir).unwrap() {
-        Opened::Loaded { db, items } => (db, items.into_iter().collect()),
-        Opened::Rebuild { reason, .. } => panic!("{reason}"),
+        OpenOutcome::Loaded { db, items } => (db, items.into_iter().collect()),
+        OpenOutcome::Rebuild { reason, .. } => panic!("{reason}"),
     }
 }
 
 fn rebuilt(path: &Path) -> (StateDb, String) {
-    let data_dir = Folder::lock(path).unwrap();
+    let data_dir = DataDir::lock(path).unwrap();
     match StateDb::open(&data_dir).unwrap() {
-        Opened::Rebuild { db, reason } => (db, reason),
-        Opened::Loaded { .. } => panic!("it was loaded"),
+        OpenOutcome::Rebuild { db, reason } => (db, reason),
+        OpenOutcome::Loaded { .. } => panic!("it was loaded"),
     }
 }
 
@@ -43,7 +43,7 @@ fn change(db: &mut StateDb, model: &mut Model, rng: &mut Rng, keys: u64, bytes_m
 
 #[test]
 fn round_trip() {
-    let dir = scratch();
+    let dir = temp_dir();
     let mut model = Model::new();
     let mut rng = Rng(1);
     for round in 0..4 {
@@ -65,7 +65,7 @@ fn round_trip() {
 
 #[test]
 fn a_crash_leaves_the_state_after_some_write_since_the_last_flush() {
-    let dir = scratch();
+    let dir = temp_dir();
     let (mut db, mut model) = loaded(dir.path());
     let mut rng = Rng(2);
     let mut history = vec![model.clone()];
@@ -78,10 +78,10 @@ fn a_crash_leaves_the_state_after_some_write_since_the_last_flush() {
             flushed = step;
         }
         if step % 10 == 3 {
-            let image = scratch();
+            let image = temp_dir();
             copy_dir(dir.path(), image.path());
             let (db, found) = loaded(image.path());
-            let sequence = usize::try_from(db.book.sequence()).unwrap();
+            let sequence = usize::try_from(db.checksums.sequence()).unwrap();
             assert!(sequence >= flushed, "{sequence} {flushed}");
             assert_eq!(found, history[sequence]);
         }
@@ -93,7 +93,7 @@ fn a_crash_leaves_the_state_after_some_write_since_the_last_flush() {
 fn corruption_is_never_silent() {
     let mut quarantined = 0;
     for (seed, writes, bytes_max) in [(1, 5, 300), (2, 40, 1000), (3, 120, 20_000)] {
-        let dir = scratch();
+        let dir = temp_dir();
         let (mut db, mut model) = loaded(dir.path());
         let mut rng = Rng(seed);
         for _ in 0..writes {
@@ -102,21 +102,21 @@ fn corruption_is_never_silent() {
         db.flush().unwrap();
         drop(db);
         for trial in 0..20 {
-            let victim = scratch();
+            let victim = temp_dir();
             copy_dir(dir.path(), victim.path());
             let candidates = files(victim.path());
             // Prefer the main data file.
             let data = victim.path().join("state/db");
             let any = &candidates[usize::try_from(rng.below(candidates.len() as u64)).unwrap()];
             let file = if rng.below(4) > 0 { &data } else { any };
-            let how = spoil(file, &mut rng);
-            let data_dir = Folder::lock(victim.path()).unwrap();
+            let how = corrupt_file(file, &mut rng);
+            let data_dir = DataDir::lock(victim.path()).unwrap();
             match StateDb::open(&data_dir).unwrap() {
-                Opened::Loaded { items, .. } => {
+                OpenOutcome::Loaded { items, .. } => {
                     let found: Model = items.into_iter().collect();
                     assert_eq!(found, model, "seed {seed} trial {trial}: {how}");
                 }
-                Opened::Rebuild { mut db, reason } => {
+                OpenOutcome::Rebuild { mut db, reason } => {
                     quarantined += 1;
                     assert!(!reason.is_empty());
                     assert!(
@@ -132,7 +132,7 @@ fn corruption_is_never_silent() {
 
 #[test]
 fn interrupted_open_quarantines_and_keeps_only_the_last_copy() {
-    let dir = scratch();
+    let dir = temp_dir();
     for round in 1..=3 {
         let (mut db, _) = loaded(dir.path());
         db.write(vec![(b"k".to_vec(), Some(vec![1; 100]))]).unwrap();
@@ -153,12 +153,12 @@ fn interrupted_open_quarantines_and_keeps_only_the_last_copy() {
 
 #[test]
 fn detects_a_stale_copy_and_a_missing_directory() {
-    let dir = scratch();
+    let dir = temp_dir();
     let (mut db, _) = loaded(dir.path());
     db.write(vec![(b"k".to_vec(), Some(b"1".to_vec()))]).unwrap();
     db.flush().unwrap();
     drop(db);
-    let older = scratch();
+    let older = temp_dir();
     copy_dir(&dir.path().join("state"), older.path());
     let (mut db, _) = loaded(dir.path());
     db.write(vec![(b"k".to_vec(), Some(b"2".to_vec()))]).unwrap();
@@ -180,7 +180,7 @@ fn detects_a_stale_copy_and_a_missing_directory() {
 
 #[test]
 fn failed_database_stays_failed_until_recreated() {
-    let dir = scratch();
+    let dir = temp_dir();
     let (mut db, _) = loaded(dir.path());
     db.write(vec![(b"k".to_vec(), Some(b"1".to_vec()))]).unwrap();
     // Make the sync fail by removing the directory.
@@ -189,8 +189,8 @@ fn failed_database_stays_failed_until_recreated() {
     fs::create_dir_all(dir.path().join("state/blobs")).unwrap();
     assert!(db.flush().is_err());
     assert_eq!(db.write(vec![]).unwrap_err().kind, Kind::Io);
-    let data_dir = Folder::lock(dir.path()).unwrap();
-    let mut db = StateDb::rewrite(&data_dir).unwrap();
+    let data_dir = DataDir::lock(dir.path()).unwrap();
+    let mut db = StateDb::recreate(&data_dir).unwrap();
     db.write(vec![(b"k".to_vec(), Some(b"2".to_vec()))]).unwrap();
     db.flush().unwrap();
     drop((db, data_dir));
@@ -200,11 +200,11 @@ fn failed_database_stays_failed_until_recreated() {
 /// sled's flush waits forever when one of its threads has failed to write.
 #[test]
 fn timeout_fails_the_database() {
-    let dir = scratch();
+    let dir = temp_dir();
     let (mut db, _) = loaded(dir.path());
-    db.patience = Duration::from_millis(100);
+    db.timeout = Duration::from_millis(100);
     let error = db
-        .run(Verb::Write, |_| {
+        .run(Action::Write, |_| {
             loop {
                 std::thread::park();
             }
@@ -213,29 +213,29 @@ fn timeout_fails_the_database() {
         .to_string();
     assert!(error.contains("timed out after 0 s"), "{error}");
     assert!(db.write(vec![]).is_err());
-    let data_dir = Folder::lock(dir.path()).unwrap();
-    let mut db = StateDb::rewrite(&data_dir).unwrap();
+    let data_dir = DataDir::lock(dir.path()).unwrap();
+    let mut db = StateDb::recreate(&data_dir).unwrap();
     db.write(vec![(b"k".to_vec(), Some(b"v".to_vec()))]).unwrap();
 }
 
 /// A failed database is never closed, so removing its files alone would free no space.
 #[test]
 fn a_failed_database_does_not_keep_its_space() {
-    let dir = scratch();
+    let dir = temp_dir();
     let (mut db, _) = loaded(dir.path());
     db.write(vec![(b"k".to_vec(), Some(Rng(1).bytes(100_000)))]).unwrap();
-    db.fail(Verb::Write, "no space".to_owned());
+    db.fail(Action::Write, "no space".to_owned());
     let open = fs::File::open(dir.path().join("state/db")).unwrap();
     assert!(open.metadata().unwrap().len() > 0);
-    StateDb::discard(&Folder::lock(dir.path()).unwrap()).unwrap();
+    StateDb::discard(&DataDir::lock(dir.path()).unwrap()).unwrap();
     assert_eq!(open.metadata().unwrap().len(), 0);
 }
 
 #[test]
 fn held_lock_is_not_corruption() {
-    let dir = scratch();
+    let dir = temp_dir();
     let (_db, _) = loaded(dir.path());
-    let data_dir = Folder::lock(dir.path()).unwrap();
+    let data_dir = DataDir::lock(dir.path()).unwrap();
     assert_eq!(StateDb::open(&data_dir).unwrap_err().kind, Kind::InUse);
     assert!(!dir.path().join("state.damaged-1").exists());
 }

@@ -11,7 +11,7 @@ use crate::time::clock::Clock;
 /// The outcome of an audited request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Ending {
+pub(crate) enum AuditOutcome {
     Done,
     /// Rejected by authentication or authorization.
     Denied,
@@ -36,7 +36,7 @@ pub(crate) struct Line {
     details: BTreeMap<String, Vec<String>>,
     pub(crate) series: Option<usize>,
     pub(crate) bytes: Option<u64>,
-    pub(crate) result: Ending,
+    pub(crate) result: AuditOutcome,
     pub(crate) status: Option<u16>,
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
@@ -56,30 +56,30 @@ impl Line {
         Line { verb, address: Some(address), trace_id, ..Line::default() }
     }
 
-    pub(crate) fn principal(&mut self, name: &str) {
+    pub(crate) fn set_principal(&mut self, name: &str) {
         self.principal = Some(self.truncate(name));
     }
 
-    pub(crate) fn method(&mut self, method: &str) {
+    pub(crate) fn set_method(&mut self, method: &str) {
         self.method = Some(self.truncate(method));
     }
 
     /// Adds a label of the grouping key.
-    pub(crate) fn label(&mut self, name: &str, value: &str) {
+    pub(crate) fn add_label(&mut self, name: &str, value: &str) {
         if let Some((name, value)) = self.bounded_pair(name, value) {
             self.group.get_or_insert_default().insert(name, value);
         }
     }
 
     /// Adds an entry to `details`. A name may have several values.
-    pub(crate) fn detail(&mut self, name: &str, value: &str) {
+    pub(crate) fn add_detail(&mut self, name: &str, value: &str) {
         if let Some((name, value)) = self.bounded_pair(name, value) {
             self.details.entry(name).or_default().push(value);
         }
     }
 
     /// Records an unsuccessful outcome and its reason.
-    pub(crate) fn fail(&mut self, result: Ending, reason: &str) {
+    pub(crate) fn fail(&mut self, result: AuditOutcome, reason: &str) {
         (self.result, self.reason) = (result, Some(self.truncate(reason)));
     }
 

@@ -14,9 +14,9 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::Mutex;
 
 use self::file::Destination;
-pub(crate) use self::line::{Ending, Line};
+pub(crate) use self::line::{AuditOutcome, Line};
+pub(crate) use self::queue::AuditHealth;
 use self::queue::Queue;
-pub(crate) use self::queue::State;
 use crate::limits::AUDIT_FLUSH_TIMEOUT;
 
 /// Audit log settings.
@@ -42,17 +42,14 @@ impl Default for AuditConfig {
 static QUEUE: OnceLock<Queue> = OnceLock::new();
 
 tokio::task_local! {
-    static CURRENT: Notes;
+    static CURRENT: LineHandle;
 }
 
 /// Opens the audit log and starts its writer thread.
 pub(crate) fn open(config: &AuditConfig, replica: String) -> io::Result<()> {
     let destination = Destination::open(config)?;
     let queue = QUEUE.get_or_init(|| Queue::new(replica, config.required));
-    std::thread::Builder::new()
-        .name("audit".to_owned())
-        .spawn(|| queue.serve(destination))
-        .map(drop)
+    std::thread::Builder::new().name("audit".to_owned()).spawn(|| queue.run(destination)).map(drop)
 }
 
 /// Requests that the file be reopened, after external log rotation.
@@ -64,19 +61,19 @@ pub(crate) fn reopen() {
 
 /// Waits briefly for queued audit lines to be written. Call it before the process exits.
 pub fn flush_audit_log() {
-    let lines = QUEUE.get().map_or(0, |queue| queue.settle(AUDIT_FLUSH_TIMEOUT));
+    let lines = QUEUE.get().map_or(0, |queue| queue.flush(AUDIT_FLUSH_TIMEOUT));
     if lines > 0 {
         tracing::error!(lines, "exiting before all audit log lines were written; they are lost");
     }
 }
 
 /// The health of the audit log, or `None` if it is disabled.
-pub(crate) fn state() -> Option<State> {
+pub(crate) fn state() -> Option<AuditHealth> {
     QUEUE.get().map(Queue::state)
 }
 
 /// Whether the audit log is enabled.
-pub(crate) fn is_on() -> bool {
+pub(crate) fn is_enabled() -> bool {
     QUEUE.get().is_some()
 }
 
@@ -91,20 +88,20 @@ pub(crate) fn forbids_changes() -> bool {
 }
 
 /// Updates the audit line of the current task's request, if it has one.
-pub(crate) fn note(add: impl FnOnce(&mut Line)) {
-    Notes::current().note(add);
+pub(crate) fn update_current(add: impl FnOnce(&mut Line)) {
+    LineHandle::current().update(add);
 }
 
 /// A handle for updating a request's pending audit line from any thread. The default does nothing.
 #[derive(Clone, Default)]
-pub(crate) struct Notes(Option<Arc<Mutex<Line>>>);
+pub(crate) struct LineHandle(Option<Arc<Mutex<Line>>>);
 
-impl Notes {
-    pub(crate) fn current() -> Notes {
-        CURRENT.try_with(Notes::clone).unwrap_or_default()
+impl LineHandle {
+    pub(crate) fn current() -> LineHandle {
+        CURRENT.try_with(LineHandle::clone).unwrap_or_default()
     }
 
-    pub(crate) fn note(&self, add: impl FnOnce(&mut Line)) {
+    pub(crate) fn update(&self, add: impl FnOnce(&mut Line)) {
         if let Some(line) = &self.0 {
             add(&mut line.lock());
         }
@@ -113,33 +110,33 @@ impl Notes {
 
 /// Owns the audit line of a request in flight. The line is queued on drop, so a cancelled request
 /// is audited too.
-pub(crate) struct Record(Notes);
+pub(crate) struct Record(LineHandle);
 
 impl Record {
-    pub(crate) fn begin(line: Line) -> Record {
-        Record(Notes(Some(Arc::new(Mutex::new(line)))))
+    pub(crate) fn new(line: Line) -> Record {
+        Record(LineHandle(Some(Arc::new(Mutex::new(line)))))
     }
 
     /// Makes this the current task's record while `work` runs.
-    pub(crate) fn around<F: Future>(&self, work: F) -> impl Future<Output = F::Output> {
+    pub(crate) fn scope<F: Future>(&self, work: F) -> impl Future<Output = F::Output> {
         CURRENT.scope(self.0.clone(), work)
     }
 
-    pub(crate) fn note(&self, add: impl FnOnce(&mut Line)) {
-        self.0.note(add);
+    pub(crate) fn update(&self, add: impl FnOnce(&mut Line)) {
+        self.0.update(add);
     }
 
     /// Queues the line and waits for the write. Returns false if it was dropped or writes are failing.
-    pub(crate) async fn written(mut self) -> bool {
+    pub(crate) async fn finish(mut self) -> bool {
         match (self.enqueue(), QUEUE.get()) {
-            (Some(sequence), Some(queue)) => queue.written(sequence).await,
+            (Some(sequence), Some(queue)) => queue.wait_written(sequence).await,
             _ => false,
         }
     }
 
     fn enqueue(&mut self) -> Option<u64> {
         let (queue, mut sequence) = (QUEUE.get()?, None);
-        std::mem::take(&mut self.0).note(|line| sequence = queue.add(line));
+        std::mem::take(&mut self.0).update(|line| sequence = queue.push(line));
         sequence
     }
 }

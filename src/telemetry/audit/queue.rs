@@ -15,7 +15,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// The health of the audit log.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct State {
+pub(crate) struct AuditHealth {
     /// Whether the last write succeeded and the queue is not full.
     pub(crate) up: bool,
     /// Lines dropped since startup.
@@ -46,7 +46,7 @@ impl Queue {
     }
 
     /// Queues a line and returns its sequence number, or `None` if it was dropped.
-    pub(super) fn add(&self, line: &Line) -> Option<u64> {
+    pub(super) fn push(&self, line: &Line) -> Option<u64> {
         let text = render(&self.replica, line);
         // Required lines may exceed the capacity, but only by the requests in flight: new writes
         // are rejected while the queue is full.
@@ -68,9 +68,9 @@ impl Queue {
         Some(lines.push(text))
     }
 
-    pub(super) fn state(&self) -> State {
+    pub(super) fn state(&self) -> AuditHealth {
         let inner = self.inner.lock();
-        State { up: !inner.failing && !inner.lines.is_full(), lost: inner.lines.dropped() }
+        AuditHealth { up: !inner.failing && !inner.lines.is_full(), lost: inner.lines.dropped() }
     }
 
     /// Makes the writer thread close and reopen the file.
@@ -80,7 +80,7 @@ impl Queue {
     }
 
     /// Returns true once the line `sequence` is written, or false as soon as writes are failing.
-    pub(super) async fn written(&self, sequence: u64) -> bool {
+    pub(super) async fn wait_written(&self, sequence: u64) -> bool {
         loop {
             let progress = self.progress.notified();
             match &*self.inner.lock() {
@@ -93,14 +93,14 @@ impl Queue {
     }
 
     /// Blocks until all lines are written or `timeout` has passed. Returns how many are unwritten.
-    pub(super) fn settle(&self, timeout: Duration) -> u64 {
+    pub(super) fn flush(&self, timeout: Duration) -> u64 {
         let pending = || self.inner.lock().lines.pending();
         wait_for_flush(timeout, || pending() == 0);
         pending()
     }
 
     /// The writer thread's loop; never returns.
-    pub(super) fn serve(&self, mut destination: Destination) {
+    pub(super) fn run(&self, mut destination: Destination) {
         loop {
             let batch = self.next_batch(destination.batch_bytes());
             let mut rest = batch.as_slice();

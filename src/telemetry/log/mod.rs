@@ -4,9 +4,9 @@
 //! limited to warnings and errors.
 
 mod line;
-mod outlet;
 #[cfg(test)]
 mod tests;
+mod writer;
 
 use std::fmt;
 use std::fs::File;
@@ -17,13 +17,13 @@ use std::time::Duration;
 
 use line::Fields;
 pub(super) use line::{Line, Value};
-use outlet::Outlet;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, MakeWriter};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::registry::LookupSpan;
+use writer::LogWriter;
 
 use super::trace::{self, Span};
 use crate::time::clock::Clock;
@@ -115,7 +115,7 @@ impl LogFormat {
 static FORMAT: OnceLock<LogFormat> = OnceLock::new();
 
 /// The process-wide writer to standard error.
-static STDERR: Outlet = Outlet::new(|count| {
+static STDERR: LogWriter = LogWriter::new(|count| {
     let message = "log lines were dropped because standard error was not being read";
     let count = count.to_string();
     line(LogLevel::Warn, "telemetry/log", message, &[("lines", Value::Bare(&count))])
@@ -182,13 +182,13 @@ fn install(config: &LogConfig, subscriber: impl tracing::Subscriber + Send + Syn
 fn spawn_writer() -> io::Result<()> {
     let stream = File::from(io::stderr().as_fd().try_clone_to_owned()?);
     let thread = std::thread::Builder::new().name("log".to_owned());
-    thread.spawn(move || STDERR.serve(stream)).map(drop)
+    thread.spawn(move || STDERR.run(stream)).map(drop)
 }
 
 /// Waits up to one second for queued log lines to be written. Call it before the process exits.
-pub fn settle() {
+pub fn flush() {
     if WRITER_STARTED.get().is_some() {
-        STDERR.settle(FLUSH_TIMEOUT);
+        STDERR.flush(FLUSH_TIMEOUT);
     }
 }
 

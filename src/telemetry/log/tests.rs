@@ -178,7 +178,7 @@ fn child() {
     ::log::warn!(target: blobs, "blob 3 failed crc check!");
     ::log::error!(target: blobs, "removing 3 blobs that have a higher lsn than our stable log: 7");
     ::log::warn!(target: "sled", "removing 3 blobs that have a higher lsn than our stable log: 7");
-    settle();
+    flush();
 }
 
 #[test]

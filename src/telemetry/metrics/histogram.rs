@@ -31,12 +31,12 @@ pub(super) struct Histogram {
 
 impl Histogram {
     /// A histogram of durations, exposed in seconds.
-    pub(super) fn of_durations() -> Self {
+    pub(super) fn for_durations() -> Self {
         Self::new(&DURATION_BOUNDS.map(|micros| micros * 1_000), NANOS_PER_SECOND)
     }
 
     /// A histogram of small counts, with buckets from 1 to 512.
-    pub(super) fn of_counts() -> Self {
+    pub(super) fn for_counts() -> Self {
         Self::new(&COUNT_BOUNDS, 1)
     }
 
@@ -89,7 +89,7 @@ mod tests {
 
     #[test]
     fn counts_up_to_and_including_the_bound() {
-        let histogram = Histogram::of_counts();
+        let histogram = Histogram::for_counts();
         for value in [0, 1, 2, 3, 512, 513] {
             histogram.observe(value);
         }
@@ -103,7 +103,7 @@ mod tests {
 
     #[test]
     fn durations_are_exposed_in_seconds() {
-        let histogram = Histogram::of_durations();
+        let histogram = Histogram::for_durations();
         histogram.observe_duration(Duration::from_micros(2500));
         histogram.observe_duration(Duration::from_hours(1));
         histogram.observe_duration(Duration::MAX);

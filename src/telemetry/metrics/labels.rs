@@ -69,7 +69,7 @@ pub(super) enum Method {
 }
 
 impl Method {
-    pub(super) fn of(method: &str) -> Self {
+    pub(super) fn parse(method: &str) -> Self {
         match method {
             "DELETE" => Method::Delete,
             "GET" => Method::Get,
@@ -94,7 +94,7 @@ impl Method {
 
 /// Why a well-formed request or connection was rejected: a limit, or unavailability.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Refusal {
+pub(crate) enum RejectReason {
     /// The body, raw or decoded, exceeds its size limit: 413.
     BodyTooLarge,
     /// The body arrived too slowly: 408.
@@ -125,47 +125,47 @@ pub(crate) enum Refusal {
     Timeout,
 }
 
-impl Refusal {
-    pub(super) const ALL: [Refusal; 14] = [
-        Refusal::BodyTooLarge,
-        Refusal::BodyTooSlow,
-        Refusal::Connections,
-        Refusal::DiskFull,
-        Refusal::Full,
-        Refusal::Header,
-        Refusal::Labels,
-        Refusal::NoQuorum,
-        Refusal::Overload,
-        Refusal::Parsing,
-        Refusal::Series,
-        Refusal::ShuttingDown,
-        Refusal::StorageFailed,
-        Refusal::Timeout,
+impl RejectReason {
+    pub(super) const ALL: [RejectReason; 14] = [
+        RejectReason::BodyTooLarge,
+        RejectReason::BodyTooSlow,
+        RejectReason::Connections,
+        RejectReason::DiskFull,
+        RejectReason::Full,
+        RejectReason::Header,
+        RejectReason::Labels,
+        RejectReason::NoQuorum,
+        RejectReason::Overload,
+        RejectReason::Parsing,
+        RejectReason::Series,
+        RejectReason::ShuttingDown,
+        RejectReason::StorageFailed,
+        RejectReason::Timeout,
     ];
 
     pub(super) fn name(self) -> &'static str {
         match self {
-            Refusal::BodyTooLarge => "body_too_large",
-            Refusal::BodyTooSlow => "body_too_slow",
-            Refusal::Connections => "connections",
-            Refusal::DiskFull => "disk_full",
-            Refusal::Full => "full",
-            Refusal::Header => "header",
-            Refusal::Labels => "labels",
-            Refusal::NoQuorum => "no_quorum",
-            Refusal::Overload => "overload",
-            Refusal::Parsing => "parsing",
-            Refusal::Series => "series",
-            Refusal::ShuttingDown => "shutting_down",
-            Refusal::StorageFailed => "storage_failed",
-            Refusal::Timeout => "timeout",
+            RejectReason::BodyTooLarge => "body_too_large",
+            RejectReason::BodyTooSlow => "body_too_slow",
+            RejectReason::Connections => "connections",
+            RejectReason::DiskFull => "disk_full",
+            RejectReason::Full => "full",
+            RejectReason::Header => "header",
+            RejectReason::Labels => "labels",
+            RejectReason::NoQuorum => "no_quorum",
+            RejectReason::Overload => "overload",
+            RejectReason::Parsing => "parsing",
+            RejectReason::Series => "series",
+            RejectReason::ShuttingDown => "shutting_down",
+            RejectReason::StorageFailed => "storage_failed",
+            RejectReason::Timeout => "timeout",
         }
     }
 }
 
 /// A health condition of this replica or its cluster, exposed as `quorumgate_trouble`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Trouble {
+pub(crate) enum HealthIssue {
     /// This replica's state lags behind the leader's.
     Behind,
     /// Another member has a different state digest at the same log index.
@@ -200,45 +200,45 @@ pub(crate) enum Trouble {
     Unaudited,
 }
 
-impl Trouble {
-    pub(super) const ALL: [Trouble; 16] = [
-        Trouble::Behind,
-        Trouble::Disagrees,
-        Trouble::DiskFull,
-        Trouble::Failed,
-        Trouble::ForeignReplica,
-        Trouble::LeaderUnreachable,
-        Trouble::MemberDown,
-        Trouble::MemberRefuses,
-        Trouble::NoCluster,
-        Trouble::NoLeader,
-        Trouble::NoQuorum,
-        Trouble::NoRoom,
-        Trouble::Removed,
-        Trouble::Slow,
-        Trouble::TooFewVoters,
-        Trouble::Unaudited,
+impl HealthIssue {
+    pub(super) const ALL: [HealthIssue; 16] = [
+        HealthIssue::Behind,
+        HealthIssue::Disagrees,
+        HealthIssue::DiskFull,
+        HealthIssue::Failed,
+        HealthIssue::ForeignReplica,
+        HealthIssue::LeaderUnreachable,
+        HealthIssue::MemberDown,
+        HealthIssue::MemberRefuses,
+        HealthIssue::NoCluster,
+        HealthIssue::NoLeader,
+        HealthIssue::NoQuorum,
+        HealthIssue::NoRoom,
+        HealthIssue::Removed,
+        HealthIssue::Slow,
+        HealthIssue::TooFewVoters,
+        HealthIssue::Unaudited,
     ];
 
     /// The `reason` value in metrics, logs and the API.
     pub(crate) fn name(self) -> &'static str {
         match self {
-            Trouble::Behind => "behind",
-            Trouble::Disagrees => "disagrees",
-            Trouble::DiskFull => "disk_full",
-            Trouble::Failed => "failed",
-            Trouble::ForeignReplica => "foreign_replica",
-            Trouble::LeaderUnreachable => "leader_unreachable",
-            Trouble::MemberDown => "member_down",
-            Trouble::MemberRefuses => "member_refuses",
-            Trouble::NoCluster => "no_cluster",
-            Trouble::NoLeader => "no_leader",
-            Trouble::NoQuorum => "no_quorum",
-            Trouble::NoRoom => "no_room",
-            Trouble::Removed => "removed",
-            Trouble::Slow => "slow",
-            Trouble::TooFewVoters => "too_few_voters",
-            Trouble::Unaudited => "unaudited",
+            HealthIssue::Behind => "behind",
+            HealthIssue::Disagrees => "disagrees",
+            HealthIssue::DiskFull => "disk_full",
+            HealthIssue::Failed => "failed",
+            HealthIssue::ForeignReplica => "foreign_replica",
+            HealthIssue::LeaderUnreachable => "leader_unreachable",
+            HealthIssue::MemberDown => "member_down",
+            HealthIssue::MemberRefuses => "member_refuses",
+            HealthIssue::NoCluster => "no_cluster",
+            HealthIssue::NoLeader => "no_leader",
+            HealthIssue::NoQuorum => "no_quorum",
+            HealthIssue::NoRoom => "no_room",
+            HealthIssue::Removed => "removed",
+            HealthIssue::Slow => "slow",
+            HealthIssue::TooFewVoters => "too_few_voters",
+            HealthIssue::Unaudited => "unaudited",
         }
     }
 
@@ -246,14 +246,14 @@ impl Trouble {
     pub(crate) fn is_critical(self) -> bool {
         !matches!(
             self,
-            Trouble::Behind
-                | Trouble::Disagrees
-                | Trouble::DiskFull
-                | Trouble::ForeignReplica
-                | Trouble::MemberDown
-                | Trouble::MemberRefuses
-                | Trouble::Slow
-                | Trouble::TooFewVoters
+            HealthIssue::Behind
+                | HealthIssue::Disagrees
+                | HealthIssue::DiskFull
+                | HealthIssue::ForeignReplica
+                | HealthIssue::MemberDown
+                | HealthIssue::MemberRefuses
+                | HealthIssue::Slow
+                | HealthIssue::TooFewVoters
         )
     }
 

@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 
 use histogram::Histogram;
 use labels::Method;
-pub(crate) use labels::{Handler, Refusal, Trouble};
+pub(crate) use labels::{Handler, HealthIssue, RejectReason};
 use parking_lot::{Mutex, RwLock};
 use summary::Summary;
 pub use table::own_families;
@@ -41,7 +41,7 @@ pub(crate) struct StateGauges {
     /// Whether this replica can reach a leader that has a quorum.
     pub(crate) has_leader: bool,
     /// Active health issues.
-    pub(crate) troubles: Vec<Trouble>,
+    pub(crate) health_issues: Vec<HealthIssue>,
     /// How long the leader has had pending entries without committing any.
     pub(crate) uncommitted: Duration,
     /// Cluster members, including learners.
@@ -63,7 +63,7 @@ pub(crate) struct StateGauges {
     /// Series stored, including the push time series.
     pub(crate) series: u64,
     /// The largest jobs, by name.
-    pub(crate) jobs: BTreeMap<String, JobFigures>,
+    pub(crate) jobs: BTreeMap<String, JobStats>,
     /// Distinct metric family names stored.
     pub(crate) families: u64,
     /// Memory used by the groups, in bytes.
@@ -91,7 +91,7 @@ pub(crate) struct StateGauges {
 
 /// The resource usage of one job.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
-pub(crate) struct JobFigures {
+pub(crate) struct JobStats {
     pub(crate) series: u64,
     pub(crate) bytes: u64,
     pub(crate) pushes: u64,
@@ -109,7 +109,7 @@ struct Inner {
     requests: RwLock<BTreeMap<RequestKey, AtomicU64>>,
     pushes: [PushSummaries; PUSH_METHODS.len()],
     in_flight: AtomicU64,
-    refused: [AtomicU64; Refusal::ALL.len()],
+    rejected: [AtomicU64; RejectReason::ALL.len()],
     redirected_changes: AtomicU64,
     /// Expired groups per job.
     expired: Mutex<BTreeMap<String, u64>>,
@@ -123,7 +123,7 @@ struct Inner {
     read_index: Histogram,
     scrape: Histogram,
     reloaded: ValuesByLabel,
-    certificate_ends: ValuesByLabel,
+    certificate_expiries: ValuesByLabel,
 }
 
 /// The values of a family with one label, by label value.
@@ -154,27 +154,27 @@ impl Metrics {
                 requests: RwLock::default(),
                 pushes: [summaries(), summaries()],
                 in_flight: AtomicU64::new(0),
-                refused: Refusal::ALL.map(|_| AtomicU64::new(0)),
+                rejected: RejectReason::ALL.map(|_| AtomicU64::new(0)),
                 redirected_changes: AtomicU64::new(0),
                 expired: Mutex::default(),
                 failed_scrapes: AtomicU64::new(0),
                 denied: ValuesByLabel::default(),
-                log_append_entries: Histogram::of_counts(),
-                proposal_mutations: Histogram::of_counts(),
-                log_fsync: Histogram::of_durations(),
-                proposal: Histogram::of_durations(),
-                apply: Histogram::of_durations(),
-                read_index: Histogram::of_durations(),
-                scrape: Histogram::of_durations(),
+                log_append_entries: Histogram::for_counts(),
+                proposal_mutations: Histogram::for_counts(),
+                log_fsync: Histogram::for_durations(),
+                proposal: Histogram::for_durations(),
+                apply: Histogram::for_durations(),
+                read_index: Histogram::for_durations(),
+                scrape: Histogram::for_durations(),
                 reloaded: ValuesByLabel::default(),
-                certificate_ends: ValuesByLabel::default(),
+                certificate_expiries: ValuesByLabel::default(),
             }),
         }
     }
 
     /// Counts a completed request. Not for scrapes, redirects or requests without a route.
     pub(crate) fn observe_request(&self, handler: Handler, method: &str, status: u16) {
-        let key = (status, handler, Method::of(method));
+        let key = (status, handler, Method::parse(method));
         let requests = &self.inner.requests;
         let existing = requests.read();
         if let Some(count) = existing.get(&key) {
@@ -188,7 +188,7 @@ impl Metrics {
 
     /// Records a completed push's approximate wire size and duration.
     pub(crate) fn observe_push(&self, method: &str, size_bytes: u64, elapsed: Duration) {
-        let method = Method::of(method);
+        let method = Method::parse(method);
         let summaries = PUSH_METHODS.iter().zip(&self.inner.pushes);
         let Some((_, summaries)) = summaries.into_iter().find(|(key, _)| **key == method) else {
             return;
@@ -199,14 +199,14 @@ impl Metrics {
     }
 
     /// Counts a request as in flight until the returned guard is dropped.
-    pub(crate) fn request_in_flight(&self) -> InFlight {
+    pub(crate) fn request_in_flight(&self) -> InFlightGuard {
         self.inner.in_flight.fetch_add(1, Ordering::Relaxed);
-        InFlight(Arc::clone(&self.inner))
+        InFlightGuard(Arc::clone(&self.inner))
     }
 
     /// Counts a rejected request or connection.
-    pub(crate) fn observe_refusal(&self, reason: Refusal) {
-        let counters = Refusal::ALL.iter().zip(&self.inner.refused);
+    pub(crate) fn observe_rejection(&self, reason: RejectReason) {
+        let counters = RejectReason::ALL.iter().zip(&self.inner.rejected);
         for (_, count) in counters.filter(|(key, _)| **key == reason) {
             count.fetch_add(1, Ordering::Relaxed);
         }
@@ -276,8 +276,8 @@ impl Metrics {
     }
 
     /// Records the expiry (Unix seconds) of the certificate for `used_for`; `None` removes the series.
-    pub(crate) fn set_certificate_end(&self, used_for: &'static str, expiry: Option<i64>) {
-        let mut expiries = self.inner.certificate_ends.lock();
+    pub(crate) fn set_certificate_expiry(&self, used_for: &'static str, expiry: Option<i64>) {
+        let mut expiries = self.inner.certificate_expiries.lock();
         match expiry {
             Some(expiry) => expiries.insert(used_for, u64::try_from(expiry).unwrap_or(0)),
             None => expiries.remove(used_for),
@@ -289,7 +289,7 @@ impl Metrics {
         table::gather(&table::Source {
             inner: &self.inner,
             state,
-            process: &process::Sample::take(),
+            process: &process::ProcessStats::read(),
             now: Instant::now(),
         })
     }
@@ -297,9 +297,9 @@ impl Metrics {
 
 /// Decrements the in-flight request gauge on drop.
 #[derive(Debug)]
-pub(crate) struct InFlight(Arc<Inner>);
+pub(crate) struct InFlightGuard(Arc<Inner>);
 
-impl Drop for InFlight {
+impl Drop for InFlightGuard {
     fn drop(&mut self) {
         self.0.in_flight.fetch_sub(1, Ordering::Relaxed);
     }

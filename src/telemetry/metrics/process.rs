@@ -4,7 +4,7 @@ use super::to_f64;
 
 /// One reading of the process metrics. Values that the system does not report are `None`.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
-pub(super) struct Sample {
+pub(super) struct ProcessStats {
     pub(super) cpu_seconds_total: Option<f64>,
     pub(super) max_fds: Option<f64>,
     pub(super) open_fds: Option<f64>,
@@ -16,11 +16,11 @@ pub(super) struct Sample {
     pub(super) network_transmit_bytes_total: Option<f64>,
 }
 
-impl Sample {
-    pub(super) fn take() -> Self {
+impl ProcessStats {
+    pub(super) fn read() -> Self {
         let process = metrics_process::collector::collect();
         let network = std::fs::read_to_string("/proc/self/net/netstat").unwrap_or_default();
-        Sample {
+        ProcessStats {
             cpu_seconds_total: process.cpu_seconds_total,
             max_fds: process.max_fds.map(limit),
             open_fds: process.open_fds.map(to_f64),
@@ -66,7 +66,7 @@ mod tests {
     #[cfg(target_os = "linux")]
     #[test]
     fn linux_reports_all_process_metrics() {
-        let sample = Sample::take();
+        let sample = ProcessStats::read();
         assert!(sample.cpu_seconds_total.is_some());
         assert!(sample.open_fds.is_some_and(|fds| fds > 0.0));
         assert!(sample.max_fds.is_some_and(|fds| fds > 0.0));

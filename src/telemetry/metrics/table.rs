@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use super::histogram::Histogram;
-use super::labels::{Refusal, Trouble};
-use super::process::Sample;
+use super::labels::{HealthIssue, RejectReason};
+use super::process::ProcessStats;
 use super::summary::Summary;
-use super::{Inner, JobFigures, PUSH_METHODS, PushSummaries, StateGauges, to_f64};
+use super::{Inner, JobStats, PUSH_METHODS, PushSummaries, StateGauges, to_f64};
 use crate::pb::client::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricType};
 use crate::telemetry::build_info::{self, BuildInfo};
 use crate::telemetry::{audit, log, trace};
@@ -20,7 +20,7 @@ use crate::telemetry::{audit, log, trace};
 pub(super) struct Source<'a> {
     pub(super) inner: &'a Inner,
     pub(super) state: &'a StateGauges,
-    pub(super) process: &'a Sample,
+    pub(super) process: &'a ProcessStats,
     pub(super) now: Instant,
 }
 
@@ -85,7 +85,7 @@ static TABLE: &[Family] = &[
     gauge("quorumgate_cache_bytes", |s| int(s.state.cache_bytes))
         .help("Bytes of rendered expositions cached for the next scrape."),
     gauge("quorumgate_certificate_expiry_timestamp_seconds", |s| {
-        by_label("use", &s.inner.certificate_ends)
+        by_label("use", &s.inner.certificate_expiries)
     })
     .help("Earliest certificate expiry for each use, in seconds since the Unix epoch."),
     gauge("quorumgate_cluster_members", |s| int(s.state.members))
@@ -153,8 +153,10 @@ static TABLE: &[Family] = &[
     .help("Pushes and deletes redirected for their path; most clients do not follow."),
     counter("quorumgate_refused_requests_total", rejections)
         .help("Requests and connections rejected by a limit or unavailability, by reason."),
-    gauge("quorumgate_replicas_disagree", |s| flag(s.state.troubles.contains(&Trouble::Disagrees)))
-        .help("Whether another member's state differs from this replica's at the same log index."),
+    gauge("quorumgate_replicas_disagree", |s| {
+        flag(s.state.health_issues.contains(&HealthIssue::Disagrees))
+    })
+    .help("Whether another member's state differs from this replica's at the same log index."),
     histogram("quorumgate_scrape_duration_seconds", |m| &m.scrape)
         .help("Time in seconds to serve a scrape of the pushed metrics."),
     counter("quorumgate_scrape_failures_total", |s| int(s.inner.failed_scrapes.load(Relaxed)))
@@ -284,7 +286,7 @@ fn by_label(label: &str, values: &Mutex<BTreeMap<impl AsRef<str>, u64>>) -> Vec<
 }
 
 /// One series per job. The label is `pushed_job`, because Prometheus sets `job` on the target.
-fn by_job(source: &Source<'_>, value: fn(&JobFigures) -> u64) -> Vec<Series> {
+fn by_job(source: &Source<'_>, value: fn(&JobStats) -> u64) -> Vec<Series> {
     let jobs = source.state.jobs.iter();
     jobs.map(|(name, job)| series(&[("pushed_job", name)], value(job))).collect()
 }
@@ -300,20 +302,20 @@ fn requests(source: &Source<'_>) -> Vec<Series> {
 }
 
 fn rejections(source: &Source<'_>) -> Vec<Series> {
-    let counts = Refusal::ALL.iter().zip(&source.inner.refused);
+    let counts = RejectReason::ALL.iter().zip(&source.inner.rejected);
     counts.map(|(why, count)| series(&[("reason", why.name())], count.load(Relaxed))).collect()
 }
 
 fn spans_dropped(_: &Source<'_>) -> Vec<Series> {
-    let trace::Counts { export_failed, queue_full, .. } = trace::counts();
+    let trace::SpanCounts { export_failed, queue_full, .. } = trace::counts();
     let counts = [("export_failed", export_failed), ("queue_full", queue_full)];
     counts.map(|(reason, count)| series(&[("reason", reason)], count)).into()
 }
 
 fn health_issues(source: &Source<'_>) -> Vec<Series> {
-    let all = Trouble::ALL.map(|issue| {
+    let all = HealthIssue::ALL.map(|issue| {
         let labels = [("reason", issue.name()), ("severity", issue.severity())];
-        series(&labels, source.state.troubles.contains(&issue).into())
+        series(&labels, source.state.health_issues.contains(&issue).into())
     });
     all.into()
 }

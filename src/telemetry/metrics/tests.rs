@@ -7,7 +7,7 @@ fn state() -> StateGauges {
     StateGauges {
         applied_index: 7,
         term: 2,
-        jobs: [("a".to_owned(), JobFigures::default())].into(),
+        jobs: [("a".to_owned(), JobStats::default())].into(),
         snapshot_age: Some(Duration::from_millis(1500)),
         snapshot_last_bytes: Some(99),
         log_format: Some(4),
@@ -32,13 +32,13 @@ fn populated() -> Metrics {
     metrics.observe_push("PUT", 135, Duration::from_millis(1));
     metrics.observe_push("POST", 10, Duration::from_millis(2));
     metrics.observe_push("BREW", 10, Duration::from_millis(2));
-    metrics.observe_refusal(Refusal::DiskFull);
+    metrics.observe_rejection(RejectReason::DiskFull);
     metrics.count_denials("forbidden", 1);
     metrics.observe_log_append(3);
     metrics.observe_batch(64);
     metrics.observe_expired("j");
     metrics.set_reloaded("web", true);
-    metrics.set_certificate_end("web", Some(1));
+    metrics.set_certificate_expiry("web", Some(1));
     for observe in [
         Metrics::observe_log_fsync,
         Metrics::observe_proposal,
@@ -169,8 +169,8 @@ fn requests_in_flight_end_with_their_guard() {
 #[test]
 fn variants_are_sorted_by_label_value() {
     assert!(Handler::ALL.is_sorted() && Handler::ALL.map(Handler::name).is_sorted());
-    assert!(Refusal::ALL.is_sorted() && Refusal::ALL.map(Refusal::name).is_sorted());
-    let methods = ["DELETE", "GET", "OPTIONS", "POST", "PUT", "TRACE"].map(Method::of);
+    assert!(RejectReason::ALL.is_sorted() && RejectReason::ALL.map(RejectReason::name).is_sorted());
+    let methods = ["DELETE", "GET", "OPTIONS", "POST", "PUT", "TRACE"].map(Method::parse);
     assert!(methods.is_sorted() && methods.map(Method::name).is_sorted());
     assert!(PUSH_METHODS.map(Method::name).is_sorted());
 }

@@ -21,8 +21,8 @@ pub(crate) struct Context(pub(super) Option<Arc<SpanContext>>);
 
 impl Context {
     /// Extracts the context from request headers. Empty if tracing is off or the headers are invalid.
-    pub(crate) fn of_headers<'a>(header: impl Fn(&'static str) -> Option<&'a str>) -> Context {
-        let parent = super::is_on().then(|| header(TRACEPARENT)).flatten();
+    pub(crate) fn from_headers<'a>(header: impl Fn(&'static str) -> Option<&'a str>) -> Context {
+        let parent = super::is_enabled().then(|| header(TRACEPARENT)).flatten();
         let parse = |parent| Context::parse(parent, header(TRACESTATE).unwrap_or_default());
         parent.map(parse).unwrap_or_default()
     }
@@ -34,10 +34,10 @@ impl Context {
         }
         let state = if state.len() <= TRACESTATE_BYTES_MAX { state } else { "" };
         let (empty, headers) = (opentelemetry::Context::new(), Headers { parent, state });
-        Context::of(&TraceContextPropagator::new().extract_with_context(&empty, &headers))
+        Context::from_otel(&TraceContextPropagator::new().extract_with_context(&empty, &headers))
     }
 
-    pub(super) fn of(context: &opentelemetry::Context) -> Context {
+    pub(super) fn from_otel(context: &opentelemetry::Context) -> Context {
         let ids = context.span().span_context().clone();
         Context(ids.is_valid().then(|| Arc::new(ids)))
     }
@@ -45,7 +45,7 @@ impl Context {
     /// Extracts the context of the item at `position` in a batched peer message.
     pub(crate) fn from_pb(traces: &[v1::TraceContext], position: usize) -> Context {
         let found = traces.binary_search_by_key(&(position as u64), |trace| trace.position);
-        let trace = found.ok().and_then(|at| traces.get(at)).filter(|_| super::is_on());
+        let trace = found.ok().and_then(|at| traces.get(at)).filter(|_| super::is_enabled());
         trace.map(|trace| Context::parse(&trace.traceparent, &trace.tracestate)).unwrap_or_default()
     }
 
@@ -77,8 +77,8 @@ impl Context {
     }
 
     /// Asks the sampler whether to trace an incoming request that carries this context.
-    pub(crate) fn is_chosen(&self) -> bool {
-        TRACES.get().is_some_and(|traces| traces.sampling.chooses(self.0.as_deref()))
+    pub(crate) fn should_sample(&self) -> bool {
+        TRACES.get().is_some_and(|traces| traces.sampling.should_sample(self.0.as_deref()))
     }
 
     /// Clears the sampled flag and keeps the ids, so that no child span is recorded.

@@ -15,7 +15,7 @@ use opentelemetry_sdk::resource::{EnvResourceDetector, TelemetryResourceDetector
 use opentelemetry_sdk::trace::SpanExporter as _;
 use tonic::transport::Endpoint;
 
-use super::link::Link;
+use super::connector::Connector;
 use super::queue::Queue;
 use super::settings::Settings;
 use crate::telemetry::BuildInfo;
@@ -26,7 +26,7 @@ pub(super) static REPLICA: OnceLock<String> = OnceLock::new();
 /// Minimum interval between warnings about a failing collector.
 const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 
-pub(super) fn start(settings: &Settings, link: Link, queue: Arc<Queue>) -> Result<(), String> {
+pub(super) fn start(settings: &Settings, link: Connector, queue: Arc<Queue>) -> Result<(), String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|err| err.to_string())?;
     let exporter = {
@@ -39,7 +39,7 @@ pub(super) fn start(settings: &Settings, link: Link, queue: Arc<Queue>) -> Resul
 }
 
 /// Builds the OTLP exporter, which reads the `OTEL_EXPORTER_OTLP_*HEADERS` variables itself.
-fn exporter(settings: &Settings, link: Link) -> Result<SpanExporter, String> {
+fn exporter(settings: &Settings, link: Connector) -> Result<SpanExporter, String> {
     let (builder, endpoint) = (SpanExporter::builder(), settings.endpoint.clone());
     let built = if settings.protocol == Protocol::Grpc {
         let channel = Endpoint::from(endpoint).connect_with_connector_lazy(link);
@@ -52,7 +52,7 @@ fn exporter(settings: &Settings, link: Link) -> Result<SpanExporter, String> {
     built.map_err(|err| err.to_string())
 }
 
-async fn run(mut exporter: SpanExporter, settings: Settings, link: Link, queue: Arc<Queue>) {
+async fn run(mut exporter: SpanExporter, settings: Settings, link: Connector, queue: Arc<Queue>) {
     let (mut has_replica_name, mut last_warning) = (false, None::<Instant>);
     loop {
         let batch = queue.take(settings.delay).await;
@@ -67,10 +67,10 @@ async fn run(mut exporter: SpanExporter, settings: Settings, link: Link, queue: 
             && last_warning.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL)
         {
             last_warning = Some(Instant::now());
-            let err = link.failure().unwrap_or_else(|| err.to_string());
+            let err = link.last_error().unwrap_or_else(|| err.to_string());
             tracing::warn!(to = %settings, %err, "cannot export spans to the collector; dropping them");
         }
-        queue.settle(sent.is_ok());
+        queue.finish_batch(sent.is_ok());
     }
 }
 

@@ -4,10 +4,10 @@
 //! replica. Requests never wait for the collector. Trace data is never stored on disk and never
 //! affects behaviour. While tracing is off, no clock or random number is read.
 
+mod connector;
 mod context;
 mod export;
 pub(crate) mod key;
-mod link;
 mod queue;
 mod settings;
 mod span;
@@ -22,13 +22,13 @@ use tracing_subscriber::Layer;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::registry::LookupSpan;
 
+use connector::Connector;
+pub(super) use connector::ReadTls;
 pub(crate) use context::Context;
-use link::Link;
-pub(super) use link::ReadTls;
-pub(super) use queue::Counts;
-use queue::{Intake, Queue};
+pub(super) use queue::SpanCounts;
+use queue::{Queue, QueueProcessor};
 use settings::{Sampling, Settings};
-pub(crate) use span::{Awaited, Span};
+pub(crate) use span::{CancelGuard, Span};
 
 use crate::limits::SPANS_FLUSH_TIMEOUT;
 
@@ -48,12 +48,12 @@ where
     let variable = |name: &str| Some(std::env::var_os(name)?.to_string_lossy().into_owned());
     let Some(settings) = Settings::read(&variable)? else { return Ok(None) };
     let queue = Arc::new(Queue::new(settings.queue_len, settings.batch_len));
-    export::start(&settings, Link::new(&settings, read_tls), Arc::clone(&queue))?;
+    export::start(&settings, Connector::new(&settings, read_tls), Arc::clone(&queue))?;
     let provider = SdkTracerProvider::builder()
         // The configured sampler runs earlier, to avoid the cost of creating unsampled spans.
         .with_sampler(Sampler::AlwaysOn)
         .with_max_links_per_span(settings.links_max)
-        .with_span_processor(Intake(Arc::clone(&queue)))
+        .with_span_processor(QueueProcessor(Arc::clone(&queue)))
         .build();
     let layer = tracing_opentelemetry::layer()
         .with_tracer(provider.tracer(env!("CARGO_PKG_NAME")))
@@ -67,12 +67,12 @@ where
 }
 
 /// Whether tracing is enabled.
-pub(crate) fn is_on() -> bool {
+pub(crate) fn is_enabled() -> bool {
     TRACES.get().is_some()
 }
 
 /// Sets `service.instance.id`. The name is known only after the data directory is opened.
-pub(crate) fn name_replica(name: String) {
+pub(crate) fn set_replica_name(name: String) {
     export::REPLICA.get_or_init(|| name);
 }
 
@@ -84,6 +84,6 @@ pub fn flush_traces() {
 }
 
 /// The numbers of spans exported and dropped since startup.
-pub(super) fn counts() -> Counts {
+pub(super) fn counts() -> SpanCounts {
     TRACES.get().map(|traces| traces.queue.counts()).unwrap_or_default()
 }

@@ -16,7 +16,7 @@ use crate::limits::SPANS_FLUSH_TIMEOUT;
 
 /// The number of spans exported, and of those dropped for each reason.
 #[derive(Debug, Clone, Copy, Default)]
-pub(in crate::telemetry) struct Counts {
+pub(in crate::telemetry) struct SpanCounts {
     pub(in crate::telemetry) exported: u64,
     pub(in crate::telemetry) export_failed: u64,
     pub(in crate::telemetry) queue_full: u64,
@@ -36,7 +36,7 @@ struct State {
     waiting: VecDeque<SpanData>,
     in_flight: u64,
     flushing: bool,
-    counts: Counts,
+    counts: SpanCounts,
 }
 
 impl Queue {
@@ -76,7 +76,7 @@ impl Queue {
     }
 
     /// Records whether the batch last returned by `take` was exported.
-    pub(super) fn settle(&self, exported: bool) {
+    pub(super) fn finish_batch(&self, exported: bool) {
         let mut state = self.state.lock();
         let spans = std::mem::take(&mut state.in_flight);
         if exported {
@@ -99,16 +99,16 @@ impl Queue {
         !waited.timed_out()
     }
 
-    pub(super) fn counts(&self) -> Counts {
+    pub(super) fn counts(&self) -> SpanCounts {
         self.state.lock().counts
     }
 }
 
 /// The SDK span processor that feeds the queue.
 #[derive(Debug)]
-pub(super) struct Intake(pub(super) Arc<Queue>);
+pub(super) struct QueueProcessor(pub(super) Arc<Queue>);
 
-impl SpanProcessor for Intake {
+impl SpanProcessor for QueueProcessor {
     fn on_start(&self, _: &mut opentelemetry_sdk::trace::Span, _: &opentelemetry::Context) {}
 
     fn on_end(&self, span: SpanData) {

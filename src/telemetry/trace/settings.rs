@@ -50,7 +50,7 @@ pub(super) struct Sampling {
 }
 
 impl Sampling {
-    pub(super) fn chooses(self, parent: Option<&SpanContext>) -> bool {
+    pub(super) fn should_sample(self, parent: Option<&SpanContext>) -> bool {
         let id = match parent {
             Some(parent) if self.parent_based => return parent.is_sampled(),
             Some(parent) => parent.trace_id(),

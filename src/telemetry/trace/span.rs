@@ -37,12 +37,12 @@ impl Context {
     }
 
     /// Starts a client span for an RPC to a peer.
-    pub(crate) fn calling(&self, name: &str, method: &str) -> Span {
+    pub(crate) fn rpc_client(&self, name: &str, method: &str) -> Span {
         self.start_child(name, "client").with_rpc_attributes(method)
     }
 
     /// Starts a server span for an RPC from a peer.
-    pub(crate) fn answering(&self, name: &str, method: &str) -> Span {
+    pub(crate) fn rpc_server(&self, name: &str, method: &str) -> Span {
         self.start_child(name, "server").with_rpc_attributes(method)
     }
 
@@ -65,14 +65,14 @@ impl Span {
     }
 
     /// Starts a child of the current task's span.
-    pub(crate) fn step(name: &str) -> Span {
+    pub(crate) fn child_of_current(name: &str) -> Span {
         CURRENT.try_with(|current| current.context.child(name)).unwrap_or_default()
     }
 
     /// Starts a span for a rare event, bypassing the sampler unless its ratio is 0: as a child of the
     /// current span if that is sampled, otherwise as the root of a new trace.
-    pub(crate) fn rare(name: &str) -> Span {
-        let step = Span::step(name);
+    pub(crate) fn always_sampled(name: &str) -> Span {
+        let step = Span::child_of_current(name);
         let wanted = TRACES.get().is_some_and(|traces| traces.sampling.ratio > 0.0);
         if wanted && !step.is_recorded() {
             return Span::start(&Context::default(), name, "internal");
@@ -95,12 +95,12 @@ impl Span {
                 return Span::default();
             }
         }
-        Span { context: Context::of(&span.context()), open: Some(Arc::new(span)) }
+        Span { context: Context::from_otel(&span.context()), open: Some(Arc::new(span)) }
     }
 
     fn with_rpc_attributes(self, method: &str) -> Span {
-        self.text("rpc.system.name", "grpc");
-        self.text("rpc.method", format_args!("quorumgate.v1.Cluster/{method}"));
+        self.set_text("rpc.system.name", "grpc");
+        self.set_text("rpc.method", format_args!("quorumgate.v1.Cluster/{method}"));
         self
     }
 
@@ -113,25 +113,25 @@ impl Span {
     }
 
     /// Makes this the current span while the future `work` runs, and keeps it open that long.
-    pub(crate) fn around<F: Future>(&self, work: F) -> TaskLocalFuture<Span, F> {
+    pub(crate) fn scope<F: Future>(&self, work: F) -> TaskLocalFuture<Span, F> {
         CURRENT.scope(self.clone(), work)
     }
 
     /// Makes this the current span while the synchronous `work` runs.
-    pub(crate) fn during<T>(&self, work: impl FnOnce() -> T) -> T {
+    pub(crate) fn sync_scope<T>(&self, work: impl FnOnce() -> T) -> T {
         CURRENT.sync_scope(self.clone(), work)
     }
 
     /// Sets a string attribute, truncated to `SPAN_TEXT_BYTES_MAX`.
-    pub(crate) fn text(&self, key: &'static str, value: impl Display) -> &Span {
+    pub(crate) fn set_text(&self, key: &'static str, value: impl Display) -> &Span {
         if let Some(span) = &self.open {
-            span.set_attribute(key, bounded(&value));
+            span.set_attribute(key, format_truncated(&value));
         }
         self
     }
 
     /// Sets an integer attribute.
-    pub(crate) fn number(&self, key: &'static str, value: impl TryInto<i64>) -> &Span {
+    pub(crate) fn set_number(&self, key: &'static str, value: impl TryInto<i64>) -> &Span {
         if let Some(span) = &self.open {
             span.set_attribute(key, value.try_into().unwrap_or(i64::MAX));
         }
@@ -139,8 +139,8 @@ impl Span {
     }
 
     /// Sets the Raft log index and term attributes.
-    pub(crate) fn at(&self, index: u64, term: u64) -> &Span {
-        self.number(key::INDEX, index).number(key::TERM, term)
+    pub(crate) fn set_log_id(&self, index: u64, term: u64) -> &Span {
+        self.set_number(key::INDEX, index).set_number(key::TERM, term)
     }
 
     /// Adds a link to another span, which may belong to a different trace.
@@ -155,7 +155,7 @@ impl Span {
     /// Sets the span's status to error.
     pub(crate) fn fail(&self, why: impl Display) {
         if let Some(span) = &self.open {
-            span.set_status(Status::error(bounded(&why)));
+            span.set_status(Status::error(format_truncated(&why)));
         }
     }
 
@@ -166,29 +166,29 @@ impl Span {
 
     /// Excludes the span from export. Only for a span without children.
     pub(crate) fn discard(self) {
-        self.number(DISCARDED, 1);
+        self.set_number(DISCARDED, 1);
     }
 
     /// Returns a guard that marks the span as failed with `why` if the guard is dropped.
-    pub(crate) fn or_fail(self, why: &'static str) -> Awaited {
-        Awaited { span: self, why }
+    pub(crate) fn fail_on_drop(self, why: &'static str) -> CancelGuard {
+        CancelGuard { span: self, why }
     }
 }
 
 /// Marks a span as failed on drop, to record that a future was cancelled.
-pub(crate) struct Awaited {
+pub(crate) struct CancelGuard {
     span: Span,
     why: &'static str,
 }
 
-impl Awaited {
+impl CancelGuard {
     /// Returns the span without marking it as failed.
-    pub(crate) fn done(mut self) -> Span {
+    pub(crate) fn disarm(mut self) -> Span {
         std::mem::take(&mut self.span)
     }
 }
 
-impl Deref for Awaited {
+impl Deref for CancelGuard {
     type Target = Span;
 
     fn deref(&self) -> &Span {
@@ -196,14 +196,14 @@ impl Deref for Awaited {
     }
 }
 
-impl Drop for Awaited {
+impl Drop for CancelGuard {
     fn drop(&mut self) {
         self.span.fail(self.why);
     }
 }
 
 /// Formats `text` up to `SPAN_TEXT_BYTES_MAX`, then stops and appends an ellipsis.
-pub(super) fn bounded(text: &dyn Display) -> String {
+pub(super) fn format_truncated(text: &dyn Display) -> String {
     struct BoundedWriter(String);
     impl fmt::Write for BoundedWriter {
         fn write_str(&mut self, part: &str) -> fmt::Result {

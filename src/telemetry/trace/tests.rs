@@ -78,7 +78,8 @@ fn samplers_follow_ratio_and_parent() {
         let variables = format!("{ON} TRACES_SAMPLER={sampler} TRACES_SAMPLER_ARG=0.1");
         let sampling = settings(&variables).unwrap().unwrap().sampling;
         for (parent, expected) in parents.iter().zip(expected) {
-            let chosen = (0..10_000).filter(|_| sampling.chooses(parent.0.as_deref())).count();
+            let chosen =
+                (0..10_000).filter(|_| sampling.should_sample(parent.0.as_deref())).count();
             assert!(expected.contains(&chosen), "{sampler}, {parent:?}: {chosen}");
         }
     }
@@ -101,7 +102,7 @@ fn only_valid_headers_are_propagated() {
 #[test]
 fn text_is_truncated_at_a_char_boundary() {
     let fits = "x".repeat(SPAN_TEXT_BYTES_MAX);
-    assert_eq!(span::bounded(&fits), fits);
-    let cut = span::bounded(&"日".repeat(SPAN_TEXT_BYTES_MAX));
+    assert_eq!(span::format_truncated(&fits), fits);
+    let cut = span::format_truncated(&"日".repeat(SPAN_TEXT_BYTES_MAX));
     assert_eq!(cut, "日".repeat(SPAN_TEXT_BYTES_MAX / 3) + "…");
 }

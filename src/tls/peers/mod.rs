@@ -4,13 +4,13 @@
 //! Sessions are never resumed, because that would skip the check. A client presents its certificate
 //! only to a server that has passed the check.
 
-mod checked;
-mod rule;
+mod reverify;
 mod secret;
 mod settings;
 #[cfg(test)]
 mod tests;
 mod trust;
+mod verifier;
 
 use std::io;
 use std::net::Ipv4Addr;
@@ -20,12 +20,12 @@ use rustls::pki_types::ServerName;
 use tokio::io::AsyncBufReadExt as _;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use self::checked::Checked;
-pub(crate) use self::settings::{Mode, PeerFlags, PeerSettings, Proof};
+use self::reverify::ReverifyingStream;
+pub(crate) use self::settings::{Mode, PeerCredentials, PeerFlags, PeerSettings};
 use self::trust::Trust;
+use super::duplex::{BoxedIo, Duplex};
 use super::issue::MEMBER_NAME;
-use super::wire::{Duplex, Wire};
-use crate::reload::{Reloaded, Verdict};
+use crate::reload::{ReloadDecision, Reloaded};
 use crate::telemetry::Metrics;
 
 /// Mutual TLS for both directions of peer connections, using the most recently loaded credentials.
@@ -33,37 +33,46 @@ use crate::telemetry::Metrics;
 pub(crate) struct PeerTls(Reloaded<Trust>);
 
 impl PeerTls {
-    fn open(credentials: Proof) -> Result<PeerTls, String> {
-        let validate = |old: &Trust, new: &Trust| match new.own_fault() {
-            Some(_) => Verdict::Refuse("--cluster.tls.cert-file is expired, or not valid yet"),
+    fn open(credentials: PeerCredentials) -> Result<PeerTls, String> {
+        let validate = |old: &Trust, new: &Trust| match new.own_certificate_error() {
+            Some(_) => {
+                ReloadDecision::Reject("--cluster.tls.cert-file is expired, or not valid yet")
+            }
             // Otherwise a misplaced file would make the replica leave its cluster.
-            None if new.rule.names != old.rule.names => Verdict::Refuse(
+            None if new.verifier.names != old.verifier.names => ReloadDecision::Reject(
                 "--cluster.tls.cert-file has a different name than before; allow both with --cluster.tls.allowed-name",
             ),
-            None => Verdict::Take,
+            None => ReloadDecision::Accept,
         };
-        Reloaded::open_judged("cluster", move |files| Trust::load(&credentials, files), validate)
-            .map(PeerTls)
+        Reloaded::open_with_check(
+            "cluster",
+            move |files| Trust::load(&credentials, files),
+            validate,
+        )
+        .map(PeerTls)
     }
 
     /// Loads a command-line tool's credentials. Fails if its own certificate is not currently valid.
-    pub(crate) fn read(credentials: Proof) -> Result<PeerTls, String> {
+    pub(crate) fn load_once(credentials: PeerCredentials) -> Result<PeerTls, String> {
         let tls = PeerTls::open(credentials)?;
-        tls.0.current().own_fault().map_or(Ok(tls), Err)
+        tls.0.current().own_certificate_error().map_or(Ok(tls), Err)
     }
 
     /// Loads a replica's credentials, and reloads them when the files change.
-    pub(crate) fn watched(credentials: Proof, metrics: &Metrics) -> Result<PeerTls, String> {
+    pub(crate) fn load_and_watch(
+        credentials: PeerCredentials,
+        metrics: &Metrics,
+    ) -> Result<PeerTls, String> {
         let tls = PeerTls::open(credentials)?;
-        if let Some(err) = tls.0.current().own_fault() {
+        if let Some(err) = tls.0.current().own_certificate_error() {
             tracing::error!(err, "peers will reject this replica until its certificate is valid");
         }
-        tls.0.watch_and(metrics, Trust::show_ends);
+        tls.0.watch_with(metrics, Trust::publish_expiry);
         Ok(tls)
     }
 
     /// Runs the client handshake, and waits for the server's first bytes.
-    pub(crate) async fn connect(&self, stream: impl Duplex) -> Result<Wire, String> {
+    pub(crate) async fn connect(&self, stream: impl Duplex) -> Result<BoxedIo, String> {
         let trust = self.0.current();
         let handshake = async {
             // The verifier checks the names. An IP address is neither sent as SNI nor compared.
@@ -75,14 +84,14 @@ impl PeerTls {
             Ok::<_, io::Error>(stream)
         };
         let stream = handshake.await.map_err(|err| trust.explain(&err))?;
-        Ok(Box::new(Checked::new(stream.into(), self.0.clone(), trust)))
+        Ok(Box::new(ReverifyingStream::new(stream.into(), self.0.clone(), trust)))
     }
 
     /// Runs the server handshake.
-    pub(crate) async fn accept(&self, stream: impl Duplex) -> Result<Wire, String> {
+    pub(crate) async fn accept(&self, stream: impl Duplex) -> Result<BoxedIo, String> {
         let trust = self.0.current();
         let stream = TlsAcceptor::from(Arc::clone(&trust.server)).accept(stream).await;
         let stream = stream.map_err(|err| trust.explain(&err))?;
-        Ok(Box::new(Checked::new(stream.into(), self.0.clone(), trust)))
+        Ok(Box::new(ReverifyingStream::new(stream.into(), self.0.clone(), trust)))
     }
 }

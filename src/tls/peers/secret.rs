@@ -56,7 +56,7 @@ fn authority(secret: &str) -> Result<Authority, rcgen::Error> {
     let seed = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, SALT), secret.as_bytes());
     let key = KeyPair::try_from([ED25519_PREFIX, seed.as_ref()].concat())?;
     let name = URL_SAFE_NO_PAD.encode(key.public_key_raw());
-    CertifiedIssuer::self_signed(issue::authority_params(&name), key)
+    CertifiedIssuer::self_signed(issue::ca_params(&name), key)
 }
 
 fn issue_member_certificate(

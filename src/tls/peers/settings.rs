@@ -15,19 +15,19 @@ pub(crate) enum Mode {
 
 /// The files with which members authenticate each other: a shared secret, or certificates.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Proof {
+pub(crate) enum PeerCredentials {
     Secret(PathBuf),
     Certificate { cert: PathBuf, key: PathBuf, ca: PathBuf, names: Vec<String> },
 }
 
-impl Proof {
+impl PeerCredentials {
     /// Resolves relative paths against `dir`, for use from another working directory.
-    pub(crate) fn below(self, dir: &Path) -> Proof {
+    pub(crate) fn resolve_in(self, dir: &Path) -> PeerCredentials {
         match self {
-            Proof::Secret(file) => Proof::Secret(dir.join(file)),
-            Proof::Certificate { cert, key, ca, names } => {
+            PeerCredentials::Secret(file) => PeerCredentials::Secret(dir.join(file)),
+            PeerCredentials::Certificate { cert, key, ca, names } => {
                 let [cert, key, ca] = [cert, key, ca].map(|file| dir.join(file));
-                Proof::Certificate { cert, key, ca, names }
+                PeerCredentials::Certificate { cert, key, ca, names }
             }
         }
     }
@@ -37,7 +37,7 @@ impl Proof {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PeerSettings {
     pub(crate) mode: Mode,
-    pub(crate) proof: Proof,
+    pub(crate) credentials: PeerCredentials,
 }
 
 /// The raw flag values. Empty means unset.
@@ -55,7 +55,7 @@ const FILES: &str = "--cluster.tls.cert-file, --cluster.tls.key-file and --clust
 
 impl PeerFlags {
     /// Validates the flags. Returns `None` only if none is set: incomplete flags never mean plaintext.
-    pub(crate) fn check(&self) -> Result<Option<PeerSettings>, String> {
+    pub(crate) fn validate(&self) -> Result<Option<PeerSettings>, String> {
         let PeerFlags { secret_file, cert_file, key_file, ca_file, allowed_names, mode } = self;
         let mut all =
             [secret_file, cert_file, key_file, ca_file, mode].into_iter().chain(allowed_names);
@@ -72,22 +72,24 @@ impl PeerFlags {
                 ));
             }
         };
-        Ok(Some(PeerSettings { mode, proof: self.credentials()? }))
+        Ok(Some(PeerSettings { mode, credentials: self.credentials()? }))
     }
 
-    fn credentials(&self) -> Result<Proof, String> {
+    fn credentials(&self) -> Result<PeerCredentials, String> {
         let names = self.allowed_names.iter().flat_map(|names| names.split(',')).map(str::trim);
         let names: Vec<_> = names.filter(|name| !name.is_empty()).map(str::to_owned).collect();
         let files = [&self.cert_file, &self.key_file, &self.ca_file];
         match (self.secret_file.as_str(), files.map(|file| !file.is_empty())) {
             ("", [true, true, true]) => {
                 let [cert, key, ca] = files.map(PathBuf::from);
-                Ok(Proof::Certificate { cert, key, ca, names })
+                Ok(PeerCredentials::Certificate { cert, key, ca, names })
             }
             ("", _) => {
                 Err(format!("TLS between replicas needs --cluster.secret-file, or all of {FILES}"))
             }
-            (secret, [false, false, false]) if names.is_empty() => Ok(Proof::Secret(secret.into())),
+            (secret, [false, false, false]) if names.is_empty() => {
+                Ok(PeerCredentials::Secret(secret.into()))
+            }
             _ => Err("set either --cluster.secret-file or the files and names of --cluster.tls.*"
                 .to_owned()),
         }

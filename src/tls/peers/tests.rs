@@ -52,9 +52,9 @@ fn weak_secrets_are_rejected_and_not_printed() {
 }
 
 /// Connects two ends with a certificate that expires in `seconds`; `None` if it expired too early.
-async fn connect_expiring_in(seconds: u64) -> Option<[Wire; 2]> {
+async fn connect_expiring_in(seconds: u64) -> Option<[BoxedIo; 2]> {
     let [ca_key, key] = [(); 2].map(|()| KeyPair::generate().unwrap());
-    let ca = CertifiedIssuer::self_signed(issue::authority_params("ca"), ca_key).unwrap();
+    let ca = CertifiedIssuer::self_signed(issue::ca_params("ca"), ca_key).unwrap();
     let mut params = CertificateParams::new([MEMBER_NAME.to_owned()]).unwrap();
     let end = Duration::from_secs(UnixTime::now().as_secs() + seconds);
     params.not_after = rcgen::date_time_ymd(1970, 1, 1) + end;
@@ -65,7 +65,8 @@ async fn connect_expiring_in(seconds: u64) -> Option<[Wire; 2]> {
             std::fs::write(dir.path().join(name), text).unwrap();
             dir.path().join(name)
         });
-    let tls = PeerTls::open(Proof::Certificate { cert, key, ca, names: Vec::new() }).unwrap();
+    let tls =
+        PeerTls::open(PeerCredentials::Certificate { cert, key, ca, names: Vec::new() }).unwrap();
     let (near, far) = duplex(1 << 16);
     let server = async {
         let mut wire = tls.accept(far).await.ok()?;

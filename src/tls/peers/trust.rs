@@ -11,18 +11,18 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::TLS13;
 use rustls::{AlertDescription, ClientConfig, Error, ServerConfig};
 
-use super::rule::{Rule, dns_names};
-use super::{MEMBER_NAME, Proof, secret};
+use super::verifier::{MemberVerifier, dns_names};
+use super::{MEMBER_NAME, PeerCredentials, secret};
 use crate::reload::Sources;
 use crate::telemetry::Metrics;
-use crate::tls::{earliest_end, explain, files, provider};
+use crate::tls::{earliest_expiry, explain, files, provider};
 
 /// One loaded version of the peer credentials: this end's certificate, and the peers that it trusts.
 pub(super) struct Trust {
-    pub(super) rule: Arc<Rule>,
+    pub(super) verifier: Arc<MemberVerifier>,
     pub(super) client: Arc<ClientConfig>,
     pub(super) server: Arc<ServerConfig>,
-    own: Vec<CertificateDer<'static>>,
+    own_chain: Vec<CertificateDer<'static>>,
     origin: Origin,
 }
 
@@ -32,19 +32,22 @@ enum Origin {
 }
 
 impl Trust {
-    pub(super) fn load(credentials: &Proof, sources: &mut Sources) -> Result<Trust, String> {
+    pub(super) fn load(
+        credentials: &PeerCredentials,
+        sources: &mut Sources,
+    ) -> Result<Trust, String> {
         let trust = match credentials {
-            Proof::Secret(path) => {
+            PeerCredentials::Secret(path) => {
                 let derived = secret::derive(&sources.text(path)?);
                 let (authorities, own) =
                     derived.map_err(|why| format!("{}: {why}", path.display()))?;
                 Trust::new(
-                    Rule::new(&authorities, vec![MEMBER_NAME.to_owned()])?,
+                    MemberVerifier::new(&authorities, vec![MEMBER_NAME.to_owned()])?,
                     own,
                     Origin::Secret,
                 )
             }
-            Proof::Certificate { cert, key, ca, names } => {
+            PeerCredentials::Certificate { cert, key, ca, names } => {
                 let own = files::identity(sources, cert, key)?;
                 let authorities = files::certificates(sources, ca)?;
                 let with_cert_path = |why| format!("{}: {why}", cert.display());
@@ -53,7 +56,7 @@ impl Trust {
                 } else {
                     names.clone()
                 };
-                let rule = Rule::new(&authorities, names)
+                let rule = MemberVerifier::new(&authorities, names)
                     .map_err(|why| format!("{}: {why}", ca.display()))?;
                 match rule.check(&own.cert, UnixTime::now()) {
                     Ok(())
@@ -62,13 +65,13 @@ impl Trust {
                     )) => {}
                     Err(err) => return Err(with_cert_path(explain(&err).unwrap_or_default())),
                 }
-                Trust::new(rule, own, Origin::Files { ca_expiry: earliest_end(&authorities) })
+                Trust::new(rule, own, Origin::Files { ca_expiry: earliest_expiry(&authorities) })
             }
         };
         trust.map_err(|err| err.to_string())
     }
 
-    fn new(rule: Rule, identity: CertifiedKey, origin: Origin) -> Result<Trust, Error> {
+    fn new(rule: MemberVerifier, identity: CertifiedKey, origin: Origin) -> Result<Trust, Error> {
         let (rule, own) = (Arc::new(rule), identity.cert.clone());
         let identity = Arc::new(SingleCertAndKey::from(identity));
         let mut client = ClientConfig::builder_with_provider(provider())
@@ -85,20 +88,26 @@ impl Trust {
         server.session_storage = Arc::new(NoServerSessionStorage {});
         server.send_tls13_tickets = 0;
         server.alpn_protocols.clone_from(&client.alpn_protocols);
-        Ok(Trust { rule, client: Arc::new(client), server: Arc::new(server), own, origin })
+        Ok(Trust {
+            verifier: rule,
+            client: Arc::new(client),
+            server: Arc::new(server),
+            own_chain: own,
+            origin,
+        })
     }
 
     /// Why peers would reject this end's certificate now. After loading, only its dates can be wrong.
-    pub(super) fn own_fault(&self) -> Option<String> {
-        let why = explain(&self.rule.check(&self.own, UnixTime::now()).err()?)?;
+    pub(super) fn own_certificate_error(&self) -> Option<String> {
+        let why = explain(&self.verifier.check(&self.own_chain, UnixTime::now()).err()?)?;
         Some(format!("--cluster.tls.cert-file: {why}"))
     }
 
     /// Publishes the certificates' expiry times as self-metrics.
-    pub(super) fn show_ends(&self, metrics: &Metrics) {
+    pub(super) fn publish_expiry(&self, metrics: &Metrics) {
         if let Origin::Files { ca_expiry } = self.origin {
-            metrics.set_certificate_end("cluster", earliest_end(&self.own));
-            metrics.set_certificate_end("cluster_ca", ca_expiry);
+            metrics.set_certificate_expiry("cluster", earliest_expiry(&self.own_chain));
+            metrics.set_certificate_expiry("cluster_ca", ca_expiry);
         }
     }
 
@@ -121,7 +130,9 @@ impl Trust {
                 )
             }
             (Some(Error::AlertReceived(AlertDescription::CertificateExpired)), _) => {
-                let own = self.own_fault().unwrap_or_else(|| "do the clocks differ?".to_owned());
+                let own = self
+                    .own_certificate_error()
+                    .unwrap_or_else(|| "do the clocks differ?".to_owned());
                 format!("{why} ({own})")
             }
             _ => why,

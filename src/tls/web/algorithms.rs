@@ -6,7 +6,7 @@ use rustls::crypto::{CryptoProvider, SupportedKxGroup};
 use rustls::version::{TLS12, TLS13};
 use rustls::{ConfigBuilder, NamedGroup, ServerConfig, SupportedCipherSuite, WantsVerifier};
 
-use super::Section;
+use super::TlsServerConfig;
 
 /// Suites that the Pushgateway supports and rustls does not.
 const CBC_SUITES: [&str; 4] = [
@@ -49,8 +49,8 @@ impl Curve {
 }
 
 /// Starts a server configuration with only the versions, suites and curves that `section` allows.
-pub(super) fn chosen(
-    section: &Section,
+pub(super) fn config_builder(
+    section: &TlsServerConfig,
     warnings: &mut Vec<&'static str>,
 ) -> Result<ConfigBuilder<ServerConfig, WantsVerifier>, String> {
     let min = section.min_version.unwrap_or(Version::Tls12);

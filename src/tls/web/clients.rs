@@ -8,7 +8,7 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DistinguishedName, Error};
 
 use crate::tls::signatures::verify_signatures;
-use crate::tls::{names, pem, provider};
+use crate::tls::{pem, provider, subject_alt_names};
 
 /// Whether a `client_auth_type` requests, requires and verifies a client certificate.
 #[derive(Debug, Clone, Copy)]
@@ -28,7 +28,7 @@ const POLICIES: [(&str, Policy); 6] = [
 ];
 
 impl Policy {
-    pub(super) fn named(value: Option<&str>) -> Result<Policy, String> {
+    pub(super) fn from_name(value: Option<&str>) -> Result<Policy, String> {
         let value = value.unwrap_or("NoClientCert");
         POLICIES.iter().find(|(name, _)| *name == value).map(|(_, policy)| *policy).ok_or_else(
             || {
@@ -41,7 +41,7 @@ impl Policy {
 
 /// Checks client certificates against the policy, the CAs and `client_allowed_sans`.
 #[derive(Debug)]
-pub(super) struct Clients {
+pub(super) struct ClientVerifier {
     policy: Policy,
     /// Set if the policy verifies certificates.
     chain_verifier: Option<Arc<dyn ClientCertVerifier>>,
@@ -49,12 +49,12 @@ pub(super) struct Clients {
     allowed_names: Option<Vec<String>>,
 }
 
-impl Clients {
+impl ClientVerifier {
     pub(super) fn new(
         policy: Policy,
         authorities: &[CertificateDer<'static>],
         allowed_names: Option<Vec<String>>,
-    ) -> Result<Clients, String> {
+    ) -> Result<ClientVerifier, String> {
         if !policy.requests && !authorities.is_empty() {
             return Err(
                 "client_ca needs a client_auth_type, such as RequireAndVerifyClientCert".to_owned()
@@ -66,11 +66,11 @@ impl Clients {
         let chain_verifier = policy.verifies.then(build).transpose();
         let chain_verifier = chain_verifier
             .map_err(|_| "this client_auth_type needs client_ca or client_ca_file")?;
-        Ok(Clients { policy, chain_verifier, authorities, allowed_names })
+        Ok(ClientVerifier { policy, chain_verifier, authorities, allowed_names })
     }
 }
 
-impl ClientCertVerifier for Clients {
+impl ClientCertVerifier for ClientVerifier {
     fn offer_client_auth(&self) -> bool {
         self.policy.requests
     }
@@ -93,7 +93,7 @@ impl ClientCertVerifier for Clients {
             chain_verifier.verify_client_cert(leaf, intermediates, now)?;
         }
         if let Some(allowed) = &self.allowed_names
-            && !names(leaf).iter().any(|name| allowed.contains(name))
+            && !subject_alt_names(leaf).iter().any(|name| allowed.contains(name))
         {
             return Err(CertificateError::NotValidForName.into());
         }

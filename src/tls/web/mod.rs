@@ -12,14 +12,14 @@ use rustls::server::NoServerSessionStorage;
 use rustls::sign::SingleCertAndKey;
 
 use self::algorithms::{Curve, Version};
-use self::clients::{Clients, Policy};
-use super::{earliest_end, pem};
+use self::clients::{ClientVerifier, Policy};
+use super::{earliest_expiry, pem};
 use crate::reload::Sources;
 
 /// The `tls_server_config` section of the web configuration file. Empty strings count as unset.
 #[derive(Default, PartialEq, serde::Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Section {
+pub(crate) struct TlsServerConfig {
     cert: Option<String>,
     cert_file: Option<String>,
     key: Option<String>,
@@ -41,15 +41,15 @@ pub(crate) struct WebTls {
     pub(crate) config: Arc<ServerConfig>,
     /// Whether client certificates are verified against the configured CAs.
     pub(crate) verifies_clients: bool,
-    pub(crate) certificate_end: Option<i64>,
-    pub(crate) client_ca_end: Option<i64>,
+    pub(crate) certificate_expiry: Option<i64>,
+    pub(crate) client_ca_expiry: Option<i64>,
     /// Number of settings and list entries, used to detect a truncated file on reload.
-    pub(crate) settings: usize,
+    pub(crate) setting_count: usize,
     /// Warnings about settings that do not have their apparent effect.
     pub(crate) warnings: Vec<&'static str>,
 }
 
-impl Section {
+impl TlsServerConfig {
     /// Loads the configuration, resolving paths against `dir`. Returns `None` for an empty section.
     pub(crate) fn load(
         mut self,
@@ -60,7 +60,7 @@ impl Section {
         for text in self.string_fields() {
             text.take_if(|text| text.is_empty());
         }
-        if self == Section::default() {
+        if self == TlsServerConfig::default() {
             return Ok(None);
         }
         let settings = self.count_settings();
@@ -73,13 +73,13 @@ impl Section {
         let authorities = files.read("client_ca", given, pem::certificates)?.unwrap_or_default();
 
         let mut warnings = Vec::new();
-        let builder = algorithms::chosen(&self, &mut warnings)?;
-        let policy = Policy::named(self.client_auth_type.as_deref())?;
+        let builder = algorithms::config_builder(&self, &mut warnings)?;
+        let policy = Policy::from_name(self.client_auth_type.as_deref())?;
         if self.client_allowed_sans.is_some() && !policy.verifies {
             warnings.push("client_allowed_sans protects nothing: client_auth_type verifies no CA");
         }
-        let clients = Clients::new(policy, &authorities, self.client_allowed_sans)?;
-        let certificate_end = earliest_end(&key.cert);
+        let clients = ClientVerifier::new(policy, &authorities, self.client_allowed_sans)?;
+        let certificate_end = earliest_expiry(&key.cert);
         let mut config = builder
             .with_client_cert_verifier(Arc::new(clients))
             .with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
@@ -94,15 +94,16 @@ impl Section {
         Ok(Some(WebTls {
             config: Arc::new(config),
             verifies_clients: policy.verifies,
-            certificate_end,
-            client_ca_end: earliest_end(&authorities),
-            settings,
+            certificate_expiry: certificate_end,
+            client_ca_expiry: earliest_expiry(&authorities),
+            setting_count: settings,
             warnings,
         }))
     }
 
     fn string_fields(&mut self) -> [&mut Option<String>; 7] {
-        let Section { cert, cert_file, key, key_file, client_ca, client_ca_file, .. } = self;
+        let TlsServerConfig { cert, cert_file, key, key_file, client_ca, client_ca_file, .. } =
+            self;
         [cert, cert_file, key, key_file, client_ca, client_ca_file, &mut self.client_auth_type]
     }
 

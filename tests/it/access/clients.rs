@@ -4,15 +4,15 @@ use std::process::Command;
 
 use crate::harness::dependency;
 use crate::harness::prometheus::Prometheus;
-use crate::harness::site::{PASSWORD, Site, TLS, users};
+use crate::harness::web_config::{PASSWORD, TLS, WebConfigDir, users};
 use crate::support::root;
 
 #[test]
 fn curl_and_python_push_and_prometheus_scrapes() {
     let Some(python) = dependency("python/bin/python") else { return };
-    let site = Site::new(&format!("{TLS}{}", users(&["a"])));
+    let site = WebConfigDir::new(&format!("{TLS}{}", users(&["a"])));
     site.write("body", "by_curl 7\n");
-    let servers = site.servers();
+    let servers = site.start_both();
     for server in &servers {
         for (password, status) in [("wrong", 401), (PASSWORD, 200)] {
             let args = format!("-u a:{password} --data-binary @body");

@@ -1,16 +1,16 @@
 //! `--web.config.file`, compared with the Pushgateway where possible, and `--auth.config.file`.
 
-mod bounds;
 mod clients;
+mod limits;
 mod passwords;
 mod permissions;
 mod reload;
-mod start;
+mod startup;
 mod tls;
 
 use crate::harness::eventually;
-use crate::harness::process::{PATIENCE, Server};
-use crate::harness::site::{Site, basic};
+use crate::harness::process::{Server, WAIT_TIMEOUT};
+use crate::harness::web_config::{WebConfigDir, basic};
 
 const RELOADED: &str = "reloaded the configuration";
 
@@ -20,18 +20,18 @@ fn login(server: &Server, user: &str, password: &str) -> u16 {
 }
 
 /// Runs `action`, then waits until quorumgate logs `part`.
-fn heard(gate: &Server, part: &str, action: impl FnOnce()) {
+fn expect_log_after(gate: &Server, part: &str, action: impl FnOnce()) {
     let before = gate.stderr().len();
     action();
-    eventually(PATIENCE, part, || gate.stderr()[before..].contains(part).then_some(()));
+    eventually(WAIT_TIMEOUT, part, || gate.stderr()[before..].contains(part).then_some(()));
 }
 
 /// The status of a probe over TLS with the client certificate `name` (none if empty).
-fn probe(site: &Site, server: &Server, name: &str, args: &str) -> u16 {
-    let cert_args = if name.is_empty() { String::new() } else { certificate(name) };
+fn probe(site: &WebConfigDir, server: &Server, name: &str, args: &str) -> u16 {
+    let cert_args = if name.is_empty() { String::new() } else { client_cert_args(name) };
     site.curl(server, &format!("{cert_args} {args}"), "/-/healthy").0
 }
 
-fn certificate(name: &str) -> String {
+fn client_cert_args(name: &str) -> String {
     format!("--cert {name}.crt --key {name}.key")
 }

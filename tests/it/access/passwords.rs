@@ -3,7 +3,7 @@
 use super::login;
 use crate::harness::http::{self, Response};
 use crate::harness::process::{Server, free_port};
-use crate::harness::site::{PASSWORD, Site, basic, hash, users};
+use crate::harness::web_config::{PASSWORD, WebConfigDir, basic, hash, users};
 
 const HEADERS: &str = "http_server_config:
   headers:
@@ -34,12 +34,12 @@ fn lines(answer: &Response) -> Vec<String> {
 
 #[test]
 fn every_route_asks_for_the_password_and_has_the_headers() {
-    let site = Site::new(&format!("{HEADERS}{}", users(&["a"])));
+    let site = WebConfigDir::new(&format!("{HEADERS}{}", users(&["a"])));
     let mut refusal =
         [&CONFIGURED[..], &[TEXT, "Content-Length: 13", "Www-Authenticate: Basic"]].concat();
     refusal.sort_unstable();
     let right = [("Authorization", &*basic("a", PASSWORD))];
-    for server in site.servers() {
+    for server in site.start_both() {
         for (method, path, status) in [
             ("PUT", "/metrics/job/j", 200),
             ("DELETE", "/metrics/job/j", 202),
@@ -79,9 +79,9 @@ fn names_passwords_and_hashes_in_every_spelling() {
     for minor in ["a", "x", "y", ""] {
         file += &format!("  v{minor}: $2{minor}{tail}\n");
     }
-    let site = Site::new(&format!("{file}  more: $2b{tail}more\n"));
+    let site = WebConfigDir::new(&format!("{file}  more: $2b{tail}more\n"));
     let right = basic("ab", PASSWORD);
-    for server in site.servers() {
+    for server in site.start_both() {
         for name in ["123", "yes", "1.50", "", "va", "vx", "vy", "v", "more"] {
             assert_eq!([PASSWORD, "wrong"].map(|p| login(&server, name, p)), [200, 401], "{name}");
         }
@@ -108,15 +108,15 @@ fn names_passwords_and_hashes_in_every_spelling() {
 fn the_rate_limit_comes_before_the_password_and_stays_as_at_the_start() {
     // The harness has taken one by asking whether the server is there.
     let limited = format!("{HEADERS}{}rate_limit: {{burst: 4, interval: 1h}}", users(&["a"]));
-    let site = Site::new(&limited);
+    let site = WebConfigDir::new(&limited);
     let second = free_port();
-    let gate = site.gate(&[&format!("--web.listen-address={second}")]);
+    let gate = site.start_server(&[&format!("--web.listen-address={second}")]);
     let asked = [second, gate.addr(), second, gate.addr(), second];
     assert_eq!(asked.map(|at| http::send(at, "GET", "/", b"").status), [401, 401, 401, 429, 429]);
 
-    let servers = site.servers();
+    let servers = site.start_both();
     site.write("web.yml", &format!("{HEADERS}{}", users(&["a"])));
-    servers.last().unwrap().until_said("rate_limit has changed; restart to apply it");
+    servers.last().unwrap().wait_for_log("rate_limit has changed; restart to apply it");
     for server in servers {
         assert_eq!(
             ["", "", "", "", PASSWORD].map(|p| login(&server, "a", p)),
@@ -130,8 +130,8 @@ fn the_rate_limit_comes_before_the_password_and_stays_as_at_the_start() {
 
 #[test]
 fn other_sites_cannot_use_a_remembered_password() {
-    let site = Site::new(&users(&["a"]));
-    let gate = site.gate(&["--web.external-url=http://gate.example/"]);
+    let site = WebConfigDir::new(&users(&["a"]));
+    let gate = site.start_server(&["--web.external-url=http://gate.example/"]);
     let right = ("Authorization", &*basic("a", PASSWORD));
     for (header, status) in [
         (("Sec-Fetch-Site", "cross-site"), 403),
@@ -152,7 +152,7 @@ fn other_sites_cannot_use_a_remembered_password() {
 
 #[test]
 fn without_the_flags_nothing_is_asked_or_added() {
-    let gate = Server::gate(&[]);
+    let gate = Server::start(&[]);
     let headers = [("Authorization", "Bearer x"), ("Sec-Fetch-Site", "cross-site")];
     assert_eq!(gate.send_with("POST", "/metrics/job/j", &headers).status, 200);
     let own = gate.send("GET", "/-/metrics", "").text();

@@ -1,11 +1,11 @@
 //! Authorization: principals, verbs and job patterns.
 
-use super::start::assert_refused;
-use super::{RELOADED, certificate, heard};
+use super::startup::assert_start_fails;
+use super::{RELOADED, client_cert_args, expect_log_after};
 use crate::certs::Authority;
 use crate::harness::http::{self, Response};
 use crate::harness::process::Server;
-use crate::harness::site::{PASSWORD, Site, TLS, basic, users};
+use crate::harness::web_config::{PASSWORD, TLS, WebConfigDir, basic, users};
 use crate::support::root;
 
 const VERBS: [&str; 4] = ["push", "delete", "read", "admin"];
@@ -33,10 +33,10 @@ fn auth_file(rules: &str) -> String {
     )
 }
 
-fn start(web: &str, rules: &str, flags: &[&str]) -> (Site, Server) {
-    let site = Site::new(web);
+fn start(web: &str, rules: &str, flags: &[&str]) -> (WebConfigDir, Server) {
+    let site = WebConfigDir::new(web);
     site.write("auth.yml", &auth_file(rules));
-    let gate = site.gate(&[&[&*site.flag("auth")], flags].concat());
+    let gate = site.start_server(&[&[&*site.flag("auth")], flags].concat());
     (site, gate)
 }
 
@@ -174,9 +174,9 @@ fn each_kind_of_credential_authenticates_a_principal() {
         format!("{TLS}  client_auth_type: {policy}\n  client_ca_file: ca.crt\n{users}")
     };
     let (site, gate) = start(&web("VerifyClientCertIfGiven"), "", &["--log.level=debug"]);
-    site.keep("read", &site.ca.issue(&["other.example", "read.example"]));
-    site.keep("forged", &Authority::new("other").issue(&["read.example"]));
-    let reader = certificate("read");
+    site.write_identity("read", &site.ca.issue(&["other.example", "read.example"]));
+    site.write_identity("forged", &Authority::new("other").issue(&["read.example"]));
+    let reader = client_cert_args("read");
     for (args, expected) in [
         (String::new(), [401, 401]),
         (format!("-u read-user:{PASSWORD}"), [200, 200]),
@@ -186,7 +186,7 @@ fn each_kind_of_credential_authenticates_a_principal() {
         (reader.clone(), [200, 200]),
         (format!("{reader} -u push-user:{PASSWORD}"), [403, 200]),
         (format!("{reader} -u read-user:wrong"), [401, 401]),
-        (certificate("gate"), [401, 401]),
+        (client_cert_args("gate"), [401, 401]),
     ] {
         let got = ["/metrics", "/-/ready"].map(|path| site.curl(&gate, &args, path).0);
         assert_eq!(got, expected, "{args}");
@@ -196,8 +196,8 @@ fn each_kind_of_credential_authenticates_a_principal() {
     assert_eq!([&*reader, "--oauth2-bearer read-token"].map(is_shared), [false, true]);
     assert!(site.curl(&gate, &reader, "/").1.contains(&format!("https://{}/", gate.addr())));
 
-    heard(&gate, RELOADED, || site.write("web.yml", &web("RequestClientCert")));
-    assert_eq!(site.curl(&gate, &certificate("forged"), "/metrics").0, 401);
+    expect_log_after(&gate, RELOADED, || site.write("web.yml", &web("RequestClientCert")));
+    assert_eq!(site.curl(&gate, &client_cert_args("forged"), "/metrics").0, 401);
     for secret in [PASSWORD, "read-token", "$2b$", &sha256("read-token"), "Basic "] {
         assert!(!gate.stderr().contains(secret), "{secret}");
     }
@@ -206,16 +206,18 @@ fn each_kind_of_credential_authenticates_a_principal() {
 #[test]
 fn rules_and_tokens_are_reloaded() {
     let (site, gate) = start(&users(&["a"]), "", &[]);
-    gate.until_said("user is not in --web.config.file");
+    gate.wait_for_log("user is not in --web.config.file");
     let reads = || {
         ["read", "next", "push"]
             .map(|principal| send_as(&gate, principal, "GET", "/metrics", "").status)
     };
-    heard(&gate, "previous one remains active", || site.write("auth.yml", "principals:\n"));
+    expect_log_after(&gate, "previous one remains active", || {
+        site.write("auth.yml", "principals:\n")
+    });
     assert_eq!(reads(), [200, 401, 403]);
     let open = auth_file("- {principals: [anonymous], verbs: [read]}");
     let open = open.replace(&sha256("read-token"), &sha256("next-token"));
-    heard(&gate, RELOADED, || site.write("auth.yml", &open));
+    expect_log_after(&gate, RELOADED, || site.write("auth.yml", &open));
     assert_eq!(reads(), [401, 200, 200]);
     assert_eq!(["/metrics", "/-/ready"].map(|path| gate.send("GET", path, "").status), [200, 200]);
     assert_eq!(gate.send("PUT", "/metrics/job/ci-a", "").status, 401);
@@ -225,7 +227,7 @@ fn rules_and_tokens_are_reloaded() {
 
 #[test]
 fn invalid_auth_files_are_rejected_and_the_documented_example_is_valid() {
-    let site = Site::new("");
+    let site = WebConfigDir::new("");
     let changed = |old: &str, new: &str| auth_file("").replace(old, new);
     for (text, part) in [
         (String::new(), "`rules` is missing"),
@@ -247,9 +249,9 @@ fn invalid_auth_files_are_rejected_and_the_documented_example_is_valid() {
         (changed(&sha256("read-token"), &sha256("")), "an empty token"),
     ] {
         site.write("auth.yml", &text);
-        assert_refused(&site, "auth", part);
+        assert_start_fails(&site, "auth", part);
     }
     let manual = std::fs::read_to_string(root().join("docs/security/clients.md")).unwrap();
     site.write("auth.yml", manual.split("# auth.yml").nth(1).unwrap().split("```").next().unwrap());
-    assert_eq!(Server::gate(&[&site.flag("auth")]).send("GET", "/metrics", "").status, 401);
+    assert_eq!(Server::start(&[&site.flag("auth")]).send("GET", "/metrics", "").status, 401);
 }

@@ -4,14 +4,14 @@ use std::time::Instant;
 
 use quorumgate::limits::RELOAD_DOUBT;
 
-use super::{RELOADED, heard, login, probe};
+use super::{RELOADED, expect_log_after, login, probe};
 use crate::certs::Authority;
 use crate::harness::eventually;
-use crate::harness::process::{PATIENCE, Server};
-use crate::harness::site::{PASSWORD, Site, TLS, basic, hash, users};
+use crate::harness::process::{Server, WAIT_TIMEOUT};
+use crate::harness::web_config::{PASSWORD, TLS, WebConfigDir, basic, hash, users};
 
 fn wait_for_reload_gauge(gate: &Server, value: f64) {
-    eventually(PATIENCE, "the gauge", || {
+    eventually(WAIT_TIMEOUT, "the gauge", || {
         let self_metrics =
             gate.send_with("GET", "/-/metrics", &[("Authorization", &basic("a", PASSWORD))]);
         let gauge = self_metrics.metric("quorumgate_config_last_reload_successful{config=\"web\"}");
@@ -21,8 +21,8 @@ fn wait_for_reload_gauge(gate: &Server, value: f64) {
 
 #[test]
 fn users_are_reloaded_unless_the_file_is_invalid() {
-    let site = Site::new(&users(&["a"]));
-    let servers = site.servers();
+    let site = WebConfigDir::new(&users(&["a"]));
+    let servers = site.start_both();
     let gate = servers.last().unwrap();
     let with_tls = format!("{TLS}{}", users(&["a"]));
     for (file, message, pushgateway) in [
@@ -32,20 +32,20 @@ fn users_are_reloaded_unless_the_file_is_invalid() {
         (Some(""), "has become empty", [200, 200]),
         (Some(&*with_tls), "requires a restart", [200, 401]),
     ] {
-        heard(gate, message, || match file {
+        expect_log_after(gate, message, || match file {
             Some(file) => site.write("web.yml", file),
             None => std::fs::remove_file(site.path("web.yml")).unwrap(),
         });
         wait_for_reload_gauge(gate, 0.0);
         for server in &servers {
-            let expected = if server.is_original() { pushgateway } else { [200, 401] };
+            let expected = if server.is_pushgateway() { pushgateway } else { [200, 401] };
             assert_eq!([PASSWORD, ""].map(|p| login(server, "a", p)), expected, "{file:?}");
         }
     }
     let logins = [("a", "new"), ("b", "new"), ("a", PASSWORD)];
     for valid in logins {
         let file = format!("basic_auth_users: {{{}: {}}}", valid.0, hash(valid.1));
-        heard(gate, RELOADED, || site.write("web.yml", &file));
+        expect_log_after(gate, RELOADED, || site.write("web.yml", &file));
         for (server, tried) in servers.iter().flat_map(|s| logins.map(|tried| (s, tried))) {
             assert_eq!(login(server, tried.0, tried.1) == 200, tried == valid, "{tried:?}");
         }
@@ -69,26 +69,28 @@ fn a_truncated_file_never_disables_auth_and_otherwise_applies_after_a_delay() {
     std::thread::scope(|scope| {
         for (config, complete, truncated, args, [before, after]) in cases {
             scope.spawn(move || {
-                let (site, file) = (Site::new(TLS), format!("{config}.yml"));
+                let (site, file) = (WebConfigDir::new(TLS), format!("{config}.yml"));
                 site.write(&file, &complete);
                 let auth = if config == "auth" {
                     site.flag(config)
                 } else {
                     "--auth.config.file=".to_owned()
                 };
-                let gate = site.gate(&[&auth]);
+                let gate = site.start_server(&[&auth]);
                 let status = || site.curl(&gate, args, "/metrics").0;
                 let mut truncated = truncated;
                 if after == 200 {
                     let in_place = || std::fs::write(site.path(&file), &truncated).unwrap();
-                    heard(&gate, "add a comment", in_place);
+                    expect_log_after(&gate, "add a comment", in_place);
                     assert_eq!(status(), before, "{truncated}");
                     truncated.push_str("# meant\n");
                 }
                 let started = Instant::now();
-                heard(&gate, "may be partially written", || site.write(&file, &truncated));
+                expect_log_after(&gate, "may be partially written", || {
+                    site.write(&file, &truncated)
+                });
                 assert!(status() == before || started.elapsed() >= RELOAD_DOUBT, "{truncated}");
-                gate.until_said(RELOADED);
+                gate.wait_for_log(RELOADED);
                 assert!(started.elapsed() >= RELOAD_DOUBT);
                 assert_eq!(status(), after, "{truncated}");
             });
@@ -98,8 +100,8 @@ fn a_truncated_file_never_disables_auth_and_otherwise_applies_after_a_delay() {
 
 #[test]
 fn a_new_certificate_applies_once_its_key_is_written() {
-    let site = Site::new(TLS);
-    let servers = site.servers();
+    let site = WebConfigDir::new(TLS);
+    let servers = site.start_both();
     let gate = servers.last().unwrap();
     let ca = Authority::new("next");
     let next = ca.issue_until(&["127.0.0.1"], 2080);
@@ -114,14 +116,14 @@ fn a_new_certificate_applies_once_its_key_is_written() {
         ("web.yml", "nope: 1", "unknown key", [0, 0], [0, 200]),
         ("web.yml", &strict, RELOADED, [0, 0], [0, 0]),
     ] {
-        heard(gate, message, || site.write(file, text));
+        expect_log_after(gate, message, || site.write(file, text));
         for server in &servers {
             let got = ["", "--cacert next.crt"].map(|args| probe(&site, server, "", args));
-            assert_eq!(got, if server.is_original() { pushgateway } else { ours }, "{message}");
+            assert_eq!(got, if server.is_pushgateway() { pushgateway } else { ours }, "{message}");
         }
     }
     let expiries = ["{use=\"web\"} 3.4712928e+09", "{use=\"web_client_ca\"} 4.1024448e+09"];
-    eventually(PATIENCE, "the certificate expiry metrics", || {
+    eventually(WAIT_TIMEOUT, "the certificate expiry metrics", || {
         let (_, self_metrics) =
             site.curl(gate, "--cacert next.crt --cert gate.crt --key gate.key", "/-/metrics");
         expiries.iter().all(|end| self_metrics.contains(end)).then_some(())

@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use super::probe;
 use crate::certs::Authority;
 use crate::harness::process::Server;
-use crate::harness::site::{Site, TLS};
+use crate::harness::web_config::{TLS, WebConfigDir};
 
 const TLS11: &str = "-tls1_1 -cipher ALL:@SECLEVEL=0";
 const CBC: &str = "-tls1_2 -cipher ECDHE-ECDSA-AES128-SHA";
@@ -14,19 +14,22 @@ const WORKS: &str = "New, TLSv";
 const NO_VERSION: &str = "alert number 70";
 const FAILS: &str = "alert number";
 
-fn handshake(site: &Site, server: &Server, args: &str) -> String {
+fn handshake(site: &WebConfigDir, server: &Server, args: &str) -> String {
     let output = site.run(&format!("openssl s_client -connect {} {args}", server.addr()));
     String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
 }
 
 /// Each row has OpenSSL's arguments and its expected output for the Pushgateway and quorumgate.
 fn compare(section: &str, rows: &[(&str, [&str; 2])]) -> String {
-    let site = Site::new(&format!("{TLS}{section}"));
-    let servers = site.servers();
+    let site = WebConfigDir::new(&format!("{TLS}{section}"));
+    let servers = site.start_both();
     for server in &servers {
         for (args, parts) in rows {
             let output = handshake(&site, server, args);
-            assert!(output.contains(parts[usize::from(!server.is_original())]), "{args}: {output}");
+            assert!(
+                output.contains(parts[usize::from(!server.is_pushgateway())]),
+                "{args}: {output}"
+            );
         }
     }
     servers.last().unwrap().stderr()
@@ -73,12 +76,12 @@ fn versions_suites_curves_and_protocols() {
 
 #[test]
 fn sessions_are_resumed_and_plain_http_is_rejected() {
-    let site = Site::new(TLS);
+    let site = WebConfigDir::new(TLS);
     site.write(
         "ask",
         "printf 'GET /-/healthy HTTP/1.0\\r\\n\\r\\n' | openssl s_client -ign_eof \"$@\"",
     );
-    for server in site.servers() {
+    for server in site.start_both() {
         for version in ["-tls1_2", "-tls1_3"] {
             site.run(&format!("sh ask -connect {} {version} -sess_out session", server.addr()));
             let output = handshake(&site, &server, &format!("{version} -sess_in session"));
@@ -95,10 +98,10 @@ fn sessions_are_resumed_and_plain_http_is_rejected() {
 
 #[test]
 fn keys_of_every_kind_in_files_and_inline() {
-    let site = Site::new("");
+    let site = WebConfigDir::new("");
     let works = |section: &str, ca: &str| {
         site.write("web.yml", &format!("tls_server_config: {{{section}}}"));
-        for server in site.servers() {
+        for server in site.start_both() {
             assert_eq!(probe(&site, &server, "gate", &format!("--cacert {ca}")), 200, "{section}");
         }
     };
@@ -120,9 +123,9 @@ fn keys_of_every_kind_in_files_and_inline() {
 
 #[test]
 fn client_auth_types_are_enforced() {
-    let site = Site::new("");
-    site.keep("foreign", &Authority::new("other").issue(&["a"]));
-    site.keep("expired", &site.ca.issue_until(&["a"], 2001));
+    let site = WebConfigDir::new("");
+    site.write_identity("foreign", &Authority::new("other").issue(&["a"]));
+    site.write_identity("expired", &site.ca.issue_until(&["a"], 2001));
     for (policy, expected) in [
         ("''", [200, 200, 200, 200]),
         ("NoClientCert", [200, 200, 200, 200]),
@@ -137,7 +140,7 @@ fn client_auth_types_are_enforced() {
             "web.yml",
             &format!("{TLS}  client_auth_type: {policy}\n  client_ca_file: {ca}"),
         );
-        let servers = site.servers();
+        let servers = site.start_both();
         for (server, args) in servers.iter().flat_map(|s| [(s, "--tls-max 1.2"), (s, "--tlsv1.3")])
         {
             let got =
@@ -146,7 +149,7 @@ fn client_auth_types_are_enforced() {
         }
         if expected == [0, 200, 0, 0] {
             for why in ["presented no certificate", "unknown CA", "expired since 2001-01-01"] {
-                servers.last().unwrap().until_said(why);
+                servers.last().unwrap().wait_for_log(why);
             }
         }
     }
@@ -154,13 +157,13 @@ fn client_auth_types_are_enforced() {
 
 #[test]
 fn client_allowed_sans_are_enforced() {
-    let site = Site::new("");
+    let site = WebConfigDir::new("");
     let good = ["good.example", "a@b.c", "10.0.0.1", "spiffe://x/y"];
     for (number, name) in good.iter().enumerate() {
-        site.keep(&number.to_string(), &site.ca.issue(&["first.example", name]));
+        site.write_identity(&number.to_string(), &site.ca.issue(&["first.example", name]));
     }
-    site.keep("near", &site.ca.issue(&["GOOD.example", "*.example", "a.wild"]));
-    site.keep("foreign", &Authority::new("other").issue(&good));
+    site.write_identity("near", &site.ca.issue(&["GOOD.example", "*.example", "a.wild"]));
+    site.write_identity("foreign", &Authority::new("other").issue(&good));
     let list = format!("{:?}", [&good[..], &["*.wild", "common-name"]].concat());
     let verified = "VerifyClientCertIfGiven\n  client_ca_file: ca.crt";
     for (policy, list, admitted) in [
@@ -171,12 +174,12 @@ fn client_allowed_sans_are_enforced() {
     ] {
         let section = format!("  client_auth_type: {policy}\n  client_allowed_sans: {list}");
         site.write("web.yml", &format!("{TLS}{section}"));
-        for server in site.servers() {
+        for server in site.start_both() {
             for name in ["0", "1", "2", "3", "foreign", "near", ""] {
                 let expected = if admitted.split(',').any(|one| one == name) { 200 } else { 0 };
                 assert_eq!(probe(&site, &server, name, ""), expected, "{section}: {name}");
             }
-            if !server.is_original() {
+            if !server.is_pushgateway() {
                 assert_eq!(server.stderr().contains("protects nothing"), policy != verified);
             }
         }

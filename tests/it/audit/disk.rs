@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::{assert_has, audited, line, read};
 use crate::harness::eventually;
-use crate::harness::process::{PATIENCE, Run, Server, gate_in};
+use crate::harness::process::{LoggedProcess, Server, WAIT_TIMEOUT, quorumgate_command_in};
 use crate::support::disk::{Disk, fill};
 use crate::support::process::program;
 
@@ -31,7 +31,7 @@ fn link_to_dev_full(log: &Path) {
 fn replace_log_file(gate: &Server, log: &Path) {
     fs::remove_file(log).unwrap();
     gate.signal("HUP");
-    eventually(PATIENCE, "the log to work", || gate.metric(FAILING).filter(|is| *is < 1.0));
+    eventually(WAIT_TIMEOUT, "the log to work", || gate.metric(FAILING).filter(|is| *is < 1.0));
 }
 
 /// Sends invalid pushes with long paths until an audit line is dropped. Returns the push count.
@@ -66,7 +66,7 @@ fn the_log_is_reopened_on_sighup_and_after_deletion() {
     fs::rename(&log, &old).unwrap();
     push(&gate, 1);
     gate.signal("HUP");
-    gate.until_said("SIGHUP");
+    gate.wait_for_log("SIGHUP");
     push(&gate, 2);
     assert_eq!((jobs(&old), jobs(&log)), (vec![0, 1], vec![2]));
     fs::remove_file(&log).unwrap();
@@ -85,14 +85,14 @@ fn the_log_is_recreated_behind_a_symlink() {
 fn a_full_disk_is_reported_and_every_line_is_written_or_counted() {
     let (gate, log) = audited(&[], link_to_dev_full);
     assert_eq!(push(&gate, 1), 200);
-    gate.until_said("No space left");
+    gate.wait_for_log("No space left");
     assert_eq!(gate.metric(FAILING), Some(1.0));
     let sent = flood(&gate) + 2;
     assert_eq!(push(&gate, 2), 200);
     replace_log_file(&gate, &log);
     let with_gap_line =
         || Some(read(&log)).filter(|all| all.iter().any(|line| line["lost"].is_u64()));
-    let mut lines = eventually(PATIENCE, "a line about the gap", with_gap_line);
+    let mut lines = eventually(WAIT_TIMEOUT, "a line about the gap", with_gap_line);
     let gap = lines.pop().unwrap();
     assert_eq!(gap["lost"], sent - lines.len());
     assert_eq!(gap["lost"].as_f64(), gate.metric(LOST));
@@ -121,7 +121,7 @@ fn a_disk_that_fills_mid_line_leaves_only_complete_lines() {
     fs::create_dir(&mounted).unwrap();
     let _disk = Disk::new(&dir.path().join("image"), &mounted, 16).unwrap();
     let (log, filler) = (mounted.join("audit.log"), mounted.join("filler"));
-    let gate = Server::gate(&[&format!("--audit.log={}", log.display())]);
+    let gate = Server::start(&[&format!("--audit.log={}", log.display())]);
     fill(&filler, 8192).unwrap();
     let wide = "x".repeat(1000);
     let fails = |job: &usize| {
@@ -130,7 +130,7 @@ fn a_disk_that_fills_mid_line_leaves_only_complete_lines() {
     };
     let last = (0..2000).find(fails).unwrap();
     fs::remove_file(filler).unwrap();
-    gate.until_said("audit log writes have recovered");
+    gate.wait_for_log("audit log writes have recovered");
     line(&log, last);
     assert_eq!(jobs(&log), (0..=last).collect::<Vec<_>>());
 }
@@ -139,7 +139,7 @@ fn start_with_stdout_log(dir: &Path, script: &str) -> Server {
     let mut shell = Command::new("sh");
     shell.args(["-c", script, "sh"]).arg(program()).current_dir(dir);
     shell.args(["--audit.log=-", "--web.listen-address=127.0.0.1:0"]);
-    Server::run(shell)
+    Server::from_command(shell)
 }
 
 #[test]
@@ -155,7 +155,7 @@ fn logging_to_stdout_never_blocks_requests() {
     assert_eq!(push(&gate, 2), 200);
     gate.signal("TERM");
     assert!(gate.wait().success());
-    gate.until_said("exiting before all audit log lines were written");
+    gate.wait_for_log("exiting before all audit log lines were written");
 }
 
 #[test]
@@ -165,8 +165,8 @@ fn startup_fails_without_a_usable_audit_log() {
         ("--audit.log=nowhere/a", "cannot open the audit log nowhere/a"),
         ("--audit.required", "--audit.required needs --audit.log"),
     ] {
-        let mut run = Run::start(gate_in(dir.path(), &[flag]));
+        let mut run = LoggedProcess::start(quorumgate_command_in(dir.path(), &[flag]));
         assert_eq!(run.wait().code(), Some(1));
-        run.until_said(text);
+        run.wait_for_log(text);
     }
 }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::{FLAG, assert_has, audited, line, read};
 use crate::harness::cluster::{Cluster, THREE};
-use crate::harness::process::{PATIENCE, gate_command};
+use crate::harness::process::{WAIT_TIMEOUT, quorumgate_command};
 use crate::harness::{eventually, http};
 use crate::support::files_below;
 
@@ -134,21 +134,21 @@ fn the_replica_that_received_the_request_writes_the_line() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, format!("{:032x}", rand::random::<u128>())).unwrap();
     let secret = format!("--cluster.secret-file={}", file.path().display());
-    let mut cluster = Cluster::of(THREE, &[FLAG, &secret, "--web.enable-admin-api"]);
+    let mut cluster = Cluster::start_all(THREE, &[FLAG, &secret, "--web.enable-admin-api"]);
     let (leader, follower) = (cluster.leader(), cluster.follower());
     let logs: Vec<_> =
-        THREE.iter().map(|name| cluster.disk(name).with_file_name("audit.log")).collect();
+        THREE.iter().map(|name| cluster.data_dir(name).with_file_name("audit.log")).collect();
     let lines_of = |verb: &str| -> Vec<Value> {
         logs.iter().flat_map(|log| read(log)).filter(|line| line["verb"] == verb).collect()
     };
     let until = |verb: &str, fits: &dyn Fn(&Value) -> bool| {
-        eventually(PATIENCE, verb, || lines_of(verb).into_iter().find(fits))
+        eventually(WAIT_TIMEOUT, verb, || lines_of(verb).into_iter().find(fits))
     };
     cluster.push(follower, "job/a", "a 1\n");
     let push = until("push", &|line| line["result"] == "done");
     let id = u128::from_str_radix(push["id"].as_str().unwrap(), 16).unwrap().to_be_bytes();
-    eventually(PATIENCE, "the id in another replica's log", || {
-        let files = files_below(&cluster.disk(leader)).into_iter();
+    eventually(WAIT_TIMEOUT, "the id in another replica's log", || {
+        let files = files_below(&cluster.data_dir(leader)).into_iter();
         let logs = files.filter(|file| file.extension().is_some_and(|end| end == "raftlog"));
         logs.flat_map(std::fs::read).find_map(|bytes| memchr::memmem::find(&bytes, &id))
     });
@@ -156,7 +156,7 @@ fn the_replica_that_received_the_request_writes_the_line() {
     cluster.server(follower).send("PUT", "/api/v1/admin/member/promote?member=g1", "");
     until("member-promote", &|line| line["details"]["member"][0] == "g1");
     let endpoint = format!("--endpoint=http://{}", cluster.server(follower).addr());
-    gate_command().args(["ctl", "leader", "transfer", &endpoint, &secret]).output().unwrap();
+    quorumgate_command().args(["ctl", "leader", "transfer", &endpoint, &secret]).output().unwrap();
     let by_tool = until("leader-transfer", &|line| line["principal"] == "cluster:tool");
     assert!(by_tool["address"].as_str().unwrap().starts_with("127."), "{by_tool}");
     cluster.start("g4");

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use crate::harness::eventually;
-use crate::harness::process::{PATIENCE, Server};
+use crate::harness::process::{Server, WAIT_TIMEOUT};
 
 const FLAG: &str = "--audit.log=audit.log";
 
@@ -17,7 +17,7 @@ fn audited(flags: &[&str], prepare: impl FnOnce(&Path)) -> (Server, PathBuf) {
     let dir = tempfile::tempdir().unwrap();
     let log = dir.path().join("audit.log");
     prepare(&log);
-    (Server::gate_in(dir.path(), &[&[FLAG], flags].concat()).keeping(dir), log)
+    (Server::start_in(dir.path(), &[&[FLAG], flags].concat()).with_temp_dir(dir), log)
 }
 
 /// The complete lines written so far, each of which must be JSON.
@@ -29,7 +29,7 @@ fn read(log: &Path) -> Vec<Value> {
 
 /// Waits for the line with this zero-based index.
 pub(crate) fn line(log: &Path, number: usize) -> Value {
-    eventually(PATIENCE, "a line of the audit log", || read(log).into_iter().nth(number))
+    eventually(WAIT_TIMEOUT, "a line of the audit log", || read(log).into_iter().nth(number))
 }
 
 #[track_caller]

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::http;
-use crate::harness::process::{PATIENCE, Server, free_port};
+use crate::harness::process::{Server, WAIT_TIMEOUT, free_port};
 
 const ORDERS: [[&str; 3]; 6] = [
     ["g1", "g2", "g3"],
@@ -18,7 +18,7 @@ const ORDERS: [[&str; 3]; 6] = [
 
 /// Starts the replicas in `order`, pausing before the last, then restarts them in reverse order.
 fn check_bootstrap(order: [&'static str; 3], pause: Duration) {
-    let mut cluster = Cluster::prepared(THREE, &[]);
+    let mut cluster = Cluster::new(THREE, &[]);
     for name in &order[..2] {
         cluster.start(name);
     }
@@ -36,7 +36,7 @@ fn check_bootstrap(order: [&'static str; 3], pause: Duration) {
     for name in order {
         cluster.push(name, &format!("job/{name}"), "a 1\n");
     }
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
 
     let before = cluster.scrape(order[0]);
     for name in order {
@@ -51,7 +51,7 @@ fn check_bootstrap(order: [&'static str; 3], pause: Duration) {
         assert_eq!(cluster.scrape(name), before, "{name}");
     }
     cluster.push(order[2], "job/after", "a 1\n");
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
 }
 
 #[test]
@@ -70,12 +70,12 @@ fn bootstrap_waits_for_a_late_replica() {
 
 #[test]
 fn a_waiting_replica_reports_which_replicas_are_present() {
-    let mut cluster = Cluster::prepared(THREE, &[]);
+    let mut cluster = Cluster::new(THREE, &[]);
     for name in ["g2", "g3"] {
         cluster.start(name);
     }
     for name in ["g2", "g3"] {
-        eventually(PATIENCE, "a reason", || {
+        eventually(WAIT_TIMEOUT, "a reason", || {
             cluster.ready(name).text().contains("2 of 3 replicas are here: g2, g3").then_some(())
         });
         let push = cluster.send(name, "PUT", "/metrics/job/j", "a 1\n");
@@ -101,7 +101,7 @@ fn replicas_that_reach_each_other_at_localhost_form_a_cluster() {
                 &format!("--cluster.join={}", addresses.join(",")),
                 "--cluster.bootstrap-expect=3",
             ];
-            Server::gate_in(&data, &flags)
+            Server::start_in(&data, &flags)
         })
         .collect();
     for server in &servers {
@@ -113,7 +113,7 @@ fn replicas_that_reach_each_other_at_localhost_form_a_cluster() {
 
 #[test]
 fn a_fourth_replica_with_the_same_flags_joins_and_does_not_vote() {
-    let mut cluster = Cluster::prepared(THREE, &[]);
+    let mut cluster = Cluster::new(THREE, &[]);
     // g4 sees the others before they see each other, and must not count as a founder.
     for name in ["g4", "g1", "g2"] {
         cluster.start(name);
@@ -124,7 +124,7 @@ fn a_fourth_replica_with_the_same_flags_joins_and_does_not_vote() {
     cluster.until_ready(&all);
     cluster.id(&all);
     for name in all {
-        eventually(PATIENCE, "three voters, and the reason why g4 is a learner", || {
+        eventually(WAIT_TIMEOUT, "three voters, and the reason why g4 is a learner", || {
             let (voters, others) = cluster.members(name);
             let why = cluster.member(name, "g4", "detail");
             let has_reason = why.as_str()?.contains("reached its target voter count (3)");
@@ -132,7 +132,7 @@ fn a_fourth_replica_with_the_same_flags_joins_and_does_not_vote() {
         });
     }
     cluster.push("g4", "job/j", "a 1\n");
-    cluster.agree(&all);
+    cluster.assert_converged(&all);
     // The quorum does not depend on g4.
     cluster.kill("g4");
     cluster.kill("g3");
@@ -141,7 +141,7 @@ fn a_fourth_replica_with_the_same_flags_joins_and_does_not_vote() {
 
 #[test]
 fn a_single_replica_scales_up_when_its_flags_change() {
-    let mut cluster = Cluster::prepared(&["g1"], &[]);
+    let mut cluster = Cluster::new(&["g1"], &[]);
     cluster.start("g1");
     cluster.until_ready(&["g1"]);
     let id = cluster.id(&["g1"]);
@@ -149,7 +149,7 @@ fn a_single_replica_scales_up_when_its_flags_change() {
     cluster.kill("g1");
 
     // With the flags of a three-member cluster, g1 keeps its cluster id and admits the others.
-    cluster.found(THREE);
+    cluster.set_founders(THREE);
     for name in ["g3", "g2", "g1"] {
         cluster.start(name);
     }
@@ -157,5 +157,5 @@ fn a_single_replica_scales_up_when_its_flags_change() {
     assert_eq!(cluster.id(THREE), id);
     cluster.until_voters(THREE, THREE);
     assert!(cluster.scrape("g2").contains("a{instance=\"\",job=\"ours\"} 1\n"));
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
 }

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use super::load::{Front, Load};
-use super::readiness::Readiness;
+use super::load::{Load, LoadBalancer};
+use super::readiness::ReadinessMonitor;
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::http;
-use crate::harness::process::PATIENCE;
+use crate::harness::process::WAIT_TIMEOUT;
 
 /// Writes between two events.
 const SOME: usize = 40;
@@ -18,45 +18,45 @@ fn survivors(victim: &str) -> Vec<&'static str> {
 
 #[test]
 fn no_push_at_a_survivor_fails_when_a_replica_is_killed() {
-    let mut cluster = Cluster::of(THREE, &[]);
-    let balancer = Front::of(&cluster, THREE);
+    let mut cluster = Cluster::start_all(THREE, &[]);
+    let balancer = LoadBalancer::new(&cluster, THREE);
     let load = Load::start(&balancer);
     for round in 0..4 {
-        load.more(SOME);
+        load.wait_for_writes(SOME);
         // The leader twice, and a follower in between.
         let victim = if round == 1 { cluster.follower() } else { cluster.leader() };
         let rest = survivors(victim);
-        balancer.give_up(victim);
-        let readiness = Readiness::of(&cluster, &rest);
+        balancer.abandon(victim);
+        let readiness = ReadinessMonitor::start(&cluster, &rest);
         cluster.kill(victim);
-        load.more(SOME);
+        load.wait_for_writes(SOME);
         assert!(rest.contains(&cluster.leader_among(&rest)));
-        readiness.held();
+        readiness.assert_always_ready();
         cluster.start(victim);
         cluster.until_ready(&[victim]);
-        balancer.open(&cluster, victim);
+        balancer.enable(&cluster, victim);
     }
-    load.more(SOME);
-    load.finish().check("kill -9 of one replica", &cluster, THREE);
+    load.wait_for_writes(SOME);
+    load.finish().verify("kill -9 of one replica", &cluster, THREE);
 }
 
 #[test]
 fn no_push_at_a_survivor_fails_when_the_leader_hangs() {
-    let cluster = Cluster::of(THREE, &["--limits.request-timeout=5s"]);
-    let balancer = Front::of(&cluster, THREE);
+    let cluster = Cluster::start_all(THREE, &["--limits.request-timeout=5s"]);
+    let balancer = LoadBalancer::new(&cluster, THREE);
     let load = Load::start(&balancer);
     for round in 0..2 {
-        load.more(SOME);
+        load.wait_for_writes(SOME);
         let hung = cluster.leader();
         let rest = survivors(hung);
         balancer.drain(hung);
-        let readiness = Readiness::of(&cluster, &rest);
+        let readiness = ReadinessMonitor::start(&cluster, &rest);
         cluster.server(hung).signal("STOP");
         // One client still pushes to the stopped leader.
         let address = cluster.server(hung).addr();
         let path = format!("/metrics/job/hung/round/{round}");
         let late = std::thread::spawn(move || http::send(address, "PUT", &path, b"c 1\n"));
-        load.more(SOME);
+        load.wait_for_writes(SOME);
         assert!(rest.contains(&cluster.leader_among(&rest)));
         std::thread::sleep(Duration::from_secs(1));
         cluster.server(hung).signal("CONT");
@@ -69,17 +69,17 @@ fn no_push_at_a_survivor_fails_when_the_leader_hangs() {
             assert!(cluster.scrape(rest[0]).contains(&series));
         }
         cluster.until_ready(&[hung]);
-        readiness.held();
-        balancer.open(&cluster, hung);
+        readiness.assert_always_ready();
+        balancer.enable(&cluster, hung);
     }
-    load.more(SOME);
-    load.finish().check("the leader hangs", &cluster, THREE);
+    load.wait_for_writes(SOME);
+    load.finish().verify("the leader hangs", &cluster, THREE);
 }
 
 /// A paused leader resumes after another one was elected.
 #[test]
 fn a_resumed_leader_serves_no_stale_scrape() {
-    let cluster = Cluster::of(THREE, &[]);
+    let cluster = Cluster::start_all(THREE, &[]);
     let old = cluster.leader();
     let rest = survivors(old);
     for value in 0..3 {
@@ -99,8 +99,8 @@ fn a_resumed_leader_serves_no_stale_scrape() {
     } else {
         assert_eq!(scrape.status, 503, "{}", scrape.text());
     }
-    eventually(PATIENCE, "the old leader to serve scrapes again", || {
+    eventually(WAIT_TIMEOUT, "the old leader to serve scrapes again", || {
         (cluster.send(old, "GET", "/metrics", "").status == 200).then_some(())
     });
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
 }

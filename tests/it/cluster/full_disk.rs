@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::load::{Front, Load};
+use super::load::{Load, LoadBalancer};
 use crate::durability::disk::Disk;
 use crate::durability::full_disk::MIB;
 use crate::durability::skip;
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
-use crate::harness::process::PATIENCE;
+use crate::harness::process::WAIT_TIMEOUT;
 use crate::support::disk::fill;
 
 /// Writes between two events.
@@ -22,34 +22,34 @@ fn leadership_moves_off_a_filling_disk() {
     let Some(disks) = disks else {
         return skip("root and loop mounts");
     };
-    let mut cluster = Cluster::prepared(THREE, &["--limits.disk-free-bytes=32MiB"]);
+    let mut cluster = Cluster::new(THREE, &["--limits.disk-free-bytes=32MiB"]);
     for (name, disk) in &disks {
-        cluster.put_on(name, &disk.folder);
+        cluster.place_data_in(name, &disk.dir);
         cluster.start(name);
     }
     cluster.until_ready(THREE);
-    let balancer = Front::of(&cluster, THREE);
+    let balancer = LoadBalancer::new(&cluster, THREE);
     let load = Load::start(&balancer);
-    load.more(SOME);
+    load.wait_for_writes(SOME);
 
     // Free space is still above the limit, but close to it.
     let full = cluster.leader();
     let rest: Vec<_> = THREE.iter().copied().filter(|name| *name != full).collect();
-    let filler = disks[full].folder.join("filler");
+    let filler = disks[full].dir.join("filler");
     fill(&filler, 36 * MIB).unwrap();
-    let successor = eventually(PATIENCE, "another leader", || {
+    let successor = eventually(WAIT_TIMEOUT, "another leader", || {
         Some(cluster.leader()).filter(|leader| *leader != full)
     });
-    load.more(SOME);
+    load.wait_for_writes(SOME);
 
     // The full replica stops appending entries; the other two are a quorum.
     balancer.drain(full);
-    let last = disks[full].folder.join("last");
+    let last = disks[full].dir.join("last");
     fill(&last, 0).unwrap();
-    eventually(PATIENCE, "the full disk to be noticed", || {
+    eventually(WAIT_TIMEOUT, "the full disk to be noticed", || {
         (cluster.ready(full).status == 503).then_some(())
     });
-    load.more(SOME);
+    load.wait_for_writes(SOME);
     cluster.push(full, "job/through_the_full_one", "c 1\n");
     assert!(cluster.scrape(successor).contains("through_the_full_one"));
     assert_eq!(cluster.leader_among(&rest), successor);
@@ -58,7 +58,7 @@ fn leadership_moves_off_a_filling_disk() {
         std::fs::remove_file(path).unwrap();
     }
     cluster.until_ready(THREE);
-    balancer.open(&cluster, full);
-    load.more(SOME);
-    load.finish().check("the leader's disk fills up", &cluster, THREE);
+    balancer.enable(&cluster, full);
+    load.wait_for_writes(SOME);
+    load.finish().verify("the leader's disk fills up", &cluster, THREE);
 }

@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 
 use crate::harness::cluster::Cluster;
 use crate::harness::http::{self, Response};
-use crate::harness::process::PATIENCE;
-use crate::harness::{eventually, say};
+use crate::harness::process::WAIT_TIMEOUT;
+use crate::harness::{eventually, print_uncaptured};
 
 const CLIENTS: usize = 5;
 /// Groups per client.
@@ -26,67 +26,74 @@ const PAUSE: Duration = Duration::from_millis(5);
 
 /// A simulated load balancer that picks the replica for each request.
 #[derive(Default)]
-pub(crate) struct Front {
-    places: Mutex<BTreeMap<&'static str, Place>>,
+pub(crate) struct LoadBalancer {
+    backends: Mutex<BTreeMap<&'static str, Backend>>,
 }
 
 #[derive(Clone, Copy)]
-struct Place {
+struct Backend {
     address: SocketAddr,
     serving: bool,
     in_flight: usize,
     /// How often the replica has been abandoned.
-    given_up: usize,
+    abandon_count: usize,
 }
 
-impl Front {
+impl LoadBalancer {
     /// Puts all of `names` in service.
-    pub(crate) fn of(cluster: &Cluster, names: &[&'static str]) -> Arc<Front> {
-        let front = Arc::new(Front::default());
+    pub(crate) fn new(cluster: &Cluster, names: &[&'static str]) -> Arc<LoadBalancer> {
+        let front = Arc::new(LoadBalancer::default());
         for name in names {
-            front.open(cluster, name);
+            front.enable(cluster, name);
         }
         front
     }
 
-    fn change<T>(&self, change: impl FnOnce(&mut BTreeMap<&'static str, Place>) -> T) -> T {
-        change(&mut self.places.lock().unwrap())
+    fn with_backends<T>(
+        &self,
+        change: impl FnOnce(&mut BTreeMap<&'static str, Backend>) -> T,
+    ) -> T {
+        change(&mut self.backends.lock().unwrap())
     }
 
     /// Starts sending requests to a replica.
-    pub(crate) fn open(&self, cluster: &Cluster, name: &'static str) {
+    pub(crate) fn enable(&self, cluster: &Cluster, name: &'static str) {
         let address = cluster.server(name).addr();
-        self.change(|backends| {
-            let (in_flight, given_up) =
-                backends.get(name).map_or((0, 0), |backend| (backend.in_flight, backend.given_up));
-            backends.insert(name, Place { address, serving: true, in_flight, given_up });
+        self.with_backends(|backends| {
+            let (in_flight, given_up) = backends
+                .get(name)
+                .map_or((0, 0), |backend| (backend.in_flight, backend.abandon_count));
+            backends.insert(
+                name,
+                Backend { address, serving: true, in_flight, abandon_count: given_up },
+            );
         });
     }
 
     /// Stops sending requests to a replica. Requests in flight must still succeed.
-    pub(crate) fn close(&self, name: &str) {
-        self.change(|backends| backends.get_mut(name).unwrap().serving = false);
+    pub(crate) fn disable(&self, name: &str) {
+        self.with_backends(|backends| backends.get_mut(name).unwrap().serving = false);
     }
 
     /// Disables a replica and waits until it has no requests in flight.
     pub(crate) fn drain(&self, name: &str) {
-        self.close(name);
-        eventually(PATIENCE, &format!("the requests at {name} to finish"), || {
-            self.change(|backends| backends[name].in_flight == 0).then_some(())
+        self.disable(name);
+        eventually(WAIT_TIMEOUT, &format!("the requests at {name} to finish"), || {
+            self.with_backends(|backends| backends[name].in_flight == 0).then_some(())
         });
     }
 
     /// Stops sending requests to a replica. Requests in flight may fail.
-    pub(crate) fn give_up(&self, name: &str) {
-        self.change(|backends| {
+    pub(crate) fn abandon(&self, name: &str) {
+        self.with_backends(|backends| {
             let backend = backends.get_mut(name).unwrap();
-            (backend.serving, backend.given_up) = (false, backend.given_up + 1);
+            (backend.serving, backend.abandon_count) = (false, backend.abandon_count + 1);
         });
     }
 
     /// Picks a replica in service, round-robin, and counts the request as in flight.
-    fn enter(&self, turn: usize) -> Option<(&'static str, Place)> {
-        self.change(|backends| {
+    fn begin_request(&self, turn: usize) -> Option<(&'static str, Backend)> {
+        self.with_backends(|backends| {
             let serving: Vec<&'static str> = backends
                 .iter()
                 .filter(|(_, backend)| backend.serving)
@@ -100,18 +107,18 @@ impl Front {
     }
 
     /// Returns whether the replica was abandoned during the request.
-    fn leave(&self, name: &str, entered: Place) -> bool {
-        self.change(|backends| {
+    fn end_request(&self, name: &str, entered: Backend) -> bool {
+        self.with_backends(|backends| {
             let backend = backends.get_mut(name).unwrap();
             backend.in_flight -= 1;
-            backend.given_up != entered.given_up
+            backend.abandon_count != entered.abandon_count
         })
     }
 }
 
 /// The state that the clients expect, and their statistics.
 #[derive(Default)]
-pub(crate) struct Told {
+pub(crate) struct LoadReport {
     /// Every sample that must be exposed.
     samples: BTreeMap<String, String>,
     slowest: Duration,
@@ -119,15 +126,15 @@ pub(crate) struct Told {
     scrapes: usize,
 }
 
-impl Told {
+impl LoadReport {
     /// Asserts that all replicas expose exactly the acknowledged samples, in identical bytes.
-    pub(crate) fn check(self, scenario: &str, cluster: &Cluster, names: &[&'static str]) {
+    pub(crate) fn verify(self, scenario: &str, cluster: &Cluster, names: &[&'static str]) {
         for name in names {
             let found = samples(&cluster.scrape(name), "job=\"load\"");
             assert_eq!(found, self.samples, "{name}");
         }
-        cluster.agree(names);
-        say(&format!(
+        cluster.assert_converged(names);
+        print_uncaptured(&format!(
             "{scenario}: {} changes and {} scrapes succeeded, the slowest in {:?}",
             self.changes, self.scrapes, self.slowest
         ));
@@ -152,7 +159,7 @@ impl Failures {
         self.0.lock().unwrap().push(failure);
     }
 
-    fn none_yet(&self) {
+    fn assert_empty(&self) {
         let failures = self.0.lock().unwrap();
         let some = failures.iter().take(5).map(String::as_str).collect::<Vec<_>>().join("\n");
         assert!(failures.is_empty(), "{} failures, such as\n{some}", failures.len());
@@ -164,11 +171,11 @@ pub(crate) struct Load {
     stop: Arc<AtomicBool>,
     changes: Arc<AtomicUsize>,
     failures: Arc<Failures>,
-    clients: Vec<JoinHandle<Told>>,
+    clients: Vec<JoinHandle<LoadReport>>,
 }
 
 impl Load {
-    pub(crate) fn start(front: &Arc<Front>) -> Load {
+    pub(crate) fn start(front: &Arc<LoadBalancer>) -> Load {
         let (stop, changes) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
         let failures = Arc::new(Failures::default());
         let clients = (0..CLIENTS)
@@ -176,10 +183,10 @@ impl Load {
                 let client = Client {
                     number,
                     turn: number,
-                    front: Arc::clone(front),
-                    told: Told::default(),
+                    balancer: Arc::clone(front),
+                    report: LoadReport::default(),
                     failures: Arc::clone(&failures),
-                    newest: 0,
+                    max_index: 0,
                 };
                 let (stop, changes) = (Arc::clone(&stop), Arc::clone(&changes));
                 std::thread::spawn(move || client.run(&stop, &changes))
@@ -189,19 +196,19 @@ impl Load {
     }
 
     /// Waits until `count` more writes have succeeded.
-    pub(crate) fn more(&self, count: usize) {
+    pub(crate) fn wait_for_writes(&self, count: usize) {
         let goal = self.changes.load(Ordering::Relaxed) + count;
-        eventually(PATIENCE, "more writes", || {
-            self.failures.none_yet();
+        eventually(WAIT_TIMEOUT, "more writes", || {
+            self.failures.assert_empty();
             let has_exited = self.clients.iter().any(JoinHandle::is_finished);
             (has_exited || self.changes.load(Ordering::Relaxed) >= goal).then_some(())
         });
     }
 
     /// Stops the clients, asserts that no request failed, and merges their reports.
-    pub(crate) fn finish(self) -> Told {
+    pub(crate) fn finish(self) -> LoadReport {
         self.stop.store(true, Ordering::Relaxed);
-        let mut all = Told::default();
+        let mut all = LoadReport::default();
         for client in self.clients {
             let report = client.join().unwrap();
             all.samples.extend(report.samples);
@@ -209,7 +216,7 @@ impl Load {
             all.changes += report.changes;
             all.scrapes += report.scrapes;
         }
-        self.failures.none_yet();
+        self.failures.assert_empty();
         all
     }
 }
@@ -217,26 +224,26 @@ impl Load {
 struct Client {
     number: usize,
     turn: usize,
-    front: Arc<Front>,
-    told: Told,
+    balancer: Arc<LoadBalancer>,
+    report: LoadReport,
     failures: Arc<Failures>,
     /// The highest log index seen in a response.
-    newest: u64,
+    max_index: u64,
 }
 
 impl Client {
-    fn run(mut self, stop: &AtomicBool, changes: &AtomicUsize) -> Told {
+    fn run(mut self, stop: &AtomicBool, changes: &AtomicUsize) -> LoadReport {
         while !stop.load(Ordering::Relaxed) {
-            self.told.changes += 1;
-            self.change(self.told.changes);
+            self.report.changes += 1;
+            self.change(self.report.changes);
             changes.fetch_add(1, Ordering::Relaxed);
-            if self.told.changes.is_multiple_of(SCRAPE_EVERY) {
-                self.told.scrapes += 1;
+            if self.report.changes.is_multiple_of(SCRAPE_EVERY) {
+                self.report.scrapes += 1;
                 self.scrape();
             }
             std::thread::sleep(PAUSE);
         }
-        self.told
+        self.report
     }
 
     /// Replaces, adds to or deletes a group.
@@ -255,9 +262,10 @@ impl Client {
         let path = format!("/metrics/job/load/client/{client}/slot/{slot}");
         let headers = [("Idempotency-Key", key.as_str())];
         let request = http::request(method, &path, &headers, body.as_bytes());
-        let response = self.insist(method, &request, if method == "DELETE" { 202 } else { 200 });
-        self.newest = self.newest.max(index(&response));
-        let samples = &mut self.told.samples;
+        let response =
+            self.retry_until_success(method, &request, if method == "DELETE" { 202 } else { 200 });
+        self.max_index = self.max_index.max(index(&response));
+        let samples = &mut self.report.samples;
         if method != "POST" {
             samples.remove(&a);
             samples.remove(&b);
@@ -272,36 +280,36 @@ impl Client {
     /// Checks that a replica exposes this client's writes, and that the log index never decreases.
     fn scrape(&mut self) {
         let request = http::request("GET", "/metrics", &[], b"");
-        let response = self.insist("GET", &request, 200);
+        let response = self.retry_until_success("GET", &request, 200);
         let at = response.header("X-Quorumgate-Replica").unwrap_or_default().to_owned();
         let found = samples(&response.text(), &format!("client=\"{}\"", self.number));
-        if found != self.told.samples {
-            let expected = &self.told.samples;
+        if found != self.report.samples {
+            let expected = &self.report.samples;
             self.failures.add(format!("{at} shows {found:?}, not {expected:?}"));
         }
-        if index(&response) < self.newest {
-            let (index, newest) = (index(&response), self.newest);
+        if index(&response) < self.max_index {
+            let (index, newest) = (index(&response), self.max_index);
             self.failures.add(format!("{at} is at index {index} after a response at {newest}"));
         }
-        self.newest = index(&response);
+        self.max_index = index(&response);
     }
 
     /// Retries a request until it succeeds, and records failures of replicas in service.
-    fn insist(&mut self, method: &str, request: &[u8], success: u16) -> Response {
+    fn retry_until_success(&mut self, method: &str, request: &[u8], success: u16) -> Response {
         let begin = Instant::now();
         loop {
-            assert!(begin.elapsed() < 2 * PATIENCE, "no replica accepts {method}");
+            assert!(begin.elapsed() < 2 * WAIT_TIMEOUT, "no replica accepts {method}");
             self.turn += 1;
-            let Some((name, backend)) = self.front.enter(self.turn) else {
+            let Some((name, backend)) = self.balancer.begin_request(self.turn) else {
                 std::thread::sleep(PAUSE);
                 continue;
             };
             let sent = Instant::now();
             let response = http::exchange(backend.address, request);
-            let given_up = self.front.leave(name, backend);
+            let given_up = self.balancer.end_request(name, backend);
             let failed = match response {
                 Ok(response) if response.status == success => {
-                    self.told.slowest = self.told.slowest.max(sent.elapsed());
+                    self.report.slowest = self.report.slowest.max(sent.elapsed());
                     return response;
                 }
                 Ok(response) => format!("{}: {}", response.status, response.text().trim_end()),

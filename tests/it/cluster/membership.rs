@@ -5,10 +5,10 @@ use std::process::Stdio;
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::http::Response;
-use crate::harness::process::{PATIENCE, gate_command};
-use crate::support::tools::copy_folder;
+use crate::harness::process::{WAIT_TIMEOUT, quorumgate_command};
+use crate::support::tools::copy_dir;
 
-use super::load::{Front, Load};
+use super::load::{Load, LoadBalancer};
 
 const ADMIN: &str = "--web.enable-admin-api";
 /// Writes between two events.
@@ -26,33 +26,33 @@ fn admin_ok(cluster: &Cluster, at: &str, what: &str) {
 }
 
 fn until_unreachable(cluster: &Cluster, at: &str, name: &str) {
-    eventually(PATIENCE, &format!("{name} to be unreachable"), || {
+    eventually(WAIT_TIMEOUT, &format!("{name} to be unreachable"), || {
         (cluster.member(at, name, "reachable") == false).then_some(())
     });
 }
 
 #[test]
 fn a_cluster_grows_from_one_to_five_and_shrinks_to_three_under_load() {
-    let mut cluster = Cluster::of(&["g1"], &[ADMIN]);
-    let balancer = Front::of(&cluster, &["g1"]);
+    let mut cluster = Cluster::start_all(&["g1"], &[ADMIN]);
+    let balancer = LoadBalancer::new(&cluster, &["g1"]);
     let load = Load::start(&balancer);
     for joins in [&FIVE[1..3], &FIVE[3..]] {
-        load.more(SOME);
-        cluster.keep("g1", &[&cluster.running()[..], joins].concat());
+        load.wait_for_writes(SOME);
+        cluster.keep_members("g1", &[&cluster.running()[..], joins].concat());
         for name in joins {
             cluster.start(name);
         }
         for name in joins {
             cluster.until_ready(&[name]);
             // A learner serves, too.
-            balancer.open(&cluster, name);
+            balancer.enable(&cluster, name);
         }
-        load.more(SOME);
+        load.wait_for_writes(SOME);
         let all = cluster.running();
         cluster.until_voters(&all, &all);
     }
     let id = cluster.id(FIVE);
-    load.more(SOME);
+    load.wait_for_writes(SOME);
 
     // The leader is removed first: it transfers leadership, and its successor removes it.
     for _ in 0..2 {
@@ -61,30 +61,30 @@ fn a_cluster_grows_from_one_to_five_and_shrinks_to_three_under_load() {
         balancer.drain(departing);
         admin_ok(&cluster, contact, &format!("member/remove?member={departing}"));
         cluster.kill(departing);
-        load.more(SOME);
+        load.wait_for_writes(SOME);
     }
     let left = cluster.running();
     cluster.until_voters(&left, &left);
     assert_eq!(cluster.id(&left), id);
-    load.finish().check("from one to five to three", &cluster, &left);
+    load.finish().verify("from one to five to three", &cluster, &left);
 }
 
 /// Like a scaled `StatefulSet`: members are removed before they stop, and return with their old disks.
 #[test]
 fn a_cluster_scales_down_with_one_command_and_up_again_on_the_old_disks() {
-    let mut cluster = Cluster::of(FIVE, &["--cluster.rejoin"]);
-    let balancer = Front::of(&cluster, FIVE);
+    let mut cluster = Cluster::start_all(FIVE, &["--cluster.rejoin"]);
+    let balancer = LoadBalancer::new(&cluster, FIVE);
     let load = Load::start(&balancer);
     let remaining = &FIVE[..3];
     let id = cluster.id(FIVE);
     for round in 0..2 {
-        load.more(SOME);
+        load.wait_for_writes(SOME);
         let endpoint = format!("http://{}", cluster.server("g1").addr());
         let keep = ["ctl", "member", "keep", "g1,g2,g3", "--drain=2s", "--endpoint", &endpoint];
-        let shrink = gate_command().args(keep).stdout(Stdio::piped()).spawn().unwrap();
+        let shrink = quorumgate_command().args(keep).stdout(Stdio::piped()).spawn().unwrap();
         // Drain them as a load balancer with readiness probes would.
         for name in &FIVE[3..] {
-            eventually(PATIENCE, "the departing members to report not ready", || {
+            eventually(WAIT_TIMEOUT, "the departing members to report not ready", || {
                 cluster.ready(name).text().contains("about to be removed").then_some(())
             });
             balancer.drain(name);
@@ -93,21 +93,21 @@ fn a_cluster_scales_down_with_one_command_and_up_again_on_the_old_disks() {
         assert!(admin_ok.status.success());
         assert!(admin_ok.stdout.ends_with(b"\nremoved g4, g5\n"), "{admin_ok:?}");
         cluster.until_voters(remaining, remaining);
-        let again = gate_command().args(keep).output().unwrap();
+        let again = quorumgate_command().args(keep).output().unwrap();
         assert!(again.stdout.ends_with(b"\nno members to remove\n"), "{again:?}");
         for name in &FIVE[3..] {
             cluster.stop(name);
         }
-        load.more(SOME);
-        cluster.keep("g1", FIVE);
+        load.wait_for_writes(SOME);
+        cluster.keep_members("g1", FIVE);
         for name in &FIVE[3..] {
             cluster.start(name);
         }
         cluster.until_ready(FIVE);
         cluster.until_voters(FIVE, FIVE);
         for name in &FIVE[3..] {
-            balancer.open(&cluster, name);
-            let names = std::fs::read_dir(cluster.disk(name)).unwrap();
+            balancer.enable(&cluster, name);
+            let names = std::fs::read_dir(cluster.data_dir(name)).unwrap();
             let names = names.map(|entry| entry.unwrap().file_name().into_string().unwrap());
             let quarantined: Vec<String> =
                 names.filter(|name| name.starts_with("set-aside")).collect();
@@ -115,21 +115,21 @@ fn a_cluster_scales_down_with_one_command_and_up_again_on_the_old_disks() {
         }
     }
     assert_eq!(cluster.id(FIVE), id);
-    load.finish().check("from five to three and back, twice", &cluster, FIVE);
+    load.finish().verify("from five to three and back, twice", &cluster, FIVE);
 }
 
 /// The member to keep is dead, so the command must fail without draining any replica.
 #[test]
 fn member_keep_drains_no_replica_if_the_quorum_would_be_lost() {
-    let mut cluster = Cluster::of(THREE, &[]);
+    let mut cluster = Cluster::start_all(THREE, &[]);
     cluster.kill("g1");
     let left = &THREE[1..];
-    eventually(PATIENCE, "g1 to be unreachable", || {
+    eventually(WAIT_TIMEOUT, "g1 to be unreachable", || {
         (cluster.member("g2", "g1", "reachable") == false).then_some(())
     });
     let endpoint = format!("http://{}", cluster.server("g2").addr());
     let keep = ["ctl", "member", "keep", "g1", "--endpoint", &endpoint];
-    let rejected = gate_command().args(keep).output().unwrap();
+    let rejected = quorumgate_command().args(keep).output().unwrap();
     let stderr = String::from_utf8(rejected.stderr).unwrap();
     assert_eq!(rejected.status.code(), Some(1), "{stderr}");
     assert!(stderr.contains("0 of the 1 remaining voters are reachable"), "{stderr}");
@@ -140,11 +140,11 @@ fn member_keep_drains_no_replica_if_the_quorum_would_be_lost() {
 
 #[test]
 fn leadership_is_transferred_to_the_requested_member() {
-    let cluster = Cluster::of(THREE, &[ADMIN]);
-    let balancer = Front::of(&cluster, THREE);
+    let cluster = Cluster::start_all(THREE, &[ADMIN]);
+    let balancer = LoadBalancer::new(&cluster, THREE);
     let load = Load::start(&balancer);
     for name in ["g2", "g3", "g1", "g1"] {
-        load.more(SOME);
+        load.wait_for_writes(SOME);
         admin_ok(&cluster, "g1", &format!("leader/transfer?member={name}"));
         // A busy machine may cause further elections, but not immediately.
         let leader = cluster.status(name)["leader"].as_str().unwrap().to_owned();
@@ -152,12 +152,12 @@ fn leadership_is_transferred_to_the_requested_member() {
     }
     let before = cluster.leader();
     admin_ok(&cluster, "g1", "leader/transfer");
-    eventually(PATIENCE, "another leader", || (cluster.leader() != before).then_some(()));
-    load.more(SOME);
+    eventually(WAIT_TIMEOUT, "another leader", || (cluster.leader() != before).then_some(()));
+    load.wait_for_writes(SOME);
     let unknown = admin(&cluster, "g1", "leader/transfer?member=g9");
     assert_eq!(unknown.status, 400, "{}", unknown.text());
     assert!(unknown.text().contains("there are: g1, g2, g3"), "{}", unknown.text());
-    load.finish().check("leadership transfers", &cluster, THREE);
+    load.finish().verify("leadership transfers", &cluster, THREE);
 }
 
 #[test]
@@ -169,7 +169,7 @@ fn a_removal_that_would_lose_the_quorum_is_rejected() {
         "--limits.request-timeout=10s",
         "--read.timeout=2s",
     ];
-    let mut cluster = Cluster::of(THREE, &flags);
+    let mut cluster = Cluster::start_all(THREE, &flags);
     let dead = cluster.follower();
     cluster.kill(dead);
     let left = cluster.running();
@@ -192,7 +192,7 @@ fn a_removal_that_would_lose_the_quorum_is_rejected() {
     cluster.push(left[1], "job/j", "a 2\n");
     // The removed replica neither rejoins by itself nor disturbs the cluster.
     cluster.start(dead);
-    eventually(PATIENCE, "the removed replica not to be ready", || {
+    eventually(WAIT_TIMEOUT, "the removed replica not to be ready", || {
         (cluster.ready(dead).status == 503).then_some(())
     });
     // It may still know the leader and forward a push, but it cannot serve scrapes.
@@ -203,13 +203,13 @@ fn a_removal_that_would_lose_the_quorum_is_rejected() {
     assert_eq!(cluster.send(dead, "GET", "/metrics", "").status, 503);
     cluster.push(left[0], "job/j", "a 4\n");
     cluster.until_voters(&left, &left);
-    cluster.agree(&left);
+    cluster.assert_converged(&left);
 }
 
 #[test]
 fn a_removal_without_a_quorum_fails_and_is_logged_only_when_committed() {
     let four = &FIVE[..4];
-    let mut cluster = Cluster::of(four, &[ADMIN, "--limits.request-timeout=5s"]);
+    let mut cluster = Cluster::start_all(four, &[ADMIN, "--limits.request-timeout=5s"]);
     let leader = cluster.leader();
     let dead: Vec<&str> = four.iter().copied().filter(|name| *name != leader).take(2).collect();
     for name in &dead {
@@ -226,7 +226,7 @@ fn a_removal_without_a_quorum_fails_and_is_logged_only_when_committed() {
 
     cluster.start(dead[1]);
     cluster.until_ready(&[dead[1]]);
-    eventually(PATIENCE, "the removal", || {
+    eventually(WAIT_TIMEOUT, "the removal", || {
         (admin(&cluster, leader, &remove).status == 200).then_some(())
     });
     let left = cluster.running();
@@ -237,43 +237,43 @@ fn a_removal_without_a_quorum_fails_and_is_logged_only_when_committed() {
 
 #[test]
 fn a_replica_that_lost_its_disk_rejoins_with_a_new_node_id() {
-    let mut cluster = Cluster::of(THREE, &["--storage.snapshot-entries=50"]);
-    let balancer = Front::of(&cluster, THREE);
+    let mut cluster = Cluster::start_all(THREE, &["--storage.snapshot-entries=50"]);
+    let balancer = LoadBalancer::new(&cluster, THREE);
     let load = Load::start(&balancer);
     // A follower, then a leader.
     for round in 0..2 {
-        load.more(SOME);
+        load.wait_for_writes(SOME);
         let wiped = if round == 0 { cluster.follower() } else { cluster.leader() };
         let at = THREE.iter().copied().find(|name| *name != wiped).unwrap();
         let (cluster_id, node) = (cluster.id(THREE), cluster.member(at, wiped, "id"));
-        balancer.give_up(wiped);
+        balancer.abandon(wiped);
         cluster.kill(wiped);
         cluster.wipe_disk(wiped);
-        load.more(SOME);
+        load.wait_for_writes(SOME);
         cluster.start(wiped);
         cluster.until_ready(&[wiped]);
         cluster.until_voters(THREE, THREE);
         assert_ne!(cluster.member(at, wiped, "id"), node, "the node id must change");
         assert_eq!(cluster.id(THREE), cluster_id);
-        balancer.open(&cluster, wiped);
+        balancer.enable(&cluster, wiped);
     }
-    load.more(SOME);
-    load.finish().check("lost disks", &cluster, THREE);
+    load.wait_for_writes(SOME);
+    load.finish().verify("lost disks", &cluster, THREE);
 }
 
 #[test]
 fn a_lagging_replica_catches_up_by_snapshot() {
-    let mut cluster = Cluster::of(THREE, &["--storage.snapshot-entries=40"]);
-    let balancer = Front::of(&cluster, THREE);
+    let mut cluster = Cluster::start_all(THREE, &["--storage.snapshot-entries=40"]);
+    let balancer = LoadBalancer::new(&cluster, THREE);
     let load = Load::start(&balancer);
-    load.more(SOME);
+    load.wait_for_writes(SOME);
     let lagging = cluster.follower();
-    balancer.give_up(lagging);
+    balancer.abandon(lagging);
     let last_applied = cluster.server(lagging).metric("quorumgate_applied_index").unwrap();
     cluster.kill(lagging);
     for name in cluster.running() {
-        eventually(2 * PATIENCE, "the entries it needs to be compacted", || {
-            load.more(40);
+        eventually(2 * WAIT_TIMEOUT, "the entries it needs to be compacted", || {
+            load.wait_for_writes(40);
             let server = cluster.server(name);
             // Read the applied index first, so that the start of the log is never overestimated.
             let applied = server.metric("quorumgate_applied_index")?;
@@ -282,10 +282,10 @@ fn a_lagging_replica_catches_up_by_snapshot() {
     }
     cluster.start(lagging);
     cluster.until_ready(&[lagging]);
-    balancer.open(&cluster, lagging);
-    load.more(SOME);
-    cluster.server(lagging).until_said("received a snapshot from the leader");
-    load.finish().check("catching up by snapshot", &cluster, THREE);
+    balancer.enable(&cluster, lagging);
+    load.wait_for_writes(SOME);
+    cluster.server(lagging).wait_for_log("received a snapshot from the leader");
+    load.finish().verify("catching up by snapshot", &cluster, THREE);
     // The installed snapshot survives a restart.
     let before = cluster.scrape(lagging);
     for name in THREE {
@@ -296,29 +296,29 @@ fn a_lagging_replica_catches_up_by_snapshot() {
     }
     cluster.until_ready(THREE);
     assert_eq!(cluster.scrape(lagging), before);
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
 }
 
 /// After a full restart, only the other members' disks record how far the member's log had reached.
 #[test]
 fn a_member_restored_from_an_old_disk_copy_rejoins_with_a_new_node_id() {
-    let mut cluster = Cluster::of(THREE, &[]);
+    let mut cluster = Cluster::start_all(THREE, &[]);
     cluster.push("g1", "job/before", "a 1\n");
     let old = "g3";
     let id = cluster.member("g1", old, "id");
     cluster.stop(old);
     let backup = tempfile::tempdir().unwrap();
-    copy_folder(&cluster.disk(old), backup.path()).unwrap();
+    copy_dir(&cluster.data_dir(old), backup.path()).unwrap();
     cluster.start(old);
     cluster.until_ready(THREE);
     let others = ["g1", "g2"];
     for round in 0..2 {
         // The first update of `WITNESS` may predate the push; the second cannot.
         let witnesses =
-            || others.map(|name| std::fs::read(cluster.disk(name).join("WITNESS")).ok());
+            || others.map(|name| std::fs::read(cluster.data_dir(name).join("WITNESS")).ok());
         let before = witnesses();
         cluster.push(old, &format!("job/after/round/{round}"), "a 1\n");
-        eventually(PATIENCE, "the others to update their WITNESS files", || {
+        eventually(WAIT_TIMEOUT, "the others to update their WITNESS files", || {
             let now = witnesses();
             (0..others.len()).all(|at| now[at] != before[at]).then_some(())
         });
@@ -328,7 +328,7 @@ fn a_member_restored_from_an_old_disk_copy_rejoins_with_a_new_node_id() {
         cluster.kill(name);
     }
     cluster.wipe_disk(old);
-    copy_folder(backup.path(), &cluster.disk(old)).unwrap();
+    copy_dir(backup.path(), &cluster.data_dir(old)).unwrap();
     for name in [old, "g1", "g2"] {
         cluster.start(name);
     }
@@ -339,8 +339,8 @@ fn a_member_restored_from_an_old_disk_copy_rejoins_with_a_new_node_id() {
         id,
         "the member kept its id although it lost entries"
     );
-    assert!(cluster.disk(old).join("set-aside-1/IDENTITY").exists());
+    assert!(cluster.data_dir(old).join("set-aside-1/IDENTITY").exists());
     assert_eq!(cluster.scrape(old), stored);
     cluster.push(old, "job/last", "a 1\n");
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
 }

@@ -5,6 +5,7 @@
 mod bootstrap;
 mod failover;
 mod full_disk;
+mod health_signals;
 mod load;
 mod membership;
 mod mutual_tls;
@@ -13,9 +14,8 @@ mod partition;
 mod readiness;
 mod retries;
 mod rolling;
-mod signs;
+mod slow_dns;
 mod slow_link;
-mod slow_names;
 mod stale_readiness;
 mod status;
 mod survivor;

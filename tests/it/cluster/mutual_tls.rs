@@ -2,12 +2,12 @@
 
 use std::net::TcpStream;
 
-use super::load::{Front, Load};
+use super::load::{Load, LoadBalancer};
 use crate::certs::{Authority, Identity};
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
-use crate::harness::keyring::Keyring;
-use crate::harness::process::{PATIENCE, Run, gate_in};
+use crate::harness::process::{LoggedProcess, WAIT_TIMEOUT, quorumgate_command_in};
+use crate::harness::secrets_dir::SecretsDir;
 
 const NAME: &str = "gate.prod.example";
 /// Generous timeouts, so that a slow machine causes no failures.
@@ -21,7 +21,7 @@ const RELOADED: &str = "quorumgate_config_last_reload_successful{config=\"cluste
 
 /// Writes the TLS files of `owner` and returns the flags that name them.
 fn write_tls_files(
-    secrets_dir: &Keyring,
+    secrets_dir: &SecretsDir,
     owner: &str,
     trusted: &str,
     identity: &Identity,
@@ -33,7 +33,7 @@ fn write_tls_files(
     files.map(flag).join(" ")
 }
 
-fn write_secret_file(secrets_dir: &Keyring, owner: &str, secrets: &str) -> String {
+fn write_secret_file(secrets_dir: &SecretsDir, owner: &str, secrets: &str) -> String {
     format!("--cluster.secret-file={}", secrets_dir.put(owner, secrets))
 }
 
@@ -43,7 +43,7 @@ fn words(flags: &str) -> Vec<&str> {
 
 fn wait_until_connected(cluster: &Cluster) {
     cluster.until_ready(THREE);
-    eventually(PATIENCE, "each replica to reach the others", || {
+    eventually(WAIT_TIMEOUT, "each replica to reach the others", || {
         let reaches_all =
             |at| THREE.iter().all(|name| cluster.member(at, name, "reachable") == true);
         THREE.iter().copied().all(reaches_all).then_some(())
@@ -56,13 +56,13 @@ fn backup(cluster: &Cluster, flags: &str) -> String {
 
 #[test]
 fn from_plain_to_tls_and_back_no_push_fails() {
-    let secrets_dir = Keyring::new();
+    let secrets_dir = SecretsDir::new();
     secrets_dir.run("ctl certs .").unwrap();
     let identity =
         Identity { cert: secrets_dir.read("cluster.crt"), key: secrets_dir.read("cluster.key") };
     let files = write_tls_files(&secrets_dir, "all", &secrets_dir.read("ca.crt"), &identity);
-    let mut cluster = Cluster::of(THREE, RELAXED_TIMEOUTS);
-    let balancer = Front::of(&cluster, THREE);
+    let mut cluster = Cluster::start_all(THREE, RELAXED_TIMEOUTS);
+    let balancer = LoadBalancer::new(&cluster, THREE);
     let load = Load::start(&balancer);
     for mode in ["accept", "prefer", "require", "prefer", "accept", ""] {
         let flags = if mode.is_empty() {
@@ -75,62 +75,62 @@ fn from_plain_to_tls_and_back_no_push_fails() {
             assert!(cluster.stop(name).success());
             cluster.start_with(name, &words(&flags));
             cluster.until_ready(&[name]);
-            balancer.open(&cluster, name);
-            load.more(10);
+            balancer.enable(&cluster, name);
+            load.wait_for_writes(10);
         }
         wait_until_connected(&cluster);
         for (flags, rejecting_mode, why) in
             [("", "require", "requires TLS"), (&files, "", "does not speak TLS")]
         {
             if mode == rejecting_mode {
-                secrets_dir.refuses(&backup(&cluster, flags), why);
+                secrets_dir.assert_fails(&backup(&cluster, flags), why);
             } else {
                 secrets_dir.run(&backup(&cluster, flags)).unwrap();
             }
         }
     }
-    load.finish().check("to TLS and back", &cluster, THREE);
+    load.finish().verify("to TLS and back", &cluster, THREE);
 }
 
 /// Rotates credentials in three steps, one replica at a time. `write` writes the files of a step.
 fn rotate(
-    secrets_dir: &Keyring,
+    secrets_dir: &SecretsDir,
     write: impl Fn(&str, usize) -> String,
     rejection: &str,
 ) -> Cluster {
-    let mut cluster = Cluster::prepared(THREE, RELAXED_TIMEOUTS);
+    let mut cluster = Cluster::new(THREE, RELAXED_TIMEOUTS);
     for name in THREE {
         cluster.start_with(name, &words(&write(name, 0)));
     }
     wait_until_connected(&cluster);
-    let load = Load::start(&Front::of(&cluster, THREE));
+    let load = Load::start(&LoadBalancer::new(&cluster, THREE));
     for step in 1..=3 {
         for name in THREE {
             let reloads = || cluster.server(name).stderr().matches("reloaded the").count();
             let before = reloads();
             write(name, step);
-            eventually(PATIENCE, "a reload", || (reloads() > before).then_some(()));
-            load.more(10);
+            eventually(WAIT_TIMEOUT, "a reload", || (reloads() > before).then_some(()));
+            load.wait_for_writes(10);
         }
         // A client that is one step behind can still open new connections.
         secrets_dir.run(&backup(&cluster, &write("tool", step - 1))).unwrap();
     }
-    eventually(PATIENCE, "the old connections to be closed", || {
+    eventually(WAIT_TIMEOUT, "the old connections to be closed", || {
         let closed =
             |name: &&str| cluster.server(name).stderr().matches("no longer trusted").count();
         // At least one from each replica to each other.
         (THREE.iter().map(closed).sum::<usize>() >= 6).then_some(())
     });
     wait_until_connected(&cluster);
-    load.more(100);
-    load.finish().check("rotation", &cluster, THREE);
-    secrets_dir.refuses(&backup(&cluster, &write("tool", 1)), rejection);
+    load.wait_for_writes(100);
+    load.finish().verify("rotation", &cluster, THREE);
+    secrets_dir.assert_fails(&backup(&cluster, &write("tool", 1)), rejection);
     cluster
 }
 
 #[test]
 fn the_ca_is_replaced_and_no_push_fails() {
-    let (secrets_dir, old, new) = (Keyring::new(), Authority::new("old"), Authority::new("new"));
+    let (secrets_dir, old, new) = (SecretsDir::new(), Authority::new("old"), Authority::new("new"));
     let both = old.pem() + &new.pem();
     let trusted = [old.pem(), both.clone(), both, new.pem()];
     let identity = [old.issue(&[NAME]), new.issue_until(&[NAME], 2080)];
@@ -147,7 +147,7 @@ fn the_ca_is_replaced_and_no_push_fails() {
         (new.issue(&["gate.staging.example"]), "has a different name"),
     ] {
         write_tls_files(&secrets_dir, "g1", &new.pem(), &bad);
-        server.until_said(why);
+        server.wait_for_log(why);
     }
     assert_eq!(server.metric(RELOADED), Some(0.0));
     for (used, end) in [("cluster", 3_471_292_800.0), ("cluster_ca", 4_102_444_800.0)] {
@@ -159,7 +159,7 @@ fn the_ca_is_replaced_and_no_push_fails() {
 
 #[test]
 fn the_secret_is_replaced_and_no_push_fails() {
-    let secrets_dir = Keyring::new();
+    let secrets_dir = SecretsDir::new();
     let [old, new] = [(); 2].map(|()| secrets_dir.run("ctl secret").unwrap());
     let steps = [old.clone(), format!("{old}{new}"), format!("{new}{old}"), new.clone()];
     let cluster = rotate(
@@ -167,16 +167,16 @@ fn the_secret_is_replaced_and_no_push_fails() {
         |owner, step| write_secret_file(&secrets_dir, owner, &steps[step]),
         "a different secret",
     );
-    let log = cluster.server("g1").until_said("a different secret");
+    let log = cluster.server("g1").wait_for_log("a different secret");
     assert!(!log.contains(old.trim()) && !log.contains(new.trim()));
 }
 
 #[test]
 fn a_replica_with_the_wrong_certificate_is_rejected_and_both_sides_log_why() {
     let (secrets_dir, company, foreign) =
-        (Keyring::new(), Authority::new("company"), Authority::new("other"));
+        (SecretsDir::new(), Authority::new("company"), Authority::new("other"));
     let (ca, good) = (company.pem(), company.issue(&[NAME]));
-    let mut cluster = Cluster::prepared(THREE, RELAXED_TIMEOUTS);
+    let mut cluster = Cluster::new(THREE, RELAXED_TIMEOUTS);
     for name in THREE {
         cluster.start_with(name, &words(&write_tls_files(&secrets_dir, name, &ca, &good)));
     }
@@ -207,47 +207,47 @@ fn a_replica_with_the_wrong_certificate_is_rejected_and_both_sides_log_why() {
             )),
         );
         for side in ["with a caller", "with a peer"] {
-            eventually(PATIENCE, &format!("{side}: {why}"), || {
+            eventually(WAIT_TIMEOUT, &format!("{side}: {why}"), || {
                 let log = cluster.server("g1").stderr();
                 log.lines().any(|line| line.contains(side) && line.contains(why)).then_some(())
             });
         }
-        eventually(PATIENCE, &format!("the health signals to report: {why}"), || {
+        eventually(WAIT_TIMEOUT, &format!("the health signals to report: {why}"), || {
             let (ready, troubles) =
                 (cluster.ready("g3"), cluster.status("g1")["troubles"].to_string());
             (troubles.contains(why) && ready.status == 503 && ready.text().contains(peer_error))
                 .then_some(())
         });
-        cluster.server("g3").until_said(peer_error);
+        cluster.server("g3").wait_for_log(peer_error);
     }
     // Silent connections do not block other handshakes.
     let _silent = [(); 20].map(|()| TcpStream::connect(cluster.address("g3")).unwrap());
     write_tls_files(&secrets_dir, "g3", &ca, &good);
     wait_until_connected(&cluster);
     cluster.push("g3", "job/back", "a 1\n");
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
 
     let port = cluster.address("g1");
     let bare = format!("ctl ready --endpoint {port} --tls.ca-file g1.ca --tls.server-name {NAME}");
     secrets_dir.run(&bare).unwrap_err();
-    cluster.server("g1").until_said("presented no certificate");
+    cluster.server("g1").wait_for_log("presented no certificate");
 }
 
 #[test]
 fn a_replica_without_tls_logs_why_it_cannot_join() {
-    let secrets_dir = Keyring::new();
+    let secrets_dir = SecretsDir::new();
     let secret = write_secret_file(&secrets_dir, "secret", &secrets_dir.run("ctl secret").unwrap());
-    let mut cluster = Cluster::of(&["g1"], &[&secret]);
+    let mut cluster = Cluster::start_all(&["g1"], &[&secret]);
     cluster.start_with("g2", &["--cluster.secret-file=", "--cluster.bootstrap-expect=0"]);
     for name in ["g1", "g2"] {
-        cluster.server(name).until_said("requires TLS");
+        cluster.server(name).wait_for_log("requires TLS");
     }
     cluster.until_voters(&["g1"], &["g1"]);
 }
 
 #[test]
 fn startup_fails_with_unusable_tls_files() {
-    let (secrets_dir, ca) = (Keyring::new(), Authority::new("company"));
+    let (secrets_dir, ca) = (SecretsDir::new(), Authority::new("company"));
     let named = |owner, names| write_tls_files(&secrets_dir, owner, &ca.pem(), &ca.issue(names));
     secrets_dir.run("ctl certs . --client ci").unwrap();
     let client = Identity {
@@ -264,7 +264,10 @@ fn startup_fails_with_unusable_tls_files() {
         (format!("--cluster.secret-file={}", secrets_dir.path("absent")), "absent: No such file"),
     ] {
         let flags = format!("{flags} --cluster.listen-address=127.0.0.1:0");
-        let mut run = Run::start(gate_in(secrets_dir.path("").as_ref(), &words(&flags)));
+        let mut run = LoggedProcess::start(quorumgate_command_in(
+            secrets_dir.path("").as_ref(),
+            &words(&flags),
+        ));
         assert_eq!(run.wait().code(), Some(1));
         assert!(run.stderr().contains(why), "{}", run.stderr());
     }

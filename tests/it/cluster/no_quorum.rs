@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::http::{self, Response};
-use crate::harness::process::PATIENCE;
-use crate::harness::{eventually, say};
+use crate::harness::process::WAIT_TIMEOUT;
+use crate::harness::{eventually, print_uncaptured};
 
 const FLAGS: &[&str] =
     &["--web.enable-admin-api", "--limits.request-timeout=2s", "--read.timeout=2s"];
@@ -39,9 +39,9 @@ fn scrape(query: &str) -> Vec<u8> {
 
 /// Kills all replicas but one, which is the leader if `was_leader`.
 fn check_sole_survivor(was_leader: bool) {
-    let mut cluster = Cluster::of(THREE, FLAGS);
+    let mut cluster = Cluster::start_all(THREE, FLAGS);
     cluster.push("g1", "job/j", "a 1\n");
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
     let last = if was_leader { cluster.leader() } else { cluster.follower() };
     let others: Vec<&str> = THREE.iter().copied().filter(|name| *name != last).collect();
     for name in &others {
@@ -50,14 +50,17 @@ fn check_sole_survivor(was_leader: bool) {
 
     // Push immediately, before the failures are detected.
     let first = expect_no_quorum(&cluster, last, &put("one", 2));
-    say(&format!("{last} without the others, was leader: {was_leader}: {}", first.trim_end()));
+    print_uncaptured(&format!(
+        "{last} without the others, was leader: {was_leader}: {}",
+        first.trim_end()
+    ));
     let unknown = first.contains("it is unknown whether it will take effect");
     assert!(unknown || first.contains("no quorum"), "{first}");
 
     // Soon after, the errors report the unreachable voters.
     for request in [put("one", 2), scrape(""), http::request("DELETE", "/metrics/job/j", &[], b"")]
     {
-        eventually(PATIENCE, "the count of voters", || {
+        eventually(WAIT_TIMEOUT, "the count of voters", || {
             expect_no_quorum(&cluster, last, &request)
                 .contains("1 of 3 voters reachable")
                 .then_some(())
@@ -78,7 +81,7 @@ fn check_sole_survivor(was_leader: bool) {
     assert!(text.contains("max_staleness"), "{text}");
 
     // The replica is healthy but not ready.
-    eventually(PATIENCE, "the replica not to be ready", || {
+    eventually(WAIT_TIMEOUT, "the replica not to be ready", || {
         let ready = cluster.ready(last);
         (ready.status == 503 && ready.text().contains("leader: failed")).then_some(())
     });
@@ -97,18 +100,18 @@ fn check_sole_survivor(was_leader: bool) {
     // If the first attempt was never proposed, its retry is the newer of the two pushes.
     assert!(unknown || !on_survivor, "{first}");
     cluster.push(last, "job/after", "a 1\n");
-    cluster.agree(&running);
+    cluster.assert_converged(&running);
     cluster.start(others[1]);
     cluster.until_ready(THREE);
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
 }
 
 #[test]
 fn stale_reads_by_default_work_without_a_quorum() {
     let flags = ["--read.consistency=stale", "--read.max-staleness=1h", "--read.timeout=2s"];
-    let mut cluster = Cluster::of(THREE, &flags);
+    let mut cluster = Cluster::start_all(THREE, &flags);
     cluster.push("g1", "job/j", "a 1\n");
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
     let last = cluster.follower();
     for name in THREE.iter().filter(|name| **name != last) {
         cluster.kill(name);
@@ -134,7 +137,7 @@ fn a_follower_without_a_leader_fails_requests_promptly() {
 #[test]
 fn time_spent_queued_counts_toward_the_request_timeout() {
     let flags = &["--limits.concurrent-requests=1", "--limits.request-timeout=4s"];
-    let mut cluster = Cluster::of(THREE, flags);
+    let mut cluster = Cluster::start_all(THREE, flags);
     cluster.kill("g2");
     cluster.kill("g3");
     let (cluster, begin) = (&cluster, Instant::now());

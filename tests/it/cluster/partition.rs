@@ -1,9 +1,9 @@
 //! Network partitions over real sockets: the majority stays available, the minority fails requests.
 
-use super::load::{Front, Load};
+use super::load::{Load, LoadBalancer};
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
-use crate::harness::process::PATIENCE;
+use crate::harness::process::WAIT_TIMEOUT;
 
 /// Writes between two events.
 const SOME: usize = 40;
@@ -15,7 +15,7 @@ fn others(name: &str) -> Vec<&'static str> {
 
 /// Waits until a replica rejects pushes with an error that reports the lost quorum.
 fn wait_for_no_quorum(cluster: &Cluster, name: &str) {
-    eventually(PATIENCE * 2, "an error with the voter count", || {
+    eventually(WAIT_TIMEOUT * 2, "an error with the voter count", || {
         let response = cluster.send(name, "PUT", "/metrics/job/minority", "c 1\n");
         assert_eq!(response.status, 503, "{}", response.text());
         response.text().contains("1 of 3 voters reachable").then_some(())
@@ -26,36 +26,36 @@ fn wait_for_no_quorum(cluster: &Cluster, name: &str) {
 
 #[test]
 fn an_isolated_replica_fails_requests_and_the_majority_stays_available() {
-    let cluster = Cluster::linked(THREE, FLAGS);
-    let balancer = Front::of(&cluster, THREE);
+    let cluster = Cluster::start_with_links(THREE, FLAGS);
+    let balancer = LoadBalancer::new(&cluster, THREE);
     let load = Load::start(&balancer);
     // The leader, then a follower.
     for is_leader in [true, false] {
-        load.more(SOME);
+        load.wait_for_writes(SOME);
         let isolated = if is_leader { cluster.leader() } else { cluster.follower() };
         let rest = others(isolated);
         balancer.drain(isolated);
         cluster.isolate(isolated);
         let leader = cluster.leader_among(&rest);
         assert_ne!(leader, isolated);
-        load.more(SOME);
+        load.wait_for_writes(SOME);
         wait_for_no_quorum(&cluster, isolated);
-        load.more(SOME);
+        load.wait_for_writes(SOME);
         cluster.links().heal();
         cluster.until_ready(&[isolated]);
         cluster.leader_among(THREE);
-        balancer.open(&cluster, isolated);
+        balancer.enable(&cluster, isolated);
     }
-    load.more(SOME);
-    load.finish().check("isolated replicas", &cluster, THREE);
+    load.wait_for_writes(SOME);
+    load.finish().verify("isolated replicas", &cluster, THREE);
 }
 
 #[test]
 fn a_leader_that_cannot_send_is_replaced() {
-    let cluster = Cluster::linked(THREE, FLAGS);
-    let balancer = Front::of(&cluster, THREE);
+    let cluster = Cluster::start_with_links(THREE, FLAGS);
+    let balancer = LoadBalancer::new(&cluster, THREE);
     let load = Load::start(&balancer);
-    load.more(SOME);
+    load.wait_for_writes(SOME);
     let old = cluster.leader();
     let rest = others(old);
     balancer.drain(old);
@@ -63,44 +63,44 @@ fn a_leader_that_cannot_send_is_replaced() {
     for name in &rest {
         cluster.links().cut(old, name);
     }
-    let new = eventually(PATIENCE, "another leader", || {
+    let new = eventually(WAIT_TIMEOUT, "another leader", || {
         let new = cluster.leader_among(&rest);
         (new != old).then_some(new)
     });
     assert!(rest.contains(&new));
-    load.more(SOME);
+    load.wait_for_writes(SOME);
     cluster.links().heal();
     cluster.until_ready(&[old]);
-    balancer.open(&cluster, old);
-    load.more(SOME);
-    load.finish().check("a leader that cannot send", &cluster, THREE);
+    balancer.enable(&cluster, old);
+    load.wait_for_writes(SOME);
+    load.finish().verify("a leader that cannot send", &cluster, THREE);
 }
 
 #[test]
 fn a_partition_between_followers_does_not_affect_clients() {
     // A slow machine must not cause an election: one follower could not reach the new leader.
     let flags = [FLAGS, &["--cluster.election-timeout=10s", "--cluster.heartbeat-interval=200ms"]];
-    let cluster = Cluster::linked(THREE, &flags.concat());
-    let balancer = Front::of(&cluster, THREE);
+    let cluster = Cluster::start_with_links(THREE, &flags.concat());
+    let balancer = LoadBalancer::new(&cluster, THREE);
     let load = Load::start(&balancer);
-    load.more(SOME);
+    load.wait_for_writes(SOME);
     let leader = cluster.leader();
     let term = cluster.status(leader)["term"].clone();
     let followers = others(leader);
     cluster.links().cut(followers[0], followers[1]);
     cluster.links().cut(followers[1], followers[0]);
-    load.more(SOME);
+    load.wait_for_writes(SOME);
     for (at, name) in [(0, 1), (1, 0)] {
-        eventually(PATIENCE, "the partition to be detected", || {
+        eventually(WAIT_TIMEOUT, "the partition to be detected", || {
             let reachable = cluster.member(followers[at], followers[name], "reachable");
             (reachable == false).then_some(())
         });
     }
-    load.more(SOME);
+    load.wait_for_writes(SOME);
     assert_eq!((cluster.leader(), &cluster.status(leader)["term"]), (leader, &term));
     cluster.links().heal();
-    load.more(SOME);
-    load.finish().check("a cut between followers", &cluster, THREE);
+    load.wait_for_writes(SOME);
+    load.finish().verify("a cut between followers", &cluster, THREE);
 }
 
 /// The failed candidacies of an isolated follower must not depose the leader later.
@@ -108,12 +108,12 @@ fn a_partition_between_followers_does_not_affect_clients() {
 fn a_returning_follower_causes_no_election() {
     // A slow machine must not cause an election.
     let flags = [FLAGS, &["--cluster.election-timeout=3s", "--cluster.heartbeat-interval=100ms"]];
-    let cluster = Cluster::linked(THREE, &flags.concat());
+    let cluster = Cluster::start_with_links(THREE, &flags.concat());
     let leader = cluster.leader();
     let term = cluster.status(leader)["term"].clone();
     let isolated = others(leader)[0];
     cluster.isolate(isolated);
-    eventually(PATIENCE, "the follower to lose its leader", || {
+    eventually(WAIT_TIMEOUT, "the follower to lose its leader", || {
         cluster.ready(isolated).text().contains("leader: failed").then_some(())
     });
     wait_for_no_quorum(&cluster, isolated);

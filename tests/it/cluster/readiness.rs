@@ -11,13 +11,13 @@ use crate::harness::http;
 const POLL: Duration = Duration::from_millis(10);
 
 /// Background threads that check that replicas stay ready.
-pub(crate) struct Readiness {
+pub(crate) struct ReadinessMonitor {
     stop: Arc<AtomicBool>,
     pollers: Vec<JoinHandle<usize>>,
 }
 
-impl Readiness {
-    pub(crate) fn of(cluster: &Cluster, names: &[&'static str]) -> Readiness {
+impl ReadinessMonitor {
+    pub(crate) fn start(cluster: &Cluster, names: &[&'static str]) -> ReadinessMonitor {
         let stop = Arc::new(AtomicBool::new(false));
         let pollers = names.iter().map(|name| {
             let (name, address, stop) = (*name, cluster.server(name).addr(), Arc::clone(&stop));
@@ -32,11 +32,11 @@ impl Readiness {
                 count
             })
         });
-        Readiness { pollers: pollers.collect(), stop }
+        ReadinessMonitor { pollers: pollers.collect(), stop }
     }
 
     /// Stops polling, and fails if a replica was ever not ready.
-    pub(crate) fn held(self) {
+    pub(crate) fn assert_always_ready(self) {
         self.stop.store(true, Ordering::Relaxed);
         for poller in self.pollers {
             assert!(poller.join().unwrap() > 0, "no probe was sent");

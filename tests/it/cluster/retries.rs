@@ -3,7 +3,7 @@
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::http;
-use crate::harness::process::PATIENCE;
+use crate::harness::process::WAIT_TIMEOUT;
 
 /// Sends a request with an idempotency key. Returns the response's status and log index.
 fn send(cluster: &Cluster, at: &str, method: &str, key: &str, body: &str) -> (u16, u64) {
@@ -26,7 +26,7 @@ fn stored(cluster: &Cluster, at: &str) -> (Option<String>, Option<String>) {
 
 #[test]
 fn a_retry_through_another_replica_takes_effect_once() {
-    let mut cluster = Cluster::of(THREE, &["--storage.snapshot-entries=20"]);
+    let mut cluster = Cluster::start_all(THREE, &["--storage.snapshot-entries=20"]);
     assert_eq!(send(&cluster, "g1", "PUT", "one", "a 1\n").0, 200);
     let first = stored(&cluster, "g1");
     assert_eq!(first.0.as_deref(), Some("1"));
@@ -70,7 +70,7 @@ fn a_retry_through_another_replica_takes_effect_once() {
     cluster.until_ready(THREE);
     assert_eq!(send(&cluster, leader, "PUT", "two", "a 2\n").0, 200);
     assert_eq!(stored(&cluster, leader), third);
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
 }
 
 fn wipe(cluster: &Cluster, at: &str, key: &str) {
@@ -82,7 +82,7 @@ fn wipe(cluster: &Cluster, at: &str, key: &str) {
 
 #[test]
 fn a_retried_wipe_keeps_later_pushes() {
-    let cluster = Cluster::of(THREE, &["--web.enable-admin-api"]);
+    let cluster = Cluster::start_all(THREE, &["--web.enable-admin-api"]);
     assert_eq!(send(&cluster, "g1", "PUT", "one", "a 1\n").0, 200);
     wipe(&cluster, "g2", "all");
     assert_eq!(stored(&cluster, "g3"), (None, None));
@@ -96,7 +96,7 @@ fn a_retried_wipe_keeps_later_pushes() {
     }
     wipe(&cluster, "g1", "again");
     assert_eq!(stored(&cluster, "g2"), (None, None));
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
 }
 
 /// The leader commits a forwarded push and dies before the follower gets the response. The
@@ -109,7 +109,7 @@ fn a_forwarded_push_takes_effect_once_if_the_leader_dies_before_responding() {
         "--cluster.election-timeout=2s",
         "--cluster.heartbeat-interval=100ms",
     ];
-    let mut cluster = Cluster::linked(THREE, &flags);
+    let mut cluster = Cluster::start_with_links(THREE, &flags);
     let leader = cluster.leader();
     let rest: Vec<&str> = THREE.iter().copied().filter(|name| *name != leader).collect();
     let (follower, third) = (rest[0], rest[1]);
@@ -119,7 +119,7 @@ fn a_forwarded_push_takes_effect_once_if_the_leader_dies_before_responding() {
     // The client sends no key, so the replicas' own request id must deduplicate it.
     let address = cluster.server(follower).addr();
     let first = std::thread::spawn(move || http::send(address, "PUT", "/metrics/job/j", b"a 1\n"));
-    eventually(PATIENCE, "the third replica to apply the push", || {
+    eventually(WAIT_TIMEOUT, "the third replica to apply the push", || {
         (stored(&cluster, third).0.as_deref() == Some("1")).then_some(())
     });
     cluster.push(third, "job/j", "a 2\n");
@@ -134,5 +134,5 @@ fn a_forwarded_push_takes_effect_once_if_the_leader_dies_before_responding() {
     }
     cluster.start(leader);
     cluster.until_ready(THREE);
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
 }

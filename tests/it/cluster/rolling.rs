@@ -7,11 +7,11 @@ use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use super::load::{Front, Load};
+use super::load::{Load, LoadBalancer};
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
 use crate::harness::http;
-use crate::harness::process::PATIENCE;
+use crate::harness::process::WAIT_TIMEOUT;
 
 /// How long a replica serves after it turns not ready: enough for the balancer on a busy machine.
 const DELAY: &str = "--cluster.shutdown-delay=1500ms";
@@ -20,9 +20,9 @@ const DELAY: &str = "--cluster.shutdown-delay=1500ms";
 const POLL: Duration = Duration::from_millis(20);
 
 /// Keeps a replica in service while it is ready. The result is set when a probe fails.
-fn balance(cluster: &Cluster, balancer: &Arc<Front>, name: &'static str) -> NotReadyReason {
+fn balance(cluster: &Cluster, balancer: &Arc<LoadBalancer>, name: &'static str) -> NotReadyReason {
     let address = cluster.server(name).addr();
-    balancer.open(cluster, name);
+    balancer.enable(cluster, name);
     let reason = NotReadyReason::default();
     let (balancer, shared) = (Arc::clone(balancer), Arc::clone(&reason));
     std::thread::spawn(move || {
@@ -34,7 +34,7 @@ fn balance(cluster: &Cluster, balancer: &Arc<Front>, name: &'static str) -> NotR
                 Err(err) => break err.to_string(),
             }
         };
-        balancer.close(name);
+        balancer.disable(name);
         *shared.lock().unwrap() = Some(why);
     });
     reason
@@ -70,8 +70,8 @@ fn push_until_connection_close(cluster: &Cluster, name: &str) -> JoinHandle<u32>
 
 #[test]
 fn a_rolling_restart_fails_no_push_and_no_scrape() {
-    let mut cluster = Cluster::of(THREE, &[DELAY]);
-    let balancer = Arc::new(Front::default());
+    let mut cluster = Cluster::start_all(THREE, &[DELAY]);
+    let balancer = Arc::new(LoadBalancer::default());
     let mut reasons: BTreeMap<&str, NotReadyReason> =
         THREE.iter().map(|name| (*name, balance(&cluster, &balancer, name))).collect();
     // Only the stopping replica ever leaves service, even during a leadership transfer.
@@ -81,24 +81,24 @@ fn a_rolling_restart_fails_no_push_and_no_scrape() {
         }
     };
     let load = Load::start(&balancer);
-    load.more(30);
+    load.wait_for_writes(30);
     // The leader first, so that each replica transfers leadership at most once.
     let first = cluster.leader();
     let others = THREE.iter().copied().filter(|name| *name != first);
     for name in std::iter::once(first).chain(others) {
         let was_leader = cluster.leader() == name;
         let pusher = push_until_connection_close(&cluster, name);
-        load.more(10);
+        load.wait_for_writes(10);
         assert!(!pusher.is_finished(), "{name} closed a connection for no reason");
         cluster.server(name).signal("TERM");
         if was_leader {
             // The old leader is still running when its successor takes over.
-            eventually(PATIENCE, "the leadership transfer", || {
+            eventually(WAIT_TIMEOUT, "the leadership transfer", || {
                 let leader = cluster.status(name)["leader"].as_str().unwrap().to_owned();
                 (!leader.is_empty() && leader != name).then_some(())
             });
         }
-        let why = eventually(PATIENCE, "the load balancer to notice", || {
+        let why = eventually(WAIT_TIMEOUT, "the load balancer to notice", || {
             reasons[name].lock().unwrap().clone()
         });
         assert!(why.contains("stopping: failed"), "{why}");
@@ -111,14 +111,14 @@ fn a_rolling_restart_fails_no_push_and_no_scrape() {
         let kept = format!("k{{at=\"{name}\",instance=\"\",job=\"kept\"}} {last}\n");
         let other = cluster.running()[0];
         assert!(cluster.scrape(other).contains(&kept), "{other} does not show {kept}");
-        load.more(30);
+        load.wait_for_writes(30);
         cluster.start(name);
         cluster.until_ready(&[name]);
         reasons.insert(name, balance(&cluster, &balancer, name));
-        load.more(30);
+        load.wait_for_writes(30);
         all_serve(&reasons, "");
     }
     let report = load.finish();
     all_serve(&reasons, "");
-    report.check("rolling restart", &cluster, THREE);
+    report.verify("rolling restart", &cluster, THREE);
 }

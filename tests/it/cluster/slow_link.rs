@@ -7,7 +7,7 @@ use tempfile::TempDir;
 
 use crate::harness::eventually;
 use crate::harness::netns::Netns;
-use crate::harness::process::{PATIENCE, Run};
+use crate::harness::process::{LoggedProcess, WAIT_TIMEOUT};
 use crate::support::process::program;
 
 /// More than all buffers on the path hold.
@@ -45,7 +45,7 @@ impl Link {
     }
 
     /// The near replica is the only voter, which rules out elections.
-    fn start(&self, n: usize, flags: &[&str]) -> Run {
+    fn start(&self, n: usize, flags: &[&str]) -> LoggedProcess {
         let mut command = self.sites[n].command(program());
         command.current_dir(self.dir.path()).args(flags).args([
             &format!("--storage.path={n}"),
@@ -54,9 +54,9 @@ impl Link {
             ["--cluster.bootstrap-expect=1", "--cluster.join=10.0.0.2:9092"][n],
             "--limits.request-timeout=90s",
         ]);
-        let run = Run::start(command);
-        run.until_said("a leader is known");
-        run.until_said("msg=listening ");
+        let run = LoggedProcess::start(command);
+        run.wait_for_log("a leader is known");
+        run.wait_for_log("msg=listening ");
         run
     }
 
@@ -91,7 +91,7 @@ fn a_snapshot_crosses_a_slow_link() {
     link.push(NEAR, "large", MEGABYTES);
     // The log is compacted up to the second newest snapshot.
     let mut made = std::collections::BTreeSet::new();
-    eventually(9 * PATIENCE, "snapshots", || {
+    eventually(9 * WAIT_TIMEOUT, "snapshots", || {
         link.push(NEAR, "small", 0);
         std::thread::sleep(Duration::from_millis(200));
         let files = crate::support::files_below(&link.dir.path().join("0/snapshots"));
@@ -101,7 +101,7 @@ fn a_snapshot_crosses_a_slow_link() {
         (made.len() >= 5).then_some(())
     });
     let far = link.start(FAR, &[]);
-    eventually(3 * PATIENCE, "the snapshot", || {
+    eventually(3 * WAIT_TIMEOUT, "the snapshot", || {
         far.stderr().contains("received a snapshot from the leader").then_some(())
     });
     assert!(link.carried_to(FAR) >= MEGABYTES - 1);
@@ -114,7 +114,7 @@ fn a_large_push_crosses_a_slow_link_both_ways() {
     let _both = [link.start(NEAR, &[]), link.start(FAR, &[])];
     link.push(FAR, "large", MEGABYTES);
     assert!(link.carried_to(NEAR) >= MEGABYTES);
-    eventually(3 * PATIENCE, "the entry to be replicated back", || {
+    eventually(3 * WAIT_TIMEOUT, "the entry to be replicated back", || {
         link.sites[FAR]
             .sh("sleep 0.2; curl -s --noproxy '*' 127.0.0.1:9091/metrics | grep -c large")
             .ok()

@@ -1,7 +1,7 @@
 //! `/-/ready?consistency=stale`: which replicas a load balancer keeps scraping without a quorum.
 
 use crate::harness::cluster::{Cluster, THREE};
-use crate::harness::process::PATIENCE;
+use crate::harness::process::WAIT_TIMEOUT;
 use crate::harness::{eventually, http};
 
 /// The flags and the probe that the chart sets for `staleReads.enabled`.
@@ -19,15 +19,15 @@ fn expect_not_ready(cluster: &Cluster, name: &str, target: &str, reason: &str) {
 }
 
 fn survivor_keeps_serving(pick: fn(&Cluster) -> &'static str) {
-    let mut cluster = Cluster::of(THREE, FLAGS);
+    let mut cluster = Cluster::start_all(THREE, FLAGS);
     cluster.push("g1", "job/j", "a 1\n");
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
     let survivor = pick(&cluster);
     let others: Vec<_> = THREE.iter().copied().filter(|name| *name != survivor).collect();
     for name in &others {
         cluster.kill(name);
     }
-    eventually(PATIENCE, "plain readiness to fail", || {
+    eventually(WAIT_TIMEOUT, "plain readiness to fail", || {
         let plain = get(&cluster, survivor, "/-/ready");
         let stale = get(&cluster, survivor, PROBE);
         assert_eq!(stale.status, 200, "{}", stale.text());
@@ -60,18 +60,18 @@ fn a_surviving_leader_stays_ready_for_stale_reads() {
 
 #[test]
 fn a_replica_without_state_is_not_ready_for_stale_reads() {
-    let mut cluster = Cluster::prepared(THREE, FLAGS);
+    let mut cluster = Cluster::new(THREE, FLAGS);
     cluster.start("g1");
     expect_not_ready(&cluster, "g1", PROBE, "not part of a cluster");
 }
 
 #[test]
 fn a_replica_that_only_misses_the_leader_is_not_ready_for_stale_reads() {
-    let cluster = Cluster::linked(THREE, FLAGS);
+    let cluster = Cluster::start_with_links(THREE, FLAGS);
     let (leader, follower) = (cluster.leader(), cluster.follower());
     cluster.links().cut(leader, follower);
     cluster.links().cut(follower, leader);
-    eventually(PATIENCE, "plain readiness to fail", || {
+    eventually(WAIT_TIMEOUT, "plain readiness to fail", || {
         (get(&cluster, follower, "/-/ready").status == 503).then_some(())
     });
     expect_not_ready(&cluster, follower, PROBE, "not ready");

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
-use crate::harness::process::PATIENCE;
+use crate::harness::process::WAIT_TIMEOUT;
 
 /// More than any disk has: the replica rejects log entries but still receives heartbeats.
 const DISK_NEVER_FREE: &str = "--limits.disk-free-bytes=281474976710656";
@@ -17,7 +17,7 @@ fn keys(object: &Value) -> Vec<&str> {
 
 /// The members as one replica sees them, once it reaches them all.
 fn members(cluster: &Cluster, at: &str) -> Vec<Value> {
-    eventually(PATIENCE, &format!("{at} to have probed every member"), || {
+    eventually(WAIT_TIMEOUT, &format!("{at} to have probed every member"), || {
         let members = cluster.status(at)["members"].as_array().unwrap().clone();
         let is_probed = |member: &Value| {
             let detail = if member["name"] == "g4" { "disk full".into() } else { Value::Null };
@@ -66,14 +66,14 @@ fn the_status_reports_every_member_including_a_lagging_learner() {
     // A slow machine must not cause an election.
     let flags =
         ["--web.enable-admin-api", "--limits.request-timeout=2s", "--cluster.election-timeout=5s"];
-    let mut cluster = Cluster::of(THREE, &flags);
+    let mut cluster = Cluster::start_all(THREE, &flags);
     for n in 0..MANY {
         cluster.push("g1", &format!("job/{}", n % 7), "a 1\n");
     }
     let all = ["g1", "g2", "g3", "g4"];
-    cluster.keep("g1", &all);
+    cluster.keep_members("g1", &all);
     cluster.start_with("g4", &[DISK_NEVER_FREE]);
-    eventually(PATIENCE, "g4 to be a learner", || {
+    eventually(WAIT_TIMEOUT, "g4 to be a learner", || {
         (cluster.members("g1").1 == ["g4"]).then_some(())
     });
     let leader = cluster.leader_among(THREE);
@@ -119,5 +119,5 @@ fn the_status_reports_every_member_including_a_lagging_learner() {
     cluster.until_voters(&all, &all);
     cluster.until_ready(&all);
     cluster.push("g4", "job/last", "a 1\n");
-    cluster.agree(&all);
+    cluster.assert_converged(&all);
 }

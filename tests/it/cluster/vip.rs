@@ -10,9 +10,9 @@ use std::time::{Duration, Instant, SystemTime};
 
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::http;
-use crate::harness::process::{PATIENCE, free_port};
+use crate::harness::process::{WAIT_TIMEOUT, free_port};
 use crate::harness::prometheus::Prometheus;
-use crate::harness::{dependency, deps, eventually, say};
+use crate::harness::{dependency, deps, eventually, print_uncaptured};
 use crate::support::process::Process;
 
 /// Duration of the test, unless `QUORUMGATE_VIP_SECONDS` overrides it.
@@ -44,7 +44,7 @@ fn haproxy(cluster: &Cluster, dir: &std::path::Path) -> Option<(Process, SocketA
     let child = command.arg("-db").arg("-f").arg(path).stderr(Stdio::null()).spawn();
     let running = Process(child.unwrap());
     let probe = http::request("GET", "/-/ready", &[], b"");
-    eventually(PATIENCE, "HAProxy to find a replica", || {
+    eventually(WAIT_TIMEOUT, "HAProxy to find a replica", || {
         http::exchange(vip, &probe).ok().filter(|response| response.status == 200)
     });
     Some((running, vip))
@@ -98,11 +98,11 @@ struct Pushes {
 
 impl Pushes {
     /// Returns the failures since the last call, including that of a push still in flight.
-    fn failed(&mut self) -> Vec<String> {
+    fn drain_failures(&mut self) -> Vec<String> {
         let mut failed = Vec::new();
         let output: Vec<String> = self.lines.try_iter().collect();
         // Read two more results: only the second push is sure to have started after this call.
-        let next = (0..2).map(|_| self.lines.recv_timeout(PATIENCE).unwrap());
+        let next = (0..2).map(|_| self.lines.recv_timeout(WAIT_TIMEOUT).unwrap());
         for line in output.into_iter().chain(next) {
             if line == "pushed" { self.pushed += 1 } else { failed.push(line) }
         }
@@ -113,7 +113,7 @@ impl Pushes {
 #[test]
 fn restarts_behind_a_load_balancer_fail_only_requests_in_flight_at_a_killed_replica() {
     let seconds = std::env::var("QUORUMGATE_VIP_SECONDS").ok().and_then(|text| text.parse().ok());
-    let mut cluster = Cluster::of(THREE, &["--cluster.shutdown-delay=1s"]);
+    let mut cluster = Cluster::start_all(THREE, &["--cluster.shutdown-delay=1s"]);
     let dir = tempfile::tempdir().unwrap();
     let Some((_haproxy, vip)) = haproxy(&cluster, dir.path()) else { return };
     let Some((client, mut pushes)) = pusher(vip) else { return };
@@ -122,7 +122,7 @@ fn restarts_behind_a_load_balancer_fail_only_requests_in_flight_at_a_killed_repl
 
     let end = Instant::now() + Duration::from_secs(seconds.unwrap_or(SECONDS));
     let (mut kills, mut stops, mut failures) = (Vec::new(), 0, 0);
-    assert!(pushes.failed().is_empty(), "a push failed before any fault");
+    assert!(pushes.drain_failures().is_empty(), "a push failed before any fault");
     for round in 0.. {
         if Instant::now() > end && round % 6 == 0 {
             break;
@@ -138,7 +138,7 @@ fn restarts_behind_a_load_balancer_fail_only_requests_in_flight_at_a_killed_repl
         cluster.start(name);
         cluster.until_ready(THREE);
         // Only a push in flight at a killed replica may fail, and the client sends one at a time.
-        let failed = pushes.failed();
+        let failed = pushes.drain_failures();
         let allowed = usize::from(!graceful);
         assert!(failed.len() <= allowed, "round {round}, {name}, graceful {graceful}: {failed:?}");
         failures += failed.len();
@@ -148,7 +148,7 @@ fn restarts_behind_a_load_balancer_fail_only_requests_in_flight_at_a_killed_repl
     let pushed = pushes.pushed;
     let up = prometheus.samples("up[10m]");
     let lost: Vec<f64> = up.iter().filter(|(_, up)| up == "0").map(|(at, _)| *at).collect();
-    say(&format!(
+    print_uncaptured(&format!(
         "vip: {stops} stops, {} kills, {pushed} pushes, {failures} failed, {} scrapes, {} failed",
         kills.len(),
         up.len(),
@@ -167,5 +167,5 @@ fn restarts_behind_a_load_balancer_fail_only_requests_in_flight_at_a_killed_repl
     let seen = query_f64("count_over_time(vip_pushes_total[10m])");
     // The first scrapes may have been before the first push.
     assert!(seen >= scrapes - 3.0, "{seen} of {scrapes} scrapes show the series");
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
 }

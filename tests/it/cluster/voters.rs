@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
-use crate::harness::process::PATIENCE;
-use crate::support::tools::copy_folder;
+use crate::harness::process::WAIT_TIMEOUT;
+use crate::support::tools::copy_dir;
 
 const FIVE: &[&str] = &["g1", "g2", "g3", "g4", "g5"];
 const SEVEN: &[&str] = &["g1", "g2", "g3", "g4", "g5", "g6", "g7"];
@@ -18,7 +18,7 @@ fn push_at_all(cluster: &Cluster, round: &str) {
 }
 
 fn until_unreachable(cluster: &Cluster, at: &str, name: &str) {
-    eventually(PATIENCE, &format!("{name} to be unreachable"), || {
+    eventually(WAIT_TIMEOUT, &format!("{name} to be unreachable"), || {
         (cluster.member(at, name, "reachable") == false).then_some(())
     });
 }
@@ -26,7 +26,7 @@ fn until_unreachable(cluster: &Cluster, at: &str, name: &str) {
 #[test]
 fn five_voters_tolerate_two_failures_but_not_three() {
     let flags = ["--limits.request-timeout=10s", "--read.timeout=3s"];
-    let mut cluster = Cluster::of(FIVE, &flags);
+    let mut cluster = Cluster::start_all(FIVE, &flags);
     push_at_all(&cluster, "five");
     let mut dead = Vec::new();
     // A leader, then a follower.
@@ -36,7 +36,7 @@ fn five_voters_tolerate_two_failures_but_not_three() {
         dead.push(victim);
         cluster.leader();
         push_at_all(&cluster, round);
-        cluster.agree(&cluster.running());
+        cluster.assert_converged(&cluster.running());
     }
     let left = cluster.running();
     let before = cluster.scrape(left[0]);
@@ -46,7 +46,7 @@ fn five_voters_tolerate_two_failures_but_not_three() {
     dead.push(victim);
     let left = cluster.running();
     for name in &left {
-        eventually(PATIENCE * 2, "an error with the voter count", || {
+        eventually(WAIT_TIMEOUT * 2, "an error with the voter count", || {
             let response = cluster.send(name, "PUT", "/metrics/job/two", "a 1\n");
             assert_eq!(response.status, 503, "{}", response.text());
             response.text().contains("2 of 5 voters reachable").then_some(())
@@ -66,12 +66,12 @@ fn five_voters_tolerate_two_failures_but_not_three() {
     }
     cluster.until_ready(FIVE);
     push_at_all(&cluster, "again five");
-    cluster.agree(FIVE);
+    cluster.assert_converged(FIVE);
 }
 
 #[test]
 fn seven_voters_tolerate_three_failures() {
-    let mut cluster = Cluster::of(SEVEN, &[]);
+    let mut cluster = Cluster::start_all(SEVEN, &[]);
     push_at_all(&cluster, "seven");
     cluster.until_voters(SEVEN, SEVEN);
     let leader = cluster.leader();
@@ -87,7 +87,7 @@ fn seven_voters_tolerate_three_failures() {
     }
     cluster.until_ready(SEVEN);
     push_at_all(&cluster, "again seven");
-    cluster.agree(SEVEN);
+    cluster.assert_converged(SEVEN);
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn dead_members_are_removed_down_to_the_minimum_voter_count() {
         "--cluster.voters-min=3",
         "--web.enable-admin-api",
     ];
-    let mut cluster = Cluster::of(FIVE, &flags);
+    let mut cluster = Cluster::start_all(FIVE, &flags);
     for round in ["four", "three"] {
         let victim = if round == "four" { cluster.follower() } else { cluster.leader() };
         cluster.kill(victim);
@@ -122,12 +122,12 @@ fn dead_members_are_removed_down_to_the_minimum_voter_count() {
     cluster.until_ready(&[victim]);
     cluster.until_voters(&floor, &floor);
     push_at_all(&cluster, "again three");
-    cluster.agree(&floor);
+    cluster.assert_converged(&floor);
 }
 
 #[test]
 fn a_replica_that_comes_back_at_another_address_is_the_same_member() {
-    let mut cluster = Cluster::of(THREE, &[]);
+    let mut cluster = Cluster::start_all(THREE, &[]);
     push_at_all(&cluster, "before");
     for is_leader in [false, true] {
         let moved = if is_leader { cluster.leader() } else { cluster.follower() };
@@ -141,24 +141,24 @@ fn a_replica_that_comes_back_at_another_address_is_the_same_member() {
         cluster.start(moved);
         cluster.until_ready(&[moved]);
         for name in THREE {
-            eventually(PATIENCE, &format!("{name} to know the new address of {moved}"), || {
+            eventually(WAIT_TIMEOUT, &format!("{name} to know the new address of {moved}"), || {
                 (cluster.member(name, moved, "address") == new.as_str()).then_some(())
             });
-            eventually(PATIENCE, &format!("{name} to reach {moved}"), || {
+            eventually(WAIT_TIMEOUT, &format!("{name} to reach {moved}"), || {
                 (cluster.member(name, moved, "reachable") == true).then_some(())
             });
         }
         assert_eq!(cluster.member(at, moved, "id"), id, "the node id must not change");
         cluster.until_voters(THREE, THREE);
         push_at_all(&cluster, &format!("with {moved} again"));
-        cluster.agree(THREE);
+        cluster.assert_converged(THREE);
     }
 }
 
 /// As after a move to another namespace or other hosts: no leader exists to announce the addresses.
 #[test]
 fn all_replicas_come_back_at_other_addresses() {
-    let mut cluster = Cluster::of(THREE, &[]);
+    let mut cluster = Cluster::start_all(THREE, &[]);
     push_at_all(&cluster, "before");
     for name in THREE {
         cluster.stop(name);
@@ -170,19 +170,19 @@ fn all_replicas_come_back_at_other_addresses() {
     cluster.until_ready(THREE);
     cluster.until_voters(THREE, THREE);
     push_at_all(&cluster, "after");
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
 }
 
 /// An old disk copy holds an old membership, in which this replica may be the only voter.
 #[test]
 fn a_disk_copy_from_before_the_scale_up_does_not_lead() {
-    let mut cluster = Cluster::of(&["g1"], &[]);
+    let mut cluster = Cluster::start_all(&["g1"], &[]);
     cluster.push("g1", "job/first", "a 1\n");
-    cluster.keep("g1", THREE);
+    cluster.keep_members("g1", THREE);
     cluster.stop("g1");
     let copy = tempfile::tempdir().unwrap();
-    copy_folder(&cluster.disk("g1"), copy.path()).unwrap();
-    cluster.found(THREE);
+    copy_dir(&cluster.data_dir("g1"), copy.path()).unwrap();
+    cluster.set_founders(THREE);
     for name in THREE {
         cluster.start(name);
     }
@@ -191,11 +191,11 @@ fn a_disk_copy_from_before_the_scale_up_does_not_lead() {
 
     cluster.kill("g1");
     cluster.wipe_disk("g1");
-    copy_folder(copy.path(), &cluster.disk("g1")).unwrap();
+    copy_dir(copy.path(), &cluster.data_dir("g1")).unwrap();
     cluster.start("g1");
     cluster.until_ready(THREE);
     cluster.until_voters(THREE, THREE);
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
     let text = cluster.scrape("g1");
     assert!(text.contains("job=\"first\"") && text.contains("second"), "{text}");
 }
@@ -204,7 +204,7 @@ fn a_disk_copy_from_before_the_scale_up_does_not_lead() {
 #[test]
 fn an_empty_replica_joins_while_a_removed_replica_is_running() {
     const FOUR: &[&str] = &["g1", "g2", "g3", "g4"];
-    let mut cluster = Cluster::of(FOUR, &["--web.enable-admin-api"]);
+    let mut cluster = Cluster::start_all(FOUR, &["--web.enable-admin-api"]);
     // The address of g4 sorts last.
     for change in ["leader/transfer?member=g1", "member/remove?member=g4"] {
         let response = cluster.send("g1", "PUT", &format!("/api/v1/admin/{change}"), "");

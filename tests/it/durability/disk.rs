@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
-use crate::harness::say;
+use crate::harness::print_uncaptured;
 use crate::support::disk;
 use crate::support::tools::run;
 
@@ -35,11 +35,11 @@ impl Disk {
         std::fs::create_dir(&backing).unwrap();
         let mounted =
             run("mount", &["-t", "tmpfs", "-o", &size, "tmpfs", &backing.display().to_string()]);
-        mounted.map_err(|why| say(&why)).ok()?;
+        mounted.map_err(|why| print_uncaptured(&why)).ok()?;
         let disk = Disk::mount(&backing.join("image"), image_dir, mebibytes)?;
         // Cycle through the journal once, so that all its blocks are allocated.
         for _ in 0..JOURNAL_BLOCKS {
-            let file = std::fs::File::create(disk.folder.join("round")).unwrap();
+            let file = std::fs::File::create(disk.dir.join("round")).unwrap();
             file.set_len(1).unwrap();
             file.sync_all().unwrap();
         }
@@ -48,7 +48,7 @@ impl Disk {
 
     fn mount(image: &Path, image_dir: ImageDir, mebibytes: u64) -> Option<Disk> {
         let disk = disk::Disk::new(image, &image_dir.0.path().join("mnt"), mebibytes);
-        Some(Disk { disk: disk.map_err(|why| say(&why)).ok()?, image_dir })
+        Some(Disk { disk: disk.map_err(|why| print_uncaptured(&why)).ok()?, image_dir })
     }
 
     /// The tmpfs that backs a thin disk.

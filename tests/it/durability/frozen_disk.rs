@@ -3,10 +3,10 @@
 use std::time::{Duration, Instant};
 
 use super::disk::Disk;
-use super::load::Book;
+use super::load::Ledger;
 use super::{FLAGS, check, push_some, skip};
-use crate::harness::process::{PATIENCE, Server};
-use crate::harness::{eventually, say};
+use crate::harness::process::{Server, WAIT_TIMEOUT};
+use crate::harness::{eventually, print_uncaptured};
 
 /// Twice the sum of the shutdown timeouts, to allow for a busy machine: requests (here 1 s), Raft
 /// (5 s), the state database (10 s), the log (5 s) and the remaining tasks (5 s).
@@ -19,10 +19,10 @@ fn an_unresponsive_disk_does_not_block_shutdown() {
         return skip("root and loop mounts");
     };
     let flags = [FLAGS, &["--limits.shutdown-timeout=1s"]].concat();
-    let mut server = Server::gate_in(&disk.folder, &flags);
-    let load = push_some(&server, Book::default(), 50);
+    let mut server = Server::start_in(&disk.dir, &flags);
+    let load = push_some(&server, Ledger::default(), 50);
     let frozen = disk.freeze().unwrap();
-    eventually(PATIENCE, "the log thread to be stuck with a push", || {
+    eventually(WAIT_TIMEOUT, "the log thread to be stuck with a push", || {
         (thread_state(&server, "raft-log") == 'D').then_some(())
     });
     server.signal("TERM");
@@ -31,19 +31,21 @@ fn an_unresponsive_disk_does_not_block_shutdown() {
     eventually(BOUND, "the process to give up", || {
         (thread_state(&server, "quorumgate") == 'Z').then_some(())
     });
-    say(&format!("unresponsive disk: gave up after {:?}", signalled.elapsed()));
-    let log = server.until_said("quorumgate is exiting after a fatal error");
+    print_uncaptured(&format!("unresponsive disk: gave up after {:?}", signalled.elapsed()));
+    let log = server.wait_for_log("quorumgate is exiting after a fatal error");
     // Raft logs errors for the abandoned requests first.
     let mut errors = log.lines().filter(|line| line.contains("level=error"));
     let last = errors.next_back().unwrap_or_default();
-    for part in ["quorumgate is exiting after a fatal error", "the disk is unresponsive", "then restart"] {
+    for part in
+        ["quorumgate is exiting after a fatal error", "the disk is unresponsive", "then restart"]
+    {
         assert!(last.contains(part), "{log}");
     }
 
     drop(frozen);
     assert_eq!(server.wait().code(), Some(1), "{}", server.stderr());
     let ledger = load.finish();
-    let server = Server::gate_in(&disk.folder, FLAGS);
+    let server = Server::start_in(&disk.dir, FLAGS);
     check(&server, &ledger);
 }
 

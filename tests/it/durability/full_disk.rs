@@ -3,10 +3,10 @@
 use std::time::{Duration, Instant};
 
 use super::disk::Disk;
-use super::load::Book;
-use super::{FLAGS, check, push_some, pushed, skip};
-use crate::harness::process::{PATIENCE, Server};
-use crate::harness::{eventually, say};
+use super::load::Ledger;
+use super::{FLAGS, check, exposed_state, push_some, skip};
+use crate::harness::process::{Server, WAIT_TIMEOUT};
+use crate::harness::{eventually, print_uncaptured};
 use crate::support::disk::{fill, free_bytes};
 
 #[test]
@@ -15,12 +15,12 @@ fn a_full_disk_rejects_pushes_until_space_is_freed() {
     let Some(disk) = Disk::new(192) else {
         return skip("root and loop mounts");
     };
-    let server = Server::gate_in(&disk.folder, FLAGS);
-    let ledger = push_some(&server, Book::default(), 20).finish();
+    let server = Server::start_in(&disk.dir, FLAGS);
+    let ledger = push_some(&server, Ledger::default(), 20).finish();
 
-    let filler = disk.folder.join("filler");
+    let filler = disk.dir.join("filler");
     fill(&filler, 0).unwrap();
-    let rejection = eventually(PATIENCE, "a rejected push", || {
+    let rejection = eventually(WAIT_TIMEOUT, "a rejected push", || {
         let response = server.send("PUT", "/metrics/job/one_too_many", "x 1\n");
         (response.status != 200).then_some(response)
     });
@@ -38,7 +38,7 @@ fn a_full_disk_rejects_pushes_until_space_is_freed() {
     assert_eq!(server.send("GET", "/-/healthy", "").status, 200);
 
     std::fs::remove_file(&filler).unwrap();
-    eventually(PATIENCE, "pushes to be accepted again", || {
+    eventually(WAIT_TIMEOUT, "pushes to be accepted again", || {
         (server.send("PUT", "/metrics/job/again", "x 1\n").status == 200).then_some(())
     });
     let ledger = push_some(&server, ledger, 20).finish();
@@ -53,19 +53,19 @@ fn a_disk_that_fills_up_under_load_loses_nothing() {
     };
     // Without the reserve, the log's own writes fail with ENOSPC.
     let flags = ["--limits.disk-free-bytes=0", "--storage.snapshot-entries=300"];
-    let mut server = Server::gate_in(&disk.folder, &flags);
-    let load = push_some(&server, Book::default(), 20);
-    let filler = disk.folder.join("filler");
+    let mut server = Server::start_in(&disk.dir, &flags);
+    let load = push_some(&server, Ledger::default(), 20);
+    let filler = disk.dir.join("filler");
     fill(&filler, 0).unwrap();
     // The replica may continue in allocated space or exit, but must keep every acknowledged push.
     let before = load.acknowledged();
-    eventually(PATIENCE, "an exit, or more pushes", || {
-        (server.has_stopped() || load.acknowledged() > before + 100).then_some(())
+    eventually(WAIT_TIMEOUT, "an exit, or more pushes", || {
+        (server.has_exited() || load.acknowledged() > before + 100).then_some(())
     });
     server.kill();
     let ledger = load.finish();
     std::fs::remove_file(&filler).unwrap();
-    let server = Server::gate_in(&disk.folder, FLAGS);
+    let server = Server::start_in(&disk.dir, FLAGS);
     check(&server, &ledger);
 }
 
@@ -75,24 +75,24 @@ fn a_push_that_would_exhaust_the_reserve_is_rejected() {
     let Some(disk) = Disk::new(192) else {
         return skip("root and loop mounts");
     };
-    let dir = &disk.folder;
-    drop(Server::gate_in(dir, FLAGS));
+    let dir = &disk.dir;
+    drop(Server::start_in(dir, FLAGS));
     let reserve = free_bytes(dir) - 24 * MIB;
     let reserve = format!("--limits.disk-free-bytes={reserve}");
-    let server = Server::gate_in(dir, &[&reserve]);
+    let server = Server::start_in(dir, &[&reserve]);
     assert_eq!(server.send("PUT", "/metrics/job/small", "a 1\n").status, 200);
-    let before = pushed(&server);
+    let before = exposed_state(&server);
 
     let rejection = server.send("PUT", "/metrics/job/large", &incompressible(32));
     assert_eq!(rejection.status, 507, "{}", rejection.text());
     assert!(rejection.text().contains("--limits.disk-free-bytes"), "{}", rejection.text());
-    assert_eq!(pushed(&server), before);
+    assert_eq!(exposed_state(&server), before);
     // Only its size was the problem: a smaller push is accepted.
     assert_eq!(server.send("GET", "/-/ready", "").status, 200);
     assert_eq!(server.send("PUT", "/metrics/job/large", &incompressible(2)).status, 200);
-    let before = pushed(&server);
+    let before = exposed_state(&server);
     drop(server);
-    assert_eq!(pushed(&Server::gate_in(dir, FLAGS)), before);
+    assert_eq!(exposed_state(&Server::start_in(dir, FLAGS)), before);
 }
 
 /// Each push would fit alone, but not all of them together.
@@ -102,10 +102,10 @@ fn concurrent_pushes_that_would_fill_the_disk_are_rejected() {
     let Some(disk) = Disk::new(192) else {
         return skip("root and loop mounts");
     };
-    let dir = &disk.folder;
-    let mut server = Server::gate_in(dir, FLAGS);
+    let dir = &disk.dir;
+    let mut server = Server::start_in(dir, FLAGS);
     fill(&dir.join("filler"), 32 * MIB).unwrap();
-    eventually(PATIENCE, "the space to be noticed", || {
+    eventually(WAIT_TIMEOUT, "the space to be noticed", || {
         server.metric("quorumgate_disk_free_bytes").filter(|free| *free < 40e6)
     });
     let body = incompressible(8);
@@ -116,14 +116,14 @@ fn concurrent_pushes_that_would_fill_the_disk_are_rejected() {
     });
     assert!(statuses.iter().all(|status| [200, 507].contains(status)), "{statuses:?}");
     assert!(statuses.contains(&200) && statuses.contains(&507), "{statuses:?}");
-    assert!(!server.has_stopped());
-    let before = pushed(&server);
+    assert!(!server.has_exited());
+    let before = exposed_state(&server);
     for (n, status) in statuses.iter().enumerate() {
         let series = format!("big{{instance=\"\",job=\"j\",n=\"{n}\",x=\"");
         assert_eq!(before.0.contains(&series), *status == 200, "push {n}");
     }
     server.kill();
-    assert_eq!(pushed(&Server::gate_in(dir, FLAGS)), before);
+    assert_eq!(exposed_state(&Server::start_in(dir, FLAGS)), before);
 }
 
 #[test]
@@ -132,8 +132,8 @@ fn a_snapshot_that_does_not_fit_waits_for_space() {
     let Some(disk) = Disk::new(192) else {
         return skip("root and loop mounts");
     };
-    let dir = &disk.folder;
-    let mut server = Server::gate_in(dir, &[FLAGS[1]]);
+    let dir = &disk.dir;
+    let mut server = Server::start_in(dir, &[FLAGS[1]]);
     // Use many groups: the state database would run out of space rewriting a few large items.
     let body = incompressible(1);
     for n in 0..16 {
@@ -149,8 +149,8 @@ fn a_snapshot_that_does_not_fit_waits_for_space() {
     assert!(server.wait().success());
     let filler = dir.join("filler");
     fill(&filler, 24 * MIB).unwrap();
-    let server = Server::gate_in(dir, &["--storage.snapshot-entries=300", FLAGS[1]]);
-    eventually(PATIENCE, "the space to be noticed", || {
+    let server = Server::start_in(dir, &["--storage.snapshot-entries=300", FLAGS[1]]);
+    eventually(WAIT_TIMEOUT, "the space to be noticed", || {
         server.metric("quorumgate_disk_free_bytes").filter(|free| *free < 30e6)
     });
 
@@ -160,14 +160,14 @@ fn a_snapshot_that_does_not_fit_waits_for_space() {
     };
     // The state database is dropped first, which frees enough space for a snapshot.
     push(0);
-    eventually(PATIENCE, "the state database to be dropped", || {
+    eventually(WAIT_TIMEOUT, "the state database to be dropped", || {
         server.metric("quorumgate_state_db_up").filter(|up| *up == 0.0)
     });
     let more = dir.join("more");
     fill(&more, 24 * MIB).unwrap();
     let held_back = "no disk space for a snapshot";
     (1..200).for_each(push);
-    server.until_said(held_back);
+    server.wait_for_log(held_back);
     (200..400).for_each(push);
     assert_eq!(server.metric("quorumgate_snapshot_last_bytes"), None);
     assert!(
@@ -177,18 +177,19 @@ fn a_snapshot_that_does_not_fit_waits_for_space() {
 
     std::fs::remove_file(filler).unwrap();
     std::fs::remove_file(more).unwrap();
-    let bytes =
-        eventually(PATIENCE, "the snapshot", || server.metric("quorumgate_snapshot_last_bytes"));
+    let bytes = eventually(WAIT_TIMEOUT, "the snapshot", || {
+        server.metric("quorumgate_snapshot_last_bytes")
+    });
     assert!(bytes > 15e6, "{bytes}");
     assert_eq!(server.stderr().matches(held_back).count(), 1, "{}", server.stderr());
-    let before = pushed(&server);
+    let before = exposed_state(&server);
     drop(server);
-    assert_eq!(pushed(&Server::gate_in(dir, FLAGS)), before);
+    assert_eq!(exposed_state(&Server::start_in(dir, FLAGS)), before);
 }
 
 /// Retries on 507, because a client can be faster than log compaction.
 fn push_when_space_is_free(server: &Server, body: &str, n: usize) {
-    let response = eventually(PATIENCE, &format!("disk space for push {n}"), || {
+    let response = eventually(WAIT_TIMEOUT, &format!("disk space for push {n}"), || {
         Some(server.send("PUT", "/metrics/job/large", body)).filter(|it| it.status != 507)
     });
     assert_eq!(response.status, 200, "push {n}: {}", response.text());
@@ -200,14 +201,14 @@ fn a_log_that_reaches_the_reserve_without_a_snapshot_is_compacted() {
     let Some(disk) = Disk::new(256) else {
         return skip("root and loop mounts");
     };
-    let (server, body) = (Server::gate_in(&disk.folder, &[FLAGS[1]]), incompressible(2));
+    let (server, body) = (Server::start_in(&disk.dir, &[FLAGS[1]]), incompressible(2));
     (0..25).for_each(|n| push_when_space_is_free(&server, &body, n));
     assert_eq!(server.metric("quorumgate_snapshot_last_bytes"), None);
     drop(server);
     // The shortfall is more than dropping the state database would free.
-    let reserve = format!("--limits.disk-free-bytes={}", free_bytes(&disk.folder) + 15 * MIB);
-    let server = Server::gate_in(&disk.folder, &[&reserve]);
-    eventually(PATIENCE, "the log to shrink", || {
+    let reserve = format!("--limits.disk-free-bytes={}", free_bytes(&disk.dir) + 15 * MIB);
+    let server = Server::start_in(&disk.dir, &[&reserve]);
+    eventually(WAIT_TIMEOUT, "the log to shrink", || {
         server.metric("quorumgate_log_bytes").filter(|bytes| *bytes < 32e6)
     });
     push_when_space_is_free(&server, "a 1\n", 25);
@@ -220,20 +221,20 @@ fn large_pushes_keep_succeeding_on_a_nearly_full_disk() {
     let Some(disk) = Disk::new(256) else {
         return skip("root and loop mounts");
     };
-    let dir = &disk.folder;
+    let dir = &disk.dir;
     // Too little space for the log at the usual snapshot interval.
     fill(&dir.join("filler"), 81 * MIB).unwrap();
     let flags = [FLAGS[1]];
-    let server = Server::gate_in(dir, &flags);
+    let server = Server::start_in(dir, &flags);
     let (body, mut least) = (incompressible(2), u64::MAX);
     for n in 0..100 {
         push_when_space_is_free(&server, &body, n);
         least = least.min(free_bytes(dir));
     }
-    say(&format!("200 MiB of pushes left at least {} MiB free", least / MIB));
-    let before = pushed(&server);
+    print_uncaptured(&format!("200 MiB of pushes left at least {} MiB free", least / MIB));
+    let before = exposed_state(&server);
     drop(server);
-    assert_eq!(pushed(&Server::gate_in(dir, &flags)), before);
+    assert_eq!(exposed_state(&Server::start_in(dir, &flags)), before);
 }
 
 /// Small changes next to large values make the state database write a lot.
@@ -243,16 +244,16 @@ fn the_state_database_does_not_consume_the_reserve_of_the_log() {
     let Some(disk) = Disk::new(192) else {
         return skip("root and loop mounts");
     };
-    let dir = &disk.folder;
-    let mut server = Server::gate_in(dir, FLAGS);
+    let dir = &disk.dir;
+    let mut server = Server::start_in(dir, FLAGS);
     let large = server.send("PUT", "/metrics/job/large", &incompressible(16));
     assert_eq!(large.status, 200, "{}", large.text());
     server.signal("TERM");
     assert!(server.wait().success());
     let filler = dir.join("filler");
     fill(&filler, 24 * MIB).unwrap();
-    let server = Server::gate_in(dir, FLAGS);
-    eventually(PATIENCE, "the space to be noticed", || {
+    let server = Server::start_in(dir, FLAGS);
+    eventually(WAIT_TIMEOUT, "the space to be noticed", || {
         server.metric("quorumgate_disk_free_bytes").filter(|free| *free < 30e6)
     });
     // Long enough for several flushes of the state database.
@@ -265,10 +266,10 @@ fn the_state_database_does_not_consume_the_reserve_of_the_log() {
             break;
         }
     }
-    let before = pushed(&server);
+    let before = exposed_state(&server);
     drop(server);
     std::fs::remove_file(filler).unwrap();
-    assert_eq!(pushed(&Server::gate_in(dir, FLAGS)), before);
+    assert_eq!(exposed_state(&Server::start_in(dir, FLAGS)), before);
 }
 
 pub(crate) const MIB: u64 = 1 << 20;

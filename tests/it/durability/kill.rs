@@ -1,23 +1,26 @@
 //! `kill -9` under load: only data that reached the kernel survives.
 
-use super::load::Book;
+use super::load::Ledger;
 use super::{FLAGS, check, push_some, rounds};
+use crate::harness::print_uncaptured;
 use crate::harness::process::Server;
-use crate::harness::say;
 
 #[test]
 fn no_acknowledged_push_is_lost_by_kill_9() {
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-    let mut ledger = Book::default();
+    let mut ledger = Ledger::default();
     for round in 0..rounds("KILL_ROUNDS", 50) {
-        let mut server = Server::gate_in(dir.path(), FLAGS);
+        let mut server = Server::start_in(dir.path(), FLAGS);
         check(&server, &ledger);
         // Vary the number of pushes, so that the kill hits at different points.
         let load = push_some(&server, ledger, 10 + (round as usize * 7) % 60);
         server.kill();
         ledger = load.finish();
     }
-    let server = Server::gate_in(dir.path(), FLAGS);
+    let server = Server::start_in(dir.path(), FLAGS);
     check(&server, &ledger);
-    say(&format!("kill -9: all {} acknowledged pushes survived", ledger.acknowledged()));
+    print_uncaptured(&format!(
+        "kill -9: all {} acknowledged pushes survived",
+        ledger.acknowledged()
+    ));
 }

@@ -7,10 +7,10 @@ use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use crate::harness::cluster::{Cluster, THREE};
-use crate::harness::process::{PATIENCE, Server, gate_command};
-use crate::harness::{eventually, say};
+use crate::harness::process::{Server, WAIT_TIMEOUT, quorumgate_command};
+use crate::harness::{eventually, print_uncaptured};
 use crate::support::files_below;
-use crate::support::tools::copy_folder;
+use crate::support::tools::copy_dir;
 
 /// The number of kills, spread evenly over the duration of the command.
 const MOMENTS: u32 = 16;
@@ -23,7 +23,7 @@ fn listing(data: &Path) -> BTreeSet<(PathBuf, u64)> {
 }
 
 fn recover(data: &Path) -> Command {
-    let mut command = gate_command();
+    let mut command = quorumgate_command();
     command.args(["recover", "--force-new-cluster", "--storage.path"]).arg(data);
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
     command
@@ -31,9 +31,9 @@ fn recover(data: &Path) -> Command {
 
 /// Starts a replica in `dir`, checks that it accepts writes, and returns its scrape.
 fn start_and_scrape(dir: &Path) -> String {
-    let server = Server::gate_in(dir, &[]);
+    let server = Server::start_in(dir, &[]);
     let probe = || (server.send("GET", "/-/ready", "").status == 200).then_some(());
-    eventually(PATIENCE, "the recovered replica to be ready", probe);
+    eventually(WAIT_TIMEOUT, "the recovered replica to be ready", probe);
     assert_eq!(server.send("PUT", "/metrics/job/after", "z 1\n").status, 200);
     assert_eq!(server.send("DELETE", "/metrics/job/after", "").status, 202);
     server.send("GET", "/metrics", "").text()
@@ -41,11 +41,11 @@ fn start_and_scrape(dir: &Path) -> String {
 
 #[test]
 fn a_killed_recovery_can_be_rerun() {
-    let mut cluster = Cluster::of(THREE, &["--storage.snapshot-entries=20"]);
+    let mut cluster = Cluster::start_all(THREE, &["--storage.snapshot-entries=20"]);
     for n in 0..60 {
         cluster.push(THREE[n % 3], &format!("job/j{n}"), &format!("m{{n=\"{n}\"}} {n}\n"));
     }
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
     let before = cluster.scrape("g1");
     for name in THREE {
         cluster.kill(name);
@@ -54,7 +54,7 @@ fn a_killed_recovery_can_be_rerun() {
     let fresh = |name: &str| {
         let dir = root.path().join(name);
         std::fs::create_dir(&dir).unwrap();
-        copy_folder(&cluster.disk("g1"), &dir.join("data")).unwrap();
+        copy_dir(&cluster.data_dir("g1"), &dir.join("data")).unwrap();
         dir
     };
 
@@ -91,5 +91,5 @@ fn a_killed_recovery_can_be_rerun() {
          write; a full run takes {duration:?}"
     );
     assert!(killed_after_writing > 0, "{summary}");
-    say(&summary);
+    print_uncaptured(&summary);
 }

@@ -15,23 +15,23 @@ const SET_EVERY: u64 = 5;
 
 /// The clients' record of attempted and acknowledged pushes.
 #[derive(Debug, Default, Clone)]
-pub(crate) struct Book {
+pub(crate) struct Ledger {
     /// For each client's hot group: the last acknowledged and the last attempted value.
     hot: BTreeMap<u64, (u64, u64)>,
     /// The acknowledged values of the write-once groups.
     set: Vec<u64>,
     next: u64,
     /// The number of acknowledgements received.
-    answered: u64,
+    ack_count: u64,
 }
 
-impl Book {
+impl Ledger {
     pub(crate) fn set_len(&self) -> usize {
         self.set.len()
     }
 
-    pub(crate) fn answered(&self) -> u64 {
-        self.answered
+    pub(crate) fn ack_count(&self) -> u64 {
+        self.ack_count
     }
 
     pub(crate) fn acknowledged(&self) -> usize {
@@ -72,13 +72,13 @@ impl Book {
 /// Clients that push back to back until they are stopped or the server exits.
 pub(crate) struct Load {
     stop: Arc<AtomicBool>,
-    ledger: Arc<Mutex<Book>>,
+    ledger: Arc<Mutex<Ledger>>,
     clients: Vec<JoinHandle<()>>,
 }
 
 impl Load {
     /// Starts the clients, which continue from `ledger`.
-    pub(crate) fn start(server: SocketAddr, ledger: Book) -> Load {
+    pub(crate) fn start(server: SocketAddr, ledger: Ledger) -> Load {
         let stop = Arc::new(AtomicBool::new(false));
         let ledger = Arc::new(Mutex::new(ledger));
         let clients = (0..CLIENTS).map(|client| {
@@ -98,12 +98,12 @@ impl Load {
     }
 
     /// The number of acknowledgements received so far.
-    pub(crate) fn answered(&self) -> u64 {
-        self.ledger.lock().unwrap().answered
+    pub(crate) fn ack_count(&self) -> u64 {
+        self.ledger.lock().unwrap().ack_count
     }
 
     /// Stops the clients and returns their ledger.
-    pub(crate) fn finish(self) -> Book {
+    pub(crate) fn finish(self) -> Ledger {
         self.stop.store(true, Ordering::Relaxed);
         for client in self.clients {
             client.join().unwrap();
@@ -112,7 +112,7 @@ impl Load {
     }
 }
 
-fn push_until_stopped(server: SocketAddr, client: u64, stop: &AtomicBool, ledger: &Mutex<Book>) {
+fn push_until_stopped(server: SocketAddr, client: u64, stop: &AtomicBool, ledger: &Mutex<Ledger>) {
     let Ok(mut connection) = TcpStream::connect(server) else { return };
     connection.set_nodelay(true).unwrap();
     while !stop.load(Ordering::Relaxed) {
@@ -133,7 +133,7 @@ fn push_until_stopped(server: SocketAddr, client: u64, stop: &AtomicBool, ledger
         match put(&mut connection, &path, &body) {
             Some(200) => {
                 let mut ledger = ledger.lock().unwrap();
-                ledger.answered += 1;
+                ledger.ack_count += 1;
                 if n.is_multiple_of(SET_EVERY) {
                     ledger.set.push(n);
                 } else {

@@ -3,14 +3,14 @@
 //! After each fault, either all acknowledged pushes are present, or startup fails with one error
 //! that names what is corrupt.
 
-mod damage;
+mod corruption;
 pub(crate) mod disk;
 mod frozen_disk;
 pub(crate) mod full_disk;
-mod gone_folder;
 mod kill;
 mod kill_in_recover;
 mod load;
+mod missing_data_dir;
 mod power_cut;
 mod read_error;
 mod stop_in_recovery;
@@ -19,10 +19,10 @@ mod sync_error;
 use std::path::Path;
 
 use crate::harness::eventually;
-use crate::harness::process::{PATIENCE, Run, Server, gate_in};
+use crate::harness::process::{LoggedProcess, Server, WAIT_TIMEOUT, quorumgate_command_in};
 use crate::support::tools;
 
-use load::{Book, Load};
+use load::{Ledger, Load};
 
 /// Frequent snapshots, so that faults hit them at every stage.
 const FLAGS: &[&str] = &["--storage.snapshot-entries=300", "--limits.disk-free-bytes=8MiB"];
@@ -39,21 +39,23 @@ pub(crate) fn skip(needs: &str) {
 }
 
 /// Starts a load and waits until `more` write-once pushes are acknowledged.
-fn push_some(server: &Server, ledger: Book, more: usize) -> Load {
+fn push_some(server: &Server, ledger: Ledger, more: usize) -> Load {
     let before = ledger.set_len();
     let load = Load::start(server.addr(), ledger);
-    eventually(PATIENCE, "acknowledged pushes", || (load.set_len() >= before + more).then_some(()));
+    eventually(WAIT_TIMEOUT, "acknowledged pushes", || {
+        (load.set_len() >= before + more).then_some(())
+    });
     load
 }
 
-fn check(server: &Server, ledger: &Book) {
+fn check(server: &Server, ledger: &Ledger) {
     let scrape = server.send("GET", "/metrics", "");
     assert_eq!(scrape.status, 200, "{}", scrape.text());
     ledger.check(&scrape.text());
 }
 
 /// All pushed data with its timestamps, from `/metrics` and from `/api/v1/metrics`.
-fn pushed(server: &Server) -> (String, String) {
+fn exposed_state(server: &Server) -> (String, String) {
     let [scrape, api] = ["/metrics", "/api/v1/metrics"].map(|target| {
         let response = server.send("GET", target, "");
         assert_eq!(response.status, 200, "{}", response.text());
@@ -65,14 +67,14 @@ fn pushed(server: &Server) -> (String, String) {
 
 /// Starts quorumgate on possibly corrupt data. Returns the server or its one-line startup error.
 fn try_start(dir: &Path) -> Result<Server, String> {
-    let mut run = Run::start(gate_in(dir, FLAGS));
-    let exit_status = eventually(PATIENCE, "the server to start or exit", || {
-        run.ended().map(Some).or_else(|| run.listening().map(|_| None))
+    let mut run = LoggedProcess::start(quorumgate_command_in(dir, FLAGS));
+    let exit_status = eventually(WAIT_TIMEOUT, "the server to start or exit", || {
+        run.exit_status().map(Some).or_else(|| run.listen_addr().map(|_| None))
     });
     let Some(status) = exit_status else {
         // The repaired data directory must also work for the next start.
         run.kill();
-        return Ok(Server::gate_in(dir, FLAGS));
+        return Ok(Server::start_in(dir, FLAGS));
     };
     assert_eq!(status.code(), Some(1), "a failed start exits with status 1");
     let log = run.stderr();

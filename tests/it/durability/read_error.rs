@@ -1,30 +1,30 @@
 //! A transient read error, as on network storage, must not be treated as corruption.
 
-use super::load::Book;
+use super::load::Ledger;
 use super::{FLAGS, check, push_some, skip, try_start};
-use crate::harness::process::{Run, Server, gate_in};
-use crate::support::sync::{self, Switch};
+use crate::harness::process::{LoggedProcess, Server, quorumgate_command_in};
+use crate::support::sync::{self, FaultSwitch};
 
 #[test]
 fn a_transient_read_error_at_startup_loses_no_push() {
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-    let Ok(library) = sync::library(dir.path()) else {
+    let Ok(library) = sync::build_library(dir.path()) else {
         return skip("a C compiler");
     };
-    let switch = Switch::new(dir.path(), "read");
+    let switch = FaultSwitch::new(dir.path(), "read");
     // Disable snapshots, so that only the log has all pushes.
     let flags = ["--storage.snapshot-entries=1000000", FLAGS[1]];
-    let mut server = Server::gate_in(dir.path(), &flags);
-    let load = push_some(&server, Book::default(), 400);
+    let mut server = Server::start_in(dir.path(), &flags);
+    let load = push_some(&server, Ledger::default(), 400);
     server.kill();
     let ledger = load.finish();
 
     for after in [0, 1, 2, 4, 6] {
         switch.on(&format!("read {after}"));
-        let mut command = gate_in(dir.path(), &flags);
-        let (name, file) = switch.variable();
+        let mut command = quorumgate_command_in(dir.path(), &flags);
+        let (name, file) = switch.env_var();
         command.env("LD_PRELOAD", &library).env(name, file);
-        let mut run = Run::start(command);
+        let mut run = LoggedProcess::start(command);
         let status = run.wait();
         let log = run.stderr();
         assert_eq!(switch.fired(), "L", "{log}");

@@ -4,9 +4,9 @@
 use std::path::Path;
 use std::time::Instant;
 
-use super::pushed;
-use crate::harness::process::{PATIENCE, Run, Server, gate_in};
-use crate::harness::{eventually, say};
+use super::exposed_state;
+use crate::harness::process::{LoggedProcess, Server, WAIT_TIMEOUT, quorumgate_command_in};
+use crate::harness::{eventually, print_uncaptured};
 
 /// Disables snapshots, so that a start without the state database replays a long log.
 const FLAGS: &[&str] = &["--storage.snapshot-entries=1000000", "--storage.snapshot-bytes=1GiB"];
@@ -32,23 +32,23 @@ fn a_signal_stops_a_long_recovery() {
         let hit = (0..TRIES).any(|_| stop_at(phase, dir.path()));
         assert!(hit, "{phase:?}: it was not stopped before it served");
     }
-    let server = Server::gate_in(dir.path(), FLAGS);
-    assert!(pushed(&server) == before, "data was lost");
+    let server = Server::start_in(dir.path(), FLAGS);
+    assert!(exposed_state(&server) == before, "data was lost");
 }
 
 /// Starts a replica and signals it in this phase. Returns whether it exited before it listened.
 fn stop_at(phase: Phase, dir: &Path) -> bool {
     delete_state_db(dir);
-    let mut run = Run::start(gate_in(dir, FLAGS));
-    eventually(PATIENCE, "the recovery", || {
-        assert!(!run.has_stopped(), "{}", run.stderr());
+    let mut run = LoggedProcess::start(quorumgate_command_in(dir, FLAGS));
+    eventually(WAIT_TIMEOUT, "the recovery", || {
+        assert!(!run.has_exited(), "{}", run.stderr());
         has_reached(phase, &run, dir).then_some(())
     });
     run.signal("TERM");
     let signalled = Instant::now();
     let status = run.wait();
     let log = run.stderr();
-    say(&format!("{phase:?}: stopped after {:?}", signalled.elapsed()));
+    print_uncaptured(&format!("{phase:?}: stopped after {:?}", signalled.elapsed()));
     assert_eq!(status.code(), Some(0), "{phase:?}: {log}");
     assert!(log.contains("received SIGTERM"), "{phase:?}: {log}");
     assert!(!log.contains("level=error"), "{phase:?}: {log}");
@@ -57,13 +57,13 @@ fn stop_at(phase: Phase, dir: &Path) -> bool {
 
 /// Writes a log that takes seconds to replay, and returns the resulting state.
 fn make_long_log(dir: &Path) -> (String, String) {
-    let server = Server::gate_in(dir, FLAGS);
+    let server = Server::start_in(dir, FLAGS);
     let body: String = (0..3000).map(|n| format!("a{{x=\"{n}\"}} {n}\n")).collect();
     for n in 0..100 {
         let response = server.send("PUT", &format!("/metrics/job/j/n/{n}"), &body);
         assert_eq!(response.status, 200, "{}", response.text());
     }
-    pushed(&server)
+    exposed_state(&server)
 }
 
 /// Deletes the state database, so that the state must be rebuilt from the log.
@@ -75,7 +75,7 @@ fn delete_state_db(dir: &Path) {
     drop(std::fs::remove_file(data.join("state.opening")));
 }
 
-fn has_reached(phase: Phase, run: &Run, dir: &Path) -> bool {
+fn has_reached(phase: Phase, run: &LoggedProcess, dir: &Path) -> bool {
     match phase {
         Phase::Reading => {
             let Ok(open) = std::fs::read_dir(format!("/proc/{}/fd", run.pid())) else {

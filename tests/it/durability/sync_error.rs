@@ -2,12 +2,12 @@
 
 use super::disk::Disk;
 use super::full_disk::incompressible;
-use super::load::{Book, CLIENTS};
+use super::load::{CLIENTS, Ledger};
 use super::{FLAGS, check, push_some, skip};
-use crate::harness::process::{PATIENCE, Server};
-use crate::harness::{eventually, http, say};
+use crate::harness::process::{Server, WAIT_TIMEOUT};
+use crate::harness::{eventually, http, print_uncaptured};
 use crate::support::disk::fill;
-use crate::support::sync::{self, Switch};
+use crate::support::sync::{self, FaultSwitch};
 
 #[test]
 fn a_failed_fsync_stops_the_process() {
@@ -27,8 +27,8 @@ fn pages_cached_after_a_failed_fsync_are_not_treated_as_durable() {
     let Some(disk) = Disk::thin(192, 32) else {
         return skip("root, loop mounts and tmpfs");
     };
-    let dir = &disk.folder;
-    let mut server = Server::gate_in(dir, FLAGS);
+    let dir = &disk.dir;
+    let mut server = Server::start_in(dir, FLAGS);
     assert_eq!(server.send("PUT", "/metrics/job/before", "a 1\n").status, 200);
     let filler = disk.backing().join("filler");
     fill(&filler, 0).unwrap();
@@ -36,11 +36,11 @@ fn pages_cached_after_a_failed_fsync_are_not_treated_as_durable() {
     let large = http::request("PUT", "/metrics/job/large", &[], incompressible(1).as_bytes());
     let response = http::exchange(server.addr(), &large);
     assert!(!response.is_ok_and(|response| response.status == 200), "acknowledged");
-    eventually(PATIENCE, "the process to stop", || server.has_stopped().then_some(()));
+    eventually(WAIT_TIMEOUT, "the process to stop", || server.has_exited().then_some(()));
     std::fs::remove_file(&filler).unwrap();
 
     // Some kernels fail to read these pages until a remount. A failed start is then correct too.
-    let start = || Server::gate_in(dir, FLAGS);
+    let start = || Server::start_in(dir, FLAGS);
     let mut server = std::panic::catch_unwind(start).unwrap_or_else(|why| {
         let why = why.downcast_ref::<String>().unwrap();
         assert!(why.contains("could not be read, and was left unchanged"), "{why}");
@@ -50,46 +50,48 @@ fn pages_cached_after_a_failed_fsync_are_not_treated_as_durable() {
     assert_eq!(server.send("PUT", "/metrics/job/after", "a 1\n").status, 200);
     server.kill();
     disk.power_on().unwrap();
-    let text = Server::gate_in(dir, FLAGS).send("GET", "/metrics", "").text();
+    let text = Server::start_in(dir, FLAGS).send("GET", "/metrics", "").text();
     assert!(text.contains("job=\"before\"") && text.contains("job=\"after\""), "{text}");
 }
 
 fn check_exit_on_fsync_fault(fault: &str) {
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-    let Ok(library) = sync::library(dir.path()) else {
+    let Ok(library) = sync::build_library(dir.path()) else {
         return skip("a C compiler");
     };
-    let switch = Switch::new(dir.path(), "sync");
-    let (name, file) = switch.variable();
+    let switch = FaultSwitch::new(dir.path(), "sync");
+    let (name, file) = switch.env_var();
     let environment = [("LD_PRELOAD", library.as_str()), (name, file.as_str())];
-    let mut server = Server::gate_with(dir.path(), FLAGS, &environment);
-    let load = push_some(&server, Book::default(), 20);
+    let mut server = Server::start_with_env(dir.path(), FLAGS, &environment);
+    let load = push_some(&server, Ledger::default(), 20);
     switch.on(fault);
-    eventually(PATIENCE, "an fsync of the log to fail", || {
+    eventually(WAIT_TIMEOUT, "an fsync of the log to fail", || {
         switch.fired().contains('L').then_some(())
     });
 
     // From here on, only acknowledgements that were already in flight may arrive.
-    let before = load.answered();
+    let before = load.ack_count();
     let late = http::request("PUT", "/metrics/job/late", &[], b"late 1\n");
     let mut rejected = 0;
-    eventually(PATIENCE, "the process to stop", || {
+    eventually(WAIT_TIMEOUT, "the process to stop", || {
         // A failed connection is not an acknowledgement either.
         if let Ok(response) = http::exchange(server.addr(), &late) {
             assert_ne!(response.status, 200, "acknowledged after a failed fsync");
             rejected += 1;
         }
-        server.has_stopped().then_some(())
+        server.has_exited().then_some(())
     });
     let status = server.wait();
     assert!(!status.success(), "stopping on a failed fsync is not a success: {status}");
     assert!(server.stderr().contains("level=error"), "{}", server.stderr());
     let ledger = load.finish();
-    let more = ledger.answered() - before;
+    let more = ledger.ack_count() - before;
     assert!(more <= CLIENTS, "{more} pushes were acknowledged after a failed fsync");
-    say(&format!("failed fsync: {more} responses were in flight, {rejected} late pushes rejected"));
+    print_uncaptured(&format!(
+        "failed fsync: {more} responses were in flight, {rejected} late pushes rejected"
+    ));
 
     switch.off();
-    let server = Server::gate_in(dir.path(), FLAGS);
+    let server = Server::start_in(dir.path(), FLAGS);
     check(&server, &ledger);
 }

@@ -4,12 +4,12 @@ use serde_json::json;
 
 use super::{EVERY, TTL, ctl, data, names, push, stored};
 use crate::harness::eventually;
-use crate::harness::process::{PATIENCE, Server};
+use crate::harness::process::{Server, WAIT_TIMEOUT};
 use crate::upgrade::in_window;
 
 /// Waits until `count` matching groups are older than 1 ms.
 fn until_old(server: &Server, selector: &str, count: usize) {
-    eventually(PATIENCE, "the groups to age", || {
+    eventually(WAIT_TIMEOUT, "the groups to age", || {
         let old =
             server.send("GET", &format!("/api/v1/groups?match={selector}&older_than=1ms"), "");
         (data(&old)["count"] == count).then_some(())
@@ -21,7 +21,7 @@ fn a_dry_run_marks_scheduled_groups_and_the_option_keeps_them() {
     let home = tempfile::tempdir().unwrap();
     let rules = "rules: [{job: release, ttl: never}, {job: ruled, ttl: 1d}]";
     std::fs::write(home.path().join("ttl.yml"), rules).unwrap();
-    let server = Server::gate_in(home.path(), &["--ttl.config.file=ttl.yml"]);
+    let server = Server::start_in(home.path(), &["--ttl.config.file=ttl.yml"]);
     push(&server, "j/i/forever", &[(TTL, "never")]);
     push(&server, "j/i/monthly", &[(EVERY, "32d")]);
     for group in ["j/i/stale", "release", "ruled"] {

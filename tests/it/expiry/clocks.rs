@@ -2,7 +2,7 @@
 
 use super::{TTL, names, push, stored};
 use crate::harness::cluster::{Cluster, THREE};
-use crate::harness::process::PATIENCE;
+use crate::harness::process::WAIT_TIMEOUT;
 use crate::harness::{eventually, faketime};
 
 /// Three replicas, each of which reads the offset of its clock from a file in its working directory.
@@ -14,16 +14,18 @@ fn with_settable_clocks() -> Option<Cluster> {
         ("FAKETIME_NO_CACHE", "1"),
         ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
     ];
-    let cluster = Cluster::prepared(THREE, &[]).within(&variables);
+    let cluster = Cluster::new(THREE, &[]).with_env(&variables);
     for name in THREE {
         set_clock(&cluster, name, "+0");
     }
-    Some(cluster.formed())
+    Some(cluster.bootstrap())
 }
 
 fn set_clock(cluster: &Cluster, name: &str, offset: &str) {
-    let (new, file) =
-        (cluster.disk(name).with_file_name("new"), cluster.disk(name).with_file_name("clock"));
+    let (new, file) = (
+        cluster.data_dir(name).with_file_name("new"),
+        cluster.data_dir(name).with_file_name("clock"),
+    );
     std::fs::create_dir_all(file.parent().unwrap()).unwrap();
     std::fs::write(&new, format!("{offset}\n")).unwrap();
     std::fs::rename(new, file).unwrap();
@@ -39,7 +41,7 @@ fn a_push_just_after_all_clocks_have_stepped_lives_for_its_ttl() {
     }
     push(server, "later", &[(TTL, "1h")]);
     // If `later` were timestamped with the old time, it would expire first.
-    eventually(PATIENCE, "the step to take effect", || {
+    eventually(WAIT_TIMEOUT, "the step to take effect", || {
         (!stored(server).contains("before")).then_some(())
     });
     assert_eq!(stored(server), "later");

@@ -18,7 +18,7 @@ fn encoded(text: &str) -> String {
 
 #[test]
 fn expressions_select_what_prometheus_selects() {
-    let server = Server::gate(&[]);
+    let server = Server::start(&[]);
     let values = [
         "a", "b", "aa", "ab", "a-b", "a.b", "a&b", "a~b", "a b", "a]", "[", "a{2, 3}", "a{,2}",
         "a{01}", "<a>", "é", "٣", "3", "a\u{a0}b", "a\x0bb", "A", "\u{212a}", "-", ":", "a{start}",
@@ -52,7 +52,7 @@ fn expressions_select_what_prometheus_selects() {
 
 #[test]
 fn a_literal_plus_is_kept_and_an_ambiguous_one_is_rejected() {
-    let server = Server::gate(&[]);
+    let server = Server::start(&[]);
     for job in ["keep-1", "other", "a%20b"] {
         push(&server, job, &[]);
     }
@@ -77,7 +77,7 @@ fn a_long_selector_is_applied_and_replayed_under_a_memory_limit() {
         command.args(["--data=268435456", "--core=0"]).arg(program()).current_dir(home.path());
         // Thread stacks count toward the limit.
         command.arg("--web.listen-address=127.0.0.1:0").env("TOKIO_WORKER_THREADS", "2");
-        Server::run(command)
+        Server::from_command(command)
     };
     let mut server = start();
     for host in ["web-0042.example.com", "web-9999.example.com"] {

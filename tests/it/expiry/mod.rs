@@ -2,14 +2,14 @@
 
 mod cleanup;
 mod clocks;
-mod deadlines;
 mod expressions;
 mod selectors;
+mod ttl;
 
 use serde_json::Value;
 
 use crate::harness::http::Response;
-use crate::harness::process::{Server, gate_command};
+use crate::harness::process::{Server, quorumgate_command};
 
 const TTL: &str = "X-Pushgateway-TTL";
 const EVERY: &str = "X-Pushgateway-Expect-Every";
@@ -39,6 +39,6 @@ fn stored(server: &Server) -> String {
 /// Runs `ctl`. Returns the exit code and the combined output.
 fn ctl(server: &Server, args: &[&str]) -> (i32, String) {
     let endpoint = format!("--endpoint=http://{}", server.addr());
-    let ran = gate_command().arg("ctl").args(args).arg(endpoint).output().unwrap();
+    let ran = quorumgate_command().arg("ctl").args(args).arg(endpoint).output().unwrap();
     (ran.status.code().unwrap(), String::from_utf8([ran.stdout, ran.stderr].concat()).unwrap())
 }

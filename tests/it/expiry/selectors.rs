@@ -14,7 +14,7 @@ fn fill(server: &Server) {
 
 #[test]
 fn a_selector_deletes_in_one_entry_and_a_retry_returns_the_same_groups() {
-    let cluster = Cluster::of(THREE, &[]);
+    let cluster = Cluster::start_all(THREE, &[]);
     let server = cluster.server(cluster.follower());
     fill(server);
     let target = r#"/api/v1/groups?match[]={job="x",i=~"a.+"}"#;
@@ -31,12 +31,12 @@ fn a_selector_deletes_in_one_entry_and_a_retry_returns_the_same_groups() {
     }
     assert_eq!(server.send("DELETE", "/metrics/job/x", "").status, 202);
     assert_eq!(stored(server), "xa3 xb ya1", "the plain DELETE is exact");
-    cluster.agree(THREE);
+    cluster.assert_converged(THREE);
 }
 
 #[test]
 fn an_invalid_delete_request_deletes_nothing() {
-    let server = Server::gate(&[]);
+    let server = Server::start(&[]);
     fill(&server);
     for (query, body, why) in [
         ("", "", "specify what"),
@@ -70,7 +70,7 @@ fn an_invalid_delete_request_deletes_nothing() {
 
 #[test]
 fn curl_may_send_selectors_encoded_or_unencoded() {
-    let server = Server::gate(&[]);
+    let server = Server::start(&[]);
     fill(&server);
     let url = format!("http://{}/api/v1/groups", server.addr());
     let curl = |args: &[&str]| {
@@ -86,7 +86,7 @@ fn curl_may_send_selectors_encoded_or_unencoded() {
 
 #[test]
 fn ctl_lists_and_deletes_by_the_same_selectors() {
-    let server = Server::gate(&[]);
+    let server = Server::start(&[]);
     fill(&server);
     let run = |verb, more: &[&str]| {
         ctl(&server, &[&["group", verb, r#"{i="b"}"#, "--match", r#"job="y""#], more].concat())
@@ -109,7 +109,7 @@ fn ctl_lists_and_deletes_by_the_same_selectors() {
 
 #[test]
 fn routes_without_dry_run_support_reject_the_parameter() {
-    let server = Server::gate(&["--web.enable-admin-api"]);
+    let server = Server::start(&["--web.enable-admin-api"]);
     push(&server, "x", &[]);
     for (method, path) in [("DELETE", "/metrics/job/x"), ("PUT", "/api/v1/admin/wipe")] {
         for query in ["dry_run=true", "dry_run"] {
@@ -122,7 +122,7 @@ fn routes_without_dry_run_support_reject_the_parameter() {
 
 #[test]
 fn a_selector_too_expensive_for_a_long_value_is_rejected_before_it_is_proposed() {
-    let server = Server::gate(&[]);
+    let server = Server::start(&[]);
     push(&server, &format!("long/v/{}", "ab".repeat(15_000)), &[]);
     let delete = |selector| server.send("DELETE", &format!("/api/v1/groups?match={selector}"), "");
     assert!(delete("v=~'.*a[ab]{2000}c.*'").text().contains("takes too long"));

@@ -26,11 +26,11 @@ pub(crate) struct Step {
     pub(crate) line: usize,
     pub(crate) request: Request,
     /// The responses that the Pushgateway may give. Empty if none is recorded yet.
-    pub(crate) original: Vec<String>,
+    pub(crate) pushgateway: Vec<String>,
     /// quorumgate's response, if it differs.
-    pub(crate) gate: Option<String>,
+    pub(crate) quorumgate: Option<String>,
     /// The line after which a newly recorded response is inserted.
-    pub(crate) answer_at: usize,
+    pub(crate) response_line: usize,
 }
 
 /// A request as written in the file.
@@ -43,7 +43,7 @@ pub(crate) struct Request {
     content: Vec<u8>,
     filters: Vec<Filter>,
     /// Do not send this request to the Pushgateway, which would crash.
-    pub(crate) spare_original: bool,
+    pub(crate) skip_pushgateway: bool,
     /// Do not add the `Host`, `Connection` and `Content-Length` headers.
     bare: bool,
 }
@@ -125,9 +125,9 @@ impl Parser<'_> {
             let step = Step {
                 line: index + 1,
                 request,
-                original: Vec::new(),
-                gate: None,
-                answer_at: index + 1,
+                pushgateway: Vec::new(),
+                quorumgate: None,
+                response_line: index + 1,
             };
             self.case().steps.push(step);
         } else if let Some(start) = line.strip_prefix("<<< ") {
@@ -142,7 +142,7 @@ impl Parser<'_> {
             response.push('\n');
             self.set_response_end(index + 1);
         } else if let Some(step) = self.case().steps.last_mut() {
-            step.answer_at = index + 1;
+            step.response_line = index + 1;
             request_detail(&mut step.request, line);
         } else {
             fail("unrecognized line");
@@ -154,15 +154,15 @@ impl Parser<'_> {
     }
 
     fn set_response_end(&mut self, line: usize) {
-        self.case().steps.last_mut().expect("a request before its response").answer_at = line;
+        self.case().steps.last_mut().expect("a request before its response").response_line = line;
     }
 
     fn finish_response(&mut self) {
         let Some((responder, response)) = self.response.take() else { return };
         let step = self.case().steps.last_mut().expect("a request before its response");
         match responder {
-            Responder::Pushgateway => step.original.push(response),
-            Responder::Quorumgate => step.gate = Some(response),
+            Responder::Pushgateway => step.pushgateway.push(response),
+            Responder::Quorumgate => step.quorumgate = Some(response),
         }
     }
 }
@@ -195,7 +195,7 @@ fn request_detail(request: &mut Request, line: &str) {
     } else if let Some(filter) = line.strip_prefix("@filter ") {
         request.filters.push(Filter::parse(filter));
     } else if line == "@spare-original" {
-        request.spare_original = true;
+        request.skip_pushgateway = true;
     } else if line == "@bare" {
         request.bare = true;
     } else {
@@ -216,7 +216,7 @@ fn parses_the_documented_format() {
         "PUT /abb HTTP/1.0\r\nHost: localhost\r\nConnection: close\r\nX-Y: z\r\n\
          Content-Length: 4\r\n\r\na\0\nb"
     );
-    assert_eq!(steps[0].original, ["200\n", "400\n| no\n"]);
-    assert_eq!(steps[0].gate.as_deref(), Some("401\n"));
-    assert_eq!((steps[1].answer_at, steps[1].original.len()), (12, 0));
+    assert_eq!(steps[0].pushgateway, ["200\n", "400\n| no\n"]);
+    assert_eq!(steps[0].quorumgate.as_deref(), Some("401\n"));
+    assert_eq!((steps[1].response_line, steps[1].pushgateway.len()), (12, 0));
 }

@@ -12,7 +12,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::links::Links;
-use super::process::{PATIENCE, Server, gate_command, gate_in};
+use super::process::{Server, WAIT_TIMEOUT, quorumgate_command, quorumgate_command_in};
 use super::{eventually, http};
 use crate::support::replica::member_flags;
 
@@ -39,7 +39,7 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     /// Configures a cluster that `founders` will bootstrap, without starting any replica.
-    pub(crate) fn prepared(founders: &'static [&'static str], flags: &[&str]) -> Cluster {
+    pub(crate) fn new(founders: &'static [&'static str], flags: &[&str]) -> Cluster {
         Cluster {
             servers: BTreeMap::new(),
             number: CLUSTERS.fetch_add(1, Ordering::Relaxed),
@@ -54,34 +54,34 @@ impl Cluster {
     }
 
     /// Sets the route prefix for readiness checks; it must match the flags.
-    pub(crate) fn route_under(&mut self, prefix: &str) {
+    pub(crate) fn set_route_prefix(&mut self, prefix: &str) {
         prefix.clone_into(&mut self.prefix);
     }
 
     /// Starts a cluster and waits until it is ready.
-    pub(crate) fn of(founders: &'static [&'static str], flags: &[&str]) -> Cluster {
-        Cluster::prepared(founders, flags).formed()
+    pub(crate) fn start_all(founders: &'static [&'static str], flags: &[&str]) -> Cluster {
+        Cluster::new(founders, flags).bootstrap()
     }
 
     /// Starts a cluster whose links can be cut, and waits until it is ready.
-    pub(crate) fn linked(founders: &'static [&'static str], flags: &[&str]) -> Cluster {
-        let mut cluster = Cluster::prepared(founders, flags);
+    pub(crate) fn start_with_links(founders: &'static [&'static str], flags: &[&str]) -> Cluster {
+        let mut cluster = Cluster::new(founders, flags);
         let links = Links::default();
         for name in founders {
-            links.relay(name, &cluster.address(name), &cluster.backend_address(name));
+            links.start_proxy(name, &cluster.address(name), &cluster.backend_address(name));
         }
         cluster.links = Some(links);
-        cluster.formed()
+        cluster.bootstrap()
     }
 
     /// Sets additional environment variables for the replicas.
-    pub(crate) fn within(mut self, env: &[(&str, &str)]) -> Cluster {
+    pub(crate) fn with_env(mut self, env: &[(&str, &str)]) -> Cluster {
         self.env = env.iter().map(|&(name, value)| (name.into(), value.into())).collect();
         self
     }
 
     /// Starts the founders, and waits until they are ready.
-    pub(crate) fn formed(mut self) -> Cluster {
+    pub(crate) fn bootstrap(mut self) -> Cluster {
         for name in self.founders {
             self.start(name);
         }
@@ -109,7 +109,7 @@ impl Cluster {
     }
 
     /// Sets the `--cluster.join` list and the voter count for replicas started from now on.
-    pub(crate) fn found(&mut self, founders: &'static [&'static str]) {
+    pub(crate) fn set_founders(&mut self, founders: &'static [&'static str]) {
         self.founders = founders;
     }
 
@@ -137,12 +137,12 @@ impl Cluster {
     }
 
     /// The data directory of a replica.
-    pub(crate) fn disk(&self, name: &str) -> PathBuf {
+    pub(crate) fn data_dir(&self, name: &str) -> PathBuf {
         self.dir.path().join(name).join("data")
     }
 
     /// Puts the data directory of a replica below `dir`. Call it before the replica's first start.
-    pub(crate) fn put_on(&self, name: &str, dir: &Path) {
+    pub(crate) fn place_data_in(&self, name: &str, dir: &Path) {
         std::os::unix::fs::symlink(dir, self.dir.path().join(name)).unwrap();
     }
 
@@ -167,11 +167,11 @@ impl Cluster {
         flags.retain(|flag| extra.iter().all(|other| name_of(other) != name_of(flag)));
         let flags: Vec<&str> =
             flags.iter().map(String::as_str).chain(extra.iter().copied()).collect();
-        let mut command = gate_in(&dir, &flags);
+        let mut command = quorumgate_command_in(&dir, &flags);
         command.envs(&self.env);
-        let server = Server::run(command).named(name);
+        let server = Server::from_command(command).with_name(name);
         if let Some(links) = &self.links {
-            links.runs_as(name, server.pid());
+            links.set_pid(name, server.pid());
         }
         assert!(self.servers.insert(name, server).is_none(), "{name} is already running");
     }
@@ -206,7 +206,7 @@ impl Cluster {
     /// Deletes the data directory of a stopped replica.
     pub(crate) fn wipe_disk(&self, name: &str) {
         assert!(!self.servers.contains_key(name), "{name} is running");
-        std::fs::remove_dir_all(self.disk(name)).unwrap();
+        std::fs::remove_dir_all(self.data_dir(name)).unwrap();
     }
 
     /// Sends a request to a replica, and panics if there is no response.
@@ -263,10 +263,10 @@ impl Cluster {
     }
 
     /// Runs `ctl member keep` against replica `at`. `names` may include replicas that have not joined yet.
-    pub(crate) fn keep(&self, at: &str, names: &[&str]) {
+    pub(crate) fn keep_members(&self, at: &str, names: &[&str]) {
         let endpoint = format!("http://{}", self.server(at).addr());
         let args = ["ctl", "member", "keep", &names.join(","), "--endpoint", &endpoint];
-        let output = gate_command().args(args).output().unwrap();
+        let output = quorumgate_command().args(args).output().unwrap();
         assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
     }
 
@@ -274,7 +274,7 @@ impl Cluster {
     pub(crate) fn until_voters(&self, at: &[&str], voters: &[&str]) {
         for name in at {
             eventually(
-                PATIENCE,
+                WAIT_TIMEOUT,
                 &format!("{name} to report exactly the members {voters:?}"),
                 || {
                     let (found, learners) = self.members(name);
@@ -292,7 +292,7 @@ impl Cluster {
     pub(crate) fn until_ready(&self, names: &[&str]) {
         for name in names {
             let mut body = String::new();
-            let deadline = std::time::Instant::now() + PATIENCE;
+            let deadline = std::time::Instant::now() + WAIT_TIMEOUT;
             while std::time::Instant::now() < deadline {
                 let ready = self.ready(name);
                 if ready.status == 200 {
@@ -308,7 +308,7 @@ impl Cluster {
 
     /// Waits until these replicas agree on a leader among them, and returns it.
     pub(crate) fn leader_among(&self, names: &[&'static str]) -> &'static str {
-        eventually(PATIENCE, &format!("a leader among {names:?}"), || {
+        eventually(WAIT_TIMEOUT, &format!("a leader among {names:?}"), || {
             let leaders: Vec<String> = names
                 .iter()
                 .map(|name| self.status(name)["leader"].as_str().unwrap().to_owned())
@@ -341,8 +341,8 @@ impl Cluster {
 
     /// Waits until these replicas have applied the same log index, then asserts that their responses
     /// are byte-identical in every exposition format.
-    pub(crate) fn agree(&self, names: &[&str]) {
-        eventually(PATIENCE, "all replicas to apply the same log index", || {
+    pub(crate) fn assert_converged(&self, names: &[&str]) {
+        eventually(WAIT_TIMEOUT, "all replicas to apply the same log index", || {
             let before = self.positions(names);
             let difference =
                 FORMATS.iter().find_map(|(path, headers)| self.difference(names, path, headers));
@@ -393,7 +393,7 @@ impl Cluster {
 impl Drop for Cluster {
     fn drop(&mut self) {
         if let Some(links) = &self.links {
-            links.end();
+            links.stop();
         }
     }
 }

@@ -4,7 +4,7 @@ use std::io;
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
-use crate::support::http::{self, Answer};
+use crate::support::http::{self, ResponseReader};
 pub(crate) use crate::support::http::{Response, request};
 
 /// Timeout of each request.
@@ -12,7 +12,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Sends a request, and panics if there is no response.
 pub(crate) fn send(addr: SocketAddr, method: &str, target: &str, body: &[u8]) -> Response {
-    http::ask(addr, method, target, body, TIMEOUT).unwrap_or_else(|why| panic!("{why}"))
+    http::send(addr, method, target, body, TIMEOUT).unwrap_or_else(|why| panic!("{why}"))
 }
 
 /// Sends raw bytes and reads one response. An error means that the server closed the connection or
@@ -23,10 +23,10 @@ pub(crate) fn exchange(addr: SocketAddr, bytes: &[u8]) -> io::Result<Response> {
 
 /// Reads the status line and headers of a response, and leaves the body unread.
 pub(crate) fn read_head(stream: &mut TcpStream) -> io::Result<Response> {
-    Answer::on(stream, Instant::now() + TIMEOUT).head()
+    ResponseReader::new(stream, Instant::now() + TIMEOUT).read_head()
 }
 
 /// Reads one response from an open connection, skipping interim (1xx) ones.
 pub(crate) fn read_response(stream: &mut TcpStream, head_only: bool) -> io::Result<Response> {
-    Answer::on(stream, Instant::now() + TIMEOUT).whole(head_only)
+    ResponseReader::new(stream, Instant::now() + TIMEOUT).read_response(head_only)
 }

@@ -35,7 +35,7 @@ struct Inner {
 
 impl Links {
     /// Starts the proxy of replica `name`, which forwards connections from `at` to `to`.
-    pub(crate) fn relay(&self, name: &str, at: &str, to: &str) {
+    pub(crate) fn start_proxy(&self, name: &str, at: &str, to: &str) {
         let listener = TcpListener::bind(at).unwrap_or_else(|err| panic!("{at}: {err}"));
         listener.set_nonblocking(true).unwrap();
         let (links, name) = (self.clone(), name.to_owned());
@@ -51,7 +51,7 @@ impl Links {
     }
 
     /// Registers the process id of a replica.
-    pub(crate) fn runs_as(&self, name: &str, pid: u32) {
+    pub(crate) fn set_pid(&self, name: &str, pid: u32) {
         self.inner.pids.lock().unwrap().insert(name.to_owned(), pid);
     }
 
@@ -69,7 +69,7 @@ impl Links {
     }
 
     /// Stops the proxies.
-    pub(crate) fn end(&self) {
+    pub(crate) fn stop(&self) {
         self.inner.stopped.store(true, Ordering::Relaxed);
         self.heal();
     }
@@ -105,7 +105,7 @@ impl Links {
                 continue;
             };
             let pids = self.inner.pids.lock().unwrap().clone();
-            let owner = pids.into_iter().find(|(_, pid)| sockets::holds(*pid, &inode));
+            let owner = pids.into_iter().find(|(_, pid)| sockets::is_open_in(*pid, &inode));
             if let Some((name, _)) = owner {
                 return Some(name);
             }

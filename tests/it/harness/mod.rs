@@ -8,22 +8,22 @@ pub(crate) mod cases;
 pub(crate) mod cluster;
 pub(crate) mod http;
 pub(crate) mod json;
-pub(crate) mod keyring;
 pub(crate) mod links;
 pub(crate) mod netns;
-pub(crate) mod normal;
+pub(crate) mod normalize;
 pub(crate) mod process;
 pub(crate) mod prometheus;
 pub(crate) mod proto;
-pub(crate) mod site;
+pub(crate) mod secrets_dir;
 pub(crate) mod tunnel;
+pub(crate) mod web_config;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Mutex;
 
 use crate::support::tools;
-pub(crate) use crate::support::{deps, say, wait_for as eventually};
+pub(crate) use crate::support::{deps, print_uncaptured, wait_for as eventually};
 
 /// The path of a test dependency. If it is missing, reports a skip and returns `None`.
 pub(crate) fn dependency(path: &str) -> Option<PathBuf> {
@@ -54,7 +54,7 @@ pub(crate) fn skip(reason: &str) {
     let test = std::thread::current().name().unwrap_or("unnamed").to_owned();
     let line = format!("SKIPPED {test}: {reason}");
     if REPORTED.lock().unwrap().insert(line.clone()) {
-        say(&line);
+        print_uncaptured(&line);
     }
 }
 

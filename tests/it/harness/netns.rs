@@ -3,18 +3,18 @@
 use std::ffi::OsStr;
 use std::process::Command;
 
-use super::process::Run;
+use super::process::LoggedProcess;
 use crate::support::tools;
 
 /// An anonymous network namespace, which disappears with its last process.
-pub(crate) struct Netns(Run);
+pub(crate) struct Netns(LoggedProcess);
 
 impl Netns {
     pub(crate) fn new() -> Netns {
         let mut holder = Command::new("unshare");
         holder.args(["--net", "sh", "-c", "echo inside >&2; exec sleep 900"]);
-        let netns = Netns(Run::start(holder));
-        netns.0.until_said("inside");
+        let netns = Netns(LoggedProcess::start(holder));
+        netns.0.wait_for_log("inside");
         netns.sh("ip link set lo up").unwrap();
         netns
     }

@@ -5,71 +5,77 @@ use std::process::Command;
 
 use super::{dependency, deps, eventually, http, skip};
 use crate::support::process;
-pub(crate) use crate::support::process::{PATIENCE, Run};
-pub(crate) use crate::support::pushgateway::Original;
+pub(crate) use crate::support::process::{LoggedProcess, WAIT_TIMEOUT};
+pub(crate) use crate::support::pushgateway::Pushgateway;
 use crate::support::replica::replica_command;
 pub(crate) use crate::support::server::{Server, free_port};
 
 const PUSHGATEWAY: &str = "the Pushgateway";
 
 /// A command that runs quorumgate, without arguments.
-pub(crate) fn gate_command() -> Command {
+pub(crate) fn quorumgate_command() -> Command {
     Command::new(process::program())
 }
 
 /// A command that runs quorumgate in `dir`, on a free port and with its data in `dir/data`.
-pub(crate) fn gate_in(dir: &Path, flags: &[&str]) -> Command {
-    let mut command = replica_command(gate_command(), "127.0.0.1:0", &dir.join("data"));
+pub(crate) fn quorumgate_command_in(dir: &Path, flags: &[&str]) -> Command {
+    let mut command = replica_command(quorumgate_command(), "127.0.0.1:0", &dir.join("data"));
     command.args(flags).current_dir(dir);
     command
 }
 
 impl Server {
     /// Starts quorumgate on a free port, in a new temporary directory.
-    pub(crate) fn gate(flags: &[&str]) -> Server {
+    pub(crate) fn start(flags: &[&str]) -> Server {
         let dir = tempfile::tempdir().unwrap();
-        Server::gate_in(dir.path(), flags).keeping(dir)
+        Server::start_in(dir.path(), flags).with_temp_dir(dir)
     }
 
     /// Starts quorumgate on a free port, with its data in `dir/data`.
-    pub(crate) fn gate_in(dir: &Path, flags: &[&str]) -> Server {
-        Server::run(gate_in(dir, flags))
+    pub(crate) fn start_in(dir: &Path, flags: &[&str]) -> Server {
+        Server::from_command(quorumgate_command_in(dir, flags))
     }
 
     /// Like `start_in`, with additional environment variables.
-    pub(crate) fn gate_with(dir: &Path, flags: &[&str], environment: &[(&str, &str)]) -> Server {
-        let mut command = gate_in(dir, flags);
+    pub(crate) fn start_with_env(
+        dir: &Path,
+        flags: &[&str],
+        environment: &[(&str, &str)],
+    ) -> Server {
+        let mut command = quorumgate_command_in(dir, flags);
         command.envs(environment.iter().copied());
-        Server::run(command)
+        Server::from_command(command)
     }
 
     /// Starts quorumgate in `dir` with only these flags.
-    pub(crate) fn gate_bare(dir: &Path, flags: &[&str]) -> Server {
-        let mut command = gate_command();
+    pub(crate) fn start_bare(dir: &Path, flags: &[&str]) -> Server {
+        let mut command = quorumgate_command();
         command.args(flags).current_dir(dir);
-        Server::run(command)
+        Server::from_command(command)
     }
 
     /// Runs a command that starts quorumgate, and waits until it responds.
-    pub(crate) fn run(command: Command) -> Server {
-        Server::spawn("quorumgate", command, None, PATIENCE).unwrap_or_else(|err| panic!("{err}"))
+    pub(crate) fn from_command(command: Command) -> Server {
+        Server::spawn("quorumgate", command, None, WAIT_TIMEOUT)
+            .unwrap_or_else(|err| panic!("{err}"))
     }
 
     /// Starts the Pushgateway. Reports a skip and returns `None` if it is missing or too old for `flags`.
-    pub(crate) fn original(flags: &[&str]) -> Option<Server> {
+    pub(crate) fn start_pushgateway(flags: &[&str]) -> Option<Server> {
         let needs_reference = flags.iter().any(|flag| flag.contains("utf8"));
-        let pushgateway = if needs_reference { Original::reference() } else { Original::find() }?;
+        let pushgateway =
+            if needs_reference { Pushgateway::reference() } else { Pushgateway::find() }?;
         // Retry, because another process may take the free port before the Pushgateway binds it.
-        Some(eventually(PATIENCE, "the Pushgateway to listen", || pushgateway.start(flags)))
+        Some(eventually(WAIT_TIMEOUT, "the Pushgateway to listen", || pushgateway.start(flags)))
     }
 
-    pub(crate) fn is_original(&self) -> bool {
+    pub(crate) fn is_pushgateway(&self) -> bool {
         self.name == PUSHGATEWAY
     }
 
     /// Waits until `/-/ready` returns 200.
     pub(crate) fn until_ready(&self) {
-        eventually(PATIENCE, "a replica to be ready", || {
+        eventually(WAIT_TIMEOUT, "a replica to be ready", || {
             (self.send("GET", "/-/ready", "").status == 200).then_some(())
         });
     }
@@ -101,21 +107,25 @@ impl Server {
     }
 }
 
-impl Original {
+impl Pushgateway {
     /// The installed Pushgateway, preferring 1.5. Reports a skip if there is none.
-    pub(crate) fn find() -> Option<Original> {
+    pub(crate) fn find() -> Option<Pushgateway> {
         let older = deps().join("pushgateway-1.5");
         let dir = if older.exists() { older } else { dependency("pushgateway-1.11")? };
-        Some(Original::from_dir(&dir))
+        Some(Pushgateway::from_dir(&dir))
     }
 
     /// The installed Pushgateway if it is the reference version. Otherwise reports a skip.
-    pub(crate) fn reference() -> Option<Original> {
-        let found = Original::find()?;
+    pub(crate) fn reference() -> Option<Pushgateway> {
+        let found = Pushgateway::find()?;
         if !found.is_reference() {
-            skip(&format!("the Pushgateway is {}, not {}", found.version(), Original::REFERENCE));
+            skip(&format!(
+                "the Pushgateway is {}, not {}",
+                found.version(),
+                Pushgateway::REFERENCE_VERSION
+            ));
         }
-        Some(found).filter(Original::is_reference)
+        Some(found).filter(Pushgateway::is_reference)
     }
 
     fn start(&self, flags: &[&str]) -> Option<Server> {
@@ -123,6 +133,6 @@ impl Original {
         let dir = tempfile::tempdir().unwrap();
         let mut command = self.command(addr, flags);
         command.current_dir(dir.path());
-        Some(Server::spawn(PUSHGATEWAY, command, Some(addr), PATIENCE).ok()?.keeping(dir))
+        Some(Server::spawn(PUSHGATEWAY, command, Some(addr), WAIT_TIMEOUT).ok()?.with_temp_dir(dir))
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::process::{Run, free_port};
+use super::process::{LoggedProcess, free_port};
 use super::{dependency, eventually, http};
 
 /// How long Prometheus may take to start, scrape and return a query result.
@@ -14,7 +14,7 @@ const QUERY_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A Prometheus server that scrapes one address at a fixed interval.
 pub(crate) struct Prometheus {
-    _process: Run,
+    _process: LoggedProcess,
     addr: SocketAddr,
     _dir: tempfile::TempDir,
 }
@@ -47,7 +47,7 @@ impl Prometheus {
             .arg(format!("--web.listen-address={addr}"))
             .args(flags)
             .current_dir(dir.path());
-        Some(Prometheus { _process: Run::start(command), addr, _dir: dir })
+        Some(Prometheus { _process: LoggedProcess::start(command), addr, _dir: dir })
     }
 
     /// Waits until a query has a result, and returns its label sets and values.

@@ -12,19 +12,19 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio_rustls::TlsConnector;
 
 use super::process::Server;
-use super::site::{PASSWORD, Site, TLS, basic, users};
+use super::web_config::{PASSWORD, TLS, WebConfigDir, basic, users};
 
 /// Small socket buffers, so that a client that stops reading exerts backpressure on the server.
 const BUFFER_BYTES: usize = 64 << 10;
 
 /// Starts quorumgate with TLS and basic auth, behind a tunnel that runs until the tests exit.
-pub(crate) fn guarded(flags: &[&str]) -> Server {
-    let site = Site::new(&format!("{TLS}{}", users(&["a"])));
-    let server = site.gate(flags);
+pub(crate) fn start_behind_tls_tunnel(flags: &[&str]) -> Server {
+    let site = WebConfigDir::new(&format!("{TLS}{}", users(&["a"])));
+    let server = site.start_server(flags);
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     listener.set_nonblocking(true).unwrap();
     let (tunnel_addr, to) = (listener.local_addr().unwrap(), server.addr());
-    let connector = TlsConnector::from(trusting(&site));
+    let connector = TlsConnector::from(tls_client_config(&site));
     // The server keeps the loaded configuration, and at most logs that the files are missing.
     drop(site);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build().unwrap();
@@ -36,11 +36,11 @@ pub(crate) fn guarded(flags: &[&str]) -> Server {
             }
         });
     });
-    server.reached_at(tunnel_addr)
+    server.with_addr(tunnel_addr)
 }
 
 #[expect(deprecated, reason = "only one crypto provider is compiled in")]
-pub(crate) fn trusting(site: &Site) -> Arc<ClientConfig> {
+pub(crate) fn tls_client_config(site: &WebConfigDir) -> Arc<ClientConfig> {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(site.ca.pem().as_bytes()).unwrap()).unwrap();
     Arc::new(ClientConfig::builder().with_root_certificates(roots).with_no_client_auth())

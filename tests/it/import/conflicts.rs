@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::{counts, import, results, url};
-use crate::ctl::{ctl, done_json, json};
+use crate::ctl::{ctl, ctl_json, json};
 use crate::harness::http;
 use crate::harness::process::Server;
 use crate::upgrade::in_window;
@@ -30,7 +30,7 @@ fn push_each(server: &Server, value: u32, pushes: Pushes<'_>) {
 /// The data directory of a stopped gateway with these groups.
 fn source(pushes: Pushes<'_>) -> (TempDir, String) {
     let home = tempfile::tempdir().unwrap();
-    let mut server = Server::gate_in(home.path(), &[]);
+    let mut server = Server::start_in(home.path(), &[]);
     push_each(&server, 1, pushes);
     server.signal("TERM");
     server.wait();
@@ -41,7 +41,7 @@ fn source(pushes: Pushes<'_>) -> (TempDir, String) {
 /// A gateway with the newest format, and one in the downgrade window of each of these.
 fn targets(formats: &[&str]) -> Vec<(TempDir, Server)> {
     let home = tempfile::tempdir().unwrap();
-    let server = Server::gate_in(home.path(), &[]);
+    let server = Server::start_in(home.path(), &[]);
     formats.iter().map(|format| in_window(format, &[])).chain([(home, server)]).collect()
 }
 
@@ -86,7 +86,7 @@ fn a_push_just_before_the_import_of_its_group_is_kept() {
             });
             None
         });
-        assert_eq!(counts(&done_json(&import(&source, &endpoint))), [1, 1, 0, 0]);
+        assert_eq!(counts(&ctl_json(&import(&source, &endpoint))), [1, 1, 0, 0]);
         let metrics = target.send("GET", "/metrics", "").text();
         let expected =
             "\nimported{instance=\"\",job=\"ia\"} 1\nimported{instance=\"\",job=\"ib\"} 2\n";
@@ -114,11 +114,11 @@ fn a_group_has_the_expiry_settings_of_its_source_and_no_others() {
         assert_eq!(http::exchange(target.addr(), &failed).unwrap().status, 400);
         push_each(&target, 2, &[("ib", both), ("ic", both), ("id", both)]);
         let url = url(&target);
-        assert_eq!(counts(&done_json(&import(&source, &url))), [1, 3, 0, 0]);
+        assert_eq!(counts(&ctl_json(&import(&source, &url))), [1, 3, 0, 0]);
         assert_eq!(settings("ia"), json!([null, null, false]));
-        let plan = done_json(&[&import(&source, &url)[..], &["--replace", "--dry-run"]].concat());
+        let plan = ctl_json(&[&import(&source, &url)[..], &["--replace", "--dry-run"]].concat());
         assert!(results(&plan, "ib")[0].1.contains("replaces"), "{plan}");
-        done_json(&[&import(&source, &url)[..], &["--replace"]].concat());
+        ctl_json(&[&import(&source, &url)[..], &["--replace"]].concat());
         assert_eq!(settings("ib"), json!([null, null, false]));
         assert_eq!(settings("ic"), json!(["never", null, false]));
         assert_eq!(settings("id"), json!(["90d", "1d1h", true]));
@@ -131,14 +131,14 @@ fn a_group_has_the_expiry_settings_of_its_source_and_no_others() {
 #[test]
 fn temporary_errors_are_retried() {
     let (_home, source) = source(&[("ia", &[])]);
-    let (target, attempts) = (Server::gate(&[]), AtomicUsize::new(0));
+    let (target, attempts) = (Server::start(&[]), AtomicUsize::new(0));
     let errors =
         ["408 Timeout", "429 Slow down", "409 Conflict", "404 None", "507 Full\r\nRetry-After: 1"];
     let endpoint = proxy(target.addr(), move || {
         let error = errors.get(attempts.fetch_add(1, Ordering::Relaxed))?;
         Some(format!("HTTP/1.1 {error}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"))
     });
-    let report = done_json(&[&import(&source, &endpoint)[..], &["--timeout=60s"]].concat());
+    let report = ctl_json(&[&import(&source, &endpoint)[..], &["--timeout=60s"]].concat());
     assert_eq!(counts(&report), [1, 0, 0, 0]);
 }
 

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::ctl::{Node, ctl, done, done_json, fails, json, out};
+use crate::ctl::{Node, ctl, ctl_fails, ctl_json, ctl_ok, json, stdout_text};
 use crate::harness::process::Server;
 use crate::harness::{http, proto};
 use crate::support::root;
@@ -82,39 +82,39 @@ fn results(report: &Value, job: &str) -> Vec<(String, String)> {
 #[test]
 fn groups_are_imported_from_a_data_directory_and_from_a_snapshot() {
     let home = tempfile::tempdir().unwrap();
-    let mut source = Server::gate_in(home.path(), &[UTF8_NAMES]);
+    let mut source = Server::start_in(home.path(), &[UTF8_NAMES]);
     push_all(&source);
     let expected = exposition(&source);
     assert!(expected.0.len() > 20 && expected.1.len() > 7, "{expected:?}");
     let snapshot = home.path().join("snapshot").display().to_string();
-    done(&["snapshot", "save", &snapshot, "--endpoint", &url(&source)]);
+    ctl_ok(&["snapshot", "save", &snapshot, "--endpoint", &url(&source)]);
     let data = home.path().join("data").display().to_string();
 
-    let to = Server::gate(&[UTF8_NAMES]);
-    let err = fails(1, &import(&data, &url(&to)));
+    let to = Server::start(&[UTF8_NAMES]);
+    let err = ctl_fails(1, &import(&data, &url(&to)));
     assert!(err.contains("is in use by a running replica: stop the replica first"), "{err}");
     source.signal("TERM");
     source.wait();
 
     for source in [&data, &snapshot] {
-        let to = Server::gate(&[UTF8_NAMES]);
+        let to = Server::start(&[UTF8_NAMES]);
         let url = url(&to);
         let before = to.send("GET", "/metrics", "").body;
-        let dry = done(&[&import(source, &url)[..], &["--dry-run"]].concat());
+        let dry = ctl_ok(&[&import(source, &url)[..], &["--dry-run"]].concat());
         assert!(dry.ends_with("\n8 would be taken, 0 skipped, 0 refused\n"), "{dry}");
         assert!(to.send("GET", "/metrics", "").body == before, "a dry run has pushed");
 
-        let report = done_json(&import(source, &url));
+        let report = ctl_json(&import(source, &url));
         assert_eq!(counts(&report), [8, 0, 0, 0], "{report}");
         assert_eq!(exposition(&to), expected);
         // A second import changes nothing, not even the push times.
         let after = to.send("GET", "/metrics", "").body;
-        let report = done(&import(source, &url));
+        let report = ctl_ok(&import(source, &url));
         assert!(report.ends_with("\n0 taken, 8 skipped, 0 refused\n"), "{report}");
         assert!(to.send("GET", "/metrics", "").body == after, "the second import has pushed");
     }
     // The source's data directory is still intact.
-    let source = Server::gate_in(home.path(), &[UTF8_NAMES]);
+    let source = Server::start_in(home.path(), &[UTF8_NAMES]);
     assert_eq!(exposition(&source), expected);
 }
 
@@ -122,9 +122,9 @@ fn groups_are_imported_from_a_data_directory_and_from_a_snapshot() {
 fn groups_are_imported_from_a_persistence_file() {
     let file = root().join("tests/data/persistence/pushgateway-1.11.2.data");
     let file = file.display().to_string();
-    let migrated = Server::gate(&[&format!("--persistence.file={file}")]);
-    let to = Server::gate(&[]);
-    let report = done_json(&import(&file, &url(&to)));
+    let migrated = Server::start(&[&format!("--persistence.file={file}")]);
+    let to = Server::start(&[]);
+    let report = ctl_json(&import(&file, &url(&to)));
     assert!(counts(&report)[0] > 3 && counts(&report)[2..] == [0, 0], "{report}");
     assert_eq!(exposition(&to), exposition(&migrated));
 }
@@ -132,7 +132,7 @@ fn groups_are_imported_from_a_persistence_file() {
 #[test]
 fn existing_groups_are_kept_and_rejected_groups_are_reported() {
     let home = tempfile::tempdir().unwrap();
-    let mut source = Server::gate_in(home.path(), &[UTF8_NAMES]);
+    let mut source = Server::start_in(home.path(), &[UTF8_NAMES]);
     let push = |server: &Server, path: &str, body: &str| {
         assert_eq!(server.send("PUT", path, body).status, 200, "{path}");
     };
@@ -151,7 +151,7 @@ fn existing_groups_are_kept_and_rejected_groups_are_reported() {
     source.wait();
     let data = home.path().join("data").display().to_string();
 
-    let to = Server::gate(&["--limits.series-per-push=10"]);
+    let to = Server::start(&["--limits.series-per-push=10"]);
     push(&to, "/metrics/job/both", "newer 2\n");
     push(&to, "/metrics/job/own", "# TYPE typed gauge\ntyped 1\n");
     let url = url(&to);
@@ -181,7 +181,7 @@ fn existing_groups_are_kept_and_rejected_groups_are_reported() {
     assert_eq!(to.send("DELETE", "/metrics/job/own", "").status, 202);
     let output = ctl(&[&import(&data, &url)[..], &["--replace"]].concat());
     assert_eq!(output.status.code(), Some(3));
-    let report = out(&output);
+    let report = stdout_text(&output);
     assert!(report.ends_with("\n3 taken, 1 skipped, 2 refused\n"), "{report}");
     let metrics = to.send("GET", "/metrics", "").text();
     for (line, is_present) in [("old{", true), ("newer{", false), ("m{", true), ("typed{", true)] {
@@ -192,7 +192,7 @@ fn existing_groups_are_kept_and_rejected_groups_are_reported() {
 #[test]
 fn an_import_waits_for_a_quorum() {
     let home = tempfile::tempdir().unwrap();
-    let mut source = Server::gate_in(home.path(), &[]);
+    let mut source = Server::start_in(home.path(), &[]);
     assert_eq!(source.send("PUT", "/metrics/job/j", "m 1\n").status, 200);
     source.signal("TERM");
     source.wait();
@@ -205,7 +205,10 @@ fn an_import_waits_for_a_quorum() {
         let output = ctl(&[&import(&data, &a.url())[..], &["--timeout=1s"], replace].concat());
         assert_eq!(output.status.code(), Some(1), "{output:?}");
         let err = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert!(err.ends_with("; 1 of 1 groups were not imported: run the command again\n"), "{err}");
+        assert!(
+            err.ends_with("; 1 of 1 groups were not imported: run the command again\n"),
+            "{err}"
+        );
     }
     // Restart: the abandoned push is still queued, and could be committed once there is a quorum.
     a.stop();
@@ -214,13 +217,13 @@ fn an_import_waits_for_a_quorum() {
         let url = a.url();
         let data = &data;
         let importer =
-            scope.spawn(move || done(&[&import(data, &url)[..], &["--timeout=60s"]].concat()));
+            scope.spawn(move || ctl_ok(&[&import(data, &url)[..], &["--timeout=60s"]].concat()));
         b.start(&addresses, 2);
         let report = importer.join().unwrap();
         assert!(report.ends_with("\n1 taken, 0 skipped, 0 refused\n"), "{report}");
     });
     assert!(a.metrics().contains("\nm{instance=\"\",job=\"j\"} 1\n"));
     let nothing = Path::new(&data).join("nothing").display().to_string();
-    let err = fails(1, &import(&nothing, &a.url()));
+    let err = ctl_fails(1, &import(&nothing, &a.url()));
     assert!(err.contains("nothing"), "{err}");
 }

@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::shows;
-use crate::harness::keyring::Keyring;
+use super::assert_shows;
 use crate::harness::process::Server;
+use crate::harness::secrets_dir::SecretsDir;
 use crate::support::{files_below, root};
 
 const OLD: &str = "backups/quorumgate-2020-01-01T00-00-00Z.snapshot";
 
 /// A directory with a backup of one group, and the data directory of the stopped replica that it is from.
-fn with_backup() -> Keyring {
-    let home = Keyring::new();
-    let mut server = Server::gate_in(home.path("").as_ref(), &[]);
+fn with_backup() -> SecretsDir {
+    let home = SecretsDir::new();
+    let mut server = Server::start_in(home.path("").as_ref(), &[]);
     assert_eq!(server.send("PUT", "/metrics/job/j", "m 1\n").status, 200);
     fs::create_dir(home.path("backups")).unwrap();
     home.run(&format!("ctl snapshot save {OLD} --endpoint {}", server.addr())).unwrap();
@@ -22,28 +22,34 @@ fn with_backup() -> Keyring {
     home
 }
 
-fn contents(home: &Keyring) -> BTreeMap<PathBuf, Vec<u8>> {
+fn contents(home: &SecretsDir) -> BTreeMap<PathBuf, Vec<u8>> {
     let files = files_below(Path::new(&home.path(""))).into_iter().filter(|path| path.is_file());
     files.map(|path| (path.clone(), fs::read(path).unwrap())).collect()
 }
 
 #[test]
 fn an_empty_cluster_does_not_destroy_the_backups_of_a_lost_one() {
-    let (home, empty) = (with_backup(), Server::gate(&[]));
+    let (home, empty) = (with_backup(), Server::start(&[]));
     let save = |words: &str| format!("ctl snapshot save {words} --endpoint {}", empty.addr());
     let persistence = root().join("tests/data/persistence/pushgateway-1.11.2.data");
     fs::copy(persistence, home.path("pushgateway.data")).unwrap();
     let before = contents(&home);
-    home.refuses(&save(OLD), "holds groups of another cluster");
-    home.refuses(&save("pushgateway.data"), "persistence file of a Pushgateway");
+    home.assert_fails(&save(OLD), "holds groups of another cluster");
+    home.assert_fails(&save("pushgateway.data"), "persistence file of a Pushgateway");
     assert!(contents(&home) == before, "files were changed");
 
     // A scheduled backup still succeeds.
     home.run(&save("backups --keep 1")).unwrap();
-    shows(&home.run(&format!("ctl snapshot inspect {OLD}")).unwrap(), &["groups 1"]);
-    shows(&home.run(&save("backups --keep 1 --force")).unwrap(), &[&format!("deleted {OLD}")]);
+    assert_shows(&home.run(&format!("ctl snapshot inspect {OLD}")).unwrap(), &["groups 1"]);
+    assert_shows(
+        &home.run(&save("backups --keep 1 --force")).unwrap(),
+        &[&format!("deleted {OLD}")],
+    );
     assert_eq!(fs::read_dir(home.path("backups")).unwrap().count(), 1);
-    shows(&home.run(&save("pushgateway.data --force")).unwrap(), &["replaced pushgateway.data"]);
+    assert_shows(
+        &home.run(&save("pushgateway.data --force")).unwrap(),
+        &["replaced pushgateway.data"],
+    );
 }
 
 #[test]
@@ -62,15 +68,15 @@ fn a_dry_run_prints_the_plan_and_changes_no_file() {
         ("ctl certs new", "new CA yes"),
     ] {
         let output = home.run(&format!("{line} --dry-run")).unwrap();
-        shows(&output, &[plan, "dry run: nothing was changed"]);
+        assert_shows(&output, &[plan, "dry run: nothing was changed"]);
     }
     home.run("ctl snapshot restore backups --storage.path new --if-new --dry-run").unwrap();
-    home.refuses(
+    home.assert_fails(
         "ctl snapshot restore backups --storage.path data --dry-run",
         "already holds data",
     );
-    home.refuses("ctl certs pki --dry-run", "--force to renew it");
+    home.assert_fails("ctl certs pki --dry-run", "--force to renew it");
     assert!(contents(&home) == before, "files were changed");
     assert!(!Path::new(&home.path("new")).exists());
-    shows(&home.run("ctl certs pki --force").unwrap(), &["replaced pki/cluster.key"]);
+    assert_shows(&home.run("ctl certs pki --force").unwrap(), &["replaced pki/cluster.key"]);
 }

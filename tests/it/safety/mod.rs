@@ -5,21 +5,21 @@ mod endpoint;
 mod files;
 mod members;
 
-use crate::ctl::{done, fails};
+use crate::ctl::{ctl_fails, ctl_ok};
 
 /// The output of a `ctl` command line that must succeed.
 fn succeeds(line: &str) -> String {
-    done(&line.split(' ').collect::<Vec<_>>())
+    ctl_ok(&line.split(' ').collect::<Vec<_>>())
 }
 
 /// The error of a `ctl` command line that must exit with 1.
-fn refused(line: &str) -> String {
-    fails(1, &line.split(' ').collect::<Vec<_>>())
+fn fails_with_error(line: &str) -> String {
+    ctl_fails(1, &line.split(' ').collect::<Vec<_>>())
 }
 
 /// Asserts that the output has these parts, however its columns are aligned.
 #[track_caller]
-fn shows(output: &str, parts: &[&str]) {
+fn assert_shows(output: &str, parts: &[&str]) {
     let words = output.split_whitespace().collect::<Vec<_>>().join(" ");
     for part in parts {
         assert!(words.contains(part), "{part:?} is missing in:\n{output}");

@@ -8,7 +8,7 @@ use super::collector::{Collector, GRPC, HTTP, Span};
 use super::{CLIENT, INDEX, PUSH, TERM, push, send, trace};
 use crate::harness::cluster::{Cluster, THREE};
 use crate::harness::eventually;
-use crate::harness::process::PATIENCE;
+use crate::harness::process::WAIT_TIMEOUT;
 use crate::support::{self, sync};
 
 /// Prevents spurious elections on a slow machine.
@@ -19,7 +19,7 @@ const RELAXED_TIMEOUTS: &[&str] = &[
 ];
 
 fn start_cluster(flags: &[&str], variables: &[(&str, &str)]) -> Cluster {
-    Cluster::prepared(THREE, flags).within(variables).formed()
+    Cluster::new(THREE, flags).with_env(variables).bootstrap()
 }
 
 /// The leader, then the others.
@@ -36,11 +36,11 @@ fn without_election<T>(
 ) -> ([&'static str; 3], T) {
     let terms = || THREE.iter().map(|name| cluster.status(name)["term"].as_u64().unwrap()).max();
     let mut tries = 0;
-    eventually(PATIENCE, "an attempt without an election", || {
+    eventually(WAIT_TIMEOUT, "an attempt without an election", || {
         tries += 1;
         let (before, roles) = (terms(), roles(cluster));
         let done = action(cluster.server(roles[1]).addr(), tries)?;
-        cluster.agree(THREE);
+        cluster.assert_converged(THREE);
         (terms() == before).then_some((roles, done))
     })
 }
@@ -75,9 +75,9 @@ fn a_push_is_one_trace_across_three_replicas_and_its_trace_id_is_not_stored() {
     let ([leader, at, third], (id, index)) =
         without_election(&cluster, |to, n| Some((trace(n), push(to, &trace(n), true))));
     let expected = push_span_paths(at, leader, &[at, third]);
-    assert_eq!(collector.until_paths(&id, &expected), expected);
+    assert_eq!(collector.wait_for_paths(&id, &expected), expected);
 
-    let request = collector.until(PUSH, |span| span.trace == id);
+    let request = collector.wait_for_span(PUSH, |span| span.trace == id);
     assert_eq!((&*request.parent, request.raw.kind()), (CLIENT, SpanKind::Server));
     for (key, value) in [
         ("service.name", "quorumgate"),
@@ -93,7 +93,7 @@ fn a_push_is_one_trace_across_three_replicas_and_its_trace_id_is_not_stored() {
         assert_eq!(request.get(key), value, "{key}");
     }
     assert!(request.get(TERM).parse::<u64>().unwrap() > 0);
-    for span in collector.all(|span| span.trace == id) {
+    for span in collector.spans(|span| span.trace == id) {
         let name = &*span.raw.name;
         assert_eq!(span.raw.trace_state, "vendor=1", "{name}");
         // A slow follower may be sent the entry again.
@@ -102,14 +102,14 @@ fn a_push_is_one_trace_across_three_replicas_and_its_trace_id_is_not_stored() {
             assert_eq!((span.get(INDEX), span.get(TERM)), (&*index, request.get(TERM)), "{name}");
         }
         if name == "apply" && span.replica() != leader {
-            let sent = collector.until("replicate", |sent| sent.id == span.parent);
+            let sent = collector.wait_for_span("replicate", |sent| sent.id == span.parent);
             assert_eq!(sent.get("quorumgate.peer"), span.replica());
         }
     }
-    collector.until("replicate", |span| span.trace == id && span.error.is_none());
+    collector.wait_for_span("replicate", |span| span.trace == id && span.error.is_none());
 
     for name in THREE {
-        let files = support::files_below(&cluster.disk(name));
+        let files = support::files_below(&cluster.data_dir(name));
         let disk = files.iter().filter_map(|file| std::fs::read(file).ok()).collect::<Vec<_>>();
         let has = |part: &[u8]| disk.iter().any(|file| memchr::memmem::find(file, part).is_some());
         assert!(has(b"nightly") && !has(id.as_bytes()) && !has(&request.raw.trace_id), "{name}");
@@ -120,8 +120,8 @@ fn a_push_is_one_trace_across_three_replicas_and_its_trace_id_is_not_stored() {
 fn a_batch_links_to_each_push_that_is_traced() {
     let (collector, dir) = (Collector::start(HTTP), tempfile::tempdir().unwrap());
     let (library, disk) =
-        (sync::library(dir.path()).unwrap(), sync::Switch::new(dir.path(), "disk"));
-    let (variable, file) = disk.variable();
+        (sync::build_library(dir.path()).unwrap(), sync::FaultSwitch::new(dir.path(), "disk"));
+    let (variable, file) = disk.env_var();
     let more = [("LD_PRELOAD", &*library), (variable, &file)];
     let cluster = start_cluster(RELAXED_TIMEOUTS, &collector.variables(&more));
     // Pushes are batched while the disk is busy.
@@ -137,8 +137,10 @@ fn a_batch_links_to_each_push_that_is_traced() {
         let shared = traced.chunk_by(|a, b| a.0 == b.0).find(|shared| shared.len() >= 3)?;
         Some((shared[0].0.clone(), shared.iter().map(|(_, id)| id.clone()).collect::<Vec<_>>()))
     });
-    let batch = collector.until("batch", |span| span.get(INDEX) == index);
-    let of = |id| collector.until("propose", |span| span.trace == id && span.get(INDEX) == index);
+    let batch = collector.wait_for_span("batch", |span| span.get(INDEX) == index);
+    let of = |id| {
+        collector.wait_for_span("propose", |span| span.trace == id && span.get(INDEX) == index)
+    };
     let pushes: Vec<_> = traces.iter().map(String::as_str).map(of).collect();
     let ids = |span: &Span| (span.trace.clone(), span.id.clone());
     assert_eq!(batch.links, pushes.iter().map(ids).collect());
@@ -150,10 +152,12 @@ fn a_batch_links_to_each_push_that_is_traced() {
     push(cluster.server("g1").addr(), &trace(0), true);
     disk.off();
     for name in THREE {
-        collector.until("apply", |span| span.trace == trace(0) && span.replica() == *name);
+        collector.wait_for_span("apply", |span| span.trace == trace(0) && span.replica() == *name);
     }
     let took = |span: &Span| span.raw.end_time_unix_nano - span.raw.start_time_unix_nano;
-    collector.until("append and fsync", |span| span.trace == trace(0) && took(span) >= 800_000_000);
+    collector.wait_for_span("append and fsync", |span| {
+        span.trace == trace(0) && took(span) >= 800_000_000
+    });
 }
 
 /// The leader is paused, so that a push forwarded to it is committed by its successor.
@@ -166,33 +170,34 @@ fn a_push_stays_one_trace_when_the_leader_changes() {
         cluster.server(old).signal("STOP");
         let index = push(cluster.server(at).addr(), &id, true);
         cluster.server(old).signal("CONT");
-        let commit = collector.until("commit", |span| span.trace == id);
+        let commit = collector.wait_for_span("commit", |span| span.trace == id);
         // On a slow machine the election may be over before the push.
         let mut lost =
-            collector.all(|span| span.parent == commit.id && span.get("quorumgate.peer") == old);
+            collector.spans(|span| span.parent == commit.id && span.get("quorumgate.peer") == old);
         Some((roles, id, index, lost.pop()?))
     });
     let ([old, at, third], id, index, lost) = caught.unwrap();
     assert!(lost.raw.name == "forward to leader" && lost.error.is_some(), "{lost:?}");
 
-    let batch = collector.until("batch", |span| span.trace == id && span.get(INDEX) == index);
+    let batch =
+        collector.wait_for_span("batch", |span| span.trace == id && span.get(INDEX) == index);
     let new = batch.replica();
     let follower = if new == at { third } else { at };
     assert_ne!(new, old);
-    collector.until_paths(&id, &push_span_paths(at, new, &[follower, old]));
-    assert_eq!(collector.until(PUSH, |span| span.trace == id).error, None);
+    collector.wait_for_paths(&id, &push_span_paths(at, new, &[follower, old]));
+    assert_eq!(collector.wait_for_span(PUSH, |span| span.trace == id).error, None);
 
-    let election = collector.until("election", |span| {
+    let election = collector.wait_for_span("election", |span| {
         span.get("quorumgate.outcome") == "won" && span.get(TERM) == batch.get(TERM)
     });
     assert_eq!((election.replica(), &*election.parent), (new, ""));
-    let asked = collector.until("request vote", |span| {
+    let asked = collector.wait_for_span("request vote", |span| {
         span.get("quorumgate.outcome") == "granted"
             && span.get(TERM) == batch.get(TERM)
             && span.replica() == new
     });
     let voted = format!("{new}: election > request vote > {follower}: vote");
-    collector.until_paths(&asked.trace, &[voted].into());
+    collector.wait_for_paths(&asked.trace, &[voted].into());
 }
 
 #[test]
@@ -205,7 +210,7 @@ fn a_scrape_has_spans_for_read_index_apply_wait_and_rendering() {
     let asked = format!("read index > {leader}: confirm lead");
     let steps = ["admission", "read index", &asked, "wait for apply", "render", "answer"];
     let expected = span_paths(&format!("{at}: GET /metrics"), &steps);
-    assert_eq!(collector.until_paths(&id, &expected), expected);
+    assert_eq!(collector.wait_for_paths(&id, &expected), expected);
 }
 
 #[test]
@@ -215,16 +220,16 @@ fn a_push_without_a_quorum_records_the_error_in_few_spans() {
     let [left, second, third] = roles(&cluster);
     cluster.kill(second);
     cluster.kill(third);
-    eventually(PATIENCE, "the replica not to be ready", || {
+    eventually(WAIT_TIMEOUT, "the replica not to be ready", || {
         (cluster.ready(left).status == 503).then_some(())
     });
     let response =
         send(cluster.server(left).addr(), "PUT /metrics/job/j", "a 1\n", &trace(1), true);
-    let request = collector.until(PUSH, |span| span.trace == trace(1));
+    let request = collector.wait_for_span(PUSH, |span| span.trace == trace(1));
     assert_eq!(request.get("error.type"), "503");
     assert_eq!(request.error.unwrap().trim(), response.text().trim());
-    collector.until("commit", |span| span.parent == request.id && span.error.is_some());
-    assert!(collector.all(|span| span.trace == trace(1)).len() < 30);
+    collector.wait_for_span("commit", |span| span.parent == request.id && span.error.is_some());
+    assert!(collector.spans(|span| span.trace == trace(1)).len() < 30);
 }
 
 #[test]
@@ -234,7 +239,7 @@ fn snapshots_and_membership_changes_are_traced_at_any_sampling_ratio() {
         [("OTEL_TRACES_SAMPLER", "traceidratio"), ("OTEL_TRACES_SAMPLER_ARG", "1e-12")];
     let flags = [RELAXED_TIMEOUTS, &["--storage.snapshot-entries=5"]].concat();
     let mut cluster = start_cluster(&flags, &collector.variables(&low_sampling));
-    eventually(PATIENCE, "all logs to be compacted", || {
+    eventually(WAIT_TIMEOUT, "all logs to be compacted", || {
         cluster.push("g1", "job/j", "a 1\n");
         let purged = |name: &&str| {
             let self_metrics = cluster.send(name, "GET", "/-/metrics", "");
@@ -244,12 +249,13 @@ fn snapshots_and_membership_changes_are_traced_at_any_sampling_ratio() {
         THREE.iter().all(purged).then_some(())
     });
     cluster.start("g4");
-    let joined = collector.until("change members", |span| span.get("quorumgate.learners") == "g4");
+    let joined =
+        collector.wait_for_span("change members", |span| span.get("quorumgate.learners") == "g4");
     assert_eq!(joined.get("quorumgate.voters"), "g1,g2,g3");
-    let installed =
-        collector.until("install snapshot", |span| span.replica() == "g4" && span.error.is_none());
-    let sent = collector.until("send snapshot", |span| span.id == installed.parent);
-    let built = collector.until("build snapshot", |span| {
+    let installed = collector
+        .wait_for_span("install snapshot", |span| span.replica() == "g4" && span.error.is_none());
+    let sent = collector.wait_for_span("send snapshot", |span| span.id == installed.parent);
+    let built = collector.wait_for_span("build snapshot", |span| {
         span.replica() == sent.replica() && span.get(INDEX) == installed.get(INDEX)
     });
     let bytes = |span: &Span| span.get("quorumgate.bytes").parse::<u64>().unwrap();
@@ -257,6 +263,6 @@ fn snapshots_and_membership_changes_are_traced_at_any_sampling_ratio() {
 
     let leader = cluster.leader();
     cluster.server(leader).signal("TERM");
-    collector.until("hand over lead", |span| span.replica() == leader);
-    assert!(collector.all(|span| [PUSH, "batch", "apply"].contains(&&*span.raw.name)).is_empty());
+    collector.wait_for_span("hand over lead", |span| span.replica() == leader);
+    assert!(collector.spans(|span| [PUSH, "batch", "apply"].contains(&&*span.raw.name)).is_empty());
 }

@@ -20,7 +20,7 @@ use tokio::runtime::Runtime;
 use tokio_rustls::TlsAcceptor;
 use tonic::transport::server::TcpIncoming;
 
-use crate::harness::process::PATIENCE;
+use crate::harness::process::WAIT_TIMEOUT;
 use crate::support;
 
 pub(super) const GRPC: &str = "grpc";
@@ -146,13 +146,13 @@ pub(super) struct Collector {
 
 impl Collector {
     pub(super) fn start(protocol: &'static str) -> Collector {
-        let mut collector = Collector::away(protocol);
-        collector.behave(Behavior::Accept);
+        let mut collector = Collector::stopped(protocol);
+        collector.set_behavior(Behavior::Accept);
         collector
     }
 
     /// A collector that does not listen yet, so connections to it are refused.
-    pub(super) fn away(protocol: &'static str) -> Collector {
+    pub(super) fn stopped(protocol: &'static str) -> Collector {
         let socket = TcpSocket::new_v4().unwrap();
         socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let url = format!("http://{}", socket.local_addr().unwrap());
@@ -182,7 +182,7 @@ impl Collector {
     }
 
     /// Sets the behavior, and starts listening if the collector was stopped.
-    pub(super) fn behave(&mut self, behavior: Behavior) {
+    pub(super) fn set_behavior(&mut self, behavior: Behavior) {
         self.receiver.0.lock().unwrap().behavior = behavior;
         let Some(socket) = self.socket.take() else { return };
         let _entered = self.runtime.enter();
@@ -221,7 +221,7 @@ impl Collector {
     }
 
     /// The spans received so far that match.
-    pub(super) fn all(&self, predicate: impl Fn(&Span) -> bool) -> Vec<Span> {
+    pub(super) fn spans(&self, predicate: impl Fn(&Span) -> bool) -> Vec<Span> {
         self.receiver
             .0
             .lock()
@@ -235,19 +235,23 @@ impl Collector {
 
     /// Waits for a matching span with this name.
     #[track_caller]
-    pub(super) fn until(&self, name: &str, predicate: impl Fn(&Span) -> bool) -> Span {
-        let named = || self.all(|span| span.raw.name == name);
-        let found = support::eventually(PATIENCE, || named().into_iter().find(&predicate));
+    pub(super) fn wait_for_span(&self, name: &str, predicate: impl Fn(&Span) -> bool) -> Span {
+        let named = || self.spans(|span| span.raw.name == name);
+        let found = support::eventually(WAIT_TIMEOUT, || named().into_iter().find(&predicate));
         let Some(span) = found else { panic!("no matching {name:?} among {:?}", named()) };
         span
     }
 
     /// Waits until a trace has spans at all `expected` paths, and returns the paths of all its spans.
     #[track_caller]
-    pub(super) fn until_paths(&self, trace: &str, expected: &BTreeSet<String>) -> BTreeSet<String> {
+    pub(super) fn wait_for_paths(
+        &self,
+        trace: &str,
+        expected: &BTreeSet<String>,
+    ) -> BTreeSet<String> {
         let mut paths = BTreeSet::new();
-        let complete = support::eventually(PATIENCE, || {
-            let spans = self.all(|span| span.trace == trace);
+        let complete = support::eventually(WAIT_TIMEOUT, || {
+            let spans = self.spans(|span| span.trace == trace);
             paths = spans.iter().map(|span| span.path(&spans)).collect();
             paths.is_superset(expected).then_some(())
         });

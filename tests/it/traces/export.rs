@@ -3,7 +3,7 @@
 use super::collector::{Behavior, Collector, GRPC, HTTP};
 use super::{CLIENT, PUSH, push, send, trace};
 use crate::harness::eventually;
-use crate::harness::process::{PATIENCE, Server};
+use crate::harness::process::{Server, WAIT_TIMEOUT};
 
 const EXPORTED: &str = "quorumgate_trace_spans_exported_total";
 const DROPPED: &str = "quorumgate_trace_spans_dropped_total";
@@ -12,16 +12,16 @@ const SPANS: u32 = 10;
 /// A push with a timestamp, which is rejected and logged.
 const INVALID_PUSH: &str = "a 1 5\n";
 
-pub(super) fn gate(variables: &[(&str, &str)]) -> Server {
+pub(super) fn start_server(variables: &[(&str, &str)]) -> Server {
     let dir = tempfile::tempdir().unwrap();
-    let server = Server::gate_with(dir.path(), &[], variables).keeping(dir);
+    let server = Server::start_with_env(dir.path(), &[], variables).with_temp_dir(dir);
     // After this push a leader is known, so later traces have no span that waits for one.
     push(server.addr(), &trace(0), false);
     server
 }
 
 fn until_counted(server: &Server, metric: &str, least: u32) {
-    eventually(PATIENCE, metric, || server.metric(metric).filter(|n| *n >= f64::from(least)));
+    eventually(WAIT_TIMEOUT, metric, || server.metric(metric).filter(|n| *n >= f64::from(least)));
 }
 
 fn stop(server: &mut Server) {
@@ -33,7 +33,7 @@ fn stop(server: &mut Server) {
 fn both_protocols_honor_the_otel_variables_and_flush_at_shutdown() {
     for protocol in [GRPC, HTTP] {
         let collector = Collector::start(protocol);
-        let mut server = gate(&collector.variables(&[
+        let mut server = start_server(&collector.variables(&[
             ("OTEL_BSP_SCHEDULE_DELAY", "3600000"),
             ("OTEL_EXPORTER_OTLP_HEADERS", "x-tenant=a%20b"),
             ("OTEL_EXPORTER_OTLP_COMPRESSION", "gzip"),
@@ -43,42 +43,42 @@ fn both_protocols_honor_the_otel_variables_and_flush_at_shutdown() {
         assert_eq!(server.send("PUT", "/metrics/job/j", "a 1\n").status, 200);
         assert_eq!(server.metric(EXPORTED), Some(0.0));
         stop(&mut server);
-        let request = collector.until(PUSH, |span| span.parent.is_empty());
+        let request = collector.wait_for_span(PUSH, |span| span.parent.is_empty());
         assert_eq!((request.get("service.name"), request.replica()), ("gateway", "pod-0"));
         assert_eq!(collector.headers()["x-tenant"], "a b");
         // Unsampled pushes and probes have no spans.
-        assert!(collector.all(|span| span.trace != request.trace).is_empty());
-        assert_eq!(collector.all(|_| true).len(), SPANS as usize);
+        assert!(collector.spans(|span| span.trace != request.trace).is_empty());
+        assert_eq!(collector.spans(|_| true).len(), SPANS as usize);
     }
 }
 
 #[test]
 fn a_rejection_is_recorded_in_its_trace_and_logged_with_the_trace_id() {
     let collector = Collector::start(HTTP);
-    let server = gate(&collector.variables(&[]));
+    let server = start_server(&collector.variables(&[]));
     let push_invalid = |body, number, sampled| {
         let response = send(server.addr(), "PUT /metrics/job/j", body, &trace(number), sampled);
         assert_eq!(response.status, 400);
     };
     push_invalid(INVALID_PUSH, 1, true);
-    let request = collector.until(PUSH, |span| span.trace == trace(1));
+    let request = collector.wait_for_span(PUSH, |span| span.trace == trace(1));
     assert!(request.get("quorumgate.refusal").contains("timestamp"), "{request:?}");
-    collector.until("commit", |span| span.parent == request.id && span.error.is_some());
-    server.until_said(&format!(" trace_id={} span_id={}\n", trace(1), request.id));
+    collector.wait_for_span("commit", |span| span.parent == request.id && span.error.is_some());
+    server.wait_for_log(&format!(" trace_id={} span_id={}\n", trace(1), request.id));
 
     push_invalid(INVALID_PUSH, 2, false);
-    server.until_said(&format!(" trace_id={} span_id={CLIENT}\n", trace(2)));
+    server.wait_for_log(&format!(" trace_id={} span_id={CLIENT}\n", trace(2)));
     push_invalid("a{ 1\n", 3, true);
-    let parse = collector.until("parse", |span| span.trace == trace(3));
+    let parse = collector.wait_for_span("parse", |span| span.trace == trace(3));
     assert!(parse.error.unwrap().contains("line 1"));
-    assert!(collector.all(|span| span.trace == trace(2)).is_empty());
+    assert!(collector.spans(|span| span.trace == trace(2)).is_empty());
 }
 
 #[test]
 fn a_hanging_collector_blocks_neither_pushes_nor_shutdown() {
-    let mut collector = Collector::away(GRPC);
-    collector.behave(Behavior::Hang);
-    let mut server = gate(&collector.variables(&[
+    let mut collector = Collector::stopped(GRPC);
+    collector.set_behavior(Behavior::Hang);
+    let mut server = start_server(&collector.variables(&[
         ("OTEL_BSP_MAX_QUEUE_SIZE", "16"),
         ("OTEL_EXPORTER_OTLP_TIMEOUT", "3600000"),
         ("OTEL_BSP_EXPORT_TIMEOUT", "3600000"),
@@ -94,8 +94,8 @@ fn a_hanging_collector_blocks_neither_pushes_nor_shutdown() {
 #[test]
 fn failed_exports_are_counted_until_the_collector_recovers() {
     for protocol in [GRPC, HTTP] {
-        let mut collector = Collector::away(protocol);
-        let server = gate(&collector.variables(&[("OTEL_EXPORTER_OTLP_TIMEOUT", "500")]));
+        let mut collector = Collector::stopped(protocol);
+        let server = start_server(&collector.variables(&[("OTEL_EXPORTER_OTLP_TIMEOUT", "500")]));
         for (pushes, next) in [(1, Behavior::Reject), (2, Behavior::Hang), (3, Behavior::Accept)] {
             push(server.addr(), &trace(1), true);
             until_counted(
@@ -103,12 +103,12 @@ fn failed_exports_are_counted_until_the_collector_recovers() {
                 &format!("{DROPPED}{{reason=\"export_failed\"}}"),
                 pushes * SPANS,
             );
-            collector.behave(next);
+            collector.set_behavior(next);
         }
         let counted = (server.metric(DROPPED), server.metric(EXPORTED));
         assert_eq!(counted, (Some(f64::from(3 * SPANS)), Some(0.0)), "{protocol}");
-        server.until_said("cannot export spans to the collector");
-        eventually(PATIENCE, "spans to be exported", || {
+        server.wait_for_log("cannot export spans to the collector");
+        eventually(WAIT_TIMEOUT, "spans to be exported", || {
             push(server.addr(), &trace(2), true);
             server.metric(EXPORTED).filter(|spans| *spans > 0.0)
         });
@@ -118,12 +118,12 @@ fn failed_exports_are_counted_until_the_collector_recovers() {
 #[test]
 fn an_invalid_variable_is_logged_and_disables_tracing() {
     let collector = Collector::start(HTTP);
-    let mut server = gate(&collector.variables(&[("OTEL_TRACES_SAMPLER", "sometimes")]));
-    server.until_said(
+    let mut server = start_server(&collector.variables(&[("OTEL_TRACES_SAMPLER", "sometimes")]));
+    server.wait_for_log(
         "msg=\"tracing disabled: cannot start the exporter\" err=\"OTEL_TRACES_SAMPLER is",
     );
     send(server.addr(), "PUT /metrics/job/j", INVALID_PUSH, &trace(1), true);
     stop(&mut server);
-    assert!(!server.until_said("timestamp").contains("trace_id"));
-    assert!(collector.all(|_| true).is_empty());
+    assert!(!server.wait_for_log("timestamp").contains("trace_id"));
+    assert!(collector.spans(|_| true).is_empty());
 }

@@ -2,8 +2,8 @@
 
 mod cluster;
 mod collector;
-mod discretion;
 mod export;
+mod redaction;
 mod tls;
 
 use std::net::SocketAddr;

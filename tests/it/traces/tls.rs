@@ -8,7 +8,7 @@ use rustls::server::WebPkiClientVerifier;
 use rustls::{RootCertStore, ServerConfig};
 
 use super::collector::{Collector, GRPC, HTTP};
-use super::export::gate;
+use super::export::start_server;
 use super::{PUSH, push, trace};
 use crate::certs::Authority;
 
@@ -41,10 +41,10 @@ fn spans_go_only_to_a_trusted_collector_and_certificates_are_reloaded() {
             ("OTEL_EXPORTER_OTLP_TRACES_CLIENT_KEY", &*write("key", &client.key)),
         ];
         let expect_export_error = |collector: &Collector, why: &str| {
-            let server = gate(&collector.variables(&files));
+            let server = start_server(&collector.variables(&files));
             push(server.addr(), &trace(1), true);
-            server.until_said(why);
-            assert!(collector.all(|_| true).is_empty());
+            server.wait_for_log(why);
+            assert!(collector.spans(|_| true).is_empty());
             server
         };
 
@@ -52,7 +52,7 @@ fn spans_go_only_to_a_trusted_collector_and_certificates_are_reloaded() {
         let server = expect_export_error(&right, "UnknownIssuer");
         write("ca", &ca.pem());
         push(server.addr(), &trace(2), true);
-        right.until(PUSH, |span| span.trace == trace(2));
+        right.wait_for_span(PUSH, |span| span.trace == trace(2));
 
         expect_export_error(&collector(protocol, &ca, "elsewhere"), "only valid for elsewhere");
     }

@@ -2,19 +2,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Estate, Evidence};
-use crate::history::{self, Action, Cells, Group, History, Op, Picture, Request, Shown, Stamp};
+use super::{Evidence, OperatorLog};
+use crate::history::{
+    self, Action, Cells, Group, History, LogPosition, Op, Request, ScrapeContents, ScrapedGroup,
+};
 
 /// A scrape that succeeded.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Read<'a> {
     pub(super) op: &'a Op,
-    pub(super) stamp: &'a Stamp,
-    pub(super) picture: &'a Picture,
+    pub(super) stamp: &'a LogPosition,
+    pub(super) picture: &'a ScrapeContents,
 }
 
 impl<'a> Read<'a> {
-    pub(super) fn shown(&self, group: &str) -> Option<&'a Shown> {
+    pub(super) fn shown(&self, group: &str) -> Option<&'a ScrapedGroup> {
         self.picture.groups.get(group)
     }
 
@@ -35,12 +37,12 @@ pub(super) struct Case<'a> {
     by_group: BTreeMap<&'a Group, Vec<usize>>,
     wipes: Vec<usize>,
     writers: BTreeMap<u64, usize>,
-    first_reads: BTreeMap<u64, Sighted>,
+    first_reads: BTreeMap<u64, FirstRead>,
 }
 
 /// When a value was first read.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Sighted {
+pub(super) struct FirstRead {
     /// The lowest index of a read that shows it.
     pub(super) index: u64,
     /// The earliest completion time of a read that shows it.
@@ -73,14 +75,14 @@ impl<'a> Case<'a> {
     }
 
     /// When any value that the request pushed was first read.
-    pub(super) fn sighted(&self, request: &Request<'_>) -> Option<Sighted> {
+    pub(super) fn first_read(&self, request: &Request<'_>) -> Option<FirstRead> {
         let cells = request.op.action.cells()?;
         let all = cells.values().filter_map(|cell| self.first_reads.get(&cell.value).copied());
-        all.reduce(Sighted::min)
+        all.reduce(FirstRead::min)
     }
 
     /// Describes an operation on a group that no order explains.
-    pub(super) fn misfit(&self, group: &Group, id: u64) -> String {
+    pub(super) fn describe_violation(&self, group: &Group, id: u64) -> String {
         let op = self.history.ops.iter().find(|op| op.id == id);
         let shown = match op.and_then(Op::read) {
             Some((_, picture)) => match picture.groups.get(group) {
@@ -94,23 +96,23 @@ impl<'a> Case<'a> {
     }
 
     /// Whether an acknowledged write must survive to the end, unless another write replaces it.
-    pub(super) fn keeps(&self, request: &Request<'_>) -> bool {
+    pub(super) fn must_survive(&self, request: &Request<'_>) -> bool {
         let estate = self.evidence.estate.as_ref();
-        estate.is_none_or(|estate| estate.keeps(request, &self.evidence.sightings))
+        estate.is_none_or(|estate| estate.must_survive(request, &self.evidence.sightings))
     }
 
     /// The latest time at which a write can have taken effect. A retried request may have taken
     /// effect once in each of several clusters.
     pub(super) fn done_by(&self, request: &Request<'_>) -> u64 {
-        let founded = self.evidence.estate.as_ref().is_some_and(Estate::has_founded);
+        let founded = self.evidence.estate.as_ref().is_some_and(OperatorLog::may_have_split);
         if founded && request.attempts > 1 { u64::MAX } else { request.returned }
     }
 
     /// Whether there was only ever one cluster, and all its acknowledged writes must survive.
-    pub(super) fn is_one_line(&self) -> bool {
+    pub(super) fn is_single_lineage(&self) -> bool {
         let Some(estate) = &self.evidence.estate else { return true };
         let mut changed = self.requests.iter().filter(|request| request.index().is_some());
-        !estate.has_founded() && changed.all(|request| self.keeps(request))
+        !estate.may_have_split() && changed.all(|request| self.must_survive(request))
     }
 
     /// Every group that was written or read.
@@ -120,12 +122,12 @@ impl<'a> Case<'a> {
     }
 
     /// The requests that may have changed a group, in invocation order.
-    pub(super) fn changes(&self, group: &Group) -> Vec<&Request<'a>> {
+    pub(super) fn writes(&self, group: &Group) -> Vec<&Request<'a>> {
         let own = self.by_group.get(group).into_iter().flatten();
         let mut all: Vec<usize> = own.chain(&self.wipes).copied().collect();
         all.sort_unstable();
         let all = all.into_iter().filter_map(|at| self.requests.get(at));
-        all.filter(|request| request.possible()).collect()
+        all.filter(|request| request.may_have_applied()).collect()
     }
 
     /// The request that pushed a value.
@@ -134,7 +136,7 @@ impl<'a> Case<'a> {
     }
 
     /// The final reads, made at each replica after the workload.
-    pub(super) fn last_reads(&self) -> impl Iterator<Item = &Read<'a>> {
+    pub(super) fn final_reads(&self) -> impl Iterator<Item = &Read<'a>> {
         self.reads.iter().filter(|read| read.op.last)
     }
 
@@ -145,17 +147,17 @@ impl<'a> Case<'a> {
     }
 }
 
-impl Sighted {
-    fn min(self, other: Sighted) -> Sighted {
+impl FirstRead {
+    fn min(self, other: FirstRead) -> FirstRead {
         let (index, returned) = (self.index.min(other.index), self.returned.min(other.returned));
-        Sighted { index, returned }
+        FirstRead { index, returned }
     }
 }
 
-fn first_reads(reads: &[Read<'_>]) -> BTreeMap<u64, Sighted> {
-    let mut all: BTreeMap<u64, Sighted> = BTreeMap::new();
+fn first_reads(reads: &[Read<'_>]) -> BTreeMap<u64, FirstRead> {
+    let mut all: BTreeMap<u64, FirstRead> = BTreeMap::new();
     for read in reads {
-        let new = Sighted { index: read.stamp.index, returned: read.op.returned };
+        let new = FirstRead { index: read.stamp.index, returned: read.op.returned };
         for cell in read.picture.groups.values().flat_map(|shown| shown.cells.values()) {
             all.entry(cell.value).and_modify(|old| *old = old.min(new)).or_insert(new);
         }

@@ -20,7 +20,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
         .history
         .ops
         .iter()
-        .filter(|op| op.action != Action::Scrape && op.stamp().is_some())
+        .filter(|op| op.action != Action::Scrape && op.position().is_some())
         .collect();
     let scrapes: Vec<&Op> = case.reads.iter().map(|read| read.op).filter(|op| !op.last).collect();
     for (after, what, ops) in [

@@ -8,8 +8,8 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use super::Estate;
-use crate::history::sweeps::Sweep;
+use super::OperatorLog;
+use crate::history::sweeps::SweepOp;
 
 /// The checkers' input besides the history. A checker is skipped if the field it needs is empty.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -41,18 +41,18 @@ pub(crate) struct Evidence {
     #[serde(default)]
     pub(crate) clocks_right_from: u64,
     /// The cluster status reported by the replicas during the run.
-    pub(crate) sightings: Vec<Sighting>,
+    pub(crate) sightings: Vec<StatusSample>,
     /// The health signals read during the run, in chronological order for each replica.
     #[serde(default)]
-    pub(crate) signs: Vec<Sign>,
+    pub(crate) signs: Vec<HealthSample>,
     /// The operations of the expiry and delete-by-selector clients.
     #[serde(default)]
-    pub(crate) sweeps: Vec<Sweep>,
+    pub(crate) sweeps: Vec<SweepOp>,
     /// The coverage that the run needs to be meaningful.
-    pub(crate) due: Due,
+    pub(crate) due: RequiredCoverage,
     /// Set in runs of the `operator` nemesis.
     #[serde(default)]
-    pub(crate) estate: Option<Estate>,
+    pub(crate) estate: Option<OperatorLog>,
     /// Failures that the runner found itself, independently of the history.
     #[serde(default)]
     pub(crate) problems: Vec<String>,
@@ -102,7 +102,7 @@ pub(crate) struct Usage {
 
 /// The cluster status that a replica reported at one time.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Sighting {
+pub(crate) struct StatusSample {
     pub(crate) at: u64,
     pub(crate) replica: String,
     /// How often its disk was replaced; Raft state starts over on a new disk.
@@ -140,7 +140,7 @@ pub(crate) struct Sighting {
 /// An interface through which a replica reports its health.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Board {
+pub(crate) enum HealthSignal {
     /// `quorumgate_trouble` and `quorumgate_has_leader`, which alerts use.
     Alert,
     /// What `ctl status` prints.
@@ -152,7 +152,7 @@ pub(crate) enum Board {
 /// The health that a signal reports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Light {
+pub(crate) enum HealthLevel {
     /// Pushes are accepted.
     Green,
     /// Leaderless or unhealthy, but without a critical health issue.
@@ -163,14 +163,14 @@ pub(crate) enum Light {
 
 /// One reading of a health signal. A replica that does not respond yields no sample.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Sign {
+pub(crate) struct HealthSample {
     pub(crate) replica: String,
     /// How often its process was started.
     pub(crate) start: u32,
-    pub(crate) board: Board,
+    pub(crate) board: HealthSignal,
     pub(crate) asked: u64,
     pub(crate) told: u64,
-    pub(crate) light: Light,
+    pub(crate) light: HealthLevel,
     /// The reasons of all health issues; for `Ready`, the failing checks.
     pub(crate) reasons: Vec<String>,
 }
@@ -190,7 +190,7 @@ pub(crate) struct LogIndexes {
 
 /// The bounds that the `coverage` checker enforces.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Due {
+pub(crate) struct RequiredCoverage {
     /// Minimum number of acknowledged writes.
     pub(crate) acknowledged: u64,
     /// Longest allowed time under load without an acknowledged write; 0 disables the check.

@@ -22,7 +22,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
         return Finding::Fail(format!("healing took {after:?}"));
     }
     let served = evidence.served.iter().map(String::as_str).collect();
-    let read = case.last_reads().map(|read| read.op.replica.as_str()).collect();
+    let read = case.final_reads().map(|read| read.op.replica.as_str()).collect();
     let lacks = |what: &str, by: BTreeSet<&str>| {
         let (some, all) = (by.len(), evidence.replicas);
         (some < all).then(|| Finding::Fail(format!("only {some} of {all} replicas {what}")))

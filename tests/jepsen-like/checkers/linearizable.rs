@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use super::case::{Case, Read};
 use super::model;
-use super::search::{self, Change, End, Look, NEVER};
+use super::search::{self, NEVER, Observation, SearchResult, Write};
 use super::{Finding, zones};
 use crate::history::Group;
 
@@ -21,7 +21,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
     let start = Instant::now();
     let (mut checked, mut undecided) = (0, Vec::new());
     let groups: Vec<&Group> =
-        case.groups().into_iter().filter(|g| !zones::is_register(&case.changes(g))).collect();
+        case.groups().into_iter().filter(|g| !zones::is_register(&case.writes(g))).collect();
     for group in groups.iter().copied() {
         if start.elapsed() > TIME_MAX {
             undecided.push(group);
@@ -29,9 +29,9 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
         }
         checked += 1;
         match check_group(case, group) {
-            End::Legal => {}
-            End::Illegal(id) => return Finding::Fail(case.misfit(group, id)),
-            End::OutOfBudget => undecided.push(group),
+            SearchResult::Legal => {}
+            SearchResult::Illegal(id) => return Finding::Fail(case.describe_violation(group, id)),
+            SearchResult::OutOfBudget => undecided.push(group),
         }
     }
     match undecided.first() {
@@ -44,28 +44,28 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
     }
 }
 
-fn check_group(case: &Case<'_>, group: &Group) -> End {
-    let requests = case.changes(group);
+fn check_group(case: &Case<'_>, group: &Group) -> SearchResult {
+    let requests = case.writes(group);
     let families = model::families(&requests);
     let mut changes = Vec::with_capacity(requests.len());
     for request in requests {
-        let seen = case.sighted(request).map_or(NEVER, |first| first.returned);
+        let seen = case.first_read(request).map_or(NEVER, |first| first.returned);
         let to = request.returned.min(seen);
-        if to == NEVER && model::leaves_no_trace(&request.op.action, &families) {
+        if to == NEVER && model::is_ignorable(&request.op.action, &families) {
             continue;
         }
         let action = &request.op.action;
-        changes.push(Change { id: request.op.id, from: request.called, to, action });
+        changes.push(Write { id: request.op.id, from: request.called, to, action });
     }
     // Most reads precede the group's first write and show it absent; they constrain nothing.
     let first_call = changes.iter().map(|change| change.from).min().unwrap_or(NEVER);
     let is_relevant =
         |read: &&Read<'_>| read.op.returned >= first_call || read.state(group).is_some();
-    let observations: Vec<Look<'_>> = case
+    let observations: Vec<Observation<'_>> = case
         .reads
         .iter()
         .filter(is_relevant)
-        .map(|read| Look {
+        .map(|read| Observation {
             id: read.op.id,
             from: read.op.called,
             to: read.op.returned,

@@ -7,7 +7,6 @@ mod answers;
 mod at_most_once;
 mod case;
 mod coverage;
-mod estate;
 mod evidence;
 mod heals;
 mod linearizable;
@@ -18,6 +17,7 @@ mod no_lost_push;
 mod no_phantom;
 mod one_cluster;
 mod one_truth;
+mod operator_log;
 mod order_by_index;
 mod push_times;
 mod raft_order;
@@ -32,11 +32,11 @@ mod way_out;
 mod zones;
 
 pub(crate) use coverage::NAME as COVERAGE;
-pub(crate) use estate::{Deed, Estate, Stand, What};
 pub(crate) use evidence::{
-    Board, CutOff, Digest, Due, Evidence, Fault, Light, LogIndexes, Resources, Sighting, Sign,
-    Usage,
+    CutOff, Digest, Evidence, Fault, HealthLevel, HealthSample, HealthSignal, LogIndexes,
+    RequiredCoverage, Resources, StatusSample, Usage,
 };
+pub(crate) use operator_log::{EventKind, FinalState, OperatorEvent, OperatorLog};
 pub(crate) use verdict::{Finding, Verdict};
 
 use crate::history::History;
@@ -88,9 +88,9 @@ const ALWAYS_APPLICABLE: [&str; 7] = [
 ];
 
 /// Runs every checker on one run.
-pub(crate) fn judge(history: &History, evidence: &Evidence) -> Vec<Verdict> {
+pub(crate) fn check_all(history: &History, evidence: &Evidence) -> Vec<Verdict> {
     let case = Case::new(history, evidence);
-    let is_single_lineage = case.is_one_line();
+    let is_single_lineage = case.is_single_lineage();
     let result = |property: &str, check: &Checker| {
         if is_single_lineage || ALWAYS_APPLICABLE.contains(&property) {
             return check(&case);

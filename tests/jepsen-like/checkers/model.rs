@@ -30,7 +30,7 @@ pub(super) fn families<'a>(requests: &[&'a Request<'_>]) -> BTreeSet<&'a Family>
 
 /// Whether an indeterminate write that no read saw can be ignored: it only sets unique values, so if
 /// it happened, another write replaced them before any read.
-pub(super) fn leaves_no_trace(action: &Action, families: &BTreeSet<&Family>) -> bool {
+pub(super) fn is_ignorable(action: &Action, families: &BTreeSet<&Family>) -> bool {
     match action {
         Action::Post { .. } | Action::Scrape => true,
         // A PUT removes the families that it omits, which a read could see.

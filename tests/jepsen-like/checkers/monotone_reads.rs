@@ -17,7 +17,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
         ops.sort_by_key(|op| op.called);
         let mut newest: Option<(u64, &Op)> = None;
         for op in ops.iter() {
-            let Some(stamp) = op.stamp() else { continue };
+            let Some(stamp) = op.position() else { continue };
             if let Some((index, before)) = newest
                 && stamp.index < index
                 && op.action == Action::Scrape

@@ -8,7 +8,7 @@ use crate::history::{Action, Family, Group, Request};
 pub(super) const NAME: &str = "no_lost_push";
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
-    let reads: Vec<&Read<'_>> = case.last_reads().collect();
+    let reads: Vec<&Read<'_>> = case.final_reads().collect();
     if reads.is_empty() && case.evidence.estate.is_some() {
         return Finding::Skipped("no replica is ready after the operator's actions".to_owned());
     }
@@ -17,7 +17,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
     }
     let mut lost = Lost::default();
     for group in case.groups() {
-        let changes = case.changes(group);
+        let changes = case.writes(group);
         for family in model::families(&changes) {
             let register = Register::new(case, &changes, family);
             for read in &reads {
@@ -70,7 +70,7 @@ impl<'a> Register<'a> {
             }
             let newer = register.newest.is_none_or(|newest| newest.called < request.called);
             let acknowledged = (sets || removes) && request.index().is_some();
-            if acknowledged && newer && case.keeps(request) {
+            if acknowledged && newer && case.must_survive(request) {
                 register.newest = Some(request);
             }
         }

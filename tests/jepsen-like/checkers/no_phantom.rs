@@ -47,7 +47,7 @@ fn violation(
     if pushed.is_some_and(|pushed| pushed.series != cell.series) {
         return Some(format!("{} series are shown, not all of {name}", cell.series));
     }
-    if !writer.possible() {
+    if !writer.may_have_applied() {
         return Some(format!("its push was rejected: {name}"));
     }
     (read.op.returned < writer.called).then(|| format!("it was pushed later: {name}"))
@@ -58,7 +58,7 @@ fn check_terms(case: &Case<'_>) -> Finding {
     let changes = case.history.ops.iter().filter(|op| op.action != Action::Scrape);
     let mut by_index: BTreeMap<u64, (u64, String)> = BTreeMap::new();
     for op in changes {
-        let Some(stamp) = op.stamp() else { continue };
+        let Some(stamp) = op.position() else { continue };
         let known = by_index.entry(stamp.index).or_insert_with(|| (stamp.term, op.name()));
         if known.0 != stamp.term {
             let (term, other) = known;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::case::Case;
-use super::{Finding, Sighting};
+use super::{Finding, StatusSample};
 
 pub(super) const NAME: &str = "one_cluster";
 
@@ -20,7 +20,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
     };
     // The replica's bit in the `knows` mask.
     let number = |replica: &str| replica.strip_prefix('g')?.parse::<u32>().ok()?.checked_sub(1);
-    let mut last: BTreeMap<u32, &Sighting> = BTreeMap::new();
+    let mut last: BTreeMap<u32, &StatusSample> = BTreeMap::new();
     let mut since: BTreeMap<(u32, u32), u64> = BTreeMap::new();
     let mut clusters: BTreeSet<&str> = BTreeSet::new();
     for now in case.evidence.sightings.iter().filter(|sample| sample.at < estate.put_right) {

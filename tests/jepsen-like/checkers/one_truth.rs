@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::case::Case;
-use super::{Estate, Finding, Sighting, Stand};
+use super::{FinalState, Finding, OperatorLog, StatusSample};
 
 pub(super) const NAME: &str = "one_truth";
 
@@ -13,7 +13,7 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
     let Some(operator_log) = &case.evidence.estate else {
         return Finding::Skipped("not a run of the `operator` nemesis".to_owned());
     };
-    let ready: Vec<&Stand> = operator_log.stands.iter().filter(|state| state.ready).collect();
+    let ready: Vec<&FinalState> = operator_log.stands.iter().filter(|state| state.ready).collect();
     for one in &ready {
         let is_elsewhere = |name: &&String| {
             ready.iter().any(|other| other.replica == **name && other.cluster != one.cluster)
@@ -42,12 +42,12 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
 }
 
 /// The number of intact disks of the cluster that served last, and its number of voters.
-fn count_intact(operator_log: &Estate, samples: &[Sighting]) -> Option<(usize, usize)> {
+fn count_intact(operator_log: &OperatorLog, samples: &[StatusSample]) -> Option<(usize, usize)> {
     let last = samples.iter().rfind(|sample| sample.ready && sample.votes.is_some())?;
     let members = samples.iter().filter(|sample| sample.cluster == last.cluster);
-    let newest: BTreeMap<&str, &Sighting> =
+    let newest: BTreeMap<&str, &StatusSample> =
         members.map(|sample| (&*sample.replica, sample)).collect();
-    let is_intact = |sample: &&&Sighting| {
+    let is_intact = |sample: &&&StatusSample| {
         let mut stands = operator_log.stands.iter();
         stands.any(|state| state.replica == sample.replica && state.disk == sample.disk)
     };

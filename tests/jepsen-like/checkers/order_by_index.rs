@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::case::Case;
 use super::model::{self, State};
-use super::search::{self, Change, End, Look, NEVER};
-use super::zones::{self, Use};
+use super::search::{self, NEVER, Observation, SearchResult, Write};
+use super::zones::{self, Access};
 use super::{Checked, Finding};
 use crate::history::{Action, Group, Op, Request};
 
@@ -60,7 +60,7 @@ impl Floors {
         let mut calls: Vec<_> = ops.iter().collect();
         calls.sort_by_key(|op| op.called);
         let mut returns: Vec<_> =
-            ops.iter().filter_map(|op| op.stamp().map(|stamp| (op, stamp.index))).collect();
+            ops.iter().filter_map(|op| op.position().map(|stamp| (op, stamp.index))).collect();
         returns.sort_by_key(|(op, _)| op.returned);
         let mut returns = returns.into_iter().peekable();
         let (mut known, mut by) = (0, None);
@@ -72,7 +72,7 @@ impl Floors {
                 }
             }
             floors.insert(op.id, known);
-            let Some(stamp) = op.stamp() else { continue };
+            let Some(stamp) = op.position() else { continue };
             let least = if op.action == Action::Scrape { known } else { known + 1 };
             if stamp.index < least && violation.is_none() {
                 let before = by.map(Op::name).unwrap_or_default();
@@ -97,12 +97,12 @@ fn spans<'a>(
     group: &Group,
     floors: &BTreeMap<u64, u64>,
 ) -> Result<Vec<Span<'a>>, String> {
-    let changes = case.changes(group);
+    let changes = case.writes(group);
     let families = model::families(&changes);
     let mut spans = Vec::with_capacity(changes.len());
     for request in changes {
         let low = floors.get(&request.op.id).copied().unwrap_or_default() + 1;
-        let seen = case.sighted(request).map_or(NEVER, |first| first.index);
+        let seen = case.first_read(request).map_or(NEVER, |first| first.index);
         let high = request.index().unwrap_or(NEVER).min(seen);
         if high < low {
             let name = request.op.name();
@@ -111,7 +111,7 @@ fn spans<'a>(
                 low - 1
             ));
         }
-        if high == NEVER && model::leaves_no_trace(request.action(), &families) {
+        if high == NEVER && model::is_ignorable(request.action(), &families) {
             continue;
         }
         spans.push(Span { request, low, high });
@@ -127,13 +127,13 @@ fn check_group(case: &Case<'_>, group: &Group, spans: &[Span<'_>]) -> Checked {
     let point = |index: u64, step: u64| index.saturating_mul(4).saturating_add(step);
     let requests: Vec<&Request<'_>> = spans.iter().map(|span| span.request).collect();
     if zones::is_register(&requests) {
-        let puts = spans.iter().map(|span| Use {
+        let puts = spans.iter().map(|span| Access {
             op: span.request.op,
             state: span.request.action().cells(),
             from: point(span.low, 0),
             to: if span.high == NEVER { NEVER } else { point(span.high, 1) },
         });
-        let reads = case.reads.iter().map(|read| Use {
+        let reads = case.reads.iter().map(|read| Access {
             op: read.op,
             state: read.state(group),
             from: point(read.stamp.index, 2),
@@ -145,19 +145,19 @@ fn check_group(case: &Case<'_>, group: &Group, spans: &[Span<'_>]) -> Checked {
             other => other,
         };
     }
-    let changes: Vec<Change<'_>> = spans
+    let changes: Vec<Write<'_>> = spans
         .iter()
-        .map(|span| Change {
+        .map(|span| Write {
             id: span.request.op.id,
             from: point(span.low, 0),
             to: if span.high == NEVER { NEVER } else { point(span.high, 1) },
             action: &span.request.op.action,
         })
         .collect();
-    let mut observations: Vec<Look<'_>> = case
+    let mut observations: Vec<Observation<'_>> = case
         .reads
         .iter()
-        .map(|read| Look {
+        .map(|read| Observation {
             id: read.op.id,
             from: point(read.stamp.index, 2),
             to: point(read.stamp.index, 3),
@@ -168,9 +168,9 @@ fn check_group(case: &Case<'_>, group: &Group, spans: &[Span<'_>]) -> Checked {
     observations.dedup_by(|one, other| one.from == other.from && one.state == other.state);
     let mut budget = search::BUDGET;
     match search::search(&changes, &observations, &mut budget) {
-        End::Legal => Checked::Good,
-        End::OutOfBudget => Checked::OutOfBudget,
-        End::Illegal(id) => Checked::Bad(case.misfit(group, id)),
+        SearchResult::Legal => Checked::Good,
+        SearchResult::OutOfBudget => Checked::OutOfBudget,
+        SearchResult::Illegal(id) => Checked::Bad(case.describe_violation(group, id)),
     }
 }
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use super::Finding;
 use super::case::{Case, Read};
-use crate::history::{Action, Cells, Group, Request, Shown, values};
+use crate::history::{Action, Cells, Group, Request, ScrapedGroup, values};
 
 pub(super) const NAME: &str = "push_times";
 
@@ -82,7 +82,7 @@ fn check_group(case: &Case<'_>, group: &Group, failures: &Failures<'_>) -> Optio
 }
 
 /// Describes a push time at which the latest visible push cannot have happened.
-fn out_of_range(case: &Case<'_>, read: &Read<'_>, shown: &Shown) -> Option<String> {
+fn out_of_range(case: &Case<'_>, read: &Read<'_>, shown: &ScrapedGroup) -> Option<String> {
     let writers: Vec<&Request<'_>> =
         shown.cells.values().filter_map(|cell| case.writer(cell.value)).collect();
     let called = writers.iter().map(|writer| writer.called).max()?;
@@ -103,7 +103,7 @@ struct Failures<'a> {
 
 impl<'a> Failures<'a> {
     fn new(case: &'a Case<'_>, group: &Group) -> Failures<'a> {
-        let changes = case.changes(group);
+        let changes = case.writes(group);
         let is_failure = |r: &&Request<'_>| matches!(r.action(), Action::Inconsistent { .. });
         let forgets = |r: &Request<'_>| matches!(r.action(), Action::Delete { .. } | Action::Wipe);
         // Deleting a group also deletes its failure time.
@@ -120,7 +120,7 @@ impl<'a> Failures<'a> {
         Failures { known, possible }
     }
 
-    fn violation(&self, case: &Case<'_>, read: &Read<'_>, shown: &Shown) -> Option<String> {
+    fn violation(&self, case: &Case<'_>, read: &Read<'_>, shown: &ScrapedGroup) -> Option<String> {
         if let Some((_, called)) = self.known.range(..=read.stamp.index).next_back() {
             let least = case.wall(*called) - slack(case, *called).0;
             if shown.failed < least {

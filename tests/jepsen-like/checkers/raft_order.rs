@@ -8,17 +8,17 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use super::case::Case;
-use super::{Finding, LogIndexes, Sighting};
+use super::{Finding, LogIndexes, StatusSample};
 
 pub(super) const NAME: &str = "raft_order";
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
-    let mut samples: Vec<&Sighting> = case.evidence.sightings.iter().collect();
+    let mut samples: Vec<&StatusSample> = case.evidence.sightings.iter().collect();
     if samples.is_empty() {
         return Finding::Skipped("there are no status samples".to_owned());
     }
     samples.sort_by_key(|sample| sample.at);
-    let mut disks: BTreeMap<(&str, u32), &Sighting> = BTreeMap::new();
+    let mut disks: BTreeMap<(&str, u32), &StatusSample> = BTreeMap::new();
     let mut processes: BTreeMap<_, Process<'_>> = BTreeMap::new();
     for now in samples {
         if !has_ordered_indexes(now) {
@@ -40,12 +40,12 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
 }
 
 /// The term of the persisted vote, which must survive restarts.
-fn vote(sample: &Sighting) -> Option<u64> {
+fn vote(sample: &StatusSample) -> Option<u64> {
     sample.log.map(|log| log.vote_term)
 }
 
 /// Whether the indexes of one sample are in a valid order.
-fn has_ordered_indexes(sample: &Sighting) -> bool {
+fn has_ordered_indexes(sample: &StatusSample) -> bool {
     let Some(LogIndexes { purged, snapshot, committed, last, .. }) = sample.log else {
         return true;
     };
@@ -57,15 +57,15 @@ fn has_ordered_indexes(sample: &Sighting) -> bool {
 
 /// The samples of one process.
 struct Process<'a> {
-    first: &'a Sighting,
-    last: &'a Sighting,
+    first: &'a StatusSample,
+    last: &'a StatusSample,
     /// The latest sample with a leader.
-    followed: &'a Sighting,
+    followed: &'a StatusSample,
 }
 
 impl<'a> Process<'a> {
     /// Records `now`, and returns the earlier sample that it regresses from, if any.
-    fn regression(&mut self, now: &'a Sighting) -> Option<&'a Sighting> {
+    fn regression(&mut self, now: &'a StatusSample) -> Option<&'a StatusSample> {
         let before = std::mem::replace(&mut self.last, now);
         let followed = match now.leader_id.as_str() {
             "" => self.followed,
@@ -81,7 +81,7 @@ impl<'a> Process<'a> {
 
     /// Whether the process compacted its log beyond its newest snapshot. That is allowed at startup:
     /// the newest snapshot may have been corrupt, with the state database holding the rest.
-    fn purges_too_much(&self, now: &Sighting) -> bool {
+    fn purges_too_much(&self, now: &StatusSample) -> bool {
         self.first
             .log
             .zip(now.log)
@@ -90,7 +90,7 @@ impl<'a> Process<'a> {
 }
 
 /// Whether the term or an index decreased. The last log index may, when a new leader truncates the log.
-fn decreases(before: &Sighting, now: &Sighting) -> bool {
+fn decreases(before: &StatusSample, now: &StatusSample) -> bool {
     let indexes = |log: LogIndexes| [log.purged, log.snapshot, log.committed];
     let mut logs = before.log.zip(now.log).into_iter().flat_map(|(before, now)| {
         std::iter::zip(indexes(before), indexes(now)).map(|(before, now)| now < before)
@@ -99,11 +99,11 @@ fn decreases(before: &Sighting, now: &Sighting) -> bool {
 }
 
 /// Formats a sample for a verdict.
-struct Describe<'a>(&'a Sighting);
+struct Describe<'a>(&'a StatusSample);
 
 impl fmt::Display for Describe<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Sighting { replica, term, applied, leader, leader_id, log, .. } = self.0;
+        let StatusSample { replica, term, applied, leader, leader_id, log, .. } = self.0;
         write!(f, "{replica} followed {leader} ({leader_id}) in term {term}")?;
         write!(f, " and had applied {applied} with {log:?}")
     }

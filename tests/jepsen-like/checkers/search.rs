@@ -11,7 +11,7 @@ use crate::history::{Action, Cells};
 
 /// A write and the interval in which it can have taken effect.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Change<'a> {
+pub(super) struct Write<'a> {
     pub(super) id: u64,
     pub(super) from: u64,
     /// [`NEVER`] if it may not have taken effect at all.
@@ -21,7 +21,7 @@ pub(super) struct Change<'a> {
 
 /// The state that a read returned, and its interval.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Look<'a> {
+pub(super) struct Observation<'a> {
     pub(super) id: u64,
     pub(super) from: u64,
     pub(super) to: u64,
@@ -36,7 +36,7 @@ pub(super) const BUDGET: u64 = 20_000_000;
 
 /// The result of a search.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum End {
+pub(super) enum SearchResult {
     /// A valid order exists.
     Legal,
     /// No valid order includes the operation with this id.
@@ -57,7 +57,7 @@ struct Config {
 
 #[derive(Clone, Copy)]
 enum Item<'a> {
-    Change(Change<'a>),
+    Change(Write<'a>),
     Look { id: u64, state: u32 },
 }
 
@@ -76,7 +76,11 @@ struct Search<'a> {
 }
 
 /// Searches for an order that explains the reads. Each state considered costs one unit of `budget`.
-pub(super) fn search(changes: &[Change<'_>], reads: &[Look<'_>], budget: &mut u64) -> End {
+pub(super) fn search(
+    changes: &[Write<'_>],
+    reads: &[Observation<'_>],
+    budget: &mut u64,
+) -> SearchResult {
     let mut search = Search {
         states: Vec::new(),
         numbers: BTreeMap::new(),
@@ -111,7 +115,7 @@ pub(super) fn search(changes: &[Change<'_>], reads: &[Look<'_>], budget: &mut u6
             return end;
         }
     }
-    End::Legal
+    SearchResult::Legal
 }
 
 impl Search<'_> {
@@ -125,14 +129,14 @@ impl Search<'_> {
         number
     }
 
-    fn open(&mut self, item: usize) -> Option<End> {
+    fn open(&mut self, item: usize) -> Option<SearchResult> {
         let free = self.slots.iter().position(Option::is_none);
         let slot = free.unwrap_or_else(|| {
             self.slots.push(None);
             self.slots.len() - 1
         });
         if slot >= Mask::BITS as usize {
-            return Some(End::OutOfBudget);
+            return Some(SearchResult::OutOfBudget);
         }
         *self.slots.get_mut(slot)? = Some(item);
         match *self.items.get(item)? {
@@ -150,7 +154,7 @@ impl Search<'_> {
     }
 
     /// Ends the operation's interval, keeping only configurations in which it has taken effect.
-    fn close(&mut self, item: usize) -> Option<End> {
+    fn close(&mut self, item: usize) -> Option<SearchResult> {
         let slot = self.slots.iter().position(|slot| *slot == Some(item))?;
         let bit: Mask = 1 << slot;
         let (done, mut todo): (Vec<Config>, Vec<Config>) =
@@ -160,7 +164,7 @@ impl Search<'_> {
         while let Some(config) = todo.pop() {
             for next in self.successors(config) {
                 if *self.budget == 0 {
-                    return Some(End::OutOfBudget);
+                    return Some(SearchResult::OutOfBudget);
                 }
                 *self.budget -= 1;
                 if next.done & bit != 0 {
@@ -178,7 +182,7 @@ impl Search<'_> {
                 Item::Change(change) => change.id,
                 Item::Look { id, .. } => *id,
             };
-            return Some(End::Illegal(id));
+            return Some(SearchResult::Illegal(id));
         }
         None
     }

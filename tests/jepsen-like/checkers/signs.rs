@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::case::Case;
-use super::{Board, Finding, Light, Sign};
+use super::{Finding, HealthLevel, HealthSample, HealthSignal};
 use crate::history::{Action, Op};
 
 pub(super) const NAME: &str = "signs";
@@ -74,7 +74,7 @@ impl PushOutcomes {
     fn new(replica: &str, case: &Case<'_>) -> PushOutcomes {
         let pushes = || {
             let ops = case.history.ops.iter().filter(|op| op.replica == replica && is_push(op));
-            ops.map(|op| (Span { from: op.called, to: op.returned }, op.stamp().is_some()))
+            ops.map(|op| (Span { from: op.called, to: op.returned }, op.position().is_some()))
         };
         let mut pushes: Vec<Observation> = pushes().collect();
         pushes.sort_by_key(|(span, _)| span.from);
@@ -89,14 +89,14 @@ fn is_push(op: &Op) -> bool {
 }
 
 pub(super) fn check(case: &Case<'_>) -> Finding {
-    let mut by_replica: BTreeMap<&str, Vec<&Sign>> = BTreeMap::new();
+    let mut by_replica: BTreeMap<&str, Vec<&HealthSample>> = BTreeMap::new();
     for sample in &case.evidence.signs {
         by_replica.entry(&sample.replica).or_default().push(sample);
     }
     let mut checked = 0;
     for (replica, samples) in by_replica {
         let clients = PushOutcomes::new(replica, case);
-        for board in [Board::Alert, Board::Status, Board::Ready] {
+        for board in [HealthSignal::Alert, HealthSignal::Status, HealthSignal::Ready] {
             let own = samples.iter().copied().filter(|sample| sample.board == board);
             match check_signal(case, &clients, own) {
                 Ok(count) => checked += count,
@@ -119,15 +119,15 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
 fn check_signal<'a>(
     case: &Case<'_>,
     clients: &PushOutcomes,
-    samples: impl Iterator<Item = &'a Sign>,
+    samples: impl Iterator<Item = &'a HealthSample>,
 ) -> Result<u64, String> {
     let mut checked = 0;
-    let mut last: Option<&Sign> = None;
+    let mut last: Option<&HealthSample> = None;
     let (mut since, mut last_red) = (0, 0);
     let mut unhealthy_since = None;
     for sample in samples {
         // After a restart or a gap in its responses, the replica needs time to notice an outage.
-        let is_continuous = |last: &Sign| {
+        let is_continuous = |last: &HealthSample| {
             last.start == sample.start && sample.asked <= last.told.saturating_add(SILENCE_MAX)
         };
         if !last.is_some_and(is_continuous) {
@@ -135,21 +135,22 @@ fn check_signal<'a>(
         }
         last = Some(sample);
         // A quorum may return too briefly for a push to succeed; the grace period then restarts.
-        if sample.light == Light::Red {
+        if sample.light == HealthLevel::Red {
             last_red = sample.told;
         }
         // A leader change leaves a few milliseconds without a leader, during which pushes wait.
         unhealthy_since =
-            unhealthy_since.or(Some(sample.asked)).filter(|_| sample.light != Light::Green);
+            unhealthy_since.or(Some(sample.asked)).filter(|_| sample.light != HealthLevel::Green);
         let is_unhealthy = unhealthy_since.is_some_and(|start| sample.asked >= start + SECOND);
         let within = |spans: &[Span], grace: u64| {
             let asked = sample.asked.saturating_sub(grace);
             asked >= since && spans.iter().any(|span| span.has(asked, sample.told + AHEAD))
         };
-        let grace = if sample.board == Board::Ready { UNREADY_WITHIN } else { REPORTED_WITHIN };
+        let grace =
+            if sample.board == HealthSignal::Ready { UNREADY_WITHIN } else { REPORTED_WITHIN };
         if within(&clients.failing, grace) && !may_stay_ready(case, sample) {
             checked += 1;
-            if sample.light != Light::Red && sample.asked >= last_red + grace {
+            if sample.light != HealthLevel::Red && sample.asked >= last_red + grace {
                 return Err(describe("pushes fail", sample));
             }
         } else if within(&clients.working, CLEARED_WITHIN) {
@@ -162,47 +163,49 @@ fn check_signal<'a>(
     Ok(checked)
 }
 
-fn describe(clients: &str, sample: &Sign) -> String {
+fn describe(clients: &str, sample: &HealthSample) -> String {
     let (at, reasons) = (Duration::from_nanos(sample.asked), sample.reasons.join(", "));
-    let Sign { replica, board, light, .. } = sample;
+    let HealthSample { replica, board, light, .. } = sample;
     format!("at {at:.1?} {clients} at {replica}, and its {board:?} is {light:?} ({reasons})")
 }
 
 /// Whether scrapes still succeed at the replica and no other replica accepts pushes either, so that
 /// taking it out of service would gain nothing.
-fn may_stay_ready(case: &Case<'_>, sample: &Sign) -> bool {
-    if sample.board != Board::Ready {
+fn may_stay_ready(case: &Case<'_>, sample: &HealthSample) -> bool {
+    if sample.board != HealthSignal::Ready {
         return false;
     }
     let is_recent = |op: &&Op| op.returned + RECENT >= sample.asked && op.called <= sample.told;
     let ops: Vec<&Op> = case.history.ops.iter().filter(is_recent).collect();
     let is_accepted =
-        |op: &&Op| op.replica != sample.replica && is_push(op) && op.stamp().is_some();
+        |op: &&Op| op.replica != sample.replica && is_push(op) && op.position().is_some();
     let is_scrape = |op: &&&Op| op.replica == sample.replica && op.action == Action::Scrape;
     let mut scrapes = ops.iter().filter(is_scrape).peekable();
-    let scrapes_fail = scrapes.peek().is_some() && scrapes.all(|op| op.stamp().is_none());
+    let scrapes_fail = scrapes.peek().is_some() && scrapes.all(|op| op.position().is_none());
     !scrapes_fail && !ops.iter().any(is_accepted)
 }
 
-fn is_diverting(sample: &Sign) -> bool {
+fn is_diverting(sample: &HealthSample) -> bool {
     let mut reasons = sample.reasons.iter().map(String::as_str);
-    sample.board == Board::Ready && reasons.all(|reason| DIVERTING_CHECKS.contains(&reason))
+    sample.board == HealthSignal::Ready && reasons.all(|reason| DIVERTING_CHECKS.contains(&reason))
 }
 
 /// Finds a replica that stays ready while it reports lagging, or a full disk while others have space.
-fn ready_despite_local_issue(samples: &[&Sign]) -> Option<String> {
+fn ready_despite_local_issue(samples: &[&HealthSample]) -> Option<String> {
     let has_local_issue =
-        |sample: &Sign| sample.reasons.iter().any(|r| LOCAL_ISSUES.contains(&r.as_str()));
-    let status = samples.iter().filter(|sample| sample.board == Board::Status);
+        |sample: &HealthSample| sample.reasons.iter().any(|r| LOCAL_ISSUES.contains(&r.as_str()));
+    let status = samples.iter().filter(|sample| sample.board == HealthSignal::Status);
     let spans = true_spans(
         status
             .map(|sample| (Span { from: sample.asked, to: sample.told }, has_local_issue(sample))),
     );
-    let is_late = |sample: &&&Sign| {
+    let is_late = |sample: &&&HealthSample| {
         let asked = sample.asked.saturating_sub(CLEARED_WITHIN);
         spans.iter().any(|span| span.has(asked, sample.told))
     };
-    let ready = |sample: &&&Sign| sample.board == Board::Ready && sample.light == Light::Green;
+    let ready = |sample: &&&HealthSample| {
+        sample.board == HealthSignal::Ready && sample.light == HealthLevel::Green
+    };
     let sample = samples.iter().filter(ready).find(is_late)?;
     Some(describe("the status reports a local health issue", sample))
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::case::Case;
 use super::{Evidence, Finding};
-use crate::history::sweeps::{Deed, Member, Sweep};
+use crate::history::sweeps::{GroupId, SweepAction, SweepOp};
 
 pub(super) const NAME: &str = "sweeps";
 /// Replicas cannot detect a clock skew below 1 s.
@@ -17,13 +17,13 @@ pub(super) fn check(case: &Case<'_>) -> Finding {
     Model::new(case.evidence).check().map_or_else(Finding::Fail, |()| Finding::Pass)
 }
 
-type List<'a> = (&'a Sweep, &'a BTreeSet<Member>);
+type List<'a> = (&'a SweepOp, &'a BTreeSet<GroupId>);
 
 #[derive(Default)]
 struct Model<'a> {
-    pushes: BTreeMap<Member, Vec<&'a Sweep>>,
-    ttls: BTreeMap<Member, u64>,
-    deletes: BTreeMap<u64, &'a Sweep>,
+    pushes: BTreeMap<GroupId, Vec<&'a SweepOp>>,
+    ttls: BTreeMap<GroupId, u64>,
+    deletes: BTreeMap<u64, &'a SweepOp>,
     /// Sorted by log index.
     lists: Vec<List<'a>>,
     /// How early a group may expire; `None` if a majority of clocks may have been wrong at once.
@@ -35,7 +35,7 @@ fn ensure(holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), String>
 }
 
 /// Whether `first` definitely took effect before `second`.
-fn precedes(first: &Sweep, second: &Sweep) -> bool {
+fn precedes(first: &SweepOp, second: &SweepOp) -> bool {
     first.index.is_some() && first.returned < second.called
 }
 
@@ -47,12 +47,12 @@ impl<'a> Model<'a> {
         let mut model = Model { slack, ..Model::default() };
         for op in &evidence.sweeps {
             match op.deed {
-                Deed::Push(group, ttl) => {
+                SweepAction::Push(group, ttl) => {
                     model.pushes.entry(group).or_default().push(op);
                     model.ttls.extend(ttl.map(|ttl| (group, ttl)));
                 }
-                Deed::Delete(batch) => _ = model.deletes.insert(batch, op),
-                Deed::List | Deed::LastList => {
+                SweepAction::Delete(batch) => _ = model.deletes.insert(batch, op),
+                SweepAction::List | SweepAction::LastList => {
                     model.lists.extend(op.listed.iter().map(|it| (op, it)));
                 }
             }
@@ -71,33 +71,38 @@ impl<'a> Model<'a> {
             self.lists.iter().flat_map(|list| list.1).any(|it| self.ttls.contains_key(it));
         let deleted =
             self.deletes.values().flat_map(|op| &op.listed).any(|deleted| deleted.len() > 1);
-        let ended = self.lists.iter().any(|(op, _)| op.deed == Deed::LastList);
+        let ended = self.lists.iter().any(|(op, _)| op.deed == SweepAction::LastList);
         ensure(expired && deleted && ended, || {
             "too few operations succeeded to prove anything".to_owned()
         })
     }
 
     /// Whether the group must exist at the time of `at`, unless it was deleted.
-    fn is_alive(&self, group: Member, at: &Sweep) -> bool {
-        let lasts = |push: &Sweep, ttl| {
+    fn is_alive(&self, group: GroupId, at: &SweepOp) -> bool {
+        let lasts = |push: &SweepOp, ttl| {
             self.slack.is_some_and(|slack| at.returned + slack < push.called + ttl)
         };
-        let keeps = |push: &&Sweep| {
+        let keeps = |push: &&SweepOp| {
             precedes(push, at) && self.ttls.get(&group).is_none_or(|ttl| lasts(push, ttl))
         };
         self.pushes[&group].iter().any(keeps)
     }
 
     /// Whether all pushes of the group definitely precede `at`.
-    fn is_settled(&self, group: Member, at: &Sweep) -> bool {
+    fn is_settled(&self, group: GroupId, at: &SweepOp) -> bool {
         self.pushes.get(&group).into_iter().flatten().all(|push| precedes(push, at))
     }
 
-    fn batch(&self, batch: u64) -> impl Iterator<Item = Member> {
+    fn batch(&self, batch: u64) -> impl Iterator<Item = GroupId> {
         self.pushes.range((batch, 0)..(batch + 1, 0)).map(|(group, _)| *group)
     }
 
-    fn deletion(&self, batch: u64, op: &Sweep, deleted: &BTreeSet<Member>) -> Result<(), String> {
+    fn deletion(
+        &self,
+        batch: u64,
+        op: &SweepOp,
+        deleted: &BTreeSet<GroupId>,
+    ) -> Result<(), String> {
         ensure(deleted.iter().all(|it| it.0 == batch), || {
             format!("deleted more than the selector matches: {op:?}")
         })?;
@@ -113,8 +118,9 @@ impl<'a> Model<'a> {
                 ensure(delete.is_some() || !self.is_alive(group, op), || wrong("expired early"))?;
                 continue;
             }
-            let is_due =
-                op.deed == Deed::LastList && self.slack.is_some() && self.ttls.contains_key(&group);
+            let is_due = op.deed == SweepAction::LastList
+                && self.slack.is_some()
+                && self.ttls.contains_key(&group);
             ensure(!is_due, || wrong("has still not expired"))?;
             if let Some(delete) = delete.filter(|delete| self.is_settled(group, delete)) {
                 ensure(!precedes(delete, op), || wrong("survived its deletion"))?;

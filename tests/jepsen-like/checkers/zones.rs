@@ -16,7 +16,7 @@ pub(super) const NAME: &str = "zones";
 pub(super) fn check(case: &Case<'_>) -> Finding {
     let (mut checked, mut groups) = (0, 0);
     for group in case.groups() {
-        let changes = case.changes(group);
+        let changes = case.writes(group);
         groups += 1;
         if !is_register(&changes) {
             continue;
@@ -44,7 +44,7 @@ pub(super) fn is_register(changes: &[&Request<'_>]) -> bool {
 
 /// A register operation and its interval on an axis (real time or log index). The axis starts at 1,
 /// and the interval of an indeterminate write never ends.
-pub(super) struct Use<'a> {
+pub(super) struct Access<'a> {
     pub(super) op: &'a Op,
     /// The state that it sets or shows.
     pub(super) state: Option<&'a Cells>,
@@ -69,13 +69,13 @@ impl Zone {
 }
 
 fn check_group(case: &Case<'_>, group: &Group, changes: &[&Request<'_>]) -> Checked {
-    let puts = changes.iter().map(|change| Use {
+    let puts = changes.iter().map(|change| Access {
         op: change.op,
         state: change.action().cells(),
         from: change.called + 1,
         to: change.returned.saturating_add(1),
     });
-    let reads = case.reads.iter().map(|read| Use {
+    let reads = case.reads.iter().map(|read| Access {
         op: read.op,
         state: read.state(group),
         from: read.op.called + 1,
@@ -86,8 +86,8 @@ fn check_group(case: &Case<'_>, group: &Group, changes: &[&Request<'_>]) -> Chec
 
 /// Checks for an order in which each read returns the preceding PUT. `label` formats an axis point.
 pub(super) fn decide<'a>(
-    puts: impl Iterator<Item = Use<'a>>,
-    reads: impl Iterator<Item = Use<'a>>,
+    puts: impl Iterator<Item = Access<'a>>,
+    reads: impl Iterator<Item = Access<'a>>,
     label: impl Fn(u64) -> String,
 ) -> Checked {
     let start = Zone { value: None, first_return: 0, last_call: 0, written: 0 };

@@ -6,8 +6,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::history::{Action, Cells, Outcome, Picture, Refusal, Stamp};
-use crate::support::http::{self, Lost, Response};
+use crate::history::{Action, Cells, LogPosition, OpError, Outcome, ScrapeContents};
+use crate::support::http::{self, RequestError, Response};
 
 /// Padding per series of a large family, so that the cost of a large body is not all parsing.
 const PADDING: usize = 360;
@@ -28,7 +28,7 @@ pub(crate) fn perform(
     key: Option<&str>,
     job: &str,
     timeout: Duration,
-) -> (Outcome, Option<Arc<Picture>>) {
+) -> (Outcome, Option<Arc<ScrapeContents>>) {
     let path = |group: &str| format!("/metrics/job/{job}/group/{group}");
     let (method, target, body) = match action {
         Action::Put { group, cells } => ("PUT", path(group), render_body(cells)),
@@ -42,13 +42,13 @@ pub(crate) fn perform(
     let request = http::request(method, &target, &key, body.as_bytes());
     match http::exchange(to, &request, timeout) {
         Ok(response) => classify(action, &response, job),
-        Err(Lost::NotSent(err)) => (Outcome::Rejected(transport_error(&err)), None),
-        Err(Lost::Sent(err)) => (Outcome::Unknown(transport_error(&err)), None),
+        Err(RequestError::NotSent(err)) => (Outcome::Rejected(transport_error(&err)), None),
+        Err(RequestError::Sent(err)) => (Outcome::Unknown(transport_error(&err)), None),
     }
 }
 
-fn transport_error(err: &std::io::Error) -> Refusal {
-    Refusal { status: None, detail: err.to_string() }
+fn transport_error(err: &std::io::Error) -> OpError {
+    OpError { status: None, detail: err.to_string() }
 }
 
 /// Renders a push in the text format. All series of a family have the same value.
@@ -68,9 +68,13 @@ fn render_body(cells: &Cells) -> String {
 }
 
 /// Classifies a response.
-fn classify(action: &Action, response: &Response, job: &str) -> (Outcome, Option<Arc<Picture>>) {
+fn classify(
+    action: &Action,
+    response: &Response,
+    job: &str,
+) -> (Outcome, Option<Arc<ScrapeContents>>) {
     let detail: String = response.text().trim_end().chars().take(200).collect();
-    let error = |detail| Refusal { status: Some(response.status), detail };
+    let error = |detail| OpError { status: Some(response.status), detail };
     let success = match action {
         Action::Scrape | Action::Put { .. } | Action::Post { .. } => 200,
         Action::Delete { .. } | Action::Wipe => 202,
@@ -101,7 +105,7 @@ fn failure(response: &Response, detail: String) -> Outcome {
     } else {
         is_legacy_rejection(response.status, &detail)
     };
-    let error = Refusal { status: Some(response.status), detail };
+    let error = OpError { status: Some(response.status), detail };
     if is_definite { Outcome::Rejected(error) } else { Outcome::Unknown(error) }
 }
 
@@ -124,9 +128,9 @@ fn is_legacy_rejection(status: u16, text: &str) -> bool {
     }
 }
 
-fn stamp(response: &Response) -> Option<Stamp> {
+fn stamp(response: &Response) -> Option<LogPosition> {
     let number = |name: &str| response.header(name)?.parse().ok();
-    Some(Stamp {
+    Some(LogPosition {
         index: number("X-Quorumgate-Index")?,
         term: number("X-Quorumgate-Term")?,
         replica: response.header("X-Quorumgate-Replica")?.to_owned(),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hasher};
 use std::sync::Arc;
 
-use crate::history::{Cell, Group, MIXED, Picture, Shown};
+use crate::history::{Cell, Group, MIXED, ScrapeContents, ScrapedGroup};
 
 /// The timestamp families that every group has.
 const PUSH_TIME: &str = "push_time_seconds";
@@ -12,7 +12,7 @@ const FAILURE_TIME: &str = "push_failure_time_seconds";
 const BUILD: &str = "\npushgateway_build_info{";
 
 /// Extracts the groups of `job`. Fails on a line that is not a valid sample.
-pub(crate) fn parse(body: &[u8], job: &str) -> Result<Picture, String> {
+pub(crate) fn parse(body: &[u8], job: &str) -> Result<ScrapeContents, String> {
     let text = str::from_utf8(body).map_err(|err| err.to_string())?;
     let mut hasher = DefaultHasher::new();
     // Leave the build info out of the hash, since two versions may run side by side.
@@ -20,7 +20,7 @@ pub(crate) fn parse(body: &[u8], job: &str) -> Result<Picture, String> {
     hasher.write(before.as_bytes());
     hasher.write(rest.split_once('\n').map_or("", |(_, after)| after).as_bytes());
     let job_label = format!("job=\"{job}\"");
-    let mut groups: BTreeMap<Group, Shown> = BTreeMap::new();
+    let mut groups: BTreeMap<Group, ScrapedGroup> = BTreeMap::new();
     for line in text.lines().filter(|line| !line.starts_with('#') && line.contains(&job_label)) {
         let sample = sample(line).ok_or_else(|| format!("invalid sample: {line}"))?;
         let shown = match groups.get_mut(sample.group) {
@@ -33,7 +33,7 @@ pub(crate) fn parse(body: &[u8], job: &str) -> Result<Picture, String> {
             family => add(shown, family, to_integer(sample.value)),
         }
     }
-    Ok(Picture { bytes: hasher.finish(), groups })
+    Ok(ScrapeContents { bytes: hasher.finish(), groups })
 }
 
 struct Sample<'a> {
@@ -60,7 +60,7 @@ fn to_integer(value: f64) -> u64 {
     if value.fract() == 0.0 && value >= 0.0 { value as u64 } else { MIXED }
 }
 
-fn add(shown: &mut Shown, family: &str, value: u64) {
+fn add(shown: &mut ScrapedGroup, family: &str, value: u64) {
     match shown.cells.get_mut(family) {
         Some(cell) => {
             cell.series += 1;

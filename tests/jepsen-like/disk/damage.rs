@@ -21,7 +21,7 @@ pub(crate) enum Part {
 /// How a file is corrupted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Harm {
+pub(crate) enum Corruption {
     /// One bit is flipped.
     BitFlip,
     /// A 4 KiB page is zeroed.
@@ -34,7 +34,7 @@ pub(crate) enum Harm {
 const END_BYTES: u64 = 16 << 10;
 
 /// Corrupts one file and describes the change; `None` if there was nothing to corrupt.
-pub(crate) fn harm(data: &Path, part: Part, harm: Harm, draw: u64) -> Option<String> {
+pub(crate) fn corrupt(data: &Path, part: Part, harm: Corruption, draw: u64) -> Option<String> {
     let dir = data.join(match part {
         Part::Log | Part::LogEnd => "raft-log",
         Part::State => "state",
@@ -64,13 +64,13 @@ pub(crate) fn harm(data: &Path, part: Part, harm: Harm, draw: u64) -> Option<Str
     let mut bytes = before.clone();
     let (at, used) = (usize::try_from(at).ok()?, usize::try_from(used).ok()?);
     match harm {
-        Harm::BitFlip => bytes[at] ^= 1 << (random.next() % 8),
-        Harm::ZeroedPage => {
+        Corruption::BitFlip => bytes[at] ^= 1 << (random.next() % 8),
+        Corruption::ZeroedPage => {
             let page = at / 4096 * 4096;
             let end = (page + 4096).min(bytes.len());
             bytes[page..end].fill(0);
         }
-        Harm::CutTail => {
+        Corruption::CutTail => {
             let cut = usize::try_from(random.between(1, 4096)).ok()?;
             bytes.truncate(used.saturating_sub(cut));
         }

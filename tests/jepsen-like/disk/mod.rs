@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use crate::artifacts;
-use crate::support::disk::{self, Frozen};
+use crate::support::disk::{self, FreezeGuard};
 use crate::support::tools;
 
 /// Size of the sparse image; enough for any run.
@@ -21,7 +21,7 @@ const REFILL_BYTES: u64 = 1 << 20;
 pub(crate) struct Disk {
     dir: PathBuf,
     // Declared, and so dropped, before the file system, which cannot be unmounted while frozen.
-    frozen: Option<Frozen>,
+    frozen: Option<FreezeGuard>,
     mounted: Option<disk::Disk>,
     /// How often the disk was refilled; `None` unless it must stay full.
     refills: Option<u32>,
@@ -52,7 +52,7 @@ impl Disk {
             }
         }
         let trial =
-            artifacts::workshop().join(format!("work-{}", std::process::id())).join("trial");
+            artifacts::base_dir().join(format!("work-{}", std::process::id())).join("trial");
         Disk::new(&trial, true).map(drop)
     }
 
@@ -62,17 +62,17 @@ impl Disk {
     }
 
     /// A path on this disk, outside the data directory.
-    pub(crate) fn beside(&self, name: &str) -> PathBuf {
+    pub(crate) fn sibling_path(&self, name: &str) -> PathBuf {
         self.dir.join(name)
     }
 
     /// The path for a backup of the data directory, on another disk.
-    pub(crate) fn elsewhere(&self) -> PathBuf {
+    pub(crate) fn backup_path(&self) -> PathBuf {
         self.dir.with_extension("copy")
     }
 
     /// Deletes quarantined data if the disk is at least half full.
-    pub(crate) fn tidy(&self) {
+    pub(crate) fn delete_quarantined(&self) {
         if self.mounted.is_none() || self.free_bytes() > MEBIBYTES << 19 {
             return;
         }
@@ -103,14 +103,14 @@ impl Disk {
     }
 
     /// Fills the disk and keeps it full until `unfill`.
-    pub(crate) fn fill_for_good(&mut self) -> Result<(), String> {
+    pub(crate) fn keep_full(&mut self) -> Result<(), String> {
         self.fill()?;
         self.refills = Some(0);
         Ok(())
     }
 
     /// Refills a disk that must stay full.
-    pub(crate) fn stay_full(&mut self) {
+    pub(crate) fn refill(&mut self) {
         let Some(refills) = self.refills.filter(|_| !self.is_frozen()) else { return };
         if self.free_bytes() >= REFILL_BYTES {
             // On failure, the next call tries again.

@@ -20,7 +20,7 @@ impl History {
     pub(crate) fn write(&self, path: &Path) -> io::Result<()> {
         let mut file = BufWriter::new(File::create(path)?);
         let mut line = |text: serde_json::Result<String>| writeln!(file, "{}", text?);
-        let History { started, patience, job, .. } = self;
+        let History { started, timeout: patience, job, .. } = self;
         let head = Head { started: *started, patience: *patience, job: job.clone() };
         line(serde_json::to_string(&head))?;
         for op in &self.ops {
@@ -36,7 +36,7 @@ impl History {
         let Head { started, patience, job } = serde_json::from_str(&first)?;
         let ops: io::Result<Vec<Op>> =
             lines.map(|line| Ok(serde_json::from_str(&line?)?)).collect();
-        Ok(History { started, patience, job, ops: ops? })
+        Ok(History { started, timeout: patience, job, ops: ops? })
     }
 }
 

@@ -74,7 +74,7 @@ impl Action {
 
 /// The log position and replica name in a response's headers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Stamp {
+pub(crate) struct LogPosition {
     /// For a write, the index at which it was applied or deduplicated. For a scrape, the index it shows.
     pub(crate) index: u64,
     pub(crate) term: u64,
@@ -85,16 +85,16 @@ pub(crate) struct Stamp {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Outcome {
     /// Jepsen's ok: the write took effect, or the read succeeded.
-    Ok(Stamp),
+    Ok(LogPosition),
     /// Jepsen's fail: definitely no effect. Nothing was sent, or the response reports "not applied".
-    Rejected(Refusal),
+    Rejected(OpError),
     /// Jepsen's info: the operation may have taken effect, or may do so at any later time.
-    Unknown(Refusal),
+    Unknown(OpError),
 }
 
 /// Why an operation did not succeed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Refusal {
+pub(crate) struct OpError {
     /// The HTTP status, if there was a response.
     pub(crate) status: Option<u16>,
     pub(crate) detail: String,
@@ -102,7 +102,7 @@ pub(crate) struct Refusal {
 
 /// One group as a scrape shows it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Shown {
+pub(crate) struct ScrapedGroup {
     pub(crate) cells: Cells,
     /// `push_time_seconds`; 0 before the first success.
     #[serde(with = "file::exact")]
@@ -114,10 +114,10 @@ pub(crate) struct Shown {
 
 /// The contents of one scrape.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Picture {
+pub(crate) struct ScrapeContents {
     /// A hash of the bytes of the body.
     pub(crate) bytes: u64,
-    pub(crate) groups: BTreeMap<Group, Shown>,
+    pub(crate) groups: BTreeMap<Group, ScrapedGroup>,
 }
 
 /// One operation: an HTTP request and its outcome.
@@ -136,14 +136,14 @@ pub(crate) struct Op {
     pub(crate) key: Option<String>,
     pub(crate) outcome: Outcome,
     /// The contents of a successful scrape.
-    pub(crate) picture: Option<Arc<Picture>>,
+    pub(crate) picture: Option<Arc<ScrapeContents>>,
     /// Whether this is a final read, made at each replica after the workload.
     pub(crate) last: bool,
 }
 
 impl Op {
     /// The log position, if the operation succeeded.
-    pub(crate) fn stamp(&self) -> Option<&Stamp> {
+    pub(crate) fn position(&self) -> Option<&LogPosition> {
         match &self.outcome {
             Outcome::Ok(stamp) => Some(stamp),
             Outcome::Rejected(_) | Outcome::Unknown(_) => None,
@@ -151,8 +151,8 @@ impl Op {
     }
 
     /// The log position and contents, if this is a successful scrape.
-    pub(crate) fn read(&self) -> Option<(&Stamp, &Picture)> {
-        Some((self.stamp()?, self.picture.as_deref()?))
+    pub(crate) fn read(&self) -> Option<(&LogPosition, &ScrapeContents)> {
+        Some((self.position()?, self.picture.as_deref()?))
     }
 
     /// Describes the operation for a verdict.
@@ -195,7 +195,7 @@ pub(crate) struct History {
     /// The epoch in Unix nanoseconds, on the clients' clock.
     pub(crate) started: u64,
     /// The client timeout, in nanoseconds.
-    pub(crate) patience: u64,
+    pub(crate) timeout: u64,
     /// The `job` label that distinguishes the workload's groups from other stored groups.
     pub(crate) job: String,
     pub(crate) ops: Vec<Op>,

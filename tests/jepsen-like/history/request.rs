@@ -6,7 +6,7 @@ use super::{Action, History, Op, Outcome};
 
 /// The combined outcome of all attempts at a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum RequestOutcome {
     /// It took effect at this log index, or earlier if a response was lost.
     Ok { index: u64 },
     /// It may have taken effect, or may yet.
@@ -25,7 +25,7 @@ pub(crate) struct Request<'a> {
     pub(crate) called: u64,
     /// When the first successful attempt completed; `u64::MAX` if none did.
     pub(crate) returned: u64,
-    pub(crate) fate: Fate,
+    pub(crate) outcome: RequestOutcome,
 }
 
 impl Request<'_> {
@@ -34,15 +34,15 @@ impl Request<'_> {
     }
 
     /// Whether the request may have taken effect.
-    pub(crate) fn possible(&self) -> bool {
-        self.fate != Fate::Rejected
+    pub(crate) fn may_have_applied(&self) -> bool {
+        self.outcome != RequestOutcome::Rejected
     }
 
     /// The lowest log index of a successful attempt.
     pub(crate) fn index(&self) -> Option<u64> {
-        match self.fate {
-            Fate::Ok { index } => Some(index),
-            Fate::Unknown | Fate::Rejected => None,
+        match self.outcome {
+            RequestOutcome::Ok { index } => Some(index),
+            RequestOutcome::Unknown | RequestOutcome::Rejected => None,
         }
     }
 }
@@ -70,11 +70,11 @@ pub(crate) fn requests(history: &History) -> Vec<Request<'_>> {
 
 fn single(op: &Op) -> Request<'_> {
     let (returned, fate) = match &op.outcome {
-        Outcome::Ok(stamp) => (op.returned, Fate::Ok { index: stamp.index }),
-        Outcome::Rejected(_) => (u64::MAX, Fate::Rejected),
-        Outcome::Unknown(_) => (u64::MAX, Fate::Unknown),
+        Outcome::Ok(stamp) => (op.returned, RequestOutcome::Ok { index: stamp.index }),
+        Outcome::Rejected(_) => (u64::MAX, RequestOutcome::Rejected),
+        Outcome::Unknown(_) => (u64::MAX, RequestOutcome::Unknown),
     };
-    Request { op, attempts: 1, called: op.called, returned, fate }
+    Request { op, attempts: 1, called: op.called, returned, outcome: fate }
 }
 
 /// Adds a retry to a request, which takes effect once, at the lowest reported index.
@@ -82,10 +82,12 @@ fn merge(request: &mut Request<'_>, attempt: &Request<'_>) {
     request.attempts += 1;
     request.called = request.called.min(attempt.called);
     request.returned = request.returned.min(attempt.returned);
-    request.fate = match (request.fate, attempt.fate) {
-        (Fate::Ok { index: a }, Fate::Ok { index: b }) => Fate::Ok { index: a.min(b) },
-        (ok @ Fate::Ok { .. }, _) | (_, ok @ Fate::Ok { .. }) => ok,
-        (Fate::Rejected, Fate::Rejected) => Fate::Rejected,
-        _ => Fate::Unknown,
+    request.outcome = match (request.outcome, attempt.outcome) {
+        (RequestOutcome::Ok { index: a }, RequestOutcome::Ok { index: b }) => {
+            RequestOutcome::Ok { index: a.min(b) }
+        }
+        (ok @ RequestOutcome::Ok { .. }, _) | (_, ok @ RequestOutcome::Ok { .. }) => ok,
+        (RequestOutcome::Rejected, RequestOutcome::Rejected) => RequestOutcome::Rejected,
+        _ => RequestOutcome::Unknown,
     };
 }

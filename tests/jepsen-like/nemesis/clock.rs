@@ -1,7 +1,7 @@
 //! Shifts a replica's wall clock, which must affect nothing but push times.
 
-use super::whom::Hit;
-use super::{Nemesis, Struck, Trouble};
+use super::targets::Targets;
+use super::{Affected, InjectError, Nemesis};
 use crate::replica::status;
 use crate::world::World;
 
@@ -9,23 +9,23 @@ use crate::world::World;
 const VISIBLE_MS: i64 = 3000;
 
 pub(super) struct Shift {
-    hit: Hit,
+    hit: Targets,
     milliseconds: i64,
 }
 
 impl Shift {
-    pub(super) fn new(hit: Hit, milliseconds: i64) -> Shift {
+    pub(super) fn new(hit: Targets, milliseconds: i64) -> Shift {
         Shift { hit, milliseconds }
     }
 }
 
 impl Nemesis for Shift {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        self.hit.choose(world)?;
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        self.hit.resolve(world)?;
         for number in &self.hit.on {
-            world.shift_clock(*number, self.milliseconds).map_err(Trouble::Lacking)?;
+            world.shift_clock(*number, self.milliseconds).map_err(InjectError::Unsupported)?;
         }
-        Ok(Struck::on(self.hit.on.clone()))
+        Ok(Affected::on(self.hit.on.clone()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
@@ -40,7 +40,7 @@ impl Nemesis for Shift {
             return Ok(format!("set for {}", world.name(number)));
         }
         let wall = jiff::Timestamp::now().as_second();
-        let offset = status::clock_offset(world.place.web(number), wall)?;
+        let offset = status::clock_offset(world.network.web(number), wall)?;
         let text = format!("the clock of {} is off by {offset} s", world.name(number));
         if (offset - self.milliseconds / 1000).abs() <= 2 { Ok(text) } else { Err(text) }
     }

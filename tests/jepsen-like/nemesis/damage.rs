@@ -4,35 +4,35 @@
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use super::whom::Hit;
-use super::{Nemesis, Struck, Trouble};
-use crate::disk::damage::{self, Harm, Part};
-use crate::replica::{Holder, status};
+use super::targets::Targets;
+use super::{Affected, InjectError, Nemesis};
+use crate::disk::damage::{self, Corruption, Part};
+use crate::replica::{StepId, status};
 use crate::support::eventually;
 use crate::world::World;
 
 /// The exit status of a replica that rejects its disk or flags.
-pub(crate) const REFUSED: i32 = 1;
+pub(crate) const EXIT_REJECTED: i32 = 1;
 /// How long a replica may take to become ready or exit.
 const STARTUP_LIMIT: Duration = Duration::from_secs(8);
 
 pub(super) struct Damage {
-    hit: Hit,
+    hit: Targets,
     part: Part,
-    harm: Harm,
+    harm: Corruption,
     draw: u64,
     done: Option<String>,
 }
 
 impl Damage {
-    pub(super) fn new(hit: Hit, part: Part, harm: Harm, draw: u64) -> Damage {
+    pub(super) fn new(hit: Targets, part: Part, harm: Corruption, draw: u64) -> Damage {
         Damage { hit, part, harm, draw, done: None }
     }
 }
 
 /// Starts a replica on a corrupt disk. Returns the length of its log before the start.
-pub(super) fn wake(world: &mut World, holder: Holder, number: usize) -> usize {
-    let log_offset = world.replicas[number].said().len();
+pub(super) fn restart(world: &mut World, holder: StepId, number: usize) -> usize {
+    let log_offset = world.replicas[number].log_output().len();
     world.excuse(holder, &[number]);
     // The replica may discard the disk and rejoin.
     world.new_disk(number);
@@ -41,29 +41,29 @@ pub(super) fn wake(world: &mut World, holder: Holder, number: usize) -> usize {
 }
 
 /// Waits until the replica is ready or has exited; after an exit, restarts it on an empty disk.
-pub(super) fn settle(
+pub(super) fn await_outcome(
     world: &mut World,
-    holder: Holder,
+    holder: StepId,
     number: usize,
     log_offset: usize,
 ) -> Result<(), String> {
-    let web = world.place.web(number);
+    let web = world.network.web(number);
     let decided = eventually(STARTUP_LIMIT, || {
-        world.tend();
-        (!world.replicas[number].runs() || status::ready(web).is_ok()).then_some(())
+        world.poll();
+        (!world.replicas[number].is_running() || status::ready(web).is_ok()).then_some(())
     });
     // A ready replica has accepted its disk or rejoined, so a later exit is not excused.
     match decided {
-        Some(()) if world.replicas[number].runs() => world.no_aftermath(holder),
-        _ => world.no_excuse(holder),
+        Some(()) if world.replicas[number].is_running() => world.revoke_excuse(holder),
+        _ => world.end_excuse(holder),
     }
-    if decided.is_some() && !world.replicas[number].runs() {
+    if decided.is_some() && !world.replicas[number].is_running() {
         let replica = &world.replicas[number];
-        let (kept_down, log) = (!replica.down.is_empty(), replica.said());
+        let (kept_down, log) = (!replica.down.is_empty(), replica.log_output());
         let exit = world.exits.iter().rev().find(|exit| exit.replica == number);
         let log = log.get(log_offset..).unwrap_or_default();
-        for violation in misdeeds(kept_down, log, exit.map(|exit| exit.status)) {
-            world.complain(format!("{} {violation}", world.name(number)));
+        for violation in check_rejection(kept_down, log, exit.map(|exit| exit.status)) {
+            world.report_violation(format!("{} {violation}", world.name(number)));
         }
         // Do what the error message advises.
         world.wipe(number)?;
@@ -74,7 +74,7 @@ pub(super) fn settle(
 
 /// Checks the log output and exit status of a replica that rejected its disk. A replica that another
 /// fault keeps down has not read its disk.
-pub(crate) fn misdeeds(kept_down: bool, log: &str, exit: Option<ExitStatus>) -> Vec<String> {
+pub(crate) fn check_rejection(kept_down: bool, log: &str, exit: Option<ExitStatus>) -> Vec<String> {
     if kept_down {
         return Vec::new();
     }
@@ -83,24 +83,24 @@ pub(crate) fn misdeeds(kept_down: bool, log: &str, exit: Option<ExitStatus>) -> 
         violations.push("rejected its disk without logging an error".to_owned());
     }
     // An abort on a broken invariant means that the corruption was detected too late.
-    if let Some(status) = exit.filter(|status| status.code() != Some(REFUSED)) {
+    if let Some(status) = exit.filter(|status| status.code() != Some(EXIT_REJECTED)) {
         violations.push(format!("did not reject its disk cleanly: it exited with {status}"));
     }
     violations
 }
 
 impl Nemesis for Damage {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        self.hit.choose(world)?;
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        self.hit.resolve(world)?;
         let number = self.hit.on[0];
-        world.disk_to_spare()?;
+        world.await_full_redundancy()?;
         world.kill(self.hit.holder, &[number]);
         let data = world.replicas[number].disk.data();
-        self.done = damage::harm(&data, self.part, self.harm, self.draw);
+        self.done = damage::corrupt(&data, self.part, self.harm, self.draw);
         if let Some(done) = &self.done {
             world.replicas[number].note(done);
         }
-        Ok(Struck::on(vec![number]))
+        Ok(Affected::on(vec![number]))
     }
 
     fn fired(&mut self, _world: &mut World) -> Result<String, String> {
@@ -109,7 +109,7 @@ impl Nemesis for Damage {
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
         let number = self.hit.on[0];
-        let log_offset = wake(world, self.hit.holder, number);
-        settle(world, self.hit.holder, number, log_offset)
+        let log_offset = restart(world, self.hit.holder, number);
+        await_outcome(world, self.hit.holder, number, log_offset)
     }
 }

@@ -1,7 +1,7 @@
 //! Fills a disk, once or continuously, or freezes it.
 
-use super::whom::Hit;
-use super::{Nemesis, Struck, Trouble};
+use super::targets::Targets;
+use super::{Affected, InjectError, Nemesis};
 use crate::random::Random;
 use crate::world::World;
 
@@ -9,24 +9,24 @@ use crate::world::World;
 const FULL_BYTES: u64 = 1 << 20;
 
 pub(super) struct Full {
-    hit: Hit,
+    hit: Targets,
 }
 
 impl Full {
-    pub(super) fn new(hit: Hit) -> Full {
+    pub(super) fn new(hit: Targets) -> Full {
         Full { hit }
     }
 }
 
 impl Nemesis for Full {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        world.needs_disks().map_err(Trouble::Lacking)?;
-        self.hit.choose(world)?;
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        world.needs_disks().map_err(InjectError::Unsupported)?;
+        self.hit.resolve(world)?;
         world.excuse(self.hit.holder, &self.hit.on);
         for number in &self.hit.on {
             world.replicas[*number].disk.fill()?;
         }
-        Ok(Struck::on(self.hit.on.clone()))
+        Ok(Affected::on(self.hit.on.clone()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
@@ -39,35 +39,35 @@ impl Nemesis for Full {
         for number in &self.hit.on {
             world.replicas[*number].disk.unfill();
         }
-        world.no_excuse(self.hit.holder);
+        world.end_excuse(self.hit.holder);
         self.hit.on.iter().for_each(|number| world.launch(*number));
         Ok(())
     }
 }
 
 /// Keeps one disk full while another replica is down, so that a cluster of three accepts no pushes.
-pub(super) struct FullForGood {
-    hit: Hit,
+pub(super) struct StaysFull {
+    hit: Targets,
     down: Vec<usize>,
 }
 
-impl FullForGood {
-    pub(super) fn new(hit: Hit) -> FullForGood {
-        FullForGood { hit, down: Vec::new() }
+impl StaysFull {
+    pub(super) fn new(hit: Targets) -> StaysFull {
+        StaysFull { hit, down: Vec::new() }
     }
 }
 
-impl Nemesis for FullForGood {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        world.needs_disks().map_err(Trouble::Lacking)?;
-        self.hit.choose(world)?;
+impl Nemesis for StaysFull {
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        world.needs_disks().map_err(InjectError::Unsupported)?;
+        self.hit.resolve(world)?;
         let full = self.hit.on[0];
-        let others = (0..world.founders).filter(|n| *n != full && world.replicas[*n].runs());
+        let others = (0..world.founders).filter(|n| *n != full && world.replicas[*n].is_running());
         let others: Vec<usize> = others.collect();
         if others.is_empty() {
-            return Err(Trouble::Nobody);
+            return Err(InjectError::NoTarget);
         }
-        let mut random = Random::new(self.hit.aim.draw);
+        let mut random = Random::new(self.hit.selector.draw);
         self.down = vec![*random.pick(&others)];
         world.excuse(self.hit.holder, &[full]);
         // Randomize the order of the two faults.
@@ -75,15 +75,15 @@ impl Nemesis for FullForGood {
         if kills_first {
             world.kill(self.hit.holder, &self.down);
         }
-        world.replicas[full].disk.fill_for_good()?;
+        world.replicas[full].disk.keep_full()?;
         if !kills_first {
             world.kill(self.hit.holder, &self.down);
         }
-        Ok(Struck::on(vec![full, self.down[0]]))
+        Ok(Affected::on(vec![full, self.down[0]]))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
-        if let Some(back) = self.down.iter().find(|number| world.replicas[**number].runs()) {
+        if let Some(back) = self.down.iter().find(|number| world.replicas[**number].is_running()) {
             return Err(format!("{} is running", world.name(*back)));
         }
         let (down, free) =
@@ -94,7 +94,7 @@ impl Nemesis for FullForGood {
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
         world.replicas[self.hit.on[0]].disk.unfill();
-        world.no_excuse(self.hit.holder);
+        world.end_excuse(self.hit.holder);
         world.revive(self.hit.holder, &self.down);
         world.launch(self.hit.on[0]);
         Ok(())
@@ -102,27 +102,27 @@ impl Nemesis for FullForGood {
 }
 
 pub(super) struct Hung {
-    hit: Hit,
+    hit: Targets,
     frozen: Vec<usize>,
 }
 
 impl Hung {
-    pub(super) fn new(hit: Hit) -> Hung {
+    pub(super) fn new(hit: Targets) -> Hung {
         Hung { hit, frozen: Vec::new() }
     }
 }
 
 impl Nemesis for Hung {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        world.needs_disks().map_err(Trouble::Lacking)?;
-        self.hit.choose(world)?;
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        world.needs_disks().map_err(InjectError::Unsupported)?;
+        self.hit.resolve(world)?;
         for number in &self.hit.on {
             // A disk that is already frozen belongs to another fault.
             if world.replicas[*number].disk.freeze().is_ok() {
                 self.frozen.push(*number);
             }
         }
-        Ok(Struck::on(self.frozen.clone()))
+        Ok(Affected::on(self.frozen.clone()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {

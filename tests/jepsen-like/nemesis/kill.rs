@@ -1,25 +1,25 @@
 //! Kills replicas with SIGKILL and restarts them later.
 
-use super::whom::Hit;
-use super::{Nemesis, Struck, Trouble};
+use super::targets::Targets;
+use super::{Affected, InjectError, Nemesis};
 use crate::world::World;
 
 pub(super) struct Kill {
-    hit: Hit,
+    hit: Targets,
     killed: usize,
 }
 
 impl Kill {
-    pub(super) fn new(hit: Hit) -> Kill {
+    pub(super) fn new(hit: Targets) -> Kill {
         Kill { hit, killed: 0 }
     }
 }
 
 impl Nemesis for Kill {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        self.hit.choose(world)?;
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        self.hit.resolve(world)?;
         self.killed = world.kill(self.hit.holder, &self.hit.on);
-        Ok(Struck::gone(self.hit.on.clone(), world))
+        Ok(Affected::down(self.hit.on.clone(), world))
     }
 
     fn fired(&mut self, _world: &mut World) -> Result<String, String> {

@@ -2,20 +2,20 @@
 
 use std::time::Duration;
 
-use super::whom::Hit;
-use super::{Nemesis, Struck, Trouble};
-use crate::replica::Holder;
+use super::targets::Targets;
+use super::{Affected, InjectError, Nemesis};
+use crate::replica::StepId;
 use crate::support::eventually;
 use crate::world::World;
 
 const CHANGE_LIMIT: Duration = Duration::from_secs(15);
 
 /// Removes a member, and only then kills its process, which a majority may need until then.
-fn remove(world: &mut World, holder: Holder, number: usize) -> Result<(), String> {
+fn remove(world: &mut World, holder: StepId, number: usize) -> Result<(), String> {
     let mut response = String::new();
     let gone = eventually(CHANGE_LIMIT, || {
-        world.tend();
-        response = world.ask_to_remove(number)?;
+        world.poll();
+        response = world.request_removal(number)?;
         world.agrees(number, false).then_some(())
     });
     gone.ok_or_else(|| format!("{} was not removed: {response}", world.name(number)))?;
@@ -24,17 +24,17 @@ fn remove(world: &mut World, holder: Holder, number: usize) -> Result<(), String
 }
 
 /// Joins a replica with an empty disk, and waits until it is a voter.
-fn join(world: &mut World, holder: Holder, number: usize) -> Result<(), String> {
+fn join(world: &mut World, holder: StepId, number: usize) -> Result<(), String> {
     world.kill(holder, &[number]);
     world.wipe(number)?;
-    world.replicas[number].leaves = false;
+    world.replicas[number].pending_removal = false;
     world.revive(holder, &[number]);
     let mut response = None;
     let votes = eventually(CHANGE_LIMIT, || {
-        world.tend();
+        world.poll();
         // It may exceed the target voter count, which requires an explicit promotion.
         if !world.agrees(number, true) {
-            response = world.ask_to_promote(number);
+            response = world.request_promotion(number);
             return None;
         }
         Some(())
@@ -43,25 +43,25 @@ fn join(world: &mut World, holder: Holder, number: usize) -> Result<(), String> 
 }
 
 pub(super) struct Remove {
-    hit: Hit,
+    hit: Targets,
 }
 
 impl Remove {
-    pub(super) fn new(hit: Hit) -> Remove {
+    pub(super) fn new(hit: Targets) -> Remove {
         Remove { hit }
     }
 }
 
 impl Nemesis for Remove {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        self.hit.choose(world)?;
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        self.hit.resolve(world)?;
         // The replica will rejoin with an empty disk.
-        world.disk_to_spare()?;
+        world.await_full_redundancy()?;
         world.excuse(self.hit.holder, &self.hit.on);
         for number in self.hit.on.clone() {
             remove(world, self.hit.holder, number)?;
         }
-        Ok(Struck::on(self.hit.on.clone()))
+        Ok(Affected::on(self.hit.on.clone()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
@@ -69,7 +69,7 @@ impl Nemesis for Remove {
     }
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
-        world.no_excuse(self.hit.holder);
+        world.end_excuse(self.hit.holder);
         for number in self.hit.on.clone() {
             join(world, self.hit.holder, number)?;
         }
@@ -83,37 +83,37 @@ fn spare(world: &World) -> usize {
 }
 
 /// The spare replica, unless another fault is using it or failed to remove it.
-fn free_spare(world: &World) -> Result<usize, Trouble> {
+fn free_spare(world: &World) -> Result<usize, InjectError> {
     let spare = spare(world);
-    let free = !world.replicas[spare].runs() && world.agrees(spare, false);
-    if free { Ok(spare) } else { Err(Trouble::Nobody) }
+    let free = !world.replicas[spare].is_running() && world.agrees(spare, false);
+    if free { Ok(spare) } else { Err(InjectError::NoTarget) }
 }
 
 /// Removes the spare replica, or marks it for later removal. The next step may start it again.
-fn remove_spare(world: &mut World, holder: Holder, spare: usize) -> Result<(), String> {
+fn remove_spare(world: &mut World, holder: StepId, spare: usize) -> Result<(), String> {
     world.excuse(holder, &[spare]);
     let removed = remove(world, holder, spare);
-    world.replicas[spare].leaves = removed.is_err();
-    world.no_excuse(holder);
+    world.replicas[spare].pending_removal = removed.is_err();
+    world.end_excuse(holder);
     world.replicas[spare].down.remove(&holder);
     removed
 }
 
 pub(super) struct Add {
-    holder: Holder,
+    holder: StepId,
 }
 
 impl Add {
-    pub(super) fn new(holder: Holder) -> Add {
+    pub(super) fn new(holder: StepId) -> Add {
         Add { holder }
     }
 }
 
 impl Nemesis for Add {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
         let spare = free_spare(world)?;
         join(world, self.holder, spare)?;
-        Ok(Struck::on(vec![spare]))
+        Ok(Affected::on(vec![spare]))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
@@ -127,25 +127,25 @@ impl Nemesis for Add {
 }
 
 pub(super) struct Replace {
-    hit: Hit,
+    hit: Targets,
 }
 
 impl Replace {
-    pub(super) fn new(hit: Hit) -> Replace {
+    pub(super) fn new(hit: Targets) -> Replace {
         Replace { hit }
     }
 }
 
 impl Nemesis for Replace {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        self.hit.choose(world)?;
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        self.hit.resolve(world)?;
         let (spare, gone) = (free_spare(world)?, self.hit.on[0]);
         // The replica will rejoin with an empty disk.
-        world.disk_to_spare()?;
+        world.await_full_redundancy()?;
         world.kill(self.hit.holder, &[gone]);
         join(world, self.hit.holder, spare)?;
         remove(world, self.hit.holder, gone)?;
-        Ok(Struck::on(vec![gone, spare]))
+        Ok(Affected::on(vec![gone, spare]))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {

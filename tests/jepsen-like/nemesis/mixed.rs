@@ -5,18 +5,18 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::{Nemesis, Struck, Trouble, rolling};
+use super::{Affected, InjectError, Nemesis, rolling};
 use crate::random::Random;
-use crate::replica::Holder;
+use crate::replica::StepId;
 use crate::support::eventually;
 use crate::support::http;
 use crate::support::process::program;
 use crate::world::World;
 
 /// The environment variable with the path of the other binary.
-pub(crate) const VARIABLE: &str = "QUORUMGATE_OTHER";
+pub(crate) const OTHER_BINARY_VAR: &str = "QUORUMGATE_OTHER";
 /// The missing prerequisite to report if `VARIABLE` is unset.
-pub(crate) const OTHER: &str = "another binary, named by QUORUMGATE_OTHER";
+pub(crate) const OTHER_BINARY: &str = "another binary, named by QUORUMGATE_OTHER";
 
 /// The share of restarts that use SIGKILL rather than SIGTERM.
 const KILLED_PERCENT: u64 = 40;
@@ -31,7 +31,7 @@ const LEAD_LIMIT: Duration = Duration::from_secs(10);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) struct Mixed {
-    holder: Holder,
+    holder: StepId,
     random: Random,
     other: PathBuf,
     killed: usize,
@@ -40,7 +40,7 @@ pub(super) struct Mixed {
 }
 
 impl Mixed {
-    pub(super) fn new(draw: u64, holder: Holder) -> Mixed {
+    pub(super) fn new(draw: u64, holder: StepId) -> Mixed {
         let random = Random::new(draw);
         Mixed { holder, random, other: PathBuf::new(), killed: 0, led: BTreeSet::new() }
     }
@@ -86,7 +86,7 @@ impl Mixed {
             DOWNTIME_LIMIT,
         );
         world.revive(self.holder, &[number]);
-        let healthy = world.await_well(HEALTHY_LIMIT);
+        let healthy = world.await_healthy(HEALTHY_LIMIT);
         stopped?;
         let version =
             if program.is_some() { "the other version" } else { "the version under test" };
@@ -117,14 +117,14 @@ impl Mixed {
 /// Upgrades a cluster bootstrapped by the other binary to this one. Only an upgraded cluster can be
 /// rolled back: a new one writes the newest log format immediately.
 pub(crate) fn upgrade(world: &mut World) -> Result<(), String> {
-    const UPGRADE: Holder = Holder::MAX - 1;
-    http::ask(world.place.web(0), "DELETE", "/metrics/job/none", b"", REQUEST_TIMEOUT)
+    const UPGRADE: StepId = StepId::MAX - 1;
+    http::send(world.network.web(0), "DELETE", "/metrics/job/none", b"", REQUEST_TIMEOUT)
         .map_err(|err| format!("the first entry: {err}"))?;
     for number in 0..world.founders {
         rolling::stop(world, UPGRADE, number)?;
         world.replicas[number].program = None;
         world.revive(UPGRADE, &[number]);
-        world.await_well(HEALTHY_LIMIT)?;
+        world.await_healthy(HEALTHY_LIMIT)?;
     }
     Ok(())
 }
@@ -143,33 +143,36 @@ fn transfer_leadership(world: &World, to: usize) -> Option<()> {
         let leader = world.leader()?;
         if leader != to {
             // Ignore the response; the next iteration checks the leader.
-            drop(http::ask(world.place.web(leader), "PUT", &target, b"", REQUEST_TIMEOUT));
+            drop(http::send(world.network.web(leader), "PUT", &target, b"", REQUEST_TIMEOUT));
         }
         (leader == to).then_some(())
     })
 }
 
 /// Finds the other binary, which must differ from the one under test.
-pub(super) fn find_other() -> Result<PathBuf, Trouble> {
-    let named = std::env::var_os(VARIABLE).filter(|path| !path.is_empty());
-    let named = PathBuf::from(named.ok_or_else(|| Trouble::Lacking(OTHER.to_owned()))?);
+pub(super) fn find_other() -> Result<PathBuf, InjectError> {
+    let named = std::env::var_os(OTHER_BINARY_VAR).filter(|path| !path.is_empty());
+    let named =
+        PathBuf::from(named.ok_or_else(|| InjectError::Unsupported(OTHER_BINARY.to_owned()))?);
     let read = |path: &Path| {
-        std::fs::read(path).map_err(|err| format!("{VARIABLE}: {}: {err}", path.display()))
+        std::fs::read(path).map_err(|err| format!("{OTHER_BINARY_VAR}: {}: {err}", path.display()))
     };
     if read(&named)? == read(&program())? {
-        return Err(Trouble::Failed(format!("{VARIABLE} is the binary that is under test")));
+        return Err(InjectError::Failed(format!(
+            "{OTHER_BINARY_VAR} is the binary that is under test"
+        )));
     }
     // Canonical, for comparison with `/proc/PID/exe`.
-    named.canonicalize().map_err(|err| Trouble::Failed(err.to_string()))
+    named.canonicalize().map_err(|err| InjectError::Failed(err.to_string()))
 }
 
 impl Nemesis for Mixed {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
         self.other = find_other()?;
-        world.await_well(HEALTHY_LIMIT)?;
+        world.await_healthy(HEALTHY_LIMIT)?;
         let other = self.other.clone();
         self.switch_all(world, Some(&other))?;
-        Ok(Struck::on((0..world.founders).collect()))
+        Ok(Affected::on((0..world.founders).collect()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {

@@ -1,12 +1,12 @@
 //! Faults and their nemeses. A fault is plain data, so that a schedule can be stored and replayed; its
 //! nemesis injects it, verifies that it took effect, and heals it.
 
+mod cgroups;
 mod clock;
 pub(crate) mod damage;
+mod delete_dir;
 mod disks;
-mod gone;
 mod kill;
-mod lead;
 mod member;
 pub(crate) mod mixed;
 mod network;
@@ -17,66 +17,66 @@ pub(crate) mod power;
 mod read;
 mod rolling;
 mod rotate;
-mod starve;
 mod sync;
-pub(crate) mod whom;
+pub(crate) mod targets;
+mod transfer;
 mod winner;
 mod wipe;
 
 use serde::{Deserialize, Serialize};
 
 use crate::disk::Disk;
-use crate::disk::damage::{Harm, Part};
-use crate::place::shape::Shape;
-use crate::places;
-use crate::replica::Holder;
+use crate::disk::damage::{Corruption, Part};
+use crate::failpoints;
+use crate::net::shape::Shape;
+use crate::replica::StepId;
 use crate::world::{Setup, World};
-use operator::Act;
+use operator::OperatorAction;
 use partition::Split;
-use whom::Aim;
+use targets::Selector;
 
 /// One fault of a schedule.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 pub(crate) enum Fault {
     /// SIGKILL; healed by a restart.
-    Kill { aim: Aim },
+    Kill { aim: Selector },
     /// SIGSTOP; healed by SIGCONT.
-    Pause { aim: Aim },
+    Pause { aim: Selector },
     /// Links between replicas are cut.
     Partition { split: Split, draw: u64 },
     /// Clients cannot reach some replicas, which still reach each other.
-    NoClients { aim: Aim },
+    NoClients { aim: Selector },
     /// Peer connections get TCP resets.
-    Reset { aim: Aim },
+    Reset { aim: Selector },
     /// Peer traffic is delayed, dropped, duplicated, reordered or throttled.
-    Network { aim: Aim, shape: Shape },
+    Network { aim: Selector, shape: Shape },
     /// The wall clock is off.
-    Clock { aim: Aim, milliseconds: i64 },
+    Clock { aim: Selector, milliseconds: i64 },
     /// The process is limited to a share of one CPU.
-    Cpu { aim: Aim, percent: u32 },
+    Cpu { aim: Selector, percent: u32 },
     /// The kernel kills the process if it allocates more than this much additional memory.
-    Memory { aim: Aim, mebibytes: u32 },
+    Memory { aim: Selector, mebibytes: u32 },
     /// The disk has no space left.
-    FullDisk { aim: Aim },
+    FullDisk { aim: Selector },
     /// The disk stays full whatever the replica frees, while another replica is down.
-    FullForGood { aim: Aim },
+    FullForGood { aim: Selector },
     /// A running replica's data directory is deleted; healed by a restart.
-    GoneFolder { aim: Aim },
+    GoneFolder { aim: Selector },
     /// One log read fails at startup, after `after` successful reads.
-    ReadError { aim: Aim, after: u64 },
+    ReadError { aim: Selector, after: u64 },
     /// fsync fails.
-    SyncError { aim: Aim },
+    SyncError { aim: Selector },
     /// fsync takes longer.
-    SlowSync { aim: Aim, milliseconds: u64 },
+    SlowSync { aim: Selector, milliseconds: u64 },
     /// The disk is limited to this many writes per second.
-    SlowDisk { aim: Aim, writes: u32 },
+    SlowDisk { aim: Selector, writes: u32 },
     /// The disk blocks all writes.
-    HungDisk { aim: Aim },
+    HungDisk { aim: Selector },
     /// The process dies and its unsynced data is lost.
-    PowerCut { aim: Aim },
+    PowerCut { aim: Selector },
     /// The process dies at the failpoint `place`, and its unsynced data is lost.
-    PowerCutAt { aim: Aim, place: String, empty_disk: bool },
+    PowerCutAt { aim: Selector, place: String, empty_disk: bool },
     /// The leader dies during a membership change, and its unsynced data is lost.
     PowerCutInChange,
     /// All replicas die at the failpoint `place` during cluster bootstrap.
@@ -90,69 +90,69 @@ pub(crate) enum Fault {
     /// The CA for mutual TLS between replicas is rotated.
     Rotate,
     /// A member is removed; healed by rejoining with an empty disk.
-    Remove { aim: Aim },
+    Remove { aim: Selector },
     /// A spare replica joins; healed by removing it.
     Add,
     /// A spare replica replaces a permanently lost one.
-    Replace { aim: Aim },
+    Replace { aim: Selector },
     /// A replica starts with an empty disk.
-    Wipe { aim: Aim },
+    Wipe { aim: Selector },
     /// A replica starts with an older copy of its disk.
-    OldDisk { aim: Aim },
+    OldDisk { aim: Selector },
     /// A stopped replica's files are corrupted.
-    Damage { aim: Aim, part: Part, harm: Harm, draw: u64 },
+    Damage { aim: Selector, part: Part, harm: Corruption, draw: u64 },
     /// An up-to-date replica's log is corrupted while the others are down or lagging.
-    DamagedWinner { aim: Aim, part: Part, harm: Harm, draw: u64 },
+    DamagedWinner { aim: Selector, part: Part, harm: Corruption, draw: u64 },
     /// The replicas are rolled to another version; healed by rolling back.
     MixedVersions { draw: u64 },
     /// An operator action, correct or mistaken.
-    Operate { act: Act, on: Vec<usize>, draw: u64 },
+    Operate { act: OperatorAction, on: Vec<usize>, draw: u64 },
     /// Each snapshot sent to a wiped replica is corrupted in transit.
-    CorruptSnapshot { aim: Aim },
+    CorruptSnapshot { aim: Selector },
 }
 
 /// The replicas that a fault affected.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Struck {
+pub(crate) struct Affected {
     pub(crate) on: Vec<usize>,
     /// The replicas that the fault cuts off from a majority.
     pub(crate) minority: Vec<usize>,
 }
 
-impl Struck {
+impl Affected {
     /// For replicas that are down. The running ones are cut off if they are no majority.
-    pub(crate) fn gone(on: Vec<usize>, world: &World) -> Struck {
-        let left = (0..world.founders).filter(|number| world.replicas[*number].runs());
+    pub(crate) fn down(on: Vec<usize>, world: &World) -> Affected {
+        let left = (0..world.founders).filter(|number| world.replicas[*number].is_running());
         let left: Vec<usize> = left.collect();
         let minority = if left.len() * 2 <= world.founders { left } else { Vec::new() };
-        Struck { on, minority }
+        Affected { on, minority }
     }
 
-    pub(crate) fn on(on: Vec<usize>) -> Struck {
-        Struck { on, minority: Vec::new() }
+    pub(crate) fn on(on: Vec<usize>) -> Affected {
+        Affected { on, minority: Vec::new() }
     }
 }
 
 /// Why a fault was not injected.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Trouble {
+pub(crate) enum InjectError {
     /// This machine lacks the named prerequisite.
-    Lacking(String),
+    Unsupported(String),
     /// No replica is a suitable target now. Nothing was changed, so nothing needs healing.
-    Nobody,
+    NoTarget,
     /// The injection failed.
     Failed(String),
 }
 
-impl From<String> for Trouble {
-    fn from(why: String) -> Trouble {
-        Trouble::Failed(why)
+impl From<String> for InjectError {
+    fn from(why: String) -> InjectError {
+        InjectError::Failed(why)
     }
 }
 
 /// Injects one fault and heals it.
 pub(crate) trait Nemesis {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble>;
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError>;
 
     /// Verifies, just before healing, that the fault took effect. Returns the proof or what is missing.
     fn fired(&mut self, world: &mut World) -> Result<String, String>;
@@ -162,9 +162,9 @@ pub(crate) trait Nemesis {
 
 impl Fault {
     /// Creates the nemesis for this fault. `holder` is the number of its step.
-    pub(crate) fn nemesis(&self, holder: Holder) -> Box<dyn Nemesis> {
-        use whom::Hit;
-        let hit = |aim: &Aim| Hit::new(*aim, holder);
+    pub(crate) fn nemesis(&self, holder: StepId) -> Box<dyn Nemesis> {
+        use targets::Targets;
+        let hit = |aim: &Selector| Targets::new(*aim, holder);
         match self {
             Fault::Kill { aim } => Box::new(kill::Kill::new(hit(aim))),
             Fault::Pause { aim } => Box::new(pause::Pause::new(hit(aim))),
@@ -173,21 +173,23 @@ impl Fault {
             }
             Fault::NoClients { aim } => Box::new(partition::NoClients::new(hit(aim))),
             Fault::Reset { aim } => Box::new(network::Reset::new(hit(aim))),
-            Fault::Network { aim, shape } => Box::new(network::Spoil::new(hit(aim), *shape)),
+            Fault::Network { aim, shape } => Box::new(network::Degrade::new(hit(aim), *shape)),
             Fault::Clock { aim, milliseconds } => {
                 Box::new(clock::Shift::new(hit(aim), *milliseconds))
             }
-            Fault::Cpu { aim, percent } => Box::new(starve::Cpu::new(hit(aim), *percent)),
-            Fault::Memory { aim, mebibytes } => Box::new(starve::Memory::new(hit(aim), *mebibytes)),
+            Fault::Cpu { aim, percent } => Box::new(cgroups::Cpu::new(hit(aim), *percent)),
+            Fault::Memory { aim, mebibytes } => {
+                Box::new(cgroups::Memory::new(hit(aim), *mebibytes))
+            }
             Fault::FullDisk { aim } => Box::new(disks::Full::new(hit(aim))),
-            Fault::FullForGood { aim } => Box::new(disks::FullForGood::new(hit(aim))),
-            Fault::GoneFolder { aim } => Box::new(gone::Gone::new(hit(aim))),
+            Fault::FullForGood { aim } => Box::new(disks::StaysFull::new(hit(aim))),
+            Fault::GoneFolder { aim } => Box::new(delete_dir::DeleteDataDir::new(hit(aim))),
             Fault::ReadError { aim, after } => Box::new(read::Failing::new(hit(aim), *after)),
             Fault::SyncError { aim } => Box::new(sync::Failing::new(hit(aim))),
             Fault::SlowSync { aim, milliseconds } => {
                 Box::new(sync::Slow::new(hit(aim), *milliseconds))
             }
-            Fault::SlowDisk { aim, writes } => Box::new(starve::SlowDisk::new(hit(aim), *writes)),
+            Fault::SlowDisk { aim, writes } => Box::new(cgroups::SlowDisk::new(hit(aim), *writes)),
             Fault::HungDisk { aim } => Box::new(disks::Hung::new(hit(aim))),
             Fault::PowerCut { aim } => Box::new(power::PowerCut::new(hit(aim))),
             Fault::PowerCutAt { aim, place, empty_disk } => {
@@ -195,7 +197,7 @@ impl Fault {
             }
             Fault::PowerCutInChange => Box::new(power::PowerCutInChange::new(holder)),
             Fault::FirstStart { .. } => Box::new(power::FirstStart),
-            Fault::Transfer => Box::new(lead::Transfer::default()),
+            Fault::Transfer => Box::new(transfer::Transfer::default()),
             Fault::StopLeader => Box::new(rolling::StopLeader::new(holder)),
             Fault::Rolling => Box::new(rolling::Rolling::new(holder)),
             Fault::Rotate => Box::new(rotate::Rotate::default()),
@@ -208,7 +210,7 @@ impl Fault {
                 Box::new(damage::Damage::new(hit(aim), *part, *harm, *draw))
             }
             Fault::DamagedWinner { aim, part, harm, draw } => {
-                Box::new(winner::Winner::new(hit(aim), *part, *harm, *draw))
+                Box::new(winner::CorruptWinner::new(hit(aim), *part, *harm, *draw))
             }
             Fault::MixedVersions { draw } => Box::new(mixed::Mixed::new(*draw, holder)),
             Fault::Operate { act, on, draw } => {
@@ -229,7 +231,7 @@ impl Fault {
             }
             Fault::Add | Fault::Replace { .. } => setup.spares = 1,
             Fault::Operate { .. } => (setup.spares, setup.operated) = (1, true),
-            Fault::FirstStart { place } if places::KNOWN && Disk::can_mount().is_ok() => {
+            Fault::FirstStart { place } if failpoints::ENABLED && Disk::can_mount().is_ok() => {
                 setup.first_crash = Some(place.clone());
             }
             _ => {}

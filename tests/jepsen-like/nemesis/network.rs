@@ -1,39 +1,39 @@
 //! Degrades peer links: delay, loss, duplication, reordering, throttling and resets.
 
-use super::whom::Hit;
-use super::{Nemesis, Struck, Trouble};
-use crate::place::shape::Shape;
+use super::targets::Targets;
+use super::{Affected, InjectError, Nemesis};
+use crate::net::shape::Shape;
 use crate::support::tools;
 use crate::world::World;
 
-pub(super) struct Spoil {
-    hit: Hit,
+pub(super) struct Degrade {
+    hit: Targets,
     shape: Shape,
 }
 
-impl Spoil {
-    pub(super) fn new(hit: Hit, shape: Shape) -> Spoil {
-        Spoil { hit, shape }
+impl Degrade {
+    pub(super) fn new(hit: Targets, shape: Shape) -> Degrade {
+        Degrade { hit, shape }
     }
 }
 
-impl Nemesis for Spoil {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
+impl Nemesis for Degrade {
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
         if let Some(missing) = world.no_namespaces() {
-            return Err(Trouble::Lacking(missing.to_owned()));
+            return Err(InjectError::Unsupported(missing.to_owned()));
         }
         if self.shape.needs_queue() && !tools::installed("iptables") {
-            return Err(Trouble::Lacking("iptables".to_owned()));
+            return Err(InjectError::Unsupported("iptables".to_owned()));
         }
-        self.hit.choose(world)?;
+        self.hit.resolve(world)?;
         for number in &self.hit.on {
             world.shape(self.hit.holder, *number, self.shape)?;
         }
-        Ok(Struck::on(self.hit.on.clone()))
+        Ok(Affected::on(self.hit.on.clone()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
-        match self.hit.on.iter().map(|number| world.place.shaped(*number)).sum::<u64>() {
+        match self.hit.on.iter().map(|number| world.network.shaped(*number)).sum::<u64>() {
             0 => Err("no packet was affected".to_owned()),
             packets => Ok(format!("{packets} packets affected")),
         }
@@ -49,29 +49,29 @@ impl Nemesis for Spoil {
 
 /// Responds to peer traffic for the targets with TCP resets.
 pub(super) struct Reset {
-    hit: Hit,
+    hit: Targets,
 }
 
 impl Reset {
-    pub(super) fn new(hit: Hit) -> Reset {
+    pub(super) fn new(hit: Targets) -> Reset {
         Reset { hit }
     }
 }
 
 impl Nemesis for Reset {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
         if let Some(missing) = world.no_namespaces() {
-            return Err(Trouble::Lacking(missing.to_owned()));
+            return Err(InjectError::Unsupported(missing.to_owned()));
         }
-        self.hit.choose(world)?;
+        self.hit.resolve(world)?;
         for number in &self.hit.on {
             world.reset(self.hit.holder, *number, true)?;
         }
-        Ok(Struck::on(self.hit.on.clone()))
+        Ok(Affected::on(self.hit.on.clone()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
-        match self.hit.on.iter().map(|number| world.place.resets(*number)).sum::<u64>() {
+        match self.hit.on.iter().map(|number| world.network.resets(*number)).sum::<u64>() {
             0 => Err("nothing was reset".to_owned()),
             packets => Ok(format!("{packets} packets answered with a reset")),
         }

@@ -3,17 +3,17 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Nemesis, Struck, Trouble};
-use crate::checkers::What;
-use crate::replica::Holder;
-use crate::replica::manner::Manner;
+use super::{Affected, InjectError, Nemesis};
+use crate::checkers::EventKind;
+use crate::replica::StepId;
+use crate::replica::overrides::FlagOverrides;
 use crate::support::tools;
 use crate::world::World;
 
 /// An operator action. The targets are stopped for it unless noted otherwise.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Act {
+pub(crate) enum OperatorAction {
     /// SIGTERM, and a start later.
     Stop,
     /// SIGKILL, and a start later.
@@ -43,36 +43,47 @@ pub(crate) enum Act {
 }
 
 pub(super) struct Operator {
-    act: Act,
+    act: OperatorAction,
     on: Vec<usize>,
     draw: u64,
-    holder: Holder,
+    holder: StepId,
     done: Vec<String>,
 }
 
 impl Operator {
-    pub(super) fn new(act: Act, on: &[usize], draw: u64, holder: Holder) -> Operator {
+    pub(super) fn new(act: OperatorAction, on: &[usize], draw: u64, holder: StepId) -> Operator {
         Operator { act, on: on.to_vec(), draw, holder, done: Vec::new() }
     }
 
     /// Whether the action only changes flags, so that the targets run during the fault.
     fn changes_flags(&self) -> bool {
-        matches!(self.act, Act::Rename | Act::Move | Act::Relist | Act::Unflag | Act::Expect)
+        matches!(
+            self.act,
+            OperatorAction::Rename
+                | OperatorAction::Move
+                | OperatorAction::Relist
+                | OperatorAction::Unflag
+                | OperatorAction::Expect
+        )
     }
 
-    fn manner(&self, world: &World, number: usize) -> Manner {
+    fn manner(&self, world: &World, number: usize) -> FlagOverrides {
         let one_of = |count: u64| usize::try_from(self.draw % count).unwrap();
-        let default = Manner::default();
+        let default = FlagOverrides::default();
         match self.act {
-            Act::Rename => Manner { name: Some(format!("other-{}", number + 1)), ..default },
-            Act::Move => Manner { moved: true, ..default },
-            Act::Relist => {
+            OperatorAction::Rename => {
+                FlagOverrides { name: Some(format!("other-{}", number + 1)), ..default }
+            }
+            OperatorAction::Move => FlagOverrides { moved: true, ..default },
+            OperatorAction::Relist => {
                 let others = (0..world.founders).filter(|other| *other != number);
                 let lists = [vec![number], others.take(1).collect(), (0..world.count()).collect()];
-                Manner { knows: Some(lists[one_of(3)].clone()), ..default }
+                FlagOverrides { join: Some(lists[one_of(3)].clone()), ..default }
             }
-            Act::Unflag => Manner { alone: true, ..default },
-            Act::Expect => Manner { expects: Some([1, 2, 5, 0][one_of(4)]), ..default },
+            OperatorAction::Unflag => FlagOverrides { standalone: true, ..default },
+            OperatorAction::Expect => {
+                FlagOverrides { bootstrap_expect: Some([1, 2, 5, 0][one_of(4)]), ..default }
+            }
             _ => default,
         }
     }
@@ -81,27 +92,27 @@ impl Operator {
     fn apply_to_disk(&self, world: &mut World, number: usize) -> Result<String, String> {
         let name = world.name(number).to_owned();
         Ok(match self.act {
-            Act::PutBack => {
+            OperatorAction::PutBack => {
                 let disk = &world.replicas[number].disk;
-                let copy = disk.elsewhere();
+                let copy = disk.backup_path();
                 world.wipe(number)?;
-                tools::copy_folder(&copy, &world.replicas[number].disk.data())?;
-                world.did(What::PutBack, number);
+                tools::copy_dir(&copy, &world.replicas[number].disk.data())?;
+                world.record(EventKind::PutBack, number);
                 format!("{name} has an old disk")
             }
-            Act::Empty => {
+            OperatorAction::Empty => {
                 world.wipe(number)?;
-                world.did(What::Emptied, number);
+                world.record(EventKind::Emptied, number);
                 format!("{name} has an empty disk")
             }
-            Act::Recover => {
+            OperatorAction::Recover => {
                 let output = world.recover(number)?;
-                world.did(What::Founded, number);
+                world.record(EventKind::Founded, number);
                 format!("{name} was recovered as a new cluster: {output}")
             }
-            Act::Restore => {
+            OperatorAction::Restore => {
                 world.wipe(number)?;
-                world.did(What::Founded, number);
+                world.record(EventKind::Founded, number);
                 world.restore(number)?;
                 format!("{name} is restored")
             }
@@ -111,38 +122,40 @@ impl Operator {
 }
 
 impl Nemesis for Operator {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        world.note_level();
-        if self.act == Act::Rest {
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        world.record_if_replicated();
+        if self.act == OperatorAction::Rest {
             world.rest();
             self.done.push("all replicas had time to settle".to_owned());
-            return Ok(Struck::default());
+            return Ok(Affected::default());
         }
         let has_disk = |number: &usize| world.replicas[*number].disk.data().exists();
-        let has_copy = |number: &usize| world.replicas[*number].disk.elsewhere().exists();
+        let has_copy = |number: &usize| world.replicas[*number].disk.backup_path().exists();
         self.on.retain(|number| *number < world.founders || has_disk(number));
         if self.on.is_empty() {
             // The targeted clone has not been started yet.
             self.on.push(usize::try_from(self.draw).unwrap() % world.founders);
         }
         match self.act {
-            Act::PutBack => self.on.retain(has_copy),
-            Act::BackUp | Act::Clone | Act::Recover => self.on.retain(has_disk),
+            OperatorAction::PutBack => self.on.retain(has_copy),
+            OperatorAction::BackUp | OperatorAction::Clone | OperatorAction::Recover => {
+                self.on.retain(has_disk)
+            }
             _ => {}
         }
-        if self.on.is_empty() || self.act == Act::Restore && !world.save() {
-            return Err(Trouble::Nobody);
+        if self.on.is_empty() || self.act == OperatorAction::Restore && !world.save() {
+            return Err(InjectError::NoTarget);
         }
         match self.act {
-            Act::BackUp => {
+            OperatorAction::BackUp => {
                 world.copy_disks(self.holder, &self.on)?;
                 self.done.push(format!("copied {}", world.names(&self.on)));
             }
-            Act::Clone => {
+            OperatorAction::Clone => {
                 world.start_copy(self.holder, self.on[0])?;
                 self.done.push(format!("a copy of {} runs", world.name(self.on[0])));
             }
-            Act::Kill => {
+            OperatorAction::Kill => {
                 world.kill(self.holder, &self.on);
                 self.done.push("killed".to_owned());
             }
@@ -158,12 +171,12 @@ impl Nemesis for Operator {
         }
         if self.changes_flags() {
             for number in &self.on {
-                world.replicas[*number].manner = self.manner(world, *number);
+                world.replicas[*number].overrides = self.manner(world, *number);
             }
-            world.did(What::Flags, self.on[0]);
+            world.record(EventKind::Flags, self.on[0]);
             world.revive(self.holder, &self.on);
         }
-        Ok(Struck::on(self.on.clone()))
+        Ok(Affected::on(self.on.clone()))
     }
 
     fn fired(&mut self, _world: &mut World) -> Result<String, String> {
@@ -171,13 +184,13 @@ impl Nemesis for Operator {
     }
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
-        if self.act == Act::Rest {
+        if self.act == OperatorAction::Rest {
             return Ok(());
         }
         if self.changes_flags() {
             world.stop(self.holder, &self.on);
             for number in &self.on {
-                world.replicas[*number].manner = Manner::default();
+                world.replicas[*number].overrides = FlagOverrides::default();
             }
         }
         world.revive(self.holder, &self.on);

@@ -2,11 +2,11 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::whom::{Aim, Hit, Whom};
-use super::{Nemesis, Struck, Trouble};
-use crate::place::Cut;
+use super::targets::{Role, Selector, Targets};
+use super::{Affected, InjectError, Nemesis};
+use crate::net::Cut;
 use crate::random::Random;
-use crate::replica::Holder;
+use crate::replica::StepId;
 use crate::world::World;
 
 /// The topology of a partition.
@@ -33,28 +33,28 @@ pub(crate) enum Split {
 pub(super) struct Partition {
     split: Split,
     draw: u64,
-    holder: Holder,
+    holder: StepId,
 }
 
 impl Partition {
-    pub(super) fn new(split: Split, draw: u64, holder: Holder) -> Partition {
+    pub(super) fn new(split: Split, draw: u64, holder: StepId) -> Partition {
         Partition { split, draw, holder }
     }
 
-    fn aim(&self, whom: Whom, world: &World) -> Result<usize, Trouble> {
-        Ok(Aim { whom, draw: self.draw }.resolve(world)?[0])
+    fn aim(&self, whom: Role, world: &World) -> Result<usize, InjectError> {
+        Ok(Selector { whom, draw: self.draw }.resolve(world)?[0])
     }
 
-    fn cuts(&self, world: &World) -> Result<Vec<Cut>, Trouble> {
+    fn cuts(&self, world: &World) -> Result<Vec<Cut>, InjectError> {
         let count = world.founders;
         let mut order: Vec<usize> = (0..count).collect();
         Random::new(self.draw).shuffle(&mut order);
         let position = |replica: usize| order.iter().position(|at| *at == replica).unwrap();
         let leader = match self.split {
             Split::IsolateLeader | Split::LeaderUnheard | Split::LeaderDeaf => {
-                self.aim(Whom::Leader, world)?
+                self.aim(Role::Leader, world)?
             }
-            Split::IsolateAny => self.aim(Whom::Any, world)?,
+            Split::IsolateAny => self.aim(Role::Any, world)?,
             Split::Halves | Split::Bridge | Split::Ring | Split::All => 0,
         };
         let half = (count - 1) / 2;
@@ -97,11 +97,11 @@ pub(crate) fn minority(cuts: &[Cut], founders: usize) -> Vec<usize> {
 }
 
 impl Nemesis for Partition {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
         let cuts = self.cuts(world)?;
         // A ring of three has no links to cut.
         if cuts.is_empty() {
-            return Err(Trouble::Nobody);
+            return Err(InjectError::NoTarget);
         }
         let minority = minority(&cuts, world.founders);
         let cut_off = |replica: &usize| {
@@ -111,50 +111,50 @@ impl Nemesis for Partition {
         };
         let on = (0..world.founders).filter(cut_off).collect();
         world.cut(self.holder, cuts)?;
-        Ok(Struck { on, minority })
+        Ok(Affected { on, minority })
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
-        match world.held_back(self.holder) {
+        match world.blocked(self.holder) {
             0 => Err("no packet was blocked".to_owned()),
             packets => Ok(format!("{packets} packets blocked")),
         }
     }
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
-        world.mend(self.holder);
+        world.uncut(self.holder);
         Ok(())
     }
 }
 
 /// Blocks client traffic to the targets.
 pub(super) struct NoClients {
-    hit: Hit,
+    hit: Targets,
 }
 
 impl NoClients {
-    pub(super) fn new(hit: Hit) -> NoClients {
+    pub(super) fn new(hit: Targets) -> NoClients {
         NoClients { hit }
     }
 }
 
 impl Nemesis for NoClients {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        self.hit.choose(world)?;
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        self.hit.resolve(world)?;
         let cuts = self.hit.on.iter().map(|to| Cut::Clients { to: *to }).collect();
         world.cut(self.hit.holder, cuts)?;
-        Ok(Struck::on(self.hit.on.clone()))
+        Ok(Affected::on(self.hit.on.clone()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
-        match world.held_back(self.hit.holder) {
+        match world.blocked(self.hit.holder) {
             0 => Err("no packet was blocked".to_owned()),
             packets => Ok(format!("{packets} packets blocked")),
         }
     }
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
-        world.mend(self.hit.holder);
+        world.uncut(self.hit.holder);
         Ok(())
     }
 }

@@ -1,24 +1,24 @@
 //! Pauses replicas with SIGSTOP; after SIGCONT they act on stale state.
 
-use super::whom::Hit;
-use super::{Nemesis, Struck, Trouble};
+use super::targets::Targets;
+use super::{Affected, InjectError, Nemesis};
 use crate::world::World;
 
 pub(super) struct Pause {
-    hit: Hit,
+    hit: Targets,
 }
 
 impl Pause {
-    pub(super) fn new(hit: Hit) -> Pause {
+    pub(super) fn new(hit: Targets) -> Pause {
         Pause { hit }
     }
 }
 
 impl Nemesis for Pause {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        self.hit.choose(world)?;
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        self.hit.resolve(world)?;
         world.pause(self.hit.holder, &self.hit.on);
-        Ok(Struck::on(self.hit.on.clone()))
+        Ok(Affected::on(self.hit.on.clone()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use super::whom::Hit;
-use super::{Nemesis, Struck, Trouble, lead};
+use super::targets::Targets;
+use super::{Affected, InjectError, Nemesis, transfer};
 use crate::disk;
-use crate::places;
-use crate::replica::Holder;
+use crate::failpoints;
+use crate::replica::StepId;
 use crate::support::eventually;
 use crate::world::World;
 
@@ -16,13 +16,13 @@ const OTHERS_WAIT: Duration = Duration::from_millis(1500);
 
 /// Cuts and restores the power of these replicas without restarting them. Returns how many file
 /// systems rejected a write in between.
-fn cut(world: &mut World, holder: Holder, on: &[usize]) -> Result<usize, String> {
+fn cut(world: &mut World, holder: StepId, on: &[usize]) -> Result<usize, String> {
     for number in on {
         world.replicas[*number].disk.unfreeze();
     }
     let disks: Vec<&disk::Disk> = on.iter().map(|number| &world.replicas[*number].disk).collect();
     disk::cut_power(&disks)?;
-    let dead = disks.iter().filter(|disk| std::fs::write(disk.beside("probe"), "x").is_err());
+    let dead = disks.iter().filter(|disk| std::fs::write(disk.sibling_path("probe"), "x").is_err());
     let dead = dead.count();
     world.kill(holder, on);
     for number in on {
@@ -35,7 +35,7 @@ fn cut(world: &mut World, holder: Holder, on: &[usize]) -> Result<usize, String>
 /// died there. `provoke` triggers a failpoint that the replicas would not reach by themselves.
 pub(crate) fn crash_at(
     world: &mut World,
-    holder: Holder,
+    holder: StepId,
     on: &[usize],
     failpoint: &str,
     provoke: impl FnOnce(&mut World) -> Result<(), String>,
@@ -48,8 +48,8 @@ pub(crate) fn crash_at(
     world.revive(holder, on);
     let provoked = provoke(world);
     let died = |world: &mut World| {
-        world.tend();
-        on.iter().filter(|number| !world.replicas[**number].runs()).count()
+        world.poll();
+        on.iter().filter(|number| !world.replicas[**number].is_running()).count()
     };
     let mut count = eventually(FAILPOINT_WAIT, || Some(died(world)).filter(|died| *died > 0));
     if count.is_some() {
@@ -61,7 +61,7 @@ pub(crate) fn crash_at(
         world.replicas[*number].environment.retain(|(name, _)| name != "FAILPOINTS");
     }
     cut(world, holder, on)?;
-    world.no_excuse(holder);
+    world.end_excuse(holder);
     match count {
         Some(died) => Ok(died),
         None => provoked.map(|()| 0),
@@ -69,24 +69,24 @@ pub(crate) fn crash_at(
 }
 
 pub(super) struct PowerCut {
-    hit: Hit,
+    hit: Targets,
     dead: usize,
 }
 
 impl PowerCut {
-    pub(super) fn new(hit: Hit) -> PowerCut {
+    pub(super) fn new(hit: Targets) -> PowerCut {
         PowerCut { hit, dead: 0 }
     }
 }
 
 impl Nemesis for PowerCut {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        world.needs_disks().map_err(Trouble::Lacking)?;
-        self.hit.choose(world)?;
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        world.needs_disks().map_err(InjectError::Unsupported)?;
+        self.hit.resolve(world)?;
         world.excuse(self.hit.holder, &self.hit.on);
         self.dead = cut(world, self.hit.holder, &self.hit.on)?;
-        world.no_excuse(self.hit.holder);
-        Ok(Struck::gone(self.hit.on.clone(), world))
+        world.end_excuse(self.hit.holder);
+        Ok(Affected::down(self.hit.on.clone(), world))
     }
 
     fn fired(&mut self, _world: &mut World) -> Result<String, String> {
@@ -104,34 +104,34 @@ impl Nemesis for PowerCut {
 
 /// Crashes the process at a failpoint, then cuts the power.
 pub(super) struct PowerCutAt {
-    hit: Hit,
+    hit: Targets,
     failpoint: String,
     empty_disk: bool,
     died: usize,
 }
 
 impl PowerCutAt {
-    pub(super) fn new(hit: Hit, failpoint: String, empty_disk: bool) -> PowerCutAt {
+    pub(super) fn new(hit: Targets, failpoint: String, empty_disk: bool) -> PowerCutAt {
         PowerCutAt { hit, failpoint, empty_disk, died: 0 }
     }
 }
 
 impl Nemesis for PowerCutAt {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        if !places::KNOWN {
-            return Err(Trouble::Lacking(places::FEATURE.to_owned()));
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        if !failpoints::ENABLED {
+            return Err(InjectError::Unsupported(failpoints::FEATURE.to_owned()));
         }
-        world.needs_disks().map_err(Trouble::Lacking)?;
-        self.hit.choose(world)?;
+        world.needs_disks().map_err(InjectError::Unsupported)?;
+        self.hit.resolve(world)?;
         if self.empty_disk {
-            world.disk_to_spare()?;
+            world.await_full_redundancy()?;
         }
         world.kill(self.hit.holder, &self.hit.on);
         if self.empty_disk {
             self.hit.on.iter().try_for_each(|number| world.wipe(*number))?;
         }
         self.died = crash_at(world, self.hit.holder, &self.hit.on, &self.failpoint, |_| Ok(()))?;
-        Ok(Struck::on(self.hit.on.clone()))
+        Ok(Affected::on(self.hit.on.clone()))
     }
 
     fn fired(&mut self, _world: &mut World) -> Result<String, String> {
@@ -151,12 +151,12 @@ impl Nemesis for PowerCutAt {
 pub(super) struct FirstStart;
 
 impl Nemesis for FirstStart {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        if !places::KNOWN {
-            return Err(Trouble::Lacking(places::FEATURE.to_owned()));
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        if !failpoints::ENABLED {
+            return Err(InjectError::Unsupported(failpoints::FEATURE.to_owned()));
         }
-        world.needs_disks().map_err(Trouble::Lacking)?;
-        Ok(Struck::on((0..world.founders).collect()))
+        world.needs_disks().map_err(InjectError::Unsupported)?;
+        Ok(Affected::on((0..world.founders).collect()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
@@ -173,7 +173,7 @@ impl Nemesis for FirstStart {
 
 /// Crashes the leader while it applies a membership change, then cuts its power.
 pub(super) struct PowerCutInChange {
-    holder: Holder,
+    holder: StepId,
     leader: usize,
     /// The replica that is wiped and rejoins, which causes the change.
     joining: usize,
@@ -181,32 +181,32 @@ pub(super) struct PowerCutInChange {
 }
 
 impl PowerCutInChange {
-    pub(super) fn new(holder: Holder) -> PowerCutInChange {
+    pub(super) fn new(holder: StepId) -> PowerCutInChange {
         PowerCutInChange { holder, leader: 0, joining: 0, died: 0 }
     }
 }
 
 impl Nemesis for PowerCutInChange {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        if !places::KNOWN {
-            return Err(Trouble::Lacking(places::FEATURE.to_owned()));
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        if !failpoints::ENABLED {
+            return Err(InjectError::Unsupported(failpoints::FEATURE.to_owned()));
         }
-        world.needs_disks().map_err(Trouble::Lacking)?;
-        world.disk_to_spare()?;
+        world.needs_disks().map_err(InjectError::Unsupported)?;
+        world.await_full_redundancy()?;
         let holder = self.holder;
-        let leader = world.leader().ok_or(Trouble::Nobody)?;
+        let leader = world.leader().ok_or(InjectError::NoTarget)?;
         let joining = (leader + 1) % world.founders;
         (self.leader, self.joining) = (leader, joining);
         world.kill(holder, &[leader]);
         self.died = crash_at(world, holder, &[leader], "membership-apply", |world| {
-            world.await_well(FAILPOINT_WAIT)?;
-            lead::hand_to(world, leader)?;
+            world.await_healthy(FAILPOINT_WAIT)?;
+            transfer::transfer_to(world, leader)?;
             world.kill(holder, &[joining]);
             world.wipe(joining)?;
             world.revive(holder, &[joining]);
             Ok(())
         })?;
-        Ok(Struck::on(vec![leader, joining]))
+        Ok(Affected::on(vec![leader, joining]))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {

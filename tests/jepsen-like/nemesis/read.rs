@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use super::damage::misdeeds;
-use super::whom::Hit;
-use super::{Nemesis, Struck, Trouble};
+use super::damage::check_rejection;
+use super::targets::Targets;
+use super::{Affected, InjectError, Nemesis};
 use crate::support::eventually;
 use crate::world::World;
 
@@ -13,7 +13,7 @@ use crate::world::World;
 const STARTUP_LIMIT: Duration = Duration::from_secs(5);
 
 pub(super) struct Failing {
-    hit: Hit,
+    hit: Targets,
     /// The number of reads that succeed first.
     after: u64,
     /// The length of each target's log output before the fault.
@@ -21,23 +21,23 @@ pub(super) struct Failing {
 }
 
 impl Failing {
-    pub(super) fn new(hit: Hit, after: u64) -> Failing {
+    pub(super) fn new(hit: Targets, after: u64) -> Failing {
         Failing { hit, after, log_offset: Vec::new() }
     }
 }
 
 impl Nemesis for Failing {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        world.needs_shim().map_err(Trouble::Lacking)?;
-        self.hit.choose(world)?;
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        world.needs_shim().map_err(InjectError::Unsupported)?;
+        self.hit.resolve(world)?;
         world.kill(self.hit.holder, &self.hit.on);
         world.excuse(self.hit.holder, &self.hit.on);
         for number in &self.hit.on {
-            self.log_offset.push(world.replicas[*number].said().len());
+            self.log_offset.push(world.replicas[*number].log_output().len());
             world.switch(*number).on(&format!("read {}", self.after));
         }
         world.revive(self.hit.holder, &self.hit.on);
-        Ok(Struck::on(self.hit.on.clone()))
+        Ok(Affected::on(self.hit.on.clone()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
@@ -45,23 +45,23 @@ impl Nemesis for Failing {
         for (number, log_offset) in self.hit.on.iter().copied().zip(self.log_offset.clone()) {
             // A replica that reports log indexes has read its log.
             let decided = eventually(STARTUP_LIMIT, || {
-                world.tend();
+                world.poll();
                 let has_log = world.status(number).is_ok_and(|status| status.log.is_some());
-                (!world.replicas[number].runs() || has_log).then_some(())
+                (!world.replicas[number].is_running() || has_log).then_some(())
             });
             if world.switch(number).fired().is_empty() {
                 continue;
             }
             failed += 1;
             let replica = &world.replicas[number];
-            if decided.is_none() || replica.runs() {
+            if decided.is_none() || replica.is_running() {
                 continue;
             }
-            let (kept_down, log) = (!replica.down.is_empty(), replica.said());
+            let (kept_down, log) = (!replica.down.is_empty(), replica.log_output());
             let exit = world.exits.iter().rev().find(|exit| exit.replica == number);
             let log = log.get(log_offset..).unwrap_or_default();
-            for violation in misdeeds(kept_down, log, exit.map(|exit| exit.status)) {
-                world.complain(format!("{} {violation}", world.name(number)));
+            for violation in check_rejection(kept_down, log, exit.map(|exit| exit.status)) {
+                world.report_violation(format!("{} {violation}", world.name(number)));
             }
         }
         match failed {
@@ -71,7 +71,7 @@ impl Nemesis for Failing {
     }
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
-        self.hit.mend_disks(world);
+        self.hit.heal_disks(world);
         Ok(())
     }
 }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::{Nemesis, Struck, Trouble};
-use crate::replica::{Holder, status};
+use super::{Affected, InjectError, Nemesis};
+use crate::replica::{StepId, status};
 use crate::support::eventually;
 use crate::world::World;
 
@@ -11,15 +11,17 @@ const STOP_LIMIT: Duration = Duration::from_secs(25);
 const READY_LIMIT: Duration = Duration::from_secs(10);
 
 /// Sends SIGTERM to a replica, which must exit with status 0.
-pub(super) fn stop(world: &mut World, holder: Holder, number: usize) -> Result<(), String> {
+pub(super) fn stop(world: &mut World, holder: StepId, number: usize) -> Result<(), String> {
     world.replicas[number].down.insert(holder);
     let status = world.replicas[number].stop(STOP_LIMIT);
     let name = world.name(number).to_owned();
     match status {
         Some(status) if status.success() => return Ok(()),
-        Some(status) => world.complain(format!("{name} exited with {status} after SIGTERM")),
+        Some(status) => {
+            world.report_violation(format!("{name} exited with {status} after SIGTERM"))
+        }
         None => {
-            world.complain(format!("{name} did not stop within {STOP_LIMIT:?}"));
+            world.report_violation(format!("{name} did not stop within {STOP_LIMIT:?}"));
             world.kill(holder, &[number]);
         }
     }
@@ -27,24 +29,24 @@ pub(super) fn stop(world: &mut World, holder: Holder, number: usize) -> Result<(
 }
 
 pub(super) struct StopLeader {
-    holder: Holder,
+    holder: StepId,
     leader: usize,
 }
 
 impl StopLeader {
-    pub(super) fn new(holder: Holder) -> StopLeader {
+    pub(super) fn new(holder: StepId) -> StopLeader {
         StopLeader { holder, leader: 0 }
     }
 }
 
 impl Nemesis for StopLeader {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        self.leader = world.await_leader(READY_LIMIT).ok_or(Trouble::Nobody)?;
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        self.leader = world.await_leader(READY_LIMIT).ok_or(InjectError::NoTarget)?;
         if self.leader >= world.founders || !world.is_free(self.leader) {
-            return Err(Trouble::Nobody);
+            return Err(InjectError::NoTarget);
         }
         stop(world, self.holder, self.leader)?;
-        Ok(Struck::on(vec![self.leader]))
+        Ok(Affected::on(vec![self.leader]))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
@@ -58,31 +60,31 @@ impl Nemesis for StopLeader {
 }
 
 pub(super) struct Rolling {
-    holder: Holder,
+    holder: StepId,
     restarted: Vec<usize>,
 }
 
 impl Rolling {
-    pub(super) fn new(holder: Holder) -> Rolling {
+    pub(super) fn new(holder: StepId) -> Rolling {
         Rolling { holder, restarted: Vec::new() }
     }
 }
 
 impl Nemesis for Rolling {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
         for number in 0..world.founders {
-            world.tend();
+            world.poll();
             if !world.is_free(number) {
                 continue;
             }
             let stopped = stop(world, self.holder, number);
             world.revive(self.holder, &[number]);
-            let web = world.place.web(number);
+            let web = world.network.web(number);
             eventually(READY_LIMIT, || status::ready(web).ok());
             stopped?;
             self.restarted.push(number);
         }
-        Ok(Struck::on(self.restarted.clone()))
+        Ok(Affected::on(self.restarted.clone()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {

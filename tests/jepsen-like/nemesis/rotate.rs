@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Nemesis, Struck, Trouble};
+use super::{Affected, InjectError, Nemesis};
 use crate::support::eventually;
 use crate::world::World;
 
@@ -16,7 +16,7 @@ pub(super) struct Rotate {
 }
 
 fn count_in_logs(world: &World, text: &str) -> usize {
-    world.replicas.iter().map(|replica| replica.said().matches(text).count()).sum()
+    world.replicas.iter().map(|replica| replica.log_output().matches(text).count()).sum()
 }
 
 /// Changes the TLS files of all replicas, and waits until the running ones have reloaded them.
@@ -28,18 +28,18 @@ fn step(world: &World, change: impl Fn(usize) -> Result<(), String>) -> Result<(
 }
 
 impl Nemesis for Rotate {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
         // A replica that is still starting would read the new files without logging a reload.
         let all_listen = || world.running().into_iter().all(|number| world.status(number).is_ok());
-        eventually(LIMIT, || all_listen().then_some(())).ok_or(Trouble::Nobody)?;
+        eventually(LIMIT, || all_listen().then_some(())).ok_or(InjectError::NoTarget)?;
         self.closed_before = count_in_logs(world, CLOSED);
         let files = world.certificates.as_mut().unwrap();
         let (old, new) = (files.newest, files.new_authority()?);
         let files = world.certificates.as_ref().unwrap();
         step(world, |number| files.trust(number, &[old, new]))?;
-        step(world, |number| files.show(number, new))?;
+        step(world, |number| files.issue(number, new))?;
         step(world, |number| files.trust(number, &[new]))?;
-        Ok(Struck::on(world.running()))
+        Ok(Affected::on(world.running()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::whom::Hit;
-use super::{Nemesis, Struck, Trouble};
+use super::targets::Targets;
+use super::{Affected, InjectError, Nemesis};
 use crate::support::eventually;
 use crate::world::World;
 
@@ -11,24 +11,24 @@ use crate::world::World;
 const EXIT_LIMIT: Duration = Duration::from_secs(5);
 
 pub(super) struct Failing {
-    hit: Hit,
+    hit: Targets,
 }
 
 impl Failing {
-    pub(super) fn new(hit: Hit) -> Failing {
+    pub(super) fn new(hit: Targets) -> Failing {
         Failing { hit }
     }
 }
 
 impl Nemesis for Failing {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        world.needs_shim().map_err(Trouble::Lacking)?;
-        self.hit.choose(world)?;
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        world.needs_shim().map_err(InjectError::Unsupported)?;
+        self.hit.resolve(world)?;
         world.excuse(self.hit.holder, &self.hit.on);
         for number in &self.hit.on {
             world.switch(*number).on("fail");
         }
-        Ok(Struck::on(self.hit.on.clone()))
+        Ok(Affected::on(self.hit.on.clone()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
@@ -46,42 +46,44 @@ impl Nemesis for Failing {
             // A process that is blocked on a frozen disk cannot exit.
             world.replicas[number].disk.unfreeze();
             let exited = eventually(EXIT_LIMIT, || {
-                world.tend();
-                (!world.replicas[number].runs()).then_some(())
+                world.poll();
+                (!world.replicas[number].is_running()).then_some(())
             });
             if exited.is_none() {
-                world
-                    .complain(format!("{} keeps running after a failed fsync", world.name(number)));
+                world.report_violation(format!(
+                    "{} keeps running after a failed fsync",
+                    world.name(number)
+                ));
             }
         }
         Ok(format!("{failed} calls failed"))
     }
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
-        self.hit.mend_disks(world);
+        self.hit.heal_disks(world);
         Ok(())
     }
 }
 
 pub(super) struct Slow {
-    hit: Hit,
+    hit: Targets,
     milliseconds: u64,
 }
 
 impl Slow {
-    pub(super) fn new(hit: Hit, milliseconds: u64) -> Slow {
+    pub(super) fn new(hit: Targets, milliseconds: u64) -> Slow {
         Slow { hit, milliseconds }
     }
 }
 
 impl Nemesis for Slow {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        world.needs_shim().map_err(Trouble::Lacking)?;
-        self.hit.choose(world)?;
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        world.needs_shim().map_err(InjectError::Unsupported)?;
+        self.hit.resolve(world)?;
         for number in &self.hit.on {
             world.switch(*number).on(&format!("slow {}", self.milliseconds));
         }
-        Ok(Struck::on(self.hit.on.clone()))
+        Ok(Affected::on(self.hit.on.clone()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {

@@ -4,10 +4,10 @@
 
 use std::time::Duration;
 
-use super::whom::Hit;
-use super::{Nemesis, Struck, Trouble, damage};
-use crate::disk::damage::{self as files, Harm, Part};
-use crate::place::Cut;
+use super::targets::Targets;
+use super::{Affected, InjectError, Nemesis, damage};
+use crate::disk::damage::{self as files, Corruption, Part};
+use crate::net::Cut;
 use crate::random::Random;
 use crate::replica::status;
 use crate::support::eventually;
@@ -18,10 +18,10 @@ const BEHIND: (u64, u64) = (30, 250);
 /// How long to wait for that lag. At low push rates a smaller lag is accepted.
 const BEHIND_LIMIT: Duration = Duration::from_secs(5);
 
-pub(super) struct Winner {
-    hit: Hit,
+pub(super) struct CorruptWinner {
+    hit: Targets,
     part: Part,
-    harm: Harm,
+    harm: Corruption,
     draw: u64,
     /// The other up-to-date replicas, which are kept down.
     down: Vec<usize>,
@@ -30,16 +30,16 @@ pub(super) struct Winner {
     log_offset: usize,
 }
 
-impl Winner {
-    pub(super) fn new(hit: Hit, part: Part, harm: Harm, draw: u64) -> Winner {
-        Winner { hit, part, harm, draw, down: Vec::new(), done: None, log_offset: 0 }
+impl CorruptWinner {
+    pub(super) fn new(hit: Targets, part: Part, harm: Corruption, draw: u64) -> CorruptWinner {
+        CorruptWinner { hit, part, harm, draw, down: Vec::new(), done: None, log_offset: 0 }
     }
 
     /// Chooses the followers that will lag: few enough to leave a quorum, and enough to form one with
     /// the winner. The remaining replicas will be kept down.
-    fn choose_behind(&mut self, world: &World) -> Result<Vec<usize>, Trouble> {
+    fn choose_behind(&mut self, world: &World) -> Result<Vec<usize>, InjectError> {
         let winner = self.hit.on[0];
-        let leader = world.leader().ok_or(Trouble::Nobody)?;
+        let leader = world.leader().ok_or(InjectError::NoTarget)?;
         let mut others: Vec<usize> = (0..world.founders).filter(|n| *n != winner).collect();
         Random::new(self.draw).shuffle(&mut others);
         // Sort the leader last, so that it is not cut off.
@@ -49,7 +49,7 @@ impl Winner {
     }
 
     /// Waits until these replicas lag behind the winner, and returns the lag in entries.
-    fn await_behind(&self, world: &World, behind: &[usize]) -> Result<u64, Trouble> {
+    fn await_behind(&self, world: &World, behind: &[usize]) -> Result<u64, InjectError> {
         let wanted = Random::new(self.draw).between(BEHIND.0, BEHIND.1);
         let mut distance = 0;
         eventually(BEHIND_LIMIT, || {
@@ -61,16 +61,16 @@ impl Winner {
             (distance >= wanted).then_some(())
         });
         if distance == 0 {
-            return Err(Trouble::Failed(format!("{} are not behind", world.names(behind))));
+            return Err(InjectError::Failed(format!("{} are not behind", world.names(behind))));
         }
         Ok(distance)
     }
 }
 
-impl Nemesis for Winner {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        world.disk_to_spare()?;
-        self.hit.choose(world)?;
+impl Nemesis for CorruptWinner {
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        world.await_full_redundancy()?;
+        self.hit.resolve(world)?;
         let (holder, winner) = (self.hit.holder, self.hit.on[0]);
         let behind = self.choose_behind(world)?;
         let all = 0..world.count();
@@ -84,23 +84,23 @@ impl Nemesis for Winner {
         let distance = self.await_behind(world, &behind)?;
         world.kill(holder, &[winner]);
         let data = world.replicas[winner].disk.data();
-        let done = files::harm(&data, self.part, self.harm, self.draw)
+        let done = files::corrupt(&data, self.part, self.harm, self.draw)
             .ok_or_else(|| format!("{:?} has nothing to corrupt", self.part))?;
         world.replicas[winner].note(&done);
         self.done = Some(format!("{done}, {distance} entries ahead of {}", world.names(&behind)));
         world.kill(holder, &self.down);
-        world.mend(holder);
-        self.log_offset = damage::wake(world, holder, winner);
-        Ok(Struck::on([self.hit.on.clone(), self.down.clone()].concat()))
+        world.uncut(holder);
+        self.log_offset = damage::restart(world, holder, winner);
+        Ok(Affected::on([self.hit.on.clone(), self.down.clone()].concat()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
         let done = self.done.clone().ok_or("nothing was corrupted")?;
         let winner = self.hit.on[0];
         // Check readiness, not the leader: a lagging replica may still report the previous leader.
-        let then = match status::ready(world.place.web(winner)) {
+        let then = match status::ready(world.network.web(winner)) {
             Ok(()) => "it is ready",
-            Err(_) if world.replicas[winner].runs() => "it is not ready",
+            Err(_) if world.replicas[winner].is_running() => "it is not ready",
             Err(_) => "it exited",
         };
         Ok(format!("{}: {done}; {then}", world.name(winner)))
@@ -108,11 +108,11 @@ impl Nemesis for Winner {
 
     fn heal(&mut self, world: &mut World) -> Result<(), String> {
         let (holder, winner) = (self.hit.holder, self.hit.on.first().copied());
-        world.mend(holder);
+        world.uncut(holder);
         world.revive(holder, &self.down);
         match winner {
             Some(winner) if self.done.is_some() => {
-                damage::settle(world, holder, winner, self.log_offset)
+                damage::await_outcome(world, holder, winner, self.log_offset)
             }
             _ => {
                 world.revive(holder, &self.hit.on);

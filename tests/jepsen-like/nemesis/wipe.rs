@@ -1,33 +1,33 @@
 //! Empty disks, rolled-back disks, and snapshots corrupted in transit.
 
-use super::whom::{Hit, Whom};
-use super::{Nemesis, Struck, Trouble};
-use crate::place::shape::Shape;
+use super::targets::{Role, Targets};
+use super::{Affected, InjectError, Nemesis};
+use crate::net::shape::Shape;
 use crate::support::tools;
 use crate::world::World;
 
 pub(super) struct Wipe {
-    hit: Hit,
+    hit: Targets,
 }
 
 impl Wipe {
-    pub(super) fn new(hit: Hit) -> Wipe {
+    pub(super) fn new(hit: Targets) -> Wipe {
         Wipe { hit }
     }
 }
 
 impl Nemesis for Wipe {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        self.hit.choose(world)?;
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        self.hit.resolve(world)?;
         // A schedule that names a replica wipes it even if other replicas are down.
-        if !matches!(self.hit.aim.whom, Whom::Number(_)) {
-            world.disk_to_spare()?;
+        if !matches!(self.hit.selector.whom, Role::Number(_)) {
+            world.await_full_redundancy()?;
         }
         world.kill(self.hit.holder, &self.hit.on);
         for number in &self.hit.on {
             world.wipe(*number)?;
         }
-        Ok(Struck::on(self.hit.on.clone()))
+        Ok(Affected::on(self.hit.on.clone()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
@@ -46,30 +46,30 @@ impl Nemesis for Wipe {
 
 /// Copies a disk, and later restarts the replica from that stale copy.
 pub(super) struct OldDisk {
-    hit: Hit,
+    hit: Targets,
     copied_at: u64,
 }
 
 impl OldDisk {
-    pub(super) fn new(hit: Hit) -> OldDisk {
+    pub(super) fn new(hit: Targets) -> OldDisk {
         OldDisk { hit, copied_at: 0 }
     }
 }
 
 impl Nemesis for OldDisk {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
-        self.hit.choose(world)?;
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
+        self.hit.resolve(world)?;
         let number = self.hit.on[0];
         self.copied_at = world.status(number).map_or(0, |status| status.applied);
         world.kill(self.hit.holder, &[number]);
         let disk = &world.replicas[number].disk;
-        let copy = disk.elsewhere();
+        let copy = disk.backup_path();
         if copy.exists() {
             std::fs::remove_dir_all(&copy).map_err(|err| err.to_string())?;
         }
-        tools::copy_folder(&disk.data(), &copy)?;
+        tools::copy_dir(&disk.data(), &copy)?;
         world.revive(self.hit.holder, &[number]);
-        Ok(Struck::on(vec![number]))
+        Ok(Affected::on(vec![number]))
     }
 
     /// Performs the rollback, now that the replica has had the fault's duration to advance.
@@ -81,12 +81,12 @@ impl Nemesis for OldDisk {
             return Err(format!("{name} has applied nothing since the copy"));
         }
         world
-            .disk_to_spare()
+            .await_full_redundancy()
             .map_err(|_| format!("the others may not hold all that {name} would lose"))?;
         world.kill(self.hit.holder, &[number]);
         world.wipe(number)?;
         let disk = &world.replicas[number].disk;
-        tools::copy_folder(&disk.elsewhere(), &disk.data())?;
+        tools::copy_dir(&disk.backup_path(), &disk.data())?;
         // Sync as an operator would; otherwise a power cut leaves empty files.
         tools::run("sync", &["-f", &disk.data().display().to_string()])?;
         Ok(format!("{name} was rolled back from index {now} to {}", self.copied_at))
@@ -100,11 +100,11 @@ impl Nemesis for OldDisk {
 
 /// Wipes a replica and corrupts every snapshot that the others send.
 pub(super) struct CorruptSnapshot {
-    hit: Hit,
+    hit: Targets,
 }
 
 impl CorruptSnapshot {
-    pub(super) fn new(hit: Hit) -> CorruptSnapshot {
+    pub(super) fn new(hit: Targets) -> CorruptSnapshot {
         CorruptSnapshot { hit }
     }
 
@@ -114,15 +114,15 @@ impl CorruptSnapshot {
 }
 
 impl Nemesis for CorruptSnapshot {
-    fn inject(&mut self, world: &mut World) -> Result<Struck, Trouble> {
+    fn inject(&mut self, world: &mut World) -> Result<Affected, InjectError> {
         if let Some(missing) = world.no_namespaces() {
-            return Err(Trouble::Lacking(missing.to_owned()));
+            return Err(InjectError::Unsupported(missing.to_owned()));
         }
         if !tools::installed("iptables") {
-            return Err(Trouble::Lacking("iptables".to_owned()));
+            return Err(InjectError::Unsupported("iptables".to_owned()));
         }
-        self.hit.choose(world)?;
-        world.disk_to_spare()?;
+        self.hit.resolve(world)?;
+        world.await_full_redundancy()?;
         let shape = Shape { corrupt_snapshots: true, ..Shape::default() };
         for number in self.senders(world) {
             world.shape(self.hit.holder, number, shape)?;
@@ -132,12 +132,12 @@ impl Nemesis for CorruptSnapshot {
             world.wipe(*number)?;
         }
         world.revive(self.hit.holder, &self.hit.on);
-        Ok(Struck::on(self.hit.on.clone()))
+        Ok(Affected::on(self.hit.on.clone()))
     }
 
     fn fired(&mut self, world: &mut World) -> Result<String, String> {
         let senders = self.senders(world);
-        match senders.iter().map(|number| world.place.shaped(*number)).sum::<u64>() {
+        match senders.iter().map(|number| world.network.shaped(*number)).sum::<u64>() {
             0 => Err("no snapshot was altered".to_owned()),
             packets => Ok(format!("{packets} packets of snapshots altered")),
         }

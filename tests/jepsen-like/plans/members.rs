@@ -1,96 +1,96 @@
 //! Plans with membership changes, failpoint crashes, and overlapping faults.
 
-use super::{NEVER_MS, PLAIN, Plan, aim};
+use super::{DEFAULTS, NEVER_MS, Plan, aim};
+use crate::failpoints;
 use crate::nemesis::Fault;
-use crate::nemesis::whom::Whom;
-use crate::places;
+use crate::nemesis::targets::Role;
 
 pub(super) const ALL: &[Plan] = &[
     Plan {
         name: "member-remove",
-        about: "a member is removed, and joins again with an empty disk",
+        description: "a member is removed, and joins again with an empty disk",
         gap_ms: (2000, 3000),
         fault: |r, round| {
-            let whom = if round.is_multiple_of(2) { Whom::Leader } else { Whom::Any };
+            let whom = if round.is_multiple_of(2) { Role::Leader } else { Role::Any };
             Fault::Remove { aim: aim(r, whom) }
         },
         sends_snapshot: true,
-        ..PLAIN
+        ..DEFAULTS
     },
     Plan {
         name: "member-add",
-        about: "another replica joins, and is removed again",
+        description: "another replica joins, and is removed again",
         gap_ms: (2000, 3000),
         fault: |_, _| Fault::Add,
         sends_snapshot: true,
-        ..PLAIN
+        ..DEFAULTS
     },
     Plan {
         name: "member-replace",
-        about: "another replica replaces a permanently lost one",
+        description: "another replica replaces a permanently lost one",
         gap_ms: (2000, 3000),
-        fault: |r, _| Fault::Replace { aim: aim(r, Whom::Any) },
+        fault: |r, _| Fault::Replace { aim: aim(r, Role::Any) },
         sends_snapshot: true,
-        ..PLAIN
+        ..DEFAULTS
     },
     Plan {
         name: "rolling-wipe",
-        about: "a rolling restart, then a replica with an empty disk, in turns",
+        description: "a rolling restart, then a replica with an empty disk, in turns",
         hold_ms: (0, 1000),
         gap_ms: (2500, 4000),
         fault: |r, round| {
-            let aim = aim(r, Whom::Any);
+            let aim = aim(r, Role::Any);
             if round.is_multiple_of(2) { Fault::Rolling } else { Fault::Wipe { aim } }
         },
-        moves_lead: true,
+        changes_leader: true,
         sends_snapshot: true,
-        ..PLAIN
+        ..DEFAULTS
     },
     Plan {
         name: "crash-places",
-        about: "a crash at a failpoint, and a power cut",
+        description: "a crash at a failpoint, and a power cut",
         hold_ms: (0, 1000),
         fault: |r, round| {
-            let (place, empty_disk) = places::ALL[round % places::ALL.len()];
+            let (place, empty_disk) = failpoints::ALL[round % failpoints::ALL.len()];
             let whom = match place {
                 // A restarted leader saves a vote when it follows its successor.
-                "vote-save-before" | "vote-save-after" => Whom::Leader,
+                "vote-save-before" | "vote-save-after" => Role::Leader,
                 // Only a follower forwards, and a restarted leader may be reelected at once.
-                "forward-before" | "forward-after" => Whom::Follower,
+                "forward-before" | "forward-after" => Role::Follower,
                 // Only the leader reaches this failpoint, and any replica may become the leader.
-                "respond" => Whom::All,
-                _ => Whom::Any,
+                "respond" => Role::All,
+                _ => Role::Any,
             };
             Fault::PowerCutAt { aim: aim(r, whom), place: place.to_owned(), empty_disk }
         },
-        goes_on: false,
-        ..PLAIN
+        stays_available: false,
+        ..DEFAULTS
     },
     Plan {
         name: "crash-in-change",
-        about: "the leader crashes while it applies a membership change, and its power fails",
+        description: "the leader crashes while it applies a membership change, and its power fails",
         hold_ms: (0, 1000),
         gap_ms: (3500, 5000),
         fault: |_, _| Fault::PowerCutInChange,
-        moves_lead: true,
-        goes_on: false,
-        ..PLAIN
+        changes_leader: true,
+        stays_available: false,
+        ..DEFAULTS
     },
     Plan {
         name: "crash-first-start",
-        about: "all replicas crash at a failpoint during bootstrap, then the power fails",
+        description: "all replicas crash at a failpoint during bootstrap, then the power fails",
         hold_ms: (0, 100),
         gap_ms: (NEVER_MS, NEVER_MS + 1),
         fault: |_, round| {
-            let place = places::FIRST[round % places::FIRST.len()].to_owned();
+            let place = failpoints::BOOTSTRAP[round % failpoints::BOOTSTRAP.len()].to_owned();
             Fault::FirstStart { place }
         },
-        goes_on: false,
-        ..PLAIN
+        stays_available: false,
+        ..DEFAULTS
     },
     Plan {
         name: "chaos",
-        about: "faults of all kinds, overlapping",
+        description: "faults of all kinds, overlapping",
         hold_ms: (300, 4000),
         gap_ms: (500, 3000),
         lanes: 3,
@@ -99,8 +99,8 @@ pub(super) const ALL: &[Plan] = &[
             let round = usize::try_from(random.next() % 64).unwrap();
             (plan.fault)(random, round)
         },
-        moves_lead: true,
-        goes_on: false,
-        ..PLAIN
+        changes_leader: true,
+        stays_available: false,
+        ..DEFAULTS
     },
 ];

@@ -2,23 +2,23 @@
 
 mod disks;
 mod members;
+mod multi_step;
 mod network;
 mod operator;
 mod processes;
-mod stories;
 
-use crate::disk::damage::{Harm, Part};
+use crate::disk::damage::{Corruption, Part};
+use crate::failpoints;
 use crate::nemesis::Fault;
 use crate::nemesis::partition::Split;
-use crate::nemesis::whom::{Aim, Whom};
-use crate::place::shape::Shape;
-use crate::places;
+use crate::nemesis::targets::{Role, Selector};
+use crate::net::shape::Shape;
 use crate::random::Random;
 use crate::workload::Kind;
 
 pub(crate) struct Plan {
     pub(crate) name: &'static str,
-    pub(crate) about: &'static str,
+    pub(crate) description: &'static str,
     /// The minimum cluster size.
     pub(crate) replicas: usize,
     /// The range of a fault's duration.
@@ -30,11 +30,11 @@ pub(crate) struct Plan {
     /// Generates the fault of a round.
     pub(crate) fault: fn(&mut Random, usize) -> Fault,
     /// Whether the leader must change during the run.
-    pub(crate) moves_lead: bool,
+    pub(crate) changes_leader: bool,
     /// The most leader changes allowed, for faults that should not cause any.
     pub(crate) leader_changes_max: Option<u64>,
     /// Whether a majority remains, so that pushes must be acknowledged during a fault.
-    pub(crate) goes_on: bool,
+    pub(crate) stays_available: bool,
     /// Whether a replica must catch up from a snapshot.
     pub(crate) sends_snapshot: bool,
 }
@@ -43,35 +43,35 @@ pub(crate) struct Plan {
 const NEVER_MS: u64 = 1 << 40;
 
 /// The defaults: one fault at a time.
-const PLAIN: Plan = Plan {
+const DEFAULTS: Plan = Plan {
     name: "",
-    about: "",
+    description: "",
     replicas: 3,
     hold_ms: (1000, 3000),
     gap_ms: (2000, 4000),
     lanes: 1,
-    fault: |random, _| Fault::Kill { aim: aim(random, Whom::Any) },
-    goes_on: true,
-    moves_lead: false,
+    fault: |random, _| Fault::Kill { aim: aim(random, Role::Any) },
+    stays_available: true,
+    changes_leader: false,
     leader_changes_max: None,
     sends_snapshot: false,
 };
 
-fn aim(random: &mut Random, whom: Whom) -> Aim {
-    Aim { whom, draw: random.next() >> 32 }
+fn aim(random: &mut Random, whom: Role) -> Selector {
+    Selector { whom, draw: random.next() >> 32 }
 }
 
 fn split(random: &mut Random, split: Split) -> Fault {
     Fault::Partition { split, draw: random.next() >> 32 }
 }
 
-fn spoil(random: &mut Random, whom: Whom, shape: Shape) -> Fault {
+fn degrade(random: &mut Random, whom: Role, shape: Shape) -> Fault {
     Fault::Network { aim: aim(random, whom), shape }
 }
 
 fn damage(random: &mut Random, part: Part, round: usize) -> Fault {
-    let harm = [Harm::BitFlip, Harm::ZeroedPage, Harm::CutTail][round % 3];
-    let aim = aim(random, if round.is_multiple_of(2) { Whom::Follower } else { Whom::Leader });
+    let harm = [Corruption::BitFlip, Corruption::ZeroedPage, Corruption::CutTail][round % 3];
+    let aim = aim(random, if round.is_multiple_of(2) { Role::Follower } else { Role::Leader });
     Fault::Damage { aim, part, harm, draw: random.next() >> 32 }
 }
 
@@ -95,7 +95,7 @@ fn overlapping() -> Vec<&'static Plan> {
     let mut plans = singles();
     let member = |plan: &&Plan| match plan.name {
         "member-remove" | "member-add" | "member-replace" => true,
-        "crash-places" => places::KNOWN,
+        "crash-places" => failpoints::ENABLED,
         _ => false,
     };
     plans.extend(members::ALL.iter().filter(member));
@@ -104,7 +104,7 @@ fn overlapping() -> Vec<&'static Plan> {
 
 /// All plans.
 pub(crate) fn all() -> Vec<&'static Plan> {
-    let others = [members::ALL, stories::ALL, operator::ALL];
+    let others = [members::ALL, multi_step::ALL, operator::ALL];
     singles().into_iter().chain(others.into_iter().flatten()).collect()
 }
 

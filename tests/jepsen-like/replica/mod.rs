@@ -1,7 +1,7 @@
 //! One replica: its process, its disk and its log output.
 
-pub(crate) mod manner;
-pub(crate) mod signs;
+pub(crate) mod health;
+pub(crate) mod overrides;
 pub(crate) mod status;
 
 use std::collections::BTreeSet;
@@ -14,10 +14,10 @@ use std::time::Duration;
 
 use crate::disk::Disk;
 use crate::support::process::{self, Process};
-use manner::Manner;
+use overrides::FlagOverrides;
 
 /// Identifies the schedule step that holds a fault on a replica. The harness uses the highest values.
-pub(crate) type Holder = usize;
+pub(crate) type StepId = usize;
 
 /// The message of the server's panic hook in `src/telemetry/panic.rs`.
 pub(crate) const PANIC: &str = "broken invariant";
@@ -38,18 +38,18 @@ pub(crate) struct Replica {
     process: Option<Process>,
     log: File,
     /// Whether it must be removed from the cluster as soon as possible.
-    pub(crate) leaves: bool,
+    pub(crate) pending_removal: bool,
     /// The steps that keep it down.
-    pub(crate) down: BTreeSet<Holder>,
+    pub(crate) down: BTreeSet<StepId>,
     /// The steps that keep it paused.
-    pub(crate) paused: BTreeSet<Holder>,
+    pub(crate) paused: BTreeSet<StepId>,
     /// Added to its environment at each start.
     pub(crate) environment: Vec<(String, String)>,
     /// The binary to start instead of the one under test.
     pub(crate) program: Option<PathBuf>,
     /// How often it was started.
     pub(crate) starts: usize,
-    pub(crate) manner: Manner,
+    pub(crate) overrides: FlagOverrides,
 }
 
 impl Replica {
@@ -60,13 +60,13 @@ impl Replica {
             disk,
             process: None,
             log: File::options().create(true).append(true).read(true).open(log).unwrap(),
-            leaves: false,
+            pending_removal: false,
             down: BTreeSet::new(),
             paused: BTreeSet::new(),
             environment: Vec::new(),
             program: None,
             starts: 0,
-            manner: Manner::default(),
+            overrides: FlagOverrides::default(),
         }
     }
 
@@ -88,13 +88,13 @@ impl Replica {
         std::fs::read_link(format!("/proc/{}/exe", self.pid()?)).ok()
     }
 
-    pub(crate) fn runs(&self) -> bool {
+    pub(crate) fn is_running(&self) -> bool {
         self.process.is_some()
     }
 
     /// The exit status, if the process has exited by itself since the last call.
-    pub(crate) fn ended(&mut self) -> Option<ExitStatus> {
-        let status = self.process.as_mut()?.ended()?;
+    pub(crate) fn take_exit_status(&mut self) -> Option<ExitStatus> {
+        let status = self.process.as_mut()?.exit_status()?;
         self.process = None;
         Some(status)
     }
@@ -122,8 +122,8 @@ impl Replica {
     }
 
     /// The log output of all its starts.
-    pub(crate) fn said(&self) -> String {
-        process::said(&self.log)
+    pub(crate) fn log_output(&self) -> String {
+        process::read_log(&self.log)
     }
 
     /// Appends a note from the harness to the log output.

@@ -26,23 +26,23 @@ pub(crate) struct Status {
     pub(crate) log: Option<LogIndexes>,
     pub(crate) cluster: String,
     /// The replica's node id, if it is a voter.
-    pub(crate) votes_as: Option<String>,
+    pub(crate) voter_id: Option<String>,
     pub(crate) voters: Vec<String>,
     pub(crate) learners: Vec<String>,
 }
 
 impl Status {
-    pub(crate) fn votes(&self, name: &str) -> bool {
+    pub(crate) fn has_voter(&self, name: &str) -> bool {
         self.voters.iter().any(|voter| voter == name)
     }
 
     /// Whether a replica of this name is a voter or a learner.
     pub(crate) fn has_member(&self, name: &str) -> bool {
-        self.votes(name) || self.learners.iter().any(|learner| learner == name)
+        self.has_voter(name) || self.learners.iter().any(|learner| learner == name)
     }
 
-    pub(crate) fn of(web: SocketAddr) -> Result<Status, String> {
-        let response = http::ask(web, "GET", "/api/v1/cluster", b"", LIMIT)?;
+    pub(crate) fn fetch(web: SocketAddr) -> Result<Status, String> {
+        let response = http::send(web, "GET", "/api/v1/cluster", b"", LIMIT)?;
         if response.status != 200 {
             return Err(format!("{}: {}", response.status, response.text()));
         }
@@ -81,7 +81,7 @@ impl Status {
                 vote_term: number(&log["vote_term"]),
             }),
             cluster: text(&data["cluster_id"]),
-            votes_as,
+            voter_id: votes_as,
             voters: names(voters),
             learners: names(learners),
         }
@@ -90,13 +90,13 @@ impl Status {
 
 /// Checks `/-/ready`; the error holds the reason.
 pub(crate) fn ready(web: SocketAddr) -> Result<(), String> {
-    let response = http::ask(web, "GET", "/-/ready?verbose", b"", LIMIT)?;
+    let response = http::send(web, "GET", "/-/ready?verbose", b"", LIMIT)?;
     if response.status == 200 { Ok(()) } else { Err(response.text()) }
 }
 
 /// The offset of the replica's `Date` header from `wall_seconds`, in seconds.
 pub(crate) fn clock_offset(web: SocketAddr, wall_seconds: i64) -> Result<i64, String> {
-    let response = http::ask(web, "GET", "/-/healthy", b"", LIMIT)?;
+    let response = http::send(web, "GET", "/-/healthy", b"", LIMIT)?;
     let date = response.header("Date").ok_or("no Date header")?;
     let parsed = jiff::fmt::rfc2822::parse(date).map_err(|err| err.to_string())?;
     Ok(parsed.timestamp().as_second() - wall_seconds)
@@ -104,5 +104,5 @@ pub(crate) fn clock_offset(web: SocketAddr, wall_seconds: i64) -> Result<i64, St
 
 /// The sum of all series of a self-metric.
 pub(crate) fn metric(web: SocketAddr, name: &str) -> Option<f64> {
-    http::ask(web, "GET", "/-/metrics", b"", LIMIT).ok()?.metric(name)
+    http::send(web, "GET", "/-/metrics", b"", LIMIT).ok()?.metric(name)
 }

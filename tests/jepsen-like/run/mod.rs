@@ -1,6 +1,6 @@
 //! One run: starts the cluster and the workload, injects faults, heals, reads and checks.
 
-mod conduct;
+mod nemesis_runner;
 mod report;
 
 use std::any::Any;
@@ -8,21 +8,21 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::artifacts;
-use crate::checkers::{self, Digest, Due, Estate, Evidence, Resources, Usage};
+use crate::checkers::{self, Digest, Evidence, OperatorLog, RequiredCoverage, Resources, Usage};
+use crate::failpoints;
 use crate::history::History;
-use crate::history::sweeps::Sweep;
+use crate::history::sweeps::SweepOp;
 use crate::nemesis::mixed;
-use crate::place::{self, sweep};
-use crate::places;
+use crate::net::{self, cleanup};
 use crate::plans::{self, Plan};
+use crate::print_line;
 use crate::replica::{self, status};
-use crate::say;
 use crate::schedule::Schedule;
 use crate::support::{eventually, tools};
 use crate::watch::{self, Watch, nanos};
-use crate::workload::{self, Kind, Load, Running, Sweepers, Target};
+use crate::workload::{self, ExpiryClients, Kind, Load, Running, Target};
 use crate::world::{Service, Setup, World};
-use conduct::{Conduct, Conductor};
+use nemesis_runner::{NemesisReport, NemesisRunner};
 pub(crate) use report::{Report, Result as End};
 
 /// The replicas' request timeout. They add 250 ms of grace; clients wait longer than both together.
@@ -51,14 +51,18 @@ const SNAPSHOT_ENTRIES: u32 = 50;
 /// Executes a schedule.
 pub(crate) fn run(schedule: &Schedule) -> Report {
     schedule.print();
-    let dir = artifacts::folder(schedule);
+    let dir = artifacts::create_run_dir(schedule);
     let made = std::panic::catch_unwind(|| run_in(schedule, &dir)).unwrap_or_else(|panic| {
         // This run's leftovers would interfere with the next run.
-        sweep::sweep(std::process::id());
+        cleanup::remove_run(std::process::id());
         Err(format!("the harness panicked: {}", panic_message(&*panic)))
     });
     let report = made.unwrap_or_else(|why| Report::broken(schedule, why));
-    if schedule.bug.is_some() { report.of_a_bug(&dir) } else { report.finish(schedule, &dir) }
+    if schedule.bug.is_some() {
+        report.finish_with_bug(&dir)
+    } else {
+        report.finish(schedule, &dir)
+    }
 }
 
 fn panic_message(panic: &(dyn Any + Send)) -> &str {
@@ -95,7 +99,7 @@ fn run_in(schedule: &Schedule, dir: &Path) -> Result<Report, String> {
     };
     schedule.steps.iter().for_each(|step| step.fault.prepare(&mut setup));
     let mut world = World::new(&setup, &logs)?;
-    let mut formed = world.await_well(FORM_LIMIT).map(drop);
+    let mut formed = world.await_healthy(FORM_LIMIT).map(drop);
     if setup.founded_by.is_some() {
         formed = formed.and_then(|()| mixed::upgrade(&mut world));
     }
@@ -130,16 +134,16 @@ fn keep_all_data(world: &mut World, dir: &Path) {
 struct Observations {
     /// The founders' resource usage before the faults.
     before: Vec<Option<Usage>>,
-    conduct: Conduct,
+    conduct: NemesisReport,
     service: Result<Service, String>,
     /// Each founder's index and digest, once the indexes were equal.
     level: Result<Vec<(u64, String)>, String>,
     /// How long reaching the same index took without load.
     converged_after: Duration,
     /// The status and health samples taken during the run.
-    samples: watch::Seen,
-    estate: Option<Estate>,
-    sweeps: Vec<Sweep>,
+    samples: watch::Samples,
+    estate: Option<OperatorLog>,
+    sweeps: Vec<SweepOp>,
 }
 
 struct Trial<'a> {
@@ -152,7 +156,7 @@ impl Trial<'_> {
     fn targets(&self) -> Vec<Target> {
         let target = |number| Target {
             name: self.world.name(number).to_owned(),
-            web: self.world.place.web(number),
+            web: self.world.network.web(number),
         };
         // Clients also send to the clone that the operator starts.
         let count = if self.world.operated { self.world.count() } else { self.world.founders };
@@ -181,11 +185,11 @@ impl Trial<'_> {
         }
         // The older version has no TTLs.
         let sweeps = self.kind == Kind::Expiry && self.schedule.nemesis != "mixed-versions";
-        let sweepers = sweeps.then(|| Sweepers::start(&targets, self.world.epoch));
+        let sweepers = sweeps.then(|| ExpiryClients::start(&targets, self.world.epoch));
         std::thread::sleep(FAULT_FREE);
         let before = usage(self.world);
         let start = self.world.now().saturating_sub(FAULT_FREE);
-        let conduct = Conductor::new(self.schedule, start).conduct(self.world);
+        let conduct = NemesisRunner::new(self.schedule, start).run(self.world);
 
         self.world.heal();
         if self.world.operated {
@@ -195,14 +199,14 @@ impl Trial<'_> {
         }
         let service = self.world.await_service(HEAL_LIMIT);
         std::thread::sleep(FAULT_FREE);
-        let sweeps = sweepers.map(Sweepers::stop).unwrap_or_default();
+        let sweeps = sweepers.map(ExpiryClients::stop).unwrap_or_default();
         let mut history = running.stop();
         let quiet = self.world.now();
-        let level = self.world.await_level(CONVERGE_LIMIT);
+        let level = self.world.await_converged(CONVERGE_LIMIT);
         let converged_after = self.world.now().saturating_sub(quiet);
         let samples = watch.stop();
         workload::final_reads(&mut history, &targets, self.world.epoch);
-        self.world.tend();
+        self.world.poll();
         self.judge(
             dir,
             &history,
@@ -225,25 +229,25 @@ impl Trial<'_> {
         dir: &Path,
         running: Running,
         watch: Watch,
-        (before, conduct): (Vec<Option<Usage>>, Conduct),
+        (before, conduct): (Vec<Option<Usage>>, NemesisReport),
     ) -> Result<Report, String> {
         let put_right = nanos(self.world.now());
         self.world.settle(SETTLE);
-        self.world.note_level();
+        self.world.record_if_replicated();
         let mut history = running.stop();
-        let stands = self.world.stands();
+        let stands = self.world.final_states();
         for state in stands.iter().filter(|state| !state.ready) {
             let reason = state.says.trim().replace('\n', "; ");
-            say(&format!("  {} is not ready: {reason}", state.replica));
+            print_line(&format!("  {} is not ready: {reason}", state.replica));
         }
         let samples = watch.stop();
         let ready =
             |target: &Target| stands.iter().any(|one| one.ready && one.replica == target.name);
         let targets: Vec<Target> = self.targets().into_iter().filter(ready).collect();
         workload::final_reads(&mut history, &targets, self.world.epoch);
-        self.world.tend();
+        self.world.poll();
         let by = targets.into_iter().map(|target| target.name).collect();
-        let (founders, deeds) = (self.world.founders, self.world.deeds.clone());
+        let (founders, deeds) = (self.world.founders, self.world.operator_events.clone());
         let observed = Observations {
             before,
             conduct,
@@ -252,7 +256,7 @@ impl Trial<'_> {
             converged_after: Duration::ZERO,
             samples,
             sweeps: Vec::new(),
-            estate: Some(Estate { founders, deeds, put_right, stands }),
+            estate: Some(OperatorLog { founders, deeds, put_right, stands }),
         };
         self.judge(dir, &history, observed)
     }
@@ -279,7 +283,7 @@ impl Trial<'_> {
         report.healed = service.as_ref().map(|service| service.after).map_err(Clone::clone);
         report.problems = self.problems(&conduct);
         report.problems.extend(report.healed.clone().err());
-        report.misdeeds = self.misdeeds();
+        report.violations = self.misdeeds();
         report.faults = [conduct.faults.len(), conduct.possible()];
         // Resource usage is not comparable after a disk was lost.
         let resources = if estate.is_some() { Vec::new() } else { resources(self.world, &before) };
@@ -297,7 +301,7 @@ impl Trial<'_> {
         let evidence = Evidence {
             replicas: self.world.founders,
             digests: digests.collect(),
-            healed_after: healed.map(|s| nanos(conduct.last_end + s.after + converged_after)),
+            healed_after: healed.map(|s| nanos(conduct.last_heal_time + s.after + converged_after)),
             served: service.as_ref().map(|service| service.by.clone()).unwrap_or_default(),
             heal_tried: estate.is_none(),
             due: self.due(&conduct),
@@ -313,17 +317,17 @@ impl Trial<'_> {
             signs: samples.signs,
             estate,
             sweeps,
-            problems: report.problems.iter().chain(&report.misdeeds).cloned().collect(),
+            problems: report.problems.iter().chain(&report.violations).cloned().collect(),
         };
         write_artifacts(dir, history, &evidence)?;
-        report.verdicts = checkers::judge(history, &evidence);
-        let skipped = conduct.all_lacking();
-        report.lacking = conduct.lacking;
+        report.verdicts = checkers::check_all(history, &evidence);
+        let skipped = conduct.is_unsupported();
+        report.missing = conduct.missing;
         Ok(if skipped { report.skipped() } else { report })
     }
 
     /// The coverage that the run must reach.
-    fn due(&self, conduct: &Conduct) -> Due {
+    fn due(&self, conduct: &NemesisReport) -> RequiredCoverage {
         let operations = self.schedule.seconds * u64::from(self.schedule.operations_per_second);
         // A small share of the attempts, since most may fail during faults.
         let acknowledged = operations / if self.kind == Kind::Reads { 200 } else { 20 };
@@ -336,36 +340,36 @@ impl Trial<'_> {
         };
         let failed_pushes = if self.kind == Kind::Inconsistent { operations / 80 } else { 0 };
         let longest = conduct.faults.iter().map(|fault| fault.to - fault.from).max();
-        let calm = Due {
+        let calm = RequiredCoverage {
             acknowledged,
             standstill_max: nanos(STALL_LIMIT) + longest.unwrap_or(0),
             scrapes: scrapes.div_ceil(20),
             failed_pushes,
-            ..Due::default()
+            ..RequiredCoverage::default()
         };
-        if conduct.all_lacking() {
+        if conduct.is_unsupported() {
             return calm;
         }
         if self.world.operated {
             // The operator may leave no replica serving from the first step on.
-            return Due { acknowledged: 1, faults: 1, ..Due::default() };
+            return RequiredCoverage { acknowledged: 1, faults: 1, ..RequiredCoverage::default() };
         }
         let Some(plan) = plans::named(&self.schedule.nemesis) else {
-            return Due { faults: 1, ..calm };
+            return RequiredCoverage { faults: 1, ..calm };
         };
         // Half of the faults must take effect, or a quarter if they overlap.
         let faults = conduct.possible().div_ceil(if plan.lanes == 1 { 2 } else { 4 }).max(1);
-        Due {
-            goes_on_after: if plan.goes_on && self.is_small() { LONG } else { 0 },
-            scraped_after: if plan.goes_on && self.is_read_often() { LONG } else { 0 },
+        RequiredCoverage {
+            goes_on_after: if plan.stays_available && self.is_small() { LONG } else { 0 },
+            scraped_after: if plan.stays_available && self.is_read_often() { LONG } else { 0 },
             faults: faults as u64,
-            leader_changes: u64::from(plan.moves_lead),
+            leader_changes: u64::from(plan.changes_leader),
             // On a busy machine, large bodies alone can delay heartbeats.
             leader_changes_max: plan.leader_changes_max.filter(|_| self.kind != Kind::Large),
             // With few writes, the log may still hold all entries.
             snapshots_installed: u64::from(plan.sends_snapshot && self.kind != Kind::Reads),
             places: if self.must_reach_failpoints(plan) {
-                self.schedule.places()
+                self.schedule.failpoints()
             } else {
                 Vec::new()
             },
@@ -390,12 +394,13 @@ impl Trial<'_> {
     }
 
     /// The problems with the machine or the nemesis.
-    fn problems(&self, conduct: &Conduct) -> Vec<String> {
+    fn problems(&self, conduct: &NemesisReport) -> Vec<String> {
         let mut problems = conduct.problems.clone();
-        let lacking = conduct.lacking.iter().map(String::as_str).chain(self.world.no_namespaces());
+        let lacking = conduct.missing.iter().map(String::as_str).chain(self.world.no_namespaces());
         // These two depend on the invocation, not on the machine.
-        let lacking = lacking.filter(|what| ![places::FEATURE, mixed::OTHER].contains(what));
-        let has_all = tools::is_root() && !place::wants_loopback();
+        let lacking =
+            lacking.filter(|what| ![failpoints::FEATURE, mixed::OTHER_BINARY].contains(what));
+        let has_all = tools::is_root() && !net::wants_loopback();
         if std::env::var("CI").is_ok_and(|ci| ci == "true") && has_all {
             problems.extend(lacking.map(|what| format!("missing prerequisite in CI: {what}")));
         }
@@ -404,13 +409,13 @@ impl Trial<'_> {
 
     /// The replicas' misbehavior that the runner found, independently of the history.
     fn misdeeds(&self) -> Vec<String> {
-        let mut misdeeds = self.world.complaints.clone();
+        let mut misdeeds = self.world.violations.clone();
         for exit in self.world.exits.iter().filter(|exit| !exit.excused) {
             let (name, at) = (self.world.name(exit.replica), exit.at.as_secs_f64());
             misdeeds.push(format!("{name} exited unexpectedly at {at:.1} s: {}", exit.status));
         }
         for replica in &self.world.replicas {
-            let log = replica.said();
+            let log = replica.log_output();
             let panics = replica::panics(&log).take(3);
             misdeeds.extend(panics.map(|line| format!("{}: {line}", replica.name)));
         }
@@ -422,7 +427,7 @@ impl Trial<'_> {
 fn usage(world: &World) -> Vec<Option<Usage>> {
     let one = |number: usize| {
         let (rss_bytes, fds, threads) = world.replicas[number].resources()?;
-        let log = status::metric(world.place.web(number), "quorumgate_log_bytes");
+        let log = status::metric(world.network.web(number), "quorumgate_log_bytes");
         let log_bytes = format!("{:.0}", log?).parse().ok()?;
         Some(Usage { rss_bytes, fds, threads, log_bytes })
     };
@@ -441,7 +446,7 @@ fn resources(world: &World, before: &[Option<Usage>]) -> Vec<Resources> {
 
 fn snapshots_installed(world: &World) -> u64 {
     let received = |log: String| log.matches("received a snapshot from the leader").count();
-    world.replicas.iter().map(|replica| received(replica.said()) as u64).sum()
+    world.replicas.iter().map(|replica| received(replica.log_output()) as u64).sum()
 }
 
 /// Runs the checkers on an earlier run, given its artifact directory or its history file.
@@ -456,15 +461,15 @@ pub(crate) fn check(path: &Path) -> std::io::Result<bool> {
     let evidence = if evidence.exists() || path.is_dir() {
         Evidence::read(&evidence)?
     } else {
-        say("there is no evidence.json: checking only the history");
+        print_line("there is no evidence.json: checking only the history");
         Evidence::default()
     };
-    let verdicts = checkers::judge(&history, &evidence);
+    let verdicts = checkers::check_all(&history, &evidence);
     for problem in &evidence.problems {
-        say(&format!("problem: {problem}"));
+        print_line(&format!("problem: {problem}"));
     }
     for verdict in &verdicts {
-        say(&verdict.to_string());
+        print_line(&verdict.to_string());
     }
     Ok(evidence.problems.is_empty() && !verdicts.iter().any(checkers::Verdict::is_bad))
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::artifacts;
 use crate::checkers::{self, Finding, Verdict};
 use crate::history::{History, Outcome};
-use crate::say;
+use crate::print_line;
 use crate::schedule::Schedule;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,8 +35,8 @@ pub(crate) struct Report {
     /// Problems with the machine, the nemesis or the harness.
     pub(super) problems: Vec<String>,
     /// The replicas' misbehavior that the runner found, independently of the history.
-    pub(super) misdeeds: Vec<String>,
-    pub(super) lacking: BTreeSet<String>,
+    pub(super) violations: Vec<String>,
+    pub(super) missing: BTreeSet<String>,
     skipped: bool,
     kept: Option<PathBuf>,
 }
@@ -56,8 +56,8 @@ impl Report {
             healed: Err("not tried".to_owned()),
             verdicts: Vec::new(),
             problems: Vec::new(),
-            misdeeds: Vec::new(),
-            lacking: BTreeSet::new(),
+            violations: Vec::new(),
+            missing: BTreeSet::new(),
             skipped: false,
             kept: None,
         }
@@ -108,7 +108,7 @@ impl Report {
     }
 
     fn problems(&self) -> impl Iterator<Item = &String> {
-        self.problems.iter().chain(&self.misdeeds)
+        self.problems.iter().chain(&self.violations)
     }
 
     /// Prints the report. Keeps the artifacts of a failed run, and deletes the others.
@@ -117,24 +117,24 @@ impl Report {
             self.kept = Some(dir.to_owned());
             let text = self.findings().join("\n") + "\n";
             drop(std::fs::write(dir.join("verdicts.txt"), text));
-            say(&format!("FAILED: {} with {}", self.nemesis, self.workload));
-            self.findings().iter().for_each(|line| say(&format!("  {line}")));
-            say(&artifacts::how_to_go_on(schedule, dir));
+            print_line(&format!("FAILED: {} with {}", self.nemesis, self.workload));
+            self.findings().iter().for_each(|line| print_line(&format!("  {line}")));
+            print_line(&artifacts::rerun_commands(schedule, dir));
         } else {
             drop(std::fs::remove_dir_all(dir));
         }
-        say(&self.row());
+        print_line(&self.row());
         self
     }
 
     /// Prints the report of a run with an injected bug, and deletes its artifacts.
-    pub(super) fn of_a_bug(self, dir: &Path) -> Report {
+    pub(super) fn finish_with_bug(self, dir: &Path) -> Report {
         let verdicts = self.verdicts.iter().filter(|verdict| verdict.is_bad());
         let problems = self.problems().map(|problem| format!("problem: {problem}"));
         let lines = problems.chain(verdicts.map(ToString::to_string));
-        lines.for_each(|line| say(&format!("  {line}")));
+        lines.for_each(|line| print_line(&format!("  {line}")));
         drop(std::fs::remove_dir_all(dir));
-        say(&self.row());
+        print_line(&self.row());
         self
     }
 
@@ -147,7 +147,7 @@ impl Report {
             .map(|verdict| verdict.property.to_owned())
             .filter(|property| property != checkers::COVERAGE)
             .collect();
-        if !self.misdeeds.is_empty() {
+        if !self.violations.is_empty() {
             by.insert("the runner".to_owned());
         }
         by
@@ -191,7 +191,7 @@ impl Report {
         };
         let passed = count(|finding| *finding == Finding::Pass);
         let skipped = count(|finding| matches!(finding, Finding::Skipped(_)));
-        let lacking: Vec<&str> = self.lacking.iter().map(String::as_str).collect();
+        let lacking: Vec<&str> = self.missing.iter().map(String::as_str).collect();
         match self.end() {
             Result::Skipped => format!("SKIPPED: needs {}", lacking.join(", ")),
             Result::Failed => {

@@ -3,8 +3,10 @@
 #![expect(clippy::unnecessary_wraps, reason = "all mutations share one signature")]
 
 use super::mutate::Run;
-use crate::checkers::{CutOff, Due, Evidence, Fault, LogIndexes, Resources, Sighting, Usage};
-use crate::history::{Action, Op, Outcome, Refusal};
+use crate::checkers::{
+    CutOff, Evidence, Fault, LogIndexes, RequiredCoverage, Resources, StatusSample, Usage,
+};
+use crate::history::{Action, Op, OpError, Outcome};
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -33,7 +35,7 @@ pub(super) fn no_push_after_healing((history, evidence): &Run) -> Option<Run> {
 pub(super) fn silent_in_the_end((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let read = history.ops.iter_mut().rfind(|op| op.last)?;
-    read.outcome = Outcome::Unknown(Refusal { status: None, detail: "no response".to_owned() });
+    read.outcome = Outcome::Unknown(OpError { status: None, detail: "no response".to_owned() });
     read.picture = None;
     Some((history, evidence.clone()))
 }
@@ -41,7 +43,7 @@ pub(super) fn silent_in_the_end((history, evidence): &Run) -> Option<Run> {
 /// A replica serves a request while it is cut off.
 pub(super) fn success_without_majority((history, evidence): &Run) -> Option<Run> {
     let mut evidence = evidence.clone();
-    let op = history.ops.iter().find(|op| op.stamp().is_some())?;
+    let op = history.ops.iter().find(|op| op.position().is_some())?;
     evidence.cut_off.push(CutOff { replica: op.replica.clone(), from: op.called, to: op.returned });
     Some((history.clone(), evidence))
 }
@@ -49,33 +51,33 @@ pub(super) fn success_without_majority((history, evidence): &Run) -> Option<Run>
 /// A response that no fault excuses.
 pub(super) fn odd_answer((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
-    let op = history.ops.iter_mut().find(|op| op.stamp().is_none())?;
-    let error = Refusal { status: Some(200), detail: "no headers".to_owned() };
+    let op = history.ops.iter_mut().find(|op| op.position().is_none())?;
+    let error = OpError { status: Some(200), detail: "no headers".to_owned() };
     op.outcome = Outcome::Unknown(error);
     Some((history, evidence.clone()))
 }
 
 /// A replica that keeps clients waiting while it is cut off.
 pub(super) fn hanging_without_majority(run: &Run) -> Option<Run> {
-    let error = Refusal { status: None, detail: "no response".to_owned() };
+    let error = OpError { status: None, detail: "no response".to_owned() };
     cut_off(run, Outcome::Unknown(error), 5 * SECOND)
 }
 
 /// A cut-off replica returns another status than 503.
 pub(super) fn wrong_refusal_without_majority(run: &Run) -> Option<Run> {
-    let error = Refusal { status: Some(500), detail: "internal error".to_owned() };
+    let error = OpError { status: Some(500), detail: "internal error".to_owned() };
     cut_off(run, Outcome::Unknown(error), SECOND / 2)
 }
 
 /// A cut-off replica returns its 503 too late.
 pub(super) fn late_refusal_without_majority(run: &Run) -> Option<Run> {
-    let error = Refusal { status: Some(503), detail: "no quorum: no leader".to_owned() };
+    let error = OpError { status: Some(503), detail: "no quorum: no leader".to_owned() };
     cut_off(run, Outcome::Rejected(error), 2 * SECOND)
 }
 
 /// A replica that is cut off and only ever breaks connections.
 pub(super) fn speechless_without_majority(run: &Run) -> Option<Run> {
-    let error = || Refusal { status: None, detail: "connection reset".to_owned() };
+    let error = || OpError { status: None, detail: "connection reset".to_owned() };
     let mut broken = cut_off(run, Outcome::Unknown(error()), SECOND / 2)?;
     let one = broken.0.ops.last()?.clone();
     broken.0.ops.extend((1..9).map(|more| Op { id: one.id + more, ..one.clone() }));
@@ -114,18 +116,18 @@ pub(super) fn leak((history, evidence): &Run, leaks: fn(&mut Usage)) -> Option<R
     Some((history.clone(), evidence))
 }
 
-fn sample(at: u64, replica: &str, term: u64, applied: u64, leader: &str) -> Sighting {
+fn sample(at: u64, replica: &str, term: u64, applied: u64, leader: &str) -> StatusSample {
     let (replica, leader) = (replica.to_owned(), leader.to_owned());
-    Sighting { at, replica, term, applied, leader, ..Sighting::default() }
+    StatusSample { at, replica, term, applied, leader, ..StatusSample::default() }
 }
 
-fn with_samples((history, evidence): &Run, sightings: Vec<Sighting>) -> Option<Run> {
+fn with_samples((history, evidence): &Run, sightings: Vec<StatusSample>) -> Option<Run> {
     Some((history.clone(), Evidence { sightings, ..evidence.clone() }))
 }
 
 /// A replica returns to an earlier leader of the same term, which has a lower vote.
 pub(super) fn leader_goes_back(run: &Run) -> Option<Run> {
-    let led_by = |at, leader: &str, leader_id: &str| Sighting {
+    let led_by = |at, leader: &str, leader_id: &str| StatusSample {
         leader_id: leader_id.to_owned(),
         ..sample(at, "a", 3, 10, leader)
     };
@@ -144,8 +146,8 @@ pub(super) fn applied_falls(run: &Run) -> Option<Run> {
 /// Two replicas diverge temporarily.
 pub(super) fn passing_fork(run: &Run) -> Option<Run> {
     let at_64 = |digest: &str| Some((64, digest.to_owned()));
-    let first = Sighting { checkpoint: at_64("x"), ..sample(1, "a", 3, 70, "a") };
-    let other = Sighting { checkpoint: at_64("y"), ..sample(2, "b", 3, 80, "a") };
+    let first = StatusSample { checkpoint: at_64("x"), ..sample(1, "a", 3, 70, "a") };
+    let other = StatusSample { checkpoint: at_64("y"), ..sample(2, "b", 3, 80, "a") };
     with_samples(run, vec![first, other])
 }
 
@@ -153,8 +155,8 @@ const LOG: LogIndexes =
     LogIndexes { purged: 5, snapshot: 8, committed: 11, last: 12, vote_term: 3 };
 
 /// A sample of a replica at applied index 10 with these log indexes.
-fn with_log(log: LogIndexes) -> Sighting {
-    Sighting { log: Some(log), ..sample(1, "a", 3, 10, "a") }
+fn with_log(log: LogIndexes) -> StatusSample {
+    StatusSample { log: Some(log), ..sample(1, "a", 3, 10, "a") }
 }
 
 /// The log was compacted beyond the newest snapshot.
@@ -169,22 +171,22 @@ pub(super) fn purged_and_not_applied(run: &Run) -> Option<Run> {
 
 /// A disk that has forgotten a vote.
 pub(super) fn forgotten_vote(run: &Run) -> Option<Run> {
-    let after = Sighting { at: 2, start: 1, ..with_log(LogIndexes { vote_term: 2, ..LOG }) };
+    let after = StatusSample { at: 2, start: 1, ..with_log(LogIndexes { vote_term: 2, ..LOG }) };
     with_samples(run, vec![with_log(LOG), after])
 }
 
 /// Valid samples that look suspicious: a vote not yet persisted at exit, a snapshot being installed,
 /// a corrupt snapshot, and an older version that reports no log indexes.
-pub(super) fn lawful() -> Vec<Sighting> {
-    let follower = Sighting { leader: "b".to_owned(), ..with_log(LOG) };
-    let unsaved = Sighting { at: 2, term: 4, ..follower.clone() };
-    let restarted = Sighting { at: 3, start: 1, ..follower.clone() };
+pub(super) fn valid_samples() -> Vec<StatusSample> {
+    let follower = StatusSample { leader: "b".to_owned(), ..with_log(LOG) };
+    let unsaved = StatusSample { at: 2, term: 4, ..follower.clone() };
+    let restarted = StatusSample { at: 3, start: 1, ..follower.clone() };
     let installing = LogIndexes { committed: 90, ..LOG };
-    let installing = Sighting { at: 4, log: Some(installing), ..restarted.clone() };
+    let installing = StatusSample { at: 4, log: Some(installing), ..restarted.clone() };
     let corrupt = LogIndexes { purged: 9, snapshot: 7, ..LOG };
-    let corrupt = Sighting { at: 5, start: 2, log: Some(corrupt), ..follower.clone() };
-    let older = Sighting { at: 6, start: 3, log: None, ..follower.clone() };
-    let newer = Sighting { at: 7, start: 4, ..follower.clone() };
+    let corrupt = StatusSample { at: 5, start: 2, log: Some(corrupt), ..follower.clone() };
+    let older = StatusSample { at: 6, start: 3, log: None, ..follower.clone() };
+    let newer = StatusSample { at: 7, start: 4, ..follower.clone() };
     vec![follower, unsaved, restarted, installing, corrupt, older, newer]
 }
 
@@ -198,7 +200,7 @@ pub(super) fn snapshot_falls(run: &Run) -> Option<Run> {
     let earlier = with_log(LOG);
     with_samples(
         run,
-        vec![earlier, Sighting { at: 2, ..with_log(LogIndexes { snapshot: 7, ..LOG }) }],
+        vec![earlier, StatusSample { at: 2, ..with_log(LogIndexes { snapshot: 7, ..LOG }) }],
     )
 }
 
@@ -214,7 +216,7 @@ pub(super) fn unasked((history, evidence): &Run) -> Option<Run> {
 pub(super) fn flapping((history, evidence): &Run) -> Option<Run> {
     let mut evidence = evidence.clone();
     evidence.leader_changes = 1;
-    evidence.due = Due { leader_changes_max: Some(0), ..Due::default() };
+    evidence.due = RequiredCoverage { leader_changes_max: Some(0), ..RequiredCoverage::default() };
     Some((history.clone(), evidence))
 }
 
@@ -224,7 +226,7 @@ pub(super) fn missed_place((history, evidence): &Run) -> Option<Run> {
     let name = "power-cut-at any respond".to_owned();
     evidence.faults = vec![Fault { name, from: 0, to: SECOND }];
     let places = ["respond", "vote-save-after"].map(str::to_owned).to_vec();
-    evidence.due = Due { faults: 1, places, ..Due::default() };
+    evidence.due = RequiredCoverage { faults: 1, places, ..RequiredCoverage::default() };
     Some((history.clone(), evidence))
 }
 
@@ -234,29 +236,30 @@ pub(super) fn standing_still((history, evidence): &Run) -> Option<Run> {
     let long_after = 1_000 * SECOND;
     let name = "kill leader".to_owned();
     evidence.faults = vec![Fault { name, from: long_after, to: long_after + 3 * SECOND }];
-    evidence.due = Due { faults: 1, goes_on_after: 2 * SECOND, ..Due::default() };
+    evidence.due =
+        RequiredCoverage { faults: 1, goes_on_after: 2 * SECOND, ..RequiredCoverage::default() };
     Some((history.clone(), evidence))
 }
 
 /// The cluster accepts no pushes for longer than any fault explains.
 pub(super) fn stuck(run: &Run) -> Option<Run> {
-    let error = Refusal { status: Some(503), detail: "no quorum: no leader".to_owned() };
+    let error = OpError { status: Some(503), detail: "no quorum: no leader".to_owned() };
     let (history, mut evidence) = cut_off(run, Outcome::Rejected(error), SECOND / 2)?;
-    evidence.due = Due { standstill_max: 40 * SECOND, ..Due::default() };
+    evidence.due = RequiredCoverage { standstill_max: 40 * SECOND, ..RequiredCoverage::default() };
     Some((history, evidence))
 }
 
 /// No scrape succeeds during a fault that leaves a majority.
 pub(super) fn unreadable(run: &Run) -> Option<Run> {
     let (history, mut evidence) = standing_still(run)?;
-    evidence.due = Due { goes_on_after: 0, scraped_after: 2 * SECOND, ..evidence.due };
+    evidence.due = RequiredCoverage { goes_on_after: 0, scraped_after: 2 * SECOND, ..evidence.due };
     Some((history, evidence))
 }
 
 /// No inconsistent push was recorded as failed.
 pub(super) fn unrecorded((history, evidence): &Run) -> Option<Run> {
     let mut evidence = evidence.clone();
-    evidence.due = Due { failed_pushes: 1, ..Due::default() };
+    evidence.due = RequiredCoverage { failed_pushes: 1, ..RequiredCoverage::default() };
     Some((history.clone(), evidence))
 }
 
@@ -264,6 +267,6 @@ pub(super) fn unrecorded((history, evidence): &Run) -> Option<Run> {
 pub(super) fn idle((history, evidence): &Run) -> Option<Run> {
     let mut evidence = evidence.clone();
     evidence.faults = vec![Fault { name: "kill".to_owned(), from: 0, to: SECOND }];
-    evidence.due = Due { faults: 1, leader_changes: 1, ..Due::default() };
+    evidence.due = RequiredCoverage { faults: 1, leader_changes: 1, ..RequiredCoverage::default() };
     Some((history.clone(), evidence))
 }

@@ -5,11 +5,11 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 
 use super::Failed;
-use crate::checkers::Sighting;
-use crate::disk::damage::{Harm, Part, harm};
-use crate::nemesis::damage::misdeeds;
+use crate::checkers::StatusSample;
+use crate::disk::damage::{Corruption, Part, corrupt};
+use crate::nemesis::damage::check_rejection;
 use crate::nemesis::partition::minority;
-use crate::place::{Cut, alter};
+use crate::net::{Cut, alter};
 use crate::plans;
 use crate::replica::{self, PANIC};
 use crate::schedule::Schedule;
@@ -95,11 +95,11 @@ pub(super) fn damage() -> Result<(), Failed> {
     // The newest file has preallocated space.
     let newest = [vec![7; 100_000], vec![0; 50_000]].concat();
     for draw in 0..50 {
-        for kind in [Harm::BitFlip, Harm::ZeroedPage, Harm::CutTail] {
+        for kind in [Corruption::BitFlip, Corruption::ZeroedPage, Corruption::CutTail] {
             write("1.raftlog", &[7; 9000])?;
             write("2.raftlog", &newest)?;
             write("2.rewrite", &[7; 9000])?;
-            let done = harm(dir.path(), Part::LogEnd, kind, draw);
+            let done = corrupt(dir.path(), Part::LogEnd, kind, draw);
             ensure(done.is_some(), || format!("{kind:?} did nothing"))?;
             let after = read("2.raftlog")?;
             let same = newest.iter().zip(&after).take_while(|(a, b)| a == b).count();
@@ -109,7 +109,7 @@ pub(super) fn damage() -> Result<(), Failed> {
         }
     }
     write("2.raftlog", &[0; 9000])?;
-    let none = harm(dir.path(), Part::LogEnd, Harm::BitFlip, 1);
+    let none = corrupt(dir.path(), Part::LogEnd, Corruption::BitFlip, 1);
     ensure(none.is_none(), || format!("an empty log was corrupted: {none:?}"))
 }
 
@@ -140,7 +140,7 @@ pub(super) fn refusals() -> Result<(), Failed> {
         (false, "level=error", killed, 1),
         (true, "", killed, 0),
     ] {
-        let found = misdeeds(kept_down, output, Some(ended));
+        let found = check_rejection(kept_down, output, Some(ended));
         ensure(found.len() == expected, || format!("{output:?}, {ended}: {found:?}"))?;
     }
     Ok(())
@@ -149,10 +149,10 @@ pub(super) fn refusals() -> Result<(), Failed> {
 /// A reelection in a later term counts as a leader change; a leaderless term does not.
 pub(super) fn leaders() -> Result<(), Failed> {
     let seen = |led: &[(u64, &str)]| {
-        let sighting = |&(term, leader): &(u64, &str)| Sighting {
+        let sighting = |&(term, leader): &(u64, &str)| StatusSample {
             term,
             leader: leader.to_owned(),
-            ..Sighting::default()
+            ..StatusSample::default()
         };
         leader_changes(&led.iter().map(sighting).collect::<Vec<_>>())
     };

@@ -1,10 +1,10 @@
 //! Self-tests of the checkers: simulated valid histories must pass all of them, and each mutation must
 //! be caught by the checkers listed for it.
 
-mod estate;
 mod evidence;
 mod faults;
 mod mutate;
+mod operator;
 mod oracle;
 mod plain;
 mod signs;
@@ -57,7 +57,7 @@ fn check_property<S: Strategy>(
 }
 
 fn verdict_of(history: &History, evidence: &Evidence, property: &str) -> Finding {
-    let verdicts = checkers::judge(history, evidence);
+    let verdicts = checkers::check_all(history, evidence);
     let found = verdicts.into_iter().find(|verdict| verdict.property == property);
     found.map_or_else(|| Finding::Fail("no such checker".to_owned()), |verdict| verdict.result)
 }
@@ -69,8 +69,8 @@ fn legal(style: Style) -> Result<(), Failed> {
 
 fn passes(script: &Script) -> Result<(), Failed> {
     let (history, evidence) = simulate(script);
-    let evidence = Evidence { sightings: evidence::lawful(), ..evidence };
-    let verdicts = checkers::judge(&history, &evidence);
+    let evidence = Evidence { sightings: evidence::valid_samples(), ..evidence };
+    let verdicts = checkers::check_all(&history, &evidence);
     let bad: Vec<String> =
         verdicts.iter().filter(|verdict| verdict.is_bad()).map(Verdict::to_string).collect();
     if bad.is_empty() { Ok(()) } else { Err(bad.join("\n")) }
@@ -252,12 +252,12 @@ static BROKEN: [Broken; 66] = [
     broken("lasting_alert", Style::Puts, signs::lasting_alert, &["signs"]),
     broken("never_ready_again", Style::Puts, signs::never_ready_again, &["signs"]),
     broken("ready_with_a_full_disk", Style::Puts, signs::ready_with_a_full_disk, &["signs"]),
-    broken("different_ends", Style::Puts, estate::different_ends, &["one_truth"]),
-    broken("one_sided_push", Style::Puts, estate::one_sided_push, &["one_truth"]),
-    broken("whole_and_idle", Style::Puts, estate::whole_and_idle, &["one_truth"]),
-    broken("side_by_side", Style::Puts, estate::side_by_side, &["one_cluster"]),
-    broken("no_way_out", Style::Puts, estate::no_way_out, &["way_out"]),
-    broken("lost_with_one_disk", Style::Puts, estate::lost_with_one_disk, &["no_lost_push"]),
+    broken("different_ends", Style::Puts, operator::different_ends, &["one_truth"]),
+    broken("one_sided_push", Style::Puts, operator::one_sided_push, &["one_truth"]),
+    broken("whole_and_idle", Style::Puts, operator::whole_and_idle, &["one_truth"]),
+    broken("side_by_side", Style::Puts, operator::side_by_side, &["one_cluster"]),
+    broken("no_way_out", Style::Puts, operator::no_way_out, &["way_out"]),
+    broken("lost_with_one_disk", Style::Puts, operator::lost_with_one_disk, &["no_lost_push"]),
 ];
 
 impl Broken {
@@ -268,7 +268,7 @@ impl Broken {
                 return Ok(());
             };
             applied.add();
-            let verdicts = checkers::judge(&history, &evidence);
+            let verdicts = checkers::check_all(&history, &evidence);
             let failed = |name: &str| {
                 let mut fails = verdicts.iter().filter(|v| matches!(v.result, Finding::Fail(_)));
                 fails.any(|verdict| verdict.property == name)
@@ -321,9 +321,9 @@ fn all() -> Vec<Test> {
         test("faults::panics", faults::panics),
         test("faults::refusals", faults::refusals),
         test("sweeps::each_fault_is_named", sweeps::each_fault_is_named),
-        test("signs::right", signs::right),
+        test("signs::right", signs::valid),
         test("estate::excused", || {
-            check_property(BROKEN_CASES, &scripts(Style::Puts), estate::excused)
+            check_property(BROKEN_CASES, &scripts(Style::Puts), operator::excused)
         }),
     ];
     tests.extend(BROKEN.iter().map(|broken| Test {

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use crate::checkers::Evidence;
 use crate::history::{
-    Action, Cell, Group, History, MIXED, Op, Outcome, Picture, Refusal, Request, Shown, requests,
+    Action, Cell, Group, History, MIXED, Op, OpError, Outcome, Request, ScrapeContents,
+    ScrapedGroup, requests,
 };
 
 /// A history and its evidence.
@@ -17,7 +18,7 @@ pub(super) type Mutation = fn(&Run) -> Option<Run>;
 struct Overwritten {
     group: Group,
     /// The replaced state.
-    old: Shown,
+    old: ScrapedGroup,
     /// The index of the read that showed it.
     old_index: u64,
     /// When the replacing write was acknowledged.
@@ -51,7 +52,7 @@ fn overwritten(history: &History) -> Vec<Overwritten> {
 }
 
 /// When all pushes that are visible had been acknowledged.
-fn acknowledged_by(all: &[Request<'_>], shown: &Shown) -> Option<u64> {
+fn acknowledged_by(all: &[Request<'_>], shown: &ScrapedGroup) -> Option<u64> {
     let writer = |cell: &Cell| {
         all.iter().find(|request| {
             request
@@ -73,7 +74,7 @@ fn replaces_all(action: &Action, group: &Group) -> bool {
 }
 
 /// Changes what one read shows.
-fn edit_read(op: &mut Op, change: impl FnOnce(&mut Picture)) {
+fn edit_read(op: &mut Op, change: impl FnOnce(&mut ScrapeContents)) {
     if let Some(picture) = &mut op.picture {
         change(Arc::make_mut(picture));
     }
@@ -105,10 +106,9 @@ pub(super) fn old_read((history, evidence): &Run) -> Option<Run> {
         let later = |op: &Op| op.called > case.acknowledged && op.read().is_some();
         history.ops.iter().any(later)
     })?;
-    let old = history
-        .ops
-        .iter()
-        .find(|op| op.stamp().is_some_and(|s| s.index == case.old_index) && op.picture.is_some())?;
+    let old = history.ops.iter().find(|op| {
+        op.position().is_some_and(|s| s.index == case.old_index) && op.picture.is_some()
+    })?;
     let picture = old.picture.clone();
     let read = read_after(&mut history, case.acknowledged, case.index)?;
     read.picture = picture;
@@ -139,7 +139,7 @@ pub(super) fn lost_group((history, evidence): &Run) -> Option<Run> {
         all.iter().any(|request| {
             matches!(request.action(), Action::Delete { .. } | Action::Wipe)
                 && replaces_all(request.action(), group)
-                && request.possible()
+                && request.may_have_applied()
                 && request.returned >= at
         })
     };
@@ -210,7 +210,7 @@ pub(super) fn refused_but_done((history, evidence): &Run) -> Option<Run> {
     for op in &mut history.ops {
         if op.action.cells().is_some_and(|cells| cells.values().any(|c| c.value == value)) {
             let detail = "no quorum: no leader".to_owned();
-            op.outcome = Outcome::Rejected(Refusal { status: Some(503), detail });
+            op.outcome = Outcome::Rejected(OpError { status: Some(503), detail });
         }
     }
     Some((history, evidence.clone()))
@@ -230,7 +230,7 @@ pub(super) fn going_back((history, evidence): &Run) -> Option<Run> {
     let seen: Vec<(u64, u64, u64)> = history
         .ops
         .iter()
-        .filter_map(|op| Some((op.client, op.returned, op.stamp()?.index)))
+        .filter_map(|op| Some((op.client, op.returned, op.position()?.index)))
         .collect();
     let read = history.ops.iter_mut().find(|op| {
         op.read().is_some_and(|(stamp, _)| stamp.index > 0)
@@ -252,7 +252,7 @@ pub(super) fn reordered((history, evidence): &Run) -> Option<Run> {
         .iter()
         .enumerate()
         .filter(|(_, op)| op.action != Action::Scrape)
-        .filter_map(|(at, op)| Some((at, op.called, op.returned, op.stamp()?.index)))
+        .filter_map(|(at, op)| Some((at, op.called, op.returned, op.position()?.index)))
         .collect();
     let pair = changes.iter().find_map(|first| {
         let second = changes.iter().find(|second| first.2 < second.1 && first.3 < second.3)?;
@@ -305,7 +305,7 @@ pub(super) fn half_applied((history, evidence): &Run) -> Option<Run> {
 pub(super) fn half_wiped((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let wipe = history.ops.iter().find_map(|wipe| {
-        let index = wipe.stamp().filter(|_| wipe.action == Action::Wipe)?.index;
+        let index = wipe.position().filter(|_| wipe.action == Action::Wipe)?.index;
         let all = requests(&history);
         let (group, shown) = history
             .ops
@@ -362,7 +362,8 @@ pub(super) fn frozen_times(run: &Run) -> Option<Run> {
 /// A snapshot forgets that pushes have failed.
 pub(super) fn forgotten_failure((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
-    let failed = |op: &Op| matches!(op.action, Action::Inconsistent { .. }) && op.stamp().is_some();
+    let failed =
+        |op: &Op| matches!(op.action, Action::Inconsistent { .. }) && op.position().is_some();
     let group = history.ops.iter().find(|op| failed(op))?.action.group()?.clone();
     for op in history.ops.iter_mut().filter(|op| op.last) {
         edit_read(op, |picture| {
@@ -378,7 +379,7 @@ pub(super) fn forgotten_failure((history, evidence): &Run) -> Option<Run> {
 pub(super) fn two_terms((history, evidence): &Run) -> Option<Run> {
     let mut history = history.clone();
     let op =
-        history.ops.iter_mut().find(|op| op.action != Action::Scrape && op.stamp().is_some())?;
+        history.ops.iter_mut().find(|op| op.action != Action::Scrape && op.position().is_some())?;
     let mut twin = op.clone();
     (twin.id, twin.client, twin.key) = (1 << 50, 1 << 50, None);
     twin.action = Action::Delete { group: Arc::from("elsewhere") };

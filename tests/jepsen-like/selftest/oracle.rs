@@ -8,7 +8,8 @@ use proptest::prelude::*;
 use super::{Count, Failed, check_property, verdict_of};
 use crate::checkers::{Evidence, Finding};
 use crate::history::{
-    Action, Cell, Cells, Group, History, Op, Outcome, Picture, Refusal, Shown, Stamp,
+    Action, Cell, Cells, Group, History, LogPosition, Op, OpError, Outcome, ScrapeContents,
+    ScrapedGroup,
 };
 
 const CASES: u32 = 400;
@@ -69,9 +70,9 @@ fn history(sketch: &Sketch) -> History {
     for (number, (called, length, steps)) in sketch.reads.iter().enumerate() {
         let mut read = op(100 + number as u64, *called, called + length, Action::Scrape, false);
         let state: Option<Cells> = states.get(*steps % states.len()).cloned().flatten();
-        let shown = state.map(|cells| (group(), Shown { cells, ..Shown::default() }));
-        let groups: BTreeMap<Group, Shown> = shown.into_iter().collect();
-        read.picture = Some(Arc::new(Picture { bytes: 0, groups }));
+        let shown = state.map(|cells| (group(), ScrapedGroup { cells, ..ScrapedGroup::default() }));
+        let groups: BTreeMap<Group, ScrapedGroup> = shown.into_iter().collect();
+        read.picture = Some(Arc::new(ScrapeContents { bytes: 0, groups }));
         ops.push(read);
     }
     History { ops, ..History::default() }
@@ -79,9 +80,9 @@ fn history(sketch: &Sketch) -> History {
 
 fn op(id: u64, called: u64, returned: u64, action: Action, unknown: bool) -> Op {
     let outcome = if unknown {
-        Outcome::Unknown(Refusal { status: None, detail: String::new() })
+        Outcome::Unknown(OpError { status: None, detail: String::new() })
     } else {
-        Outcome::Ok(Stamp { index: 0, term: 1, replica: "a".to_owned() })
+        Outcome::Ok(LogPosition { index: 0, term: 1, replica: "a".to_owned() })
     };
     let replica = "a".to_owned();
     let (client, key, picture, last) = (id, None, None, false);
@@ -103,7 +104,7 @@ fn after(state: Option<&Cells>, action: &Action) -> Option<Cells> {
 
 /// Whether some order of all ok operations and a subset of the indeterminate ones explains the reads.
 fn explains(left: &[&Op], state: Option<&Cells>) -> bool {
-    let ends = |op: &&&Op| if op.stamp().is_some() { op.returned } else { u64::MAX };
+    let ends = |op: &&&Op| if op.position().is_some() { op.returned } else { u64::MAX };
     let first_end = left.iter().map(|op| ends(&op)).min().unwrap_or(u64::MAX);
     if first_end == u64::MAX {
         return true;

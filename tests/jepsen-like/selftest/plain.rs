@@ -133,7 +133,7 @@ pub(super) fn outcomes() -> Result<(), Failed> {
 /// An unknown bug name is an error, since running no scenario would look like a success.
 pub(super) fn bugs() -> Result<(), Failed> {
     let unknown = |names: &[&str]| {
-        ledger::unknown(&names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>())
+        ledger::find_unknown(&names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>())
     };
     ensure_eq(&unknown(&[]), &None)?;
     ensure_eq(&unknown(&["local-read", "no-dedupe"]), &None)?;

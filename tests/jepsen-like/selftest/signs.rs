@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use super::mutate::Run;
 use super::{Failed, verdict_of};
-use crate::checkers::{Board, Finding, Light, Sign};
-use crate::history::{Action, Op, Outcome, Refusal, Stamp};
+use crate::checkers::{Finding, HealthLevel, HealthSample, HealthSignal};
+use crate::history::{Action, LogPosition, Op, OpError, Outcome};
 
 const SECOND: u64 = 1_000_000_000;
 /// A time after the end of any simulated history.
@@ -16,7 +16,7 @@ const BEGIN: u64 = 1_000 * SECOND;
 /// An interval in seconds.
 type Seconds = (u64, u64);
 /// A signal's level and reason during an interval; outside it, the signal is green.
-type Signal = (Board, Seconds, Light, &'static str);
+type Signal = (HealthSignal, Seconds, HealthLevel, &'static str);
 
 /// Thirty seconds of pushes and health signals at one replica.
 struct Scenario<'a> {
@@ -32,13 +32,13 @@ struct Scenario<'a> {
 const DEFAULT: Scenario<'static> =
     Scenario { fail: (0, 0), scrapes_work: false, others_accept: true, signals: &[], restart: 99 };
 
-const fn all(board: Board, light: Light, reason: &'static str) -> Signal {
+const fn all(board: HealthSignal, light: HealthLevel, reason: &'static str) -> Signal {
     (board, (0, 30), light, reason)
 }
 
 fn op(at: u64, replica: &str, action: Action, works: bool) -> Op {
-    let stamp = Stamp { index: at, term: 1, replica: replica.to_owned() };
-    let error = Refusal { status: Some(503), detail: "no quorum: no leader".to_owned() };
+    let stamp = LogPosition { index: at, term: 1, replica: replica.to_owned() };
+    let error = OpError { status: Some(503), detail: "no quorum: no leader".to_owned() };
     let outcome = if works { Outcome::Ok(stamp) } else { Outcome::Rejected(error) };
     let (replica, key, picture) = (replica.to_owned(), None, None);
     let (id, client, called, returned) = (at, at, at, at + SECOND / 100);
@@ -59,8 +59,9 @@ impl Scenario<'_> {
             ]);
             for &(board, (from, to), light, reason) in self.signals {
                 let lasts = from <= second && second < to;
-                let (light, reason) = if lasts { (light, reason) } else { (Light::Green, "") };
-                evidence.signs.push(Sign {
+                let (light, reason) =
+                    if lasts { (light, reason) } else { (HealthLevel::Green, "") };
+                evidence.signs.push(HealthSample {
                     replica: "a".to_owned(),
                     start: u32::from(second >= self.restart),
                     board,
@@ -77,52 +78,56 @@ impl Scenario<'_> {
 
 /// Scenarios that the checker must accept.
 const VALID: [Scenario<'static>; 8] = [
-    Scenario { signals: &[all(Board::Alert, Light::Green, "member_down")], ..DEFAULT },
+    Scenario { signals: &[all(HealthSignal::Alert, HealthLevel::Green, "member_down")], ..DEFAULT },
     // Signals may lag behind the clients within their grace periods, or be slightly ahead.
     Scenario {
         fail: (5, 20),
         signals: &[
-            (Board::Alert, (4, 19), Light::Red, "no_quorum"),
-            (Board::Status, (9, 22), Light::Red, "no_quorum"),
-            (Board::Ready, (11, 22), Light::Red, "leader"),
+            (HealthSignal::Alert, (4, 19), HealthLevel::Red, "no_quorum"),
+            (HealthSignal::Status, (9, 22), HealthLevel::Red, "no_quorum"),
+            (HealthSignal::Ready, (11, 22), HealthLevel::Red, "leader"),
         ],
         ..DEFAULT
     },
     // The quorum returns, too briefly for a push.
     Scenario {
         fail: (5, 20),
-        signals: &[(Board::Alert, (6, 15), Light::Red, "no_quorum")],
+        signals: &[(HealthSignal::Alert, (6, 15), HealthLevel::Red, "no_quorum")],
         ..DEFAULT
     },
     // An election.
-    Scenario { fail: (5, 9), signals: &[all(Board::Alert, Light::Green, "")], ..DEFAULT },
+    Scenario {
+        fail: (5, 9),
+        signals: &[all(HealthSignal::Alert, HealthLevel::Green, "")],
+        ..DEFAULT
+    },
     // Full disks everywhere.
     Scenario {
         fail: (5, 20),
         scrapes_work: true,
         others_accept: false,
-        signals: &[all(Board::Ready, Light::Green, "")],
+        signals: &[all(HealthSignal::Ready, HealthLevel::Green, "")],
         ..DEFAULT
     },
     // The replica diverts traffic to healthier ones.
     Scenario {
         signals: &[
-            all(Board::Status, Light::Green, "disk_full"),
-            all(Board::Ready, Light::Red, "disk"),
+            all(HealthSignal::Status, HealthLevel::Green, "disk_full"),
+            all(HealthSignal::Ready, HealthLevel::Red, "disk"),
         ],
         ..DEFAULT
     },
-    Scenario { signals: &[all(Board::Ready, Light::Red, "stopping")], ..DEFAULT },
+    Scenario { signals: &[all(HealthSignal::Ready, HealthLevel::Red, "stopping")], ..DEFAULT },
     // A new process does not know for how long pushes have failed.
     Scenario {
         fail: (10, 25),
-        signals: &[(Board::Alert, (18, 27), Light::Red, "no_quorum")],
+        signals: &[(HealthSignal::Alert, (18, 27), HealthLevel::Red, "no_quorum")],
         restart: 14,
         ..DEFAULT
     },
 ];
 
-pub(super) fn right() -> Result<(), Failed> {
+pub(super) fn valid() -> Result<(), Failed> {
     for (number, scenario) in VALID.iter().enumerate() {
         let (history, evidence) = scenario.append_to(&Run::default());
         match verdict_of(&history, &evidence, "signs") {
@@ -135,43 +140,45 @@ pub(super) fn right() -> Result<(), Failed> {
 
 /// Pushes fail, and no alert fires.
 pub(super) fn silent_alert(run: &Run) -> Option<Run> {
-    let signals = &[all(Board::Alert, Light::Green, "member_down")];
+    let signals = &[all(HealthSignal::Alert, HealthLevel::Green, "member_down")];
     Some(Scenario { fail: (5, 20), signals, ..DEFAULT }.append_to(run))
 }
 
 /// Pushes fail, and the status is unhealthy without a critical health issue.
 pub(super) fn silent_status(run: &Run) -> Option<Run> {
-    let signals = &[all(Board::Status, Light::Yellow, "")];
+    let signals = &[all(HealthSignal::Status, HealthLevel::Yellow, "")];
     Some(Scenario { fail: (5, 30), signals, ..DEFAULT }.append_to(run))
 }
 
 /// The replica stays ready while its pushes fail and other replicas accept theirs.
 pub(super) fn ready_for_nothing(run: &Run) -> Option<Run> {
-    let signals = &[all(Board::Ready, Light::Green, "")];
+    let signals = &[all(HealthSignal::Ready, HealthLevel::Green, "")];
     Some(Scenario { fail: (5, 20), scrapes_work: true, signals, ..DEFAULT }.append_to(run))
 }
 
 /// The replica stays ready while both pushes and scrapes fail.
 pub(super) fn ready_without_a_quorum(run: &Run) -> Option<Run> {
-    let signals = &[all(Board::Ready, Light::Green, "")];
+    let signals = &[all(HealthSignal::Ready, HealthLevel::Green, "")];
     Some(Scenario { fail: (5, 20), others_accept: false, signals, ..DEFAULT }.append_to(run))
 }
 
 /// An alert never clears.
 pub(super) fn lasting_alert(run: &Run) -> Option<Run> {
-    let signals = &[(Board::Alert, (5, 30), Light::Red, "no_leader")];
+    let signals = &[(HealthSignal::Alert, (5, 30), HealthLevel::Red, "no_leader")];
     Some(Scenario { fail: (5, 10), signals, ..DEFAULT }.append_to(run))
 }
 
 /// A working replica never becomes ready again.
 pub(super) fn never_ready_again(run: &Run) -> Option<Run> {
-    let signals = &[(Board::Ready, (5, 30), Light::Red, "leader")];
+    let signals = &[(HealthSignal::Ready, (5, 30), HealthLevel::Red, "leader")];
     Some(Scenario { fail: (5, 10), signals, ..DEFAULT }.append_to(run))
 }
 
 /// A replica with a full disk stays ready.
 pub(super) fn ready_with_a_full_disk(run: &Run) -> Option<Run> {
-    let signals =
-        &[all(Board::Status, Light::Green, "disk_full"), all(Board::Ready, Light::Green, "")];
+    let signals = &[
+        all(HealthSignal::Status, HealthLevel::Green, "disk_full"),
+        all(HealthSignal::Ready, HealthLevel::Green, ""),
+    ];
     Some(Scenario { signals, ..DEFAULT }.append_to(run))
 }

@@ -9,7 +9,8 @@ use proptest::prelude::*;
 
 use crate::checkers::{Digest, Evidence};
 use crate::history::{
-    Action, Cell, Cells, Group, History, Op, Outcome, Picture, Refusal, Shown, Stamp,
+    Action, Cell, Cells, Group, History, LogPosition, Op, OpError, Outcome, ScrapeContents,
+    ScrapedGroup,
 };
 
 /// The workload of a simulated run.
@@ -173,7 +174,7 @@ impl Simulation {
     fn lose(&mut self, op: usize) {
         if let Some(op) = self.ops.get_mut(op) {
             let detail = "timed out".to_owned();
-            op.outcome = Outcome::Unknown(Refusal { status: None, detail });
+            op.outcome = Outcome::Unknown(OpError { status: None, detail });
         }
     }
 
@@ -200,7 +201,7 @@ impl Simulation {
             returned: to,
             action,
             key,
-            outcome: Outcome::Ok(Stamp { index: 0, term: 1, replica: replica.to_owned() }),
+            outcome: Outcome::Ok(LogPosition { index: 0, term: 1, replica: replica.to_owned() }),
             picture: None,
             last: false,
         });
@@ -269,7 +270,7 @@ impl Simulation {
         }
         let history = History {
             started: STARTED,
-            patience: CLIENT_TIMEOUT,
+            timeout: CLIENT_TIMEOUT,
             job: "simulated".to_owned(),
             ops: self.ops,
         };
@@ -295,7 +296,7 @@ impl Simulation {
 #[derive(Default)]
 struct Log {
     index: u64,
-    groups: BTreeMap<Group, Shown>,
+    groups: BTreeMap<Group, ScrapedGroup>,
     /// Whether the newest entry can take another write: it is unread and none of its writes completed.
     entry_open: bool,
     first_completion: u64,
@@ -337,11 +338,11 @@ impl Log {
         }
     }
 
-    fn picture(&self) -> Picture {
+    fn picture(&self) -> ScrapeContents {
         let mut hasher = DefaultHasher::new();
         for (group, shown) in &self.groups {
             (group, &shown.cells, shown.pushed.to_bits(), shown.failed.to_bits()).hash(&mut hasher);
         }
-        Picture { bytes: hasher.finish(), groups: self.groups.clone() }
+        ScrapeContents { bytes: hasher.finish(), groups: self.groups.clone() }
     }
 }

@@ -3,26 +3,26 @@
 use super::{Failed, verdict_of};
 use crate::checkers::{Evidence, Finding};
 use crate::history::History;
-use crate::history::sweeps::{Deed, Member, Sweep};
+use crate::history::sweeps::{GroupId, SweepAction, SweepOp};
 
-const A: Member = (0, 0);
-const B: Member = (0, 1);
-const EXPIRING: Member = (1, 2);
+const A: GroupId = (0, 0);
+const B: GroupId = (0, 1);
+const EXPIRING: GroupId = (1, 2);
 
 /// One request every ten nanoseconds.
-const VALID: [(Deed, &[Member]); 9] = [
-    (Deed::Push(A, None), &[]),
-    (Deed::Push(B, None), &[]),
-    (Deed::Push(EXPIRING, Some(25)), &[]),
-    (Deed::Push(EXPIRING, Some(25)), &[]),
-    (Deed::Delete(0), &[A, B]),
-    (Deed::List, &[EXPIRING]),
-    (Deed::List, &[]),
-    (Deed::List, &[]),
-    (Deed::LastList, &[]),
+const VALID: [(SweepAction, &[GroupId]); 9] = [
+    (SweepAction::Push(A, None), &[]),
+    (SweepAction::Push(B, None), &[]),
+    (SweepAction::Push(EXPIRING, Some(25)), &[]),
+    (SweepAction::Push(EXPIRING, Some(25)), &[]),
+    (SweepAction::Delete(0), &[A, B]),
+    (SweepAction::List, &[EXPIRING]),
+    (SweepAction::List, &[]),
+    (SweepAction::List, &[]),
+    (SweepAction::LastList, &[]),
 ];
 
-type Break = fn(&mut [Sweep]);
+type Break = fn(&mut [SweepOp]);
 
 const BROKEN: [(&str, Break); 9] = [
     ("expired early", |ops| ops[5].listed = Some([].into())),
@@ -37,9 +37,9 @@ const BROKEN: [(&str, Break); 9] = [
 ];
 
 fn verdict(change: Break) -> Finding {
-    let op = |((deed, listed), at): (&(Deed, &[Member]), u64)| {
+    let op = |((deed, listed), at): (&(SweepAction, &[GroupId]), u64)| {
         let listed = Some(listed.iter().copied().collect());
-        Sweep { deed: *deed, called: 10 * at, returned: 10 * at + 1, index: Some(at), listed }
+        SweepOp { deed: *deed, called: 10 * at, returned: 10 * at + 1, index: Some(at), listed }
     };
     let mut sweeps: Vec<_> = VALID.iter().zip(0..).map(op).collect();
     change(&mut sweeps);

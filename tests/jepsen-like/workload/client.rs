@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use super::plan::{Plan, Step};
+use super::plan::{Generator, Step};
 use super::{Target, nanos};
 use crate::client::perform;
 use crate::history::{Action, Op, Outcome};
@@ -14,7 +14,7 @@ pub(super) struct Shared {
     pub(super) targets: Vec<Target>,
     pub(super) epoch: Instant,
     pub(super) job: String,
-    pub(super) patience: Duration,
+    pub(super) timeout: Duration,
     pub(super) stop: AtomicBool,
     /// The number of successful writes.
     pub(super) acknowledged: AtomicU64,
@@ -27,7 +27,7 @@ impl Shared {
 }
 
 /// A request to send again with the same idempotency key.
-pub(super) struct Again {
+pub(super) struct Retry {
     action: Action,
     key: String,
     left: u32,
@@ -37,21 +37,21 @@ pub(super) struct Again {
 
 pub(super) struct Client {
     pub(super) shared: Arc<Shared>,
-    pub(super) plan: Plan,
+    pub(super) plan: Generator,
     /// Whether each operation goes to the next replica.
     pub(super) hops: bool,
     /// The current replica, modulo the number of targets.
     pub(super) turn: usize,
     /// The number of `Unknown` outcomes; each gives the client a new id in the history.
-    pub(super) lives: u64,
+    pub(super) generation: u64,
     pub(super) ops: Vec<Op>,
 }
 
 impl Client {
     /// Retries `retry` at the next replica, or performs a new operation. Returns the next retry, if any.
-    pub(super) fn act(&mut self, retry: Option<Again>) -> Option<Again> {
+    pub(super) fn act(&mut self, retry: Option<Retry>) -> Option<Retry> {
         let retry = if let Some(retry) = retry {
-            Again { replica: retry.replica + 1, left: retry.left - 1, ..retry }
+            Retry { replica: retry.replica + 1, left: retry.left - 1, ..retry }
         } else {
             let Step { action, repeats } = self.plan.step(self.shared.now());
             self.turn += usize::from(self.hops);
@@ -60,7 +60,7 @@ impl Client {
                 return None;
             }
             let key = format!("{}-{}-{}", self.shared.job, self.plan.number, self.ops.len());
-            Again { action, key, left: repeats, replica: self.turn }
+            Retry { action, key, left: repeats, replica: self.turn }
         };
         self.attempt(retry.replica, &retry.action, Some(retry.key.clone()));
         (retry.left > 0).then_some(retry)
@@ -80,7 +80,7 @@ impl Client {
         let shared = &self.shared;
         let called = shared.now();
         let (outcome, picture) =
-            perform(target.web, action, key.as_deref(), &shared.job, shared.patience);
+            perform(target.web, action, key.as_deref(), &shared.job, shared.timeout);
         let returned = shared.now();
         if matches!(outcome, Outcome::Ok(_)) && *action != Action::Scrape {
             shared.acknowledged.fetch_add(1, Ordering::Relaxed);
@@ -89,7 +89,7 @@ impl Client {
         let unknown = matches!(outcome, Outcome::Unknown(_));
         self.ops.push(Op {
             id: self.ops.len() as u64 * clients + number,
-            client: self.lives * clients + number,
+            client: self.generation * clients + number,
             replica: target.name,
             called,
             returned,
@@ -99,6 +99,6 @@ impl Client {
             picture,
             last: false,
         });
-        self.lives += u64::from(unknown);
+        self.generation += u64::from(unknown);
     }
 }

@@ -19,12 +19,12 @@ use crate::history::{Action, History, Op, Outcome};
 use client::Shared;
 pub(crate) use kind::Kind;
 use source::Source;
-pub(crate) use sweepers::Sweepers;
+pub(crate) use sweepers::ExpiryClients;
 
 /// The client timeout; longer than a replica may take to return a 503.
-const PATIENCE: Duration = Duration::from_millis(1500);
+const CLIENT_TIMEOUT: Duration = Duration::from_millis(1500);
 /// The client timeout for the `large` workload.
-const PATIENCE_LARGE: Duration = Duration::from_secs(5);
+const CLIENT_TIMEOUT_LARGE: Duration = Duration::from_secs(5);
 /// The highest operation rate of the `large` workload.
 const LARGE_PER_SECOND: u32 = 4;
 /// How long a final read is retried.
@@ -52,8 +52,8 @@ pub(crate) struct Load {
 }
 
 impl Load {
-    fn patience(&self) -> Duration {
-        if self.kind == Kind::Large { PATIENCE_LARGE } else { PATIENCE }
+    fn timeout(&self) -> Duration {
+        if self.kind == Kind::Large { CLIENT_TIMEOUT_LARGE } else { CLIENT_TIMEOUT }
     }
 
     /// A copy with the rate and the number of clients clamped to their limits.
@@ -84,7 +84,7 @@ pub(crate) fn start(load: &Load, targets: &[Target], epoch: Instant) -> Running 
         targets: targets.to_vec(),
         epoch,
         job: job.clone(),
-        patience: load.patience(),
+        timeout: load.timeout(),
         stop: AtomicBool::new(false),
         acknowledged: AtomicU64::new(0),
     });
@@ -94,8 +94,8 @@ pub(crate) fn start(load: &Load, targets: &[Target], epoch: Instant) -> Running 
             std::thread::spawn(move || source.run())
         })
         .collect();
-    let patience = nanos(load.patience());
-    let history = History { started: wall_at(epoch), patience, job, ops: Vec::new() };
+    let patience = nanos(load.timeout());
+    let history = History { started: wall_at(epoch), timeout: patience, job, ops: Vec::new() };
     Running { history, shared, sources }
 }
 
@@ -144,7 +144,8 @@ fn last_read(target: &Target, id: u64, job: &str, epoch: Instant) -> Op {
     let start = Instant::now();
     loop {
         let called = nanos(epoch.elapsed());
-        let result = crate::client::perform(target.web, &Action::Scrape, None, job, PATIENCE_LARGE);
+        let result =
+            crate::client::perform(target.web, &Action::Scrape, None, job, CLIENT_TIMEOUT_LARGE);
         let (outcome, picture) = result;
         if matches!(outcome, Outcome::Ok(_)) || start.elapsed() > LAST_READ_MAX {
             return Op {

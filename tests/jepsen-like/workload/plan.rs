@@ -25,7 +25,7 @@ const READS_PERIOD: u64 = 4;
 const SECOND: u64 = 1_000_000_000;
 
 /// A weight per mille, and the function that generates the action.
-type Choice = (u64, fn(&mut Plan, u64) -> Action);
+type Choice = (u64, fn(&mut Generator, u64) -> Action);
 
 /// An action and its number of retries.
 pub(super) struct Step {
@@ -35,41 +35,47 @@ pub(super) struct Step {
 }
 
 /// One client's operation generator.
-pub(super) struct Plan {
+pub(super) struct Generator {
     pub(super) kind: Kind,
     pub(super) random: Random,
     /// The client's number; with `clients`, it makes the pushed values unique.
     pub(super) number: u64,
     pub(super) clients: u64,
     /// Clients share hot groups only within their cohort, which bounds the cost of the search.
-    pub(super) crew: u64,
+    pub(super) cohort: u64,
     pub(super) ops_per_second: u64,
     pub(super) pushed: u64,
 }
 
-impl Plan {
+impl Generator {
     /// The next step, `now` nanoseconds after the epoch.
     pub(super) fn step(&mut self, now: u64) -> Step {
         let action = match self.kind {
-            Kind::Puts | Kind::Expiry => self.one_of(now, 400, &[(1000, Plan::put)]),
-            Kind::Mix => {
-                self.one_of(now, 250, &[(450, Plan::put), (350, Plan::post), (200, Plan::delete)])
+            Kind::Puts | Kind::Expiry => self.one_of(now, 400, &[(1000, Generator::put)]),
+            Kind::Mix => self.one_of(
+                now,
+                250,
+                &[(450, Generator::put), (350, Generator::post), (200, Generator::delete)],
+            ),
+            Kind::Set | Kind::Large => {
+                self.one_of(now, self.long_scrapes(), &[(1000, Generator::put)])
             }
-            Kind::Set | Kind::Large => self.one_of(now, self.long_scrapes(), &[(1000, Plan::put)]),
             Kind::Inconsistent => {
-                self.one_of(now, 250, &[(500, Plan::put), (500, Plan::inconsistent)])
+                self.one_of(now, 250, &[(500, Generator::put), (500, Generator::inconsistent)])
             }
-            Kind::Retries => self.one_of(now, 200, &[(800, Plan::put), (200, Plan::delete)]),
+            Kind::Retries => {
+                self.one_of(now, 200, &[(800, Generator::put), (200, Generator::delete)])
+            }
             Kind::Reads => {
                 let writes = (now / SECOND).is_multiple_of(READS_PERIOD);
-                self.one_of(now, if writes { 600 } else { 1000 }, &[(1000, Plan::put)])
+                self.one_of(now, if writes { 600 } else { 1000 }, &[(1000, Generator::put)])
             }
             Kind::Churn => {
                 let scrapes = self.long_scrapes();
                 self.one_of(
                     now,
                     scrapes,
-                    &[(749, Plan::put), (250, Plan::delete), (1, Plan::wipe_or_put)],
+                    &[(749, Generator::put), (250, Generator::delete), (1, Generator::wipe_or_put)],
                 )
             }
         };
@@ -112,14 +118,14 @@ impl Plan {
     fn group(&mut self, now: u64) -> Group {
         match self.kind {
             Kind::Puts | Kind::Expiry | Kind::Reads => {
-                Arc::from(format!("g{}-{}", self.crew, self.random.below(HOT_GROUPS)))
+                Arc::from(format!("g{}-{}", self.cohort, self.random.below(HOT_GROUPS)))
             }
             Kind::Mix | Kind::Inconsistent | Kind::Retries => {
                 // Retried requests overlap with many others, so spread them over more groups.
                 let slots = if self.kind == Kind::Retries { 2 * HOT_GROUPS } else { HOT_GROUPS };
                 let slot = self.random.below(slots);
                 let seconds = (CHANGES_PER_GROUP * HOT_GROUPS / self.ops_per_second.max(1)).max(1);
-                Arc::from(format!("g{}-{slot}-{}", self.crew, now / SECOND / seconds))
+                Arc::from(format!("g{}-{slot}-{}", self.cohort, now / SECOND / seconds))
             }
             Kind::Set => Arc::from(format!("s{}-{}", self.number, self.pushed)),
             Kind::Large => Arc::from(format!("l{}", self.random.below(LARGE_GROUPS))),

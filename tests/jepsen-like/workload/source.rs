@@ -6,8 +6,8 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use super::client::{Again, Client, Shared};
-use super::plan::Plan;
+use super::client::{Client, Retry, Shared};
+use super::plan::Generator;
 use super::{Load, nanos};
 use crate::history::Op;
 use crate::random::Random;
@@ -27,7 +27,7 @@ const STOP_POLL: Duration = Duration::from_millis(50);
 /// A client on its own thread.
 struct Worker {
     busy: Arc<AtomicBool>,
-    tasks: SyncSender<Option<Again>>,
+    tasks: SyncSender<Option<Retry>>,
     thread: JoinHandle<Vec<Op>>,
 }
 
@@ -44,9 +44,9 @@ pub(super) struct Source {
     due: u64,
     workers: Vec<Worker>,
     /// Pending retries and their due times.
-    repeats: Vec<(u64, Again)>,
+    repeats: Vec<(u64, Retry)>,
     /// Retries requested by clients and not yet scheduled; at most one per client.
-    retry_requests: (SyncSender<Again>, Receiver<Again>),
+    retry_requests: (SyncSender<Retry>, Receiver<Retry>),
 }
 
 impl Source {
@@ -103,7 +103,7 @@ impl Source {
         }
     }
 
-    fn repeat_due(&mut self) -> Option<Again> {
+    fn repeat_due(&mut self) -> Option<Retry> {
         let now = self.shared.now();
         for retry in self.retry_requests.1.try_iter() {
             let late = self.repeating.below(LATE) == 0;
@@ -124,18 +124,18 @@ impl Source {
         let number = crew * sources + self.number;
         let client = Client {
             shared: Arc::clone(&self.shared),
-            plan: Plan {
+            plan: Generator {
                 kind: self.load.kind,
                 random: Random::stream(self.load.seed, 3 * self.load.stream(number)),
                 number,
                 clients: sources * CLIENTS_MAX as u64,
-                crew,
+                cohort: crew,
                 ops_per_second: u64::from(self.load.ops_per_second),
                 pushed: 0,
             },
             hops: self.number % HOPPING == HOPPING - 1,
             turn: usize::try_from(self.number).unwrap_or_default(),
-            lives: 0,
+            generation: 0,
             ops: Vec::new(),
         };
         let (tasks, inbox) = sync_channel(1);
@@ -150,9 +150,9 @@ impl Source {
 /// A worker thread's main loop: performs one operation per task.
 fn serve(
     mut client: Client,
-    inbox: &Receiver<Option<Again>>,
+    inbox: &Receiver<Option<Retry>>,
     busy: &AtomicBool,
-    retry_requests: &SyncSender<Again>,
+    retry_requests: &SyncSender<Retry>,
 ) -> Vec<Op> {
     for retry in inbox {
         if let Some(retry) = client.act(retry) {

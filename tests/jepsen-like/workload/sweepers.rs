@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use super::{PATIENCE, Target, nanos};
-use crate::history::sweeps::{Deed, Sweep};
+use super::{CLIENT_TIMEOUT, Target, nanos};
+use crate::history::sweeps::{SweepAction, SweepOp};
 use crate::support::http;
 
 const CLIENTS: u64 = 3;
@@ -20,47 +20,48 @@ const EXPIRING: u64 = 2;
 const EXPIRY_LIMIT: Duration = Duration::from_secs(20);
 
 /// The expiry clients, which run until they are stopped or dropped.
-pub(crate) struct Sweepers {
+pub(crate) struct ExpiryClients {
     stop: Arc<AtomicBool>,
-    clients: Vec<JoinHandle<Vec<Sweep>>>,
+    clients: Vec<JoinHandle<Vec<SweepOp>>>,
 }
 
-impl Sweepers {
-    pub(crate) fn start(targets: &[Target], epoch: Instant) -> Sweepers {
+impl ExpiryClients {
+    pub(crate) fn start(targets: &[Target], epoch: Instant) -> ExpiryClients {
         let stop = Arc::<AtomicBool>::default();
         let start = |number| {
             let (targets, stop) = (targets.to_vec(), Arc::clone(&stop));
             std::thread::spawn(move || run(number, &targets, epoch, &stop))
         };
-        Sweepers { clients: (0..CLIENTS).map(start).collect(), stop }
+        ExpiryClients { clients: (0..CLIENTS).map(start).collect(), stop }
     }
 
     /// Stops the clients, waits until all groups with a TTL have expired, and returns the operations.
-    pub(crate) fn stop(mut self) -> Vec<Sweep> {
+    pub(crate) fn stop(mut self) -> Vec<SweepOp> {
         self.stop.store(true, Ordering::Relaxed);
         self.clients.drain(..).flat_map(|client| client.join().unwrap()).collect()
     }
 }
 
-impl Drop for Sweepers {
+impl Drop for ExpiryClients {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
     }
 }
 
 /// Pushes a batch, renews a TTL in an earlier one, deletes every second batch, and lists the groups.
-fn round(batch: u64) -> impl Iterator<Item = Deed> {
-    let push =
-        |batch, position| Deed::Push((batch, position), (position == EXPIRING).then(|| nanos(TTL)));
+fn round(batch: u64) -> impl Iterator<Item = SweepAction> {
+    let push = |batch, position| {
+        SweepAction::Push((batch, position), (position == EXPIRING).then(|| nanos(TTL)))
+    };
     let earlier = |rounds| batch.checked_sub(rounds * CLIENTS);
     (0..=EXPIRING)
         .map(move |position| push(batch, position))
         .chain(earlier(4).map(|batch| push(batch, EXPIRING)))
-        .chain(earlier(6).filter(|batch| batch.is_multiple_of(2)).map(Deed::Delete))
-        .chain([Deed::List])
+        .chain(earlier(6).filter(|batch| batch.is_multiple_of(2)).map(SweepAction::Delete))
+        .chain([SweepAction::List])
 }
 
-fn run(number: u64, targets: &[Target], epoch: Instant, stop: &AtomicBool) -> Vec<Sweep> {
+fn run(number: u64, targets: &[Target], epoch: Instant, stop: &AtomicBool) -> Vec<SweepOp> {
     let mut targets = targets.iter().cycle();
     let mut send = |action| {
         std::thread::sleep(PAUSE);
@@ -71,7 +72,7 @@ fn run(number: u64, targets: &[Target], epoch: Instant, stop: &AtomicBool) -> Ve
         actions.take_while(|_| !stop.load(Ordering::Relaxed)).map(&mut send).collect();
     let start = Instant::now();
     loop {
-        let last = send(Deed::LastList);
+        let last = send(SweepAction::LastList);
         let is_clean =
             last.listed.as_ref().is_some_and(|all| all.iter().all(|it| it.1 != EXPIRING));
         if is_clean || start.elapsed() > EXPIRY_LIMIT {
@@ -81,10 +82,10 @@ fn run(number: u64, targets: &[Target], epoch: Instant, stop: &AtomicBool) -> Ve
     }
 }
 
-fn perform(target: &Target, action: Deed, epoch: Instant) -> Sweep {
+fn perform(target: &Target, action: SweepAction, epoch: Instant) -> SweepOp {
     let groups = |more: &str| format!("/api/v1/groups?match[]={{job='swept'{more}}}");
     let request = match action {
-        Deed::Push((batch, position), ttl) => {
+        SweepAction::Push((batch, position), ttl) => {
             let ttl = ttl.map(|nanos| format!("{}ms", nanos / 1_000_000));
             let ttl = Vec::from_iter(ttl.as_deref().map(|ttl| ("X-Pushgateway-TTL", ttl)));
             http::request(
@@ -94,14 +95,14 @@ fn perform(target: &Target, action: Deed, epoch: Instant) -> Sweep {
                 b"",
             )
         }
-        Deed::Delete(batch) => {
+        SweepAction::Delete(batch) => {
             http::request("DELETE", &groups(&format!(",batch=~'{batch}'")), &[], b"")
         }
-        Deed::List | Deed::LastList => http::request("GET", &groups(""), &[], b""),
+        SweepAction::List | SweepAction::LastList => http::request("GET", &groups(""), &[], b""),
     };
     let called = nanos(epoch.elapsed());
     let response =
-        http::exchange(target.web, &request, PATIENCE).ok().filter(|it| it.status == 200);
+        http::exchange(target.web, &request, CLIENT_TIMEOUT).ok().filter(|it| it.status == 200);
     let returned = nanos(epoch.elapsed());
     let index = response.as_ref().and_then(|it| it.header("X-Quorumgate-Index")?.parse().ok());
     let listed = response.and_then(|response| {
@@ -110,5 +111,5 @@ fn perform(target: &Target, action: Deed, epoch: Instant) -> Sweep {
         let member = |group| number(group, "batch").zip(number(group, "place"));
         document["data"]["groups"].as_array()?.iter().map(member).collect()
     });
-    Sweep { deed: action, called, returned, index, listed }
+    SweepOp { deed: action, called, returned, index, listed }
 }

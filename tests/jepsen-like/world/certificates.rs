@@ -18,7 +18,7 @@ impl Certificates {
         let first = all.new_authority()?;
         for number in 0..replicas {
             all.trust(number, &[first])?;
-            all.show(number, first)?;
+            all.issue(number, first)?;
         }
         Ok(all)
     }
@@ -37,7 +37,7 @@ impl Certificates {
         self.join(&format!("{number}.ca"), authorities.iter().map(|ca| format!("{ca}/ca.crt")))
     }
 
-    pub(crate) fn show(&self, number: usize, authority: usize) -> Result<(), String> {
+    pub(crate) fn issue(&self, number: usize, authority: usize) -> Result<(), String> {
         self.join(
             &format!("{number}.own"),
             ["crt", "key"].map(|end| format!("{authority}/cluster.{end}")),

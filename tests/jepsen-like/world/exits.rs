@@ -4,8 +4,8 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use super::World;
-use crate::nemesis::damage::REFUSED;
-use crate::replica::Holder;
+use crate::nemesis::damage::EXIT_REJECTED;
+use crate::replica::StepId;
 
 /// How long after a fault an exit is still excused, since a failing process first drains its work.
 const GRACE_PERIOD: Duration = Duration::from_secs(6);
@@ -23,44 +23,44 @@ pub(crate) struct Exit {
 
 impl World {
     /// Allows these replicas to exit while `holder`'s fault lasts.
-    pub(crate) fn excuse(&mut self, holder: Holder, numbers: &[usize]) {
+    pub(crate) fn excuse(&mut self, holder: StepId, numbers: &[usize]) {
         // Collect earlier exits first, which this fault does not excuse.
-        self.tend();
+        self.poll();
         self.excuses.insert(holder, (numbers.to_vec(), None));
     }
 
     /// Ends `holder`'s excuse after the grace period.
-    pub(crate) fn no_excuse(&mut self, holder: Holder) {
+    pub(crate) fn end_excuse(&mut self, holder: StepId) {
         let until = self.now() + GRACE_PERIOD;
         if let Some((_, end)) = self.excuses.get_mut(&holder) {
             *end = Some(end.unwrap_or(until));
         }
-        self.tend();
+        self.poll();
     }
 
     /// Ends `holder`'s excuse immediately.
-    pub(crate) fn no_aftermath(&mut self, holder: Holder) {
+    pub(crate) fn revoke_excuse(&mut self, holder: StepId) {
         self.excuses.remove(&holder);
     }
 
     /// Removes a restarted replica from the excuses of healed faults.
-    pub(super) fn begin_anew(&mut self, number: usize) {
+    pub(super) fn clear_excuses(&mut self, number: usize) {
         for (on, _) in self.excuses.values_mut().filter(|(_, end)| end.is_some()) {
             on.retain(|other| *other != number);
         }
     }
 
     /// Collects exited processes, and refills disks that must stay full.
-    pub(crate) fn tend(&mut self) {
+    pub(crate) fn poll(&mut self) {
         let at = self.now();
         // A process may have exited at any time since the last poll.
-        let since = std::mem::replace(&mut self.tended, at);
+        let since = std::mem::replace(&mut self.last_poll, at);
         for number in 0..self.count() {
-            self.replicas[number].disk.stay_full();
-            let Some(status) = self.replicas[number].ended() else { continue };
+            self.replicas[number].disk.refill();
+            let Some(status) = self.replicas[number].take_exit_status() else { continue };
             let (excused, over) = self.excused(number, since);
             // After an operator action, a replica may reject its disk or flags.
-            let excused = excused || self.operated && status.code() == Some(REFUSED);
+            let excused = excused || self.operated && status.code() == Some(EXIT_REJECTED);
             self.replicas[number].note(&format!("exited: {status}"));
             self.exits.push(Exit { replica: number, at, status, excused });
             if excused && over && !self.operated {

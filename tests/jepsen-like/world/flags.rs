@@ -14,24 +14,24 @@ const CLUSTER_PREFIX: &str = "--cluster.";
 impl World {
     /// All flags except those for the client address and the data directory.
     pub(super) fn cluster_flags(&self, number: usize) -> Vec<String> {
-        let (replica, life) = (&self.replicas[number], &self.lives[number]);
-        let overrides = &replica.manner;
-        if overrides.alone {
+        let (replica, life) = (&self.replicas[number], &self.incarnations[number]);
+        let overrides = &replica.overrides;
+        if overrides.standalone {
             life.knows.store(0, Ordering::Relaxed);
             let flags = self.flags.iter().filter(|flag| !flag.starts_with(CLUSTER_PREFIX));
             return flags.cloned().collect();
         }
         let founders: Vec<usize> = (0..self.founders).collect();
-        let others = overrides.knows.as_ref().unwrap_or(&founders);
+        let others = overrides.join.as_ref().unwrap_or(&founders);
         let bits = others.iter().fold(0, |bits, other| bits | 1 << other);
         life.knows.store(if overrides.moved { 0 } else { bits }, Ordering::Relaxed);
-        let (listen, peer) = (self.place.peer_listen(number), self.place.peer(number));
+        let (listen, peer) = (self.network.peer_listen(number), self.network.peer(number));
         // A moved replica bypasses the proxies of its old address.
         let (listen, peer) =
             if overrides.moved { (moved(listen), moved(listen)) } else { (listen, peer) };
-        let join: Vec<_> = others.iter().map(|other| self.place.peer(*other)).collect();
+        let join: Vec<_> = others.iter().map(|other| self.network.peer(*other)).collect();
         let name = overrides.name.as_ref().unwrap_or(&replica.name);
-        let expect = overrides.expects.unwrap_or(self.founders);
+        let expect = overrides.bootstrap_expect.unwrap_or(self.founders);
         let mut flags = member_flags(name, listen, peer, &join, expect);
         flags.extend(self.flags.iter().cloned());
         flags.extend(self.certificates.iter().flat_map(|files| files.flags(number)));

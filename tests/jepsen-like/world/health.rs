@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use super::World;
-use crate::nemesis::Trouble;
-use crate::replica::Holder;
+use crate::nemesis::InjectError;
+use crate::replica::StepId;
 use crate::replica::status::{self, Status};
 use crate::support::{eventually, http, process};
 
@@ -29,20 +29,20 @@ pub(crate) struct Service {
 impl World {
     /// Heals every active fault, and starts the founders that are down.
     pub(crate) fn heal(&mut self) {
-        self.tend();
+        self.poll();
         self.cuts.clear();
         self.apply_cuts().unwrap();
-        let shaped: Vec<(Holder, usize)> = self.shapes.keys().copied().collect();
+        let shaped: Vec<(StepId, usize)> = self.shapes.keys().copied().collect();
         for (holder, number) in shaped {
             self.unshape(holder, number);
         }
-        let resets: Vec<(usize, Holder)> = self.resets.iter().copied().collect();
+        let resets: Vec<(usize, StepId)> = self.resets.iter().copied().collect();
         for (number, holder) in resets {
             self.reset(holder, number, false).unwrap();
         }
-        let holders: Vec<Holder> = self.excuses.keys().copied().collect();
+        let holders: Vec<StepId> = self.excuses.keys().copied().collect();
         for holder in holders {
-            self.no_excuse(holder);
+            self.end_excuse(holder);
         }
         for number in 0..self.count() {
             self.replicas[number].disk.unfreeze();
@@ -58,16 +58,16 @@ impl World {
         }
         (0..self.founders).for_each(|number| self.launch(number));
         // Mark the spare replicas for removal.
-        self.replicas[self.founders..].iter_mut().for_each(|spare| spare.leaves = true);
+        self.replicas[self.founders..].iter_mut().for_each(|spare| spare.pending_removal = true);
     }
 
     /// Requests a member's removal, via another replica if it is the leader. `None` without a leader.
-    pub(crate) fn ask_to_remove(&self, number: usize) -> Option<String> {
+    pub(crate) fn request_removal(&self, number: usize) -> Option<String> {
         self.request_member_change("remove", number)
     }
 
     /// Requests a member's promotion, even beyond the target voter count. `None` without a leader.
-    pub(crate) fn ask_to_promote(&self, number: usize) -> Option<String> {
+    pub(crate) fn request_promotion(&self, number: usize) -> Option<String> {
         self.request_member_change("promote", number)
     }
 
@@ -75,7 +75,7 @@ impl World {
         let leader = self.leader()?;
         let at = if leader == number { (leader + 1) % self.founders } else { leader };
         let target = format!("/api/v1/admin/member/{verb}?member={}", self.name(number));
-        Some(match http::ask(self.place.web(at), "PUT", &target, b"", SERVE_LIMIT) {
+        Some(match http::send(self.network.web(at), "PUT", &target, b"", SERVE_LIMIT) {
             Ok(response) => format!("{} {}", response.status, response.text().trim()),
             Err(err) => err,
         })
@@ -92,7 +92,8 @@ impl World {
         let name = self.name(number);
         let mut views = self.views_of_others(number);
         views.retain(|view| !view.leader.is_empty());
-        let agrees = |view: &Status| if votes { view.votes(name) } else { !view.has_member(name) };
+        let agrees =
+            |view: &Status| if votes { view.has_voter(name) } else { !view.has_member(name) };
         !views.is_empty() && views.iter().all(agrees)
     }
 
@@ -100,16 +101,16 @@ impl World {
     /// keep running until then, because a majority may need them.
     fn remove_spares(&mut self) {
         for spare in self.founders..self.count() {
-            if !self.replicas[spare].leaves {
+            if !self.replicas[spare].pending_removal {
                 continue;
             }
             let views = self.views_of_others(spare);
             if views.iter().any(|view| view.has_member(self.name(spare))) {
                 self.launch(spare);
-                let response = self.ask_to_remove(spare);
+                let response = self.request_removal(spare);
                 if response.is_some_and(|response| response.starts_with("200 ")) {
                     self.replicas[spare].kill();
-                    self.dismissed = Instant::now();
+                    self.last_spare_removal = Instant::now();
                 }
             } else if views.iter().any(|view| !view.leader.is_empty()) {
                 // The spare may still be joining.
@@ -119,12 +120,12 @@ impl World {
     }
 
     /// Checks that all founders are ready voters with the same leader.
-    pub(crate) fn well(&self) -> Result<(), String> {
+    pub(crate) fn check_healthy(&self) -> Result<(), String> {
         let mut leaders = BTreeSet::new();
         let names: Vec<String> = (0..self.founders).map(|n| self.name(n).to_owned()).collect();
         for number in 0..self.founders {
             let name = self.name(number);
-            status::ready(self.place.web(number))
+            status::ready(self.network.web(number))
                 .map_err(|why| format!("{name} is not ready: {why}"))?;
             let Status { leader, term, .. } = self.with_voters(number, &names)?;
             leaders.insert((term, leader));
@@ -162,7 +163,7 @@ impl World {
     /// Checks that this founder serves a push and a scrape.
     fn serves(&self, number: usize) -> Result<(), String> {
         for (method, target) in [("PUT", PROBE), ("GET", "/metrics")] {
-            let response = http::ask(self.place.web(number), method, target, b"", SERVE_LIMIT)?;
+            let response = http::send(self.network.web(number), method, target, b"", SERVE_LIMIT)?;
             if response.status != 200 {
                 let (name, text) = (self.name(number), response.text());
                 return Err(format!("{method} {target} at {name}: {} {text}", response.status));
@@ -176,13 +177,13 @@ impl World {
         let start = Instant::now();
         self.remove_spares();
         loop {
-            self.await_well(limit.saturating_sub(start.elapsed()))?;
+            self.await_healthy(limit.saturating_sub(start.elapsed()))?;
             let served: Result<(), String> =
                 (0..self.founders).try_for_each(|number| self.serves(number));
             match served {
                 Ok(()) => {
                     let by = (0..self.founders).map(|number| self.name(number).to_owned());
-                    let after = start.max(self.dismissed).elapsed();
+                    let after = start.max(self.last_spare_removal).elapsed();
                     return Ok(Service { after, by: by.collect() });
                 }
                 Err(why) if start.elapsed() > limit => {
@@ -195,12 +196,12 @@ impl World {
 
     /// Waits until one more disk may be lost, which requires all founders to hold all data. Losing a
     /// majority of disks at once legitimately loses acknowledged pushes.
-    pub(crate) fn disk_to_spare(&mut self) -> Result<(), Trouble> {
+    pub(crate) fn await_full_redundancy(&mut self) -> Result<(), InjectError> {
         // Waiting during another fault would only prolong it.
         let wait = if self.is_calm() { SPARE_WAIT } else { Duration::ZERO };
-        self.await_well(wait).map_err(|_| Trouble::Nobody)?;
+        self.await_healthy(wait).map_err(|_| InjectError::NoTarget)?;
         // A replica that was cut off a moment ago still reports itself healthy.
-        self.await_applied(APPLY_WAIT).ok_or(Trouble::Nobody)
+        self.await_applied(APPLY_WAIT).ok_or(InjectError::NoTarget)
     }
 
     /// Waits until every founder has reached the highest index that any has applied now.
@@ -223,11 +224,11 @@ impl World {
     }
 
     /// Waits until the cluster is healthy, and returns how long that took.
-    pub(crate) fn await_well(&mut self, limit: Duration) -> Result<Duration, String> {
+    pub(crate) fn await_healthy(&mut self, limit: Duration) -> Result<Duration, String> {
         let start = Instant::now();
         loop {
-            self.tend();
-            let health = self.well();
+            self.poll();
+            let health = self.check_healthy();
             match health {
                 Ok(()) => return Ok(start.elapsed()),
                 Err(why) if start.elapsed() > limit => {
@@ -242,7 +243,7 @@ impl World {
     }
 
     /// Waits until all founders have the same applied index, and returns each one's index and digest.
-    pub(crate) fn await_level(&self, limit: Duration) -> Result<Vec<(u64, String)>, String> {
+    pub(crate) fn await_converged(&self, limit: Duration) -> Result<Vec<(u64, String)>, String> {
         let mut last = Vec::new();
         let level = eventually(limit, || {
             let views = (0..self.founders).map(|number| self.status(number));

@@ -4,11 +4,11 @@
 //! off until no step holds it.
 
 mod certificates;
-mod estate;
 mod exits;
 mod flags;
 mod health;
 mod links;
+mod operator;
 
 pub(crate) use health::Service;
 
@@ -18,15 +18,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::checkers::Deed;
+use crate::checkers::OperatorEvent;
 use crate::disk::Disk;
 use crate::nemesis::power;
-use crate::place::sweep::{self, MARK};
-use crate::place::{Cut, Place, shape::Shape};
+use crate::net::cleanup::{self, MARK};
+use crate::net::shape::Shape;
+use crate::net::{Cut, Network};
 use crate::replica::status::Status;
-use crate::replica::{Holder, Replica};
+use crate::replica::{Replica, StepId};
 use crate::support::replica::replica_command;
-use crate::support::sync::{self, Switch};
+use crate::support::sync::{self, FaultSwitch};
 use crate::support::{eventually, process};
 use certificates::Certificates;
 use exits::Exit;
@@ -35,7 +36,7 @@ use exits::Exit;
 const CLOCK_LIBRARY: &str = "faketime/libfaketimeMT.so.1";
 
 /// The step id that holds replicas down during a bootstrap crash.
-const FIRST_CRASH: Holder = usize::MAX;
+const FIRST_CRASH: StepId = usize::MAX;
 
 /// What a schedule needs from the environment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -61,14 +62,14 @@ pub(crate) struct Setup {
 
 /// Counts a replica's disks and process starts.
 #[derive(Default)]
-pub(crate) struct Life {
+pub(crate) struct Incarnation {
     disks: AtomicU32,
     starts: AtomicU32,
     /// Bit mask of the replicas in its `--cluster.join`; 0 if it is standalone or has moved.
     knows: AtomicU32,
 }
 
-impl Life {
+impl Incarnation {
     pub(crate) fn read(&self) -> (u32, u32) {
         (self.disks.load(Ordering::Relaxed), self.starts.load(Ordering::Relaxed))
     }
@@ -81,55 +82,55 @@ impl Life {
 pub(crate) struct World {
     // Declared first, so that the replicas are dropped before the network and the disks.
     pub(crate) replicas: Vec<Replica>,
-    pub(crate) place: Place,
+    pub(crate) network: Network,
     pub(crate) founders: usize,
     pub(crate) epoch: Instant,
     /// The missing prerequisite for network namespaces.
     no_namespaces: Option<String>,
     no_disks: Option<String>,
     has_shim: bool,
-    switches: Vec<Switch>,
+    switches: Vec<FaultSwitch>,
     clock_library: Option<PathBuf>,
-    folder: PathBuf,
+    dir: PathBuf,
     flags: Vec<String>,
     pub(crate) certificates: Option<Certificates>,
-    cuts: BTreeMap<Holder, Vec<Cut>>,
-    shapes: BTreeMap<(Holder, usize), Shape>,
-    resets: BTreeSet<(usize, Holder)>,
+    cuts: BTreeMap<StepId, Vec<Cut>>,
+    shapes: BTreeMap<(StepId, usize), Shape>,
+    resets: BTreeSet<(usize, StepId)>,
     /// The replicas that may exit by themselves, and until when; `None` while the fault lasts.
-    excuses: BTreeMap<Holder, (Vec<usize>, Option<Duration>)>,
+    excuses: BTreeMap<StepId, (Vec<usize>, Option<Duration>)>,
     pub(crate) exits: Vec<Exit>,
     /// When the processes were last polled.
-    tended: Duration,
+    last_poll: Duration,
     /// The replicas' misbehavior that nemeses found.
-    pub(crate) complaints: Vec<String>,
+    pub(crate) violations: Vec<String>,
     /// When a spare replica was last removed, or else when the run began.
-    dismissed: Instant,
+    last_spare_removal: Instant,
     /// How many replicas crashed at the bootstrap failpoint.
     pub(crate) first_crash: usize,
     /// Indexed by replica.
-    pub(crate) lives: Arc<Vec<Life>>,
+    pub(crate) incarnations: Arc<Vec<Incarnation>>,
     pub(crate) operated: bool,
     /// The operator events that decide which pushes may be lost.
-    pub(crate) deeds: Vec<Deed>,
+    pub(crate) operator_events: Vec<OperatorEvent>,
 }
 
 impl World {
     /// Sets up the network and the disks, and starts the founders.
     pub(crate) fn new(setup: &Setup, logs: &Path) -> Result<World, String> {
         let pid = std::process::id();
-        let folder = sweep::work_folder(pid);
+        let folder = cleanup::work_dir(pid);
         std::fs::create_dir_all(&folder).map_err(|err| err.to_string())?;
         let all = setup.replicas + setup.spares;
         let no_disks = Disk::can_mount().err();
-        let (place, no_namespaces) = Place::new(&sweep::run_name(pid), all);
-        let shim = if setup.shim { sync::library(&folder).ok() } else { None };
+        let (place, no_namespaces) = Network::new(&cleanup::run_name(pid), all);
+        let shim = if setup.shim { sync::build_library(&folder).ok() } else { None };
         let clock_library = if setup.clock { find_clock_library() } else { None };
         let certificates = setup.mutual_tls.then(|| Certificates::new(folder.join("pki"), all));
         let mut world = World {
             certificates: certificates.transpose()?,
             replicas: Vec::new(),
-            place,
+            network: place,
             founders: setup.replicas,
             epoch: Instant::now(),
             no_namespaces,
@@ -137,27 +138,27 @@ impl World {
             has_shim: shim.is_some(),
             switches: Vec::new(),
             clock_library,
-            folder,
+            dir: folder,
             flags: setup.flags.clone(),
             cuts: BTreeMap::new(),
             shapes: BTreeMap::new(),
             resets: BTreeSet::new(),
             excuses: BTreeMap::new(),
             exits: Vec::new(),
-            tended: Duration::ZERO,
-            complaints: Vec::new(),
-            dismissed: Instant::now(),
+            last_poll: Duration::ZERO,
+            violations: Vec::new(),
+            last_spare_removal: Instant::now(),
             first_crash: 0,
-            lives: Arc::new((0..all).map(|_| Life::default()).collect()),
+            incarnations: Arc::new((0..all).map(|_| Incarnation::default()).collect()),
             operated: setup.operated,
-            deeds: Vec::new(),
+            operator_events: Vec::new(),
         };
         for number in 0..all {
             let name = format!("g{}", number + 1);
-            let disk = Disk::new(&world.folder.join(&name), world.no_disks.is_none())?;
+            let disk = Disk::new(&world.dir.join(&name), world.no_disks.is_none())?;
             let mut replica = Replica::new(&name, disk, logs);
             replica.program.clone_from(&setup.founded_by);
-            let switch = Switch::new(&world.folder, &name);
+            let switch = FaultSwitch::new(&world.dir, &name);
             replica.environment = world.environment(number, shim.as_ref(), &switch);
             let bug = setup.bug.iter().map(|bug| ("QUORUMGATE_BUG".to_owned(), bug.clone()));
             replica.environment.extend(bug);
@@ -182,14 +183,14 @@ impl World {
         &self,
         number: usize,
         shim: Option<&String>,
-        switch: &Switch,
+        switch: &FaultSwitch,
     ) -> Vec<(String, String)> {
         let mut preload = Vec::new();
         let mut pairs = vec![(MARK.to_owned(), std::process::id().to_string())];
         let mut add = |name: &str, value: String| pairs.push((name.to_owned(), value));
         if let Some(shim) = shim {
             preload.push(shim.clone());
-            let (name, file) = switch.variable();
+            let (name, file) = switch.env_var();
             add(name, file);
         }
         if let Some(library) = &self.clock_library {
@@ -206,7 +207,7 @@ impl World {
     }
 
     fn clock_file(&self, number: usize) -> PathBuf {
-        self.folder.join(format!("g{}.clock", number + 1))
+        self.dir.join(format!("g{}.clock", number + 1))
     }
 
     /// The time since the run began.
@@ -221,7 +222,7 @@ impl World {
 
     /// The replicas with a running process.
     pub(crate) fn running(&self) -> Vec<usize> {
-        (0..self.count()).filter(|number| self.replicas[*number].runs()).collect()
+        (0..self.count()).filter(|number| self.replicas[*number].is_running()).collect()
     }
 
     pub(crate) fn name(&self, number: usize) -> &str {
@@ -233,7 +234,7 @@ impl World {
     }
 
     pub(crate) fn status(&self, number: usize) -> Result<Status, String> {
-        Status::of(self.place.web(number))
+        Status::fetch(self.network.web(number))
     }
 
     /// The leader according to the replica with the highest term.
@@ -251,30 +252,30 @@ impl World {
 
     /// Starts a replica's process, unless it is running or a step keeps it down.
     pub(crate) fn launch(&mut self, number: usize) {
-        if self.replicas[number].runs() || !self.replicas[number].down.is_empty() {
+        if self.replicas[number].is_running() || !self.replicas[number].down.is_empty() {
             return;
         }
-        self.begin_anew(number);
-        self.replicas[number].disk.tidy();
+        self.clear_excuses(number);
+        self.replicas[number].disk.delete_quarantined();
         let flags = self.cluster_flags(number);
         let replica = &mut self.replicas[number];
         let program = replica.program.clone().unwrap_or_else(process::program);
-        let launcher = self.place.command(number, &program);
+        let launcher = self.network.command(number, &program);
         let mut command =
-            replica_command(launcher, self.place.web_listen(number), &replica.disk.data());
+            replica_command(launcher, self.network.web_listen(number), &replica.disk.data());
         command.arg("--web.enable-admin-api").args(flags);
-        self.lives[number].starts.fetch_add(1, Ordering::Relaxed);
+        self.incarnations[number].starts.fetch_add(1, Ordering::Relaxed);
         replica.start(command).unwrap();
-        self.place.runs(number, self.replicas[number].pid().unwrap());
+        self.network.register_process(number, self.replicas[number].pid().unwrap());
     }
 
     /// Kills these replicas at once and keeps them down for `holder`. Returns how many were killed.
-    pub(crate) fn kill(&mut self, holder: Holder, numbers: &[usize]) -> usize {
+    pub(crate) fn kill(&mut self, holder: StepId, numbers: &[usize]) -> usize {
         for number in numbers {
             self.replicas[*number].down.insert(holder);
         }
         // Collect earlier exits first, so that they do not count as kills.
-        self.tend();
+        self.poll();
         let pids: Vec<u32> = numbers.iter().filter_map(|n| self.replicas[*n].pid()).collect();
         for number in numbers {
             self.replicas[*number].disk.unfreeze();
@@ -288,14 +289,14 @@ impl World {
     }
 
     /// Releases `holder`'s hold on these replicas, and starts them unless another step holds them.
-    pub(crate) fn revive(&mut self, holder: Holder, numbers: &[usize]) {
+    pub(crate) fn revive(&mut self, holder: StepId, numbers: &[usize]) {
         for number in numbers {
             self.replicas[*number].down.remove(&holder);
             self.launch(*number);
         }
     }
 
-    pub(crate) fn pause(&mut self, holder: Holder, numbers: &[usize]) {
+    pub(crate) fn pause(&mut self, holder: StepId, numbers: &[usize]) {
         let pids: Vec<u32> = numbers.iter().filter_map(|n| self.replicas[*n].pid()).collect();
         process::signal("STOP", &pids);
         for number in numbers {
@@ -303,7 +304,7 @@ impl World {
         }
     }
 
-    pub(crate) fn resume(&mut self, holder: Holder, numbers: &[usize]) {
+    pub(crate) fn resume(&mut self, holder: StepId, numbers: &[usize]) {
         let mut pids = Vec::new();
         for number in numbers {
             let replica = &mut self.replicas[*number];
@@ -318,7 +319,8 @@ impl World {
     /// Whether a replica is running, responsive and unaffected by process or disk faults.
     pub(crate) fn is_free(&self, number: usize) -> bool {
         let replica = &self.replicas[number];
-        let is_active = replica.runs() && replica.paused.is_empty() && !replica.disk.is_frozen();
+        let is_active =
+            replica.is_running() && replica.paused.is_empty() && !replica.disk.is_frozen();
         // A process that has just started has no SIGTERM handler yet, so require a status response.
         is_active && !self.excused(number, self.now()).0 && self.status(number).is_ok()
     }
@@ -332,12 +334,12 @@ impl World {
 
     /// Records that the replica's disk was replaced.
     pub(crate) fn new_disk(&self, number: usize) {
-        self.lives[number].disks.fetch_add(1, Ordering::Relaxed);
+        self.incarnations[number].disks.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Records misbehavior of a replica, which fails the run.
-    pub(crate) fn complain(&mut self, what: String) {
-        self.complaints.push(what);
+    pub(crate) fn report_violation(&mut self, what: String) {
+        self.violations.push(what);
     }
 
     /// Checks that each disk is its own file system; the error names the missing prerequisite.
@@ -354,7 +356,7 @@ impl World {
         if self.has_shim { Ok(()) } else { Err("a C compiler".to_owned()) }
     }
 
-    pub(crate) fn switch(&self, number: usize) -> &Switch {
+    pub(crate) fn switch(&self, number: usize) -> &FaultSwitch {
         &self.switches[number]
     }
 

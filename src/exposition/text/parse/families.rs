@@ -8,7 +8,7 @@ use std::hash::BuildHasher;
 
 use hashbrown::{DefaultHashBuilder, HashTable};
 
-use super::lexer::Step;
+use super::lexer::LineResult;
 use super::value::{Number, Role, make_uniform, set_value};
 use crate::exposition::ParseRules;
 use crate::exposition::meter::{FOLDED_BYTES, LABEL_BYTES, Meter, PART_BYTES};
@@ -78,7 +78,7 @@ impl<'r> Families<'r> {
 
     /// Resolves a metric name, creating its family if needed. A `_sum`, `_count` or `_bucket` name
     /// belongs to an already declared summary or histogram, unless a family has that exact name.
-    pub(super) fn resolve(&mut self, name: &str) -> Step<Target> {
+    pub(super) fn resolve(&mut self, name: &str) -> LineResult<Target> {
         if let Some(family) = self.find(name) {
             return Ok(Target { family, role: Role::Value });
         }
@@ -88,7 +88,7 @@ impl<'r> Families<'r> {
         let family = self.list.len();
         // Families cost memory even if no sample follows, so they are bounded as series are.
         self.rules.check_series(family + 1)?;
-        self.meter.take(size_of::<Family>() + name.len())?;
+        self.meter.charge(size_of::<Family>() + name.len())?;
         self.list.push(Family { name: name.to_owned(), ..Family::default() });
         let (list, hasher) = (&self.list, &self.hasher);
         self.by_name.insert_unique(hasher.hash_one(name), family, |other| {
@@ -132,7 +132,7 @@ impl<'r> Families<'r> {
     }
 
     /// Makes the family untyped if no TYPE line preceded its first sample.
-    pub(super) fn settle_kind(&mut self, target: Target) {
+    pub(super) fn default_to_untyped(&mut self, target: Target) {
         if let Some(family) = self.list.get_mut(target.family) {
             family.kind.get_or_insert(MetricType::Untyped);
         }
@@ -142,12 +142,12 @@ impl<'r> Families<'r> {
         self.get(target).is_some_and(|family| family.help.is_some())
     }
 
-    pub(super) fn set_help(&mut self, target: Target, help: &[u8]) -> Step<()> {
+    pub(super) fn set_help(&mut self, target: Target, help: &[u8]) -> LineResult<()> {
         if let Some(family) = self.list.get_mut(target.family) {
             // The Pushgateway accepts any bytes here, but an exposition must be UTF-8.
             family.help = Some(String::from_utf8_lossy(help).into_owned());
         }
-        Ok(self.meter.take(help.len())?)
+        Ok(self.meter.charge(help.len())?)
     }
 
     pub(super) fn set_kind(&mut self, target: Target, kind: MetricType) {
@@ -164,7 +164,7 @@ impl<'r> Families<'r> {
     }
 
     /// Adds a sample to the family it belongs to.
-    pub(super) fn add(&mut self, sample: &Sample<'_, '_>) -> Step<Position> {
+    pub(super) fn add(&mut self, sample: &Sample<'_, '_>) -> LineResult<Position> {
         let index = sample.target.family;
         let Some(family) = self.list.get_mut(index) else {
             return Err("invalid metric name".to_owned().into());
@@ -182,12 +182,12 @@ impl<'r> Families<'r> {
             let (label, bytes) = to_owned_labels(sample.labels);
             family.metrics.push(Metric { label, ..Metric::default() });
             let list = (family.metrics.capacity() - capacity) * size_of::<Metric>();
-            self.meter.take(list + bytes + if is_folded { FOLDED_BYTES } else { 0 })?;
+            self.meter.charge(list + bytes + if is_folded { FOLDED_BYTES } else { 0 })?;
         }
         if is_folded {
             self.parts += 1;
             self.rules.check_parts(self.parts)?;
-            self.meter.take(PART_BYTES)?;
+            self.meter.charge(PART_BYTES)?;
         }
         let Family { name, metrics, .. } = family;
         if let Some(metric) = metrics.get_mut(metric) {

@@ -5,7 +5,7 @@ use std::str::from_utf8;
 
 use super::Parser;
 use super::families::Target;
-use super::lexer::{Name, NameOf, Step};
+use super::lexer::{LineResult, Name, NameKind};
 use crate::exposition::float::parse_float;
 use crate::exposition::goquote::{quote, quote_byte};
 use crate::exposition::name::is_label_name;
@@ -17,16 +17,16 @@ const METRIC_NAME_LABEL: &str = "__name__";
 impl<'a> Parser<'a, '_> {
     /// Parses from after the opening brace through the closing one. If `named_before` is `None`,
     /// the braces must contain the metric name.
-    pub(super) fn labels(&mut self, named_before: Option<Target>) -> Step<Target> {
+    pub(super) fn labels(&mut self, named_before: Option<Target>) -> LineResult<Target> {
         let mut target = named_before;
         loop {
             self.lexer.skip_blanks();
             if self.lexer.peek()? == b'}' {
                 break;
             }
-            let name = self.lexer.name(NameOf::Label)?;
+            let name = self.lexer.name(NameKind::Label)?;
             if name.bytes.is_empty() {
-                return Err(self.blame("invalid label name for metric"));
+                return Err(self.family_error("invalid label name for metric"));
             }
             self.lexer.skip_blanks();
             if self.lexer.peek()? == b'=' {
@@ -54,29 +54,29 @@ impl<'a> Parser<'a, '_> {
         name: Name<'a>,
         is_named_before: bool,
         named_here: Option<Target>,
-    ) -> Step<Target> {
+    ) -> LineResult<Target> {
         let next = self.lexer.peek()?;
         if is_named_before {
             let found = quote_byte(next);
             return Err(format!("expected '=' after label name, found {found}").into());
         }
         if named_here.is_some() {
-            return Err(self.blame("multiple metric names for metric"));
+            return Err(self.family_error("multiple metric names for metric"));
         }
         if !matches!(next, b',' | b'}') {
             return Err(format!("unexpected end of metric name {}", quote_byte(next)).into());
         }
         let target = self.resolve(name)?;
-        self.families.settle_kind(target);
+        self.families.default_to_untyped(target);
         Ok(target)
     }
 
     /// Parses a label from after its `=` up to the next comma or closing brace.
-    fn label(&mut self, name: Name<'a>, target: Option<Target>) -> Step<()> {
+    fn label(&mut self, name: Name<'a>, target: Option<Target>) -> LineResult<()> {
         let name = self.label_name(name)?;
         let is_bound = target.is_some_and(|target| self.bound_label(target) == Some(&*name));
         if !is_bound && self.labels.iter().any(|(other, _)| *other == name) {
-            return Err(self.blame("duplicate label names for metric"));
+            return Err(self.family_error("duplicate label names for metric"));
         }
         let value = self.label_value(&name)?;
         if is_bound {
@@ -89,15 +89,15 @@ impl<'a> Parser<'a, '_> {
         }
         if !is_bound {
             self.labels.push((name, value));
-            if let Some(error) = self.rules.labels_refusal(self.labels.len()) {
+            if let Some(error) = self.rules.labels_error(self.labels.len()) {
                 return Err(error.into());
             }
         }
         Ok(())
     }
 
-    fn label_name(&self, name: Name<'a>) -> Step<Cow<'a, str>> {
-        if let Some(error) = self.rules.name_refusal("label", name.bytes.len()) {
+    fn label_name(&self, name: Name<'a>) -> LineResult<Cow<'a, str>> {
+        if let Some(error) = self.rules.name_error("label", name.bytes.len()) {
             return Err(error.into());
         }
         if *name.bytes == *METRIC_NAME_LABEL.as_bytes() {
@@ -111,7 +111,7 @@ impl<'a> Parser<'a, '_> {
             .map_err(|bytes| format!("invalid label name {}", quote(&bytes)).into())
     }
 
-    fn label_value(&mut self, label: &str) -> Step<Cow<'a, str>> {
+    fn label_value(&mut self, label: &str) -> LineResult<Cow<'a, str>> {
         self.lexer.skip_blanks();
         let first = self.lexer.peek()?;
         if first != b'"' {
@@ -121,7 +121,7 @@ impl<'a> Parser<'a, '_> {
         self.lexer.bump();
         let value = into_utf8(self.lexer.label_value()?)
             .map_err(|bytes| format!("invalid label value {}", quote(&bytes)))?;
-        match self.rules.value_refusal(label, value.len()) {
+        match self.rules.value_error(label, value.len()) {
             Some(error) => Err(error.into()),
             None => Ok(value),
         }
@@ -137,7 +137,7 @@ impl<'a> Parser<'a, '_> {
     }
 
     /// Moves the bound out of the labels that were parsed before the metric name was known.
-    fn extract_bound(&mut self, target: Target) -> Step<()> {
+    fn extract_bound(&mut self, target: Target) -> LineResult<()> {
         let Some(bound_label) = self.bound_label(target) else { return Ok(()) };
         if let Some(at) = self.labels.iter().position(|(name, _)| name == bound_label) {
             let (name, value) = self.labels.remove(at);
@@ -159,7 +159,7 @@ fn into_utf8(bytes: Cow<'_, [u8]>) -> Result<Cow<'_, str>, Vec<u8>> {
 }
 
 /// Parses a `quantile` or `le` value. `NaN` gives `None`, and the line's value is then ignored.
-fn parse_bound(label: &str, value: &str) -> Step<Option<f64>> {
+fn parse_bound(label: &str, value: &str) -> LineResult<Option<f64>> {
     let Some(bound) = parse_float(value) else {
         let value = quote(value.as_bytes());
         return Err(format!("expected float as value for '{label}' label, got {value}").into());

@@ -11,60 +11,60 @@ use crate::exposition::goquote::quote;
 
 /// Why a line failed to parse.
 #[derive(Debug)]
-pub(super) enum Fault {
+pub(super) enum LineError {
     /// The body ends within a line.
-    End,
+    UnexpectedEnd,
     /// A syntax error, without the line number.
     Message(String),
     /// The push as a whole exceeds a limit.
-    Refused(ParseError),
+    Limit(ParseError),
 }
 
-impl Fault {
+impl LineError {
     pub(super) fn in_line(self, line: usize) -> ParseError {
         let message = match self {
-            Fault::End => "unexpected end of input stream".to_owned(),
-            Fault::Message(message) => message,
-            Fault::Refused(error) => return error,
+            LineError::UnexpectedEnd => "unexpected end of input stream".to_owned(),
+            LineError::Message(message) => message,
+            LineError::Limit(error) => return error,
         };
         ParseError::Syntax(format!("text format parsing error in line {line}: {message}"))
     }
 }
 
-impl From<String> for Fault {
-    fn from(message: String) -> Fault {
-        Fault::Message(message)
+impl From<String> for LineError {
+    fn from(message: String) -> LineError {
+        LineError::Message(message)
     }
 }
 
-impl From<ParseError> for Fault {
-    fn from(error: ParseError) -> Fault {
-        Fault::Refused(error)
+impl From<ParseError> for LineError {
+    fn from(error: ParseError) -> LineError {
+        LineError::Limit(error)
     }
 }
 
-pub(super) type Step<T> = Result<T, Fault>;
+pub(super) type LineResult<T> = Result<T, LineError>;
 
 /// The kind of a name. Unquoted, only a metric name may contain a colon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum NameOf {
+pub(super) enum NameKind {
     Metric,
     Label,
 }
 
-impl NameOf {
+impl NameKind {
     fn word(self) -> &'static str {
         match self {
-            NameOf::Metric => "metric",
-            NameOf::Label => "label",
+            NameKind::Metric => "metric",
+            NameKind::Label => "label",
         }
     }
 
     /// The bits of [`CLASSES`] that are valid in a name of this kind.
     fn class(self) -> u8 {
         match self {
-            NameOf::Metric => WORD | COLON,
-            NameOf::Label => WORD,
+            NameKind::Metric => WORD | COLON,
+            NameKind::Label => WORD,
         }
     }
 }
@@ -119,8 +119,8 @@ impl<'a> Lexer<'a> {
     }
 
     /// The byte under the cursor; an error at the end of the body.
-    pub(super) fn peek(&self) -> Step<u8> {
-        self.peek_or_end().ok_or(Fault::End)
+    pub(super) fn peek(&self) -> LineResult<u8> {
+        self.peek_or_end().ok_or(LineError::UnexpectedEnd)
     }
 
     pub(super) fn bump(&mut self) {
@@ -134,29 +134,29 @@ impl<'a> Lexer<'a> {
     }
 
     /// Consumes and returns the next `found` bytes. `None` means that the body ends mid-line.
-    fn advance(&mut self, found: Option<usize>) -> Step<&'a [u8]> {
+    fn advance(&mut self, found: Option<usize>) -> LineResult<&'a [u8]> {
         let split = found.and_then(|at| self.rest.split_at_checked(at));
-        let (token, rest) = split.ok_or(Fault::End)?;
+        let (token, rest) = split.ok_or(LineError::UnexpectedEnd)?;
         self.rest = rest;
         Ok(token)
     }
 
     /// Consumes and returns everything before the next space, tab or newline.
-    pub(super) fn until_whitespace(&mut self) -> Step<&'a [u8]> {
+    pub(super) fn until_whitespace(&mut self) -> LineResult<&'a [u8]> {
         // Values are short, so a byte loop is faster than a vectorized search.
         let is_space = |byte: &u8| matches!(byte, b' ' | b'\t' | b'\n');
         self.advance(self.rest.iter().position(is_space))
     }
 
     /// Returns the rest of the line, and consumes its newline too.
-    pub(super) fn rest_of_line(&mut self) -> Step<&'a [u8]> {
+    pub(super) fn rest_of_line(&mut self) -> LineResult<&'a [u8]> {
         let line = self.advance(memchr(b'\n', self.rest))?;
         self.bump();
         Ok(line)
     }
 
     /// Returns the rest of a `# HELP` line, unescaped.
-    pub(super) fn help(&mut self) -> Step<Cow<'a, [u8]>> {
+    pub(super) fn help(&mut self) -> LineResult<Cow<'a, [u8]>> {
         let first = self.advance(memchr2(b'\\', b'\n', self.rest))?;
         let mut help = Cow::Borrowed(first);
         while self.peek()? == b'\\' {
@@ -171,7 +171,7 @@ impl<'a> Lexer<'a> {
     }
 
     /// A label value whose opening quote has been consumed; consumes the closing one.
-    pub(super) fn label_value(&mut self) -> Step<Cow<'a, [u8]>> {
+    pub(super) fn label_value(&mut self) -> LineResult<Cow<'a, [u8]>> {
         let first = self.advance(memchr3(b'"', b'\\', b'\n', self.rest))?;
         let mut value = Cow::Borrowed(first);
         loop {
@@ -191,7 +191,7 @@ impl<'a> Lexer<'a> {
     }
 
     /// Consumes the byte after a backslash and returns the unescaped byte.
-    fn escape(&mut self) -> Step<u8> {
+    fn escape(&mut self) -> LineResult<u8> {
         let byte = self.peek()?;
         self.bump();
         match byte {
@@ -202,14 +202,14 @@ impl<'a> Lexer<'a> {
     }
 
     /// Reads a quoted or unquoted name; empty if no name starts at the cursor.
-    pub(super) fn name(&mut self, kind: NameOf) -> Step<Name<'a>> {
+    pub(super) fn name(&mut self, kind: NameKind) -> LineResult<Name<'a>> {
         let class = kind.class();
         let plain = self.rest.iter().take_while(|byte| class_of(**byte) & class != 0).count();
-        let (token, rest) = self.rest.split_at_checked(plain).ok_or(Fault::End)?;
+        let (token, rest) = self.rest.split_at_checked(plain).ok_or(LineError::UnexpectedEnd)?;
         if token.first().is_some_and(u8::is_ascii_digit) {
             return Ok(Name { bytes: Cow::Borrowed(&[]), is_plain: true });
         }
-        if *rest.first().ok_or(Fault::End)? == b'"' {
+        if *rest.first().ok_or(LineError::UnexpectedEnd)? == b'"' {
             return Ok(Name { bytes: self.name_with_quotes(kind)?, is_plain: false });
         }
         self.rest = rest;
@@ -218,7 +218,7 @@ impl<'a> Lexer<'a> {
 
     /// Reads a name that contains quotes. As in the Pushgateway, a quote anywhere starts a quoted
     /// part, which ends the name: `a"b c"` is the name `ab c`.
-    fn name_with_quotes(&mut self, kind: NameOf) -> Step<Cow<'a, [u8]>> {
+    fn name_with_quotes(&mut self, kind: NameKind) -> LineResult<Cow<'a, [u8]>> {
         let plain = self.advance(memchr(b'"', self.rest))?;
         self.bump();
         let quoted = self.advance(memchr3(b'"', b'\\', b'\n', self.rest))?;
@@ -242,6 +242,6 @@ impl<'a> Lexer<'a> {
     }
 }
 
-fn unescaped_newline(what: &str, token: &[u8]) -> Fault {
+fn unescaped_newline(what: &str, token: &[u8]) -> LineError {
     format!("{what} {} contains unescaped new-line", quote(token)).into()
 }

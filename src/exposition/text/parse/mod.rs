@@ -13,31 +13,31 @@ use std::borrow::Cow;
 use std::str::from_utf8;
 
 use self::families::{Families, Labels, Sample, Target};
-use self::lexer::{Fault, Lexer, Name, NameOf, Step};
+use self::lexer::{Lexer, LineError, LineResult, Name, NameKind};
 use crate::exposition::float::parse_float;
 use crate::exposition::goquote::quote;
-use crate::exposition::meter::{Meter, Room};
+use crate::exposition::meter::{Meter, ReserveMemory};
 use crate::exposition::name::is_metric_name;
 use crate::exposition::{ParseError, ParseRules};
 use crate::pb::client::{MetricFamily, MetricType};
 
 /// Parses a body. The families are in order of first appearance; those without samples are left out.
 pub fn parse_text(body: &[u8], rules: &ParseRules) -> Result<Vec<MetricFamily>, ParseError> {
-    parse_text_within(body, rules, &mut |_| true).map_err(|failure| failure.error)
+    parse_text_metered(body, rules, &mut |_| true).map_err(|failure| failure.error)
 }
 
 /// A parse error and the number of its line.
-pub(in crate::exposition) struct Stop {
+pub(in crate::exposition) struct ParseFailure {
     pub(in crate::exposition) line: usize,
     pub(in crate::exposition) error: ParseError,
 }
 
 /// Like [`parse_text`], but fails when `reserve` denies the memory that parsing needs.
-pub(in crate::exposition) fn parse_text_within(
+pub(in crate::exposition) fn parse_text_metered(
     body: &[u8],
     rules: &ParseRules,
-    reserve: Room<'_>,
-) -> Result<Vec<MetricFamily>, Stop> {
+    reserve: ReserveMemory<'_>,
+) -> Result<Vec<MetricFamily>, ParseFailure> {
     let mut parser = Parser {
         lexer: Lexer::new(body),
         rules,
@@ -48,7 +48,7 @@ pub(in crate::exposition) fn parse_text_within(
         current: None,
     };
     let mut line = 1;
-    while parser.line().map_err(|fault| Stop { line, error: fault.in_line(line) })? {
+    while parser.line().map_err(|fault| ParseFailure { line, error: fault.in_line(line) })? {
         line += 1;
     }
     Ok(parser.families.finish())
@@ -71,7 +71,7 @@ struct Parser<'a, 'r> {
 
 impl<'a> Parser<'a, '_> {
     /// Parses one line; returns false at the end of the body.
-    fn line(&mut self) -> Step<bool> {
+    fn line(&mut self) -> LineResult<bool> {
         self.labels.clear();
         self.bound = None;
         self.lexer.skip_blanks();
@@ -93,7 +93,7 @@ impl<'a> Parser<'a, '_> {
     }
 
     /// Parses a HELP, TYPE or comment line after its `#`.
-    fn comment(&mut self) -> Step<()> {
+    fn comment(&mut self) -> LineResult<()> {
         self.lexer.skip_blanks();
         let keyword = self.lexer.until_whitespace()?;
         if !matches!(keyword, b"HELP" | b"TYPE") || self.lexer.peek()? == b'\n' {
@@ -101,7 +101,7 @@ impl<'a> Parser<'a, '_> {
             return Ok(());
         }
         self.lexer.skip_blanks();
-        let name = self.lexer.name(NameOf::Metric)?;
+        let name = self.lexer.name(NameKind::Metric)?;
         match self.lexer.peek()? {
             b'\n' => {
                 self.lexer.bump();
@@ -119,7 +119,7 @@ impl<'a> Parser<'a, '_> {
         if keyword == b"HELP" { self.help(target) } else { self.kind(target) }
     }
 
-    fn help(&mut self, target: Target) -> Step<()> {
+    fn help(&mut self, target: Target) -> LineResult<()> {
         if self.families.has_help(target) {
             let name = quote(self.families.name(target).as_bytes());
             return Err(format!("second HELP line for metric name {name}").into());
@@ -128,7 +128,7 @@ impl<'a> Parser<'a, '_> {
         self.families.set_help(target, &help)
     }
 
-    fn kind(&mut self, target: Target) -> Step<()> {
+    fn kind(&mut self, target: Target) -> LineResult<()> {
         if self.families.kind(target).is_some() {
             let name = quote(self.families.name(target).as_bytes());
             let text = format!("second TYPE line for metric name {name}");
@@ -149,13 +149,13 @@ impl<'a> Parser<'a, '_> {
     }
 
     /// Reads a line that begins with a metric name.
-    fn sample(&mut self) -> Step<()> {
-        let name = self.lexer.name(NameOf::Metric)?;
+    fn sample(&mut self) -> LineResult<()> {
+        let name = self.lexer.name(NameKind::Metric)?;
         if name.bytes.is_empty() {
             return Err("invalid metric name".to_owned().into());
         }
         let target = self.resolve(name)?;
-        self.families.settle_kind(target);
+        self.families.default_to_untyped(target);
         self.lexer.skip_blanks();
         if self.lexer.peek()? == b'{' {
             self.lexer.bump();
@@ -165,11 +165,11 @@ impl<'a> Parser<'a, '_> {
     }
 
     /// Validates a metric name and resolves it to its family.
-    fn resolve(&mut self, name: Name<'a>) -> Step<Target> {
+    fn resolve(&mut self, name: Name<'a>) -> LineResult<Target> {
         if let Some(target) = self.current.filter(|_| self.last_name == name.bytes) {
             return Ok(target);
         }
-        if let Some(error) = self.rules.name_refusal("metric", name.bytes.len()) {
+        if let Some(error) = self.rules.name_error("metric", name.bytes.len()) {
             return Err(error.into());
         }
         let valid = from_utf8(&name.bytes)
@@ -185,7 +185,7 @@ impl<'a> Parser<'a, '_> {
     }
 
     /// Parses the value and the optional timestamp, through the end of the line.
-    fn value(&mut self, target: Target) -> Step<()> {
+    fn value(&mut self, target: Target) -> LineResult<()> {
         self.lexer.skip_blanks();
         let token = self.lexer.until_whitespace()?;
         let Some(value) = from_utf8(token).ok().and_then(parse_float) else {
@@ -211,7 +211,7 @@ impl<'a> Parser<'a, '_> {
     }
 
     /// Builds an error that names this line's family, or the previous one if it is not known yet.
-    fn blame(&self, what: &str) -> Fault {
+    fn family_error(&self, what: &str) -> LineError {
         let name = self.current.map_or("", |target| self.families.name(target));
         format!("{what} {}", quote(name.as_bytes())).into()
     }

@@ -1,6 +1,6 @@
 //! Stores the value of a sample line in its metric.
 
-use super::lexer::Step;
+use super::lexer::LineResult;
 use crate::exposition::goquote::quote;
 use crate::pb::client::{Bucket, Counter, Gauge, Histogram, Metric, MetricType, Quantile, Untyped};
 
@@ -33,7 +33,7 @@ pub(super) fn set_value(
     kind: MetricType,
     number: Number,
     name: &str,
-) -> Step<()> {
+) -> LineResult<()> {
     let value = Some(number.value);
     match kind {
         MetricType::Counter => {
@@ -60,7 +60,7 @@ pub(super) fn set_value(
     Ok(())
 }
 
-fn set_histogram(histogram: &mut Histogram, number: Number, name: &str) -> Step<()> {
+fn set_histogram(histogram: &mut Histogram, number: Number, name: &str) -> LineResult<()> {
     match number.role {
         Role::Sum => histogram.sample_sum = Some(number.value),
         Role::Count => {

@@ -1,6 +1,6 @@
 //! Reads request bodies, with limits on their size, their total memory and their upload time.
 
-mod pace;
+mod min_rate;
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use http_body_util::BodyExt as _;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
-use self::pace::{Pace, is_crumbled};
-use crate::http::answer::error::ApiError;
-use crate::http::budget::{Budget, Lease};
-use crate::http::places::Places;
+use self::min_rate::{MinRate, is_fragmented};
+use crate::http::budget::{Lease, MemoryBudget};
+use crate::http::concurrency::ConcurrencyLimit;
 use crate::http::request::decode::gzip::Header;
 use crate::http::request::decode::{DecodeError, gzip, snappy};
+use crate::http::response::error::ApiError;
 use crate::limits::{
     BODY_BYTES_FREE, BODY_BYTES_PER_SECOND_CROWDED, BODY_BYTES_PER_SECOND_MIN, BODY_LINGER, Limits,
 };
@@ -30,22 +30,22 @@ const WAITER_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 const TYPICAL_COMPRESSION_RATIO: usize = 4;
 
 /// The limits, memory budget and concurrency slots that all request bodies share.
-pub(crate) struct Bodies {
+pub(crate) struct BodyResources {
     limits: Limits,
-    budget: Budget,
+    budget: MemoryBudget,
     /// Slots for fully received bodies up to [`BODY_BYTES_FREE`]. A slow client cannot hold one.
-    small_slots: Places,
+    small_slots: ConcurrencyLimit,
     /// Slots for larger bodies, acquired as soon as a body exceeds that size.
-    large_slots: Places,
+    large_slots: ConcurrencyLimit,
 }
 
-impl Bodies {
-    pub(crate) fn new(limits: &Limits) -> Bodies {
-        Bodies {
+impl BodyResources {
+    pub(crate) fn new(limits: &Limits) -> BodyResources {
+        BodyResources {
             limits: limits.clone(),
-            budget: Budget::of_bodies(limits),
-            small_slots: Places::new(limits),
-            large_slots: Places::new(limits),
+            budget: MemoryBudget::for_bodies(limits),
+            small_slots: ConcurrencyLimit::new(limits),
+            large_slots: ConcurrencyLimit::new(limits),
         }
     }
 }
@@ -61,7 +61,7 @@ pub(crate) enum ContentEncoding {
 }
 
 impl ContentEncoding {
-    pub(crate) fn of(headers: &HeaderMap) -> ContentEncoding {
+    pub(crate) fn from_headers(headers: &HeaderMap) -> ContentEncoding {
         let name = headers.get(CONTENT_ENCODING).map_or(&b""[..], |value| value.as_bytes());
         match name.trim_ascii().to_ascii_lowercase().as_slice() {
             b"gzip" => ContentEncoding::Gzip,
@@ -142,11 +142,11 @@ pub(crate) struct BodyReader {
     encoding: ContentEncoding,
     /// Whether the client waits for `100 Continue` before it sends the body.
     expects_continue: bool,
-    bodies: Arc<Bodies>,
+    bodies: Arc<BodyResources>,
     /// The minimum upload rate for every body. Starts with the first read.
-    min_rate: Option<Pace>,
+    min_rate: Option<MinRate>,
     /// The higher rate that a large body must keep while other requests wait for its slot.
-    contended_min_rate: Option<Pace>,
+    contended_min_rate: Option<MinRate>,
     slot: Option<OwnedSemaphorePermit>,
     /// How long the request waited for its concurrency slot.
     pub(crate) waited: Duration,
@@ -184,10 +184,14 @@ impl Received {
 }
 
 impl BodyReader {
-    pub(crate) fn new(body: RequestBody, headers: &HeaderMap, bodies: &Arc<Bodies>) -> BodyReader {
+    pub(crate) fn new(
+        body: RequestBody,
+        headers: &HeaderMap,
+        bodies: &Arc<BodyResources>,
+    ) -> BodyReader {
         BodyReader {
             body,
-            encoding: ContentEncoding::of(headers),
+            encoding: ContentEncoding::from_headers(headers),
             expects_continue: headers.contains_key(EXPECT),
             bodies: Arc::clone(bodies),
             min_rate: None,
@@ -238,7 +242,7 @@ impl BodyReader {
         }
         while self.read_frame().await? {}
         if self.slot.is_none() {
-            let taken = self.bodies.small_slots.take().await?;
+            let taken = self.bodies.small_slots.acquire().await?;
             self.hold_slot(taken);
         }
         let received = std::mem::replace(&mut self.received, Received::One(Bytes::new()));
@@ -267,17 +271,17 @@ impl BodyReader {
             return Err(body_too_large(self.bodies.limits.body_bytes));
         }
         self.frames += 1;
-        if is_crumbled(self.frames, len) {
-            return Err(ApiError::BodyCrumbled);
+        if is_fragmented(self.frames, len) {
+            return Err(ApiError::BodyFragmented);
         }
         if len > BODY_BYTES_FREE && self.slot.is_none() {
-            let taken = self.bodies.large_slots.take().await?;
+            let taken = self.bodies.large_slots.acquire().await?;
             self.hold_slot(taken);
             // The wait for the slot does not count against the client.
             self.min_rate = None;
             let allowance = self.bodies.limits.request_timeout / 4;
             self.contended_min_rate =
-                Some(Pace::from_now(BODY_BYTES_PER_SECOND_CROWDED, allowance));
+                Some(MinRate::from_now(BODY_BYTES_PER_SECOND_CROWDED, allowance));
         }
         // 1.5 times the length, for the spare capacity of the buffer.
         let held = len.saturating_add(len / 2);
@@ -295,15 +299,15 @@ impl BodyReader {
         let allowance = self.bodies.limits.body_timeout;
         let min_rate = self
             .min_rate
-            .get_or_insert_with(|| Pace::from_now(BODY_BYTES_PER_SECOND_MIN, allowance));
+            .get_or_insert_with(|| MinRate::from_now(BODY_BYTES_PER_SECOND_MIN, allowance));
         let mut next_check =
             self.contended_min_rate.as_ref().map_or(min_rate.due, |contended| contended.due);
         let frame = loop {
             match tokio::time::timeout_at(next_check.min(min_rate.due), self.body.frame()).await {
                 Ok(frame) => break frame,
                 Err(_) if next_check >= min_rate.due => return Err(ApiError::BodyTooSlow),
-                Err(_) if self.bodies.large_slots.are_wanted() => {
-                    return Err(ApiError::BodyInTheWay);
+                Err(_) if self.bodies.large_slots.has_waiters() => {
+                    return Err(ApiError::BodyBlocksOthers);
                 }
                 Err(_) => next_check = Instant::now() + WAITER_CHECK_INTERVAL,
             }
@@ -319,7 +323,7 @@ impl BodyReader {
 
     /// Releases slot and memory, and drains the unread body so that the client can read the response.
     /// Holds `in_progress` until then, or the arriving bytes would count as the next request.
-    pub(crate) fn dismiss(&mut self, in_progress: impl Send + 'static) {
+    pub(crate) fn finish(&mut self, in_progress: impl Send + 'static) {
         self.slot = None;
         self.received = Received::One(Bytes::new());
         self.lease = self.lease.sibling();
@@ -337,7 +341,7 @@ impl BodyReader {
             {
                 discarded += frame.data_ref().map_or(0, Bytes::len);
                 frames += 1;
-                if discarded > bytes_max || is_crumbled(frames, discarded) {
+                if discarded > bytes_max || is_fragmented(frames, discarded) {
                     break;
                 }
             }

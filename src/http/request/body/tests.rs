@@ -39,7 +39,7 @@ fn encoded_as(name: &str) -> HeaderMap {
 
 async fn read(body: RequestBody, headers: &HeaderMap) -> Result<Vec<u8>, ApiError> {
     let limits = small();
-    let bodies = Arc::new(Bodies::new(&limits));
+    let bodies = Arc::new(BodyResources::new(&limits));
     let mut reader = BodyReader::new(body, headers, &bodies);
     reader.check_gzip_header(false).await?;
     let encoded = reader.read_all().await?;
@@ -66,9 +66,9 @@ fn recognizes_encodings_by_exact_name() {
         ("identity", Identity),
         ("", Identity),
     ] {
-        assert_eq!(ContentEncoding::of(&encoded_as(name)), expected, "{name}");
+        assert_eq!(ContentEncoding::from_headers(&encoded_as(name)), expected, "{name}");
     }
-    assert_eq!(ContentEncoding::of(&HeaderMap::new()), Identity);
+    assert_eq!(ContentEncoding::from_headers(&HeaderMap::new()), Identity);
 }
 
 #[tokio::test]
@@ -123,7 +123,7 @@ async fn rejects_oversized_bodies() {
 async fn times_out_on_slow_clients() {
     let body_timeout = Duration::from_millis(50);
     let limits = Limits { body_timeout, ..Limits::default() };
-    let bodies = Arc::new(Bodies::new(&limits));
+    let bodies = Arc::new(BodyResources::new(&limits));
     // A client that sends nothing, and one that sends steadily but too slowly.
     for pause in [Duration::from_hours(1), Duration::from_millis(1)] {
         let started = Instant::now();
@@ -139,7 +139,7 @@ async fn a_fast_start_buys_no_time() {
     let limits = Limits::default();
     let (started, pause) = (Instant::now(), Duration::from_secs(1));
     let body = never_ending(vec![b'#'; 1 << 20], pause);
-    let bodies = Arc::new(Bodies::new(&limits));
+    let bodies = Arc::new(BodyResources::new(&limits));
     let mut reader = BodyReader::new(body, &HeaderMap::new(), &bodies);
     assert_eq!(reader.read_all().await.unwrap_err(), ApiError::BodyTooSlow);
     assert!(started.elapsed() < 2 * limits.body_timeout, "{:?}", started.elapsed());
@@ -148,7 +148,7 @@ async fn a_fast_start_buys_no_time() {
 #[tokio::test]
 async fn bounds_the_memory_of_all_bodies() {
     let limits = Limits { inflight_bytes: 8 << 20, ..Limits::default() };
-    let bodies = Arc::new(Bodies::new(&limits));
+    let bodies = Arc::new(BodyResources::new(&limits));
     let largest = vec![b'#'; 1 << 20];
     let mut held = Vec::new();
     let rejected = loop {
@@ -167,13 +167,13 @@ async fn bounds_the_memory_of_all_bodies() {
 #[tokio::test(start_paused = true)]
 async fn a_lagging_upload_loses_its_slot_only_to_a_waiter() {
     let limits = Limits { concurrent_requests: 1, ..Limits::default() };
-    let bodies = Arc::new(Bodies::new(&limits));
+    let bodies = Arc::new(BodyResources::new(&limits));
     let read =
         async |body| BodyReader::new(body, &HeaderMap::new(), &bodies).read_all().await.err();
     let (short, long) = (BODY_BYTES_FREE, BODY_BYTES_FREE + 1);
     for (per_second, other, expected) in [
         (2 << 10, short, (None, None)),
-        (2 << 10, long, (Some(ApiError::BodyInTheWay), None)),
+        (2 << 10, long, (Some(ApiError::BodyBlocksOthers), None)),
         (100 << 10, short, (None, None)),
         (100 << 10, long, (None, Some(ApiError::Overload(1)))),
     ] {

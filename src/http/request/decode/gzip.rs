@@ -120,7 +120,7 @@ fn inflate_member<'a>(body: &'a [u8], output: &mut Output<'_>) -> Result<&'a [u8
 fn inflate(body: &[u8], output: &mut Output<'_>) -> Result<usize, DecodeError> {
     let mut inflater = Decompress::new(false);
     loop {
-        output.make_room()?;
+        output.reserve()?;
         let consumed = consumed_bytes(&inflater);
         let input = body.get(consumed..).unwrap_or_default();
         let spare = output.bytes.capacity() - output.bytes.len();
@@ -150,7 +150,7 @@ fn consumed_bytes(inflater: &Decompress) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::budget::Budget;
+    use crate::http::budget::MemoryBudget;
     use crate::limits::Limits;
     use flate2::Compression;
     use flate2::write::GzEncoder;
@@ -164,7 +164,7 @@ mod tests {
     }
 
     fn decoded(encoded: &[u8], bytes_max: usize) -> Result<Vec<u8>, DecodeError> {
-        decode(encoded, bytes_max, &mut Budget::of_bodies(&Limits::default()).lease())
+        decode(encoded, bytes_max, &mut MemoryBudget::for_bodies(&Limits::default()).lease())
     }
 
     fn check(encoded: &[u8], expected: Result<&[u8], &str>) {
@@ -243,7 +243,7 @@ mod tests {
         assert_eq!(decoded(&bomb, 10_000_000).map(|bytes| bytes.len()), Ok(10_000_000));
         assert_eq!(decoded(&gzip(b"a"), 0), Err(DecodeError::TooLarge));
         let small = Limits { inflight_bytes: 8 << 10, ..Limits::default() };
-        let mut lease = Budget::of_bodies(&small).lease();
+        let mut lease = MemoryBudget::for_bodies(&small).lease();
         assert_eq!(decode(&bomb, 10_000_000, &mut lease), Err(DecodeError::Exhausted));
     }
 

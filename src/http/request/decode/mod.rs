@@ -45,7 +45,7 @@ impl<'a> Output<'a> {
     }
 
     /// Ensures spare capacity. Allows one byte over the limit, to detect that it is exceeded.
-    fn make_room(&mut self) -> Result<(), DecodeError> {
+    fn reserve(&mut self) -> Result<(), DecodeError> {
         if self.bytes.len() > self.bytes_max {
             return Err(DecodeError::TooLarge);
         }

@@ -20,7 +20,7 @@ pub(in crate::http) fn decode(
     let mut output = Output::new(encoded.len(), bytes_max, lease);
     let mut decoder = FrameDecoder::new(encoded);
     loop {
-        output.make_room()?;
+        output.reserve()?;
         let spare = output.bytes.capacity() - output.bytes.len();
         let mut step = decoder.by_ref().take(spare.min(STEP_BYTES) as u64);
         match step.read_to_end(&mut output.bytes) {
@@ -46,7 +46,7 @@ fn go_error_text(error: &std::io::Error) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::http::budget::Budget;
+    use crate::http::budget::MemoryBudget;
     use crate::limits::Limits;
     use proptest::prelude::*;
     use std::io::Write as _;
@@ -58,7 +58,7 @@ mod tests {
     }
 
     fn decoded(encoded: &[u8], bytes_max: usize) -> Result<Vec<u8>, DecodeError> {
-        decode(encoded, bytes_max, &mut Budget::of_bodies(&Limits::default()).lease())
+        decode(encoded, bytes_max, &mut MemoryBudget::for_bodies(&Limits::default()).lease())
     }
 
     #[test]

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use crate::instrument::fault_injection::{self, Bug};
-use crate::raft::node::reason::{Bootstrap, Reason, Reset};
+use crate::raft::node::reason::{BootstrapBlocker, Reason, Reset};
 use crate::raft::peers::info::PeerInfo;
 use crate::raft::timings::CALL_WAIT;
 use crate::storage::{FenceKind, NO_CLUSTER};
@@ -27,7 +27,7 @@ pub(super) fn decide(input: &Input<'_>) -> Action {
 fn known_node_id(input: &Input<'_>) -> Option<Action> {
     let has_voted = input.round.peers.values().any(|peer| peer.known_index > 0)
         && !fault_injection::bug(Bug::WipedNodeVotes);
-    let fence = input.state.notes.fence.as_ref();
+    let fence = input.state.metadata.fence.as_ref();
     let is_replaced = fence.is_some_and(|fence| fence.kind == FenceKind::Replaced);
     (has_voted || is_replaced || !input.round.duplicates.is_empty())
         .then_some(Action::Reset(Reset::KnownNodeId))
@@ -39,7 +39,8 @@ fn join(input: &Input<'_>) -> Option<Action> {
     let counting =
         initialized_peers(input).find(|peer| peer.membership.get_node(&input.me.node).is_some());
     let certain = counting.map(|peer| peer.cluster).or(input.round.invited_to);
-    let live = configured_peers(input).filter(|peer| peer.is_led()).map(|peer| peer.cluster);
+    let live =
+        configured_peers(input).filter(|peer| peer.has_live_leader()).map(|peer| peer.cluster);
     let live: BTreeSet<[u8; 16]> = live.collect();
     if certain.is_none() && live.len() > 1 {
         return Some(Action::Wait(Reason::SeveralClusters));
@@ -102,37 +103,37 @@ fn form(input: &Input<'_>) -> Action {
     }
     // That peer's node id will change, so a cluster formed with the old id would lack a voter.
     if let Some(peer) = all.iter().find(|peer| peer.adopted) {
-        return wait(Bootstrap::Adopted(peer.member.name.clone()));
+        return wait(BootstrapBlocker::Adopted(peer.member.name.clone()));
     }
     match all.first().filter(|first| first.node != me.node) {
-        Some(first) => wait(Bootstrap::Founder(first.member.name.clone())),
+        Some(first) => wait(BootstrapBlocker::Founder(first.member.name.clone())),
         None => Action::Form(all.iter().map(|peer| (peer.node, peer.member.clone())).collect()),
     }
 }
 
 /// Why these replicas, sorted by name, cannot form a cluster.
-fn obstacle(input: &Input<'_>, all: &[&PeerInfo]) -> Option<Bootstrap> {
+fn obstacle(input: &Input<'_>, all: &[&PeerInfo]) -> Option<BootstrapBlocker> {
     let (me, silent) = (input.me, input.round.listed_silent());
     let here: Vec<String> = all.iter().map(|peer| peer.member.name.clone()).collect();
     if me.expect == 0 {
-        return Some(Bootstrap::NotExpected { here, silent });
+        return Some(BootstrapBlocker::NotExpected { here, silent });
     }
     let is_repeated = |name: &String| here.iter().filter(|other| *other == name).count() > 1;
     if here.iter().any(is_repeated) {
         let alike = all.iter().filter(|peer| is_repeated(&peer.member.name));
-        return Some(Bootstrap::SameName(alike.map(|peer| peer.member.clone()).collect()));
+        return Some(BootstrapBlocker::SameName(alike.map(|peer| peer.member.clone()).collect()));
     }
     let other_expect = all.iter().find(|peer| peer.expect != me.expect);
     if let Some(peer) = other_expect.filter(|_| all.len() >= me.expect) {
-        return Some(Bootstrap::OtherExpect(peer.member.name.clone(), peer.expect));
+        return Some(BootstrapBlocker::OtherExpect(peer.member.name.clone(), peer.expect));
     }
     if all.len() != me.expect {
-        return Some(Bootstrap::Count { here, silent });
+        return Some(BootstrapBlocker::Count { here, silent });
     }
     if !silent.is_empty() {
-        return Some(Bootstrap::Silent(silent));
+        return Some(BootstrapBlocker::Silent(silent));
     }
     let nodes: BTreeSet<u64> = all.iter().map(|peer| peer.node).collect();
     let blind = all.iter().find(|peer| peer.node != me.node && peer.sees != nodes)?;
-    Some(Bootstrap::Blind(blind.member.name.clone()))
+    Some(BootstrapBlocker::PartialView(blind.member.name.clone()))
 }

@@ -37,7 +37,7 @@ pub(super) fn served_copy(input: &Input<'_>) -> Option<Action> {
 
 /// Keeps a replica that yielded to a live cluster fenced until nothing is left of that cluster.
 pub(super) fn yielded(input: &Input<'_>) -> Option<Action> {
-    let fence = input.state.notes.fence.as_ref()?;
+    let fence = input.state.metadata.fence.as_ref()?;
     let still_yields = input.me.is_provisional || !input.me.initialized;
     stored_fence(input, FenceKind::Yielded)
         .filter(|_| still_yields && !is_dissolved(input, fence.by.cluster))
@@ -53,7 +53,7 @@ pub(super) fn contender(input: &Input<'_>) -> Option<Action> {
     if let Some(live) = contenders().find(|peer| input.is_live(peer)) {
         let is_unused = input.me.lineage.unserved
             && input.me.lineage.sources.is_empty()
-            && input.state.standing().is_some_and(|persisted| persisted.groups == 0);
+            && input.state.persisted().is_some_and(|persisted| persisted.groups == 0);
         return Some(match (input.is_running(), is_unused) {
             // A push may still arrive, so stop Raft first and then decide again.
             (true, _) => Action::Wait(Reason::Contender(live.party())),
@@ -100,7 +100,7 @@ pub(super) fn unheard_peers(input: &Input<'_>) -> Option<Action> {
 
 /// The stored fence, if it is of this kind and still applies.
 pub(super) fn stored_fence(input: &Input<'_>, kind: FenceKind) -> Option<Action> {
-    let fence = input.state.notes.fence.as_ref().filter(|fence| fence.kind == kind)?;
+    let fence = input.state.metadata.fence.as_ref().filter(|fence| fence.kind == kind)?;
     // The operator turns a clone into a separate cluster by giving it a label.
     let (label, before) = (&input.me.label, &fence.by.label);
     let is_relabelled = kind == FenceKind::Duplicate && !label.is_empty() && label != before;

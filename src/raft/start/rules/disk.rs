@@ -6,23 +6,25 @@
 use std::collections::BTreeSet;
 
 use crate::limits::SET_ASIDE_KEPT_MAX;
-use crate::raft::node::reason::{Distrust, Obstacle, Reason, Recovery, Reset, Unconfirmed};
+use crate::raft::node::reason::{
+    Distrust, Reason, RecoveryCandidate, RejoinBlocker, Reset, Unconfirmed,
+};
 use crate::raft::peers::info::{Contact, PeerInfo};
-use crate::raft::recovery::standing::Standing;
+use crate::raft::recovery::member_state::PersistedMemberState;
 use crate::raft::types::Membership;
 
 use super::identity::is_linked_to;
 use super::{Action, Input};
 
 /// Decides for a readable disk: resume, wait for confirmation, or stop trusting it.
-pub(super) fn intact(input: &Input<'_>, persisted: &Standing) -> Action {
-    let (me, stored) = (input.me, &input.state.notes.distrusted);
+pub(super) fn intact(input: &Input<'_>, persisted: &PersistedMemberState) -> Action {
+    let (me, stored) = (input.me, &input.state.metadata.distrust_reason);
     if !stored.is_empty() {
         return untrusted(input, Distrust::Stored(stored.clone()));
     }
     if let Some(peer) = contradicting_majority(input) {
         let name = peer.member.name.clone();
-        if !peer.is_led_within(input.elapsed()) {
+        if !peer.has_leader_within(input.elapsed()) {
             return Action::Wait(Reason::Contradicted(name));
         }
         return untrusted(input, Distrust::Contradicted(name));
@@ -59,13 +61,13 @@ pub(super) fn untrusted(input: &Input<'_>, why: Distrust) -> Action {
     let is_redundant = is_redundant(input);
     let mut cluster = input.round.of_cluster(me.cluster);
     let obstacle = if input.state.options.join.is_empty() {
-        Obstacle::NoPeers
-    } else if !cluster.any(|peer| peer.is_led_within(input.elapsed())) {
-        Obstacle::NoLeader(recovery(input))
+        RejoinBlocker::NoPeers
+    } else if !cluster.any(|peer| peer.has_leader_within(input.elapsed())) {
+        RejoinBlocker::NoLeader(recovery_candidate(input))
     } else if !is_linked_to(input, me.cluster) {
-        Obstacle::NotLinked
+        RejoinBlocker::NotLinked
     } else if !is_redundant && input.state.irreplaceable >= SET_ASIDE_KEPT_MAX {
-        Obstacle::SetAsideLimit
+        RejoinBlocker::SetAsideLimit
     } else {
         return Action::Reset(Reset::Untrusted { why, is_redundant });
     };
@@ -76,17 +78,17 @@ pub(super) fn untrusted(input: &Input<'_>, why: Distrust) -> Action {
 fn is_redundant(input: &Input<'_>) -> bool {
     let me = input.me;
     let conflicts = |peer: &PeerInfo| peer.contradicts || peer.history.diverges_from(&me.history);
-    input.state.notes.distrusted.is_empty()
+    input.state.metadata.distrust_reason.is_empty()
         && !me.is_only_voter()
-        && !input.round.witnesses().any(conflicts)
+        && !input.round.responding_members().any(conflicts)
 }
 
 /// Detects an old copy of a disk: a peer knows of later entries or a later incarnation.
 fn outdated(input: &Input<'_>) -> Option<Distrust> {
-    let (me, mut members) = (input.me, input.round.witnesses());
+    let (me, mut members) = (input.me, input.round.responding_members());
     let distrust = |peer: &PeerInfo| {
         if peer.known_index > me.last_index {
-            return forgotten(me, peer);
+            return missing_entries(me, peer);
         }
         Distrust::Superseded(peer.member.name.clone())
     };
@@ -99,7 +101,7 @@ fn outdated(input: &Input<'_>) -> Option<Distrust> {
 }
 
 /// The finding that this log ends before an entry that `peer` knows to have been durable here.
-pub(super) fn forgotten(me: &PeerInfo, peer: &PeerInfo) -> Distrust {
+pub(super) fn missing_entries(me: &PeerInfo, peer: &PeerInfo) -> Distrust {
     let (last_index, known_index) = (me.last_index, peer.known_index);
     Distrust::Outdated { last_index, known_index, peer: peer.member.name.clone() }
 }
@@ -107,7 +109,7 @@ pub(super) fn forgotten(me: &PeerInfo, peer: &PeerInfo) -> Distrust {
 /// A peer whose committed entries conflict with this log, if most voters have a leader. The majority
 /// is needed because an old copy of a disk, from when the cluster was smaller, may lead by itself.
 pub(super) fn contradicting_majority<'a>(input: &'a Input<'_>) -> Option<&'a PeerInfo> {
-    let with_leader = input.round.witnesses().filter(|peer| peer.has_leader);
+    let with_leader = input.round.responding_members().filter(|peer| peer.has_leader);
     let other = with_leader.clone().find(|peer| peer.contradicts)?;
     let voters: BTreeSet<u64> =
         input.me.membership.voter_ids().chain(other.membership.voter_ids()).collect();
@@ -117,7 +119,7 @@ pub(super) fn contradicting_majority<'a>(input: &'a Input<'_>) -> Option<&'a Pee
 
 /// The members whose membership is at least as new as this replica's.
 fn up_to_date<'a>(input: &'a Input<'_>) -> impl Iterator<Item = &'a PeerInfo> {
-    input.round.witnesses().filter(|peer| {
+    input.round.responding_members().filter(|peer| {
         // A peer with a conflicting log may itself be the outdated one.
         let has_all = peer.last_index >= input.me.last_index && !peer.contradicts;
         has_all && peer.membership.voter_ids().next().is_some()
@@ -137,7 +139,7 @@ fn unconfirmed(input: &Input<'_>, membership: &Membership) -> Option<Unconfirmed
     let (me, round) = (input.me, input.round);
     // A fenced peer's disk may be an old copy, which cannot confirm anything.
     let present: BTreeSet<u64> =
-        round.witnesses().filter(|p| !p.is_fenced).map(|p| p.node).collect();
+        round.responding_members().filter(|p| !p.is_fenced).map(|p| p.node).collect();
     let count = |voters: &BTreeSet<u64>| {
         let needed = voters.len() / 2 + usize::from(!voters.contains(&me.node));
         (voters.intersection(&present).count(), needed)
@@ -147,18 +149,18 @@ fn unconfirmed(input: &Input<'_>, membership: &Membership) -> Option<Unconfirmed
     let responded = round.peers.values().filter(|peer| peer.contact > Contact::Called);
     let foreign =
         responded.filter(|peer| peer.cluster != me.cluster).map(PeerInfo::party).collect();
-    let (silent, recovery) = (round.silent.clone(), recovery(input));
-    Some(Unconfirmed { confirmed, needed, silent, strangers: foreign, recovery })
+    let (silent, recovery) = (round.silent.clone(), recovery_candidate(input));
+    Some(Unconfirmed { confirmed, needed, silent, foreign, recovery })
 }
 
 /// The best disk to run `recover` on, if the responses show that no leader can be elected.
-pub(super) fn recovery(input: &Input<'_>) -> Option<Recovery> {
-    let (me, members) = (input.me, input.round.witnesses());
+pub(super) fn recovery_candidate(input: &Input<'_>) -> Option<RecoveryCandidate> {
+    let (me, members) = (input.me, input.round.responding_members());
     let has_voters = |peer: &&PeerInfo| peer.membership.voter_ids().next().is_some();
     let newest = members.clone().filter(has_voters).max_by_key(|peer| peer.last_index);
     let membership = &newest.or_else(|| Some(me).filter(has_voters))?.membership;
     let is_mine_usable = me.initialized
-        && input.state.notes.distrusted.is_empty()
+        && input.state.metadata.distrust_reason.is_empty()
         && members.clone().all(|peer| peer.known_index <= me.last_index);
     // A replica with a voter's name and another node id has another disk.
     let has_new_disk = |id: u64| {
@@ -176,5 +178,5 @@ pub(super) fn recovery(input: &Input<'_>) -> Option<Recovery> {
     }
     let disks = members.clone().chain([me]).filter(|peer| peer.initialized);
     let best = disks.max_by_key(|peer| (peer.last_index, !peer.is_fenced))?;
-    Some(Recovery { replica: best.member.name.clone(), last_index: best.last_index })
+    Some(RecoveryCandidate { replica: best.member.name.clone(), last_index: best.last_index })
 }

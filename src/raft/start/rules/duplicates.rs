@@ -12,7 +12,8 @@ use super::{Action, Input};
 /// starts at an address other than the one in its log stays fenced across restarts.
 pub(super) fn duplicate(input: &Input<'_>) -> Option<Action> {
     stored_fence(input, FenceKind::Duplicate).or_else(|| {
-        let known = input.round.witnesses().map(|peer| peer.known_index).max().unwrap_or(0);
+        let known =
+            input.round.responding_members().map(|peer| peer.known_index).max().unwrap_or(0);
         // A copy that lacks entries, or is fenced itself, will not start.
         let can_run =
             |other: &PeerInfo| other.is_running() || other.last_index >= known && !other.is_fenced;
@@ -34,7 +35,9 @@ pub(super) fn cloned_cluster(input: &Input<'_>) -> Option<Action> {
     if input.is_overridden(me.cluster) {
         return None;
     }
-    if let Some(source) = others().find(|peer| peer.is_led() && is_unserved_clone(input, peer)) {
+    if let Some(source) =
+        others().find(|peer| peer.has_live_leader() && is_unserved_clone(input, peer))
+    {
         // A push may still arrive, so stop Raft first and then decide again.
         let is_sure = !input.is_running() && input.is_live(source);
         let wait = Action::Wait(Reason::Contender(source.party()));

@@ -27,7 +27,9 @@ pub(super) fn is_linked_to(input: &Input<'_>, cluster: [u8; 16]) -> bool {
         let has_my_label = !me.label.is_empty() && peer.label == me.label;
         // A caller may merely have a stale address that now leads to this replica.
         let is_mutual = peer.contact > Contact::Called && (peer.lists_me || is_kept);
-        has_my_label || is_mutual || members().any(|member| me.member.is_known_as(member))
+        has_my_label
+            || is_mutual
+            || members().any(|member| me.member.has_same_name_and_address(member))
     };
     input.round.of_cluster(cluster).any(names_me) || all_addresses_lead_to(input, cluster)
 }

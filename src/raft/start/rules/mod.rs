@@ -20,7 +20,7 @@ use crate::instrument::fault_injection::{self, Bug};
 use crate::raft::node::reason::{Distrust, Reason, Reset};
 use crate::raft::node::state::{Disk, NodeState, Phase, Watchdog};
 use crate::raft::peers::info::PeerInfo;
-use crate::raft::peers::round::Round;
+use crate::raft::peers::round::ProbeRound;
 use crate::raft::timings::SILENCE_WAIT;
 use crate::raft::types::Member;
 
@@ -52,7 +52,7 @@ pub(super) enum Action {
 /// The input of every rule. The current time is `round.started_at`.
 struct Input<'a> {
     state: &'a NodeState,
-    round: &'a Round,
+    round: &'a ProbeRound,
     me: &'a PeerInfo,
 }
 
@@ -70,7 +70,7 @@ const MEMBER_RULES: [Rule; 8] = [
     clusters::unheard_peers,
 ];
 
-pub(super) fn decide(state: &NodeState, round: &Round) -> Action {
+pub(super) fn decide(state: &NodeState, round: &ProbeRound) -> Action {
     let input = Input { state, round, me: &round.me };
     match &state.disk {
         Disk::Unread(_) => return Action::Hold,
@@ -93,14 +93,14 @@ fn recently_fenced(input: &Input<'_>) -> Option<Action> {
     let (Reason::Duplicate(by) | Reason::ServedCopy(by) | Reason::ServedClone(by)) = reason else {
         return None;
     };
-    let is_recent = input.round.asked.saturating_duration_since(*confirmed) < SILENCE_WAIT;
+    let is_recent = input.round.started_at.saturating_duration_since(*confirmed) < SILENCE_WAIT;
     (is_recent && !input.is_overridden(by.cluster)).then_some(Action::Hold)
 }
 
 impl Input<'_> {
     /// Time since the disk was read or Raft was started.
     fn elapsed(&self) -> Duration {
-        self.round.asked.saturating_duration_since(self.state.since)
+        self.round.started_at.saturating_duration_since(self.state.since)
     }
 
     fn is_running(&self) -> bool {
@@ -109,7 +109,7 @@ impl Input<'_> {
 
     /// Whether Raft is not running here, and no other member reports a live leader.
     fn starts_without_leader(&self) -> bool {
-        !self.is_running() && !self.round.of_cluster(self.me.cluster).any(PeerInfo::is_led)
+        !self.is_running() && !self.round.of_cluster(self.me.cluster).any(PeerInfo::has_live_leader)
     }
 
     /// Whether an operator has lifted the fence caused by `cluster`.
@@ -119,6 +119,6 @@ impl Input<'_> {
 
     /// Whether a quorum has acknowledged the peer's leader recently, and within `elapsed()`.
     fn is_live(&self, peer: &PeerInfo) -> bool {
-        peer.is_led() && peer.is_led_within(self.elapsed())
+        peer.has_live_leader() && peer.has_leader_within(self.elapsed())
     }
 }

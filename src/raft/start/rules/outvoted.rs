@@ -6,10 +6,10 @@
 use std::collections::BTreeSet;
 
 use crate::raft::peers::info::PeerInfo;
-use crate::raft::peers::round::Round;
+use crate::raft::peers::round::ProbeRound;
 
 /// A peer whose state differs from this replica's, if most voters also differ and agree with it.
-pub(super) fn outvoted(round: &Round) -> Option<&PeerInfo> {
+pub(super) fn outvoted(round: &ProbeRound) -> Option<&PeerInfo> {
     let me = &round.me;
     // This replica may lack the entry with a member's address. Then only that member can compare.
     let reports_difference =
@@ -23,7 +23,7 @@ pub(super) fn outvoted(round: &Round) -> Option<&PeerInfo> {
         // A replica that lags behind the point of divergence agrees with both sides.
         voters.iter().filter(|node| agrees(node) && differs(node)).count() * 2 > voters.len()
     };
-    round.witnesses().filter(|peer| me.differs_from.contains(&peer.node)).find(has_quorum)
+    round.responding_members().filter(|peer| me.differs_from.contains(&peer.node)).find(has_quorum)
 }
 
 #[cfg(test)]
@@ -51,7 +51,7 @@ mod tests {
             PeerInfo { contact, node, membership, agrees_with, differs_from, ..PeerInfo::default() }
         };
         let is_outvoted = |me: &u64| {
-            let mut round = Round::new(info(*me), tokio::time::Instant::now());
+            let mut round = ProbeRound::new(info(*me), tokio::time::Instant::now());
             round.peers = others(*me).map(|node| (node, info(node))).collect();
             let is_outvoted = outvoted(&round).is_some();
             round.me.differs_from.pop_first();

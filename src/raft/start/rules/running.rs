@@ -5,12 +5,14 @@ use crate::raft::node::state::Watchdog;
 use crate::raft::peers::info::PeerInfo;
 use crate::raft::timings::{CURRENT_LEADER_WITHIN, JOIN_GIVE_UP, PROBE_INTERVAL, REJOIN_AFTER};
 
-use super::disk::{continuing_without_me, contradicting_majority, forgotten, recovery};
+use super::disk::{
+    continuing_without_me, contradicting_majority, missing_entries, recovery_candidate,
+};
 use super::outvoted::outvoted;
 use super::{Action, Input};
 
 pub(super) fn decide(input: &Input<'_>, before: &Watchdog) -> Action {
-    let (me, now) = (input.me, input.round.asked);
+    let (me, now) = (input.me, input.round.started_at);
     let is_member = me.membership.get_node(&me.node).is_some();
     let has_contact = input.round.of_cluster(me.cluster).any(|peer| peer.initialized);
     let mut next = Watchdog {
@@ -48,7 +50,10 @@ pub(super) fn decide(input: &Input<'_>, before: &Watchdog) -> Action {
 
 /// Fences a process that was paused while a copy of its disk started, as other members report.
 fn superseded(input: &Input<'_>) -> Option<Action> {
-    let peer = input.round.witnesses().find(|peer| peer.incarnation_met > input.me.incarnation)?;
+    let peer = input
+        .round
+        .responding_members()
+        .find(|peer| peer.incarnation_met > input.me.incarnation)?;
     Some(Action::Fence(Reason::Superseded(peer.member.name.clone())))
 }
 
@@ -61,16 +66,16 @@ fn distrust(input: &Input<'_>) -> Option<Distrust> {
         return Some(Distrust::Contradicted(name(peer)));
     }
     // The leader does not resend entries that it believes are here, so this replica would be stuck.
-    let mut leaders = input.round.witnesses().filter(|peer| peer.is_leader);
+    let mut leaders = input.round.responding_members().filter(|peer| peer.is_leader);
     let leader = leaders
-        .find(|it| it.is_led_within(CURRENT_LEADER_WITHIN) && it.known_index > me.last_index);
-    leader.map(|leader| forgotten(me, leader))
+        .find(|it| it.has_leader_within(CURRENT_LEADER_WITHIN) && it.known_index > me.last_index);
+    leader.map(|leader| missing_entries(me, leader))
 }
 
 /// The leader, if its log conflicts with this one and most responding members' logs do, too.
 fn contradicting_leader<'a>(input: &'a Input<'_>) -> Option<&'a PeerInfo> {
     let (conflicting, matching): (Vec<_>, Vec<_>) =
-        input.round.witnesses().partition(|it| it.contradicts);
+        input.round.responding_members().partition(|it| it.contradicts);
     conflicting
         .iter()
         .copied()
@@ -80,19 +85,22 @@ fn contradicting_leader<'a>(input: &'a Input<'_>) -> Option<&'a PeerInfo> {
 
 fn problem(input: &Input<'_>, was_member: bool) -> Option<Problem> {
     let me = input.me;
-    let with_leader = input.round.witnesses().filter(|peer| peer.is_led());
+    let with_leader = input.round.responding_members().filter(|peer| peer.has_live_leader());
     // A leader's membership is authoritative, even if its log is shorter.
     let leaders = with_leader.clone().filter(|peer| {
         peer.is_leader && !peer.contradicts && peer.membership.get_node(&me.node).is_none()
     });
-    let mut without = continuing_without_me(input).filter(|peer| peer.is_led()).chain(leaders);
+    let mut without =
+        continuing_without_me(input).filter(|peer| peer.has_live_leader()).chain(leaders);
     if let Some(peer) = without.next().filter(|_| was_member) {
         return Some(Problem::Removed(peer.member.name.clone()));
     }
     // The address may have changed after the last contact with the leader, so the local log lacks it.
     let mut known = with_leader.filter_map(|peer| peer.membership.get_node(&me.node));
-    if !me.is_led_within(PROBE_INTERVAL) && known.any(|known| !me.member.is_known_as(known)) {
+    if !me.has_leader_within(PROBE_INTERVAL)
+        && known.any(|known| !me.member.has_same_name_and_address(known))
+    {
         return Some(Problem::WrongAddress);
     }
-    recovery(input).filter(|_| !me.is_led()).map(Problem::Unrecoverable)
+    recovery_candidate(input).filter(|_| !me.has_live_leader()).map(Problem::Unrecoverable)
 }

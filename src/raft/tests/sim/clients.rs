@@ -22,7 +22,7 @@ const HOT_GROUPS: u64 = 4;
 
 /// The observable state of a group.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(super) struct Shown {
+pub(super) struct GroupState {
     pub(super) metrics: Option<Bytes>,
     pub(super) succeeded: Option<i64>,
     pub(super) failed: Option<i64>,
@@ -32,48 +32,48 @@ pub(super) struct Shown {
     pub(super) expected: Option<(Duration, i64, bool)>,
 }
 
-pub(super) type Groups = BTreeMap<String, Shown>;
+pub(super) type Groups = BTreeMap<String, GroupState>;
 
 /// A completed request: the logical times of its start and end, and the log index of its response.
 #[derive(Debug, Clone)]
-pub(super) struct Told {
-    pub(super) begun: u64,
+pub(super) struct Operation {
+    pub(super) started: u64,
     pub(super) ended: u64,
     pub(super) index: u64,
     /// The cluster that responded; `None` if the replica changed clusters during the request.
     pub(super) cluster: Option<[u8; 16]>,
-    pub(super) what: What,
+    pub(super) response: Response,
 }
 
 #[derive(Debug, Clone)]
-pub(super) enum What {
+pub(super) enum Response {
     Pushed { id: RequestId, outcome: Outcome },
     Read { at: &'static str, groups: Groups, digest: u128 },
 }
 
 /// All completed requests, in order of completion.
 #[derive(Clone, Default)]
-pub(super) struct History(Arc<Mutex<Vec<Told>>>);
+pub(super) struct History(Arc<Mutex<Vec<Operation>>>);
 
 impl History {
-    pub(super) fn told(&self) -> Vec<Told> {
+    pub(super) fn operations(&self) -> Vec<Operation> {
         self.0.lock().clone()
     }
 
     /// The operations after the first `count`.
-    pub(super) fn told_after(&self, count: usize) -> Vec<Told> {
+    pub(super) fn operations_after(&self, count: usize) -> Vec<Operation> {
         self.0.lock()[count..].to_vec()
     }
 
-    fn record(&self, operation: Told) {
+    fn record(&self, operation: Operation) {
         self.0.lock().push(operation);
     }
 }
 
-pub(super) fn shown(view: &View) -> Groups {
+pub(super) fn group_states(view: &View) -> Groups {
     let groups = view.groups().map(|group| {
         let metrics = group.families().find(|family| family.name() == "m");
-        let shown = Shown {
+        let shown = GroupState {
             metrics: metrics.map(|family| Bytes::copy_from_slice(&family.metrics())),
             succeeded: group.times.succeeded.map(|at| at.0),
             failed: group.times.failed.map(|at| at.0),
@@ -158,15 +158,21 @@ impl Client {
     async fn push(&self, at: usize, id: RequestId, change: Change, timeout: Duration) -> bool {
         let Some((replica, process)) = self.world.replica(at) else { return false };
         let before = cluster_of(&replica);
-        let begun = self.world.next();
+        let begun = self.world.tick();
         let pushed = replica.propose(id, change, Instant::now() + timeout).await;
-        let ended = self.world.next();
+        let ended = self.world.tick();
         match pushed {
             // A response from a process that has crashed never reaches the client.
-            Ok(applied) if process.goes_on() => {
-                let what = What::Pushed { id, outcome: applied.outcome };
+            Ok(applied) if process.is_alive() => {
+                let what = Response::Pushed { id, outcome: applied.outcome };
                 let cluster = before.filter(|_| before == cluster_of(&replica));
-                self.history.record(Told { begun, ended, index: applied.index, cluster, what });
+                self.history.record(Operation {
+                    started: begun,
+                    ended,
+                    index: applied.index,
+                    cluster,
+                    response: what,
+                });
                 true
             }
             _ => false,
@@ -178,15 +184,21 @@ impl Client {
         let Some((replica, process)) = self.world.replica(at) else { return false };
         let name = self.world.nodes()[at].name;
         let before = cluster_of(&replica);
-        let begun = self.world.next();
+        let begun = self.world.tick();
         let read = replica.read(Consistency::Linearizable, Instant::now() + timeout).await;
-        let ended = self.world.next();
+        let ended = self.world.tick();
         match read {
-            Ok(reading) if process.goes_on() => {
-                let (groups, digest) = (shown(&reading.view), reading.view.digest());
-                let what = What::Read { at: name, groups, digest };
+            Ok(reading) if process.is_alive() => {
+                let (groups, digest) = (group_states(&reading.view), reading.view.digest());
+                let what = Response::Read { at: name, groups, digest };
                 let cluster = before.filter(|_| before == cluster_of(&replica));
-                self.history.record(Told { begun, ended, index: reading.index, cluster, what });
+                self.history.record(Operation {
+                    started: begun,
+                    ended,
+                    index: reading.index,
+                    cluster,
+                    response: what,
+                });
                 true
             }
             _ => false,
@@ -194,7 +206,7 @@ impl Client {
     }
 
     /// Pushes to a new group. Returns whether there was a response.
-    pub(super) async fn push_anew(&mut self, at: usize, timeout: Duration) -> bool {
+    pub(super) async fn push_new_group(&mut self, at: usize, timeout: Duration) -> bool {
         let (id, change) = self.change(4);
         self.push(at, id, change, timeout).await
     }

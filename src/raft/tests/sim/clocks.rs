@@ -6,11 +6,11 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::super::{id, push};
-use super::nemesis::leads;
+use super::nemesis::is_leader;
 use super::world::{NODES, World};
-use super::{FORMING, is_whole, monitor, simulated, until};
+use super::{FORMING, is_healthy, monitor, simulated, until};
 use crate::group::Schedule;
-use crate::storage::power::Cut;
+use crate::storage::power::CrashKind;
 
 const TTL: Duration = Duration::from_secs(8);
 const MARGIN: Duration = Duration::from_millis(1500);
@@ -31,8 +31,8 @@ async fn around_a_push(world: World, jumps: [i64; 2], dies: bool) -> Result<(), 
     // The monitor advances the clocks.
     tokio::spawn(monitor::run(world.clone(), monitor::Shared::default(), monitor::INTERVAL));
     (0..NODES).for_each(|index| world.start(index));
-    until(&world, FORMING, "to form a cluster", || is_whole(&world)).await;
-    let leader = (0..NODES).find(|index| leads(&world, *index)).unwrap();
+    until(&world, FORMING, "to form a cluster", || is_healthy(&world)).await;
+    let leader = (0..NODES).find(|index| is_leader(&world, *index)).unwrap();
     let (other, _) = world.replica((leader + 1) % NODES).unwrap();
     let jump = |nanos| world.nodes()[leader].clock.fetch_add(nanos, Ordering::Relaxed);
 
@@ -41,14 +41,14 @@ async fn around_a_push(world: World, jumps: [i64; 2], dies: bool) -> Result<(), 
     other.propose(id(1), change, Instant::now() + FORMING).await.unwrap();
     jump(jumps[1]);
     if dies {
-        world.end_process(leader, Cut::ALL[0]);
+        world.crash(leader, CrashKind::ALL[0]);
     }
     sleep(TTL.saturating_sub(MARGIN)).await;
     if other.view().group_count() != 1 {
-        world.broken("the group expired early");
+        world.add_violation("the group expired early");
     }
     until(&world, 2 * MARGIN, "for the group to expire", || other.view().group_count() == 0).await;
-    if world.is_broken() { Err(world.all_broken()) } else { Ok(()) }
+    if world.has_violations() { Err(world.violations()) } else { Ok(()) }
 }
 
 #[test]
@@ -62,13 +62,13 @@ fn a_leader_that_just_started_does_not_trust_its_own_clock() {
 
 async fn after_a_power_cut(world: World) -> Result<(), Vec<String>> {
     (0..NODES).for_each(|index| world.start(index));
-    until(&world, FORMING, "to form a cluster", || is_whole(&world)).await;
+    until(&world, FORMING, "to form a cluster", || is_healthy(&world)).await;
     let change = push("j", 1.0).scheduled(Schedule { ttl: Some(TTL), ..Schedule::default() });
     world.replica(0).unwrap().0.propose(id(1), change, Instant::now() + FORMING).await.unwrap();
     sleep(MARGIN).await;
-    (0..NODES).for_each(|index| world.end_process(index, Cut::ALL[0]));
+    (0..NODES).for_each(|index| world.crash(index, CrashKind::ALL[0]));
     (0..NODES).for_each(|index| world.start(index));
-    let leader = || (0..NODES).find(|index| leads(&world, *index));
+    let leader = || (0..NODES).find(|index| is_leader(&world, *index));
     until(&world, FORMING, "to elect a leader", || leader().is_some()).await;
     let leader = leader().unwrap();
     let now = world.nodes()[leader].clock.fetch_sub(DAY, Ordering::Relaxed);

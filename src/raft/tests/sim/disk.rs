@@ -10,42 +10,42 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
 use super::random::Random;
-use crate::storage::{ByHand, Hands, power};
+use crate::storage::{ManualHooks, ManualWriter, power};
 
 /// How long the high-water mark lags behind the log.
 const MARK_LAG: Duration = Duration::from_millis(100);
 
 /// One run of a replica's process, from start to crash.
 #[derive(Clone)]
-pub(crate) struct Life {
+pub(crate) struct Process {
     disk: PathBuf,
     ended: Arc<AtomicBool>,
 }
 
-impl Life {
-    pub(super) fn new(disk: PathBuf) -> Life {
-        Life { disk, ended: Arc::default() }
+impl Process {
+    pub(super) fn new(disk: PathBuf) -> Process {
+        Process { disk, ended: Arc::default() }
     }
 
     /// Whether the process is alive: neither killed nor stopped by a power cut during a write.
-    pub(super) fn goes_on(&self) -> bool {
-        !self.ended.load(Ordering::Relaxed) && !power::is_gone(&self.disk)
+    pub(super) fn is_alive(&self) -> bool {
+        !self.ended.load(Ordering::Relaxed) && !power::is_powered_off(&self.disk)
     }
 
-    pub(super) fn end(&self) {
+    pub(super) fn kill(&self) {
         self.ended.store(true, Ordering::Relaxed);
     }
 }
 
 /// The fsync latency of a simulated disk.
-pub(super) struct Pace {
+pub(super) struct DiskLatency {
     random: Arc<Random>,
     stall_micros: AtomicU64,
 }
 
-impl Pace {
-    pub(super) fn new(random: Arc<Random>) -> Pace {
-        Pace { random, stall_micros: AtomicU64::new(0) }
+impl DiskLatency {
+    pub(super) fn new(random: Arc<Random>) -> DiskLatency {
+        DiskLatency { random, stall_micros: AtomicU64::new(0) }
     }
 
     /// Adds `time` to every sync from now on.
@@ -66,34 +66,34 @@ impl Pace {
 
 /// Drives the writer of each log that one simulated process opens.
 #[derive(Clone)]
-pub(crate) struct HandsOn {
-    life: Life,
-    pace: Arc<Pace>,
+pub(crate) struct LogDriver {
+    process: Process,
+    latency: Arc<DiskLatency>,
     /// The number of open logs.
     open: Arc<AtomicU64>,
 }
 
-impl HandsOn {
-    pub(super) fn new(process: Life, latency: Arc<Pace>) -> HandsOn {
-        HandsOn { life: process, pace: latency, open: Arc::default() }
+impl LogDriver {
+    pub(super) fn new(process: Process, latency: Arc<DiskLatency>) -> LogDriver {
+        LogDriver { process, latency, open: Arc::default() }
     }
 
     /// Waits until the log can be reopened; the equivalent of joining the writer thread.
     pub(crate) async fn until_closed(&self) {
-        while self.open.load(Ordering::Relaxed) > 0 && self.life.goes_on() {
+        while self.open.load(Ordering::Relaxed) > 0 && self.process.is_alive() {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     }
 
-    pub(crate) fn hands(&self) -> Hands {
+    pub(crate) fn hooks(&self) -> ManualHooks {
         let (woken, driver) = (Arc::new(Notify::new()), self.clone());
         let notify = Arc::clone(&woken);
-        Hands {
-            woken: Box::new(move || notify.notify_one()),
-            take_over: Box::new(move |by_hand| {
+        ManualHooks {
+            on_wake: Box::new(move || notify.notify_one()),
+            on_open: Box::new(move |by_hand| {
                 driver.open.fetch_add(1, Ordering::Relaxed);
                 tokio::spawn(async move {
-                    run_writer(by_hand, woken, driver.life, driver.pace).await;
+                    run_writer(by_hand, woken, driver.process, driver.latency).await;
                     driver.open.fetch_sub(1, Ordering::Relaxed);
                 });
             }),
@@ -101,22 +101,27 @@ impl HandsOn {
     }
 }
 
-impl fmt::Debug for HandsOn {
+impl fmt::Debug for LogDriver {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.debug_struct("LogDriver").finish_non_exhaustive()
     }
 }
 
-async fn run_writer(mut log: ByHand, woken: Arc<Notify>, process: Life, latency: Arc<Pace>) {
+async fn run_writer(
+    mut log: ManualWriter,
+    woken: Arc<Notify>,
+    process: Process,
+    latency: Arc<DiskLatency>,
+) {
     let mut mark_due: Option<Instant> = None;
-    while process.goes_on() {
+    while process.is_alive() {
         if mark_due.is_some_and(|due| due <= Instant::now()) {
             log.sync_mark();
             mark_due = None;
         }
         if let Some(batch) = log.take(latency.batch_bytes()) {
             tokio::time::sleep(latency.sync_time()).await;
-            if !process.goes_on() || !log.work_off(batch) {
+            if !process.is_alive() || !log.write_batch(batch) {
                 return;
             }
             mark_due.get_or_insert_with(|| Instant::now() + MARK_LAG);

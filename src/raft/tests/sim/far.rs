@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::clients::{Client, History};
-use super::nemesis::leads;
-use super::net::Weather;
+use super::nemesis::is_leader;
+use super::net::NetConditions;
 use super::world::{NODES, World};
-use super::{FORMING, is_whole, simulated, until};
-use crate::storage::power::Cut;
+use super::{FORMING, is_healthy, simulated, until};
+use crate::storage::power::CrashKind;
 
 /// One-way latency; a round trip takes up to the full election timeout.
 const FAR_MS: (u64, u64) = (40, 200);
@@ -37,22 +37,28 @@ fn distant_replicas_soon_elect_a_stable_leader() {
 
 async fn lose_leader(world: World) -> Result<(), Vec<String>> {
     (0..NODES).for_each(|index| world.start(index));
-    until(&world, FORMING, "to form a cluster", || is_whole(&world)).await;
-    let far = |latency| world.net.set_weather(Weather { far: Some(latency), ..Weather::default() });
+    until(&world, FORMING, "to form a cluster", || is_healthy(&world)).await;
+    let far = |latency| {
+        world
+            .net
+            .set_conditions(NetConditions { latency_ms: Some(latency), ..NetConditions::default() })
+    };
     far(FAR_MS);
     tokio::time::sleep(SETTLING).await;
     until(&world, ELECTION_MAX, "to agree on a leader at high latency", || {
         leader(&world).is_some()
     })
     .await;
-    if let Some(leader) = (0..NODES).find(|index| leads(&world, *index)) {
-        world.end_process(leader, Cut::Killed);
+    if let Some(leader) = (0..NODES).find(|index| is_leader(&world, *index)) {
+        world.crash(leader, CrashKind::Killed);
     }
     until(&world, ELECTION_MAX, "to have another leader", || leader(&world).is_some()).await;
     let mut client = Client::new(world.clone(), History::default(), 1);
     for index in (0..NODES).filter(|index| world.replica(*index).is_some()) {
-        if !client.push_anew(index, PUSH_MAX).await {
-            world.broken(format!("a push to replica {index} fails although there is a leader"));
+        if !client.push_new_group(index, PUSH_MAX).await {
+            world.add_violation(format!(
+                "a push to replica {index} fails although there is a leader"
+            ));
         }
     }
     far(NEARER_MS);
@@ -60,9 +66,9 @@ async fn lose_leader(world: World) -> Result<(), Vec<String>> {
     let elected = leader(&world);
     tokio::time::sleep(IDLE_TIME).await;
     if leader(&world) != elected {
-        world.broken("the leader changed while nothing happened");
+        world.add_violation("the leader changed while nothing happened");
     }
-    if world.is_broken() { Err(world.all_broken()) } else { Ok(()) }
+    if world.has_violations() { Err(world.violations()) } else { Ok(()) }
 }
 
 /// The leader, if all running replicas agree on it and it is one of them.

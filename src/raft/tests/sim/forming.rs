@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::world::{NODES, World};
-use super::{FORMING, is_whole, simulated, until};
-use crate::storage::power::Cut;
+use super::{FORMING, is_healthy, simulated, until};
+use crate::storage::power::CrashKind;
 
 /// Extra sync latency: long enough for peers to learn of an entry before it is durable.
 const STALL: Duration = Duration::from_millis(700);
@@ -27,14 +27,14 @@ fn bootstrap_recovers_from_a_power_cut() {
 }
 
 async fn cut_at(world: World, slow: usize, at: Duration) -> Result<(), Vec<String>> {
-    world.nodes()[slow].pace.stall(STALL);
+    world.nodes()[slow].latency.stall(STALL);
     (0..NODES).for_each(|index| world.start(index));
     tokio::time::sleep(at).await;
-    world.end_process(slow, Cut::LosesAll);
+    world.crash(slow, CrashKind::LosesAll);
     until(&world, FORMING, "to form after a power cut", || {
-        world.calm_down();
-        is_whole(&world)
+        world.clear_faults();
+        is_healthy(&world)
     })
     .await;
-    if world.is_broken() { Err(world.all_broken()) } else { Ok(()) }
+    if world.has_violations() { Err(world.violations()) } else { Ok(()) }
 }

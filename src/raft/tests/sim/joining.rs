@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::world::{NODES, World};
-use super::{FORMING, is_whole, simulated, until};
-use crate::storage::power::Cut;
+use super::{FORMING, is_healthy, simulated, until};
+use crate::storage::power::CrashKind;
 
 /// Extra sync latency of the voters, so that the joining replica persists the entry first.
 const STALL: Duration = Duration::from_millis(700);
@@ -30,19 +30,19 @@ fn a_replica_whose_join_entry_is_lost_joins_again() {
 
 async fn lost_at(world: World, at: Duration) -> Result<(), Vec<String>> {
     (0..NODES).for_each(|index| world.start(index));
-    until(&world, FORMING, "to form a cluster", || is_whole(&world)).await;
-    world.end_process(JOINER, Cut::Killed);
+    until(&world, FORMING, "to form a cluster", || is_healthy(&world)).await;
+    world.crash(JOINER, CrashKind::Killed);
     world.wipe(JOINER);
     tokio::time::sleep(DOWNTIME).await;
     let voters = || (0..NODES).filter(|index| *index != JOINER);
-    voters().for_each(|index| world.nodes()[index].pace.stall(STALL));
+    voters().for_each(|index| world.nodes()[index].latency.stall(STALL));
     world.start(JOINER);
     tokio::time::sleep(at).await;
-    voters().for_each(|index| world.end_process(index, Cut::LosesAll));
+    voters().for_each(|index| world.crash(index, CrashKind::LosesAll));
     until(&world, FORMING, "to recover after a power cut", || {
-        world.calm_down();
-        is_whole(&world)
+        world.clear_faults();
+        is_healthy(&world)
     })
     .await;
-    if world.is_broken() { Err(world.all_broken()) } else { Ok(()) }
+    if world.has_violations() { Err(world.violations()) } else { Ok(()) }
 }

@@ -21,9 +21,9 @@ mod net;
 mod operator;
 pub(in crate::raft) mod random;
 mod removing;
+mod run_log;
 mod runtime;
 mod slow;
-mod story;
 #[cfg(feature = "trials")]
 mod trials;
 mod verdict;
@@ -36,9 +36,9 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use clients::{Client, History};
-pub(in crate::raft) use disk::HandsOn;
+pub(in crate::raft) use disk::LogDriver;
+use run_log::{RunLog, log_event};
 pub(crate) use runtime::Runtime;
-use story::{Story, tell};
 use world::{NODES, World};
 
 use crate::raft::replica::Replica;
@@ -54,16 +54,16 @@ const FAULT_PHASE_MS: (u64, u64) = (1000, 3500);
 const FORMING: Duration = Duration::from_secs(20);
 /// How long the cluster may take to recover after the last fault.
 const HEALING: Duration = Duration::from_secs(30);
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Statistics of one or more runs.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-struct Figures {
+struct RunStats {
     schedules: u64,
-    answers: u64,
+    responses: u64,
     entries: u64,
     leaders: u64,
-    lives: u64,
+    starts: u64,
     calls: u64,
     healed_after: Duration,
     simulated: Duration,
@@ -72,20 +72,20 @@ struct Figures {
 /// A failed run: its seed, the violated invariants, and its log.
 struct Failure {
     seed: u64,
-    broken: Vec<String>,
-    story: String,
+    violations: Vec<String>,
+    log: String,
 }
 
 impl Failure {
     fn report(&self) -> String {
-        let (seed, broken, story) = (self.seed, self.broken.join("\n"), &self.story);
+        let (seed, broken, story) = (self.seed, self.violations.join("\n"), &self.log);
         format!("SIM_SEED={seed}\n{story}\n--- broken:\n{broken}\n--- repeat with SIM_SEED={seed}")
     }
 }
 
 /// Runs one schedule.
-fn run(seed: u64) -> Result<Figures, Failure> {
-    simulated(seed, live)
+fn run(seed: u64) -> Result<RunStats, Failure> {
+    simulated(seed, random_faults)
 }
 
 /// Runs `scenario` in virtual time, with all randomness derived from `seed`.
@@ -94,7 +94,7 @@ where
     F: Future<Output = Result<T, Vec<String>>>,
 {
     let (result, story) = with_log(seed, scenario);
-    result.map_err(|broken| Failure { seed, broken, story })
+    result.map_err(|broken| Failure { seed, violations: broken, log: story })
 }
 
 /// Like [`simulated`], but always returns the run's log, with paths relative to the run's directory.
@@ -108,13 +108,13 @@ where
         .start_paused(true)
         .build()
         .unwrap();
-    let run_log = Story::default();
+    let run_log = RunLog::default();
     let (result, dir) = runtime.block_on(async {
-        let _written = run_log.begin();
+        let _written = run_log.capture();
         let world = World::new(seed);
         let result = scenario(world.clone()).await;
         world.close();
-        (result, format!("{}/", world.folder().display()))
+        (result, format!("{}/", world.dir().display()))
     });
     drop(runtime);
     random::end();
@@ -122,7 +122,7 @@ where
 }
 
 /// The default scenario: clients and random faults, then recovery, then a check of the history.
-async fn live(world: World) -> Result<Figures, Vec<String>> {
+async fn random_faults(world: World) -> Result<RunStats, Vec<String>> {
     let (record, history) = (monitor::Shared::default(), History::default());
     let monitoring =
         tokio::spawn(monitor::run(world.clone(), Arc::clone(&record), monitor::INTERVAL));
@@ -131,7 +131,7 @@ async fn live(world: World) -> Result<Figures, Vec<String>> {
         world.start(index);
     }
     if !early {
-        until(&world, FORMING, "to form a cluster", || is_whole(&world)).await;
+        until(&world, FORMING, "to form a cluster", || is_healthy(&world)).await;
     }
     let clients: Vec<_> = (1..=CLIENTS)
         .map(|number| tokio::spawn(Client::new(world.clone(), history.clone(), number).run()))
@@ -143,25 +143,25 @@ async fn live(world: World) -> Result<Figures, Vec<String>> {
         task.await.unwrap();
     }
     let healed_after = heal(&world, &history).await;
-    monitor::look(&world, &record);
+    monitor::check(&world, &record);
     monitoring.abort();
     let record = record.lock();
-    let operations = history.told();
-    if !world.is_broken() {
-        for violation in verdict::of(&record, &operations) {
-            world.broken(violation);
+    let operations = history.operations();
+    if !world.has_violations() {
+        for violation in verdict::check_history(&record, &operations) {
+            world.add_violation(violation);
         }
     }
-    let lives = world.nodes().iter().map(|node| node.lives).sum();
-    if world.is_broken() {
-        return Err(world.all_broken());
+    let lives = world.nodes().iter().map(|node| node.starts).sum();
+    if world.has_violations() {
+        return Err(world.violations());
     }
-    Ok(Figures {
+    Ok(RunStats {
         schedules: 1,
-        answers: operations.len() as u64,
+        responses: operations.len() as u64,
         entries: record.entries.len() as u64,
         leaders: record.leader_changes,
-        lives,
+        starts: lives,
         calls: world.net.calls(),
         healed_after,
         simulated: world.elapsed(),
@@ -170,24 +170,24 @@ async fn live(world: World) -> Result<Figures, Vec<String>> {
 
 /// Ends all faults and checks that every replica serves again. Returns the recovery time.
 async fn heal(world: &World, history: &History) -> Duration {
-    tell("no more faults");
+    log_event("no more faults");
     let start = tokio::time::Instant::now();
     until(world, HEALING, "to recover", || {
-        world.calm_down();
-        is_whole(world)
+        world.clear_faults();
+        is_healthy(world)
     })
     .await;
     let mut client = Client::new(world.clone(), history.clone(), CLIENTS + 1);
     let timeout = Duration::from_secs(10);
     for index in 0..NODES {
-        if world.is_broken() {
+        if world.has_violations() {
             break;
         }
-        if !client.push_anew(index, timeout).await {
-            world.broken(format!("a push to replica {index} fails after all faults"));
+        if !client.push_new_group(index, timeout).await {
+            world.add_violation(format!("a push to replica {index} fails after all faults"));
         }
         if !client.read(index, timeout).await {
-            world.broken(format!("a read at replica {index} fails after all faults"));
+            world.add_violation(format!("a read at replica {index} fails after all faults"));
         }
     }
     let healed_after = start.elapsed();
@@ -205,7 +205,7 @@ async fn heal(world: &World, history: &History) -> Duration {
 }
 
 /// Whether all replicas run, are ready, and know each other as the voters.
-fn is_whole(world: &World) -> bool {
+fn is_healthy(world: &World) -> bool {
     let replicas: Vec<_> = (0..NODES).filter_map(|index| world.replica(index)).collect();
     let nodes: BTreeSet<u64> = replicas.iter().map(|(r, _)| r.state().identity.node).collect();
     nodes.len() == NODES
@@ -219,12 +219,12 @@ fn is_whole(world: &World) -> bool {
 /// Waits for `condition`, and records a violation if `timeout` passes first.
 async fn until(world: &World, timeout: Duration, what: &str, condition: impl Fn() -> bool) {
     let start = tokio::time::Instant::now();
-    while !condition() && !world.is_broken() {
+    while !condition() && !world.has_violations() {
         if start.elapsed() > timeout {
             let state = (0..world.count()).map(|index| state(world, index)).collect::<Vec<_>>();
-            world.broken(format!("it took too long {what}:\n{}", state.join("\n")));
+            world.add_violation(format!("it took too long {what}:\n{}", state.join("\n")));
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -236,13 +236,13 @@ fn state(world: &World, index: usize) -> String {
 
 /// Runs seeds on one thread per CPU, until one fails.
 fn run_all(
-    run: fn(u64) -> Result<Figures, Failure>,
+    run: fn(u64) -> Result<RunStats, Failure>,
     seeds: impl Iterator<Item = u64> + Send,
-) -> (Figures, Option<Failure>) {
+) -> (RunStats, Option<Failure>) {
     let seeds = parking_lot::Mutex::new(seeds);
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let (total, failure) =
-        (parking_lot::Mutex::new(Figures::default()), parking_lot::Mutex::new(None));
+        (parking_lot::Mutex::new(RunStats::default()), parking_lot::Mutex::new(None));
     std::thread::scope(|scope| {
         for _ in 0..threads {
             scope.spawn(|| {
@@ -262,12 +262,12 @@ fn run_all(
     (total.into_inner(), failure.into_inner())
 }
 
-fn add(total: &mut Figures, one: Figures) {
+fn add(total: &mut RunStats, one: RunStats) {
     total.schedules += 1;
-    total.answers += one.answers;
+    total.responses += one.responses;
     total.entries += one.entries;
     total.leaders += one.leaders;
-    total.lives += one.lives;
+    total.starts += one.starts;
     total.calls += one.calls;
     total.healed_after = total.healed_after.max(one.healed_after);
     total.simulated += one.simulated;
@@ -284,7 +284,7 @@ fn invariants_hold_under_random_faults() {
 
 /// Runs the seeds from `SIM_SEED` or `SIM_SEEDS`, or else `default_count` seeds, until one fails.
 #[expect(clippy::print_stderr, reason = "the statistics are part of the result")]
-fn try_seeds(run: fn(u64) -> Result<Figures, Failure>, default_count: u64) {
+fn try_seeds(run: fn(u64) -> Result<RunStats, Failure>, default_count: u64) {
     let start = Instant::now();
     let seeds = match (env_number("SIM_SEED"), env_number("SIM_SEEDS")) {
         (Some(seed), _) => seed..seed + 1,
@@ -302,15 +302,15 @@ fn try_seeds(run: fn(u64) -> Result<Figures, Failure>, default_count: u64) {
     if let Some(failure) = failure {
         panic!("{}\nafter {count} schedules in {} ms", failure.report(), took.as_millis());
     }
-    assert!(figures.answers > 0 && figures.entries > 0, "no request completed");
+    assert!(figures.responses > 0 && figures.entries > 0, "no request completed");
 }
 
 #[test]
 fn a_seed_repeats() {
     for seed in 0..REPEATED_SEEDS {
         let (first, second) = std::thread::scope(|scope| {
-            let other = scope.spawn(|| with_log(seed, live));
-            (with_log(seed, live), other.join().unwrap())
+            let other = scope.spawn(|| with_log(seed, random_faults));
+            (with_log(seed, random_faults), other.join().unwrap())
         });
         let ((figures, story), (other_figures, other_story)) = (&first, &second);
         let first_difference =

@@ -45,7 +45,7 @@ pub(super) type Shared = Arc<Mutex<Record>>;
 pub(super) async fn run(world: World, record: Shared, interval: Duration) {
     loop {
         world.collect_dead();
-        look(&world, &record);
+        check(&world, &record);
         tokio::time::sleep(interval).await;
         for node in world.nodes().iter() {
             let nanos = i64::try_from(interval.as_nanos()).unwrap();
@@ -54,9 +54,9 @@ pub(super) async fn run(world: World, record: Shared, interval: Duration) {
     }
 }
 
-pub(super) fn look(world: &World, record: &Shared) {
+pub(super) fn check(world: &World, record: &Shared) {
     let mut record = record.lock();
-    if world.is_explained() {
+    if world.is_tampered() {
         return;
     }
     for index in 0..world.count() {
@@ -64,15 +64,15 @@ pub(super) fn look(world: &World, record: &Shared) {
         let Ok(running) = replica.running() else { continue };
         let (name, incarnation) = {
             let nodes = world.nodes();
-            (nodes[index].name, (nodes[index].lives, running.identity.node))
+            (nodes[index].name, (nodes[index].starts, running.identity.node))
         };
         if record.seen.get(&index).is_none_or(|seen| seen.incarnation != incarnation) {
             record.seen.insert(index, Observed { incarnation, ..Observed::default() });
             check_start(world, index, &running);
         }
         let node = running.identity.node;
-        if world.nodes()[index].known_as != Some(node) && running.durable_index() > 0 {
-            world.nodes()[index].known_as = Some(node);
+        if world.nodes()[index].node_id != Some(node) && running.durable_index() > 0 {
+            world.nodes()[index].node_id = Some(node);
         }
         record.cluster = running.identity.cluster;
         let metrics = running.metrics();
@@ -88,14 +88,14 @@ fn check_start(world: &World, index: usize, running: &Running) {
     let vote = running.log.vote().map(|bytes| convert::decode_vote(&bytes).unwrap());
     let vote = vote.map_or((0, 0), |vote| (vote.leader_id.term, vote.leader_id.node_id));
     if let Some(promised) = world.net.promised(node).filter(|promised| *promised > vote) {
-        world.broken(format!("node {node} granted the vote {promised:?}, but has {vote:?}"));
+        world.add_violation(format!("node {node} granted the vote {promised:?}, but has {vote:?}"));
     }
     let (name, known_as) = {
         let nodes = world.nodes();
-        (nodes[index].name, nodes[index].known_as)
+        (nodes[index].name, nodes[index].node_id)
     };
     if known_as.is_some_and(|known| known != node) {
-        world.broken(format!("{name} got a new node id although its disk is intact"));
+        world.add_violation(format!("{name} got a new node id although its disk is intact"));
     }
 }
 
@@ -110,7 +110,7 @@ fn check_applied(
     let at = last_applied.index().unwrap_or(0);
     let before = std::mem::replace(&mut record.seen.entry(index).or_default().applied, at);
     if at < before {
-        world.broken(format!("{name} went back from entry {before} to {at}"));
+        world.add_violation(format!("{name} went back from entry {before} to {at}"));
     }
     // An empty state's digest depends on the cluster id, and the first bootstrap may have failed.
     if at > 0 {
@@ -135,7 +135,10 @@ fn check_committed(
         record.seen.entry(index).or_default().next = entry.index + 1;
         let known = record.entries.entry(entry.index).or_insert_with(|| entry.bytes.clone());
         if *known != entry.bytes {
-            world.broken(format!("entry {} was committed, and {name} has another", entry.index));
+            world.add_violation(format!(
+                "entry {} was committed, and {name} has another",
+                entry.index
+            ));
             return;
         }
     }
@@ -151,7 +154,7 @@ fn check_vote(
     let vote = (metrics.vote.leader_id.term, metrics.vote.leader_id.node_id);
     let before = std::mem::replace(&mut record.seen.entry(index).or_default().vote, vote);
     if vote < before {
-        world.broken(format!("the vote of {name} went back from {before:?} to {vote:?}"));
+        world.add_violation(format!("the vote of {name} went back from {before:?} to {vote:?}"));
     }
     // A deposed leader may still consider itself the leader.
     if metrics.current_leader == Some(metrics.id) && record.leader < Some(vote.0) {

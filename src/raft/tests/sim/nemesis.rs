@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::net::{Closed, Weather, between};
-use super::story::tell;
+use super::net::{Closed, NetConditions, between};
+use super::run_log::log_event;
 use super::world::{NODES, World, address};
 use crate::raft::replica::MemberChange;
-use crate::storage::power::Cut;
+use crate::storage::power::CrashKind;
 
 /// The maximum downtime of a replica.
 const DOWN_MAX: Duration = Duration::from_secs(2);
@@ -26,7 +26,7 @@ impl Nemesis {
         let random = &world.random;
         let pause = if random.permille(500) { (20, 200) } else { (100, 900) };
         let may_corrupt = random.permille(250);
-        let mut conditions = Weather::default();
+        let mut conditions = NetConditions::default();
         if random.permille(600) {
             conditions.lost = random.below(60);
             conditions.late = random.below(200);
@@ -35,10 +35,10 @@ impl Nemesis {
             conditions.repeated = random.below(150);
         }
         if random.permille(300) {
-            conditions.spoiled = 300;
+            conditions.corrupted = 300;
         }
-        tell(format!("{conditions:?}, may corrupt a disk: {may_corrupt}"));
-        world.net.set_weather(conditions);
+        log_event(format!("{conditions:?}, may corrupt a disk: {may_corrupt}"));
+        world.net.set_conditions(conditions);
         Nemesis { world, pause, may_corrupt }
     }
 
@@ -62,7 +62,7 @@ impl Nemesis {
                 let cut = self.cut();
                 for index in 0..NODES {
                     if self.world.random.permille(750) {
-                        self.world.end_process(index, cut);
+                        self.world.crash(index, cut);
                     }
                 }
             }
@@ -82,13 +82,13 @@ impl Nemesis {
         }
     }
 
-    fn cut(&self) -> Cut {
-        Cut::ALL[self.world.random.index(Cut::ALL.len())]
+    fn cut(&self) -> CrashKind {
+        CrashKind::ALL[self.world.random.index(CrashKind::ALL.len())]
     }
 
     /// Picks the leader half of the time, and otherwise a random replica.
     fn pick_replica(&self) -> usize {
-        let leader = (0..NODES).find(|index| leads(&self.world, *index));
+        let leader = (0..NODES).find(|index| is_leader(&self.world, *index));
         let leader = leader.filter(|_| self.world.random.permille(500));
         leader.unwrap_or_else(|| self.world.random.index(NODES))
     }
@@ -104,7 +104,7 @@ impl Nemesis {
             2 => (one, others.into_iter().take(1).collect()),
             _ => (all.clone(), all),
         };
-        tell(format!("closed ({how:?}): {some:?} to {others:?}"));
+        log_event(format!("closed ({how:?}): {some:?} to {others:?}"));
         let both = self.world.random.permille(700);
         for (from, to) in between(&some, &others) {
             self.world.net.close(&from, &to, how);
@@ -115,13 +115,13 @@ impl Nemesis {
     }
 
     fn crash_one(&self) {
-        self.world.end_process(self.pick_replica(), self.cut());
+        self.world.crash(self.pick_replica(), self.cut());
     }
 
     /// Restarts a replica before its peers notice the crash.
     fn restart_at_once(&self) {
         let index = self.pick_replica();
-        self.world.end_process(index, self.cut());
+        self.world.crash(index, self.cut());
         if self.world.nodes()[index].down_since.is_some() {
             self.world.start(index);
         }
@@ -131,7 +131,7 @@ impl Nemesis {
         let index = self.world.random.index(NODES);
         let nodes = self.world.nodes();
         let hours = i64::try_from(self.world.random.below(5)).unwrap() - 2;
-        tell(format!("the clock of {} jumps by {hours} h", nodes[index].name));
+        log_event(format!("the clock of {} jumps by {hours} h", nodes[index].name));
         nodes[index]
             .clock
             .fetch_add(hours * 3_600_000_000_000, std::sync::atomic::Ordering::Relaxed);
@@ -141,11 +141,11 @@ impl Nemesis {
         let index = self.pick_replica();
         let (pace, name) = {
             let nodes = self.world.nodes();
-            (std::sync::Arc::clone(&nodes[index].pace), nodes[index].name)
+            (std::sync::Arc::clone(&nodes[index].latency), nodes[index].name)
         };
         let (time, until) =
             (self.world.random.millis(20, 900), self.world.random.millis(100, 2000));
-        tell(format!("the disk of {name} takes {time:?} more"));
+        log_event(format!("the disk of {name} takes {time:?} more"));
         pace.stall(time);
         tokio::spawn(async move {
             tokio::time::sleep(until).await;
@@ -155,10 +155,10 @@ impl Nemesis {
 
     fn transfer_leadership(&self) {
         let Some((replica, _)) = self.world.replica(self.pick_replica()) else { return };
-        tell("leadership transfer requested");
+        log_event("leadership transfer requested");
         tokio::spawn(async move {
             let deadline = tokio::time::Instant::now() + Duration::from_secs(1);
-            drop(replica.change_members(MemberChange::Lead(None), deadline).await);
+            drop(replica.change_members(MemberChange::TransferLeader(None), deadline).await);
         });
     }
 
@@ -166,18 +166,18 @@ impl Nemesis {
     fn corrupt_disk(&self) -> bool {
         let index = self.world.random.index(NODES);
         // Only if the other replicas are running and have the data.
-        let has_data = |other: usize| self.world.nodes()[other].known_as.is_some();
+        let has_data = |other: usize| self.world.nodes()[other].node_id.is_some();
         let runs = |other: usize| self.world.replica(other).is_some();
         let others_intact =
             (0..NODES).all(|other| other == index || (has_data(other) && runs(other)));
-        if !others_intact || self.world.nodes()[index].lives == 0 {
+        if !others_intact || self.world.nodes()[index].starts == 0 {
             return false;
         }
-        self.world.end_process(index, self.cut());
+        self.world.crash(index, self.cut());
         if self.world.random.permille(500) {
             self.world.wipe(index);
         } else {
-            self.world.spoil(index);
+            self.world.corrupt(index);
         }
         true
     }
@@ -191,7 +191,7 @@ impl Nemesis {
 }
 
 /// Whether a replica considers itself the leader.
-pub(super) fn leads(world: &World, index: usize) -> bool {
+pub(super) fn is_leader(world: &World, index: usize) -> bool {
     let Some((replica, _)) = world.replica(index) else { return false };
     replica
         .running()

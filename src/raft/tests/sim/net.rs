@@ -11,12 +11,12 @@ use futures_util::{FutureExt, Stream, StreamExt, stream};
 use parking_lot::Mutex;
 use prost::Message;
 
-use super::disk::Life;
+use super::disk::Process;
 use super::random::Random;
 use crate::pb::v1;
 use crate::raft::service::Service;
 use crate::raft::transport::{
-    Answer, Answers, Call, CallError, Lane, Peer, Requests, Route, Transport,
+    Call, CallError, Lane, Peer, RequestStream, ResponseFuture, ResponseStream, Route, Transport,
 };
 
 /// How often a held message checks whether its link has reopened.
@@ -33,14 +33,14 @@ pub(super) enum Closed {
 
 /// Network fault rates, in permille, and latency.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Weather {
+pub(super) struct NetConditions {
     pub(super) lost: u64,
     pub(super) repeated: u64,
     /// Messages that take much longer than others.
     pub(super) late: u64,
-    pub(super) spoiled: u64,
+    pub(super) corrupted: u64,
     /// The range of extra latency for every message, in milliseconds.
-    pub(super) far: Option<(u64, u64)>,
+    pub(super) latency_ms: Option<(u64, u64)>,
 }
 
 /// A vote as (term, node id), which is also its sort order.
@@ -54,9 +54,9 @@ pub(super) struct SimNet {
 
 #[derive(Default)]
 struct Inner {
-    services: BTreeMap<String, (Service, Life)>,
+    services: BTreeMap<String, (Service, Process)>,
     closed: BTreeMap<(String, String), Closed>,
-    weather: Weather,
+    conditions: NetConditions,
     /// The highest vote that each node has granted or acknowledged to a peer.
     promised: BTreeMap<u64, Promise>,
     calls: u64,
@@ -67,7 +67,7 @@ impl SimNet {
         SimNet { random, inner: Arc::default() }
     }
 
-    pub(super) fn at(&self, address: &str, process: &Life) -> Arc<dyn Transport> {
+    pub(super) fn at(&self, address: &str, process: &Process) -> Arc<dyn Transport> {
         Arc::new(Endpoint {
             net: self.clone(),
             address: address.to_owned(),
@@ -75,7 +75,7 @@ impl SimNet {
         })
     }
 
-    pub(super) fn serve(&self, address: &str, service: Service, process: &Life) {
+    pub(super) fn serve(&self, address: &str, service: Service, process: &Process) {
         self.inner.lock().services.insert(address.to_owned(), (service, process.clone()));
     }
 
@@ -91,8 +91,8 @@ impl SimNet {
         self.inner.lock().closed.clear();
     }
 
-    pub(super) fn set_weather(&self, weather: Weather) {
-        self.inner.lock().weather = weather;
+    pub(super) fn set_conditions(&self, weather: NetConditions) {
+        self.inner.lock().conditions = weather;
     }
 
     pub(super) fn calls(&self) -> u64 {
@@ -123,13 +123,13 @@ impl SimNet {
 
     /// A random extra latency for one message, if one is configured.
     fn extra_latency(&self) -> Duration {
-        let far = self.inner.lock().weather.far;
+        let far = self.inner.lock().conditions.latency_ms;
         far.map_or(Duration::ZERO, |(from, to)| self.random.millis(from, to))
     }
 
     /// Delays one message, and fails if it is lost.
     async fn pass(&self, from: &str, to: &str) -> Result<(), CallError> {
-        let weather = self.inner.lock().weather;
+        let weather = self.inner.lock().conditions;
         let late = self.random.permille(weather.late);
         let delay = if late { self.random.millis(10, 400) } else { self.random.micros(50, 3000) };
         tokio::time::sleep(delay + self.extra_latency()).await;
@@ -149,7 +149,7 @@ impl SimNet {
 struct Endpoint {
     net: SimNet,
     address: String,
-    process: Life,
+    process: Process,
 }
 
 impl Transport for Endpoint {
@@ -165,7 +165,7 @@ struct Link {
     from: String,
     to: String,
     /// The sender's process.
-    process: Life,
+    process: Process,
 }
 
 fn round_trip<T: Message + Default>(message: &T) -> T {
@@ -177,16 +177,16 @@ fn unreachable() -> CallError {
 }
 
 impl Link {
-    fn target(&self) -> Result<(Service, Life), CallError> {
+    fn target(&self) -> Result<(Service, Process), CallError> {
         let target = self.net.inner.lock().services.get(&self.to).cloned();
-        target.filter(|(_, process)| process.goes_on()).ok_or_else(unreachable)
+        target.filter(|(_, process)| process.is_alive()).ok_or_else(unreachable)
     }
 
     /// Decides whether to duplicate a message, and returns the delay of the duplicate. A crashed
     /// process sends nothing.
     fn repeats(&self) -> Option<Duration> {
-        let (random, weather) = (&self.net.random, self.net.inner.lock().weather);
-        let again = random.permille(weather.repeated) && self.process.goes_on();
+        let (random, weather) = (&self.net.random, self.net.inner.lock().conditions);
+        let again = random.permille(weather.repeated) && self.process.is_alive();
         again.then(|| random.millis(1, 1500))
     }
 
@@ -196,20 +196,26 @@ impl Link {
         A: Message + Default,
         F: Future<Output = Result<A, CallError>>,
     {
-        if !self.process.goes_on() {
+        if !self.process.is_alive() {
             return Err(unreachable());
         }
         self.net.pass(&self.from, &self.to).await?;
         let (service, process) = self.target()?;
         let response = handler(service).await;
-        if !process.goes_on() {
+        if !process.is_alive() {
             return Err(CallError::Lost("the peer crashed".to_owned()));
         }
         self.net.pass(&self.to, &self.from).await?;
         response.map(|response| round_trip(&response))
     }
 
-    fn unary<Q, A, F, H>(&self, call: Call, request: &Q, repeatable: bool, handler: H) -> Answer<A>
+    fn unary<Q, A, F, H>(
+        &self,
+        call: Call,
+        request: &Q,
+        repeatable: bool,
+        handler: H,
+    ) -> ResponseFuture<A>
     where
         Q: Message + Default + 'static,
         A: Message + Default + 'static,
@@ -240,18 +246,18 @@ impl Link {
     /// Passes messages through the link. The first lost message ends the stream.
     fn transmit<T: Message + Default + 'static>(
         &self,
-        messages: Requests<T>,
+        messages: RequestStream<T>,
         may_corrupt: bool,
     ) -> impl Stream<Item = Result<T, CallError>> + Send + Unpin + 'static + use<T> {
         let link = self.clone();
         let arrived = messages.then(move |message| {
             let link = link.clone();
             async move {
-                if !link.process.goes_on() {
+                if !link.process.is_alive() {
                     return Err(unreachable());
                 }
                 link.net.pass(&link.from, &link.to).await?;
-                let spoiled = link.net.inner.lock().weather.spoiled;
+                let spoiled = link.net.inner.lock().conditions.corrupted;
                 if may_corrupt && link.net.random.permille(spoiled) {
                     let mut bytes = message.encode_to_vec();
                     let at = link.net.random.index(bytes.len());
@@ -292,14 +298,18 @@ fn until_error<T: Send + 'static>(
 }
 
 impl Peer for Link {
-    fn identify(&self, call: Call, request: v1::IdentifyRequest) -> Answer<v1::IdentifyResponse> {
+    fn identify(
+        &self,
+        call: Call,
+        request: v1::IdentifyRequest,
+    ) -> ResponseFuture<v1::IdentifyResponse> {
         let handler = |service: Service, route, request: v1::IdentifyRequest| async move {
             Ok(service.identify(route, &request))
         };
         self.unary(call, &request, false, handler)
     }
 
-    fn vote(&self, call: Call, request: v1::VoteRequest) -> Answer<v1::VoteResponse> {
+    fn vote(&self, call: Call, request: v1::VoteRequest) -> ResponseFuture<v1::VoteResponse> {
         let link = self.clone();
         self.unary(
             call,
@@ -323,8 +333,8 @@ impl Peer for Link {
     fn append(
         &self,
         call: Call,
-        requests: Requests<v1::AppendRequest>,
-    ) -> Answer<Answers<v1::AppendResponse>> {
+        requests: RequestStream<v1::AppendRequest>,
+    ) -> ResponseFuture<ResponseStream<v1::AppendResponse>> {
         let link = self.clone();
         let timeout = call.timeout;
         let opening = async move {
@@ -347,7 +357,7 @@ impl Peer for Link {
                 let (link, process, vote) = (link.clone(), process.clone(), Arc::clone(&vote));
                 async move {
                     let response = response?;
-                    if !process.goes_on() {
+                    if !process.is_alive() {
                         return Err(CallError::Lost("the peer crashed".to_owned()));
                     }
                     if let Some(v1::append_response::Result::Matched(_)) = response.result {
@@ -365,14 +375,14 @@ impl Peer for Link {
     fn install_snapshot(
         &self,
         call: Call,
-        chunks: Requests<v1::SnapshotChunk>,
-    ) -> Answer<v1::InstallSnapshotResponse> {
+        chunks: RequestStream<v1::SnapshotChunk>,
+    ) -> ResponseFuture<v1::InstallSnapshotResponse> {
         let link = self.clone();
         let sent = async move {
             let (service, process) = link.target()?;
             let chunks = link.transmit(chunks, true);
             let response = service.install_snapshot(call.route, chunks).await?;
-            if !process.goes_on() {
+            if !process.is_alive() {
                 return Err(CallError::Lost("the peer crashed".to_owned()));
             }
             link.net.pass(&link.to, &link.from).await?;
@@ -387,13 +397,17 @@ impl Peer for Link {
         &self,
         call: Call,
         request: v1::TransferLeaderRequest,
-    ) -> Answer<v1::TransferLeaderResponse> {
+    ) -> ResponseFuture<v1::TransferLeaderResponse> {
         self.unary(call, &request, false, |service: Service, route, request| async move {
             service.transfer_leader(route, request).await
         })
     }
 
-    fn propose(&self, call: Call, request: v1::ProposeRequest) -> Answer<v1::ProposeResponse> {
+    fn propose(
+        &self,
+        call: Call,
+        request: v1::ProposeRequest,
+    ) -> ResponseFuture<v1::ProposeResponse> {
         self.unary(call, &request, true, |service: Service, route, request| async move {
             service.propose(route, request).await
         })
@@ -403,7 +417,7 @@ impl Peer for Link {
         &self,
         call: Call,
         request: v1::ReadIndexRequest,
-    ) -> Answer<v1::ReadIndexResponse> {
+    ) -> ResponseFuture<v1::ReadIndexResponse> {
         self.unary(call, &request, true, |service: Service, route, request| async move {
             service.read_index(route, request).await
         })
@@ -413,7 +427,7 @@ impl Peer for Link {
         &self,
         call: Call,
         request: v1::ChangeMembersRequest,
-    ) -> Answer<v1::ChangeMembersResponse> {
+    ) -> ResponseFuture<v1::ChangeMembersResponse> {
         self.unary(call, &request, false, |service: Service, route, request| async move {
             service.change_members(route, request).await
         })

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::world::{NODES, World};
-use super::{FORMING, is_whole, simulated, until};
+use super::{FORMING, is_healthy, simulated, until};
 use crate::raft::replica::MemberChange;
 
 const REMOVED: usize = 2;
@@ -21,7 +21,7 @@ fn a_removed_replica_that_keeps_running_rejoins() {
 
 async fn removed(world: World) -> Result<(), Vec<String>> {
     (0..NODES).for_each(|index| world.start(index));
-    until(&world, FORMING, "to form a cluster", || is_whole(&world)).await;
+    until(&world, FORMING, "to form a cluster", || is_healthy(&world)).await;
     let id = world.replica(REMOVED).unwrap().0.state().identity.node;
     let (other, _) = world.replica(0).unwrap();
     let remove = || other.change_members(MemberChange::Remove(id), Instant::now() + FORMING);
@@ -30,10 +30,10 @@ async fn removed(world: World) -> Result<(), Vec<String>> {
     }
     let start = Instant::now();
     let is_back =
-        || is_whole(&world) && world.replica(REMOVED).unwrap().0.state().identity.node != id;
+        || is_healthy(&world) && world.replica(REMOVED).unwrap().0.state().identity.node != id;
     until(&world, REJOIN_WINDOW.1, "to come back after a removal", is_back).await;
     if start.elapsed() < REJOIN_WINDOW.0 {
-        world.broken(format!("it came back after {:?} already", start.elapsed()));
+        world.add_violation(format!("it came back after {:?} already", start.elapsed()));
     }
-    if world.is_broken() { Err(world.all_broken()) } else { Ok(()) }
+    if world.has_violations() { Err(world.violations()) } else { Ok(()) }
 }

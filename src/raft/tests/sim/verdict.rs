@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use openraft::EntryPayload;
 
-use super::clients::{Groups, Shown, Told, What, name, shown};
+use super::clients::{GroupState, Groups, Operation, Response, group_states, name};
 use super::monitor::Record;
 use crate::group::{Batch, Change, GroupStore, Mutation, Outcome, RequestId, Schedule};
 use crate::raft::types::convert;
@@ -23,7 +23,7 @@ fn clamp_future(stored: i64, now: i64) -> i64 {
     if stored - now > MINUTE { now } else { stored }
 }
 
-impl Shown {
+impl GroupState {
     fn renew(&mut self, schedule: Schedule, now: UnixNanos) {
         self.ttl = schedule.ttl.or(self.ttl);
         let ttl = self.ttl.unwrap_or(schedule.ttl_by_rule);
@@ -125,12 +125,13 @@ impl Model {
 }
 
 /// Returns all violations in the history.
-pub(super) fn of(record: &Record, history: &[Told]) -> Vec<String> {
+pub(super) fn check_history(record: &Record, history: &[Operation]) -> Vec<String> {
     let mut violations = Vec::new();
     check_real_time_order(history, &mut violations);
     let last = record.entries.keys().next_back().copied().unwrap_or(0);
-    let mut reads: BTreeMap<u64, Vec<&Told>> = BTreeMap::new();
-    for operation in history.iter().filter(|operation| matches!(operation.what, What::Read { .. }))
+    let mut reads: BTreeMap<u64, Vec<&Operation>> = BTreeMap::new();
+    for operation in
+        history.iter().filter(|operation| matches!(operation.response, Response::Read { .. }))
     {
         reads.entry(operation.index).or_default().push(operation);
     }
@@ -163,7 +164,12 @@ pub(super) fn of(record: &Record, history: &[Told]) -> Vec<String> {
     if reads.keys().next().is_some() || seen.keys().next().is_some() {
         violations.push("a state beyond the committed log was observed".to_owned());
     }
-    compare_groups(&model.groups, &shown(&store.view()), "the store, in the end,", &mut violations);
+    compare_groups(
+        &model.groups,
+        &group_states(&store.view()),
+        "the store, in the end,",
+        &mut violations,
+    );
     for operation in history {
         check_push(operation, &model.done, &mut violations);
     }
@@ -171,20 +177,20 @@ pub(super) fn of(record: &Record, history: &[Told]) -> Vec<String> {
 }
 
 /// Checks real-time order: an operation's index is at least that of all that ended before it began.
-fn check_real_time_order(history: &[Told], violations: &mut Vec<String>) {
-    let mut by_begin: Vec<&Told> = history.iter().collect();
-    by_begin.sort_by_key(|operation| operation.begun);
-    let mut by_end: Vec<&Told> = history.iter().collect();
+fn check_real_time_order(history: &[Operation], violations: &mut Vec<String>) {
+    let mut by_begin: Vec<&Operation> = history.iter().collect();
+    by_begin.sort_by_key(|operation| operation.started);
+    let mut by_end: Vec<&Operation> = history.iter().collect();
     by_end.sort_by_key(|operation| operation.ended);
     let (mut ended, mut newest) = (by_end.into_iter().peekable(), 0);
     for operation in by_begin {
-        while let Some(before) = ended.next_if(|before| before.ended < operation.begun) {
+        while let Some(before) = ended.next_if(|before| before.ended < operation.started) {
             newest = newest.max(before.index);
         }
         if operation.index < newest {
-            let what = match &operation.what {
-                What::Read { at, .. } => format!("a read at {at}"),
-                What::Pushed { .. } => "a push".to_owned(),
+            let what = match &operation.response {
+                Response::Read { at, .. } => format!("a read at {at}"),
+                Response::Pushed { .. } => "a push".to_owned(),
             };
             violations.push(format!(
                 "{what} returned index {}, after one with {newest}",
@@ -194,8 +200,8 @@ fn check_real_time_order(history: &[Told], violations: &mut Vec<String>) {
     }
 }
 
-fn check_read(read: &Told, model: &Groups, digest: u128, violations: &mut Vec<String>) {
-    let What::Read { at, groups, digest: found } = &read.what else { return };
+fn check_read(read: &Operation, model: &Groups, digest: u128, violations: &mut Vec<String>) {
+    let Response::Read { at, groups, digest: found } = &read.response else { return };
     compare_groups(model, groups, &format!("a read at {at}, entry {},", read.index), violations);
     if *found != digest {
         violations.push(format!("a read at {at} has another digest at entry {}", read.index));
@@ -207,7 +213,7 @@ fn compare_groups(expected: &Groups, found: &Groups, source: &str, violations: &
         return;
     }
     let names = expected.keys().chain(found.keys());
-    let none = Shown::default();
+    let none = GroupState::default();
     for name in names {
         let (expected, found) =
             (expected.get(name).unwrap_or(&none), found.get(name).unwrap_or(&none));
@@ -220,11 +226,11 @@ fn compare_groups(expected: &Groups, found: &Groups, source: &str, violations: &
 }
 
 fn check_push(
-    operation: &Told,
+    operation: &Operation,
     done: &BTreeMap<RequestId, (u64, Outcome)>,
     violations: &mut Vec<String>,
 ) {
-    let What::Pushed { id, outcome } = &operation.what else { return };
+    let Response::Pushed { id, outcome } = &operation.response else { return };
     match done.get(id) {
         None => violations.push(format!("the push {:?} was acknowledged and is lost", &id.0[..8])),
         Some((index, _)) if *index > operation.index => {

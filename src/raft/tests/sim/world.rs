@@ -9,21 +9,21 @@ use parking_lot::{Mutex, MutexGuard};
 use tempfile::TempDir;
 use tokio::time::Instant;
 
-use super::disk::{HandsOn, Life, Pace};
-use super::net::{SimNet, Weather};
+use super::disk::{DiskLatency, LogDriver, Process};
+use super::net::{NetConditions, SimNet};
 use super::random::Random;
-use super::story::tell;
+use super::run_log::log_event;
 use crate::limits::Limits;
-use crate::raft::members::places::Policy as VoterPolicy;
+use crate::raft::members::slots::Policy as VoterPolicy;
 use crate::raft::node::engine::Timing;
 use crate::raft::node::housekeeping::Policy;
 use crate::raft::node::running;
 use crate::raft::node::state::ClusterOptions;
-use crate::raft::recovery::folder;
+use crate::raft::recovery::data_dir;
 use crate::raft::replica::Replica;
 use crate::raft::service::Service;
 use crate::raft::start::options::Options;
-use crate::storage::power::{self, Cut};
+use crate::storage::power::{self, CrashKind};
 use crate::storage::testing;
 use crate::telemetry::Metrics;
 use crate::time::clock::Clock;
@@ -45,17 +45,17 @@ pub(super) struct Node {
     pub(super) expect: usize,
     pub(super) label: &'static str,
     pub(super) replica: Option<Replica>,
-    pub(super) life: Life,
-    pub(super) lives: u64,
+    pub(super) process: Process,
+    pub(super) starts: u64,
     pub(super) clock: Arc<AtomicI64>,
-    pub(super) pace: Arc<Pace>,
+    pub(super) latency: Arc<DiskLatency>,
     pub(super) disk: PathBuf,
     /// Whether its disk was wiped or corrupted, which permits the process to fail.
-    pub(super) spoiled: bool,
+    pub(super) is_corrupt: bool,
     /// When the replica was stopped, if it is down.
     pub(super) down_since: Option<Instant>,
     /// Its node id, once its disk holds a part of a cluster's log that is committed.
-    pub(super) known_as: Option<u64>,
+    pub(super) node_id: Option<u64>,
 }
 
 impl Node {
@@ -74,14 +74,14 @@ impl Node {
             expect: NODES,
             label: "",
             replica: None,
-            life: Life::new(disk.clone()),
-            lives: 0,
+            process: Process::new(disk.clone()),
+            starts: 0,
             clock: Arc::new(AtomicI64::new(START_NANOS)),
-            pace: Arc::new(Pace::new(Arc::clone(random))),
+            latency: Arc::new(DiskLatency::new(Arc::clone(random))),
             disk,
-            spoiled: false,
+            is_corrupt: false,
             down_since: None,
-            known_as: None,
+            node_id: None,
         }
     }
 }
@@ -98,11 +98,11 @@ struct Inner {
     base: TempDir,
     started_at: Instant,
     nodes: Mutex<Vec<Node>>,
-    broken: Mutex<Vec<String>>,
+    violations: Mutex<Vec<String>>,
     order: AtomicU64,
     over: AtomicBool,
     /// Whether the operator has changed disks in a way that can break the invariants.
-    explained: AtomicBool,
+    tampered: AtomicBool,
     /// Whether copies of a disk were seen with conflicting logs.
     forked: AtomicBool,
     metrics: Metrics,
@@ -117,7 +117,7 @@ impl World {
     pub(super) fn new(seed: u64) -> World {
         let random = Arc::new(Random::new(seed));
         let net = SimNet::new(Arc::clone(&random));
-        let base = testing::scratch();
+        let base = testing::temp_dir();
         let names = ["a", "b", "c"].into_iter().enumerate();
         let nodes: Vec<Node> = names
             .map(|(index, name)| {
@@ -129,10 +129,10 @@ impl World {
             base,
             started_at: Instant::now(),
             nodes: Mutex::new(nodes),
-            broken: Mutex::default(),
+            violations: Mutex::default(),
             order: AtomicU64::new(0),
             over: AtomicBool::new(false),
-            explained: AtomicBool::new(false),
+            tampered: AtomicBool::new(false),
             forked: AtomicBool::new(false),
             metrics: Metrics::new(),
             snapshot_entries: 10 + random.below(60),
@@ -150,11 +150,11 @@ impl World {
     }
 
     /// Records that the operator has changed disks, so that some invariants no longer apply.
-    pub(super) fn explain(&self) {
-        self.inner.explained.store(true, Ordering::Relaxed);
+    pub(super) fn mark_tampered(&self) {
+        self.inner.tampered.store(true, Ordering::Relaxed);
     }
 
-    pub(super) fn fork(&self) {
+    pub(super) fn mark_forked(&self) {
         self.inner.forked.store(true, Ordering::Relaxed);
     }
 
@@ -162,39 +162,39 @@ impl World {
         self.inner.forked.load(Ordering::Relaxed)
     }
 
-    pub(super) fn is_explained(&self) -> bool {
-        self.inner.explained.load(Ordering::Relaxed)
+    pub(super) fn is_tampered(&self) -> bool {
+        self.inner.tampered.load(Ordering::Relaxed)
     }
 
     /// The directory that contains all data directories.
-    pub(super) fn folder(&self) -> &Path {
+    pub(super) fn dir(&self) -> &Path {
         self.inner.base.path()
     }
 
     /// Records the violation of an invariant.
-    pub(super) fn broken(&self, what: impl Into<String>) {
+    pub(super) fn add_violation(&self, what: impl Into<String>) {
         let what = what.into();
-        tell(format!("BROKEN: {what}"));
-        self.inner.broken.lock().push(what);
+        log_event(format!("BROKEN: {what}"));
+        self.inner.violations.lock().push(what);
     }
 
-    pub(super) fn is_broken(&self) -> bool {
-        !self.inner.broken.lock().is_empty()
+    pub(super) fn has_violations(&self) -> bool {
+        !self.inner.violations.lock().is_empty()
     }
 
     /// The recorded violations.
-    pub(super) fn all_broken(&self) -> Vec<String> {
-        self.inner.broken.lock().clone()
+    pub(super) fn violations(&self) -> Vec<String> {
+        self.inner.violations.lock().clone()
     }
 
     /// Advances the logical clock that orders client operations, and returns its previous value.
-    pub(super) fn next(&self) -> u64 {
+    pub(super) fn tick(&self) -> u64 {
         self.inner.order.fetch_add(1, Ordering::Relaxed)
     }
 
     /// Whether clients and faults are to stop.
     pub(super) fn is_over(&self) -> bool {
-        self.inner.over.load(Ordering::Relaxed) || self.is_broken()
+        self.inner.over.load(Ordering::Relaxed) || self.has_violations()
     }
 
     pub(super) fn end(&self) {
@@ -202,10 +202,10 @@ impl World {
     }
 
     /// The replica and its process, if it is running.
-    pub(super) fn replica(&self, index: usize) -> Option<(Replica, Life)> {
+    pub(super) fn replica(&self, index: usize) -> Option<(Replica, Process)> {
         let nodes = self.nodes();
         let node = &nodes[index];
-        node.replica.clone().filter(|_| node.life.goes_on()).map(|r| (r, node.life.clone()))
+        node.replica.clone().filter(|_| node.process.is_alive()).map(|r| (r, node.process.clone()))
     }
 
     fn options(&self, node: &Node) -> Options {
@@ -216,15 +216,15 @@ impl World {
             rejoin: true,
             label: node.label.to_owned(),
         };
-        let by_hand = HandsOn::new(node.life.clone(), Arc::clone(&node.pace));
-        let storage = folder::Options {
+        let by_hand = LogDriver::new(node.process.clone(), Arc::clone(&node.latency));
+        let storage = data_dir::Options {
             path: node.disk.clone(),
             name: node.name.to_owned(),
             disk_free_min: 0,
             by_hand: Some(by_hand),
         };
         let run = running::Options {
-            transport: self.net.at(&node.address, &node.life),
+            transport: self.net.at(&node.address, &node.process),
             timing: Timing {
                 heartbeat: Duration::from_millis(100),
                 election: Duration::from_millis(400),
@@ -245,24 +245,24 @@ impl World {
         let (options, process) = {
             let mut nodes = self.nodes();
             let node = &mut nodes[index];
-            node.lives += 1;
-            node.life = Life::new(node.disk.clone());
+            node.starts += 1;
+            node.process = Process::new(node.disk.clone());
             node.down_since = None;
             std::fs::create_dir_all(&node.disk).unwrap();
             power::watch(&node.disk);
-            tell(format!("{} starts", node.name));
-            (self.options(node), node.life.clone())
+            log_event(format!("{} starts", node.name));
+            (self.options(node), node.process.clone())
         };
         let world = self.clone();
         tokio::spawn(async move { world.run(index, options, process).await });
     }
 
-    async fn run(self, index: usize, options: Options, process: Life) {
+    async fn run(self, index: usize, options: Options, process: Process) {
         let (replica, rest) = match Replica::prepare(options).await {
             Ok(prepared) => prepared,
             Err(err) => return self.on_failure(index, &process, &err.to_string()),
         };
-        if !process.goes_on() {
+        if !process.is_alive() {
             return;
         }
         let address = self.nodes()[index].address.clone();
@@ -276,49 +276,48 @@ impl World {
     }
 
     /// Handles a process that failed by itself: a violation, unless its disk explains the failure.
-    fn on_failure(&self, index: usize, process: &Life, why: &str) {
+    fn on_failure(&self, index: usize, process: &Process, why: &str) {
         // Ignore the errors of a process that was killed.
-        if !process.goes_on() || self.inner.over.load(Ordering::Relaxed) && self.is_broken() {
+        if !process.is_alive() || self.inner.over.load(Ordering::Relaxed) && self.has_violations() {
             return;
         }
         let (name, spoiled) = {
             let nodes = self.nodes();
-            (nodes[index].name, nodes[index].spoiled)
+            (nodes[index].name, nodes[index].is_corrupt)
         };
-        tell(format!("{name} failed: {why}"));
-        if self.is_explained() && why.contains("after a restart, this replica rejoins the cluster")
-        {
-            return self.end_process(index, Cut::Killed);
+        log_event(format!("{name} failed: {why}"));
+        if self.is_tampered() && why.contains("after a restart, this replica rejoins the cluster") {
+            return self.crash(index, CrashKind::Killed);
         }
         if !spoiled {
-            self.broken(format!("{name} failed although its disk is intact: {why}"));
+            self.add_violation(format!("{name} failed although its disk is intact: {why}"));
         }
-        self.end_process(index, Cut::Killed);
+        self.crash(index, CrashKind::Killed);
         // An operator would move the data directory away.
         self.wipe(index);
     }
 
     fn next_disk(&self, node: &Node) -> PathBuf {
-        self.inner.base.path().join(format!("{}-{}", node.disk_prefix, node.lives))
+        self.inner.base.path().join(format!("{}-{}", node.disk_prefix, node.starts))
     }
 
     /// Crashes a process. The next one gets what survives of its disk.
-    pub(super) fn end_process(&self, index: usize, cut: Cut) {
+    pub(super) fn crash(&self, index: usize, cut: CrashKind) {
         let (replica, name, address) = {
             let mut nodes = self.nodes();
             let node = &mut nodes[index];
-            if node.down_since.is_some() || node.lives == 0 {
+            if node.down_since.is_some() || node.starts == 0 {
                 return;
             }
             let next = self.next_disk(node);
             power::cut(&node.disk, &next, cut, self.random.below(u64::MAX));
-            node.life.end();
+            node.process.kill();
             power::forget(&node.disk);
             node.disk = next;
             node.down_since = Some(Instant::now());
             (node.replica.take(), node.name, node.address.clone())
         };
-        tell(format!("{name} crashes ({cut:?})"));
+        log_event(format!("{name} crashes ({cut:?})"));
         self.net.leave(&address);
         if let Some(replica) = replica {
             // Shut down only to save CPU time.
@@ -335,25 +334,25 @@ impl World {
     }
 
     /// Schedules a crash after `operations` further disk operations.
-    pub(super) fn arm(&self, index: usize, cut: Cut, operations: u64) {
+    pub(super) fn arm(&self, index: usize, cut: CrashKind, operations: u64) {
         let nodes = self.nodes();
         let node = &nodes[index];
-        if node.down_since.is_none() && node.life.goes_on() {
-            tell(format!("{} will crash after {operations} operations ({cut:?})", node.name));
+        if node.down_since.is_none() && node.process.is_alive() {
+            log_event(format!("{} will crash after {operations} operations ({cut:?})", node.name));
             let next = self.next_disk(node);
             power::arm(&node.disk, &next, cut, self.random.below(u64::MAX), operations);
         }
     }
 
     /// Ends all faults and starts the stopped replicas.
-    pub(super) fn calm_down(&self) {
+    pub(super) fn clear_faults(&self) {
         self.net.heal();
-        self.net.set_weather(Weather::default());
+        self.net.set_conditions(NetConditions::default());
         for index in 0..self.count() {
             let down = {
                 let node = &self.nodes()[index];
                 power::disarm(&node.disk);
-                node.pace.stall(Duration::ZERO);
+                node.latency.stall(Duration::ZERO);
                 node.down_since.is_some()
             };
             if down {
@@ -367,10 +366,10 @@ impl World {
         for index in 0..self.count() {
             let dead = {
                 let nodes = self.nodes();
-                nodes[index].down_since.is_none() && !nodes[index].life.goes_on()
+                nodes[index].down_since.is_none() && !nodes[index].process.is_alive()
             };
             if dead {
-                self.end_process(index, Cut::Killed);
+                self.crash(index, CrashKind::Killed);
             }
         }
     }
@@ -379,20 +378,20 @@ impl World {
     pub(super) fn wipe(&self, index: usize) {
         let mut nodes = self.nodes();
         let node = &mut nodes[index];
-        tell(format!("{} gets a new disk", node.name));
-        node.disk = self.inner.base.path().join(format!("{index}-{}-new", node.lives));
-        node.spoiled = true;
-        node.known_as = None;
+        log_event(format!("{} gets a new disk", node.name));
+        node.disk = self.inner.base.path().join(format!("{index}-{}-new", node.starts));
+        node.is_corrupt = true;
+        node.node_id = None;
     }
 
     /// Corrupts the disk of a stopped replica.
-    pub(super) fn spoil(&self, index: usize) {
+    pub(super) fn corrupt(&self, index: usize) {
         let mut nodes = self.nodes();
         let node = &mut nodes[index];
-        let what = power::spoil(&node.disk, self.random.below(u64::MAX));
-        tell(format!("{}: {}", node.name, what.unwrap_or_default()));
-        node.spoiled = true;
-        node.known_as = None;
+        let what = power::corrupt_random_file(&node.disk, self.random.below(u64::MAX));
+        log_event(format!("{}: {}", node.name, what.unwrap_or_default()));
+        node.is_corrupt = true;
+        node.node_id = None;
     }
 
     /// The virtual time since the start of the run.

@@ -14,7 +14,7 @@ use crate::raft::types::{
 };
 
 /// The error for data that cannot be decoded.
-pub(super) fn damaged(what: &str, err: impl std::fmt::Display) -> io::Error {
+pub(super) fn invalid_data(what: &str, err: impl std::fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("{what}: {err}"))
 }
 
@@ -31,7 +31,7 @@ pub(in crate::raft) fn encode_log_id(id: &LogId) -> Bytes {
 }
 
 pub(in crate::raft) fn decode_log_id(bytes: &[u8]) -> io::Result<LogId> {
-    let id = v1::LogId::decode(bytes).map_err(|err| damaged("log id", err))?;
+    let id = v1::LogId::decode(bytes).map_err(|err| invalid_data("log id", err))?;
     Ok(log_id_from_pb(&id))
 }
 
@@ -52,7 +52,7 @@ pub(in crate::raft) fn encode_vote(vote: &Vote) -> Bytes {
 }
 
 pub(in crate::raft) fn decode_vote(bytes: &[u8]) -> io::Result<Vote> {
-    let pb = v1::Vote::decode(bytes).map_err(|err| damaged("vote", err))?;
+    let pb = v1::Vote::decode(bytes).map_err(|err| invalid_data("vote", err))?;
     Ok(vote_from_pb(&pb))
 }
 
@@ -85,7 +85,7 @@ pub(in crate::raft) fn membership_from_pb(pb: v1::Membership) -> io::Result<Memb
     if configs.is_empty() && members.is_empty() {
         return Ok(Membership::default());
     }
-    Membership::new(configs, members).map_err(|err| damaged("membership", err))
+    Membership::new(configs, members).map_err(|err| invalid_data("membership", err))
 }
 
 pub(in crate::raft) fn stored_membership_to_pb(stored: &StoredMembership) -> v1::StoredMembership {
@@ -118,17 +118,19 @@ pub(super) fn entry_to_pb(entry: &Entry) -> v1::Entry {
 }
 
 pub(in crate::raft) fn decode_entry(bytes: Bytes) -> io::Result<Entry> {
-    let pb = v1::Entry::decode(bytes).map_err(|err| damaged("log entry", err))?;
+    let pb = v1::Entry::decode(bytes).map_err(|err| invalid_data("log entry", err))?;
     entry_from_pb(pb)
 }
 
 pub(super) fn entry_from_pb(pb: v1::Entry) -> io::Result<Entry> {
-    let log_id = pb.log_id.ok_or_else(|| damaged("log entry", "the log id is missing"))?;
+    let log_id = pb.log_id.ok_or_else(|| invalid_data("log entry", "the log id is missing"))?;
     let payload = match (pb.batch, pb.membership) {
         (None, None) => EntryPayload::Blank,
         (Some(batch), None) => EntryPayload::Normal(Command::from(batch)),
         (None, Some(membership)) => EntryPayload::Membership(membership_from_pb(membership)?),
-        (Some(_), Some(_)) => return Err(damaged("log entry", "both a batch and a membership")),
+        (Some(_), Some(_)) => {
+            return Err(invalid_data("log entry", "both a batch and a membership"));
+        }
     };
     Ok(openraft::Entry { log_id: log_id_from_pb(&log_id), payload })
 }

@@ -13,11 +13,12 @@ use crate::raft::types::{AppendResult, LogId, TypeConfig, Vote, traces};
 use crate::telemetry::trace::Context;
 
 use super::disk::{
-    damaged, entry_from_pb, entry_to_pb, log_id_from_pb, log_id_to_pb, vote_from_pb, vote_to_pb,
+    entry_from_pb, entry_to_pb, invalid_data, log_id_from_pb, log_id_to_pb, vote_from_pb,
+    vote_to_pb,
 };
 
 fn required_vote(pb: Option<&v1::Vote>) -> io::Result<Vote> {
-    pb.map(vote_from_pb).ok_or_else(|| damaged("message", "it has no vote"))
+    pb.map(vote_from_pb).ok_or_else(|| invalid_data("message", "it has no vote"))
 }
 
 fn log_ids(pb: Option<&v1::LogId>) -> Option<LogId> {
@@ -81,7 +82,7 @@ pub(in crate::raft) fn append_from_pb(
     pb: v1::AppendRequest,
 ) -> io::Result<AppendEntriesRequest<TypeConfig>> {
     let entries = pb.entries.into_iter().enumerate().map(|(position, entry)| {
-        Ok(traces::within(entry_from_pb(entry)?, Context::from_pb(&pb.traces, position)))
+        Ok(traces::with_context(entry_from_pb(entry)?, Context::from_pb(&pb.traces, position)))
     });
     Ok(AppendEntriesRequest {
         vote: required_vote(pb.vote.as_ref())?,
@@ -103,7 +104,7 @@ pub(in crate::raft) fn append_result_to_pb(result: &AppendResult) -> v1::AppendR
 
 pub(in crate::raft) fn append_result_from_pb(pb: &v1::AppendResponse) -> io::Result<AppendResult> {
     use v1::append_response::Result as Pb;
-    Ok(match pb.result.as_ref().ok_or_else(|| damaged("message", "it has no result"))? {
+    Ok(match pb.result.as_ref().ok_or_else(|| invalid_data("message", "it has no result"))? {
         Pb::Matched(matched) => Ok(log_ids(matched.log_id.as_ref())),
         Pb::Conflict(log_id) => Err(StreamAppendError::Conflict(log_id_from_pb(log_id))),
         Pb::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote_from_pb(vote))),

@@ -5,7 +5,7 @@ use super::*;
 /// Truncates the newest file throughout its length, including at batch boundaries.
 #[test]
 fn every_lost_tail_is_detected_and_can_be_repaired() {
-    let dir = scratch();
+    let dir = temp_dir();
     init_data_dir(dir.path());
     let log = open(dir.path());
     for index in 0..12 {
@@ -18,7 +18,7 @@ fn every_lost_tail_is_detected_and_can_be_repaired() {
     let file = "raft-log/0000000000000001.raftlog";
     let content = std::fs::read(dir.path().join(file)).unwrap();
     for len in (0..content.len()).step_by(7) {
-        let victim = scratch();
+        let victim = temp_dir();
         copy_dir(dir.path(), victim.path());
         std::fs::write(victim.path().join(file), &content[..len]).unwrap();
         let (log, recovered) = open_with(victim.path(), small()).unwrap();
@@ -48,7 +48,7 @@ fn every_lost_tail_is_detected_and_can_be_repaired() {
 
 #[test]
 fn corrupt_entries_are_reported_and_can_be_purged() {
-    let dir = scratch();
+    let dir = temp_dir();
     init_data_dir(dir.path());
     let log = open(dir.path());
     for index in 0..30 {
@@ -64,9 +64,9 @@ fn corrupt_entries_are_reported_and_can_be_purged() {
     }
     std::fs::write(&file, &content).unwrap();
     let (log, recovered) = open_with(dir.path(), small()).unwrap();
-    let damage = recovered.damage.unwrap();
+    let damage = recovered.corruption.unwrap();
     assert_eq!((damage.first, damage.last, recovered.lost_tail), (5, 11, None));
-    assert_eq!(log.read(5..6, 1).unwrap_err().kind, Kind::Damaged);
+    assert_eq!(log.read(5..6, 1).unwrap_err().kind, Kind::Corrupt);
     assert_eq!(log.read(12..13, 1).unwrap(), vec![record(12, 500)]);
     assert!(log.reset_to(10, Bytes::new()).is_err());
     log.reset_to(11, Bytes::from_static(b"m")).unwrap();
@@ -79,12 +79,12 @@ fn corrupt_entries_are_reported_and_can_be_purged() {
 
 #[test]
 fn stale_log_with_newer_mark_is_detected() {
-    let dir = scratch();
+    let dir = temp_dir();
     init_data_dir(dir.path());
     let log = open(dir.path());
     append(&log, vec![record(0, 10)]);
     log.close();
-    let yesterday = scratch();
+    let yesterday = temp_dir();
     copy_dir(&dir.path().join("raft-log"), yesterday.path());
     let log = open(dir.path());
     log.save_vote(Bytes::from_static(b"today"), expect_ok());
@@ -99,7 +99,7 @@ fn stale_log_with_newer_mark_is_detected() {
 /// No crash leaves an older file without a valid header, so nothing may be truncated.
 #[test]
 fn unopenable_log_is_rejected_in_one_line_and_left_unchanged() {
-    let dir = scratch();
+    let dir = temp_dir();
     init_data_dir(dir.path());
     let log = open(dir.path());
     for index in 0..40 {
@@ -116,7 +116,7 @@ fn unopenable_log_is_rejected_in_one_line_and_left_unchanged() {
     std::fs::write(file, &corrupted).unwrap();
     for _ in 0..2 {
         let error = open_with(dir.path(), small()).unwrap_err();
-        assert_eq!(error.kind, Kind::Damaged);
+        assert_eq!(error.kind, Kind::Corrupt);
         let (line, log_dir) = (error.to_string(), dir.path().join("raft-log"));
         let prefix = format!(
             "the raft log is corrupt: {}: it cannot be opened, so its last index is unknown: ",

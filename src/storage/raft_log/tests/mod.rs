@@ -8,8 +8,8 @@ use std::path::Path;
 use std::sync::mpsc::{Receiver, sync_channel};
 
 use super::super::error::Kind;
-use super::super::testing::{Rng, copy_dir, files, scratch};
-use super::super::{Folder, Identity};
+use super::super::testing::{Rng, copy_dir, files, temp_dir};
+use super::super::{DataDir, Identity};
 use super::*;
 
 /// Small files, so that short tests rotate and purge, and a tiny cache, so that reads go to disk.
@@ -18,7 +18,7 @@ fn small() -> Options {
 }
 
 fn init_data_dir(dir: &Path) {
-    let data_dir = Folder::lock(dir).unwrap();
+    let data_dir = DataDir::lock(dir).unwrap();
     data_dir.initialise(&Identity { cluster: [1; 16], node: 1, name: "a".into() }).unwrap();
 }
 
@@ -26,22 +26,22 @@ fn open_with(dir: &Path, options: Options) -> Result<(RaftLog, Recovered), Error
     RaftLog::open(&dir.join("raft-log"), &dir.join("high-water"), options)
 }
 
-fn open_manual(dir: &Path) -> (RaftLog, ByHand) {
+fn open_manual(dir: &Path) -> (RaftLog, ManualWriter) {
     let (sender, receiver) = sync_channel(1);
     let take_over = Box::new(move |by_hand| sender.send(by_hand).unwrap());
-    let by_hand = Some(Hands { woken: Box::new(|| {}), take_over });
-    let (log, _) = open_with(dir, Options { by_hand, ..small() }).unwrap();
+    let by_hand = Some(ManualHooks { on_wake: Box::new(|| {}), on_open: take_over });
+    let (log, _) = open_with(dir, Options { manual_writer: by_hand, ..small() }).unwrap();
     (log, receiver.recv().unwrap())
 }
 
 fn open(dir: &Path) -> RaftLog {
     let (log, recovered) = open_with(dir, small()).unwrap();
-    assert_eq!((recovered.damage, recovered.lost_tail), (None, None));
-    assert!(!recovered.mark_slot_spoiled);
+    assert_eq!((recovered.corruption, recovered.lost_tail), (None, None));
+    assert!(!recovered.mark_slot_corrupt);
     log
 }
 
-fn callback() -> (Done, Receiver<io::Result<()>>) {
+fn callback() -> (OnDurable, Receiver<io::Result<()>>) {
     let (sender, receiver) = sync_channel(1);
     (Box::new(move |result| sender.send(result).unwrap()), receiver)
 }
@@ -56,7 +56,7 @@ fn append(log: &RaftLog, records: Vec<Record>) {
     receiver.recv().unwrap().unwrap();
 }
 
-fn expect_ok() -> Done {
+fn expect_ok() -> OnDurable {
     Box::new(|result| result.unwrap())
 }
 

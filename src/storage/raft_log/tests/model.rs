@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::storage::testing::spoil;
+use crate::storage::testing::corrupt_file;
 
 /// The expected content of a log.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -44,7 +44,7 @@ impl Model {
     }
 
     /// Applies one random operation to both the log and the model.
-    fn step(&mut self, log: &RaftLog, rng: &mut Rng, done: Done) {
+    fn step(&mut self, log: &RaftLog, rng: &mut Rng, done: OnDurable) {
         match rng.below(20) {
             0 | 1 => {
                 let vote = Bytes::from(rng.bytes(24));
@@ -103,7 +103,7 @@ fn run(dir: &Path, model: &mut Model, rng: &mut Rng, steps: u64) -> RaftLog {
 fn crash(log: &RaftLog, dir: &Path, image: &Path) {
     let (sender, receiver) = sync_channel(1);
     let (dir, image) = (dir.to_path_buf(), image.to_path_buf());
-    let copy: Done = Box::new(move |result| {
+    let copy: OnDurable = Box::new(move |result| {
         result.unwrap();
         copy_dir(&dir, &image);
         sender.send(()).unwrap();
@@ -115,13 +115,13 @@ fn crash(log: &RaftLog, dir: &Path, image: &Path) {
 #[test]
 fn any_order_of_operations_survives_restarts_and_crashes() {
     for seed in 0..6 {
-        let dir = scratch();
+        let dir = temp_dir();
         init_data_dir(dir.path());
         let (mut model, mut rng) = (Model::default(), Rng(seed));
         for round in 0..4 {
             let log = run(dir.path(), &mut model, &mut rng, 150);
             assert_eq!(Model::from_log(&log).unwrap(), model, "seed {seed} round {round}");
-            let image = scratch();
+            let image = temp_dir();
             crash(&log, dir.path(), image.path());
             let image = Model::from_log(&open(image.path())).unwrap();
             assert_eq!(image.durable(), model.clone().durable(), "seed {seed} round {round}");
@@ -137,12 +137,12 @@ fn any_order_of_operations_survives_restarts_and_crashes() {
 fn corruption_is_never_silent() {
     let mut detected = 0;
     for seed in 0..8 {
-        let dir = scratch();
+        let dir = temp_dir();
         init_data_dir(dir.path());
         let (mut model, mut rng) = (Model::default(), Rng(1000 + seed));
         run(dir.path(), &mut model, &mut rng, 200).close();
         let log = run(dir.path(), &mut model, &mut rng, 60);
-        let image = scratch();
+        let image = temp_dir();
         crash(&log, dir.path(), image.path());
         if seed % 2 == 0 {
             log.close();
@@ -151,22 +151,22 @@ fn corruption_is_never_silent() {
         }
         let expected = model.durable();
         for trial in 0..40 {
-            let victim = scratch();
+            let victim = temp_dir();
             copy_dir(image.path(), victim.path());
             let candidates = files(victim.path());
             let candidates: Vec<_> =
                 candidates.iter().filter(|path| !path.ends_with("IDENTITY")).collect();
             let file = candidates[usize::try_from(rng.below(candidates.len() as u64)).unwrap()];
-            let how = spoil(file, &mut rng);
+            let how = corrupt_file(file, &mut rng);
             let what = format!("seed {seed} trial {trial}: {how}");
             match open_with(victim.path(), small()) {
                 Err(error) => {
-                    assert_eq!(error.kind, Kind::Damaged, "{what}: {error}");
+                    assert_eq!(error.kind, Kind::Corrupt, "{what}: {error}");
                     detected += 1;
                 }
                 Ok((
                     _,
-                    Recovered { damage: Some(_), .. } | Recovered { lost_tail: Some(_), .. },
+                    Recovered { corruption: Some(_), .. } | Recovered { lost_tail: Some(_), .. },
                 )) => {
                     detected += 1;
                 }

@@ -7,7 +7,7 @@ const ENTRIES: u64 = 60;
 
 /// Creates a log that spans several files.
 fn filled() -> tempfile::TempDir {
-    let dir = scratch();
+    let dir = temp_dir();
     init_data_dir(dir.path());
     let log = open(dir.path());
     for index in 0..ENTRIES {
@@ -33,9 +33,9 @@ fn read_error_at_startup_truncates_nothing() {
     let before = sizes();
     let mut failures = 0;
     for after in 0.. {
-        failing::reads(&log_dir, after, 1);
+        failing::fail_reads(&log_dir, after, 1);
         let opened = open_with(dir.path(), small());
-        assert!(!failing::no_reads(&log_dir), "the read after {after} did not fail");
+        assert!(!failing::clear_faults(&log_dir), "the read after {after} did not fail");
         let Err(error) = opened else { break };
         assert_eq!(error.kind, Kind::Io, "{error}");
         let line = error.to_string();
@@ -54,13 +54,13 @@ fn an_entry_that_cannot_be_read_once_is_read_again() {
     let dir = filled();
     let log_dir = dir.path().join("raft-log");
     let log = open(dir.path());
-    failing::reads(&log_dir, 0, 1);
+    failing::fail_reads(&log_dir, 0, 1);
     assert_eq!(log.read(5..6, 1).unwrap(), vec![record(5, 3000)]);
-    assert!(!failing::no_reads(&log_dir));
+    assert!(!failing::clear_faults(&log_dir));
 
-    failing::reads(&log_dir, 0, u64::MAX);
+    failing::fail_reads(&log_dir, 0, u64::MAX);
     let error = log.read(20..21, 1).unwrap_err();
-    assert!(failing::no_reads(&log_dir));
+    assert!(failing::clear_faults(&log_dir));
     assert_eq!(error.kind, Kind::Io, "{error}");
     assert_eq!(log.read(20..21, 1).unwrap(), vec![record(20, 3000)]);
 }

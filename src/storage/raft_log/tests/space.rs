@@ -27,7 +27,7 @@ fn purge(log: &RaftLog, upto: u64) {
 
 #[test]
 fn purging_frees_space() {
-    let dir = scratch();
+    let dir = temp_dir();
     init_data_dir(dir.path());
     let log = open(dir.path());
     let mut next = 0;
@@ -51,7 +51,7 @@ fn purging_frees_space() {
 /// raft-engine's own purge rewrites live entries, which fails on a full disk.
 #[test]
 fn purging_rewrites_nothing() {
-    let dir = scratch();
+    let dir = temp_dir();
     init_data_dir(dir.path());
     let log = open(dir.path());
     // Few, large entries, like pushes with many series.
@@ -74,7 +74,7 @@ fn purging_rewrites_nothing() {
 /// Version 0.2.0 leaves such rewrite files.
 #[test]
 fn rewrite_files_are_deleted_once_purged() {
-    let dir = scratch();
+    let dir = temp_dir();
     init_data_dir(dir.path());
     let log = open(dir.path());
     for index in 0..100 {
@@ -112,7 +112,7 @@ fn rewrite_files_are_deleted_once_purged() {
 
 #[test]
 fn failed_deletion_is_reported_and_retried() {
-    let dir = scratch();
+    let dir = temp_dir();
     init_data_dir(dir.path());
     let log = open(dir.path());
     for index in 0..20 {

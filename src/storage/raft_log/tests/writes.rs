@@ -6,7 +6,7 @@ use super::*;
 
 #[test]
 fn new_log_is_empty_and_persists_changes() {
-    let dir = scratch();
+    let dir = temp_dir();
     init_data_dir(dir.path());
     let log = open(dir.path());
     assert_eq!((log.first_index(), log.last_index(), log.vote()), (None, None, None));
@@ -30,12 +30,12 @@ fn new_log_is_empty_and_persists_changes() {
 
 #[test]
 fn queued_entries_are_not_durable() {
-    let dir = scratch();
+    let dir = temp_dir();
     init_data_dir(dir.path());
     let (log, mut thread) = open_manual(dir.path());
     let mut work = || {
         let batch = thread.take(usize::MAX).unwrap();
-        assert!(thread.work_off(batch));
+        assert!(thread.write_batch(batch));
     };
     let append = |indexes: Range<u64>| {
         log.append(indexes.map(|index| record(index, 10)).collect(), Box::new(|_| {}));
@@ -59,7 +59,7 @@ fn queued_entries_are_not_durable() {
 /// entries, or to the ones that they replace.
 #[test]
 fn commit_hint_is_written_with_the_last_queued_operation() {
-    let dir = scratch();
+    let dir = temp_dir();
     init_data_dir(dir.path());
     let (log, mut thread) = open_manual(dir.path());
     for index in 1..4 {
@@ -68,8 +68,8 @@ fn commit_hint_is_written_with_the_last_queued_operation() {
     log.save_committed(Bytes::from_static(b"3"));
     let mut on_disk = || {
         let batch = thread.take(1).unwrap();
-        assert!(thread.work_off(batch));
-        let image = scratch();
+        assert!(thread.write_batch(batch));
+        let image = temp_dir();
         copy_dir(dir.path(), image.path());
         let log = open(image.path());
         (log.last_index(), log.committed())
@@ -81,7 +81,7 @@ fn commit_hint_is_written_with_the_last_queued_operation() {
 
 #[test]
 fn concurrent_reads_never_return_dropped_entries() {
-    let dir = scratch();
+    let dir = temp_dir();
     init_data_dir(dir.path());
     let log = open(dir.path());
     std::thread::scope(|scope| {
@@ -130,7 +130,7 @@ fn concurrent_reads_never_return_dropped_entries() {
 
 #[test]
 fn callbacks_run_in_order_and_queued_operations_share_one_sync() {
-    let dir = scratch();
+    let dir = temp_dir();
     init_data_dir(dir.path());
     let syncs = Arc::new(Mutex::new(Vec::new()));
     let on_sync: OnSync = Box::new({
@@ -141,7 +141,7 @@ fn callbacks_run_in_order_and_queued_operations_share_one_sync() {
     // The first callback blocks the writer thread while the other operations queue up.
     let (resume, resumed) = sync_channel::<()>(0);
     let (entered, inside) = sync_channel::<()>(0);
-    let hold: Done = Box::new(move |result| {
+    let hold: OnDurable = Box::new(move |result| {
         result.unwrap();
         entered.send(()).unwrap();
         resumed.recv().unwrap();
@@ -176,7 +176,7 @@ fn callbacks_run_in_order_and_queued_operations_share_one_sync() {
 
 #[test]
 fn a_hint_alone_is_not_synced() {
-    let dir = scratch();
+    let dir = temp_dir();
     init_data_dir(dir.path());
     let syncs = Arc::new(AtomicUsize::new(0));
     let on_sync: OnSync = Box::new({
@@ -195,13 +195,13 @@ fn a_hint_alone_is_not_synced() {
 
 #[test]
 fn invalid_operations_are_rejected() {
-    let dir = scratch();
+    let dir = temp_dir();
     init_data_dir(dir.path());
     let log = open(dir.path());
     append(&log, (0..20).map(|index| record(index, 10)).collect());
     log.purge(9, Bytes::new(), expect_ok());
     let oversized = Bytes::from(vec![0; FIELD_BYTES_MAX + 1]);
-    let assert_rejected = |submit: &dyn Fn(Done)| {
+    let assert_rejected = |submit: &dyn Fn(OnDurable)| {
         let (done, receiver) = callback();
         submit(done);
         assert_eq!(receiver.recv().unwrap().unwrap_err().kind(), io::ErrorKind::InvalidInput);

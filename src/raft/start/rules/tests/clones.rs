@@ -34,7 +34,7 @@ fn clone(node: u64, moved: &[u64], unserved_since: Option<u64>) -> NodeState {
         log.history.add(52, 60, &membership);
         (log.membership, log.last_index) = (membership, 60);
     });
-    state.notes.unserved_since = unserved_since;
+    state.metadata.unserved_since = unserved_since;
     state
 }
 
@@ -45,7 +45,7 @@ fn a_clone_has_new_addresses_for_most_voters_and_for_an_unmoved_replica() {
     // This replica announced a new address, and moved back before it received that entry.
     let mut returned = source(1);
     returned.options.address = "clone-1:1".to_owned();
-    (returned.notes.moves, returned.options.address) = (returned.moves(), member(1).address);
+    (returned.metadata.moves, returned.options.address) = (returned.moves(), member(1).address);
     for (me, moved, contradicts, is_clone) in [
         (source(1), THREE, false, true),
         (source(1), &[1, 2], false, true),
@@ -83,14 +83,16 @@ fn a_clone_yields_to_a_live_source_and_stays_fenced_until_the_labels_differ() {
     waits(&me, action(&running(me.clone()), &peers, &[], LATE), "takes precedence");
     waits(&me, action(&me, &peers, &[], Duration::ZERO), "takes precedence");
     let Action::Fence(Reason::Stored(fence)) = action(&me, &peers, &[], LATE) else { panic!() };
-    me.notes.fence = Some(fence);
+    me.metadata.fence = Some(fence);
     waits(&me, action(&me, &peers[1..], &[], LATE), "fenced: a copy of this disk is in use");
 
-    let mut round = Round::new(info(&me), me.since + LATE);
+    let mut round = ProbeRound::new(info(&me), me.since + LATE);
     round.add(peers[1].clone());
     let relabelled = PeerInfo { label: "production".to_owned(), ..peers[0].clone() };
-    round.silent =
-        vec![Silent { cause: Cause::Foreign(relabelled.party(), Mismatch::Label), ..silent(2) }];
+    round.silent = vec![SilentAddress {
+        cause: Cause::Foreign(relabelled.party(), Mismatch::Label),
+        ..silent(2)
+    }];
     assert_eq!(decide(&me, &round), Action::Resume);
 }
 

@@ -160,7 +160,7 @@ fn a_source_outlasts_the_silence_of_its_copy_and_a_clone_stays_fenced() {
 
     let fenced = action(&clone, &[led(source)], &[], LATE);
     let Action::Fence(Reason::Stored(fence)) = fenced else { panic!("{fenced:?}") };
-    clone.notes.fence = Some(fence);
+    clone.metadata.fence = Some(fence);
     waits(&clone, action(&clone, &[], &[], LATE * 100), "ctl unfence");
     clone.options.label = "preview".to_owned();
     assert_eq!(action(&clone, &[], &[], LATE), Action::Resume);

@@ -1,9 +1,9 @@
 //! Tests of the rules with real states and descriptions, but without disks, Raft or a network.
 
 mod clones;
+mod combinations;
 mod disks;
-mod strangers;
-mod worlds;
+mod other_clusters;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use tokio::time::Instant;
 use super::{Action, decide};
 use crate::raft::node::state::{ClusterOptions, Disk, NodeState, Phase, Watchdog};
 use crate::raft::peers::info::{Contact, Mismatch, PeerInfo};
-use crate::raft::peers::round::{Cause, Round, Silent};
+use crate::raft::peers::round::{Cause, ProbeRound, SilentAddress};
 use crate::raft::peers::table::PeerTable;
-use crate::raft::recovery::standing::Standing;
+use crate::raft::recovery::member_state::PersistedMemberState;
 use crate::raft::transport::CallError;
 use crate::raft::types::{Member, Membership};
-use crate::storage::{Identity, Lineage, NO_CLUSTER, Notes};
+use crate::storage::{Identity, Lineage, NO_CLUSTER, NodeMetadata};
 
 /// The cluster id of nodes 1, 2 and 3.
 const OLD: [u8; 16] = [9; 16];
@@ -47,7 +47,7 @@ fn empty(node: u64) -> NodeState {
         path: "/data".into(),
         process: 1000 - node,
         identity: Identity { cluster: NO_CLUSTER, node, name },
-        notes: Notes::default(),
+        metadata: NodeMetadata::default(),
         disk: Disk::Empty,
         irreplaceable: 0,
         phase: Phase::Discovering(crate::raft::node::reason::Reason::AwaitingCalls),
@@ -59,11 +59,15 @@ fn empty(node: u64) -> NodeState {
 fn stopped(node: u64, cluster: [u8; 16], voters: &[u64]) -> NodeState {
     let mut state = empty(node);
     state.identity.cluster = cluster;
-    state.notes.incarnation = 1;
-    state.notes.lineage.settled = true;
+    state.metadata.incarnation = 1;
+    state.metadata.lineage.settled = true;
     let membership = membership(voters);
-    let persisted =
-        Standing { last_index: 50, membership, was_member: true, ..Standing::default() };
+    let persisted = PersistedMemberState {
+        last_index: 50,
+        membership,
+        was_member: true,
+        ..PersistedMemberState::default()
+    };
     state.disk = Disk::Intact(Arc::new(persisted));
     state
 }
@@ -71,7 +75,7 @@ fn stopped(node: u64, cluster: [u8; 16], voters: &[u64]) -> NodeState {
 /// A standalone gateway that starts with a peer port for the first time.
 fn standalone(node: u64, groups: u64) -> NodeState {
     let mut state = stopped(node, [u8::try_from(node).unwrap(); 16], &[node]);
-    state.notes = Notes::default();
+    state.metadata = NodeMetadata::default();
     let me = Member { address: String::new(), ..member(node) };
     let membership = Membership::new(vec![[node].into()], BTreeMap::from([(node, me)])).unwrap();
     change_log(&mut state, |log| (log.groups, log.membership) = (groups, membership));
@@ -82,7 +86,7 @@ fn standalone(node: u64, groups: u64) -> NodeState {
 fn restored(node: u64, replaces_sources: bool) -> NodeState {
     let mut state = standalone(node, 3);
     let (sources, name) = (vec![OLD], state.identity.name.clone());
-    state.notes.lineage = Lineage {
+    state.metadata.lineage = Lineage {
         sources,
         replaces_sources,
         unserved: true,
@@ -93,7 +97,7 @@ fn restored(node: u64, replaces_sources: bool) -> NodeState {
     state
 }
 
-fn change_log(state: &mut NodeState, change: impl FnOnce(&mut Standing)) {
+fn change_log(state: &mut NodeState, change: impl FnOnce(&mut PersistedMemberState)) {
     let Disk::Intact(persisted) = &mut state.disk else { panic!("{state:?}") };
     change(Arc::make_mut(persisted));
 }
@@ -106,9 +110,9 @@ fn info(state: &NodeState) -> PeerInfo {
 }
 
 fn running(mut state: NodeState) -> NodeState {
-    state.notes.lineage = Lineage { settled: true, ..state.lineage() };
-    state.notes.incarnation += 1;
-    state.notes.join_hash = state.options.join_hash();
+    state.metadata.lineage = Lineage { settled: true, ..state.lineage() };
+    state.metadata.incarnation += 1;
+    state.metadata.join_hash = state.options.join_hash();
     let last_contact = state.since;
     state.phase = Phase::Running(Watchdog {
         is_suspect: false,
@@ -124,14 +128,14 @@ fn led(state: NodeState) -> PeerInfo {
     PeerInfo { has_leader: true, ..info(&running(state)) }
 }
 
-fn silent(node: u64) -> Silent {
+fn silent(node: u64) -> SilentAddress {
     let (name, address) = (member(node).address, member(node).address);
-    Silent { name, address, is_listed: true, cause: Cause::Call(CallError::Timeout) }
+    SilentAddress { name, address, is_listed: true, cause: Cause::Call(CallError::Timeout) }
 }
 
 /// The action after `elapsed`, when `peers` respond and the nodes in `absent` do not.
 fn action(state: &NodeState, peers: &[PeerInfo], absent: &[u64], elapsed: Duration) -> Action {
-    let mut round = Round::new(info(state), state.since + elapsed);
+    let mut round = ProbeRound::new(info(state), state.since + elapsed);
     for peer in peers.iter().cloned() {
         match peer.mismatch(&round.me) {
             Some(Mismatch::Cloned) => round.clones.push(peer),
@@ -149,6 +153,6 @@ fn action(state: &NodeState, peers: &[PeerInfo], absent: &[u64], elapsed: Durati
 #[track_caller]
 fn waits(state: &NodeState, action: Action, text: &str) {
     let (Action::Wait(reason) | Action::Fence(reason)) = action else { panic!("{action:?}") };
-    let message = NodeState { phase: Phase::Discovering(reason), ..state.clone() }.waits_for();
+    let message = NodeState { phase: Phase::Discovering(reason), ..state.clone() }.wait_reason();
     assert!(message.contains(text), "{message}");
 }

@@ -1,9 +1,9 @@
 //! Simulates an operator who combines disks and flags at random while clients push and scrape.
 
-mod account;
-mod deeds;
+mod actions;
+mod ledger;
 mod neighbour;
-mod sides;
+mod split_brain;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,21 +12,23 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use self::account::Account;
-use self::deeds::Operator;
-use self::sides::{Sides, settled};
-use super::clients::{Client, Groups, History, What, is_ready};
-use super::story::tell;
+use self::actions::Operator;
+use self::ledger::Ledger;
+use self::split_brain::{SplitBrainDetector, settled};
+use super::clients::{Client, Groups, History, Response, is_ready};
+use super::run_log::log_event;
 use super::world::{NODES, World};
-use super::{FORMING, Failure, Figures, is_whole, monitor, simulated, try_seeds, until, verdict};
+use super::{
+    FORMING, Failure, RunStats, is_healthy, monitor, simulated, try_seeds, until, verdict,
+};
 use crate::storage::FenceKind;
-use crate::storage::power::Cut;
+use crate::storage::power::CrashKind;
 
 /// The number of seeds to run by default.
 const SEEDS: u64 = 24;
 const CLIENTS: u64 = 2;
 /// The clients' request timeout.
-const PATIENCE: Duration = Duration::from_millis(1500);
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(1500);
 /// The polling interval. It can be long, because few events happen per second.
 const INTERVAL: Duration = Duration::from_millis(20);
 /// Time after the last action by which the ready replicas must agree, and the others give advice.
@@ -39,16 +41,16 @@ fn one_cluster_survives_any_combination_of_disks() {
     try_seeds(run, SEEDS);
 }
 
-fn run(seed: u64) -> Result<Figures, Failure> {
-    simulated(seed, live)
+fn run(seed: u64) -> Result<RunStats, Failure> {
+    simulated(seed, random_actions)
 }
 
-async fn live(world: World) -> Result<Figures, Vec<String>> {
+async fn random_actions(world: World) -> Result<RunStats, Vec<String>> {
     let (record, history) = (monitor::Shared::default(), History::default());
     let monitoring = tokio::spawn(monitor::run(world.clone(), Arc::clone(&record), INTERVAL));
     (0..NODES).for_each(|index| world.start(index));
-    until(&world, FORMING, "to form a cluster", || is_whole(&world)).await;
-    let account = Arc::new(Mutex::new(Account::new(world.clone(), history.clone())));
+    until(&world, FORMING, "to form a cluster", || is_healthy(&world)).await;
+    let account = Arc::new(Mutex::new(Ledger::new(world.clone(), history.clone())));
     let observing = tokio::spawn(observe(world.clone(), Arc::clone(&account)));
     let clients: Vec<_> = (1..=CLIENTS)
         .map(|number| tokio::spawn(run_client(Client::new(world.clone(), history.clone(), number))))
@@ -60,25 +62,25 @@ async fn live(world: World) -> Result<Figures, Vec<String>> {
     }
     let healed_after = settle(&world, &account, &history).await;
     observing.abort();
-    monitor::look(&world, &record);
+    monitor::check(&world, &record);
     monitoring.abort();
     let record = record.lock();
-    let operations = history.told();
-    if !world.is_broken() && !world.is_explained() {
-        for violation in verdict::of(&record, &operations) {
-            world.broken(violation);
+    let operations = history.operations();
+    if !world.has_violations() && !world.is_tampered() {
+        for violation in verdict::check_history(&record, &operations) {
+            world.add_violation(violation);
         }
     }
-    if world.is_broken() {
-        return Err(world.all_broken());
+    if world.has_violations() {
+        return Err(world.violations());
     }
-    let lives = world.nodes().iter().map(|node| node.lives).sum();
-    Ok(Figures {
+    let lives = world.nodes().iter().map(|node| node.starts).sum();
+    Ok(RunStats {
         schedules: 1,
-        answers: operations.len() as u64,
+        responses: operations.len() as u64,
         entries: record.entries.len() as u64,
         leaders: record.leader_changes,
-        lives,
+        starts: lives,
         calls: world.net.calls(),
         healed_after,
         simulated: world.elapsed(),
@@ -90,35 +92,35 @@ async fn run_client(mut client: Client) {
     while !client.world.is_over() {
         let at = client.world.random.index(client.world.count());
         if client.world.random.permille(250) {
-            client.read(at, PATIENCE).await;
+            client.read(at, REQUEST_TIMEOUT).await;
         } else {
-            client.push_anew(at, PATIENCE).await;
+            client.push_new_group(at, REQUEST_TIMEOUT).await;
         }
         let pause = client.world.random.millis(50, 600);
         tokio::time::sleep(pause).await;
     }
 }
 
-async fn observe(world: World, account: Arc<Mutex<Account>>) {
-    let mut sides = Sides::default();
+async fn observe(world: World, account: Arc<Mutex<Ledger>>) {
+    let mut sides = SplitBrainDetector::default();
     loop {
-        account.lock().look();
-        sides.look(&world);
+        account.lock().observe();
+        sides.check(&world);
         tokio::time::sleep(INTERVAL).await;
     }
 }
 
 /// Ends all faults, corrects the flags, and checks the outcome. Returns the time it took to settle.
-async fn settle(world: &World, account: &Mutex<Account>, history: &History) -> Duration {
-    tell("no more faults");
+async fn settle(world: &World, account: &Mutex<Ledger>, history: &History) -> Duration {
+    log_event("no more faults");
     correct_settings(world);
-    world.calm_down();
+    world.clear_faults();
     let must_serve = account.lock().must_serve();
-    tell(format!("a cluster must serve: {must_serve}"));
+    log_event(format!("a cluster must serve: {must_serve}"));
     let (start, mut since) = (Instant::now(), None::<Instant>);
     let mut has_unfenced = false;
-    while !world.is_broken() {
-        world.calm_down();
+    while !world.has_violations() {
+        world.clear_faults();
         match settled(world, must_serve && !world.is_forked()) {
             Ok(()) if since.get_or_insert_with(Instant::now).elapsed() >= STABLE_FOR => break,
             Ok(()) => {}
@@ -130,11 +132,11 @@ async fn settle(world: &World, account: &Mutex<Account>, history: &History) -> D
                 if start.elapsed() > SETTLING {
                     let state = (0..world.count()).map(|index| super::state(world, index));
                     let state = state.collect::<Vec<_>>().join("\n");
-                    world.broken(format!("{why}\n{state}"));
+                    world.add_violation(format!("{why}\n{state}"));
                 }
             }
         }
-        tokio::time::sleep(super::LOOK * 4).await;
+        tokio::time::sleep(super::POLL_INTERVAL * 4).await;
     }
     let healed_after = since.unwrap_or(start) - start;
     check_serving(world, account, history).await;
@@ -144,8 +146,9 @@ async fn settle(world: &World, account: &Mutex<Account>, history: &History) -> D
 /// Unfences duplicates, as their message advises when the source of the clone is permanently lost.
 fn unfence_clones(world: &World) {
     for (replica, _) in (0..world.count()).filter_map(|index| world.replica(index)) {
-        if replica.state().notes.fence.as_ref().is_some_and(|it| it.kind == FenceKind::Duplicate) {
-            tell(format!("{} is unfenced: {:?}", replica.name(), replica.unfence()));
+        if replica.state().metadata.fence.as_ref().is_some_and(|it| it.kind == FenceKind::Duplicate)
+        {
+            log_event(format!("{} is unfenced: {:?}", replica.name(), replica.unfence()));
         }
     }
 }
@@ -160,7 +163,7 @@ fn correct_settings(world: &World) {
             node.expect == NODES && all.iter().all(|address| listed.contains(address))
         };
         if !is_right {
-            world.end_process(index, Cut::Killed);
+            world.crash(index, CrashKind::Killed);
             let node = &mut world.nodes()[index];
             (node.join, node.expect) = (all.clone(), NODES);
         }
@@ -168,31 +171,34 @@ fn correct_settings(world: &World) {
 }
 
 /// Checks that every ready replica accepts a push and serves all pushes that must survive.
-async fn check_serving(world: &World, account: &Mutex<Account>, history: &History) {
+async fn check_serving(world: &World, account: &Mutex<Ledger>, history: &History) {
     let ready = |index: &usize| world.replica(*index).is_some_and(|(r, _)| is_ready(&r));
     let ready: Vec<usize> = (0..world.count()).filter(ready).collect();
     let mut client = Client::new(world.clone(), history.clone(), CLIENTS + 1);
     // A push can reveal that a replica's log has diverged; that replica then exits to rejoin.
     let is_running = |index: &usize| world.replica(*index).is_some();
     for index in &ready {
-        let is_accepted = world.is_broken() || client.push_anew(*index, PATIENCE * 4).await;
+        let is_accepted =
+            world.has_violations() || client.push_new_group(*index, REQUEST_TIMEOUT * 4).await;
         if !is_accepted && is_running(index) {
             let why = describe_failed_push(world, &mut client, *index).await;
-            world.broken(format!("a push to replica {index} fails after all actions: {why}"));
+            world
+                .add_violation(format!("a push to replica {index} fails after all actions: {why}"));
         }
     }
     let mut account = account.lock().clone();
-    account.look();
+    account.observe();
     for index in ready.into_iter().filter(is_running) {
-        if world.is_broken() {
+        if world.has_violations() {
             return;
         }
-        if !client.read(index, PATIENCE * 4).await {
-            world.broken(format!("a read at replica {index} fails after all actions"));
+        if !client.read(index, REQUEST_TIMEOUT * 4).await {
+            world.add_violation(format!("a read at replica {index} fails after all actions"));
             return;
         }
-        let operation = history.told().pop().unwrap();
-        if let (What::Read { at, groups, .. }, Some(cluster)) = (&operation.what, operation.cluster)
+        let operation = history.operations().pop().unwrap();
+        if let (Response::Read { at, groups, .. }, Some(cluster)) =
+            (&operation.response, operation.cluster)
         {
             account.check(world, at, cluster, groups);
         }
@@ -203,12 +209,12 @@ async fn check_serving(world: &World, account: &Mutex<Account>, history: &Histor
 async fn describe_failed_push(world: &World, client: &mut Client, index: usize) -> String {
     let Some((replica, _)) = world.replica(index) else { return "the replica is down".to_owned() };
     let (id, change) = client.change(4);
-    let result = replica.propose(id, change, Instant::now() + PATIENCE).await;
+    let result = replica.propose(id, change, Instant::now() + REQUEST_TIMEOUT).await;
     let state = (0..world.count()).map(|index| super::state(world, index));
     format!("{result:?}\n{}", state.collect::<Vec<_>>().join("\n"))
 }
 
 /// Whether `groups` contains the group of the push with this number.
-fn shows(groups: &Groups, number: u64) -> bool {
+fn contains_push(groups: &Groups, number: u64) -> bool {
     groups.contains_key(&format!("own{number}"))
 }

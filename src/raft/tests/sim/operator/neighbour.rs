@@ -10,19 +10,19 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
-use super::super::clients::{is_ready, shown};
-use super::super::net::Weather;
-use super::super::story::tell;
+use super::super::clients::{group_states, is_ready};
+use super::super::net::NetConditions;
+use super::super::run_log::log_event;
 use super::super::world::{NODES, Node, World, address};
 use super::super::{
-    FORMING, Failure, Figures, is_whole, monitor, simulated, state, try_seeds, until,
+    FORMING, Failure, RunStats, is_healthy, monitor, simulated, state, try_seeds, until,
 };
-use super::deeds::newest_snapshot;
-use super::{INTERVAL, PATIENCE, shows};
+use super::actions::newest_snapshot;
+use super::{INTERVAL, REQUEST_TIMEOUT, contains_push};
 use crate::raft::offline::{RestoreOptions, restore};
 use crate::raft::replica::Consistency;
 use crate::raft::tests::{id, push};
-use crate::storage::power::Cut;
+use crate::storage::power::CrashKind;
 use crate::storage::testing::copy_dir;
 
 const SEEDS: u64 = 24;
@@ -38,8 +38,8 @@ fn a_cluster_with_a_quorum_serves_whatever_its_neighbour_does() {
     try_seeds(run, SEEDS);
 }
 
-fn run(seed: u64) -> Result<Figures, Failure> {
-    simulated(seed, live)
+fn run(seed: u64) -> Result<RunStats, Failure> {
+    simulated(seed, two_clusters)
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -105,10 +105,10 @@ impl Side {
 
     async fn push(&self, at: usize) -> bool {
         let Some((replica, process)) = self.world.replica(at) else { return false };
-        let number = self.world.next();
+        let number = self.world.tick();
         let change = push(&format!("own{number}"), 1.0);
-        let pushed = replica.propose(id(number), change, Instant::now() + PATIENCE).await;
-        let is_acknowledged = pushed.is_ok() && process.goes_on();
+        let pushed = replica.propose(id(number), change, Instant::now() + REQUEST_TIMEOUT).await;
+        let is_acknowledged = pushed.is_ok() && process.is_alive();
         self.acknowledged.lock().extend(is_acknowledged.then_some(number));
         is_acknowledged
     }
@@ -117,10 +117,10 @@ impl Side {
     async fn read(&self, at: usize) -> bool {
         let Some((replica, _)) = self.world.replica(at) else { return false };
         let acknowledged = self.acknowledged.lock().clone();
-        let read = replica.read(Consistency::Linearizable, Instant::now() + PATIENCE).await;
-        let Ok(groups) = read.map(|read| shown(&read.view)) else { return false };
-        if let Some(lost) = acknowledged.iter().find(|number| !shows(&groups, **number)) {
-            self.world.broken(format!("replica {at} lacks the acknowledged push {lost}"));
+        let read = replica.read(Consistency::Linearizable, Instant::now() + REQUEST_TIMEOUT).await;
+        let Ok(groups) = read.map(|read| group_states(&read.view)) else { return false };
+        if let Some(lost) = acknowledged.iter().find(|number| !contains_push(&groups, **number)) {
+            self.world.add_violation(format!("replica {at} lacks the acknowledged push {lost}"));
         }
         true
     }
@@ -142,14 +142,17 @@ impl Side {
                 reason.contains("has accepted pushes") && reason.contains("lists this replica")
             }) && listers.iter().any(|copy| nodes[*copy].join.contains(&nodes[*at].address))
         };
-        while running.len() * 2 > self.replicas.len() && !world.is_broken() {
+        while running.len() * 2 > self.replicas.len() && !world.has_violations() {
             let at = running[world.random.index(running.len())];
             if self.push(at).await && self.read(at).await || running.iter().any(waits_for_copy) {
                 return;
             }
             if start.elapsed() > SERVING {
                 let all: Vec<_> = (0..world.count()).map(|at| state(world, at)).collect();
-                world.broken(format!("the quorum {running:?} does not serve:\n{}", all.join("\n")));
+                world.add_violation(format!(
+                    "the quorum {running:?} does not serve:\n{}",
+                    all.join("\n")
+                ));
             }
             sleep(INTERVAL * 10).await;
         }
@@ -172,12 +175,12 @@ impl Neighbours {
         let size = if origin != Origin::Cloned && random.permille(500) { 1 } else { NODES };
         let has_labels = random.permille(500);
         let has_same_names = origin == Origin::Cloned || random.permille(500);
-        tell(format!(
+        log_event(format!(
             "{origin:?}, {size} replicas, labels {has_labels}, same names {has_same_names}"
         ));
         let sides = [Side::new(world, 0..NODES), Side::new(world, NODES..NODES + size)];
         for (number, name) in NAMES.into_iter().enumerate().take(size) {
-            let disk = world.folder().join(format!("{name}-0"));
+            let disk = world.dir().join(format!("{name}-0"));
             let mut node = Node::new(name, address(NODES + number), disk, random);
             (node.join, node.expect) = (sides[1].replicas.clone().map(address).collect(), size);
             node.name = if has_same_names { world.nodes()[number].name } else { name };
@@ -187,7 +190,7 @@ impl Neighbours {
             node.label = if at < NODES { "production" } else { "preview" };
         }
         (0..NODES).for_each(|at| world.start(at));
-        until(world, FORMING, "to form a cluster", || is_whole(world)).await;
+        until(world, FORMING, "to form a cluster", || is_healthy(world)).await;
         let (is_distinct, next_address) = (has_labels || !has_same_names, 2 * NODES);
         let neighbours = Neighbours { world: world.clone(), sides, is_distinct, next_address };
         neighbours.start_second(origin, has_labels).await;
@@ -210,7 +213,7 @@ impl Neighbours {
             }
             // Without a label, a clone only starts while its source is down.
             Origin::Cloned => {
-                (0..NODES).for_each(|at| world.end_process(at, Cut::Killed));
+                (0..NODES).for_each(|at| world.crash(at, CrashKind::Killed));
                 (0..NODES).for_each(|at| copy_dir(&disk(at), &disk(NODES + at)));
                 (0..NODES).filter(|_| has_labels).for_each(|at| world.start(at));
             }
@@ -235,7 +238,7 @@ impl Neighbours {
         let (world, [source, clone]) = (&self.world, &self.sides);
         let (at, displaced) = (clone.any(), source.any());
         let own = std::mem::replace(&mut world.nodes()[at].address, address(displaced));
-        tell(format!("replica {at} starts at the address of replica {displaced}"));
+        log_event(format!("replica {at} starts at the address of replica {displaced}"));
         for at in clone.replicas.clone() {
             let join = clone.addresses();
             world.nodes()[at].join = join;
@@ -249,7 +252,7 @@ impl Neighbours {
             source.check(clone).await;
             clone.check(source).await;
         }
-        world.end_process(at, Cut::Killed);
+        world.crash(at, CrashKind::Killed);
         // The displaced replica has no entry of either cluster, and would fit into both at that address.
         world.nodes()[at].address = own;
         let join = clone.addresses();
@@ -268,7 +271,7 @@ impl Neighbours {
         self.next_address += 1;
         let address = free.unwrap_or_else(|| address(self.next_address));
         if address != own {
-            tell(format!("replica {at} moves from {own} to {address}"));
+            log_event(format!("replica {at} moves from {own} to {address}"));
             self.world.nodes()[at].address = address;
             let mut join = self.sides[side].addresses();
             join.extend(self.world.random.permille(500).then_some(own));
@@ -283,7 +286,7 @@ impl Neighbours {
         let (at, other) = (ours.any(), theirs.any());
         let address_of = |at: usize| world.nodes()[at].address.clone();
         let (own, foreign) = (address_of(at), address_of(other));
-        let stop = |at| world.end_process(at, Cut::Killed);
+        let stop = |at| world.crash(at, CrashKind::Killed);
         match world.random.below(10) {
             0 => stop(at),
             1 => ours.replicas.clone().for_each(stop),
@@ -315,7 +318,7 @@ impl Neighbours {
         if others.any(|other| self.world.nodes()[other].join.contains(&own)) {
             return;
         }
-        self.world.end_process(at, Cut::Killed);
+        self.world.crash(at, CrashKind::Killed);
         self.world.wipe(at);
         let join = side.addresses().into_iter().chain([stale]).collect();
         self.world.nodes()[at].join = join;
@@ -329,26 +332,26 @@ impl Neighbours {
             for at in side.replicas.clone() {
                 let join = side.addresses();
                 if self.world.nodes()[at].join != join {
-                    self.world.end_process(at, Cut::Killed);
+                    self.world.crash(at, CrashKind::Killed);
                     self.world.nodes()[at].join = join;
                 }
             }
         }
-        self.world.calm_down();
+        self.world.clear_faults();
         for side in &self.sides {
             until(&self.world, SERVING, "for all to be ready", || side.is_ready()).await;
         }
     }
 }
 
-async fn live(world: World) -> Result<Figures, Vec<String>> {
-    world.explain();
+async fn two_clusters(world: World) -> Result<RunStats, Vec<String>> {
+    world.mark_tampered();
     let clocks = tokio::spawn(monitor::run(world.clone(), monitor::Shared::default(), INTERVAL));
     let mut both = Neighbours::set_up(&world).await;
     let [first, second] = both.sides.clone();
     if world.random.permille(300) {
         let (lost, late) = (world.random.below(10), world.random.below(100));
-        world.net.set_weather(Weather { lost, late, ..Weather::default() });
+        world.net.set_conditions(NetConditions { lost, late, ..NetConditions::default() });
     }
     let clients = both.sides.clone().map(|side| tokio::spawn(side.run_client()));
     for _ in 0..2 + world.random.below(5) {
@@ -372,26 +375,29 @@ async fn live(world: World) -> Result<Figures, Vec<String>> {
     for at in 0..world.count() {
         let side = if at < NODES { &first } else { &second };
         if !(side.push(at).await && side.read(at).await) {
-            world.broken(format!("replica {at} does not serve in the end: {}", state(&world, at)));
+            world.add_violation(format!(
+                "replica {at} does not serve in the end: {}",
+                state(&world, at)
+            ));
         }
         if world.nodes()[at].disk.join("set-aside-1").exists() {
-            world.broken(format!("replica {at} has quarantined an intact disk"));
+            world.add_violation(format!("replica {at} has quarantined an intact disk"));
         }
     }
     clocks.abort();
-    if world.is_broken() {
-        return Err(world.all_broken());
+    if world.has_violations() {
+        return Err(world.violations());
     }
     let answers = both.sides.iter().map(|it| it.acknowledged.lock().len() as u64).sum();
-    let (lives, calls) = (world.nodes().iter().map(|node| node.lives).sum(), world.net.calls());
+    let (lives, calls) = (world.nodes().iter().map(|node| node.starts).sum(), world.net.calls());
     let simulated = world.elapsed();
-    Ok(Figures {
+    Ok(RunStats {
         schedules: 1,
-        answers,
+        responses: answers,
         entries: answers,
-        lives,
+        starts: lives,
         calls,
         simulated,
-        ..Figures::default()
+        ..RunStats::default()
     })
 }

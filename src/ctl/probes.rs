@@ -1,0 +1,138 @@
+//! `ctl healthy`, `ready`, `metrics` and `check`: client requests for containers without curl.
+
+use std::io::Write;
+
+use bytes::Bytes;
+use http::Method;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::{Value, json};
+
+use super::client;
+use super::endpoint::Endpoint;
+use super::invocation::Invocation;
+use super::table::{columns, or_dash};
+use super::{Failure, Output, table};
+use crate::api::ServerStatus;
+use crate::time::clock::Clock;
+
+/// Queries a health endpoint. On failure, the response body is the error message.
+pub(super) async fn health(args: &Invocation, path: &str) -> Result<Output, Failure> {
+    let response = client::read(args, path).await?;
+    let text = String::from_utf8_lossy(&response.body);
+    if response.status.is_success() {
+        return Ok(Output::ok(format!("{}\n", text.trim_end())));
+    }
+    Err(response.failure(text.into_owned()))
+}
+
+/// Streams a scrape to `out` without buffering: `ctl` may share the server's memory limit.
+pub(super) async fn metrics(args: &Invocation, out: &mut dyn Write) -> Result<Output, Failure> {
+    let path = match args.metrics_path {
+        Some(path) => path.to_owned(),
+        None => server_status(args).await?.telemetry_path().to_owned(),
+    };
+    let mut stream = client::get(args, &path, &[]).await?;
+    if !stream.response.status().is_success() {
+        return Err(stream.read().await.map_err(Failure::NoResponse)?.to_failure());
+    }
+    let url = stream.endpoint.clone();
+    let read_error = |why| Failure::NoResponse(format!("{url}: {why}"));
+    while let Some(text) = stream.next().await.map_err(read_error)? {
+        out.write_all(&text).map_err(Failure::Stdout)?;
+    }
+    Ok(Output::ok(String::new()))
+}
+
+pub(super) async fn server_status(args: &Invocation) -> Result<ServerStatus, Failure> {
+    client::read(args, "/api/v1/status").await?.data()
+}
+
+/// The job of the temporary group that `ctl check` pushes.
+const JOB: &str = "quorumgate_check";
+
+/// Pushes a group to the first endpoint, reads it back from every endpoint, and deletes it.
+pub(super) async fn check(args: &Invocation) -> Result<Output, Failure> {
+    let Some(first) = args.endpoints.first() else { return Ok(Output::ok(String::new())) };
+    let hostname = rustix::system::uname().nodename().to_string_lossy().into_owned();
+    // Unique to this run, so that concurrent checks do not interfere.
+    let instance = format!("{hostname}-{}-{}", std::process::id(), Clock::System.now().0);
+    let escaped = utf8_percent_encode(&instance, NON_ALPHANUMERIC);
+    let group = format!("/metrics/job/{JOB}/instance/{escaped}");
+    let sample = format!("{JOB}{{instance=\"{instance}\",job=\"{JOB}\"}} 1");
+    let server = server_status(args).await?;
+    let pushed = send_change(first, Method::PUT, &group, format!("{JOB} 1\n"), args).await;
+    let mut rows = Vec::new();
+    if pushed.is_ok() {
+        for endpoint in &args.endpoints {
+            rows.push(read_back(endpoint, server.telemetry_path(), &sample, args).await);
+        }
+    }
+    // Delete even if the push failed: without a response, it may have been applied.
+    let deleted = send_change(first, Method::DELETE, &group, String::new(), args).await;
+    pushed.and(deleted)?;
+    Ok(render_output(args, &rows))
+}
+
+async fn send_change(
+    endpoint: &Endpoint,
+    method: Method,
+    group: &str,
+    body: String,
+    args: &Invocation,
+) -> Result<(), Failure> {
+    let stream = client::open(endpoint, &method, group, &[], body.into(), args.timeout).await;
+    let stream = stream.map_err(|err| Failure::NoResponse(err.to_string()))?;
+    let response = stream.read().await.map_err(Failure::NoResponse)?;
+    if response.status.is_success() { Ok(()) } else { Err(response.to_failure()) }
+}
+
+/// The result of reading the test push back from one endpoint.
+struct ReadBack {
+    endpoint: String,
+    replica: String,
+    /// The error, or `None` if the push was found.
+    fault: Option<String>,
+}
+
+async fn read_back(endpoint: &Endpoint, path: &str, sample: &str, args: &Invocation) -> ReadBack {
+    let found = |replica, fault| ReadBack { endpoint: endpoint.url.clone(), replica, fault };
+    let stream = client::open(endpoint, &Method::GET, path, &[], Bytes::new(), args.timeout);
+    let mut stream = match stream.await {
+        Ok(stream) => stream,
+        Err(err) => return found(String::new(), Some(err.to_string())),
+    };
+    let (replica, status) = (stream.replica(), stream.response.status());
+    if !status.is_success() {
+        return found(replica, Some(format!("answered {status}")));
+    }
+    let fault = match stream.has_line(|line| line == sample.as_bytes()).await {
+        Ok(true) => None,
+        Ok(false) => Some("the push is not there".to_owned()),
+        Err(why) => Some(why),
+    };
+    found(replica, fault)
+}
+
+fn render_output(args: &Invocation, rows: &[ReadBack]) -> Output {
+    let out = if args.json {
+        let rows = rows.iter().map(|result| {
+            json!({ "endpoint": result.endpoint, "replica": result.replica, "fault": result.fault })
+        });
+        table::json(&Value::Array(rows.collect()))
+    } else {
+        let row = |result: &ReadBack| {
+            let fault = result.fault.clone().unwrap_or_else(|| "ok".to_owned());
+            vec![result.endpoint.clone(), or_dash(&result.replica), fault]
+        };
+        columns(&["ENDPOINT", "REPLICA", "PUSH"], &rows.iter().map(row).collect::<Vec<_>>())
+    };
+    let faulty = rows.iter().filter(|result| result.fault.is_some()).count();
+    match faulty {
+        0 => Output::ok(out),
+        _ => Output::with_notice(
+            out,
+            3,
+            &format!("{faulty} of {} endpoints lack the push", rows.len()),
+        ),
+    }
+}

@@ -1,0 +1,469 @@
+//! Runs the rounds of a drill. Each round applies load, injects a fault, heals it and verifies.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::client::parse_group_values;
+use super::cluster::{
+    Comparison, HealthyCluster, compare_digests, compare_scrapes, scrape_all, wait_for_new_leader,
+    wait_until_healthy,
+};
+use super::command::FaultCommands;
+use super::fault::Fault;
+use super::health::SignalEvent;
+use super::load::Load;
+use super::local::LocalCluster;
+use super::monitor::HealthMonitor;
+use super::progress::Progress;
+use super::record::{ExpectedState, Ledger, Outcome, RequestLog, value};
+use super::runner::{RoundContext, Runner, delete_run};
+use super::settings::Settings;
+use super::stats::{Gap, longest_gap, ms};
+
+/// The record of one round. Times are relative to its start.
+#[derive(Debug, Clone)]
+pub(super) struct Round {
+    pub(super) fault: Fault,
+    /// Counted from 1, across all faults.
+    pub(super) number: usize,
+    /// The leader before and after the fault.
+    pub(super) leaders: [String; 2],
+    /// The number of endpoints.
+    pub(super) endpoints: usize,
+    /// Indexes of the endpoints whose replicas were down.
+    pub(super) down: Vec<usize>,
+    pub(super) fault_at: Duration,
+    pub(super) healed_at: Option<Duration>,
+    /// When the cluster was healthy again, or the wait for that timed out.
+    pub(super) recovered_at: Duration,
+    pub(super) end: Duration,
+    /// Errors in injecting or healing the fault.
+    pub(super) fault_errors: Vec<String>,
+    /// The health signals that fired, in chronological order.
+    pub(super) signals: Vec<SignalEvent>,
+    pub(super) requests: RequestLog,
+    pub(super) verification: Verification,
+}
+
+impl Round {
+    /// Whether this endpoint counts as a survivor: its replica stayed up during the round.
+    pub(super) fn is_survivor(&self, endpoint: usize) -> bool {
+        // If all replicas were down, every endpoint is evaluated.
+        self.down.len() >= self.endpoints || !self.down.contains(&endpoint)
+    }
+
+    /// The longest interval in which no survivor acknowledged a push.
+    pub(super) fn gap(&self) -> Gap {
+        let at_survivors =
+            self.requests.pushes.iter().filter(|push| self.is_survivor(push.endpoint));
+        let successes = at_survivors.filter(|push| push.is_acknowledged()).map(|push| push.ended);
+        longest_gap(successes, self.fault_at, self.end)
+    }
+
+    /// The longest interval in which this endpoint acknowledged no push.
+    pub(super) fn gap_at(&self, endpoint: usize) -> Gap {
+        let at_endpoint = self.requests.pushes.iter().filter(|push| push.endpoint == endpoint);
+        let successes = at_endpoint.filter(|push| push.is_acknowledged()).map(|push| push.ended);
+        longest_gap(successes, self.fault_at, self.end)
+    }
+
+    /// The health signals that fired after the fault, each with its delay since the fault.
+    pub(super) fn signals_after_fault(&self) -> impl Iterator<Item = (Duration, &SignalEvent)> {
+        self.signals.iter().filter_map(|event| Some((event.at.checked_sub(self.fault_at)?, event)))
+    }
+
+    /// Refines `fault_at` for a manual fault, where only the last healthy probe is known. The fault
+    /// is taken to begin with the longest gap at any endpoint.
+    pub(super) fn estimate_fault_time(&mut self) {
+        let gaps = (0..self.endpoints).map(|endpoint| self.gap_at(endpoint));
+        let start = gaps.max_by_key(|gap| gap.length()).map(|gap| gap.from);
+        // A gap that began after the first health signal has another cause.
+        let in_time = |start: &Duration| {
+            self.signals_after_fault().next().is_none_or(|(_, event)| *start <= event.at)
+        };
+        self.fault_at = start.filter(in_time).unwrap_or(self.fault_at);
+    }
+
+    /// The error, if any, that prevents further rounds.
+    fn stop_reason(&self) -> Option<&String> {
+        self.fault_errors.first().or(self.verification.recovery_error.as_ref())
+    }
+}
+
+/// The result of verifying the cluster after a round.
+#[derive(Debug, Clone)]
+pub(super) struct Verification {
+    /// Why the cluster did not become healthy again.
+    pub(super) recovery_error: Option<String>,
+    /// Acknowledged pushes, of this or an earlier round, that at least one endpoint lacks.
+    pub(super) missing: usize,
+    /// Missing pushes per endpoint; `None` if the endpoint could not be scraped.
+    pub(super) missing_at: Vec<Option<usize>>,
+    /// Pushes that were rejected but applied anyway.
+    pub(super) rejected_but_stored: usize,
+    /// Errors of the endpoints that could not be scraped.
+    pub(super) scrape_errors: Vec<String>,
+    pub(super) digests: Comparison,
+    pub(super) index: u64,
+    pub(super) bytes: Comparison,
+}
+
+/// Everything recorded during a drill; the input of the report.
+#[derive(Debug, Default)]
+pub(super) struct DrillRecord {
+    pub(super) run: String,
+    pub(super) endpoints: Vec<String>,
+    /// The name of the replica behind each endpoint when the drill started.
+    pub(super) names: Vec<String>,
+    pub(super) cluster_id: String,
+    pub(super) version: String,
+    /// Whether anything was pushed, so that there may be groups to delete.
+    pub(super) pushed: bool,
+    pub(super) rounds: Vec<Round>,
+    /// Errors outside any round, such as an interrupt or a failed cleanup. They fail the drill.
+    pub(super) errors: Vec<String>,
+    /// Faults that this machine does not support, with the reason.
+    pub(super) skipped: Vec<(Fault, String)>,
+    /// Notes for the report that do not affect the verdict.
+    pub(super) remarks: Vec<String>,
+}
+
+/// Runs all rounds. Updates `record` as it proceeds, so an interrupted drill keeps its finished
+/// rounds. An error means that the drill could not be run.
+pub(super) async fn run(
+    settings: &Settings,
+    run: &str,
+    commands: &FaultCommands,
+    record: &mut DrillRecord,
+    passed: impl Fn(&DrillRecord) -> bool,
+) -> Result<(), String> {
+    let progress = Progress { quiet: settings.quiet };
+    let mut settings = settings.clone();
+    let mut skipped = Vec::new();
+    let mut local = None;
+    let mut endpoints = settings.endpoints.clone();
+    if let Some(replicas) = settings.local {
+        let possible;
+        (possible, skipped) = LocalCluster::supported_faults(&settings.faults);
+        for (fault, why) in &skipped {
+            progress.print(&format!("SKIPPED: {}: {why}", fault.name()));
+        }
+        if possible.is_empty() {
+            let why = skipped.iter().map(|(fault, why)| format!("{}: {why}", fault.name()));
+            return Err(format!(
+                "this machine supports none of the requested faults: {}",
+                why.collect::<Vec<_>>().join("; ")
+            ));
+        }
+        settings.faults = possible;
+        progress.print(&format!("starting {replicas} replicas"));
+        let started =
+            tokio::task::block_in_place(|| LocalCluster::start(replicas, &settings, run))?;
+        endpoints = started.endpoints()?;
+        local = Some(started);
+    }
+    let (run_name, commands) = (Arc::from(run), commands.clone());
+    let mut runner = Runner { settings, endpoints, local, run: run_name, progress, commands };
+    let cluster = runner.wait_for_startup().await?;
+    // Check before pushing that `/metrics` works: the cleanup needs it to find the groups.
+    delete_run(&runner.endpoints, run, runner.settings.load.timeout, Duration::ZERO).await?;
+    *record = DrillRecord {
+        run: run.to_owned(),
+        endpoints: runner.endpoints.iter().map(|endpoint| endpoint.url.clone()).collect(),
+        names: cluster.names,
+        cluster_id: cluster.cluster_id,
+        version: cluster.version,
+        pushed: false,
+        rounds: Vec::new(),
+        errors: Vec::new(),
+        skipped,
+        remarks: Vec::new(),
+    };
+    runner.run_rounds(record).await?;
+    // Retry a heal command that failed earlier.
+    if let Err(why) = runner.commands.heal().await {
+        record.errors.push(why);
+    }
+    runner.clean_up(record).await;
+    if let Some(local) = runner.local.as_mut().filter(|_| !passed(record)) {
+        local.keep();
+        record
+            .remarks
+            .push(format!("logs and data directories are kept in {}", local.dir().display()));
+    }
+    Ok(())
+}
+
+impl Runner {
+    /// Waits until the cluster is healthy for the first time. Fails early if a local replica exits.
+    async fn wait_for_startup(&mut self) -> Result<HealthyCluster, String> {
+        let deadline = Instant::now() + self.settings.wait;
+        loop {
+            let why = match wait_until_healthy(&self.endpoints, PROCESS_POLL_INTERVAL).await {
+                Ok(cluster) => return Ok(cluster),
+                Err(why) => why,
+            };
+            if let Some(died) = self.local.as_mut().and_then(LocalCluster::find_exited) {
+                return Err(died);
+            }
+            if Instant::now() > deadline {
+                return Err(format!("{why} (--wait {:?})", self.settings.wait));
+            }
+        }
+    }
+
+    /// Runs rounds until all are done or one goes wrong. An error means that the first could not run.
+    async fn run_rounds(&mut self, record: &mut DrillRecord) -> Result<(), String> {
+        let mut expected = ExpectedState::default();
+        let total = self.settings.faults.len() * self.settings.rounds;
+        for fault in self.settings.faults.clone() {
+            for _ in 0..self.settings.rounds {
+                let number = record.rounds.len() + 1;
+                let name = fault.name();
+                self.progress.print(&format!("round {number} of {total}: {name}"));
+                let before = match wait_until_healthy(&self.endpoints, self.settings.wait).await {
+                    Ok(before) => before,
+                    Err(why) if number == 1 => return Err(why),
+                    Err(why) => {
+                        self.progress.print(&format!("skipping the remaining rounds: {why}"));
+                        record.errors.push(format!("round {number}: {why}"));
+                        return Ok(());
+                    }
+                };
+                record.pushed = true;
+                let round = self.run_round((fault, number), &before, &mut expected).await?;
+                let (gap, signal) = (ms(round.gap().length()), record.first_signal(&round));
+                self.progress.print(&format!("  gap {gap:.0} ms; first health signal: {signal}"));
+                let stop_reason = round.stop_reason().cloned();
+                record.rounds.push(round);
+                if let Some(why) = stop_reason {
+                    self.progress.print(&format!("skipping the remaining rounds: {why}"));
+                    return Ok(());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn run_round(
+        &mut self,
+        (fault, round): (Fault, usize),
+        before: &HealthyCluster,
+        expected: &mut ExpectedState,
+    ) -> Result<Round, String> {
+        let number = u64::try_from(round).unwrap_or(u64::MAX);
+        let ledger = Arc::new(Ledger::new(number, expected.retired.clone()));
+        let load = Load::start(&self.endpoints, &self.run, self.settings.load, &ledger);
+        let reporter = self.progress.print_periodically(&ledger);
+        sleep(self.settings.duration / 5).await;
+        self.wait_for_first_acks(&ledger).await;
+        let victim = self.victim(fault, before);
+        let context = RoundContext { fault, round, before, victim };
+        let outcome = self.run_fault(&context, &ledger).await;
+        if outcome.is_ok() {
+            sleep(self.settings.duration * 3 / 10).await;
+        }
+        let end = ledger.now();
+        load.stop().await;
+        drop(reporter);
+        let (mut round, after) = outcome?;
+        round.end = end;
+        round.requests = ledger.finish();
+        if fault == Fault::Manual {
+            round.estimate_fault_time();
+        }
+        expected.add(number, &round.requests);
+        round.verification = self.verify(&round, expected, after.err()).await;
+        Ok(round)
+    }
+
+    /// Waits until every endpoint has acknowledged a push; an earlier fault would prove nothing.
+    async fn wait_for_first_acks(&self, ledger: &Ledger) {
+        let deadline = Instant::now() + self.settings.wait;
+        while !ledger.has_ack_from_each(self.endpoints.len()) && Instant::now() < deadline {
+            sleep(ACK_POLL_INTERVAL).await;
+        }
+    }
+
+    /// Injects the fault, heals it and waits for recovery. Fails only if injection fails in the
+    /// first round, when there is nothing to report yet; later errors go into the report.
+    async fn run_fault(
+        &mut self,
+        context: &RoundContext<'_>,
+        ledger: &Ledger,
+    ) -> Result<(Round, Result<(), String>), String> {
+        let (monitor, progress) =
+            (HealthMonitor::start(&self.endpoints, context.before).await, self.progress);
+        let before = ledger.now();
+        let injected = self.inject(context, &monitor).await;
+        let fault_at = if context.fault == Fault::Manual {
+            ledger.elapsed_at(monitor.last_healthy())
+        } else {
+            before
+        };
+        let mut troubles = Vec::new();
+        let mut record_error = |done: Result<(), String>| {
+            if let Err(why) = done {
+                progress.print(&format!("  {why}"));
+                troubles.push(why);
+            }
+        };
+        let not_injected = injected.clone().err();
+        record_error(match injected {
+            Ok(()) => self.hold_fault(context).await,
+            failed => failed,
+        });
+        let healed_at = context.fault.needs_healing().then(|| ledger.now());
+        // Heal even if injection failed: the fault may be partly applied.
+        record_error(self.heal(context).await);
+        if let Some(why) = not_injected.filter(|_| context.round == 1) {
+            return Err(why);
+        }
+        let after = wait_until_healthy(&self.endpoints, self.settings.wait).await;
+        let whole_at = ledger.now();
+        let away = match context.victim {
+            Some(victim) => vec![victim],
+            None if context.fault.is_external() => monitor.down(),
+            None => Vec::new(),
+        };
+        let leader = |cluster: &HealthyCluster| cluster.leader.clone();
+        let round = Round {
+            fault: context.fault,
+            number: context.round,
+            leaders: [
+                leader(context.before),
+                after.as_ref().map_or_else(|_| "-".to_owned(), leader),
+            ],
+            endpoints: self.endpoints.len(),
+            down: away,
+            fault_at,
+            healed_at,
+            recovered_at: whole_at,
+            end: whole_at,
+            fault_errors: troubles,
+            signals: monitor.signals(ledger),
+            requests: RequestLog::default(),
+            verification: Verification::empty(),
+        };
+        Ok((round, after.map(|_| ())))
+    }
+
+    /// Keeps the fault active for its share of `--duration`. If it hit the leader, also waits for a
+    /// new one: an old leader that returned earlier could be re-elected, which tests no failover.
+    async fn hold_fault(&self, context: &RoundContext<'_>) -> Result<(), String> {
+        if !context.fault.needs_healing() {
+            sleep(self.settings.duration / 5).await;
+            return Ok(());
+        }
+        sleep(self.settings.duration / 2).await;
+        let leader = &context.before.leader;
+        let leads = |victim: &usize| context.before.names.get(*victim) == Some(leader);
+        match context.victim.filter(leads) {
+            Some(victim) => {
+                wait_for_new_leader(&self.endpoints, victim, leader, self.settings.wait).await
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Compares the replicas, and checks that every endpoint has all acknowledged pushes.
+    async fn verify(
+        &self,
+        round: &Round,
+        expected: &mut ExpectedState,
+        not_whole: Option<String>,
+    ) -> Verification {
+        let number = u64::try_from(round.number).unwrap_or(u64::MAX);
+        let (digests, index) = compare_digests(&self.endpoints).await;
+        let deadline = Instant::now() + self.settings.wait.min(Duration::from_secs(20));
+        let timeout = self.settings.load.timeout;
+        let (scrapes, bytes) = loop {
+            let scrapes = scrape_all(&self.endpoints, timeout).await;
+            match compare_scrapes(&scrapes) {
+                Comparison::Unknown(_) if self.endpoints.len() > 1 && Instant::now() < deadline => {
+                }
+                bytes => break (scrapes, bytes),
+            }
+        };
+        let mut check = Verification {
+            recovery_error: not_whole,
+            digests,
+            index,
+            bytes,
+            ..Verification::empty()
+        };
+        let mut missing = BTreeSet::new();
+        let mut phantoms = BTreeSet::new();
+        for scrape in &scrapes {
+            let response = match scrape {
+                Ok(response) => response,
+                Err(why) => {
+                    check.scrape_errors.push(why.clone());
+                    check.missing_at.push(None);
+                    continue;
+                }
+            };
+            let values = parse_group_values(&response.body, &self.run);
+            let missing_here = expected.missing_in(&values);
+            check.missing_at.push(Some(missing_here.len()));
+            missing.extend(missing_here);
+            let is_stored = |group: &u64| values.get(group) == Some(&value(number, *group));
+            phantoms.extend(round.requests.groups_with(Outcome::Failed).filter(is_stored));
+        }
+        // Do not count a missing push again in later rounds.
+        expected.stored.retain(|group, _| !missing.contains(group));
+        check.missing = missing.len();
+        check.rejected_but_stored = phantoms.len();
+        check
+    }
+
+    /// Deletes the drill's groups from a live cluster.
+    pub(super) async fn clean_up(&self, record: &mut DrillRecord) {
+        if self.local.is_some() {
+            return;
+        }
+        let unknown = record
+            .rounds
+            .iter()
+            .any(|round| round.requests.groups_with(Outcome::Unknown).next().is_some());
+        if unknown {
+            self.progress.print("waiting for timed-out pushes to settle before the cleanup");
+            sleep(LATE_PUSH_WINDOW).await;
+        }
+        let (timeout, wait) = (self.settings.load.timeout, self.settings.wait);
+        match delete_run(&self.endpoints, &self.run, timeout, wait).await {
+            Ok(removed) => self.progress.print(&format!("deleted {removed} groups")),
+            Err(why) => {
+                let (job, run) = (super::client::JOB, &self.run);
+                let why = format!("cannot delete the groups of job {job}, run {run}: {why}");
+                record.errors.push(why);
+            }
+        }
+    }
+}
+
+/// How often to check whether every endpoint has acknowledged a push.
+const ACK_POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// How often to check whether a local replica has exited during startup.
+const PROCESS_POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A timed-out push may still be applied for this long (see `--limits.request-timeout`).
+const LATE_PUSH_WINDOW: Duration = Duration::from_secs(11);
+
+impl Verification {
+    pub(super) fn empty() -> Verification {
+        Verification {
+            recovery_error: None,
+            missing: 0,
+            missing_at: Vec::new(),
+            rejected_but_stored: 0,
+            scrape_errors: Vec::new(),
+            digests: Comparison::Unknown(String::new()),
+            index: 0,
+            bytes: Comparison::Unknown(String::new()),
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! Injects and heals faults, and deletes the drill's groups afterwards.
+
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::Method;
+use tokio::task::block_in_place;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::cluster::HealthyCluster;
+use super::command::FaultCommands;
+use super::fault::{Fault, Target};
+use super::local::LocalCluster;
+use super::monitor::HealthMonitor;
+use super::progress::Progress;
+use super::settings::Settings;
+use crate::ctl::client::Client;
+use crate::ctl::endpoint::Endpoint;
+use crate::ctl::members;
+
+/// Runs the rounds of a drill against one cluster.
+pub(super) struct Runner {
+    pub(super) settings: Settings,
+    pub(super) endpoints: Vec<Endpoint>,
+    pub(super) local: Option<LocalCluster>,
+    pub(super) run: Arc<str>,
+    pub(super) progress: Progress,
+    pub(super) commands: FaultCommands,
+}
+
+/// What is needed to inject and heal the fault of one round.
+pub(super) struct RoundContext<'a> {
+    pub(super) fault: Fault,
+    pub(super) round: usize,
+    pub(super) before: &'a HealthyCluster,
+    /// The endpoint index of the replica that the fault hits, if the drill chooses it.
+    pub(super) victim: Option<usize>,
+}
+
+impl Runner {
+    /// The endpoint index of the replica that `--target` selects; `None` unless the fault is local.
+    pub(super) fn victim(&self, fault: Fault, before: &HealthyCluster) -> Option<usize> {
+        if !fault.needs_local() {
+            return None;
+        }
+        let is_leader = |name: &String| *name == before.leader;
+        before.names.iter().position(|name| match self.settings.target {
+            Target::Leader => is_leader(name),
+            Target::Follower => !is_leader(name),
+        })
+    }
+
+    /// Injects the fault. For a manual or command fault, also waits until `monitor` detects it.
+    pub(super) async fn inject(
+        &mut self,
+        context: &RoundContext<'_>,
+        monitor: &HealthMonitor,
+    ) -> Result<(), String> {
+        match (context.fault, context.victim, &mut self.local) {
+            (Fault::Transfer, ..) => self.transfer(context.before).await,
+            (Fault::Manual, ..) => self.wait_for_operator(context, monitor).await,
+            (Fault::Command, ..) => match self.settings.fault_command.clone() {
+                Some(command) => {
+                    let heal = self.settings.heal_command.as_ref();
+                    let heal = heal.map(|heal| self.shell(context, heal));
+                    self.commands.inject(self.shell(context, &command), heal).await?;
+                    self.wait_for_detection(monitor).await
+                }
+                None => Ok(()),
+            },
+            (fault, Some(victim), Some(local)) => block_in_place(|| local.inject(fault, victim)),
+            (fault, ..) => Err(format!("no target replica for --fault {}", fault.name())),
+        }
+    }
+
+    /// Heals the fault. Manual faults are left to the operator.
+    pub(super) async fn heal(&mut self, context: &RoundContext<'_>) -> Result<(), String> {
+        let wait = self.settings.wait;
+        match (context.fault, context.victim, &mut self.local) {
+            (Fault::Command, ..) => self.commands.heal().await,
+            (fault, Some(victim), Some(local)) => {
+                block_in_place(|| local.heal(fault, victim, wait))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    async fn transfer(&self, before: &HealthyCluster) -> Result<(), String> {
+        if before.voters < 2 {
+            return Err("cannot transfer leadership: the cluster has only one voter".to_owned());
+        }
+        let transferred = members::transfer_leadership(&self.endpoints, self.settings.wait).await;
+        transferred.map_err(|why| {
+            format!("leadership transfer failed: {why}; try --fault manual or --fault-command")
+        })
+    }
+
+    /// Waits until the fault command has a visible effect; its exit code alone proves nothing.
+    async fn wait_for_detection(&self, monitor: &HealthMonitor) -> Result<(), String> {
+        let wait = self.settings.wait;
+        if self.settings.may_go_unnoticed {
+            return Ok(());
+        }
+        timeout(wait, monitor.wait_for_fault()).await.map_err(|_| {
+            format!(
+                "the fault command succeeded, but the cluster stayed healthy and had the same leader \
+                 for {wait:?} (--wait); if that is intended, pass --may-go-unnoticed"
+            )
+        })
+    }
+
+    async fn wait_for_operator(
+        &self,
+        context: &RoundContext<'_>,
+        monitor: &HealthMonitor,
+    ) -> Result<(), String> {
+        let wait = self.settings.wait;
+        Progress::prompt(&format!(
+            "round {}: kill, pause or isolate a replica now (leader: {}, {}); waiting {wait:?}",
+            context.round, context.before.leader, context.before.leader_address,
+        ));
+        let noticed = timeout(wait, monitor.wait_for_fault()).await;
+        noticed.map_err(|_| format!("no fault was detected within {wait:?} (--wait)"))?;
+        Progress::prompt("fault noticed; heal it when you are ready");
+        Ok(())
+    }
+
+    fn shell(&self, context: &RoundContext<'_>, command: &str) -> Command {
+        let leader = &context.before.leader;
+        let at = context.before.names.iter().position(|name| name == leader);
+        let endpoint = at.filter(|_| self.endpoints.len() > 1);
+        let endpoint = endpoint.and_then(|at| self.endpoints.get(at));
+        let mut shell = Command::new("sh");
+        shell
+            .args(["-c", command])
+            .env("QUORUMGATE_DRILL_LEADER", leader)
+            .env("QUORUMGATE_DRILL_LEADER_ADDRESS", &context.before.leader_address)
+            .env("QUORUMGATE_DRILL_LEADER_ENDPOINT", endpoint.map_or("", |e| e.url.as_str()))
+            .env("QUORUMGATE_DRILL_ROUND", context.round.to_string())
+            .env("QUORUMGATE_DRILL_RUN", &*self.run)
+            .stdin(Stdio::null());
+        shell
+    }
+}
+
+/// The delay before a failed cleanup is retried.
+const CLEANUP_RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// Deletes the groups of a run and returns their number. Retries for up to `limit`, because the
+/// cluster may still have no leader.
+pub(super) async fn delete_run(
+    endpoints: &[Endpoint],
+    run: &str,
+    timeout: Duration,
+    limit: Duration,
+) -> Result<usize, String> {
+    let deadline = Instant::now() + limit;
+    // Any replica can delete them, and the first one may be down.
+    for endpoint in endpoints.iter().cycle() {
+        match delete_run_at(endpoint, run, timeout).await {
+            Err(_) if Instant::now() < deadline => sleep(CLEANUP_RETRY_DELAY).await,
+            done => return done,
+        }
+    }
+    Err("there are no endpoints".to_owned())
+}
+
+/// Scrapes and deletes the run's groups through one endpoint, until none is left.
+async fn delete_run_at(endpoint: &Endpoint, run: &str, timeout: Duration) -> Result<usize, String> {
+    let mut removed = 0;
+    loop {
+        let mut client = Client::new(endpoint.clone());
+        let response = client.scrape(Instant::now() + timeout).await;
+        let response = response.map_err(|why| format!("{}: GET /metrics: {why}", endpoint.url))?;
+        let groups: Vec<u64> =
+            super::client::parse_group_values(&response.body, run).into_keys().collect();
+        if groups.is_empty() {
+            return Ok(removed);
+        }
+        removed += groups.len();
+        delete_groups(endpoint, run, groups, timeout).await?;
+    }
+}
+
+/// The number of concurrent DELETE requests.
+const DELETE_CONCURRENCY: usize = 16;
+
+async fn delete_groups(
+    endpoint: &Endpoint,
+    run: &str,
+    groups: Vec<u64>,
+    timeout: Duration,
+) -> Result<(), String> {
+    let chunk_size = groups.len().div_ceil(DELETE_CONCURRENCY).max(1);
+    let removing = groups.chunks(chunk_size).map(|groups| async move {
+        let mut client = Client::new(endpoint.clone());
+        for group in groups {
+            let path = super::client::group_path(run, *group);
+            let deadline = Instant::now() + timeout;
+            let response = client.exchange(Method::DELETE, &path, &[], "", deadline).await;
+            let why = match response {
+                Ok(response) if response.status.is_success() => continue,
+                Ok(response) => response.summary(),
+                Err(err) => err.to_string(),
+            };
+            return Err(format!("{}: DELETE {path}: {why}", endpoint.url));
+        }
+        Ok(())
+    });
+    let done: Result<Vec<()>, String> =
+        futures_util::future::join_all(removing).await.into_iter().collect();
+    done.map(|_| ())
+}

@@ -1,0 +1,134 @@
+//! Lenient parsing: accepts unambiguous deviations such as CRLF, and explains other parse errors.
+//!
+//! The parsers are as strict as the Pushgateway's. A body is normalized or diagnosed only after
+//! strict parsing has failed, so a valid body pays nothing for this.
+
+mod cause;
+mod normalize;
+
+use std::borrow::Cow;
+
+use memchr::{memchr, memmem};
+
+use crate::exposition::media::BodyFormat;
+use crate::exposition::meter::ReserveMemory;
+use crate::exposition::protobuf::parse_protobuf_metered;
+use crate::exposition::text::parse::{ParseFailure, parse_text_metered};
+use crate::exposition::{ParseError, ParseRules};
+use crate::pb::client::MetricFamily;
+
+const MAY_BE_TRUNCATED: &str =
+    "no newline after the last sample: it is stored, but the body may be truncated";
+const ALL_COMMENT: &str = "the body has no samples, since its lines are joined into a comment: \
+                           end each with LF (printf, not echo), and in a shell put the variable in double quotes";
+const NO_BREAK: &str = "a HELP or TYPE line has a no-break space (U+00A0) instead of a space, and is ignored as a comment";
+const WITH_NO_BREAK: [&str; 4] = ["#\u{a0}HELP", "#\u{a0}TYPE", "# HELP\u{a0}", "# TYPE\u{a0}"];
+
+/// The result of [`parse_lenient`].
+#[derive(Debug)]
+pub struct ParsedBody<'a> {
+    /// The families, in order of first appearance.
+    pub families: Vec<MetricFamily>,
+    /// The bytes that were parsed: the body itself, or its normalized copy.
+    pub clean: Cow<'a, [u8]>,
+    /// A warning for the client, if the body is probably not what was intended.
+    pub warning: Option<&'static str>,
+}
+
+/// Parses a pushed body, tolerating CRLF, trailing whitespace, a missing final newline, byte-order
+/// marks, UTF-16 and UTF-32. Fails when `reserve` denies the memory that parsing needs.
+pub fn parse_lenient<'a>(
+    format: BodyFormat,
+    body: &'a [u8],
+    rules: &ParseRules,
+    reserve: ReserveMemory<'_>,
+) -> Result<ParsedBody<'a>, ParseError> {
+    if format == BodyFormat::Protobuf {
+        return match parse_protobuf_metered(body, rules, reserve) {
+            Ok(families) => Ok(ParsedBody { families, clean: body.into(), warning: None }),
+            Err(error) => Err(error.with_cause(|| cause::diagnose_protobuf(body))),
+        };
+    }
+    let failure = match parse_text_metered(body, rules, reserve) {
+        Ok(families) if !families.iter().any(has_cr_after_help) => {
+            return Ok(text_result(families, body.into(), false));
+        }
+        Ok(_) => None,
+        Err(failure) if matches!(failure.error, ParseError::Syntax(_)) => Some(failure),
+        Err(failure) => return Err(failure.error),
+    };
+    if let (Some(failure), Some(cause)) = (&failure, cause::diagnose_format(body)) {
+        return Err(failure.error.clone().with_cause(|| Some(cause)));
+    }
+    parse_normalized(body, failure, rules, reserve)
+}
+
+/// Normalizes the body and parses it again. `first` is the error of the strict parse, if any.
+fn parse_normalized(
+    body: &[u8],
+    first: Option<ParseFailure>,
+    rules: &ParseRules,
+    reserve: ReserveMemory<'_>,
+) -> Result<ParsedBody<'static>, ParseError> {
+    let copy = normalize::bytes_needed(body);
+    if !reserve(copy) {
+        return Err(ParseError::NoRoom);
+    }
+    let mut text = normalize::normalize(body).map_err(|cause| match &first {
+        Some(first) => first.error.clone().with_cause(|| Some(cause)),
+        None => ParseError::Syntax(cause),
+    })?;
+    if let (Some(first), Some(cause)) = (&first, cause::diagnose_format(&text)) {
+        return Err(first.error.clone().with_cause(|| Some(cause)));
+    }
+    // Keep the Pushgateway's error unless it may be about something that normalizing removed.
+    let first = first.filter(|_| body.starts_with(&text));
+    let (len, is_unterminated) = (text.len(), normalize::ends_within_sample(&text));
+    if is_unterminated {
+        text.push(b'\n');
+    }
+    let failure = match first {
+        Some(first) if text == body => first,
+        _ => {
+            match parse_text_metered(&text, rules, &mut |bytes| reserve(copy.saturating_add(bytes)))
+            {
+                Ok(families) => return Ok(text_result(families, text.into(), is_unterminated)),
+                Err(failure) => first
+                    .filter(|_| matches!(failure.error, ParseError::Syntax(_)))
+                    .unwrap_or(failure),
+            }
+        }
+    };
+    text.truncate(len);
+    Err(failure.error.with_cause(|| cause::diagnose_line(&text, failure.line, rules)))
+}
+
+/// Detects CRLF in a HELP line, the only line where the strict parser accepts the CR as content.
+fn has_cr_after_help(family: &MetricFamily) -> bool {
+    family.help().trim_end_matches([' ', '\t']).ends_with('\r')
+}
+
+/// Whether the text is a single line that contains a CR or an escape that a shell did not expand.
+fn has_wrong_line_ends(text: &[u8]) -> bool {
+    let has = |part: &str| memmem::find(text.trim_ascii(), part.as_bytes()).is_some();
+    !has("\n") && ["\r", r"\n", "`n"].into_iter().any(has)
+}
+
+/// Builds the result for a text body, with a warning if one applies.
+fn text_result(
+    families: Vec<MetricFamily>,
+    clean: Cow<'_, [u8]>,
+    was_unterminated: bool,
+) -> ParsedBody<'_> {
+    let has = |part: &str| memmem::find(&clean, part.as_bytes()).is_some();
+    let is_joined =
+        families.is_empty() && (has(" # TYPE ") || has("\r# TYPE ") || has_wrong_line_ends(&clean));
+    let has_no_break_space = memchr(0xa0, &clean).is_some() && WITH_NO_BREAK.into_iter().any(has);
+    let warnings = [
+        (is_joined, ALL_COMMENT),
+        (was_unterminated, MAY_BE_TRUNCATED),
+        (has_no_break_space, NO_BREAK),
+    ];
+    let warning = warnings.into_iter().find_map(|(applies, text)| applies.then_some(text));
+    ParsedBody { families, clean, warning }
+}

@@ -1,0 +1,33 @@
+//! The Status page (flags and build information) and the Help page.
+
+use super::context::{Content, PageContext};
+use super::display::RelativeTime;
+use crate::http::options::Options;
+use crate::http::response::error::ApiError;
+
+#[derive(askama::Template)]
+#[template(path = "page/status.html")]
+struct Status<'a> {
+    options: &'a Options,
+    started: RelativeTime,
+}
+
+#[derive(askama::Template)]
+#[template(path = "page/help.html")]
+struct Help<'a> {
+    base: &'a str,
+    scrape_path: &'a str,
+}
+
+pub(super) fn status(page: &PageContext<'_>) -> Result<Content, ApiError> {
+    let options = page.options;
+    Content::render(
+        "Status",
+        &Status { options, started: RelativeTime::new(options.started, page.now) },
+    )
+}
+
+pub(super) fn help(page: &PageContext<'_>) -> Result<Content, ApiError> {
+    let scrape_path = page.options.telemetry_path.trim_matches('/');
+    Content::render("Help", &Help { base: &page.base, scrape_path })
+}

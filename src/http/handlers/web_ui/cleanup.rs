@@ -1,0 +1,81 @@
+//! The cleanup page: previews and deletes the groups that match a selector and an age.
+
+use super::context::{Content, PageContext};
+use super::display::{count, count_with_noun, link};
+use super::group::GroupSummary;
+use super::page_budget::PageBudget;
+use crate::group::Group;
+use crate::http::request::parameters::Parameters;
+use crate::http::request::selection::{
+    GroupQuery, KEEP_SCHEDULED, OLDER_THAN, QueryScope, is_scheduled,
+};
+use crate::http::response::error::ApiError;
+use crate::limits::PAGE_ROWS_MAX;
+
+#[derive(askama::Template)]
+#[template(path = "page/cleanup.html")]
+struct Cleanup<'a> {
+    selector: &'a str,
+    older_than: &'a str,
+    keep_scheduled: bool,
+    /// The query string of the DELETE request.
+    query: String,
+    error: Option<String>,
+    found: String,
+    /// How many matching groups have a schedule, as a phrase; `None` if none has.
+    scheduled: Option<String>,
+    /// The listed groups, each with whether it has a schedule.
+    rows: Vec<(GroupSummary, bool)>,
+    hidden: Option<String>,
+}
+
+pub(super) fn show(page: &PageContext<'_>) -> Result<Content, ApiError> {
+    let fields =
+        ["match", OLDER_THAN, KEEP_SCHEDULED].map(|name| (name, page.parameters.text(name)));
+    let filled = fields.iter().filter_map(|(name, text)| Some(((*name).into(), (*text)?.into())));
+    let parameters = Parameters(filled.collect());
+    let matching_groups = matching_groups(page, &parameters);
+    let [selector, older_than, _] = fields.map(|(_, text)| text.unwrap_or_default());
+    let is_filled = !selector.is_empty() || !older_than.is_empty();
+    let error = matching_groups.as_ref().err().filter(|_| is_filled).map(ApiError::text);
+    let keep_scheduled = parameters.flag(KEEP_SCHEDULED).unwrap_or_default();
+    let is_scheduled = |group: &Group| is_scheduled(group, &page.options.ttl);
+    let (groups, mut budget) = (matching_groups.unwrap_or_default(), PageBudget::new());
+    let row = |group: &&Group| {
+        let facts = budget
+            .has_remaining()
+            .then(|| GroupSummary::new(group, &mut budget, page.options.utf8_names, page.now));
+        Some((facts?, is_scheduled(group)))
+    };
+    let rows: Vec<_> = groups.iter().take(PAGE_ROWS_MAX).map_while(row).collect();
+    let hidden = Some((groups.len() - rows.len()) as u64).filter(|more| *more > 0).map(count);
+    let scheduled = groups.iter().filter(|group| is_scheduled(group)).count() as u64;
+    let scheduled = (scheduled > 0).then(|| count_with_noun(scheduled, "group has", "groups have"));
+    let (query, found) =
+        (link(parameters.0), count_with_noun(groups.len() as u64, "group", "groups"));
+    let view = Cleanup {
+        selector,
+        older_than,
+        keep_scheduled,
+        query,
+        error,
+        found,
+        scheduled,
+        rows,
+        hidden,
+    };
+    Ok(Content { title: "Clean up".to_owned(), ..Content::render("Groups", &view)? })
+}
+
+fn matching_groups<'a>(
+    page: &PageContext<'a>,
+    parameters: &Parameters,
+) -> Result<Vec<&'a Group>, ApiError> {
+    let query = GroupQuery::from_parameters(parameters)?;
+    query.check_for_deletion()?;
+    if let Some(error) = page.clock_error.as_ref().filter(|_| query.older_than.is_some()) {
+        return Err(error.clone());
+    }
+    let (rules, format) = (&page.options.ttl, page.log_format);
+    Ok(query.find(QueryScope { view: page.view, now: page.now, rules, format })?.groups)
+}

@@ -1,0 +1,68 @@
+//! The cluster panel at the top of every page: health, failure tolerance and members.
+
+use super::display::count_with_noun;
+use crate::raft::{ClusterStatus, MemberStatus, Role};
+
+#[derive(askama::Template)]
+#[template(path = "page/cluster.html")]
+pub(super) struct ClusterPanel {
+    /// The CSS class for the colour: `good`, `warn` or `bad`.
+    pub(super) tone: &'static str,
+    pub(super) headline: &'static str,
+    summary: String,
+    members: Vec<Member>,
+    status: ClusterStatus,
+}
+
+struct Member {
+    tone: &'static str,
+    role: &'static str,
+    state: String,
+    status: MemberStatus,
+}
+
+impl ClusterPanel {
+    pub(super) fn new(mut status: ClusterStatus) -> ClusterPanel {
+        let voters = status.members.iter().filter(|member| member.voter).count();
+        let is_intact = status.troubles.is_empty() && status.members.iter().all(|m| m.follows);
+        let (tone, headline) = match (status.healthy, is_intact) {
+            (true, true) => ("good", "Healthy"),
+            (true, false) => ("warn", "Needs attention"),
+            (false, _) if status.troubles.iter().any(|found| found.trouble.is_critical()) => {
+                ("bad", "Not accepting pushes")
+            }
+            (false, _) => ("warn", "Electing a leader"),
+        };
+        let summary = match status.failure_tolerance {
+            _ if !status.healthy => "Pushes to this replica are delayed or rejected.".to_owned(),
+            0 if voters == 1 => "One voter: if it fails, pushes and scrapes stop.".to_owned(),
+            0 => "One more failure would lose the quorum and stop pushes and scrapes.".to_owned(),
+            spare => format!("{spare} of {voters} voters can fail without losing the quorum."),
+        };
+        // Lag is measured against the highest match index, since this replica may be lagging itself.
+        let max_index = status.members.iter().filter_map(|m| m.match_index).max().unwrap_or(0);
+        let members = std::mem::take(&mut status.members).into_iter();
+        let members =
+            members.map(|member| Member::new(member, status.leader.is_some(), max_index)).collect();
+        ClusterPanel { tone, headline, summary, members, status }
+    }
+}
+
+impl Member {
+    fn new(status: MemberStatus, has_leader: bool, max_index: u64) -> Member {
+        let role = match status.role {
+            Role::Learner => "learner",
+            _ if !has_leader || !status.reachable => "voter",
+            Role::Leader => "leader",
+            Role::Follower => "follower",
+        };
+        let (tone, state) = match status.match_index.map(|index| max_index - index) {
+            _ if !status.reachable => ("bad", "unreachable".to_owned()),
+            _ if !status.follows => ("warn", "not replicating".to_owned()),
+            None => ("warn", "lag unknown".to_owned()),
+            Some(0) => ("good", "no lag".to_owned()),
+            Some(lag) => ("good", format!("lag: {}", count_with_noun(lag, "entry", "entries"))),
+        };
+        Member { tone, role, state, status }
+    }
+}

@@ -1,0 +1,39 @@
+//! The input and the output of rendering a page.
+
+use crate::group::{BatchFormat, View};
+use crate::http::options::Options;
+use crate::http::request::parameters::Parameters;
+use crate::http::response::error::ApiError;
+use crate::time::clock::UnixNanos;
+
+/// Everything that a page is rendered from.
+pub(super) struct PageContext<'a> {
+    pub(super) view: &'a View,
+    pub(super) options: &'a Options,
+    pub(super) parameters: Parameters,
+    /// The gateway's base URL, for the example commands.
+    pub(super) base: String,
+    /// The cluster's agreed time, or the local time if `clock_error` is set.
+    pub(super) now: UnixNanos,
+    pub(super) clock_error: Option<ApiError>,
+    pub(super) log_format: BatchFormat,
+}
+
+/// A rendered page without the shared frame.
+pub(super) struct Content {
+    /// The navigation tab to highlight.
+    pub(super) tab: &'static str,
+    pub(super) title: String,
+    pub(super) html: String,
+    pub(super) found: bool,
+}
+
+impl Content {
+    pub(super) fn render(
+        tab: &'static str,
+        view: &impl askama::Template,
+    ) -> Result<Content, ApiError> {
+        let html = view.render().map_err(|error| ApiError::Internal(error.to_string()))?;
+        Ok(Content { tab, title: tab.to_owned(), html, found: true })
+    }
+}

@@ -1,0 +1,175 @@
+//! The tables of metric families on a group's page.
+
+use super::display::{Labels, RelativeTime, count};
+use super::page_budget::{PageBudget, shortened};
+use crate::exposition::wire::{Count, HistogramRef, MetricRef, MetricsIter, ValueRef};
+use crate::group::{Group, GroupingKey, PUSH_FAILURE_TIME, PUSH_TIME, StoredFamily};
+use crate::http::response::native::{self, Boundaries};
+use crate::limits::PAGE_BUCKETS_MAX;
+use crate::pb::client::MetricType;
+use crate::time::clock::UnixNanos;
+
+/// A family with more series than this starts out collapsed.
+const OPEN_SERIES_MAX: u32 = 20;
+
+pub(super) struct FamilyTable {
+    pub(super) name: String,
+    pub(super) help: String,
+    pub(super) kind: &'static str,
+    pub(super) pushed: RelativeTime,
+    pub(super) series: String,
+    pub(super) open: bool,
+    pub(super) rows: Vec<Row>,
+    pub(super) hidden_rows: usize,
+}
+
+pub(super) struct Row {
+    /// The labels of the series, without the grouping labels.
+    pub(super) labels: Labels,
+    /// One line for a plain value; several for a summary or histogram.
+    pub(super) value: Vec<String>,
+}
+
+fn was_pushed(family: &StoredFamily) -> bool {
+    ![PUSH_TIME, PUSH_FAILURE_TIME].contains(&family.name())
+}
+
+impl FamilyTable {
+    /// As many of the group's families as fit into `budget`. The push time families come last.
+    pub(super) fn all(group: &Group, budget: &mut PageBudget, now: UnixNanos) -> Vec<FamilyTable> {
+        let part = |pushed| group.families().filter(move |family| was_pushed(family) == pushed);
+        let table = |family| {
+            budget.has_remaining().then(|| FamilyTable::new(family, group.key(), budget, now))
+        };
+        part(true).chain(part(false)).map_while(table).collect()
+    }
+
+    fn new(
+        family: &StoredFamily,
+        key: &GroupingKey,
+        budget: &mut PageBudget,
+        now: UnixNanos,
+    ) -> FamilyTable {
+        let (kind, help) = (family.kind(), shortened(family.help()).into_owned());
+        budget.charge_block();
+        for text in [family.name(), &help] {
+            budget.charge_text(text);
+        }
+        let mut rows = Vec::new();
+        for metric in MetricsIter::new(&family.metrics()) {
+            if !budget.charge_series() {
+                break;
+            }
+            let row = Row::new(metric, kind, key, budget);
+            for line in &row.value {
+                budget.charge_text(line);
+            }
+            rows.push(row);
+        }
+        FamilyTable {
+            name: family.name().to_owned(),
+            help,
+            kind: kind.as_str_name(),
+            pushed: RelativeTime::new(family.pushed_at(), now),
+            series: count(family.series().into()),
+            open: was_pushed(family) && family.series() <= OPEN_SERIES_MAX,
+            hidden_rows: (family.series() as usize).saturating_sub(rows.len()),
+            rows,
+        }
+    }
+}
+
+impl Row {
+    fn new(
+        metric: MetricRef<'_>,
+        kind: MetricType,
+        key: &GroupingKey,
+        budget: &mut PageBudget,
+    ) -> Row {
+        let is_series_label =
+            |label: &(&str, &str)| key.get(label.0).is_none() && *label != ("instance", "");
+        let labels = Labels::new(metric.labels().filter(is_series_label), budget);
+        let value = match metric.value(kind) {
+            Some(ValueRef::Number(number)) => vec![format_number(number)],
+            Some(ValueRef::Summary(summary)) => {
+                let quantiles = summary.quantiles().map(|(quantile, value)| {
+                    format!("quantile {}: {}", format_number(quantile), format_number(value))
+                });
+                let quantiles = truncate_lines(quantiles);
+                let totals = [
+                    format!("count: {}", summary.count()),
+                    format!("sum: {}", format_number(summary.sum())),
+                ];
+                quantiles.into_iter().chain(totals).collect()
+            }
+            Some(ValueRef::Histogram(histogram)) => histogram_lines(metric, histogram),
+            None => Vec::new(),
+        };
+        Row { labels, value }
+    }
+}
+
+fn histogram_lines(metric: MetricRef<'_>, histogram: HistogramRef<'_>) -> Vec<String> {
+    let mut lines: Vec<String> = if histogram.has_spans() {
+        truncate_lines(native::buckets_of(metric, PAGE_BUCKETS_MAX + 1).iter().map(native_line))
+    } else {
+        let line =
+            |(bound, count)| format!("\u{2264} {}: {}", format_number(bound), format_count(count));
+        truncate_lines(histogram.buckets().map(line))
+    };
+    lines.push(format!("count: {}", format_count(histogram.count())));
+    lines.push(format!("sum: {}", format_number(histogram.sum())));
+    lines
+}
+
+/// Keeps the first [`PAGE_BUCKETS_MAX`] lines, and adds an ellipsis if there are more.
+fn truncate_lines(mut lines: impl Iterator<Item = String>) -> Vec<String> {
+    let mut shown: Vec<String> = lines.by_ref().take(PAGE_BUCKETS_MAX).collect();
+    if lines.next().is_some() {
+        shown.push("\u{2026}".to_owned());
+    }
+    shown
+}
+
+fn native_line(bucket: &native::NativeBucket) -> String {
+    let (open, close) = match bucket.boundaries {
+        Boundaries::Upper => ('(', ']'),
+        Boundaries::Lower => ('[', ')'),
+        Boundaries::Both => ('[', ']'),
+    };
+    let (lower, upper) = (format_number(bucket.lower), format_number(bucket.upper));
+    format!("{open}{lower}, {upper}{close}: {}", format_count(bucket.count))
+}
+
+fn format_count(count: Count) -> String {
+    match count {
+        Count::Integer(count) => count.to_string(),
+        Count::Float(count) => format_number(count),
+    }
+}
+
+fn format_number(number: f64) -> String {
+    if number.is_infinite() {
+        return if number > 0.0 { "+Inf" } else { "-Inf" }.to_owned();
+    }
+    number.to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shows_numbers_without_exponents() {
+        for (number, expected) in [
+            (0.0, "0"),
+            (1e21, "1000000000000000000000"),
+            (1.25e-6, "0.00000125"),
+            (f64::NAN, "NaN"),
+            (f64::INFINITY, "+Inf"),
+            (f64::NEG_INFINITY, "-Inf"),
+        ] {
+            assert_eq!(format_number(number), expected);
+        }
+    }
+}

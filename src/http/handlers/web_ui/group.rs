@@ -1,0 +1,98 @@
+//! One group, as a row in a list and as its detail page.
+
+use super::commands;
+use super::context::{Content, PageContext};
+use super::display::{Labels, RelativeTime, count, job_first, link, size};
+use super::family::FamilyTable;
+use super::page_budget::{PageBudget, shortened};
+use crate::group::{Deadlines, Group, GroupingKey};
+use crate::http::response::error::ApiError;
+use crate::time::clock::UnixNanos;
+
+/// The prefix of the query parameters that hold grouping labels.
+const LABEL_PREFIX: &str = "l.";
+
+/// A group's labels, times and size, formatted for display.
+pub(super) struct GroupSummary {
+    pub(super) labels: Labels,
+    pub(super) link: String,
+    pub(super) delete_path: String,
+    pub(super) created: RelativeTime,
+    pub(super) pushed: Option<RelativeTime>,
+    pub(super) failure: Option<RelativeTime>,
+    pub(super) reason: Option<String>,
+    pub(super) failed: bool,
+    pub(super) expires: Option<RelativeTime>,
+    pub(super) expected: Option<RelativeTime>,
+    pub(super) overdue: bool,
+    pub(super) series: String,
+    pub(super) size: String,
+}
+
+impl GroupSummary {
+    pub(super) fn new(
+        group: &Group,
+        budget: &mut PageBudget,
+        utf8_names: bool,
+        now: UnixNanos,
+    ) -> GroupSummary {
+        let key = group.key();
+        let labels = job_first(key).map(|(name, value)| (format!("{LABEL_PREFIX}{name}"), value));
+        let link = link(std::iter::once(("view".to_owned(), "group")).chain(labels));
+        let delete_path = key.push_path(utf8_names);
+        budget.charge_block();
+        budget.charge_text(&link);
+        budget.charge_text(&delete_path);
+        let Deadlines { expires_at, expected, .. } = group.deadlines();
+        GroupSummary {
+            labels: Labels::new(job_first(key), budget),
+            link,
+            delete_path,
+            created: RelativeTime::new(group.created_at(), now),
+            pushed: group.push_time().map(|at| RelativeTime::new(at, now)),
+            failure: group.push_failure_time().map(|at| RelativeTime::new(at, now)),
+            reason: group.failure_reason().map(str::to_owned),
+            failed: !group.last_push_successful(),
+            expires: expires_at.map(|at| RelativeTime::from_deadline(at, now)),
+            expected: expected.map(|push| RelativeTime::from_deadline(push.by, now)),
+            overdue: expected.is_some_and(|push| push.overdue),
+            series: count(group.series()),
+            size: size(group.bytes()),
+        }
+    }
+}
+
+#[derive(askama::Template)]
+#[template(path = "page/group.html")]
+struct Detail<'a> {
+    group: GroupSummary,
+    families: Vec<FamilyTable>,
+    hidden_families: usize,
+    base: &'a str,
+    path: String,
+    queries: Vec<(&'static str, String)>,
+}
+
+#[derive(askama::Template)]
+#[template(path = "page/not_found.html")]
+struct GroupNotFound;
+
+pub(super) fn show(page: &PageContext<'_>) -> Result<Content, ApiError> {
+    let label = |(name, value): &(String, String)| {
+        Some((name.strip_prefix(LABEL_PREFIX)?.to_owned(), value.clone()))
+    };
+    let key = GroupingKey::new(page.parameters.0.iter().filter_map(label));
+    let Some(stored) = page.view.group(&key) else {
+        return Ok(Content { found: false, ..Content::render("Groups", &GroupNotFound)? });
+    };
+    let (mut budget, utf8_names) = (PageBudget::new(), page.options.utf8_names);
+    let group = GroupSummary::new(stored, &mut budget, utf8_names, page.now);
+    let (path, queries) = (commands::path(&key, utf8_names), commands::queries(&key));
+    for (_, query) in &queries {
+        budget.charge_text(query);
+    }
+    let families = FamilyTable::all(stored, &mut budget, page.now);
+    let hidden_families = stored.families().len() - families.len();
+    let detail = Detail { group, families, hidden_families, base: &page.base, path, queries };
+    Ok(Content { title: shortened(key.job()).into_owned(), ..Content::render("Groups", &detail)? })
+}

@@ -1,0 +1,58 @@
+//! The list of groups.
+
+use super::context::{Content, PageContext};
+use super::display::{count, totals};
+use super::group::GroupSummary;
+use super::listing::Listing;
+use super::page_budget::PageBudget;
+use super::search::Search;
+use crate::group::Group;
+use crate::http::response::error::ApiError;
+
+type Rank = fn(&Group) -> i128;
+
+/// The sort keys, highest first. Ties stay in the order of their labels.
+const ORDERS: &[(&str, Rank)] = &[
+    ("job", |_| 0),
+    ("pushed", |group| group.push_time().unwrap_or_default().0.into()),
+    ("age", |group| -i128::from(group.created_at().0)),
+    ("series", |group| group.series().into()),
+    ("size", |group| group.bytes().into()),
+    // Groups whose last push failed come before those that have recovered.
+    ("failure", |group| {
+        let at = group.push_failure_time().unwrap_or_default().0;
+        (i128::from(!group.last_push_successful()) << 64) + i128::from(at)
+    }),
+];
+
+#[derive(askama::Template)]
+#[template(path = "page/groups.html")]
+struct Groups<'a> {
+    page: &'a PageContext<'a>,
+    totals: String,
+    failing: String,
+    listing: Listing<'a>,
+    rows: Vec<GroupSummary>,
+}
+
+pub(super) fn show(page: &PageContext<'_>) -> Result<Content, ApiError> {
+    let (sort, rank) = page.parameters.choice("sort", ORDERS)?;
+    let mut listing = Listing::from_parameters(&page.parameters, sort)?;
+    let mut search = Search::parse(listing.filter)?;
+    let (deep, only_failed) = (listing.has("deep"), listing.has("failed"));
+    let mut found: Vec<_> =
+        page.view.groups().filter(|group| search.matches_group(group, deep)).collect();
+    let fails = |group: &&Group| !group.last_push_successful();
+    let failing = count(found.iter().copied().filter(fails).count() as u64);
+    if only_failed {
+        found.retain(fails);
+    }
+    let mut budget = PageBudget::new();
+    let row = |group| {
+        budget
+            .has_remaining()
+            .then(|| GroupSummary::new(group, &mut budget, page.options.utf8_names, page.now))
+    };
+    let rows = listing.rows(found, |group| rank(group), row);
+    Content::render("Groups", &Groups { page, totals: totals(page.view), failing, listing, rows })
+}

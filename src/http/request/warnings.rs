@@ -1,0 +1,143 @@
+//! Warnings about requests that are handled as the Pushgateway would, but probably not as intended.
+
+use std::collections::BTreeSet;
+
+use crate::group::PushRules;
+use crate::http::routing::url;
+use crate::pb::client::{MetricFamily, MetricType};
+use crate::telemetry;
+
+/// The warning for a push or delete that is redirected because of an empty or dot path segment.
+pub(crate) fn redirected_change(raw_path: &str) -> String {
+    let needs_base64 = |value: &[u8]| matches!(value, b"" | b"." | b"..") || value.contains(&b'/');
+    format!(
+        "nothing was changed: a path with //, /./ or /../ is redirected, and most clients do not \
+                 follow; send a value that is empty or has slashes in base64: {}",
+        base64_hint(raw_path, needs_base64)
+    )
+}
+
+/// The warning for a push or delete whose path contains `%2F`, if it does.
+pub(crate) fn escaped_slashes(raw_path: &str) -> Option<String> {
+    // Fast path: most paths have no escapes.
+    if !raw_path.contains('%') || !raw_path.to_ascii_lowercase().contains("%2f") {
+        return None;
+    }
+    let label = base64_hint(raw_path, |value| value.contains(&b'/'));
+    Some(format!(
+        "an escaped slash (%2F) in the path separates labels like a plain slash; send a value that \
+                 has slashes in base64: {label}"
+    ))
+}
+
+/// Longer names are left out of warnings, because every warning is logged.
+const NAME_BYTES_MAX: usize = 64;
+
+/// Suggests `LABEL@base64/...` for the first label whose value needs base64.
+fn base64_hint(raw_path: &str, needs_base64: impl Fn(&[u8]) -> bool) -> String {
+    let mut parts = raw_path.split('/').skip_while(|part| *part != "metrics").skip(1);
+    let mut name = "LABEL";
+    while let (Some(label), Some(value)) = (parts.next(), parts.next()) {
+        if needs_base64(&url::decode_path(value).unwrap_or_default()) {
+            name = Some(label)
+                .filter(|label| (1..=NAME_BYTES_MAX).contains(&label.len()))
+                .unwrap_or(name);
+            break;
+        }
+    }
+    format!("{}@base64/...", name.trim_end_matches("@base64"))
+}
+
+/// The warning for an `OpenMetrics` body, if a counter became untyped because its `TYPE` line
+/// lacks the `_total` suffix of its samples.
+pub(crate) fn openmetrics_body(body: &[u8], families: &[MetricFamily]) -> Option<String> {
+    let untyped = families.iter().filter(|family| family.r#type() == MetricType::Untyped);
+    let names: BTreeSet<&[u8]> = untyped
+        .filter_map(|family| family.name().strip_suffix("_total"))
+        .map(str::as_bytes)
+        .collect();
+    if names.is_empty() {
+        return None;
+    }
+    let declared = |line: &[u8]| {
+        let name = line.strip_prefix(b"# TYPE ")?.strip_suffix(b" counter")?;
+        names.contains(name).then(|| String::from_utf8_lossy(name).into_owned())
+    };
+    let name = body.split(|&byte| byte == b'\n').find_map(declared)?;
+    let name = if name.len() > NAME_BYTES_MAX { "NAME" } else { &name };
+    Some(format!(
+        "the body looks like OpenMetrics and is read as the Prometheus text format 0.0.4, where \
+         {name}_total is a counter only after \"# TYPE {name}_total counter\""
+    ))
+}
+
+/// The warning for a push that hides a self-metric from scrapes, if it does.
+pub(crate) fn self_metric_collision(families: &[MetricFamily]) -> Option<String> {
+    let rules = PushRules { labels_max: usize::MAX, own: telemetry::own_families() };
+    let collides =
+        |family: &&MetricFamily| rules.collision(family.name(), family.r#type()).is_some();
+    let name = families.iter().find(collides)?.name();
+    Some(format!(
+        "{name} collides with a self-metric, which is left out of scrapes while the pushed metric \
+                 is stored (--web.self-metrics=inline); /-/metrics still has it"
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::exposition::media::BodyFormat;
+    use crate::exposition::{ParseRules, parse_body};
+    use crate::limits::Limits;
+
+    #[test]
+    fn names_the_label_that_needs_base64() {
+        for (path, label) in [
+            ("/metrics/job/a/path//var/tmp", "path@base64/..."),
+            ("/x/metrics/job/a/b/c/path//var/tmp", "path@base64/..."),
+            ("/metrics/job//path/tmp", "job@base64/..."),
+            ("/metrics/job/a/path/%2Fvar%2Ftmp", "path@base64/..."),
+            ("/metrics/job/a/path/..", "path@base64/..."),
+            ("/metrics/job/a/path@base64//x", "path@base64/..."),
+            ("/metrics/job/a//c", "LABEL@base64/..."),
+            ("//metrics/job/a", "LABEL@base64/..."),
+            ("//", "LABEL@base64/..."),
+            (format!("/metrics/job/a/{}//x", "x".repeat(65)).as_str(), "LABEL@base64/..."),
+        ] {
+            let warning = redirected_change(path);
+            assert!(warning.ends_with(&format!(": {label}")), "{path}: {warning}");
+        }
+        for (path, label) in [
+            ("/metrics/job/a/path/a%2Fb%2fc", Some("path@base64/...")),
+            ("/metrics/job/a%2fb/c", Some("job@base64/...")),
+            ("/metrics/job/a/%2Fx/y", Some("LABEL@base64/...")),
+            ("/metrics/job/a/path/a%252Fb", None),
+            ("/metrics/job/a/path/b", None),
+        ] {
+            let warning = escaped_slashes(path);
+            assert_eq!(warning.is_some(), label.is_some(), "{path}");
+            assert!(warning.is_none_or(|warning| warning.ends_with(label.unwrap())), "{path}");
+        }
+    }
+
+    #[test]
+    fn detects_openmetrics_by_an_untyped_counter() {
+        let warning_for = |body: &str| {
+            let rules = ParseRules::new(&Limits::default(), false);
+            let families = parse_body(BodyFormat::Text, body.as_bytes(), &rules).unwrap();
+            openmetrics_body(body.as_bytes(), &families)
+        };
+        let warning =
+            warning_for("# TYPE g gauge\ng 1\n# TYPE nom counter\nnom_total 2\n# EOF\n").unwrap();
+        assert!(warning.contains("OpenMetrics") && warning.contains("# TYPE nom_total counter"));
+        for fine in [
+            "# TYPE nom_total counter\nnom_total 2\n",
+            "nom_total 2\n",
+            "# TYPE nom counter\nnom 2\n",
+            "# TYPE other counter\nother 1\nnom_total 2\n",
+            "# TYPE g gauge\ng 1\n# EOF\n",
+        ] {
+            assert_eq!(warning_for(fine), None, "{fine}");
+        }
+    }
+}

@@ -1,0 +1,339 @@
+//! Maps every error of a request to its status, error code and message.
+
+use axum::response::IntoResponse;
+use http::StatusCode;
+use http::header::{CONNECTION, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
+
+use super::denial::Denial;
+use super::reply::{self, Reply};
+use crate::api::error::{Effect, ErrorCode, ErrorHeader};
+use crate::raft::{MembershipError, Unavailable};
+use crate::telemetry::{RejectReason, redact};
+
+/// Why a request failed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum ApiError {
+    Denied(Denial),
+    /// The path does not name a group.
+    GroupingKey(String),
+    /// A query parameter or a quorumgate-specific header is invalid.
+    Query(String),
+    /// The body does not match its `Content-Encoding`.
+    Encoding(String),
+    /// The body ended early, or its transfer encoding is malformed.
+    BodyBroken,
+    BodyTooSlow,
+    /// A slow upload was aborted, because other requests were waiting for its concurrency slot.
+    BodyBlocksOthers,
+    /// The body came in too many chunks for its length.
+    BodyFragmented,
+    /// The body is too large, before or after decompression.
+    BodyTooLarge(String),
+    OutOfBodyMemory,
+    /// No parser became free before the request timeout.
+    ParsersBusy,
+    OutOfResponseMemory,
+    /// The body is not valid in its exposition format.
+    Parse(String),
+    TooManySeries(String),
+    /// A name, a value or the number of labels exceeds its limit.
+    Labels(String),
+    /// The push is inconsistent with itself or with stored metrics.
+    Rejected(String),
+    /// An `if-absent` import found that the group exists.
+    GroupExists,
+    /// The push would exceed a limit on the stored state.
+    OverLimit(String),
+    /// No concurrency slot became free in time. Holds the limit.
+    Overload(usize),
+    /// The replica cannot serve the request now.
+    Unavailable(Unavailable),
+    Membership(MembershipError),
+    /// The audit log is required and cannot be written.
+    Unaudited(Effect),
+    /// A bug or an unexpected internal failure.
+    Internal(String),
+}
+
+impl From<Unavailable> for ApiError {
+    fn from(unavailable: Unavailable) -> ApiError {
+        ApiError::Unavailable(unavailable)
+    }
+}
+
+impl ApiError {
+    /// The status and code of the response, and the `reason` label that the error is counted with.
+    fn classify(&self) -> (StatusCode, ErrorCode, Option<RejectReason>) {
+        use {ErrorCode as Code, StatusCode as Status};
+        let invalid = |code| (Status::BAD_REQUEST, code, None);
+        let retry = |code, reason| (Status::SERVICE_UNAVAILABLE, code, Some(reason));
+        let too_large = |code, reason| (Status::PAYLOAD_TOO_LARGE, code, Some(reason));
+        let full = |code, reason| (Status::INSUFFICIENT_STORAGE, code, Some(reason));
+        match self {
+            ApiError::GroupingKey(_) => invalid(Code::INVALID_GROUPING_KEY),
+            ApiError::Query(_) => invalid(Code::INVALID_PARAMETER),
+            ApiError::Encoding(_) => invalid(Code::INVALID_ENCODING),
+            ApiError::BodyBroken | ApiError::BodyFragmented => invalid(Code::INVALID_BODY),
+            ApiError::Parse(_) => invalid(Code::PARSE_ERROR),
+            ApiError::Rejected(_) => invalid(Code::INCONSISTENT_METRICS),
+            ApiError::Labels(_) => {
+                (Status::BAD_REQUEST, Code::LABEL_LIMIT, Some(RejectReason::Labels))
+            }
+            ApiError::GroupExists => (Status::PRECONDITION_FAILED, Code::GROUP_EXISTS, None),
+            ApiError::BodyTooSlow | ApiError::BodyBlocksOthers => {
+                (Status::REQUEST_TIMEOUT, Code::BODY_TIMEOUT, Some(RejectReason::BodyTooSlow))
+            }
+            ApiError::BodyTooLarge(_) => {
+                too_large(Code::BODY_TOO_LARGE, RejectReason::BodyTooLarge)
+            }
+            ApiError::TooManySeries(_) => too_large(Code::TOO_MANY_SERIES, RejectReason::Series),
+            ApiError::OverLimit(_) => full(Code::STATE_LIMIT, RejectReason::Full),
+            ApiError::OutOfBodyMemory
+            | ApiError::OutOfResponseMemory
+            | ApiError::Overload(_)
+            | ApiError::Denied(Denial::PasswordsBusy) => {
+                retry(Code::OVERLOADED, RejectReason::Overload)
+            }
+            ApiError::ParsersBusy => retry(Code::OVERLOADED, RejectReason::Parsing),
+            ApiError::Unaudited(_) => retry(Code::AUDIT_FAILED, RejectReason::StorageFailed),
+            ApiError::Denied(Denial::RateLimit) => {
+                (Status::TOO_MANY_REQUESTS, Code::RATE_LIMITED, None)
+            }
+            ApiError::Denied(Denial::Unauthorized(_)) => {
+                (Status::UNAUTHORIZED, Code::UNAUTHORIZED, None)
+            }
+            ApiError::Denied(Denial::Forbidden(_) | Denial::CrossSite) => {
+                (Status::FORBIDDEN, Code::FORBIDDEN, None)
+            }
+            ApiError::Membership(MembershipError::Retryable(_)) => {
+                (Status::SERVICE_UNAVAILABLE, Code::MEMBERSHIP_UNAVAILABLE, None)
+            }
+            ApiError::Membership(MembershipError::Permanent(_)) => {
+                (Status::CONFLICT, Code::MEMBERSHIP_REJECTED, None)
+            }
+            ApiError::Internal(_) => (Status::INTERNAL_SERVER_ERROR, Code::INTERNAL, None),
+            ApiError::Unavailable(unavailable) => match unavailable {
+                Unavailable::Timeout(_) => retry(Code::TIMEOUT, RejectReason::Timeout),
+                Unavailable::NoQuorum(_) => retry(Code::NO_QUORUM, RejectReason::NoQuorum),
+                Unavailable::Starting(_) => retry(Code::STARTING, RejectReason::NoQuorum),
+                Unavailable::TooStale { .. } => retry(Code::TOO_STALE, RejectReason::NoQuorum),
+                Unavailable::ShuttingDown => retry(Code::SHUTTING_DOWN, RejectReason::ShuttingDown),
+                Unavailable::Fatal(_) => retry(Code::REPLICA_FAILED, RejectReason::StorageFailed),
+                Unavailable::DiskFull { .. } => full(Code::DISK_FULL, RejectReason::DiskFull),
+                Unavailable::NotUpgraded(_) => (Status::CONFLICT, Code::UPGRADE_PENDING, None),
+            },
+        }
+    }
+
+    pub(crate) fn status(&self) -> StatusCode {
+        self.classify().0
+    }
+
+    /// The `reason` label that this error is counted with. Most client mistakes are not counted.
+    pub(crate) fn reject_reason(&self) -> Option<RejectReason> {
+        self.classify().2
+    }
+
+    /// Whether the requested change was applied despite this error.
+    pub(crate) fn effect(&self) -> Effect {
+        match self {
+            ApiError::Unavailable(Unavailable::Timeout(_) | Unavailable::Fatal(_))
+            | ApiError::Membership(MembershipError::Retryable(_))
+            | ApiError::Internal(_) => Effect::Unknown,
+            ApiError::Unaudited(effect) => *effect,
+            _ => Effect::NotApplied,
+        }
+    }
+
+    /// The message for the client, without a trailing newline.
+    pub(crate) fn text(&self) -> String {
+        match self {
+            ApiError::GroupingKey(text)
+            | ApiError::Query(text)
+            | ApiError::Encoding(text)
+            | ApiError::BodyTooLarge(text)
+            | ApiError::Parse(text)
+            | ApiError::TooManySeries(text)
+            | ApiError::Labels(text)
+            | ApiError::OverLimit(text) => text.clone(),
+            ApiError::Denied(denial) => denial.to_string(),
+            ApiError::GroupExists => "not imported: the group exists".to_owned(),
+            ApiError::BodyBroken => "unexpected EOF".to_owned(),
+            ApiError::BodyTooSlow => {
+                "the body was sent too slowly (--limits.body-timeout)".to_owned()
+            }
+            ApiError::BodyBlocksOthers => {
+                "the body was sent too slowly while other requests were waiting \
+                                 (--limits.concurrent-requests); try again"
+                    .to_owned()
+            }
+            ApiError::BodyFragmented => {
+                "the body comes in too many tiny chunks; buffer it, or send whole lines".to_owned()
+            }
+            ApiError::OutOfBodyMemory => {
+                "too much memory is in use for request bodies (--limits.inflight-bytes); try again"
+                    .to_owned()
+            }
+            ApiError::ParsersBusy => {
+                "timed out waiting for a free parser (--limits.request-timeout); try again"
+                    .to_owned()
+            }
+            ApiError::OutOfResponseMemory => {
+                "too much memory is in use for responses (--limits.answer-bytes); try again"
+                    .to_owned()
+            }
+            ApiError::Rejected(reason) => format!(
+                "pushed metrics are invalid or inconsistent with existing metrics: {reason}"
+            ),
+            ApiError::Overload(max) => format!(
+                "{max} requests are being served already (--limits.concurrent-requests); try again"
+            ),
+            ApiError::Unavailable(unavailable) => unavailable.to_string(),
+            ApiError::Membership(refused) => refused.to_string(),
+            ApiError::Unaudited(effect) => {
+                let outcome = match effect {
+                    Effect::NotApplied => "nothing was changed",
+                    _ => "the change was applied anyway",
+                };
+                format!("the audit log cannot be written (--audit.required); {outcome}")
+            }
+            ApiError::Internal(text) => format!("internal error: {text}"),
+        }
+    }
+
+    /// The message for logs and traces, with quoted values redacted.
+    pub(crate) fn redacted_text(&self) -> String {
+        match self {
+            ApiError::Parse(text) => redact::without_quotes(text),
+            ApiError::Rejected(_) => redact::without_values(&self.text()),
+            _ => self.text(),
+        }
+    }
+}
+
+/// The response carries the error as an extension, for the layers that log, count and audit it.
+impl IntoResponse for ApiError {
+    fn into_response(self) -> Reply {
+        let (status, code, reason) = self.classify();
+        let mut reply = reply::text_line(status, &self.text());
+        let headers = reply.headers_mut();
+        let is_temporary = status == StatusCode::SERVICE_UNAVAILABLE && reason.is_some();
+        if is_temporary || code == ErrorCode::DISK_FULL {
+            headers.insert(RETRY_AFTER, HeaderValue::from_static("1"));
+        }
+        ErrorHeader { code, effect: self.effect() }.write(headers);
+        match self {
+            ApiError::Denied(Denial::Unauthorized(scheme)) => {
+                headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
+            }
+            // The rest of the body may still arrive, so the connection cannot be reused.
+            ApiError::BodyTooSlow | ApiError::BodyBroken | ApiError::BodyTooLarge(_) => {
+                headers.insert(CONNECTION, HeaderValue::from_static("close"));
+            }
+            _ => {}
+        }
+        reply.extensions_mut().insert(self);
+        reply
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn check(error: &ApiError, status: u16, text: &str) {
+        let reply = error.clone().into_response();
+        assert_eq!(reply.status().as_u16(), status, "{error:?}");
+        assert_eq!(reply.headers()["content-type"], "text/plain; charset=utf-8");
+        assert_eq!(reply.headers()["x-content-type-options"], "nosniff");
+        let retry_after = reply.headers().get("retry-after").map(|value| value.to_str().unwrap());
+        let is_temporary = status == 503 || text.starts_with("disk nearly full");
+        assert_eq!(retry_after, is_temporary.then_some("1"), "{error:?}");
+        assert_eq!(error.reject_reason().is_none(), status == 400 || status == 500, "{error:?}");
+        assert_eq!(reply::testing::body(reply), format!("{text}\n"));
+    }
+
+    #[test]
+    fn maps_every_error() {
+        let text = || "text".to_owned();
+        check(&ApiError::GroupingKey(text()), 400, "text");
+        check(&ApiError::Encoding(text()), 400, "text");
+        check(&ApiError::BodyBroken, 400, "unexpected EOF");
+        check(&ApiError::Parse(text()), 400, "text");
+        check(
+            &ApiError::Rejected(text()),
+            400,
+            "pushed metrics are invalid or inconsistent with existing metrics: text",
+        );
+        check(&ApiError::BodyTooSlow, 408, "the body was sent too slowly (--limits.body-timeout)");
+        check(&ApiError::BodyTooLarge(text()), 413, "text");
+        check(&ApiError::TooManySeries(text()), 413, "text");
+        check(&ApiError::OverLimit(text()), 507, "text");
+        check(
+            &ApiError::OutOfBodyMemory,
+            503,
+            "too much memory is in use for request bodies (--limits.inflight-bytes); try again",
+        );
+        check(
+            &ApiError::ParsersBusy,
+            503,
+            "timed out waiting for a free parser (--limits.request-timeout); try again",
+        );
+        check(
+            &ApiError::OutOfResponseMemory,
+            503,
+            "too much memory is in use for responses (--limits.answer-bytes); try again",
+        );
+        check(
+            &ApiError::Overload(7),
+            503,
+            "7 requests are being served already (--limits.concurrent-requests); try again",
+        );
+        check(&ApiError::Internal(text()), 500, "internal error: text");
+        for (unavailable, status) in [
+            (Unavailable::Timeout(text()), 503),
+            (Unavailable::NoQuorum(text()), 503),
+            (Unavailable::ShuttingDown, 503),
+            (Unavailable::Fatal(text()), 503),
+            (Unavailable::DiskFull { free: 1, needed: 2 }, 507),
+        ] {
+            let shown = unavailable.to_string();
+            check(&ApiError::Unavailable(unavailable), status, &shown);
+        }
+    }
+
+    #[test]
+    fn the_header_reports_whether_the_change_was_applied() {
+        let text = || "text".to_owned();
+        for (error, header) in [
+            (Unavailable::Timeout(text()).into(), "timeout; applied=unknown"),
+            (Unavailable::Fatal(text()).into(), "replica_failed; applied=unknown"),
+            (Unavailable::NoQuorum(text()).into(), "no_quorum; applied=no"),
+            (Unavailable::ShuttingDown.into(), "shutting_down; applied=no"),
+            (ApiError::ParsersBusy, "overloaded; applied=no"),
+            (ApiError::Unaudited(Effect::NotApplied), "audit_failed; applied=no"),
+            (ApiError::Unaudited(Effect::Applied), "audit_failed; applied=yes"),
+            (ApiError::Internal(text()), "internal; applied=unknown"),
+        ] {
+            assert_eq!(error.into_response().headers()["x-quorumgate-error"], header);
+        }
+    }
+
+    #[test]
+    fn label_limit_errors_are_counted_despite_status_400() {
+        let error = ApiError::Labels("text".to_owned());
+        assert_eq!(
+            (error.status().as_u16(), error.reject_reason()),
+            (400, Some(RejectReason::Labels))
+        );
+    }
+
+    #[test]
+    fn closes_the_connection_if_the_body_is_unread() {
+        let too_large = ApiError::BodyTooLarge("text".to_owned());
+        for error in [ApiError::BodyTooSlow, ApiError::BodyBroken, too_large] {
+            assert_eq!(error.into_response().headers()["connection"], "close");
+        }
+        assert!(!ApiError::Overload(1).into_response().headers().contains_key("connection"));
+    }
+}

@@ -1,0 +1,187 @@
+//! The state that all handlers share, the per-request context, and offloading of blocking work.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::{FromRequest, FromRequestParts, Request};
+use http::StatusCode;
+use http::header::{HeaderName, HeaderValue};
+use http::request::Parts;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use super::access::Caller;
+use super::budget::{Lease, MemoryBudget};
+use super::exchange::{Exchange, SharedExchange};
+use super::options::Options;
+use super::parsers::ParserPool;
+use super::request::consistency::read_timeout;
+use super::response::error::ApiError;
+use super::response::reply::{self, Reply};
+use super::routing::GroupPath;
+use super::scrape_history::ScrapeHistory;
+use crate::raft::{Applied, ReadResult, Replica};
+use crate::telemetry::trace::Span;
+use crate::telemetry::{Metrics, audit};
+
+const INDEX: HeaderName = HeaderName::from_static("x-quorumgate-index");
+const TERM: HeaderName = HeaderName::from_static("x-quorumgate-term");
+/// Upper bound on the age of a stale read, in seconds.
+const STALENESS: HeaderName = HeaderName::from_static("x-quorumgate-staleness");
+const REPLICA: HeaderName = HeaderName::from_static("x-quorumgate-replica");
+
+/// A response with more series than this is rendered on a blocking thread.
+pub(super) const HEAVY_SERIES: u64 = 500;
+
+/// The state that all requests share.
+pub(super) struct AppState {
+    pub(super) options: Options,
+    pub(super) replica: Replica,
+    pub(super) metrics: Metrics,
+    /// Cancelled when a client asks the process to stop.
+    pub(super) quit: CancellationToken,
+    /// Tracks which scrape formats are requested often enough to cache.
+    pub(super) scrape_history: ScrapeHistory,
+    response_budget: MemoryBudget,
+    pub(super) parsers: ParserPool,
+}
+
+/// The `State` extractor of every handler.
+pub(super) type SharedState = axum::extract::State<Arc<AppState>>;
+
+/// Extractor for the request head and for what the layers found out. It must be the last argument.
+pub(super) struct RequestContext {
+    pub(super) head: Parts,
+    pub(super) exchange: Arc<Exchange>,
+    pub(super) caller: Caller,
+    /// How long the request waited for a concurrency slot. This counts against its timeout.
+    pub(super) waited: Duration,
+}
+
+/// Request extension: how long the request waited for a concurrency slot.
+#[derive(Clone, Copy, Default)]
+pub(super) struct QueueTime(pub(super) Duration);
+
+impl<S: Sync> FromRequest<S> for RequestContext {
+    type Rejection = ApiError;
+
+    async fn from_request(request: Request, _: &S) -> Result<RequestContext, ApiError> {
+        let (mut head, _) = request.into_parts();
+        let SharedExchange(exchange) = SharedExchange::from_head(&head)?;
+        let caller = head.extensions.remove().unwrap_or_default();
+        let QueueTime(waited) = head.extensions.remove().unwrap_or_default();
+        Ok(RequestContext { head, exchange, caller, waited })
+    }
+}
+
+impl FromRequestParts<Arc<AppState>> for GroupPath {
+    type Rejection = ApiError;
+
+    async fn from_request_parts(head: &mut Parts, state: &Arc<AppState>) -> Result<Self, ApiError> {
+        let group = GroupPath::split(&state.options.route_prefix, head.uri.path());
+        group.ok_or_else(|| ApiError::Internal("the path of this route has no group".to_owned()))
+    }
+}
+
+impl RequestContext {
+    /// Builds the success response to a change. Logs the warnings and puts them in the body.
+    pub(super) fn accept(&self, status: StatusCode, warnings: &[String]) -> Reply {
+        let (method, logged_source) = (&self.head.method, self.exchange.peer);
+        for warning in warnings {
+            tracing::warn!(%method, %logged_source, err = warning, "request accepted with a warning");
+        }
+        reply::accepted(status, warnings)
+    }
+
+    pub(super) fn query(&self) -> Option<&str> {
+        self.head.uri.query()
+    }
+}
+
+/// The position in the Raft log that a response reflects.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct LogPosition {
+    pub(super) index: u64,
+    pub(super) term: u64,
+    /// Upper bound on the staleness; `None` for a linearizable read or a write.
+    pub(super) age: Option<Duration>,
+}
+
+impl LogPosition {
+    pub(super) fn from_read(reading: &ReadResult) -> LogPosition {
+        LogPosition { index: reading.index, term: reading.term, age: reading.age }
+    }
+
+    pub(super) fn from_write(applied: &Applied) -> LogPosition {
+        LogPosition { index: applied.index, term: applied.term, age: None }
+    }
+}
+
+impl AppState {
+    pub(super) fn new(
+        options: Options,
+        replica: Replica,
+        metrics: Metrics,
+        quit: CancellationToken,
+    ) -> AppState {
+        let parsers = std::thread::available_parallelism().map_or(1, usize::from);
+        AppState {
+            scrape_history: ScrapeHistory::default(),
+            response_budget: MemoryBudget::for_responses(&options.limits),
+            parsers: ParserPool::new(parsers),
+            options,
+            replica,
+            metrics,
+            quit,
+        }
+    }
+
+    /// Adds the log position and this replica's name to the response headers, span and audit line.
+    pub(super) fn with_position(&self, mut reply: Reply, position: LogPosition) -> Reply {
+        Span::current().set_log_id(position.index, position.term);
+        audit::update_current(|line| line.index = Some(position.index));
+        let headers = reply.headers_mut();
+        headers.insert(INDEX, HeaderValue::from(position.index));
+        headers.insert(TERM, HeaderValue::from(position.term));
+        reply::set_text(headers, REPLICA, &self.replica.name());
+        if let Some(age) = position.age {
+            reply::set_text(headers, STALENESS, &format!("{:.3}", age.as_secs_f64()));
+        }
+        reply
+    }
+
+    /// An empty lease on the memory budget for responses.
+    pub(super) fn response_lease(&self) -> Lease {
+        self.response_budget.lease()
+    }
+
+    /// Reads the state with the consistency that the request specifies, or else the default.
+    pub(super) async fn read(&self, ctx: &RequestContext) -> Result<ReadResult, ApiError> {
+        let consistency = self.options.consistency(ctx.query())?;
+        Ok(self.replica.read(consistency, self.read_deadline(ctx)).await?)
+    }
+
+    /// The deadline for a read that starts now, less the time that the request was queued.
+    pub(super) fn read_deadline(&self, ctx: &RequestContext) -> Instant {
+        let timeout = read_timeout(&ctx.head.headers, self.options.read_timeout);
+        Instant::now() + timeout.saturating_sub(ctx.waited)
+    }
+
+    /// The deadline for a write that starts now, less the time that the request was queued.
+    pub(super) fn write_deadline(&self, ctx: &RequestContext) -> Instant {
+        Instant::now() + self.options.limits.request_timeout.saturating_sub(ctx.waited)
+    }
+}
+
+/// Runs `work` on a blocking thread if `heavy` is set, and inline otherwise.
+pub(super) async fn offload<T: Send + 'static>(
+    heavy: bool,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, ApiError> {
+    if !heavy {
+        return Ok(work());
+    }
+    let span = Span::current();
+    let done = tokio::task::spawn_blocking(move || span.sync_scope(work)).await;
+    done.map_err(|error| ApiError::Internal(error.to_string()))
+}

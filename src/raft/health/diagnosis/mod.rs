@@ -1,0 +1,340 @@
+//! Diagnoses the health issues of a replica and its cluster, each with a remedy. Pure.
+
+pub(super) mod resolved;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::time::Duration;
+
+use crate::raft::leader::latency::SLOW;
+use crate::raft::node::messages;
+use crate::raft::peers::info::Mismatch;
+use crate::storage::ReplicaRef;
+use crate::telemetry::HealthIssue;
+use crate::time::clock::UnixNanos;
+
+use super::members::MemberStatus;
+
+/// How far a replica may lag behind the leader and still be ready.
+pub(super) const BEHIND_MAX: Duration = Duration::from_secs(5);
+const BEHIND_REMEDY: &str = "if this persists, check the load on its disk";
+
+/// One health issue with its description and remedy, which every health signal shows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Finding {
+    pub(crate) trouble: HealthIssue,
+    pub(crate) text: String,
+    /// What the operator should do; empty if `text` includes that.
+    pub(crate) remedy: String,
+}
+
+impl Finding {
+    /// The finding for a replica that has no cluster yet. `waits_for` includes the remedy.
+    pub(in crate::raft) fn without_cluster(waits_for: &str) -> Finding {
+        Finding::new(HealthIssue::NoCluster, waits_for, "")
+    }
+
+    /// The finding for recently seen replicas of other clusters, if there are any.
+    pub(in crate::raft) fn from_foreign(replicas: &[(ReplicaRef, Mismatch)]) -> Option<Finding> {
+        let (text, remedy) = messages::describe_foreign(replicas);
+        (!replicas.is_empty()).then(|| Finding::new(HealthIssue::ForeignReplica, text, remedy))
+    }
+
+    fn new(trouble: HealthIssue, text: impl Into<String>, remedy: impl Into<String>) -> Finding {
+        Finding { trouble, text: text.into(), remedy: remedy.into() }
+    }
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)?;
+        if self.remedy.is_empty() { Ok(()) } else { write!(f, "; {}", self.remedy) }
+    }
+}
+
+/// Whether the disks have enough free space for pushes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum DiskState {
+    Enough,
+    /// This replica's disk is nearly full, but the cluster can still accept pushes.
+    FullHere,
+    /// The leader's disk is nearly full, and no voter has enough space to take over.
+    FullEverywhere,
+}
+
+/// Everything that [`diagnose`] evaluates.
+#[derive(Debug, Clone)]
+pub(super) struct HealthInputs {
+    pub(super) now: UnixNanos,
+    /// The fatal error, if the replica has failed.
+    pub(super) failure: Option<String>,
+    /// The peer that reports this replica as removed, and the remedy.
+    pub(super) removed: Option<(String, String)>,
+    /// Set, to a description, while this replica is not a member yet.
+    pub(super) joining: Option<String>,
+    /// All members as this replica sees them, itself included.
+    pub(super) members: Vec<MemberStatus>,
+    /// The target voter count; 0: unlimited.
+    pub(super) voters_wanted: usize,
+    /// The node id of the leader, as far as this replica knows.
+    pub(super) leader: Option<u64>,
+    /// Whether this replica is the leader.
+    pub(super) is_leader: bool,
+    /// The time since a leader was last known to have a quorum.
+    pub(super) leaderless_for: Duration,
+    /// How long entries have been pending without any commit.
+    pub(super) uncommitted: Duration,
+    /// Whether several commits in a row were slow.
+    pub(super) is_slow: bool,
+    /// The members that have a different state at the same log index.
+    pub(super) differing: BTreeSet<u64>,
+    /// The members that have the same state at the same log index.
+    pub(super) agreeing: BTreeSet<u64>,
+    /// The maximum staleness of a follower's state; `None`: unknown, or this is the leader.
+    pub(super) behind: Option<Duration>,
+    pub(super) disk: DiskState,
+    /// Whether this replica rejects changes because it cannot write the audit log.
+    pub(super) is_unaudited: bool,
+    /// The other members that reject pushes from clients, and why.
+    pub(super) rejecting: BTreeMap<u64, &'static str>,
+    /// Recovery instructions if the remaining disks cannot elect a leader; otherwise empty.
+    pub(super) recovery_hint: String,
+    /// Recently seen replicas of other clusters.
+    pub(super) foreign: Vec<(ReplicaRef, Mismatch)>,
+}
+
+/// Returns the health issues, worst first. A missing leader is tolerated for `grace`, since an election
+/// may be under way.
+pub(super) fn diagnose(facts: &HealthInputs, grace: Duration) -> Vec<Finding> {
+    if let Some(why) = &facts.failure {
+        return vec![Finding::new(HealthIssue::Failed, why, "check its disk, then restart it")];
+    }
+    if let Some((by, remedy)) = &facts.removed {
+        let text = format!("this replica was removed from its cluster, as {by} reports");
+        return vec![Finding::new(HealthIssue::Removed, text, remedy)];
+    }
+    if let Some(why) = &facts.joining {
+        // A joining replica that knows a leader can already forward requests.
+        if facts.leader.is_some() && facts.leaderless_for <= grace {
+            let text = "this replica is new, and does not have the state of its cluster yet";
+            return vec![Finding::new(HealthIssue::Behind, text, BEHIND_REMEDY)];
+        }
+        let way_out = match facts.recovery_hint.as_str() {
+            "" => "start its other members, with their disks",
+            way_out => way_out,
+        };
+        let remedy = if facts.leaderless_for > grace { way_out } else { "" };
+        return vec![Finding::new(HealthIssue::NoCluster, why, remedy)];
+    }
+    let mut found = Vec::new();
+    found.extend(write_outage(facts, grace));
+    if facts.is_unaudited {
+        let text = "this replica cannot write its audit log, and rejects pushes (--audit.required)";
+        found.push(Finding::new(
+            HealthIssue::Unaudited,
+            text,
+            "check the disk of --audit.log, or the process that reads it",
+        ));
+    }
+    match facts.disk {
+        DiskState::Enough => {}
+        DiskState::FullHere => found.push(Finding::new(
+            HealthIssue::DiskFull,
+            "the disk of this replica is nearly full, so it rejects pushes",
+            "free disk space on this replica",
+        )),
+        DiskState::FullEverywhere => found.push(Finding::new(
+            HealthIssue::NoRoom,
+            "no voter has enough free disk space for pushes",
+            "free disk space, or delete groups: deletes and scrapes still work",
+        )),
+    }
+    let behind = facts.behind.filter(|behind| *behind > BEHIND_MAX);
+    if let Some(behind) = behind.filter(|_| found.is_empty()) {
+        let text = format!("this replica is {} s behind the leader", behind.as_secs());
+        found.push(Finding::new(HealthIssue::Behind, text, BEHIND_REMEDY));
+    }
+    found.extend(disagreement(facts));
+    if !found.iter().any(|finding| finding.trouble.is_critical()) {
+        found.extend(members_down(facts));
+        found.extend(too_few_voters(facts));
+        found.extend(members_rejecting(facts));
+        found.extend(facts.is_slow.then(slow));
+    }
+    found.extend(Finding::from_foreign(&facts.foreign));
+    found
+}
+
+fn slow() -> Finding {
+    Finding::new(
+        HealthIssue::Slow,
+        format!(
+            "pushes wait more than {} ms for a quorum, and clients may time out",
+            SLOW.as_millis()
+        ),
+        "check the load on the voters' disks, and the network between them",
+    )
+}
+
+fn disagreement(facts: &HealthInputs) -> Option<Finding> {
+    let differing = facts.members.iter().filter(|member| facts.differing.contains(&member.id));
+    let names = differing.map(|member| member.name.as_str()).collect::<Vec<_>>().join(" and ");
+    let remedy = "a replica whose state differs from the majority's rejoins automatically; if this \
+        persists, start the members that are down, or run `quorumgate ctl digest` and move away the \
+        data directories of those that differ from the leader, one at a time";
+    (!names.is_empty()).then(|| {
+        let text = format!("this replica has a different state than {names} at the same log index");
+        Finding::new(HealthIssue::Disagrees, text, remedy)
+    })
+}
+
+fn voters(facts: &HealthInputs) -> impl Iterator<Item = &MemberStatus> {
+    facts.members.iter().filter(|member| member.voter)
+}
+
+fn following(facts: &HealthInputs) -> usize {
+    voters(facts).filter(|member| member.follows).count()
+}
+
+/// Summarizes for a client why its request found no quorum: no error details, and no remedy.
+pub(super) fn client_summary(facts: &HealthInputs) -> String {
+    match diagnose(facts, Duration::ZERO).first().map(|worst| worst.trouble) {
+        Some(HealthIssue::Failed) => "this replica has failed".to_owned(),
+        Some(HealthIssue::Removed) => "this replica was removed from its cluster".to_owned(),
+        Some(HealthIssue::NoCluster) => {
+            "this replica is not a member of its cluster yet".to_owned()
+        }
+        Some(HealthIssue::LeaderUnreachable) => "this replica cannot reach the leader".to_owned(),
+        _ => {
+            let count =
+                format!("{} of {} voters reachable", following(facts), voters(facts).count());
+            let missing: Vec<_> =
+                voters(facts).filter(|m| !m.follows).map(|m| m.name.as_str()).collect();
+            if missing.is_empty() {
+                count
+            } else {
+                format!("{count} (missing: {})", missing.join(", "))
+            }
+        }
+    }
+}
+
+/// Describes how many voters follow the leader, and why the others do not.
+fn describe_voters(facts: &HealthInputs) -> String {
+    let (count, all) = (following(facts), voters(facts).count());
+    let missing =
+        voters(facts).filter(|member| !member.follows).map(MemberStatus::describe_problem);
+    match missing.collect::<Vec<_>>().join("; ") {
+        why if why.is_empty() => format!("{count} of {all} voters reachable"),
+        why => format!("{count} of {all} voters reachable ({why})"),
+    }
+}
+
+/// The finding that explains why no push can be committed, if that is the case.
+fn write_outage(facts: &HealthInputs, grace: Duration) -> Option<Finding> {
+    let quorum = voters(facts).count() / 2 + 1;
+    let lacks_quorum = following(facts) < quorum;
+    // Voters that respond but accept no entries can still elect a leader.
+    let responding = voters(facts).filter(|member| member.reachable).count();
+    let (silent, stuck) = (facts.leaderless_for > grace, facts.uncommitted > grace);
+    let voter_report = describe_voters(facts);
+    if lacks_quorum && (silent || stuck || responding >= quorum) {
+        return Some(Finding::new(
+            HealthIssue::NoQuorum,
+            format!("no quorum: {voter_report}"),
+            remedy(facts, "`quorumgate recover` continues without them"),
+        ));
+    }
+    let check_logs = "if this persists, look for errors in the logs of all members";
+    if silent {
+        let remedy = if facts.recovery_hint.is_empty() { check_logs } else { &facts.recovery_hint };
+        return Some(Finding::new(
+            HealthIssue::NoLeader,
+            format!("no leader: {voter_report}"),
+            remedy,
+        ));
+    }
+    if stuck {
+        let text = format!("nothing is committed, although entries are pending: {voter_report}");
+        return Some(Finding::new(HealthIssue::NoQuorum, text, check_logs));
+    }
+    let leader = facts.members.iter().find(|member| Some(member.id) == facts.leader)?;
+    let since = leader.since.filter(|since| facts.now.since(*since) > grace);
+    since.filter(|_| !leader.reachable)?;
+    Some(Finding::new(
+        HealthIssue::LeaderUnreachable,
+        format!("the leader is unreachable at {}: {}", leader.address, leader.describe_problem()),
+        format!(
+            "check the --cluster.advertise-address of {}, and the network path to it",
+            leader.name
+        ),
+    ))
+}
+
+/// The finding for voters that are down while the cluster still has a quorum.
+fn members_down(facts: &HealthInputs) -> Option<Finding> {
+    // A voter that has not been probed yet has no `since`.
+    let is_missing = |m: &&MemberStatus| !m.follows && (m.reachable || m.since.is_some());
+    let missing: Vec<_> = voters(facts).filter(is_missing).collect();
+    if missing.is_empty() {
+        return None;
+    }
+    let text: Vec<_> = missing.iter().map(|member| member.describe_problem()).collect();
+    let down = missing.iter().find(|member| !member.reachable);
+    let removal = down.map(|down| format!("`quorumgate ctl member remove {}`", down.name));
+    let remedy = remedy(facts, &removal.unwrap_or_default());
+    Some(Finding::new(HealthIssue::MemberDown, text.join("; "), remedy))
+}
+
+/// The finding for voters that were removed or never joined, as opposed to members that are down.
+fn too_few_voters(facts: &HealthInputs) -> Option<Finding> {
+    let (count, wanted) = (voters(facts).count(), facts.voters_wanted);
+    (count < wanted).then(|| {
+        let names: Vec<_> = facts.members.iter().map(|member| member.name.as_str()).collect();
+        Finding::new(
+            HealthIssue::TooFewVoters,
+            format!("voters {count} of {wanted}: the cluster is below its target voter count"),
+            format!(
+                "start the missing replicas; if the cluster is meant to be smaller: `quorumgate ctl \
+                 member keep {}`",
+                names.join(",")
+            ),
+        )
+    })
+}
+
+/// The finding for members that reject pushes. Load balancers skip them, so the others must report it.
+fn members_rejecting(facts: &HealthInputs) -> Option<Finding> {
+    let describe = |member: &MemberStatus| {
+        let why = facts.rejecting.get(&member.id).filter(|_| member.follows)?;
+        Some(format!("{} rejects pushes: {why}", member.name))
+    };
+    let text = facts.members.iter().filter_map(describe).collect::<Vec<_>>().join("; ");
+    (!text.is_empty())
+        .then(|| Finding::new(HealthIssue::MemberRefuses, text, "check the disks of those members"))
+}
+
+/// The remedy for voters that do not follow. `last_resort` applies if they are permanently lost.
+fn remedy(facts: &HealthInputs, last_resort: &str) -> String {
+    if !facts.recovery_hint.is_empty() {
+        return facts.recovery_hint.clone();
+    }
+    let names = |reachable: bool| {
+        let blocked = voters(facts).filter(|m| !m.follows && m.reachable == reachable);
+        blocked.map(|member| member.name.as_str()).collect::<Vec<_>>()
+    };
+    let (down, blocked) = (names(false), names(true));
+    let mut steps = Vec::new();
+    if !blocked.is_empty() {
+        steps.push(format!("fix the reported problem on {}", blocked.join(" and ")));
+    }
+    if !down.is_empty() {
+        let disks = if down.len() > 1 { "their disks" } else { "its disk" };
+        let down = down.join(" and ");
+        steps.push(format!("start {down} again, with {disks}; if permanently lost: {last_resort}"));
+    }
+    steps.join("; ")
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,91 @@
+//! Logs each health issue once it has persisted briefly, then once a minute, and when it is resolved.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::telemetry::HealthIssue;
+
+use super::SILENCE_MAX;
+use super::diagnosis::resolved::{is_resolved, reporters};
+use super::diagnosis::{Finding, HealthInputs, diagnose};
+
+/// How long an issue must persist to be logged, so that an election or a join is not.
+const LOG_DELAY: Duration = Duration::from_secs(2);
+/// How often a persisting issue is logged again.
+const REPEAT_INTERVAL: Duration = Duration::from_mins(1);
+
+#[derive(Debug)]
+struct TrackedIssue {
+    first: Instant,
+    /// When the issue was last logged; `None`: not yet.
+    logged_at: Option<Instant>,
+    /// The members that have reported it.
+    reporters: BTreeSet<u64>,
+}
+
+/// Tracks the current health issues and when each was logged.
+#[derive(Debug, Default)]
+pub(in crate::raft) struct HealthLogger {
+    issues: BTreeMap<HealthIssue, TrackedIssue>,
+}
+
+impl HealthLogger {
+    /// Logs the issues that are due, and those that are resolved.
+    pub(super) fn log(&mut self, facts: &HealthInputs, now: Instant) {
+        let (due, resolved) = self.update(facts, now);
+        for finding in due {
+            let (reason, remedy) = (finding.trouble.name(), &finding.remedy);
+            if finding.trouble.is_critical() {
+                tracing::error!(reason, detail = finding.text, remedy, "health issue detected");
+            } else {
+                tracing::warn!(reason, detail = finding.text, remedy, "health issue detected");
+            }
+        }
+        for (trouble, lasted) in resolved {
+            let (reason, seconds) = (trouble.name(), lasted.as_secs());
+            tracing::info!(reason, seconds, "health issue resolved");
+        }
+    }
+
+    /// Returns the issues to log now, and the resolved ones with their durations.
+    pub(super) fn update(
+        &mut self,
+        facts: &HealthInputs,
+        now: Instant,
+    ) -> (Vec<Finding>, Vec<(HealthIssue, Duration)>) {
+        let mut found = diagnose(facts, SILENCE_MAX);
+        // The bootstrap code logs this one.
+        found.retain(|finding| finding.trouble != HealthIssue::NoCluster);
+        let mut resolved = Vec::new();
+        self.issues.retain(|trouble, tracked| {
+            if found.iter().any(|finding| finding.trouble == *trouble) {
+                return true;
+            }
+            if tracked.logged_at.is_none() {
+                return false;
+            }
+            let has_ended = is_resolved(*trouble, &tracked.reporters, facts);
+            resolved.extend(has_ended.then(|| (*trouble, now - tracked.first)));
+            !has_ended
+        });
+        found.retain(|finding| self.is_due(finding.trouble, facts, now));
+        (found, resolved)
+    }
+
+    fn is_due(&mut self, trouble: HealthIssue, facts: &HealthInputs, now: Instant) -> bool {
+        let new = || TrackedIssue { first: now, logged_at: None, reporters: BTreeSet::new() };
+        let tracked = self.issues.entry(trouble).or_insert_with(new);
+        tracked.reporters.extend(reporters(trouble, facts));
+        tracked.reporters.retain(|id| facts.members.iter().any(|member| member.id == *id));
+        let is_due = match tracked.logged_at {
+            None => now - tracked.first >= LOG_DELAY,
+            Some(logged_at) => now - logged_at >= REPEAT_INTERVAL,
+        };
+        if is_due {
+            tracked.logged_at = Some(now);
+        }
+        is_due
+    }
+}

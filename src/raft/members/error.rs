@@ -1,0 +1,36 @@
+//! The error of a membership change, and its wire form.
+
+use crate::pb::v1;
+
+/// Why a membership change was not made.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum MembershipError {
+    /// The change is invalid or unsafe; a retry will not help.
+    #[error("{0}")]
+    Permanent(String),
+    /// The change may succeed later, or on another replica.
+    #[error("{0}")]
+    Retryable(String),
+}
+
+/// Decodes the leader's response; `None`: the change was made.
+pub(super) fn error_from_pb(response: v1::ChangeMembersResponse) -> Option<MembershipError> {
+    match (response.refused, response.retry) {
+        (refused, _) if refused.is_empty() => None,
+        (refused, true) => Some(MembershipError::Retryable(refused)),
+        (refused, false) => Some(MembershipError::Permanent(refused)),
+    }
+}
+
+/// Encodes the result of a change for the caller.
+pub(in crate::raft) fn response(result: Result<(), MembershipError>) -> v1::ChangeMembersResponse {
+    match result {
+        Ok(()) => v1::ChangeMembersResponse { refused: String::new(), retry: false },
+        Err(MembershipError::Retryable(refused)) => {
+            v1::ChangeMembersResponse { refused, retry: true }
+        }
+        Err(MembershipError::Permanent(refused)) => {
+            v1::ChangeMembersResponse { refused, retry: false }
+        }
+    }
+}

@@ -1,0 +1,180 @@
+//! Decides whether a caught-up learner is promoted, and which voter it replaces.
+//!
+//! Every voter raises the quorum size, including one that joined by mistake. So the number of voters is
+//! limited to the cluster's target.
+
+use std::time::Duration;
+
+use crate::raft::types::Membership;
+
+/// The operator's settings for voters.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Policy {
+    /// The target voter count (`--cluster.bootstrap-expect`); 0: not set.
+    pub(crate) expect: usize,
+    /// How long a voter must be down to be replaced by a learner of another name; `None`: never.
+    pub(crate) replace_after: Option<Duration>,
+}
+
+/// A voter as another member sees it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::raft) struct Voter<'a> {
+    pub(in crate::raft) id: u64,
+    pub(in crate::raft) name: &'a str,
+    /// How long the voter has been unresponsive; `None`: it responds.
+    pub(in crate::raft) down_for: Option<Duration>,
+}
+
+impl<'a> Voter<'a> {
+    /// The voters of a membership. `away` returns how long a node has been unresponsive.
+    pub(in crate::raft) fn all(
+        members: &'a Membership,
+        away: impl Fn(u64) -> Option<Duration>,
+    ) -> Vec<Voter<'a>> {
+        let voter = |id| {
+            members.get_node(&id).map(|member| Voter { id, name: &member.name, down_for: away(id) })
+        };
+        members.voter_ids().filter_map(voter).collect()
+    }
+}
+
+/// The voter slot that a learner is promoted into, highest priority first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::raft) enum VoterSlot {
+    /// The slot of an unresponsive voter with the learner's name.
+    SameName,
+    /// A vacant slot.
+    Vacant,
+    /// The slot of this dead voter, which has another name.
+    Replacing(u64),
+}
+
+/// Why a learner is not promoted.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(in crate::raft) enum PromotionBlocker {
+    #[error("it does not vote, since a voter has the same name")]
+    DuplicateName,
+    #[error("it does not vote, since the cluster has reached its target voter count ({0})")]
+    Full(usize),
+    #[error("it does not vote yet, since that would raise the quorum while {0} is down")]
+    Quorum(String),
+    #[error("it replaces {0} once that voter has been down for {1:?}")]
+    InReserve(String, Duration),
+}
+
+/// Finds a slot for the caught-up learner `name`. `wanted` is the target voter count; 0: unlimited.
+pub(in crate::raft) fn slot_for(
+    name: &str,
+    voters: &[Voter<'_>],
+    wanted: usize,
+    replace_after: Option<Duration>,
+) -> Result<VoterSlot, PromotionBlocker> {
+    let mut same_name = voters.iter().filter(|voter| voter.name == name).peekable();
+    if same_name.peek().is_some() {
+        let down = same_name.all(|voter| voter.down_for.is_some());
+        return if down { Ok(VoterSlot::SameName) } else { Err(PromotionBlocker::DuplicateName) };
+    }
+    let has_vacancy = wanted == 0 || voters.len() < wanted;
+    let longest = voters.iter().filter_map(|voter| Some((voter.down_for?, voter)));
+    let Some((away, down)) = longest.max_by_key(|(away, _)| *away) else {
+        return if has_vacancy {
+            Ok(VoterSlot::Vacant)
+        } else {
+            Err(PromotionBlocker::Full(wanted))
+        };
+    };
+    // With an even number of voters, one more does not raise the quorum size.
+    let keeps_quorum = voters.len().is_multiple_of(2);
+    if wanted == 0 || (has_vacancy && keeps_quorum) {
+        return Ok(VoterSlot::Vacant);
+    }
+    match replace_after {
+        Some(after) if away > after => Ok(VoterSlot::Replacing(down.id)),
+        Some(after) => Err(PromotionBlocker::InReserve(down.name.to_owned(), after)),
+        None if has_vacancy => Err(PromotionBlocker::Quorum(down.name.to_owned())),
+        None => Err(PromotionBlocker::Full(wanted)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const AFTER: Duration = Duration::from_mins(10);
+
+    /// `voters` has one character each: `+` responds, `-` is down, `=` has been down for longer than
+    /// [`AFTER`]. Their ids and names are `1`, `2` and so on.
+    fn slot(
+        voters: &str,
+        name: &str,
+        wanted: usize,
+        after: Option<Duration>,
+    ) -> Result<VoterSlot, PromotionBlocker> {
+        let away = |how: char| match how {
+            '+' => None,
+            '-' => Some(Duration::from_secs(2)),
+            _ => Some(AFTER * 2),
+        };
+        let names = ["1", "2", "3", "4", "5"];
+        let voters = voters.chars().zip(names).zip(1..);
+        let voters = voters.map(|((how, name), id)| Voter { id, name, down_for: away(how) });
+        slot_for(name, &voters.collect::<Vec<_>>(), wanted, after)
+    }
+
+    #[test]
+    fn a_returning_replica_always_takes_its_own_slot() {
+        for wanted in 0..=5 {
+            for after in [None, Some(AFTER)] {
+                for (voters, expected) in [
+                    ("+++", Err(PromotionBlocker::DuplicateName)),
+                    ("++-", Err(PromotionBlocker::DuplicateName)),
+                    ("-++", Ok(VoterSlot::SameName)),
+                    ("=+-", Ok(VoterSlot::SameName)),
+                ] {
+                    assert_eq!(slot(voters, "1", wanted, after), expected, "{voters} of {wanted}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_new_replica_is_promoted_within_the_target_and_without_risking_quorum() {
+        let (free, full) = (Ok(VoterSlot::Vacant), |wanted| Err(PromotionBlocker::Full(wanted)));
+        let reserve = |name: &str| Err(PromotionBlocker::InReserve(name.to_owned(), AFTER));
+        let quorum = |name: &str| Err(PromotionBlocker::Quorum(name.to_owned()));
+        // Voters, target count, and the expected result with and without replacement.
+        let table = [
+            ("+", 0, free.clone(), free.clone()),
+            ("+-", 0, free.clone(), free.clone()),
+            ("++=", 0, free.clone(), free.clone()),
+            ("+", 1, full(1), full(1)),
+            ("+", 3, free.clone(), free.clone()),
+            ("++", 3, free.clone(), free.clone()),
+            ("+++", 3, full(3), full(3)),
+            ("+++", 1, full(1), full(1)),
+            ("+++", 5, free.clone(), free.clone()),
+            // One voter is down, and a slot is vacant.
+            ("+-", 3, free.clone(), free.clone()),
+            ("+=", 3, free.clone(), free.clone()),
+            ("++-", 5, reserve("3"), quorum("3")),
+            ("++=", 5, Ok(VoterSlot::Replacing(3)), quorum("3")),
+            ("+++-", 5, free.clone(), free),
+            // One voter is down, and no slot is vacant.
+            ("++-", 3, reserve("3"), full(3)),
+            ("++=", 3, Ok(VoterSlot::Replacing(3)), full(3)),
+            ("+++-", 4, reserve("4"), full(4)),
+            ("++-", 1, reserve("3"), full(1)),
+            // The voter that has been down longest is replaced.
+            ("+=-++", 5, Ok(VoterSlot::Replacing(2)), full(5)),
+            ("+-=++", 5, Ok(VoterSlot::Replacing(3)), full(5)),
+        ];
+        for (voters, wanted, replacing, never) in table {
+            assert_eq!(slot(voters, "9", wanted, Some(AFTER)), replacing, "{voters} of {wanted}");
+            assert_eq!(
+                slot(voters, "9", wanted, None),
+                never,
+                "{voters} of {wanted}, no replacing"
+            );
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! The target voter count. It is stored in the membership, so that it survives leader changes.
+
+use std::collections::BTreeMap;
+
+use crate::raft::types::{Member, Membership};
+
+/// The target stored in the membership; 0: never set, or dropped by an older version that wrote it last.
+pub(super) fn stored_target(membership: &Membership) -> usize {
+    membership.nodes().map(|(_, member)| member.voters_wanted).max().unwrap_or(0)
+}
+
+/// The stored target, or else the one derived from `--cluster.bootstrap-expect`; 0: unlimited.
+pub(in crate::raft) fn effective_target(membership: &Membership, expect: usize) -> usize {
+    match stored_target(membership) {
+        0 if expect > 0 => expect.max(membership.voter_ids().count()),
+        said => said,
+    }
+}
+
+/// Raises a target to at least `voters`. An unlimited target (0) stays unlimited.
+pub(super) fn raise_target(wanted: usize, voters: usize) -> usize {
+    if wanted == 0 { 0 } else { wanted.max(voters) }
+}
+
+/// Copies of these members with the target set to `wanted`.
+pub(in crate::raft) fn members_with_target<'a>(
+    members: impl IntoIterator<Item = (&'a u64, &'a Member)>,
+    wanted: usize,
+) -> BTreeMap<u64, Member> {
+    let with_target = |member: &Member| Member { voters_wanted: wanted, ..member.clone() };
+    members.into_iter().map(|(id, member)| (*id, with_target(member))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use crate::raft::types::convert;
+
+    fn three(wanted: usize) -> Membership {
+        let members = [1, 2, 3].map(|id| (id, Member::default()));
+        let members = members_with_target(members.iter().map(|(id, member)| (id, member)), wanted);
+        Membership::new(vec![BTreeSet::from([1, 2, 3])], members).unwrap()
+    }
+
+    #[test]
+    fn the_stored_target_takes_precedence_over_the_flag() {
+        for (said, expect, expected) in
+            [(0, 0, 0), (0, 1, 3), (0, 5, 5), (1, 0, 1), (1, 5, 1), (5, 3, 5)]
+        {
+            assert_eq!(
+                effective_target(&three(said), expect),
+                expected,
+                "{said} stored, {expect} expected"
+            );
+        }
+        assert_eq!([(0, 4), (3, 4), (5, 4)].map(|(w, voters)| raise_target(w, voters)), [0, 4, 5]);
+    }
+
+    #[test]
+    fn the_target_survives_encoding() {
+        let decoded = convert::membership_from_pb(convert::membership_to_pb(&three(5))).unwrap();
+        assert_eq!(decoded, three(5));
+    }
+}

@@ -1,0 +1,56 @@
+//! Converts the Pushgateway's persistence file into the initial state of a replica.
+
+use std::path::Path;
+
+use openraft::vote::RaftLeaderId as _;
+
+use crate::group::{Batch, GroupStore, Mutation, PushRules, RequestId, StateLimits};
+use crate::persistence::{self, FileContents};
+use crate::raft::types::{LeaderId, LogId};
+use crate::storage::Identity;
+use crate::telemetry;
+use crate::time::clock::Clock;
+
+use super::error::Error;
+use super::file_kind::FileKind;
+use super::rebuild::InitialState;
+
+/// The Raft term assigned to the imported changes.
+const TERM: u64 = 1;
+
+/// Reads a persistence file.
+pub(super) fn read(path: &Path) -> Result<FileContents, Error> {
+    FileKind::Pushgateway.check(path)?;
+    let unusable = |detail: String| Error::State { path: path.to_path_buf(), detail };
+    let file = std::fs::read(path).map_err(|err| unusable(err.to_string()))?;
+    // The Pushgateway accepted these groups, so the configured limits do not apply.
+    let rules = PushRules { labels_max: usize::MAX, own: telemetry::own_families() };
+    let past = persistence::read(&file, &rules).map_err(|err| unusable(err.to_string()))?;
+    for what in &past.left_out {
+        tracing::warn!(file = %path.display(), detail = what, "skipped data that cannot be imported");
+    }
+    Ok(past)
+}
+
+/// Builds the state by applying each imported change as one log entry.
+pub(super) fn initial_state(past: FileContents, identity: &Identity) -> InitialState {
+    let mut store = GroupStore::new(identity.cluster);
+    // Push timestamps in the future are clamped to the current time.
+    let now = Clock::System.now();
+    let mut last = 0;
+    for ((at, change), index) in past.changes.into_iter().zip(1..) {
+        let at = at.min(now);
+        if let Some(reason) = store.rejection_reason(at, &change) {
+            tracing::warn!(err = reason, "skipped data that conflicts with other imported groups");
+            continue;
+        }
+        let id = RequestId(u128::from(index).to_be_bytes());
+        let mutations = vec![Mutation { id, change }];
+        store.apply(index, &Batch::new(at, StateLimits::default(), mutations));
+        last = index;
+    }
+    drop(store.take_dirty());
+    let leader = LeaderId::new(TERM, identity.node);
+    let applied = LogId::new(leader.to_committed(), last);
+    InitialState { store, applied, term: TERM, sources: None, replaces_sources: false }
+}

@@ -1,0 +1,88 @@
+//! The member state that a replica reads from its disk before Raft starts.
+
+use crate::raft::error::Error;
+use crate::raft::log::sample::Sample;
+use crate::raft::log::store::known_committed;
+use crate::raft::state::history::History;
+use crate::raft::types::Membership;
+use crate::storage::{DataDir, PeerDurableIndexes};
+
+use super::recovered::Recovered;
+
+/// What an intact disk records about a replica's log and membership.
+#[derive(Debug, Clone, Default)]
+pub(in crate::raft) struct PersistedMemberState {
+    pub(in crate::raft) last_index: u64,
+    /// The index up to which the log is known to be committed.
+    pub(in crate::raft) durable_index: u64,
+    pub(in crate::raft) membership: Membership,
+    /// Whether this replica has certainly been a member. If the entry that added it was never
+    /// committed, the cluster does not know it.
+    pub(in crate::raft) was_member: bool,
+    /// The indexes known to be durable on the peers.
+    pub(in crate::raft) peer_indexes: PeerDurableIndexes,
+    /// The committed memberships since the stored state.
+    pub(in crate::raft) history: History,
+    /// The newest entry with changes that is known to be committed.
+    pub(in crate::raft) committed: Option<Sample>,
+    pub(in crate::raft) groups: u64,
+}
+
+impl PersistedMemberState {
+    pub(in crate::raft) fn read(
+        recovered: &Recovered,
+        data_dir: &DataDir,
+    ) -> Result<PersistedMemberState, Error> {
+        let last_applied = recovered.machine.last_applied();
+        let mut memberships = recovered.memberships()?;
+        let committed = known_committed(&recovered.log)
+            .map_err(|source| Error::Decode { what: "a log entry", source })?
+            .map(|id| id.index)
+            .max(last_applied.index());
+        let was_member = was_member(recovered.identity.node, &memberships, committed);
+        let last_index = recovered.log.last_index().max(last_applied.index()).unwrap_or(0);
+        let history = committed_history(&memberships, committed.min(Some(last_index)));
+        let membership = memberships.pop().map(|(_, newest)| newest).unwrap_or_default();
+        Ok(PersistedMemberState {
+            last_index,
+            durable_index: last_applied.index().unwrap_or(0).min(last_index),
+            membership,
+            was_member,
+            peer_indexes: data_dir.peer_durable_indexes()?,
+            history,
+            committed: Sample::newest(&recovered.log)
+                .map_err(|source| Error::Decode { what: "a log entry", source })?,
+            groups: recovered.machine.view().group_count(),
+        })
+    }
+
+    /// Whether the replica has ever had a peer port. A standalone gateway has no address.
+    pub(in crate::raft) fn was_clustered(&self) -> bool {
+        self.membership.nodes().any(|(_, member)| !member.address.is_empty())
+    }
+
+    /// Whether this replica is the only voter.
+    pub(in crate::raft) fn is_only_voter(&self, me: u64) -> bool {
+        self.membership.voter_ids().eq([me])
+    }
+}
+
+fn committed_history(memberships: &[(u64, Membership)], committed: Option<u64>) -> History {
+    let mut history = History::default();
+    let ends = memberships.iter().skip(1).map(|(next, _)| next.saturating_sub(1)).chain([u64::MAX]);
+    for ((first, membership), end) in memberships.iter().zip(ends) {
+        if let Some(committed) = committed.filter(|committed| committed >= first) {
+            history.add(*first, end.min(committed), membership);
+        }
+    }
+    history
+}
+
+/// Whether this replica has certainly been a member: of the initial or a committed membership, or
+/// the newest membership shows that it was removed.
+fn was_member(me: u64, memberships: &[(u64, Membership)], committed: Option<u64>) -> bool {
+    let is_in = |membership: &Membership| membership.get_node(&me).is_some();
+    let Some(((index, newest), before)) = memberships.split_last() else { return false };
+    let certain = *index == 0 || Some(*index) <= committed;
+    certain || !is_in(newest) || before.iter().any(|(_, membership)| is_in(membership))
+}

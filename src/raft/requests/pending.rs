@@ -1,0 +1,76 @@
+//! A change that is waiting to be committed.
+
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use crate::group::Mutation;
+use crate::raft::error::Unavailable;
+
+use super::attempt::Applied;
+use super::spans::ChangeTrace;
+
+/// A change that is waiting to be committed, and the channel for its result.
+pub(super) struct PendingChange {
+    pub(super) mutation: Mutation,
+    pub(super) deadline: Instant,
+    /// Whether another replica forwarded it. That replica retries by itself.
+    pub(super) forwarded: bool,
+    /// Whether an earlier attempt may have been committed.
+    pub(super) proposed: bool,
+    pub(super) trace: ChangeTrace,
+    pub(super) reply: oneshot::Sender<Result<Applied, Unavailable>>,
+}
+
+impl PendingChange {
+    fn respond(self, result: Result<Applied, Unavailable>) {
+        // First, so that its spans end before the request does.
+        drop(self.trace);
+        // The client may have gone away; the change is committed all the same.
+        let _ignored = self.reply.send(result);
+    }
+
+    /// Replies with an attempt's result. An error becomes a timeout if an earlier attempt may have committed.
+    pub(super) fn decide(self, result: Result<Applied, Unavailable>) {
+        match result {
+            Err(err) if self.proposed => self.give_up(&err.cause()),
+            result => self.respond(result),
+        }
+    }
+
+    /// Replies with a timeout if the change may have been committed, and otherwise with no quorum.
+    pub(super) fn give_up(self, detail: &str) {
+        let unavailable = if self.proposed {
+            Unavailable::Timeout(detail.to_owned())
+        } else {
+            Unavailable::NoQuorum(detail.to_owned())
+        };
+        self.respond(Err(unavailable));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::group::{Change, RequestId};
+
+    #[test]
+    fn an_error_after_a_possible_commit_becomes_a_timeout() {
+        let full = Unavailable::DiskFull { free: 1, needed: 2 };
+        for proposed in [false, true] {
+            let (reply, mut response) = oneshot::channel();
+            let mutation = Mutation { id: RequestId([0; 16]), change: Change::Wipe };
+            let deadline = Instant::now();
+            let waiting = PendingChange {
+                mutation,
+                deadline,
+                forwarded: false,
+                proposed,
+                trace: ChangeTrace::default(),
+                reply,
+            };
+            waiting.decide(Err(full.clone()));
+            let response = response.try_recv().unwrap().unwrap_err();
+            assert_eq!(matches!(response, Unavailable::Timeout(_)), proposed, "{response}");
+        }
+    }
+}

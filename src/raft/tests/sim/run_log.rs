@@ -1,0 +1,63 @@
+//! The log of a run: injected faults, interleaved with the replicas' log lines.
+
+use std::fmt;
+use std::io;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+use tracing::subscriber::DefaultGuard;
+use tracing_subscriber::Layer as _;
+use tracing_subscriber::filter::{FilterFn, filter_fn};
+use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::fmt::time::FormatTime;
+use tracing_subscriber::layer::SubscriberExt as _;
+
+/// Logs an event of the simulator.
+pub(super) fn log_event(what: impl fmt::Display) {
+    tracing::info!("## {what}");
+}
+
+/// The captured log lines.
+#[derive(Clone, Default)]
+pub(super) struct RunLog(Arc<Mutex<Vec<u8>>>);
+
+impl RunLog {
+    /// Captures this thread's log lines until the guard is dropped.
+    pub(super) fn capture(&self) -> DefaultGuard {
+        let ours: FilterFn = filter_fn(|metadata| {
+            metadata.target().starts_with("quorumgate") && *metadata.level() <= tracing::Level::INFO
+        });
+        let (lines, start) = (self.clone(), Instant::now());
+        let layer = tracing_subscriber::fmt::layer()
+            .with_ansi(false)
+            .with_target(false)
+            .with_level(false)
+            .with_timer(Elapsed(start))
+            .with_writer(move || lines.clone())
+            .with_filter(ours);
+        tracing::subscriber::set_default(tracing_subscriber::registry().with(layer))
+    }
+
+    pub(super) fn lines(&self) -> String {
+        String::from_utf8_lossy(&self.0.lock()).into_owned()
+    }
+}
+
+impl io::Write for RunLog {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.lock().write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+struct Elapsed(Instant);
+
+impl FormatTime for Elapsed {
+    fn format_time(&self, out: &mut Writer<'_>) -> fmt::Result {
+        write!(out, "{:>6} ms", self.0.elapsed().as_millis())
+    }
+}

@@ -1,0 +1,406 @@
+//! Node metadata: the `NOTES` file.
+//!
+//! The file records its owner's identity, because an older version leaves it behind when it resets
+//! the directory. It is not needed to read the data: a missing or corrupt file yields the defaults.
+
+use std::path::Path;
+use std::{fs, io};
+
+use super::codec::{self, FieldReader};
+use super::error::{Action, Error, Subject};
+use super::fsutil;
+use super::identity::Identity;
+
+const MAGIC: &[u8; 8] = b"QG-NOTES";
+/// Maximum number of entries stored per list.
+const LIST_MAX: usize = 64;
+/// Longer strings are truncated.
+const TEXT_BYTES_MAX: usize = 4096;
+/// Stored for older versions, which keep a replica fenced while this text is not empty.
+const FENCED: &str = "a newer version has fenced this disk: start that version to see why, or move the directory away";
+
+/// The origin of a cluster, shared by its members and used to resolve a split brain.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct Lineage {
+    /// The clusters that it was recovered or restored from, the newest first.
+    pub(crate) sources: Vec<[u8; 16]>,
+    /// Whether an operator created it to replace its sources; otherwise it is a copy.
+    pub(crate) replaces_sources: bool,
+    /// Whether no client has changed it since it was created.
+    pub(crate) unserved: bool,
+    /// The clusters whose fence an operator has lifted.
+    pub(crate) overridden: Vec<[u8; 16]>,
+    /// Number of groups that it held when it became settled.
+    pub(crate) groups: u64,
+    /// Name of the replica that it was created on.
+    pub(crate) name: String,
+    /// False only for a standalone gateway that has never run with a peer port.
+    pub(crate) settled: bool,
+}
+
+impl Lineage {
+    /// Merges the lineages of two members of one cluster. An older version may report fewer fields.
+    pub(crate) fn merge(self, other: Lineage) -> Lineage {
+        let rank = |it: &Lineage| (it.settled, it.sources.len(), it.groups, it.name.clone());
+        let (mut best, rest) =
+            if rank(&other) > rank(&self) { (other, self) } else { (self, other) };
+        best.replaces_sources |= rest.replaces_sources;
+        best.unserved &= rest.unserved;
+        best.overridden.extend(rest.overridden);
+        best.overridden.sort_unstable();
+        best.overridden.dedup();
+        best.overridden.truncate(LIST_MAX);
+        best
+    }
+}
+
+/// Identifies another replica in a fence or a message.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct ReplicaRef {
+    pub(crate) cluster: [u8; 16],
+    pub(crate) name: String,
+    pub(crate) address: String,
+    pub(crate) label: String,
+}
+
+/// The reason for a persistent fence.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FenceKind {
+    /// An operator has replaced this cluster with the other one.
+    Replaced = 1,
+    /// This replica found a live cluster before it had served a client.
+    Yielded = 2,
+    /// This disk is a clone of the disk of a running replica.
+    Duplicate = 3,
+}
+
+/// A fence that persists across restarts and keeps the replica from serving.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Fence {
+    pub(crate) kind: FenceKind,
+    /// The replica that caused the fence. Empty if an older version stored it.
+    pub(crate) by: ReplicaRef,
+}
+
+/// A membership, and the committed log indexes at which it is known to be in effect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct MembershipSpan {
+    /// Index of the log entry that holds the membership.
+    pub(crate) first: u64,
+    pub(crate) last: u64,
+    pub(crate) hash: u64,
+}
+
+/// When a version that supports log format `format` first used this disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct UpgradeRecord {
+    pub(crate) format: u32,
+    /// Nanoseconds since the Unix epoch.
+    pub(crate) at_nanos: i64,
+    /// The last Raft term in which that version ran.
+    pub(crate) term: u64,
+}
+
+/// Per-node state that is persisted outside the Raft log.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct NodeMetadata {
+    /// How many times Raft was started on this disk, or a copy of it.
+    pub(crate) incarnation: u64,
+    /// The `--cluster.bootstrap-expect` value that this node last reported to the cluster.
+    pub(crate) bootstrap_expect: u64,
+    /// Why the data on this disk must not be used; empty if it may be.
+    pub(crate) distrust_reason: String,
+    pub(crate) fence: Option<Fence>,
+    pub(crate) lineage: Lineage,
+    pub(crate) upgraded: Option<UpgradeRecord>,
+    /// Hash of the `--cluster.join` value at the last start of Raft; 0 if unknown.
+    pub(crate) join_hash: u64,
+    /// The last committed memberships, the oldest first.
+    pub(crate) memberships: Vec<MembershipSpan>,
+    /// Hashes of the last addresses that this disk has moved to, the newest first.
+    pub(crate) moves: Vec<u64>,
+    /// The last index of the log when this disk moved, if no client has changed its cluster since.
+    pub(crate) unserved_since: Option<u64>,
+}
+
+impl NodeMetadata {
+    /// The log index after which no client has changed the cluster, if that is being tracked.
+    pub(crate) fn unserved_after(&self) -> Option<u64> {
+        if self.lineage.unserved { Some(0) } else { self.unserved_since }
+    }
+
+    pub(crate) fn mark_served(&mut self) {
+        (self.lineage.unserved, self.unserved_since) = (false, None);
+    }
+}
+
+/// Reads the file. Returns the default if it is missing, corrupt or belongs to another identity.
+pub(super) fn read(path: &Path, identity: &Identity) -> Result<NodeMetadata, Error> {
+    let content = match fs::read(path) {
+        Err(err) if err.kind() == io::ErrorKind::NotFound => return Ok(NodeMetadata::default()),
+        read => read.map_err(|err| Error::io(Subject::Metadata, Action::Read, path, &err))?,
+    };
+    Ok(parse(&content, identity).unwrap_or_default())
+}
+
+/// Ignores trailing bytes, which are fields of a newer version.
+fn parse(content: &[u8], identity: &Identity) -> Option<NodeMetadata> {
+    let mut fields = FieldReader(codec::verify_checksum(content)?);
+    let header = (fields.array()?, fields.array()?, fields.u64()?);
+    if header != (*MAGIC, identity.cluster, identity.node) {
+        return None;
+    }
+    let (incarnation, expect) = (fields.u64()?, fields.u64()?);
+    let (distrusted, replaced) = (string(&mut fields)?, string(&mut fields)?);
+    let (groups, name, settled) = (fields.u64()?, string(&mut fields)?, fields.array()? == [1]);
+    let sources = read_list(&mut fields, FieldReader::array)?;
+    let upgraded = read_upgrade(&mut fields);
+    // Derive the newer fields, in case an older version wrote the file.
+    let unserved = incarnation == 0 && !sources.is_empty();
+    let lineage = Lineage { sources, unserved, groups, name, settled, ..Lineage::default() };
+    let fence = Fence { kind: FenceKind::Replaced, by: ReplicaRef::default() };
+    let fence = (!replaced.is_empty()).then_some(fence);
+    let older = NodeMetadata {
+        incarnation,
+        bootstrap_expect: expect,
+        distrust_reason: distrusted,
+        fence,
+        lineage,
+        upgraded,
+        ..NodeMetadata::default()
+    };
+    Some(read_newer_fields(older.clone(), &mut fields).unwrap_or(older))
+}
+
+/// Adds the fields after `upgraded`, which older versions do not write.
+fn read_newer_fields(
+    mut metadata: NodeMetadata,
+    fields: &mut FieldReader<'_>,
+) -> Option<NodeMetadata> {
+    let [replaces_sources, unserved, kind] = fields.array()?;
+    metadata.lineage.replaces_sources = replaces_sources == 1;
+    metadata.lineage.unserved = unserved == 1;
+    let cluster = fields.array()?;
+    let by = ReplicaRef {
+        cluster,
+        name: string(fields)?,
+        address: string(fields)?,
+        label: string(fields)?,
+    };
+    let kinds = [FenceKind::Replaced, FenceKind::Yielded, FenceKind::Duplicate];
+    let kind = kinds.into_iter().find(|known| *known as u8 == kind);
+    metadata.fence = kind.map(|kind| Fence { kind, by });
+    metadata.lineage.overridden = read_list(fields, FieldReader::array)?;
+    metadata.join_hash = fields.u64()?;
+    metadata.memberships = read_list(fields, |fields| {
+        Some(MembershipSpan { first: fields.u64()?, last: fields.u64()?, hash: fields.u64()? })
+    })?;
+    metadata.moves = read_list(fields, FieldReader::u64)?;
+    metadata.unserved_since = Some(fields.u64()?).filter(|index| *index != u64::MAX);
+    Some(metadata)
+}
+
+fn read_list<'a, T>(
+    fields: &mut FieldReader<'a>,
+    item: impl Fn(&mut FieldReader<'a>) -> Option<T>,
+) -> Option<Vec<T>> {
+    (0..fields.u16()?).map(|_| item(fields)).collect()
+}
+
+/// Reads the upgrade record, which older versions do not write. Format 0 means none.
+fn read_upgrade(fields: &mut FieldReader<'_>) -> Option<UpgradeRecord> {
+    let format = u32::from_le_bytes(fields.array()?);
+    let upgraded =
+        UpgradeRecord { format, at_nanos: fields.u64()?.cast_signed(), term: fields.u64()? };
+    (format > 0).then_some(upgraded)
+}
+
+fn string(fields: &mut FieldReader<'_>) -> Option<String> {
+    String::from_utf8(fields.short_bytes()?.to_vec()).ok()
+}
+
+/// Writes the file durably and atomically.
+pub(super) fn write(
+    path: &Path,
+    identity: &Identity,
+    metadata: &NodeMetadata,
+) -> Result<(), Error> {
+    let NodeMetadata {
+        incarnation,
+        bootstrap_expect: expect,
+        distrust_reason: distrusted,
+        fence,
+        lineage,
+        upgraded,
+        ..
+    } = metadata;
+    let kind = fence.as_ref().map(|fence| fence.kind);
+    let mut out = MAGIC.to_vec();
+    out.extend_from_slice(&identity.cluster);
+    for number in [identity.node, *incarnation, *expect] {
+        out.extend_from_slice(&number.to_le_bytes());
+    }
+    put_text(&mut out, distrusted);
+    put_text(&mut out, if kind.is_some() { FENCED } else { "" });
+    out.extend_from_slice(&lineage.groups.to_le_bytes());
+    put_text(&mut out, &lineage.name);
+    out.push(lineage.settled.into());
+    put_list(&mut out, &lineage.sources, |id| id.to_vec());
+    let upgraded = upgraded.unwrap_or(UpgradeRecord { format: 0, at_nanos: 0, term: 0 });
+    out.extend_from_slice(&upgraded.format.to_le_bytes());
+    out.extend_from_slice(&upgraded.at_nanos.to_le_bytes());
+    out.extend_from_slice(&upgraded.term.to_le_bytes());
+    let kind = kind.map_or(0, |kind| kind as u8);
+    out.extend([lineage.replaces_sources.into(), lineage.unserved.into(), kind]);
+    let by = fence.as_ref().map(|fence| fence.by.clone()).unwrap_or_default();
+    out.extend_from_slice(&by.cluster);
+    for text in [&by.name, &by.address, &by.label] {
+        put_text(&mut out, text);
+    }
+    put_list(&mut out, &lineage.overridden, |id| id.to_vec());
+    out.extend_from_slice(&metadata.join_hash.to_le_bytes());
+    put_list(&mut out, &metadata.memberships, |span| {
+        [span.first, span.last, span.hash].map(u64::to_le_bytes).concat()
+    });
+    put_list(&mut out, &metadata.moves, |hash| hash.to_le_bytes().to_vec());
+    out.extend_from_slice(&metadata.unserved_since.unwrap_or(u64::MAX).to_le_bytes());
+    codec::append_checksum(&mut out);
+    fsutil::replace_file(path, &out)
+        .map_err(|err| Error::io(Subject::Metadata, Action::Write, path, &err))
+}
+
+fn put_list<T>(out: &mut Vec<u8>, items: &[T], bytes: impl Fn(&T) -> Vec<u8>) {
+    let count = items.len().min(LIST_MAX);
+    out.extend_from_slice(&u16::try_from(count).unwrap_or(0).to_le_bytes());
+    out.extend(items.iter().take(count).flat_map(bytes));
+}
+
+fn put_text(out: &mut Vec<u8>, text: &str) {
+    let (text, _) = text.split_at(text.floor_char_boundary(TEXT_BYTES_MAX));
+    codec::put_short_bytes(out, text.as_bytes()).expect("the text was truncated to fit");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn identity() -> Identity {
+        Identity { cluster: [7; 16], node: 42, name: "gate-0".into() }
+    }
+
+    fn metadata() -> NodeMetadata {
+        let lineage = Lineage {
+            sources: vec![[1; 16], [2; 16]],
+            replaces_sources: true,
+            unserved: true,
+            overridden: vec![[3; 16]],
+            groups: 12,
+            name: "gate-0".to_owned(),
+            settled: true,
+        };
+        let [name, address, label] = ["gate-1", "gate-1:9092", "prod"].map(str::to_owned);
+        let by = ReplicaRef { cluster: [4; 16], name, address, label };
+        NodeMetadata {
+            incarnation: 3,
+            bootstrap_expect: 5,
+            distrust_reason: "an old copy".to_owned(),
+            fence: Some(Fence { kind: FenceKind::Yielded, by }),
+            lineage,
+            upgraded: Some(UpgradeRecord { format: 4, at_nanos: 1 << 60, term: 7 }),
+            join_hash: 99,
+            memberships: vec![MembershipSpan { first: 3, last: 40, hash: 17 }],
+            moves: vec![5, 6],
+            unserved_since: Some(41),
+        }
+    }
+
+    #[test]
+    fn round_trip_and_corruption_yields_defaults() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("NOTES");
+        assert_eq!(read(&path, &identity()).unwrap(), NodeMetadata::default());
+        write(&path, &identity(), &metadata()).unwrap();
+        assert_eq!(read(&path, &identity()).unwrap(), metadata());
+        let good = fs::read(&path).unwrap();
+        for offset in 0..good.len() {
+            let mut corrupted = good.clone();
+            corrupted[offset] ^= 1;
+            fs::write(&path, &corrupted).unwrap();
+            assert_eq!(read(&path, &identity()).unwrap(), NodeMetadata::default(), "{offset}");
+            fs::write(&path, &good[..offset]).unwrap();
+            assert_eq!(
+                read(&path, &identity()).unwrap(),
+                NodeMetadata::default(),
+                "cut at {offset}"
+            );
+        }
+    }
+
+    #[test]
+    fn ignores_foreign_metadata_and_truncates_long_fields() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("NOTES");
+        write(&path, &identity(), &metadata()).unwrap();
+        for other in
+            [Identity { node: 43, ..identity() }, Identity { cluster: [8; 16], ..identity() }]
+        {
+            assert_eq!(read(&path, &other).unwrap(), NodeMetadata::default());
+        }
+        let mut long = metadata();
+        long.distrust_reason = "ä".repeat(TEXT_BYTES_MAX);
+        long.lineage.sources = vec![[9; 16]; 1000];
+        write(&path, &identity(), &long).unwrap();
+        let kept = read(&path, &identity()).unwrap();
+        assert_eq!(kept.distrust_reason.len(), TEXT_BYTES_MAX);
+        assert_eq!(kept.lineage.sources.len(), LIST_MAX);
+    }
+
+    /// Uses the layout of commit f562ca8, which drops all later fields when it rewrites the file.
+    #[test]
+    fn older_metadata_keeps_its_fence_and_replaces_no_cluster() {
+        let older = |incarnation: u64, replaced: &str| {
+            let mut out = [&MAGIC[..], &identity().cluster].concat();
+            out.extend([identity().node, incarnation, 3].into_iter().flat_map(u64::to_le_bytes));
+            put_text(&mut out, "");
+            put_text(&mut out, replaced);
+            out.extend(12_u64.to_le_bytes());
+            put_text(&mut out, "gate-0");
+            out.push(1);
+            put_list(&mut out, &[[1_u8; 16]], |id| id.to_vec());
+            codec::append_checksum(&mut out);
+            parse(&out, &identity()).unwrap()
+        };
+        let (unstarted, fenced) = (older(0, ""), older(5, "recovered by gate-1"));
+        assert!(unstarted.lineage.unserved && unstarted.fence.is_none());
+        assert!(!fenced.lineage.unserved && !fenced.lineage.replaces_sources);
+        assert_eq!(fenced.lineage.sources, [[1; 16]]);
+        assert_eq!(fenced.fence.unwrap().kind, FenceKind::Replaced);
+    }
+
+    #[test]
+    fn every_fence_survives_a_rollback() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("NOTES");
+        for kind in [FenceKind::Replaced, FenceKind::Yielded, FenceKind::Duplicate] {
+            let fence = Some(Fence { kind, by: ReplicaRef::default() });
+            write(&path, &identity(), &NodeMetadata { fence, ..NodeMetadata::default() }).unwrap();
+            let content = fs::read(&path).unwrap();
+            // As f562ca8 reads it: the magic, the identity, two numbers, and two texts.
+            let mut fields = FieldReader(&content[8 + 16 + 3 * 8..]);
+            assert_eq!([string(&mut fields).unwrap(), string(&mut fields).unwrap()], ["", FENCED]);
+        }
+    }
+
+    /// A later version adds fields at the end.
+    #[test]
+    fn fields_of_a_newer_version_are_skipped() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("NOTES");
+        write(&path, &identity(), &metadata()).unwrap();
+        let mut content = codec::verify_checksum(&fs::read(&path).unwrap()).unwrap().to_vec();
+        content.extend_from_slice(b"more");
+        codec::append_checksum(&mut content);
+        fs::write(&path, &content).unwrap();
+        assert_eq!(read(&path, &identity()).unwrap(), metadata());
+    }
+}

@@ -1,0 +1,157 @@
+//! Integrity checks for the state database: a hash per item, and totals over all items.
+
+use std::hash::Hasher as _;
+
+use hashbrown::HashMap;
+use siphasher::sip::SipHasher13;
+use siphasher::sip128::{Hasher128 as _, SipHasher13 as SipHasher13x128};
+
+use super::super::codec::FieldReader;
+use super::Item;
+
+/// Key prefixes of the totals record and of the caller's items.
+const TOTALS: u8 = 0;
+const ITEM: u8 = 1;
+const HASH_BYTES: usize = 16;
+const FORMAT: u8 = 1;
+/// The hashes only detect accidental corruption, so the key is arbitrary.
+const HASH_KEY: [u8; 16] = *b"quorumgate-state";
+
+/// Tracks the count and hash sum of all stored items, to detect lost or altered items at load.
+#[derive(Debug, Default)]
+pub(super) struct Checksums {
+    totals: Totals,
+    /// Item hashes by key hash. A key collision is very unlikely, and would only cause a needless
+    /// rebuild at the next start.
+    hashes: HashMap<u64, u128>,
+    /// The stored totals, kept during loading until they are verified.
+    claimed: Option<Totals>,
+}
+
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+struct Totals {
+    sequence: u64,
+    items: u64,
+    sum: u128,
+}
+
+impl Checksums {
+    /// The sequence number of the last write.
+    pub(super) fn sequence(&self) -> u64 {
+        self.totals.sequence
+    }
+
+    /// Accounts for a new value, and returns the key and value to store.
+    pub(super) fn put(&mut self, key: &[u8], value: &[u8]) -> (Vec<u8>, Vec<u8>) {
+        self.subtract(key);
+        let (key_hash, stored_key) = (hash_key(key), prefixed(ITEM, key));
+        let hash = hash(&stored_key, value);
+        self.add(key_hash, hash);
+        let mut stored = Vec::with_capacity(HASH_BYTES + value.len());
+        stored.extend_from_slice(&hash.to_le_bytes());
+        stored.extend_from_slice(value);
+        (stored_key, stored)
+    }
+
+    /// Accounts for a removal, and returns the stored key to remove.
+    pub(super) fn remove(&mut self, key: &[u8]) -> Vec<u8> {
+        self.subtract(key);
+        prefixed(ITEM, key)
+    }
+
+    /// Ends a write, and returns the totals record to store in the same batch.
+    pub(super) fn finish_write(&mut self) -> (Vec<u8>, Vec<u8>) {
+        self.totals.sequence += 1;
+        let key = vec![TOTALS];
+        let mut value = vec![FORMAT];
+        value.extend_from_slice(&self.totals.sequence.to_le_bytes());
+        value.extend_from_slice(&self.totals.items.to_le_bytes());
+        value.extend_from_slice(&self.totals.sum.to_le_bytes());
+        let mut stored = hash(&key, &value).to_le_bytes().to_vec();
+        stored.append(&mut value);
+        (key, stored)
+    }
+
+    /// Verifies and accounts for a stored record. Returns the caller's item, or `None` for the totals.
+    pub(super) fn load(&mut self, key: &[u8], stored: &[u8]) -> Result<Option<Item>, String> {
+        let mut fields = FieldReader(stored);
+        let claimed =
+            fields.u128().ok_or_else(|| format!("item {} is truncated", display_key(key)))?;
+        if hash(key, fields.0) != claimed {
+            return Err(format!("hash mismatch in item {}", display_key(key)));
+        }
+        match key.split_first() {
+            Some((&ITEM, key)) => {
+                self.add(hash_key(key), claimed);
+                Ok(Some((key.to_vec(), fields.0.to_vec())))
+            }
+            Some((&TOTALS, [])) => {
+                self.claimed = Some(decode(fields.0).ok_or("its totals record is unreadable")?);
+                Ok(None)
+            }
+            _ => Err(format!("it has an unexpected item {}", display_key(key))),
+        }
+    }
+
+    /// Checks that the loaded items match the stored totals, and include write number `flushed`.
+    pub(super) fn verify(&mut self, flushed: u64) -> Result<(), String> {
+        let claimed = self.claimed.take().unwrap_or_default();
+        if (claimed.items, claimed.sum) != (self.totals.items, self.totals.sum) {
+            let (found, expected) = (self.totals.items, claimed.items);
+            return Err(format!(
+                "its items do not match the stored totals: {found} found, {expected} expected"
+            ));
+        }
+        if claimed.sequence < flushed {
+            let sequence = claimed.sequence;
+            return Err(format!("it ends at write {sequence}, but write {flushed} was flushed"));
+        }
+        self.totals.sequence = claimed.sequence;
+        Ok(())
+    }
+
+    fn add(&mut self, key_hash: u64, hash: u128) {
+        self.hashes.insert(key_hash, hash);
+        self.totals.items += 1;
+        self.totals.sum = self.totals.sum.wrapping_add(hash);
+    }
+
+    fn subtract(&mut self, key: &[u8]) {
+        if let Some(hash) = self.hashes.remove(&hash_key(key)) {
+            self.totals.items -= 1;
+            self.totals.sum = self.totals.sum.wrapping_sub(hash);
+        }
+    }
+}
+
+fn decode(value: &[u8]) -> Option<Totals> {
+    let mut fields = FieldReader(value);
+    let known = fields.array::<1>()? == [FORMAT];
+    let totals = Totals { sequence: fields.u64()?, items: fields.u64()?, sum: fields.u128()? };
+    (known && fields.0.is_empty()).then_some(totals)
+}
+
+fn prefixed(prefix: u8, key: &[u8]) -> Vec<u8> {
+    let mut out = Vec::with_capacity(1 + key.len());
+    out.push(prefix);
+    out.extend_from_slice(key);
+    out
+}
+
+fn hash_key(key: &[u8]) -> u64 {
+    SipHasher13::new_with_key(&HASH_KEY).hash(key)
+}
+
+/// Hashes an item. The key's length is included, so that the boundary to the value is covered.
+fn hash(stored_key: &[u8], value: &[u8]) -> u128 {
+    let mut hasher = SipHasher13x128::new_with_key(&HASH_KEY);
+    hasher.write(&(stored_key.len() as u64).to_le_bytes());
+    hasher.write(stored_key);
+    hasher.write(value);
+    hasher.finish128().as_u128()
+}
+
+/// Shortens and escapes a key for an error message.
+fn display_key(key: &[u8]) -> String {
+    key.get(..48).unwrap_or(key).escape_ascii().to_string()
+}

@@ -1,0 +1,95 @@
+//! Connects to the OTLP collector, for gRPC or HTTP, with or without TLS.
+
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use http::Uri;
+use hyper_util::client::legacy::connect::{Connected, Connection, HttpConnector};
+use hyper_util::rt::TokioIo;
+use opentelemetry_otlp::Protocol;
+use parking_lot::Mutex;
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio_rustls::TlsConnector;
+use tower::{BoxError, Service, ServiceExt as _};
+
+use super::settings::{Settings, TlsFiles};
+
+/// Builds a TLS configuration from files. Injected, because the `tls` module depends on this one.
+pub(crate) type ReadTls = fn(&TlsFiles) -> Result<ClientConfig, String>;
+
+pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+
+impl Connection for Box<dyn Stream> {
+    fn connected(&self) -> Connected {
+        Connected::new()
+    }
+}
+
+/// Opens connections to the collector, and remembers the last connection error.
+#[derive(Debug, Clone)]
+pub(super) struct Connector {
+    tls: Option<TlsFiles>,
+    read_tls: ReadTls,
+    alpn: &'static str,
+    timeout: Duration,
+    last_error: Arc<Mutex<Option<String>>>,
+}
+
+impl Connector {
+    pub(super) fn new(settings: &Settings, read_tls: ReadTls) -> Connector {
+        Connector {
+            tls: settings.tls.clone(),
+            read_tls,
+            alpn: if settings.protocol == Protocol::Grpc { "h2" } else { "http/1.1" },
+            timeout: settings.timeout,
+            last_error: Arc::default(),
+        }
+    }
+
+    /// The error of the last connection attempt, if it failed. The exporter's errors omit it.
+    pub(super) fn last_error(&self) -> Option<String> {
+        self.last_error.lock().clone()
+    }
+
+    async fn connect(&self, uri: Uri) -> Result<Box<dyn Stream>, BoxError> {
+        let host = uri.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
+        let mut tcp = HttpConnector::new();
+        tcp.enforce_http(false);
+        tcp.set_nodelay(true);
+        let stream = tcp.oneshot(uri).await?.into_inner();
+        let Some(files) = &self.tls else { return Ok(Box::new(stream)) };
+        // Read the files for each connection, so that renewed certificates need no restart.
+        let mut config = (self.read_tls)(files)?;
+        config.alpn_protocols = vec![self.alpn.into()];
+        let name = ServerName::try_from(host)?;
+        Ok(Box::new(TlsConnector::from(Arc::new(config)).connect(name, stream).await?))
+    }
+}
+
+impl Service<Uri> for Connector {
+    type Response = TokioIo<Box<dyn Stream>>;
+    type Error = BoxError;
+    type Future = BoxFuture<'static, Result<Self::Response, BoxError>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), BoxError>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, uri: Uri) -> Self::Future {
+        let connector = self.clone();
+        Box::pin(async move {
+            // Without a timeout, a stalled handshake would block a gRPC channel for all later batches.
+            let result = tokio::time::timeout(connector.timeout, connector.connect(uri)).await;
+            let result = result.unwrap_or_else(|_| Err("timed out connecting".into()));
+            *connector.last_error.lock() =
+                result.as_ref().err().map(|err| err.source().unwrap_or(&**err).to_string());
+            result.map(TokioIo::new)
+        })
+    }
+}

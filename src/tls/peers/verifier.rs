@@ -1,0 +1,109 @@
+//! Decides whether a certificate belongs to a cluster member.
+
+use std::sync::Arc;
+
+use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
+use rustls::client::verify_server_cert_signed_by_trust_anchor;
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::{CertificateError, DistinguishedName, Error, OtherError, RootCertStore};
+use x509_parser::extensions::GeneralName;
+
+use crate::tls::signatures::verify_signatures;
+use crate::tls::{pem, provider};
+
+/// Accepts certificates from a trusted CA that allow server and client use and have an allowed name.
+#[derive(Debug)]
+pub(super) struct MemberVerifier {
+    roots: Arc<RootCertStore>,
+    webpki: Arc<dyn ClientCertVerifier>,
+    pub(super) names: Vec<String>,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "not a cluster member: it is for [{found:.300}], and --cluster.tls.allowed-name is [{allowed}]"
+)]
+struct NameNotAllowed {
+    found: String,
+    allowed: String,
+}
+
+impl MemberVerifier {
+    pub(super) fn new(
+        authorities: &[CertificateDer<'static>],
+        names: Vec<String>,
+    ) -> Result<MemberVerifier, String> {
+        let roots = Arc::new(pem::roots(authorities)?);
+        let webpki = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider());
+        Ok(MemberVerifier { roots, webpki: webpki.build().map_err(|err| err.to_string())?, names })
+    }
+
+    pub(super) fn check(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> Result<(), Error> {
+        let (leaf, chain) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
+        self.verify(leaf, chain, now)
+    }
+
+    fn verify(
+        &self,
+        leaf: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<(), Error> {
+        self.webpki.verify_client_cert(leaf, chain, now)?;
+        let parsed = ParsedCertificate::try_from(leaf)?;
+        let algorithms = provider().signature_verification_algorithms.all;
+        verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, chain, now, algorithms)?;
+        // Compare literally, or a company's wildcard certificate would be a member of all its clusters.
+        let found = dns_names(leaf);
+        if found.iter().any(|name| self.names.iter().any(|ours| ours.eq_ignore_ascii_case(name))) {
+            return Ok(());
+        }
+        let error = NameNotAllowed { found: found.join(", "), allowed: self.names.join(", ") };
+        Err(CertificateError::Other(OtherError(Arc::new(error))).into())
+    }
+}
+
+/// The DNS names of a certificate. Other name types do not count: a CA may issue them unchecked.
+pub(super) fn dns_names(certificate: &CertificateDer<'_>) -> Vec<String> {
+    let parsed = x509_parser::parse_x509_certificate(certificate).ok();
+    let all = parsed.as_ref().and_then(|(_, parsed)| parsed.subject_alternative_name().ok()?);
+    let dns = |name: &GeneralName<'_>| match *name {
+        GeneralName::DNSName(name) => Some(name.to_owned()),
+        _ => None,
+    };
+    all.iter().flat_map(|all| &all.value.general_names).filter_map(dns).collect()
+}
+
+impl ServerCertVerifier for MemberVerifier {
+    fn verify_server_cert(
+        &self,
+        leaf: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        _dialled: &ServerName<'_>,
+        _ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        self.verify(leaf, chain, now).map(|()| ServerCertVerified::assertion())
+    }
+
+    verify_signatures!();
+}
+
+impl ClientCertVerifier for MemberVerifier {
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        &[]
+    }
+
+    fn verify_client_cert(
+        &self,
+        leaf: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        self.verify(leaf, chain, now).map(|()| ClientCertVerified::assertion())
+    }
+
+    verify_signatures!();
+}

@@ -1,0 +1,162 @@
+//! Migration from a Pushgateway: quorumgate starts with the same flags and keeps all pushed data.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use crate::harness::process::{Server, quorumgate_command};
+use crate::support::root;
+
+/// Pushes of all metric types, accepted and rejected.
+const PUSHES: [(&str, &str, &str); 6] = [
+    (
+        "PUT",
+        "/metrics/job/all/instance/i",
+        "# HELP g help\n# TYPE g gauge\ng{x=\"1\"} 1.5\ng{x=\"2\"} NaN\n\
+         # TYPE h histogram\nh_bucket{le=\"1\"} 2\nh_bucket{le=\"+Inf\"} 3\nh_sum 4\nh_count 3\n\
+         # TYPE s summary\ns{quantile=\"0.5\"} 1\ns_sum 2\ns_count 3\n",
+    ),
+    ("POST", "/metrics/job/all/instance/i", "# TYPE c counter\nc 7\n"),
+    ("PUT", "/metrics/job/empty", ""),
+    ("PUT", "/metrics/job@base64/YS9i/zone@base64/=", "u 1e-9\n"),
+    // Rejected, because g is a gauge: one push to a new group, one to an existing group.
+    ("POST", "/metrics/job/refused", "# TYPE g counter\ng 1\n"),
+    ("POST", "/metrics/job/empty", "# TYPE g counter\ng 1\n"),
+];
+
+/// The pushed samples of a scrape, including the push times.
+fn pushed(server: &Server) -> BTreeSet<String> {
+    let scraped = server.send("GET", "/metrics", "").text();
+    let lines = scraped.lines().filter(|line| line.contains("job=\"") && !line.starts_with('#'));
+    lines.map(str::to_owned).collect()
+}
+
+/// Has a Pushgateway write `PUSHES` to `file`, and returns the samples that it exposed.
+fn write_persistence_file(file: &Path) -> Option<BTreeSet<String>> {
+    let mut pushgateway =
+        Server::start_pushgateway(&[&format!("--persistence.file={}", file.display())])?;
+    for (method, path, body) in PUSHES {
+        let expected = if body.contains("counter\ng") { 400 } else { 200 };
+        assert_eq!(pushgateway.send(method, path, body).status, expected, "{path}");
+    }
+    let shown = pushed(&pushgateway);
+    pushgateway.signal("TERM");
+    pushgateway.wait();
+    Some(shown)
+}
+
+#[test]
+fn the_persistence_file_is_imported_at_the_first_start() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("metrics.store");
+    let Some(expected) = write_persistence_file(&file) else { return };
+    assert!(expected.len() > 15, "{expected:?}");
+    let bytes = fs::read(&file).unwrap();
+
+    let flags =
+        [&*format!("--persistence.file={}", file.display()), "--web.listen-address=127.0.0.1:0"];
+    let mut gate = Server::start_bare(dir.path(), &flags);
+    assert_eq!(pushed(&gate), expected);
+    assert!(gate.stderr().contains("imported the Pushgateway's persistence file"));
+    assert_eq!(gate.send("DELETE", "/metrics/job/empty", "").status, 202);
+    assert_eq!(gate.send("POST", "/metrics/job/all/instance/i", "c2 8\n").status, 200);
+    let after = pushed(&gate);
+    gate.kill();
+
+    // Later starts ignore the file and leave it unchanged.
+    let mut gate = Server::start_bare(dir.path(), &flags);
+    assert_eq!(pushed(&gate), after);
+    assert_eq!(fs::read(&file).unwrap(), bytes);
+    let warning = "the persistence file is newer than the data directory";
+    assert!(!gate.stderr().contains(warning));
+    gate.kill();
+
+    // If the Pushgateway wrote the file again, a warning reports that it is not imported.
+    fs::write(&file, bytes).unwrap();
+    let gate = Server::start_bare(dir.path(), &flags);
+    assert_eq!(pushed(&gate), after);
+    assert!(gate.stderr().contains(warning));
+}
+
+#[test]
+fn a_cluster_can_be_restored_from_a_persistence_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("metrics.store");
+    let Some(expected) = write_persistence_file(&file) else { return };
+    let mut restore = quorumgate_command();
+    restore.args(["ctl", "snapshot", "restore"]).arg(&file);
+    restore.arg(format!("--storage.path={}", dir.path().join("data").display()));
+    let restored = restore.output().unwrap();
+    assert!(restored.status.success(), "{restored:?}");
+    let gate = Server::start_in(dir.path(), &["--cluster.listen-address=127.0.0.1:0"]);
+    assert_eq!(pushed(&gate), expected);
+}
+
+#[test]
+fn a_corrupt_persistence_file_fails_startup() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("metrics.store");
+    fs::write(&file, b"\x29\xff\x8b\x04\x01\x01\x18GroupingKeyToMetricGroup").unwrap();
+    let start = || {
+        let mut command = quorumgate_command();
+        command.arg(format!("--persistence.file={}", file.display()));
+        command.arg("--web.listen-address=127.0.0.1:0").current_dir(dir.path());
+        command.output().unwrap()
+    };
+    // The second start must fail too: the first one initialized nothing.
+    for _ in 0..2 {
+        let output = start();
+        assert!(!output.status.success());
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        let expected =
+            "metrics.store cannot be used: corrupt or not a Pushgateway persistence file";
+        assert!(stderr.contains(expected), "{stderr}");
+    }
+}
+
+/// Blocks of zeros, as a power cut leaves them, must not silently drop groups.
+#[test]
+fn a_partially_written_persistence_file_is_rejected() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("metrics.store");
+    let complete = fs::read(root().join("tests/data/persistence/pushgateway-1.11.2.data")).unwrap();
+    let flags =
+        [&*format!("--persistence.file={}", file.display()), "--web.listen-address=127.0.0.1:0"];
+    let mut parts = vec![vec![0; 4096], [&[0; 4096], &complete[..]].concat()];
+    // The last group, or several.
+    for lost in [600, 1500] {
+        let mut part = complete.clone();
+        part[complete.len() - lost..].fill(0);
+        parts.push(part);
+    }
+    for part in parts {
+        fs::write(&file, part).unwrap();
+        for verb in [None, Some("restore")] {
+            let mut command = quorumgate_command();
+            match verb {
+                None => command.args(flags).current_dir(dir.path()),
+                Some(verb) => command
+                    .args(["ctl", "snapshot", verb, &file.display().to_string()])
+                    .arg(format!("--storage.path={}", dir.path().join("data").display())),
+            };
+            let output = command.output().unwrap();
+            let stderr = String::from_utf8_lossy(&output.stderr);
+            assert!(!output.status.success(), "{verb:?}: {stderr}");
+            assert!(stderr.contains("metrics.store"), "{verb:?}: {stderr}");
+        }
+    }
+    fs::write(&file, complete).unwrap();
+    let gate = Server::start_bare(dir.path(), &flags);
+    assert!(pushed(&gate).iter().any(|line| line.contains("job=\"later\"")));
+}
+
+#[test]
+fn an_empty_persistence_file_logs_a_warning() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("metrics.store");
+    fs::write(&file, "").unwrap();
+    let flags =
+        [&*format!("--persistence.file={}", file.display()), "--web.listen-address=127.0.0.1:0"];
+    let log = Server::start_bare(dir.path(), &flags).stderr();
+    assert!(log.contains("level=warn") && log.contains("the persistence file is empty"), "{log}");
+}

@@ -1,0 +1,192 @@
+//! Runs all replicas on loopback, each behind a peer proxy and a client proxy. A cut direction stalls
+//! without closing the connection, like a real partition.
+
+use std::collections::BTreeSet;
+use std::io::ErrorKind::{Interrupted, WouldBlock};
+use std::io::{Read as _, Write as _};
+use std::net::{IpAddr, Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use super::Cut;
+use crate::support::sockets;
+
+/// How often blocked data is retried and shutdown is checked.
+const TICK: Duration = Duration::from_millis(10);
+
+pub(crate) struct Loopback {
+    base: u32,
+    state: Arc<State>,
+}
+
+#[derive(Default)]
+struct State {
+    cuts: Mutex<BTreeSet<Cut>>,
+    held_back: AtomicU64,
+    closed: AtomicBool,
+    /// Each replica's process id, if known.
+    pids: Mutex<Vec<Option<u32>>>,
+}
+
+impl Loopback {
+    pub(super) fn new(replicas: usize) -> Loopback {
+        let state = Arc::new(State::default());
+        state.pids.lock().unwrap().resize(replicas, None);
+        let network = Loopback { base: std::process::id() % 50_000, state };
+        for replica in 0..replicas {
+            for (front, back, for_peers) in [
+                (network.peer(replica), network.peer_listen(replica), true),
+                (network.web(replica), network.web_listen(replica), false),
+            ] {
+                let listener = TcpListener::bind(front).unwrap();
+                listener.set_nonblocking(true).unwrap();
+                let proxy =
+                    Proxy { to: replica, back, for_peers, state: Arc::clone(&network.state) };
+                std::thread::spawn(move || proxy.accept(&listener));
+            }
+        }
+        network
+    }
+
+    /// Addresses are unique per run; each replica has one for its proxies and one (`behind`) for itself.
+    fn address(&self, replica: usize, behind: bool, port: u16) -> SocketAddr {
+        let [.., high, low] = self.base.to_be_bytes();
+        let last = u8::try_from(replica + 1).unwrap() + if behind { 100 } else { 0 };
+        SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, high.max(1), low, last)), port)
+    }
+
+    pub(super) fn web(&self, replica: usize) -> SocketAddr {
+        self.address(replica, false, super::WEB_PORT)
+    }
+
+    pub(super) fn web_listen(&self, replica: usize) -> SocketAddr {
+        self.address(replica, true, super::WEB_PORT)
+    }
+
+    pub(super) fn peer(&self, replica: usize) -> SocketAddr {
+        self.address(replica, false, super::PEER_PORT)
+    }
+
+    pub(super) fn peer_listen(&self, replica: usize) -> SocketAddr {
+        self.address(replica, true, super::PEER_PORT)
+    }
+
+    pub(super) fn register_process(&self, replica: usize, pid: u32) {
+        self.state.pids.lock().unwrap()[replica] = Some(pid);
+    }
+
+    pub(super) fn cut(&self, cuts: &[Cut]) {
+        self.state.held_back.store(0, Ordering::Relaxed);
+        *self.state.cuts.lock().unwrap() = cuts.iter().copied().collect();
+    }
+
+    /// Counts across all cuts, so only zero or nonzero is meaningful.
+    pub(super) fn blocked(&self, _cuts: &[Cut]) -> u64 {
+        self.state.held_back.load(Ordering::Relaxed)
+    }
+}
+
+impl Drop for Loopback {
+    fn drop(&mut self) {
+        self.state.closed.store(true, Ordering::Relaxed);
+        // Let the listeners close before another run binds the same addresses.
+        std::thread::sleep(TICK * 5);
+    }
+}
+
+impl State {
+    fn closed(&self) -> bool {
+        self.closed.load(Ordering::Relaxed)
+    }
+
+    /// Blocks while `cut` is active. Returns false once the network is shut down.
+    fn wait_for(&self, cut: Cut) -> bool {
+        let mut counted = false;
+        while self.cuts.lock().unwrap().contains(&cut) {
+            if !std::mem::replace(&mut counted, true) {
+                self.held_back.fetch_add(1, Ordering::Relaxed);
+            }
+            if self.closed() {
+                return false;
+            }
+            std::thread::sleep(TICK);
+        }
+        !self.closed()
+    }
+
+    /// The replica whose process owns the other end of this connection.
+    fn source(&self, front: &TcpStream, from: SocketAddr) -> Option<usize> {
+        let inode = sockets::inode(from, front.local_addr().ok()?)?;
+        let pids = self.pids.lock().unwrap().clone();
+        pids.iter().position(|pid| pid.is_some_and(|pid| sockets::is_open_in(pid, &inode)))
+    }
+}
+
+struct Proxy {
+    to: usize,
+    back: SocketAddr,
+    for_peers: bool,
+    state: Arc<State>,
+}
+
+impl Proxy {
+    fn accept(self, listener: &TcpListener) {
+        let proxy = Arc::new(self);
+        while !proxy.state.closed() {
+            match listener.accept() {
+                Ok((front, from)) => {
+                    let proxy = Arc::clone(&proxy);
+                    std::thread::spawn(move || proxy.connect(&front, from));
+                }
+                Err(_would_block) => std::thread::sleep(TICK),
+            }
+        }
+    }
+
+    fn connect(&self, front: &TcpStream, from: SocketAddr) {
+        let (there, back) = if self.for_peers {
+            let Some(from) = self.state.source(front, from) else { return };
+            (Cut::Link { from, to: self.to }, Some(Cut::Link { from: self.to, to: from }))
+        } else {
+            (Cut::Clients { to: self.to }, None)
+        };
+        if !self.state.wait_for(there) {
+            return;
+        }
+        let Ok(target) = TcpStream::connect_timeout(&self.back, Duration::from_secs(1)) else {
+            return;
+        };
+        let (Ok(responses), Ok(client)) = (target.try_clone(), front.try_clone()) else { return };
+        let state = Arc::clone(&self.state);
+        std::thread::spawn(move || pump(&responses, &client, back, &state));
+        pump(front, &target, Some(there), &self.state);
+    }
+}
+
+/// Copies data until either end closes.
+fn pump(mut from: &TcpStream, mut to: &TcpStream, cut: Option<Cut>, state: &State) {
+    let configure = |stream: &TcpStream| {
+        stream.set_nonblocking(false).is_ok()
+            && stream.set_nodelay(true).is_ok()
+            && stream.set_read_timeout(Some(Duration::from_millis(200))).is_ok()
+    };
+    if !configure(from) || !configure(to) {
+        return;
+    }
+    let mut buffer = vec![0; 64 * 1024];
+    while !state.closed() {
+        let got = match from.read(&mut buffer) {
+            Ok(0) => break,
+            Ok(got) => got,
+            Err(err) if matches!(err.kind(), WouldBlock | Interrupted) => continue,
+            Err(_broken) => break,
+        };
+        if cut.is_some_and(|cut| !state.wait_for(cut)) || to.write_all(&buffer[..got]).is_err() {
+            break;
+        }
+    }
+    // The other direction may have shut them down already.
+    drop(from.shutdown(Shutdown::Both));
+    drop(to.shutdown(Shutdown::Both));
+}
