@@ -7,15 +7,13 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use quorumgate::cli::{self, Command};
-use quorumgate::completion;
 use quorumgate::config::Config;
 use quorumgate::ctl::{self, Answer};
-use quorumgate::drill;
 use quorumgate::os::service_manager::{self, READY, STOPPING};
-use quorumgate::os::signals;
-use quorumgate::os::terminal;
+use quorumgate::os::{signals, terminal};
 use quorumgate::server::{self, Error, Server};
 use quorumgate::telemetry::{self, LogConfig, LogFormat, LogLevel};
+use quorumgate::{completion, drill};
 use tokio::signal::unix::{SignalKind, signal};
 
 #[cfg(feature = "jemalloc")]
@@ -62,12 +60,13 @@ fn dispatch() -> ExitCode {
     server::start_telemetry(&config.log);
     telemetry::install_panic_hook(quorumgate::storage_tolerates_panics);
     telemetry::mute_libraries_while(quorumgate::storage_is_gone);
-    let injection = quorumgate::instrument::fault_injection::begin().map_err(|unknown| {
-        tracing::error!(err = unknown, "quorumgate cannot start");
-    });
-    let Ok(warning) = injection else { return ExitCode::FAILURE };
-    if let Some(warning) = warning {
-        tracing::warn!("{warning}");
+    match quorumgate::instrument::fault_injection::begin() {
+        Ok(None) => {}
+        Ok(Some(warning)) => tracing::warn!("{warning}"),
+        Err(err) => {
+            tracing::error!(err, "quorumgate cannot start");
+            return ExitCode::FAILURE;
+        }
     }
     match run(config) {
         Ok(()) => ExitCode::SUCCESS,
@@ -96,7 +95,7 @@ fn print_output(stdout: &mut dyn Write, output: &Answer) -> ExitCode {
     match written {
         // A broken pipe only means that the reader has read enough.
         Err(err) if err.kind() != ErrorKind::BrokenPipe => {
-            // Say that the command succeeded, so that the user does not run it again.
+            // Report that the command succeeded, so that the user does not run it again.
             let prefix =
                 if *code == 0 { "the command succeeded, but cannot write to " } else { "" };
             print_error(&format!("quorumgate: error: {prefix}standard output: {err}\n"));
@@ -130,6 +129,7 @@ fn exit_on_signal() -> std::io::Result<()> {
 /// How long blocking disk tasks may continue after everything else has stopped.
 const RUNTIME_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// Runs the server until it stops or fails.
 fn run(config: Config) -> Result<(), Error> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         // With a single worker, one long computation would block everything else.
@@ -151,12 +151,11 @@ fn run(config: Config) -> Result<(), Error> {
             }
         };
         notify_manager(READY);
-        server
-            .run(async {
-                stop.await;
-                notify_manager(STOPPING);
-            })
-            .await
+        let shutdown = async {
+            stop.await;
+            notify_manager(STOPPING);
+        };
+        server.run(shutdown).await
     });
     // Remaining tasks have either finished their disk I/O or are stuck in it.
     runtime.shutdown_timeout(RUNTIME_STOP_TIMEOUT);

@@ -8,7 +8,6 @@
 use std::collections::VecDeque;
 
 use super::flags::{FLAGS, Flag};
-use super::settings::Settings;
 
 /// One flag from the command line.
 pub(super) enum ParsedFlag {
@@ -43,12 +42,14 @@ impl Token {
 /// Maximum number of `@file` expansions, so that a file that includes itself cannot loop.
 const FILES_MAX: usize = 16;
 
+/// The tokenizer over the remaining arguments.
 struct Tokens {
     args: VecDeque<String>,
     /// The text after the `=` of the previous flag.
     attached: Option<String>,
+    /// Set after `--`.
     args_only: bool,
-    files_seen: usize,
+    files_expanded: usize,
 }
 
 impl Tokens {
@@ -67,12 +68,9 @@ impl Tokens {
             return self.next();
         }
         if let Some(long) = arg.strip_prefix("--") {
-            let (name, value) = match long.split_once('=') {
-                Some((name, value)) => (name, Some(value.to_owned())),
-                None => (long, None),
-            };
-            self.attached = value;
-            return Ok(Token::Long(name.to_owned()));
+            let (name, value) = long.split_once('=').unzip();
+            self.attached = value.map(str::to_owned);
+            return Ok(Token::Long(name.unwrap_or(long).to_owned()));
         }
         if let Some(short) = arg.strip_prefix('-') {
             let mut letters = short.chars();
@@ -93,8 +91,8 @@ impl Tokens {
 
     /// Prepends the lines of a file to the remaining arguments, skipping blank lines and comments.
     fn expand(&mut self, path: &str) -> Result<(), String> {
-        self.files_seen += 1;
-        if self.files_seen > FILES_MAX {
+        self.files_expanded += 1;
+        if self.files_expanded > FILES_MAX {
             return Err(format!("more than {FILES_MAX} arguments files"));
         }
         let text = std::fs::read_to_string(path)
@@ -109,7 +107,7 @@ impl Tokens {
 
 /// Splits the command line, without the program name, into flags.
 pub(super) fn split(args: VecDeque<String>) -> Result<Vec<ParsedFlag>, String> {
-    let mut tokens = Tokens { args, attached: None, args_only: false, files_seen: 0 };
+    let mut tokens = Tokens { args, attached: None, args_only: false, files_expanded: 0 };
     let mut parsed = Vec::new();
     loop {
         let token = tokens.next()?;
@@ -136,7 +134,7 @@ fn parse_flag(name: &str, token: &Token, tokens: &mut Tokens) -> Result<ParsedFl
         Some(flag) => (flag, false),
         None => (name.strip_prefix("no-").and_then(find).ok_or_else(unknown)?, true),
     };
-    if (flag.slot)(&mut Settings::defaults()).is_switch() {
+    if flag.is_switch() {
         return Ok(ParsedFlag::Flag(flag, (!negated).to_string()));
     }
     if negated {

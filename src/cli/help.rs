@@ -46,10 +46,8 @@ pub(super) fn man_page() -> String {
     );
     let built_in = BUILT_IN.iter().map(|(synopsis, help)| (synopsis.trim().to_owned(), *help));
     for (synopsis, help) in built_in.chain(FLAGS.iter().map(|flag| (synopsis(flag), flag.help))) {
-        push(
-            &mut text,
-            format_args!(".TP\n\\fB{}\\fR\n{}\n", escape_roff(&synopsis), escape_roff(help)),
-        );
+        let (synopsis, help) = (escape_roff(&synopsis), escape_roff(help));
+        push(&mut text, format_args!(".TP\n\\fB{synopsis}\\fR\n{help}\n"));
     }
     text
 }
@@ -57,11 +55,11 @@ pub(super) fn man_page() -> String {
 /// The reference of all flags as a Markdown table.
 pub(super) fn markdown() -> String {
     let mut text = "| flag | default | meaning |\n|---|---|---|\n".to_owned();
-    for flag in FLAGS {
+    for flag @ Flag { name, help, .. } in FLAGS {
         let default = default_value(flag);
         let default = if default.is_empty() { String::new() } else { format!("`{default}`") };
-        let name = if is_switch(flag) { "[no-]" } else { "" };
-        push(&mut text, format_args!("| `--{name}{}` | {default} | {} |\n", flag.name, flag.help));
+        let prefix = if flag.is_switch() { "[no-]" } else { "" };
+        push(&mut text, format_args!("| `--{prefix}{name}` | {default} | {help} |\n"));
     }
     text
 }
@@ -76,10 +74,6 @@ fn synopsis(flag: &Flag) -> String {
         Slot::Texts(_) => format!("--{}={} ...", flag.name, slot.show()),
         _ => format!("--{}={}", flag.name, default_value(flag)),
     }
-}
-
-pub(super) fn is_switch(flag: &Flag) -> bool {
-    (flag.slot)(&mut Settings::defaults()).is_switch()
 }
 
 fn default_value(flag: &Flag) -> String {
@@ -122,9 +116,9 @@ fn push_entry(text: &mut String, synopsis: &str, help: &str) {
     text.push('\n');
 }
 
-fn push(text: &mut String, what: std::fmt::Arguments<'_>) {
+fn push(text: &mut String, args: std::fmt::Arguments<'_>) {
     // Writing to a string cannot fail.
-    text.write_fmt(what).unwrap_or_default();
+    text.write_fmt(args).unwrap_or_default();
 }
 
 /// Escapes text for a man page.

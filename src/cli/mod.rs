@@ -12,7 +12,7 @@ mod settings;
 mod tests;
 mod value;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, VecDeque};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -20,12 +20,13 @@ use std::time::Duration;
 use args::ParsedFlag;
 use flags::FLAGS;
 use settings::{PERSISTENCE_INTERVAL, Settings};
+pub(crate) use value::parse_timeout;
 
 use crate::config::{
-    ClusterConfig, Config, PushConfig, ReadConfig, StorageConfig, WebConfig, check_path,
-    route_prefix, split_host_port, url_path,
+    ClusterConfig, Config, PushConfig, StorageConfig, WebConfig, check_path, route_prefix,
+    split_host_port, url_path,
 };
-use crate::telemetry::{AuditConfig, BuildInfo};
+use crate::telemetry::BuildInfo;
 
 /// The action that the command line requests.
 #[derive(Debug)]
@@ -43,19 +44,9 @@ pub struct UsageError(String);
 
 /// Parses the command line, without the program name.
 pub fn parse(args: impl Iterator<Item = OsString>) -> Result<Command, UsageError> {
-    let args = args
-        .map(|arg| {
-            arg.into_string()
-                .map_err(|arg| format!("argument \"{}\" is not valid UTF-8", arg.display()))
-        })
-        .collect::<Result<_, _>>()
-        .map_err(UsageError)?;
-    parse_command(args).map_err(UsageError)
-}
-
-/// Parses the value of a timeout flag: a Go duration above zero and up to 24 hours.
-pub(crate) fn parse_timeout(text: &str) -> Result<Duration, String> {
-    value::parse_timeout(text)
+    let not_utf8 = |arg: OsString| format!("argument \"{}\" is not valid UTF-8", arg.display());
+    let args: Result<_, _> = args.map(|arg| arg.into_string().map_err(not_utf8)).collect();
+    args.and_then(parse_command).map_err(UsageError)
 }
 
 /// Returns the reference of all flags as a Markdown table, for the documentation.
@@ -65,10 +56,10 @@ pub fn reference() -> String {
 
 /// Returns each flag's name, its help text, and whether it is a switch.
 pub(crate) fn all_flags() -> impl Iterator<Item = (&'static str, &'static str, bool)> {
-    FLAGS.iter().map(|flag| (flag.name, flag.help, help::is_switch(flag)))
+    FLAGS.iter().map(|flag| (flag.name, flag.help, flag.is_switch()))
 }
 
-fn parse_command(args: std::collections::VecDeque<String>) -> Result<Command, String> {
+fn parse_command(args: VecDeque<String>) -> Result<Command, String> {
     // The Pushgateway handles a leading --version before it parses anything else.
     if args.front().is_some_and(|first| first == "--version") {
         return Ok(Command::Print(BuildInfo::current().version_text()));
@@ -78,12 +69,12 @@ fn parse_command(args: std::collections::VecDeque<String>) -> Result<Command, St
         return Ok(Command::Print(help::help()));
     }
     let mut settings = Settings::defaults();
-    let mut seen = BTreeSet::new();
+    let mut given = BTreeSet::new();
     for arg in &parsed {
         if let ParsedFlag::Flag(flag, value) = arg {
-            let first = seen.insert(flag.name);
+            let first = given.insert(flag.name);
             let mut slot = (flag.slot)(&mut settings);
-            if !first && !slot.repeats() {
+            if !first && !slot.is_repeatable() {
                 return Err(format!("flag '{}' cannot be repeated", flag.name));
             }
             slot.set(flag.name, value, first)?;
@@ -96,13 +87,12 @@ fn parse_command(args: std::collections::VecDeque<String>) -> Result<Command, St
             ParsedFlag::Help | ParsedFlag::Flag(..) => {}
         }
     }
-    let storage_path_given = seen.contains("storage.path");
+    let storage_path_given = given.contains("storage.path");
     Ok(Command::Run(Box::new(build_config(settings, storage_path_given)?)))
 }
 
 /// Validates the settings against each other and builds the configuration.
 fn build_config(mut settings: Settings, storage_path_given: bool) -> Result<Config, String> {
-    reject_unsupported(&settings)?;
     check_listen_addresses(&settings)?;
     // This cannot fail: the URL was validated when the flag was parsed.
     let external_path = url_path(&settings.external_url)?;
@@ -126,16 +116,17 @@ fn build_config(mut settings: Settings, storage_path_given: bool) -> Result<Conf
     prefix.clone_into(&mut settings.route_prefix);
     let storage_path = storage_path(&settings, storage_path_given);
     storage_path.display().to_string().clone_into(&mut settings.storage_path);
-    let flags: BTreeMap<String, String> = FLAGS
-        .iter()
-        .map(|flag| (flag.name.to_owned(), (flag.slot)(&mut settings).show()))
-        .collect();
+    let flags = FLAGS.iter().map(|flag| (flag.name.to_owned(), (flag.slot)(&mut settings).show()));
+    let flags = flags.collect();
+    if settings.audit.required && settings.audit.log.is_empty() {
+        return Err("--audit.required needs --audit.log".to_owned());
+    }
 
     Ok(Config {
         web: WebConfig {
             listen_addresses: settings.listen_addresses,
             systemd_socket: settings.systemd_socket,
-            internal_listen_address: Some(settings.internal_address).filter(|at| !at.is_empty()),
+            internal_listen_address: Some(settings.internal_address).filter(|a| !a.is_empty()),
             config_file: optional_path(&settings.web_config_file),
             auth_file: optional_path(&settings.auth_config_file),
             telemetry_path,
@@ -149,9 +140,7 @@ fn build_config(mut settings: Settings, storage_path_given: bool) -> Result<Conf
             check_consistency: !settings.disable_consistency_check,
             utf8_names: settings.enable_utf8_names,
             ttl_default: settings.ttl_default,
-            ttl_file: Some(&settings.ttl_config_file)
-                .filter(|path| !path.is_empty())
-                .map(Into::into),
+            ttl_file: optional_path(&settings.ttl_config_file),
         },
         storage: StorageConfig {
             path: storage_path,
@@ -162,27 +151,21 @@ fn build_config(mut settings: Settings, storage_path_given: bool) -> Result<Conf
         },
         cluster,
         name: Some(settings.cluster_name).filter(|name| !name.is_empty()),
-        read: ReadConfig {
-            stale: settings.read_stale,
-            max_staleness: settings.read_max_staleness,
-            timeout: settings.read_timeout,
-        },
+        read: settings.read,
         limits: settings.limits,
         log: settings.log,
-        audit: checked_audit(settings.audit)?,
+        audit: settings.audit,
         flags,
         notes,
     })
 }
 
-fn checked_audit(audit: AuditConfig) -> Result<AuditConfig, String> {
-    if audit.required && audit.log.is_empty() {
-        return Err("--audit.required needs --audit.log".to_owned());
-    }
-    Ok(audit)
-}
-
 fn check_listen_addresses(settings: &Settings) -> Result<(), String> {
+    if let Some(address) = settings.listen_addresses.iter().find(|a| a.starts_with("vsock:")) {
+        return Err(format!(
+            "this version does not support vsock, as in --web.listen-address={address}"
+        ));
+    }
     let clients = settings.listen_addresses.iter().map(|address| ("listen-address", address));
     let internal = Some(("internal-listen-address", &settings.internal_address));
     for (flag, address) in clients.chain(internal.filter(|(_, address)| !address.is_empty())) {
@@ -194,13 +177,8 @@ fn check_listen_addresses(settings: &Settings) -> Result<(), String> {
 
 /// Validates the `--cluster.*` flags. Returns `None` for a standalone replica.
 fn cluster_config(settings: &Settings) -> Result<Option<ClusterConfig>, String> {
-    let join: Vec<String> = settings
-        .cluster_join
-        .iter()
-        .flat_map(|targets| targets.split(','))
-        .map(|target| target.trim().to_owned())
-        .filter(|target| !target.is_empty())
-        .collect();
+    let targets = settings.cluster_join.iter().flat_map(|list| list.split(',')).map(str::trim);
+    let join: Vec<String> = targets.filter(|target| !target.is_empty()).map(Into::into).collect();
     let addresses = [
         ("cluster.listen-address", &settings.cluster_listen_address),
         ("cluster.advertise-address", &settings.cluster_advertise_address),
@@ -265,15 +243,6 @@ fn optional_path(path: &str) -> Option<PathBuf> {
     (!path.is_empty()).then(|| path.into())
 }
 
-fn reject_unsupported(settings: &Settings) -> Result<(), String> {
-    match settings.listen_addresses.iter().find(|address| address.starts_with("vsock:")) {
-        Some(address) => Err(format!(
-            "this version does not support vsock, as in --web.listen-address={address}"
-        )),
-        None => Ok(()),
-    }
-}
-
 /// Routes that the telemetry path must not shadow.
 const FIXED_ROUTES: [&str; 6] =
     ["/status", "/-/healthy", "/-/ready", "/-/quit", "/-/metrics", "/api/v1"];
@@ -285,9 +254,9 @@ fn telemetry_path(value: &str) -> Result<String, String> {
     let invalid = |why: &str| format!("invalid value {value:?} for --web.telemetry-path: {why}");
     let path = value.strip_suffix('/').filter(|path| !path.is_empty()).unwrap_or(value);
     check_path(path).map_err(invalid)?;
-    let taken = FIXED_ROUTES.contains(&path)
+    let is_reserved = FIXED_ROUTES.contains(&path)
         || FIXED_PREFIXES.iter().any(|prefix| path.starts_with(prefix));
-    if taken { Err(invalid("another route has this path")) } else { Ok(path.to_owned()) }
+    if is_reserved { Err(invalid("another route has this path")) } else { Ok(path.to_owned()) }
 }
 
 /// Returns the data directory: `--storage.path` if given, else `quorumgate/` next to the
@@ -304,18 +273,18 @@ fn persistence_notes(settings: &Settings, storage_path_given: bool, joins: bool)
     let mut notes = Vec::new();
     if !settings.persistence_file.is_empty() {
         let dir = storage_path(settings, storage_path_given);
-        let read = if joins {
+        let usage = if joins {
             "not read by a replica that joins a cluster: see `quorumgate ctl snapshot restore`"
         } else {
             "never written, and is imported only into a new data directory"
         };
         let dir = dir.display();
         notes.push(if storage_path_given {
-            format!("every push is durable in {dir}; --persistence.file is {read}")
+            format!("every push is durable in {dir}; --persistence.file is {usage}")
         } else {
             format!(
                 "every push is durable in {dir}; this path is derived from --persistence.file, so \
-                 keep that flag or replace it with --storage.path={dir}; the file itself is {read}"
+                 keep that flag or replace it with --storage.path={dir}; the file itself is {usage}"
             )
         });
     }

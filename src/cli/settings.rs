@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::config::SelfMetrics;
+use crate::config::{ReadConfig, SelfMetrics};
 use crate::limits::Limits;
 use crate::telemetry::{AuditConfig, LogConfig, LogFormat, LogLevel};
 use crate::time::go_duration::GoDuration;
@@ -47,9 +47,7 @@ pub(super) struct Settings {
     pub(super) cluster_label: String,
     pub(super) cluster_tls: PeerFlags,
     pub(super) cluster_shutdown_delay: Duration,
-    pub(super) read_stale: bool,
-    pub(super) read_max_staleness: Duration,
-    pub(super) read_timeout: Duration,
+    pub(super) read: ReadConfig,
     pub(super) limits: Limits,
     pub(super) log: LogConfig,
     pub(super) audit: AuditConfig,
@@ -96,9 +94,11 @@ impl Settings {
             cluster_label: String::new(),
             cluster_tls: PeerFlags::default(),
             cluster_shutdown_delay: Duration::from_secs(3),
-            read_stale: false,
-            read_max_staleness: Duration::from_secs(10),
-            read_timeout: Duration::from_secs(8),
+            read: ReadConfig {
+                stale: false,
+                max_staleness: Duration::from_secs(10),
+                timeout: Duration::from_secs(8),
+            },
             limits: Limits::default(),
             log: LogConfig { level: LogLevel::Info, format: LogFormat::Logfmt },
             audit: AuditConfig::default(),

@@ -66,9 +66,7 @@ impl Number<'_> {
             return Err(out_of_range());
         }
         match self {
-            Number::Usize(target) => {
-                **target = usize::try_from(value).map_err(|_| out_of_range())?;
-            }
+            Number::Usize(target) => **target = value.try_into().map_err(|_| out_of_range())?,
             Number::U64(target) => **target = value,
         }
         Ok(())
@@ -82,13 +80,8 @@ const TIMEOUT_MAX: Duration = Duration::from_hours(24);
 const PERIOD_MAX: Duration = Duration::from_hours(365 * 24);
 
 impl Slot<'_> {
-    /// Whether the flag takes no value and has a `--no-` form.
-    pub(super) fn is_switch(&self) -> bool {
-        matches!(self, Slot::Bool(_))
-    }
-
     /// Whether the flag may be given more than once.
-    pub(super) fn repeats(&self) -> bool {
+    pub(super) fn is_repeatable(&self) -> bool {
         matches!(self, Slot::Texts(_))
     }
 
@@ -151,7 +144,7 @@ impl Slot<'_> {
         Ok(())
     }
 
-    /// Formats the value for the status page.
+    /// Formats the value for the status page and the help.
     pub(super) fn show(&self) -> String {
         match self {
             Slot::Bool(target) => target.to_string(),
@@ -175,7 +168,8 @@ impl Slot<'_> {
     }
 }
 
-pub(super) fn parse_timeout(value: &str) -> Result<Duration, String> {
+/// Parses the value of a timeout flag: a Go duration above zero and up to 24 hours.
+pub(crate) fn parse_timeout(value: &str) -> Result<Duration, String> {
     parse_up_to(value, TIMEOUT_MAX)
 }
 

@@ -29,12 +29,8 @@ pub(crate) fn route_prefix(configured: &str, external_path: &str) -> String {
     if prefix.is_empty() || prefix == "/" {
         return String::new();
     }
-    let mut absolute = String::with_capacity(prefix.len() + 1);
-    if !prefix.starts_with('/') {
-        absolute.push('/');
-    }
-    absolute.push_str(prefix.strip_suffix('/').unwrap_or(prefix));
-    absolute
+    let slash = if prefix.starts_with('/') { "" } else { "/" };
+    format!("{slash}{}", prefix.strip_suffix('/').unwrap_or(prefix))
 }
 
 /// Checks that a path can be a route. Request paths are normalized before routing, so a path that is
@@ -54,31 +50,19 @@ pub(crate) fn check_path(path: &str) -> Result<(), &'static str> {
 
 /// Returns the decoded path of a URL, or an error in the wording of Go's `net/url`.
 pub(crate) fn url_path(url: &str) -> Result<String, String> {
-    let invalid = |why: &str| Err(format!("parse {url:?}: {why}"));
+    let invalid = |why: &str| format!("parse {url:?}: {why}");
     if url.contains(|c: char| c.is_ascii_control()) {
-        return invalid("net/url: invalid control character in URL");
+        return Err(invalid("net/url: invalid control character in URL"));
     }
     let without_fragment = url.split_once('#').map_or(url, |(before, _)| before);
-    let rest = match strip_scheme(without_fragment) {
-        Ok(rest) => rest,
-        Err(why) => return invalid(why),
-    };
-    let rest = rest.split_once('?').map_or(rest, |(before, _)| before);
-    let path = match rest.strip_prefix("//") {
-        Some(with_host) => {
-            let end = with_host.find('/').unwrap_or(with_host.len());
-            let (host, path) = with_host.split_at_checked(end).unwrap_or((with_host, ""));
-            if let Err(why) = check_host(host) {
-                return invalid(&why);
-            }
-            path
-        }
-        None => rest,
-    };
-    match percent_decode(path) {
-        Ok(path) => Ok(path),
-        Err(why) => invalid(&why),
+    let rest = strip_scheme(without_fragment).map_err(invalid)?;
+    let mut path = rest.split_once('?').map_or(rest, |(before, _)| before);
+    if let Some(with_host) = path.strip_prefix("//") {
+        let (host, rest) = with_host.split_at(with_host.find('/').unwrap_or(with_host.len()));
+        check_host(host).map_err(|why| invalid(&why))?;
+        path = rest;
     }
+    percent_decode(path).map_err(|why| invalid(&why))
 }
 
 /// Returns the URL without its scheme and colon, if it has them.

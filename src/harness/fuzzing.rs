@@ -10,7 +10,7 @@ use std::io::Read as _;
 use crate::exposition::media::BodyFormat;
 use crate::exposition::name::Escaping;
 use crate::exposition::negotiate::{Encoding, Format};
-use crate::exposition::{ParseRules, parse_body, parse_protobuf, parse_text};
+use crate::exposition::{ParseRules, parse_body, parse_lenient, parse_protobuf, parse_text};
 use crate::group::{
     Batch, Change, Deletion, Group, GroupStore, GroupingKey, Mutation, Outcome, PushMode,
     PushRules, RequestId, Restore, Selection, Selector, StateLimits, View, prepare_push,
@@ -21,7 +21,7 @@ use crate::pb::client::{Histogram, LabelPair, Metric, MetricFamily, MetricType};
 use crate::time::clock::UnixNanos;
 
 const HASH_KEY: [u8; 16] = *b"sixteen byte key";
-const AT: UnixNanos = UnixNanos(1_700_000_000_500_000_000);
+const NOW: UnixNanos = UnixNanos(1_700_000_000_500_000_000);
 
 /// Small limits, so that small inputs reach them.
 const PARSE_RULES: ParseRules = ParseRules {
@@ -54,18 +54,10 @@ pub fn text(data: &[u8]) {
 
 /// Checks that lenient parsing accepts all that strict parsing does, and that its output is strict.
 fn check_lenient_parsing(data: &[u8]) {
-    let read =
-        crate::exposition::parse_lenient(BodyFormat::Text, data, &PARSE_RULES, &mut |_| true);
-    match read {
-        Ok(read) => {
-            assert!(parse_text(&read.clean, &PARSE_RULES).is_ok(), "normalized text must parse");
-        }
-        Err(error) => {
-            assert!(
-                parse_text(data, &PARSE_RULES).is_err(),
-                "only lenient parsing failed: {error}"
-            );
-        }
+    let is_strict = |text: &[u8]| parse_text(text, &PARSE_RULES).is_ok();
+    match parse_lenient(BodyFormat::Text, data, &PARSE_RULES, &mut |_| true) {
+        Ok(parsed) => assert!(is_strict(&parsed.clean), "normalized text must parse"),
+        Err(error) => assert!(!is_strict(data), "only lenient parsing failed: {error}"),
     }
 }
 
@@ -127,27 +119,23 @@ fn push_and_scrape(families: &[MetricFamily]) {
         |key: &GroupingKey, mode| prepare_push(key.clone(), mode, families.to_vec(), &PUSH_RULES);
     let [first, second] = &keys;
     let mut store = populated(HASH_KEY);
-    let outcomes = apply(
-        &mut store,
-        [
-            (1, push(first, PushMode::Replace)),
-            (2, push(second, PushMode::Merge)),
-            (3, push(first, PushMode::Merge)),
-            (1, push(first, PushMode::Replace)),
-        ],
-    );
+    let pushes = [
+        (1, push(first, PushMode::Replace)),
+        (2, push(second, PushMode::Merge)),
+        (3, push(first, PushMode::Merge)),
+        (1, push(first, PushMode::Replace)),
+    ];
+    let outcomes = apply(&mut store, pushes);
     // A retry gets the remembered outcome, whose reason may be truncated: compare only the variant.
     let kind = std::mem::discriminant::<Outcome>;
     let same = matches!(
         &*outcomes,
-        [first, _, again, known] if first == again && kind(first) == kind(known)
+        [first, _, third, retry] if first == third && kind(first) == kind(retry)
     );
     assert!(same, "a repeated push had another outcome: {outcomes:?}");
     check_view(&store.view());
-    apply(
-        &mut store,
-        (4..).zip(keys.map(|key| Change::Delete { key }).into_iter().chain([Change::Wipe])),
-    );
+    let deletes = keys.map(|key| Change::Delete { key });
+    apply(&mut store, (4..).zip(deletes.into_iter().chain([Change::Wipe])));
     let view = store.view();
     assert_eq!((view.group_count(), view.series_count(), view.state_bytes()), (0, 0, 0));
     assert_eq!(view.exposition(&[], UTF8_TEXT, false).len, 0);
@@ -167,9 +155,8 @@ fn apply(
         change,
     };
     let mutations = changes.into_iter().map(mutation).collect();
-    let batch = Batch::new(AT, StateLimits::default(), mutations);
-    let bytes = batch.encode();
-    let decoded = Batch::decode(bytes);
+    let batch = Batch::new(NOW, StateLimits::default(), mutations);
+    let decoded = Batch::decode(batch.encode());
     assert_eq!(decoded.as_ref(), Ok(&batch), "the entry changed in encoding");
     store.apply(store.view().applied_index() + 1, &batch)
 }
@@ -206,10 +193,8 @@ fn check_view(view: &View) {
         let format = Format { encoding, escaping: Escaping::Underscores };
         let escaped = view.exposition(&[], format, false);
         assert_eq!(escaped.to_vec().len(), escaped.len);
-        assert!(
-            restored.exposition(&[], format, false) == escaped,
-            "the restored state renders differently"
-        );
+        let after_restore = restored.exposition(&[], format, false);
+        assert!(after_restore == escaped, "the restored state renders differently");
     }
     crate::http::fuzzing::show(view);
 }
@@ -223,8 +208,8 @@ fn check_names(delimited: &[u8]) {
         for metric in &family.metric {
             let mut names = BTreeSet::from(["__name__"]);
             let mut labels = metric.label.iter().map(LabelPair::name);
-            let fit = labels.all(|name| !name.contains('\0') && names.insert(name));
-            assert!(fit, "duplicate or invalid label name in {metric:?}");
+            let is_valid = labels.all(|name| !name.contains('\0') && names.insert(name));
+            assert!(is_valid, "duplicate or invalid label name in {metric:?}");
         }
     }
 }

@@ -1,7 +1,6 @@
 //! Termination signals, for tools that must clean up before they exit or that run as PID 1 of a
 //! container, where the kernel applies no default signal action.
 
-use std::future::Future;
 use std::io;
 
 use tokio::signal::unix::{SignalKind, signal};

@@ -59,6 +59,7 @@ async fn prefer_ipv4(address: &str) -> String {
     address.to_owned()
 }
 
+/// Binds `address` and returns the listener and its local address. `flag` is named in errors.
 pub(super) async fn bind(
     address: &str,
     flag: &'static str,

@@ -6,7 +6,6 @@ mod listen;
 mod telemetry;
 
 use std::fs::Permissions;
-use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt as _;
@@ -26,12 +25,11 @@ use crate::config::{
     ClusterConfig, Config, PushConfig, ReadConfig, SelfMetrics, StorageConfig, WebConfig,
     split_host_port,
 };
-use crate::grpc;
-use crate::http;
 use crate::limits::{FILES_RESERVED, Limits};
 use crate::raft::{self, Replica};
 use crate::telemetry::{BuildInfo, Metrics, trace};
 use crate::time::clock::{Clock, UnixNanos};
+use crate::{grpc, http};
 
 /// The name of the Unix socket for `ctl`, in the data directory.
 const SOCKET: &str = "ctl.sock";
@@ -122,10 +120,10 @@ impl PeerServer {
         let path = std::path::absolute(data_dir).ok()?.join(SOCKET);
         // Remove a stale socket. The directory is locked, so no other process listens on it.
         let _absent = std::fs::remove_file(&path);
-        let private = |listener| {
+        let restrict_to_owner = |listener| {
             std::fs::set_permissions(&path, Permissions::from_mode(0o600)).map(|()| listener)
         };
-        match UnixListener::bind(&path).and_then(private) {
+        match UnixListener::bind(&path).and_then(restrict_to_owner) {
             Ok(listener) => {
                 let stop = CancellationToken::new();
                 let serving = tokio::spawn(grpc::serve_unix(listener, service, stop.clone()));
@@ -186,8 +184,8 @@ impl Server {
             Some(cluster) => Some(bind(&cluster.listen_address, "--cluster.listen-address").await?),
             None => None,
         };
-        let clock = Clock::System;
-        let mut http = http_options(web, &push, read, flags, limits.clone(), clock.now());
+        let started = Clock::System.now();
+        let mut http = http_options(web, &push, read, flags, limits.clone(), started);
         http.ttl = http::TtlRules::open(push.ttl_default, push.ttl_file.as_deref(), &metrics)
             .map_err(Error::TtlRules)?;
         http.guard = guard;
@@ -202,9 +200,8 @@ impl Server {
             let port = peer_listener.as_ref().map_or(0, |(_, address)| address.port());
             (advertised_address(&cluster, port), cluster)
         });
-        let (replica, resume) =
-            Replica::prepare(replica_options(storage, cluster, name, limits, &metrics, &security))
-                .await?;
+        let options = replica_options(storage, cluster, name, limits, &metrics, &security);
+        let (replica, resume) = Replica::prepare(options).await?;
         warn_on_name_mismatch(&replica, configured_name, &data_dir);
         trace::set_replica_name(replica.name());
         audit::start(&audit, replica.name())?;
@@ -262,7 +259,7 @@ impl Server {
             err = replica.failed() => Some(err),
         };
         if failure.is_none() {
-            retire(&replica, shutdown_delay).await;
+            drain(&replica, shutdown_delay).await;
         }
         tracing::info!("stopping: finishing in-flight requests");
         stop.cancel();
@@ -290,10 +287,10 @@ fn raise_open_file_limit() -> u64 {
 
 /// Lowers the connection limit to fit the open file limit. Descriptors must remain for the Raft log,
 /// which stops the process if it cannot create a file.
-fn cap_connections(open_files: u64, wanted: usize) -> usize {
+fn cap_connections(open_files: u64, configured: usize) -> usize {
     let left = open_files - FILES_RESERVED.min(open_files / 2);
     let fit = usize::try_from(left).unwrap_or(usize::MAX);
-    if fit < wanted {
+    if fit < configured {
         tracing::warn!(
             connections = fit,
             open_files,
@@ -301,7 +298,7 @@ fn cap_connections(open_files: u64, wanted: usize) -> usize {
              accepted: raise it (ulimit -n, or LimitNOFILE= in systemd), or lower the flag"
         );
     }
-    wanted.min(fit)
+    configured.min(fit)
 }
 
 /// Warns if the name stored in the data directory differs from `--cluster.name`.
@@ -340,7 +337,7 @@ fn import_pushgateway_file(storage: &StorageConfig, name: &str) -> Result<(), Er
 }
 
 /// Transfers leadership, and waits `delay` for the load balancer to stop sending requests.
-async fn retire(replica: &Replica, delay: Duration) {
+async fn drain(replica: &Replica, delay: Duration) {
     if replica.drain().await && !delay.is_zero() {
         tracing::info!(
             seconds = delay.as_secs_f64(),
@@ -366,6 +363,7 @@ fn advertised_address(cluster: &ClusterConfig, port: u16) -> String {
 const STANDALONE_TIMING: raft::Timing =
     raft::Timing { heartbeat: Duration::from_millis(100), election: Duration::from_millis(800) };
 
+/// Builds the Raft options. `cluster` holds the advertised address and the cluster settings.
 fn replica_options(
     storage: StorageConfig,
     cluster: Option<(String, ClusterConfig)>,

@@ -4,6 +4,7 @@
 //! set `QUORUMGATE_REVISION`, `QUORUMGATE_BRANCH`, `QUORUMGATE_BUILD_USER` and
 //! `QUORUMGATE_BUILD_DATE` when compiling; all are optional.
 
+use super::label_pairs;
 use crate::pb::client::{Gauge, LabelPair, Metric, MetricFamily, MetricType};
 
 /// The build info metric keeps the Pushgateway's name and help, which dashboards rely on.
@@ -83,32 +84,28 @@ impl BuildInfo {
 
     /// The text of `--version`.
     pub fn version_text(&self) -> String {
+        let BuildInfo { version, revision, branch, build_user, build_date, compiler, os, arch } =
+            self;
         format!(
-            "quorumgate, version {} (branch: {}, revision: {})\n  build user:       {}\n  \
-             build date:       {}\n  compiler:         {}\n  platform:         {}/{}\n",
-            self.version,
-            self.branch,
-            self.revision,
-            self.build_user,
-            self.build_date,
-            self.compiler,
-            self.os,
-            self.arch,
+            "quorumgate, version {version} (branch: {branch}, revision: {revision})\n  \
+             build user:       {build_user}\n  build date:       {build_date}\n  \
+             compiler:         {compiler}\n  platform:         {os}/{arch}\n"
         )
     }
 
     /// The `pushgateway_build_info` family, identical on all replicas that run the same binary.
     pub fn family(&self) -> MetricFamily {
+        let gauge = Some(Gauge { value: Some(1.0) });
         MetricFamily {
             name: Some(FAMILY.to_owned()),
             help: Some(HELP.to_owned()),
             r#type: Some(MetricType::Gauge.into()),
-            metric: vec![self.metric()],
+            metric: vec![Metric { label: self.labels(), gauge, ..Metric::default() }],
         }
     }
 
-    pub(super) fn metric(&self) -> Metric {
-        let labels = [
+    pub(super) fn labels(&self) -> Vec<LabelPair> {
+        label_pairs(&[
             ("branch", self.branch),
             ("goarch", self.arch),
             ("goos", self.os),
@@ -116,18 +113,7 @@ impl BuildInfo {
             ("revision", self.revision),
             ("tags", UNKNOWN),
             ("version", self.version),
-        ];
-        Metric {
-            label: labels
-                .iter()
-                .map(|(name, value)| LabelPair {
-                    name: Some((*name).to_owned()),
-                    value: Some((*value).to_owned()),
-                })
-                .collect(),
-            gauge: Some(Gauge { value: Some(1.0) }),
-            ..Metric::default()
-        }
+        ])
     }
 }
 
@@ -143,7 +129,7 @@ mod tests {
         assert!(fields.is_sorted_by_key(|(name, _)| *name));
         assert!(fields.iter().all(|(_, value)| !value.is_empty()));
 
-        let labels = build.metric().label;
+        let labels = build.labels();
         assert!(labels.is_sorted_by_key(|label| label.name().to_owned()));
         assert!(labels.iter().all(|label| !label.value().is_empty()));
 

@@ -24,3 +24,12 @@ pub use trace::flush_traces;
 
 #[deprecated(note = "renamed to `flush`")]
 pub use self::flush as settle;
+use crate::pb::client::LabelPair;
+
+fn label_pairs(labels: &[(&str, &str)]) -> Vec<LabelPair> {
+    let pair = |&(name, value): &(&str, &str)| LabelPair {
+        name: Some(name.to_owned()),
+        value: Some(value.to_owned()),
+    };
+    labels.iter().map(pair).collect()
+}

@@ -1,7 +1,5 @@
 //! Aborts the process on a panic, because a thread that dies midway leaves inconsistent state.
 
-use std::panic::PanicHookInfo;
-
 use super::log::{LogLevel, Value, flush, write_line};
 
 /// Installs a hook that logs a panic as one error line and aborts the process.
@@ -10,7 +8,7 @@ use super::log::{LogLevel, Value, flush, write_line};
 /// libraries panic on corrupt files, and the code that opens such files catches the panic.
 pub fn install_panic_hook(tolerated: fn() -> bool) {
     std::panic::set_hook(Box::new(move |info| {
-        let message = message(info);
+        let message = info.payload_as_str().unwrap_or("panic without a message");
         let (location, line) = info.location().map_or(("unknown", 0), |at| (at.file(), at.line()));
         if tolerated() {
             tracing::debug!(panic = message, file = location, line, "panic tolerated");
@@ -22,19 +20,11 @@ pub fn install_panic_hook(tolerated: fn() -> bool) {
         let thread = std::thread::current();
         let thread = Value::Text(thread.name().unwrap_or("unnamed"));
         let fields = [("panic", Value::Text(message)), ("thread", thread)];
-        write_line(
-            LogLevel::Error,
-            &location,
-            "broken invariant, aborting; report this bug",
-            &fields,
-        );
+        let summary = "broken invariant, aborting; report this bug";
+        write_line(LogLevel::Error, &location, summary, &fields);
         flush();
         std::process::abort();
     }));
-}
-
-fn message<'a>(info: &'a PanicHookInfo<'_>) -> &'a str {
-    info.payload_as_str().unwrap_or("panic without a message")
 }
 
 #[cfg(test)]

@@ -38,7 +38,12 @@ impl UnixNanos {
 
 /// Formats a time as RFC 3339 in UTC, with up to nine fractional digits.
 pub(crate) fn rfc3339(at: UnixNanos) -> String {
-    jiff::Timestamp::from_nanosecond(i128::from(at.0)).unwrap_or_default().to_string()
+    timestamp(at).to_string()
+}
+
+/// Converts a time for formatting. This cannot fail: jiff's range covers every `UnixNanos`.
+pub(crate) fn timestamp(at: UnixNanos) -> jiff::Timestamp {
+    jiff::Timestamp::from_nanosecond(at.0.into()).unwrap_or_default()
 }
 
 /// A source of wall-clock time.

@@ -21,11 +21,8 @@ const DURATION_UNITS: [(&str, u64); 8] = [
 /// Parses a duration as Go does: a sequence of decimal numbers, each with a unit up to hours.
 pub(crate) fn parse_duration(text: &str) -> Result<GoDuration, String> {
     let invalid = || format!("time: invalid duration {}", go_quote(text));
-    let (negative, mut rest) = match text.as_bytes().first() {
-        Some(b'-') => (true, text.get(1..).unwrap_or_default()),
-        Some(b'+') => (false, text.get(1..).unwrap_or_default()),
-        _ => (false, text),
-    };
+    let negative = text.starts_with('-');
+    let mut rest = text.strip_prefix(['-', '+']).unwrap_or(text);
     if rest == "0" {
         return Ok(GoDuration(0));
     }
@@ -75,9 +72,8 @@ fn fraction_of(digits: &str, unit: u64) -> u64 {
     u64::try_from(u128::from(unit) * value / scale).unwrap_or(0)
 }
 
-fn split_while(text: &str, belongs: impl Fn(char) -> bool) -> (&str, &str) {
-    let end = text.find(|c| !belongs(c)).unwrap_or(text.len());
-    text.split_at_checked(end).unwrap_or((text, ""))
+fn split_while(text: &str, accept: impl Fn(char) -> bool) -> (&str, &str) {
+    text.split_at(text.find(|c| !accept(c)).unwrap_or(text.len()))
 }
 
 /// Quotes as Go's `time` package does: every byte outside printable ASCII in hexadecimal.
@@ -123,8 +119,8 @@ fn format_decimal(nanos: u64, unit: u64) -> String {
     if fraction == 0 {
         return (nanos / unit).to_string();
     }
-    let places = unit.ilog10() as usize;
-    let digits = format!("{fraction:0places$}");
+    let width = unit.ilog10() as usize;
+    let digits = format!("{fraction:0width$}");
     format!("{}.{}", nanos / unit, digits.trim_end_matches('0'))
 }
 

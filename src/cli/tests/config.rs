@@ -1,7 +1,7 @@
 //! Valid command lines and the configuration that they produce.
 
 use super::*;
-use crate::config::SelfMetrics;
+use crate::config::{ReadConfig, SelfMetrics};
 use crate::limits::Limits;
 use crate::telemetry::{LogFormat, LogLevel};
 

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::limits::{AUDIT_PAIRS_BYTES_MAX, AUDIT_TEXT_BYTES_MAX};
 use crate::telemetry::trace::Context;
-use crate::time::clock::Clock;
+use crate::time::clock::{Clock, timestamp};
 
 /// The outcome of an audited request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
@@ -119,7 +119,7 @@ pub(super) fn render(replica: &str, fields: impl Serialize) -> Vec<u8> {
         #[serde(flatten)]
         fields: T,
     }
-    let now = jiff::Timestamp::from_nanosecond(Clock::System.now().0.into()).unwrap_or_default();
+    let now = timestamp(Clock::System.now());
     // Fixed width, so that `sort` can merge the logs of all replicas.
     let stamped = Stamped { time: format!("{now:.6}"), replica, fields };
     // Serializing strings and integers cannot fail.

@@ -68,8 +68,8 @@ pub fn flush_audit_log() {
 }
 
 /// The health of the audit log, or `None` if it is disabled.
-pub(crate) fn state() -> Option<AuditHealth> {
-    QUEUE.get().map(Queue::state)
+pub(crate) fn health() -> Option<AuditHealth> {
+    QUEUE.get().map(Queue::health)
 }
 
 /// Whether the audit log is enabled.
@@ -84,12 +84,12 @@ pub(crate) fn is_required() -> bool {
 
 /// Whether changes must be rejected because the audit log is required but unwritable.
 pub(crate) fn forbids_changes() -> bool {
-    is_required() && state().is_some_and(|state| !state.up)
+    is_required() && health().is_some_and(|health| !health.up)
 }
 
 /// Updates the audit line of the current task's request, if it has one.
-pub(crate) fn update_current(add: impl FnOnce(&mut Line)) {
-    LineHandle::current().update(add);
+pub(crate) fn update_current(edit: impl FnOnce(&mut Line)) {
+    LineHandle::current().update(edit);
 }
 
 /// A handle for updating a request's pending audit line from any thread. The default does nothing.
@@ -101,9 +101,9 @@ impl LineHandle {
         CURRENT.try_with(LineHandle::clone).unwrap_or_default()
     }
 
-    pub(crate) fn update(&self, add: impl FnOnce(&mut Line)) {
+    pub(crate) fn update(&self, edit: impl FnOnce(&mut Line)) {
         if let Some(line) = &self.0 {
-            add(&mut line.lock());
+            edit(&mut line.lock());
         }
     }
 }
@@ -122,8 +122,8 @@ impl Record {
         CURRENT.scope(self.0.clone(), work)
     }
 
-    pub(crate) fn update(&self, add: impl FnOnce(&mut Line)) {
-        self.0.update(add);
+    pub(crate) fn update(&self, edit: impl FnOnce(&mut Line)) {
+        self.0.update(edit);
     }
 
     /// Queues the line and waits for the write. Returns false if it was dropped or writes are failing.

@@ -68,7 +68,7 @@ impl Queue {
         Some(lines.push(text))
     }
 
-    pub(super) fn state(&self) -> AuditHealth {
+    pub(super) fn health(&self) -> AuditHealth {
         let inner = self.inner.lock();
         AuditHealth { up: !inner.failing && !inner.lines.is_full(), lost: inner.lines.dropped() }
     }

@@ -1,9 +1,12 @@
 //! Formats a log line as logfmt or JSON, starting with the keys `ts`, `level`, `caller` and `msg`.
 
+use std::error::Error;
 use std::fmt::{self, Write as _};
 
+use tracing::field::{Field, Visit};
+
 use super::{LogFormat, LogLevel};
-use crate::time::clock::UnixNanos;
+use crate::time::clock::{UnixNanos, timestamp};
 
 /// A log line under construction. Values are escaped, so the output is always a single line.
 pub(crate) struct Line {
@@ -30,7 +33,7 @@ impl Line {
         message: &str,
     ) -> Self {
         let mut line = Line { format, text: String::with_capacity(128) };
-        line.field("ts", Value::Text(&timestamp(at)));
+        line.field("ts", Value::Text(&format!("{:.3}", timestamp(at))));
         line.field("level", Value::Text(level.name()));
         line.field("caller", Value::Text(caller));
         line.field("msg", Value::Text(message));
@@ -99,14 +102,6 @@ fn needs_quotes(c: char) -> bool {
     matches!(c, '=' | '"') || c.is_whitespace() || c.is_control()
 }
 
-/// Formats a time like `2026-11-21T01:56:56.400Z`.
-fn timestamp(at: UnixNanos) -> String {
-    match jiff::Timestamp::from_nanosecond(i128::from(at.0)) {
-        Ok(timestamp) => format!("{timestamp:.3}"),
-        Err(_) => at.0.to_string(),
-    }
-}
-
 /// Collects an event's message, and its other fields in order as (key, value, is unquoted).
 #[derive(Default)]
 pub(super) struct Fields {
@@ -115,7 +110,7 @@ pub(super) struct Fields {
 }
 
 impl Fields {
-    fn add(&mut self, field: &tracing::field::Field, text: String, bare: bool) {
+    fn add(&mut self, field: &Field, text: String, bare: bool) {
         match field.name() {
             "message" => self.message = text,
             name => self.rest.push((name.strip_prefix("r#").unwrap_or(name), text, bare)),
@@ -123,51 +118,37 @@ impl Fields {
     }
 }
 
-impl tracing::field::Visit for Fields {
-    fn record_debug(&mut self, field: &tracing::field::Field, value: &dyn fmt::Debug) {
+impl Visit for Fields {
+    fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
         self.add(field, format!("{value:?}"), false);
     }
 
-    fn record_str(&mut self, field: &tracing::field::Field, value: &str) {
+    fn record_str(&mut self, field: &Field, value: &str) {
         self.add(field, value.to_owned(), false);
     }
 
-    fn record_bool(&mut self, field: &tracing::field::Field, value: bool) {
+    fn record_bool(&mut self, field: &Field, value: bool) {
         self.add(field, value.to_string(), true);
     }
 
-    fn record_i64(&mut self, field: &tracing::field::Field, value: i64) {
+    fn record_i64(&mut self, field: &Field, value: i64) {
         self.add(field, value.to_string(), true);
     }
 
-    fn record_u64(&mut self, field: &tracing::field::Field, value: u64) {
+    fn record_u64(&mut self, field: &Field, value: u64) {
         self.add(field, value.to_string(), true);
     }
 
-    fn record_i128(&mut self, field: &tracing::field::Field, value: i128) {
-        self.add(field, value.to_string(), false);
-    }
-
-    fn record_u128(&mut self, field: &tracing::field::Field, value: u128) {
-        self.add(field, value.to_string(), false);
-    }
-
-    fn record_f64(&mut self, field: &tracing::field::Field, value: f64) {
+    fn record_f64(&mut self, field: &Field, value: f64) {
         // JSON has no literals for infinity and NaN.
         self.add(field, value.to_string(), value.is_finite());
     }
 
     /// Records an error with its chain of sources, since often only the last names the real cause.
-    fn record_error(
-        &mut self,
-        field: &tracing::field::Field,
-        value: &(dyn std::error::Error + 'static),
-    ) {
+    fn record_error(&mut self, field: &Field, value: &(dyn Error + 'static)) {
         let mut text = value.to_string();
-        let mut cause = value.source();
-        while let Some(source) = cause {
+        for source in std::iter::successors(value.source(), |&err| err.source()) {
             write!(text, ": {source}").unwrap_or_default();
-            cause = source.source();
         }
         self.add(field, text, false);
     }

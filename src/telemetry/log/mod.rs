@@ -118,7 +118,7 @@ static FORMAT: OnceLock<LogFormat> = OnceLock::new();
 static STDERR: LogWriter = LogWriter::new(|count| {
     let message = "log lines were dropped because standard error was not being read";
     let count = count.to_string();
-    line(LogLevel::Warn, "telemetry/log", message, &[("lines", Value::Bare(&count))])
+    render_line(LogLevel::Warn, "telemetry/log", message, &[("lines", Value::Bare(&count))])
 });
 /// Set once the writer thread runs. Until then, lines are written synchronously.
 static WRITER_STARTED: OnceLock<()> = OnceLock::new();
@@ -135,7 +135,7 @@ pub fn mute_libraries_while(condition: fn() -> bool) {
 }
 
 fn is_muted(target: &str) -> bool {
-    !is_own_target(target) && MUTE_LIBRARIES.get().is_some_and(|condition| condition())
+    !is_crate_target(target) && MUTE_LIBRARIES.get().is_some_and(|condition| condition())
 }
 
 /// Initializes logging for the process. Later calls have no effect.
@@ -148,9 +148,9 @@ pub fn init(config: &LogConfig) {
 pub(crate) fn init_with_traces(config: &LogConfig, read_tls: trace::ReadTls) {
     match trace::start(read_tls) {
         Ok(None) => init(config),
-        Ok(Some((spans, to))) => {
-            install(config, subscriber(config, || LineSink).with(spans));
-            tracing::info!(to, "exporting traces (uncompressed)");
+        Ok(Some((layer, endpoint))) => {
+            install(config, subscriber(config, || LineSink).with(layer));
+            tracing::info!(to = endpoint, "exporting traces (uncompressed)");
         }
         Err(err) => {
             init(config);
@@ -169,7 +169,7 @@ fn install(config: &LogConfig, subscriber: impl tracing::Subscriber + Send + Syn
     }
     // These fail only if the embedding program has installed its own logger, which is then kept.
     tracing::subscriber::set_global_default(subscriber).unwrap_or(());
-    if ::log::set_logger(&LOG_BRIDGE).is_ok() {
+    if ::log::set_logger(&LogBridge).is_ok() {
         ::log::set_max_level(match level {
             LogLevel::Error => ::log::LevelFilter::Error,
             LogLevel::Debug | LogLevel::Info | LogLevel::Warn => ::log::LevelFilter::Warn,
@@ -222,10 +222,15 @@ pub(super) fn write_line(
     fields: &[(&str, Value<'_>)],
 ) {
     // A failure to write to standard error cannot be reported anywhere.
-    LineSink.write_all(&line(level, caller, message, fields)).unwrap_or(());
+    LineSink.write_all(&render_line(level, caller, message, fields)).unwrap_or(());
 }
 
-fn line(level: LogLevel, caller: &str, message: &str, fields: &[(&str, Value<'_>)]) -> Vec<u8> {
+fn render_line(
+    level: LogLevel,
+    caller: &str,
+    message: &str,
+    fields: &[(&str, Value<'_>)],
+) -> Vec<u8> {
     let format = FORMAT.get().copied().unwrap_or(LogFormat::Logfmt);
     let mut line = Line::new(format, Clock::System.now(), level, caller, message);
     for (key, value) in fields {
@@ -235,7 +240,7 @@ fn line(level: LogLevel, caller: &str, message: &str, fields: &[(&str, Value<'_>
 }
 
 /// The `tracing` target prefix of this crate's events.
-const OUR_TARGET: &str = env!("CARGO_CRATE_NAME");
+const CRATE_TARGET: &str = env!("CARGO_CRATE_NAME");
 
 fn subscriber<W>(
     config: &LogConfig,
@@ -251,7 +256,7 @@ where
     let filter = Targets::new()
         .with_default(library_level.filter())
         .with_target("openraft", openraft.filter())
-        .with_target(OUR_TARGET, config.level.filter());
+        .with_target(CRATE_TARGET, config.level.filter());
     let lines = tracing_subscriber::fmt::layer()
         .event_format(PrometheusFormatter(config.format))
         .with_writer(writer);
@@ -292,14 +297,14 @@ where
     }
 }
 
-fn is_own_target(target: &str) -> bool {
-    target == OUR_TARGET || target.starts_with(concat!(env!("CARGO_CRATE_NAME"), "::"))
+fn is_crate_target(target: &str) -> bool {
+    target == CRATE_TARGET || target.starts_with(concat!(env!("CARGO_CRATE_NAME"), "::"))
 }
 
 /// The `caller` field: the source file for this crate, or the module for a library (shorter).
 fn caller(target: &str, file: Option<&str>, line: Option<u32>) -> String {
     let location = match file {
-        Some(file) if is_own_target(target) => file.strip_prefix("src/").unwrap_or(file),
+        Some(file) if is_crate_target(target) => file.strip_prefix("src/").unwrap_or(file),
         _ => target,
     };
     match line {
@@ -327,8 +332,6 @@ fn is_torn_tail_report(record: &::log::Record<'_>) -> bool {
     record.target().starts_with("raft_engine")
         && record.args().to_string().starts_with("Truncating log file due to broken ")
 }
-
-static LOG_BRIDGE: LogBridge = LogBridge;
 
 /// Forwards records from the `log` crate to our output.
 struct LogBridge;

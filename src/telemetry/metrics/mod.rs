@@ -114,6 +114,7 @@ struct Inner {
     /// Expired groups per job.
     expired: Mutex<BTreeMap<String, u64>>,
     failed_scrapes: AtomicU64,
+    /// Access denials by reason.
     denied: ValuesByLabel,
     log_append_entries: Histogram,
     proposal_mutations: Histogram,
@@ -122,6 +123,7 @@ struct Inner {
     apply: Histogram,
     read_index: Histogram,
     scrape: Histogram,
+    /// Per configuration, 1 if it matches its files, otherwise 0.
     reloaded: ValuesByLabel,
     certificate_expiries: ValuesByLabel,
 }
@@ -149,50 +151,44 @@ impl Metrics {
             size_bytes: Mutex::new(Summary::new(now)),
             duration_seconds: Mutex::new(Summary::new(now)),
         };
-        Metrics {
-            inner: Arc::new(Inner {
-                requests: RwLock::default(),
-                pushes: [summaries(), summaries()],
-                in_flight: AtomicU64::new(0),
-                rejected: RejectReason::ALL.map(|_| AtomicU64::new(0)),
-                redirected_changes: AtomicU64::new(0),
-                expired: Mutex::default(),
-                failed_scrapes: AtomicU64::new(0),
-                denied: ValuesByLabel::default(),
-                log_append_entries: Histogram::for_counts(),
-                proposal_mutations: Histogram::for_counts(),
-                log_fsync: Histogram::for_durations(),
-                proposal: Histogram::for_durations(),
-                apply: Histogram::for_durations(),
-                read_index: Histogram::for_durations(),
-                scrape: Histogram::for_durations(),
-                reloaded: ValuesByLabel::default(),
-                certificate_expiries: ValuesByLabel::default(),
-            }),
-        }
+        let inner = Inner {
+            requests: RwLock::default(),
+            pushes: [summaries(), summaries()],
+            in_flight: AtomicU64::new(0),
+            rejected: RejectReason::ALL.map(|_| AtomicU64::new(0)),
+            redirected_changes: AtomicU64::new(0),
+            expired: Mutex::default(),
+            failed_scrapes: AtomicU64::new(0),
+            denied: ValuesByLabel::default(),
+            log_append_entries: Histogram::for_counts(),
+            proposal_mutations: Histogram::for_counts(),
+            log_fsync: Histogram::for_durations(),
+            proposal: Histogram::for_durations(),
+            apply: Histogram::for_durations(),
+            read_index: Histogram::for_durations(),
+            scrape: Histogram::for_durations(),
+            reloaded: ValuesByLabel::default(),
+            certificate_expiries: ValuesByLabel::default(),
+        };
+        Metrics { inner: Arc::new(inner) }
     }
 
     /// Counts a completed request. Not for scrapes, redirects or requests without a route.
     pub(crate) fn observe_request(&self, handler: Handler, method: &str, status: u16) {
         let key = (status, handler, Method::parse(method));
         let requests = &self.inner.requests;
-        let existing = requests.read();
-        if let Some(count) = existing.get(&key) {
+        if let Some(count) = requests.read().get(&key) {
             count.fetch_add(1, Ordering::Relaxed);
             return;
         }
-        drop(existing);
-        let mut all = requests.write();
-        all.entry(key).or_default().fetch_add(1, Ordering::Relaxed);
+        requests.write().entry(key).or_default().fetch_add(1, Ordering::Relaxed);
     }
 
     /// Records a completed push's approximate wire size and duration.
     pub(crate) fn observe_push(&self, method: &str, size_bytes: u64, elapsed: Duration) {
         let method = Method::parse(method);
-        let summaries = PUSH_METHODS.iter().zip(&self.inner.pushes);
-        let Some((_, summaries)) = summaries.into_iter().find(|(key, _)| **key == method) else {
-            return;
-        };
+        let mut by_method = PUSH_METHODS.iter().zip(&self.inner.pushes);
+        let Some((_, summaries)) = by_method.find(|(key, _)| **key == method) else { return };
         let now = Instant::now();
         summaries.size_bytes.lock().observe(to_f64(size_bytes), now);
         summaries.duration_seconds.lock().observe(elapsed.as_secs_f64(), now);
@@ -286,12 +282,8 @@ impl Metrics {
 
     /// Collects all non-empty families, sorted by name, with their series in exposition order.
     pub(crate) fn gather(&self, state: &StateGauges) -> Vec<MetricFamily> {
-        table::gather(&table::Source {
-            inner: &self.inner,
-            state,
-            process: &process::ProcessStats::read(),
-            now: Instant::now(),
-        })
+        let process = &process::ProcessStats::read();
+        table::gather(&table::Source { inner: &self.inner, state, process, now: Instant::now() })
     }
 }
 

@@ -14,7 +14,7 @@ use super::summary::Summary;
 use super::{Inner, JobStats, PUSH_METHODS, PushSummaries, StateGauges, to_f64};
 use crate::pb::client::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricType};
 use crate::telemetry::build_info::{self, BuildInfo};
-use crate::telemetry::{audit, log, trace};
+use crate::telemetry::{audit, label_pairs, log, trace};
 
 /// The data that one scrape of the self-metrics reads.
 pub(super) struct Source<'a> {
@@ -66,7 +66,7 @@ static TABLE: &[Family] = &[
         .help("Virtual memory size in bytes."),
     gauge("process_virtual_memory_max_bytes", |s| float(s.process.virtual_memory_max_bytes))
         .help("Maximum amount of virtual memory available in bytes."),
-    gauge(build_info::FAMILY, |_| vec![(BuildInfo::current().metric().label, 1.0)])
+    gauge(build_info::FAMILY, |_| vec![(BuildInfo::current().labels(), 1.0)])
         .help(build_info::HELP),
     summary("pushgateway_http_push_duration_seconds", |p| &p.duration_seconds)
         .help("HTTP request duration for pushes to the Pushgateway."),
@@ -78,9 +78,9 @@ static TABLE: &[Family] = &[
         .help("Index of the last applied Raft log entry."),
     histogram("quorumgate_apply_duration_seconds", |m| &m.apply)
         .help("Time in seconds to apply one Raft log entry to the state."),
-    gauge("quorumgate_audit_failing", |_| flag(audit::state().is_some_and(|state| !state.up)))
+    gauge("quorumgate_audit_failing", |_| flag(audit::health().is_some_and(|a| !a.up)))
         .help("Whether the audit log cannot be written or its queue is full (1) or not (0)."),
-    counter("quorumgate_audit_lines_lost_total", |_| int(audit::state().map_or(0, |a| a.lost)))
+    counter("quorumgate_audit_lines_lost_total", |_| int(audit::health().map_or(0, |a| a.lost)))
         .help("Audit log lines dropped because the queue was full."),
     gauge("quorumgate_cache_bytes", |s| int(s.state.cache_bytes))
         .help("Bytes of rendered expositions cached for the next scrape."),
@@ -322,12 +322,4 @@ fn health_issues(source: &Source<'_>) -> Vec<Series> {
 
 fn series(labels: &[(&str, &str)], value: u64) -> Series {
     (label_pairs(labels), to_f64(value))
-}
-
-fn label_pairs(labels: &[(&str, &str)]) -> Vec<LabelPair> {
-    let pair = |&(name, value): &(&str, &str)| LabelPair {
-        name: Some(name.to_owned()),
-        value: Some(value.to_owned()),
-    };
-    labels.iter().map(pair).collect()
 }

@@ -26,33 +26,42 @@ pub(super) static REPLICA: OnceLock<String> = OnceLock::new();
 /// Minimum interval between warnings about a failing collector.
 const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 
-pub(super) fn start(settings: &Settings, link: Connector, queue: Arc<Queue>) -> Result<(), String> {
+pub(super) fn start(
+    settings: &Settings,
+    connector: Connector,
+    queue: Arc<Queue>,
+) -> Result<(), String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|err| err.to_string())?;
     let exporter = {
         let _entered = runtime.enter();
-        exporter(settings, link.clone())?
+        exporter(settings, connector.clone())?
     };
-    let work = run(exporter, settings.clone(), link, queue);
+    let work = run(exporter, settings.clone(), connector, queue);
     let thread = std::thread::Builder::new().name("traces".to_owned());
     thread.spawn(move || runtime.block_on(work)).map(drop).map_err(|err| err.to_string())
 }
 
 /// Builds the OTLP exporter, which reads the `OTEL_EXPORTER_OTLP_*HEADERS` variables itself.
-fn exporter(settings: &Settings, link: Connector) -> Result<SpanExporter, String> {
+fn exporter(settings: &Settings, connector: Connector) -> Result<SpanExporter, String> {
     let (builder, endpoint) = (SpanExporter::builder(), settings.endpoint.clone());
     let built = if settings.protocol == Protocol::Grpc {
-        let channel = Endpoint::from(endpoint).connect_with_connector_lazy(link);
+        let channel = Endpoint::from(endpoint).connect_with_connector_lazy(connector);
         builder.with_tonic().with_channel(channel).with_timeout(settings.timeout).build()
     } else {
-        let client = HyperClient::new(link, settings.timeout, None);
+        let client = HyperClient::new(connector, settings.timeout, None);
         let builder = builder.with_http().with_http_client(client).with_protocol(settings.protocol);
         builder.with_endpoint(endpoint.to_string()).with_timeout(settings.timeout).build()
     };
     built.map_err(|err| err.to_string())
 }
 
-async fn run(mut exporter: SpanExporter, settings: Settings, link: Connector, queue: Arc<Queue>) {
+async fn run(
+    mut exporter: SpanExporter,
+    settings: Settings,
+    connector: Connector,
+    queue: Arc<Queue>,
+) {
     let (mut has_replica_name, mut last_warning) = (false, None::<Instant>);
     loop {
         let batch = queue.take(settings.delay).await;
@@ -67,7 +76,7 @@ async fn run(mut exporter: SpanExporter, settings: Settings, link: Connector, qu
             && last_warning.is_none_or(|at| at.elapsed() >= WARNING_INTERVAL)
         {
             last_warning = Some(Instant::now());
-            let err = link.last_error().unwrap_or_else(|| err.to_string());
+            let err = connector.last_error().unwrap_or_else(|| err.to_string());
             tracing::warn!(to = %settings, %err, "cannot export spans to the collector; dropping them");
         }
         queue.finish_batch(sent.is_ok());

@@ -27,6 +27,7 @@ pub(super) struct Queue {
     len_max: usize,
     batch_len: usize,
     state: Mutex<State>,
+    /// Notified when a batch is ready for export.
     due: Notify,
     batch_finished: Condvar,
 }

@@ -134,8 +134,8 @@ impl Variables<'_> {
         choices: [(&str, T); N],
     ) -> Result<T, String> {
         let value = self.get(name).unwrap_or_default();
-        let fits = |(word, _): &(&str, T)| value.is_empty() || word.eq_ignore_ascii_case(&value);
-        choices.into_iter().find(fits).map(|(_, meaning)| meaning).ok_or_else(|| {
+        let matches = |(word, _): &(&str, T)| value.is_empty() || word.eq_ignore_ascii_case(&value);
+        choices.into_iter().find(matches).map(|(_, choice)| choice).ok_or_else(|| {
             let choices = choices.map(|(word, _)| word).join(", ");
             format!("{name} is {value:?}; expected one of {choices}")
         })

@@ -72,12 +72,12 @@ impl Span {
     /// Starts a span for a rare event, bypassing the sampler unless its ratio is 0: as a child of the
     /// current span if that is sampled, otherwise as the root of a new trace.
     pub(crate) fn always_sampled(name: &str) -> Span {
-        let step = Span::child_of_current(name);
-        let wanted = TRACES.get().is_some_and(|traces| traces.sampling.ratio > 0.0);
-        if wanted && !step.is_recorded() {
+        let child = Span::child_of_current(name);
+        let is_sampling = TRACES.get().is_some_and(|traces| traces.sampling.ratio > 0.0);
+        if is_sampling && !child.is_recorded() {
             return Span::start(&Context::default(), name, "internal");
         }
-        step
+        child
     }
 
     /// The current task's span.
