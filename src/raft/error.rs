@@ -46,13 +46,11 @@ impl Unavailable {
     /// The cause alone, to be embedded in another error that a client may see.
     pub(super) fn cause(&self) -> String {
         match self {
-            Unavailable::Timeout(detail) | Unavailable::NoQuorum(detail) => detail.clone(),
-            Unavailable::NotUpgraded(_) => "the upgrade has not ended".to_owned(),
-            Unavailable::DiskFull { .. } => "disk nearly full".to_owned(),
-            Unavailable::Fatal(_) => "a replica has failed".to_owned(),
-            Unavailable::Starting(_) | Unavailable::TooStale { .. } | Unavailable::ShuttingDown => {
-                self.to_string()
-            }
+            Self::Timeout(detail) | Self::NoQuorum(detail) => detail.clone(),
+            Self::NotUpgraded(_) => "the upgrade has not ended".to_owned(),
+            Self::DiskFull { .. } => "disk nearly full".to_owned(),
+            Self::Fatal(_) => "a replica has failed".to_owned(),
+            Self::Starting(_) | Self::TooStale { .. } | Self::ShuttingDown => self.to_string(),
         }
     }
 }

@@ -40,10 +40,8 @@ impl Replica {
     pub(crate) fn export_stale(&self) -> Result<SnapshotExport, Unavailable> {
         let running = self.running()?;
         let age = running.staleness();
-        Ok(SnapshotExport {
-            age,
-            ..SnapshotExport::start(&running.machine, running.identity.cluster)
-        })
+        let export = SnapshotExport::start(&running.machine, running.identity.cluster);
+        Ok(SnapshotExport { age, ..export })
     }
 }
 
@@ -57,9 +55,7 @@ impl SnapshotExport {
         tokio::task::spawn_blocking(move || {
             match write(ChannelWriter(sender), &view, &last_applied, cluster) {
                 Ok(()) => tracing::info!(index, "snapshot exported"),
-                Err(err) => {
-                    tracing::warn!(index, err = %err, "snapshot export aborted");
-                }
+                Err(err) => tracing::warn!(index, err = %err, "snapshot export aborted"),
             }
         });
         SnapshotExport { index, term, age: None, blocks }

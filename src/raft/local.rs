@@ -20,12 +20,8 @@ pub(super) struct LocalState {
 }
 
 impl LocalState {
-    pub(super) fn new(state: NodeState, folder: Arc<DataDir>) -> LocalState {
-        LocalState {
-            state: Mutex::new(Arc::new(state)),
-            data_dir: folder,
-            writing: Mutex::default(),
-        }
+    pub(super) fn new(state: NodeState, data_dir: Arc<DataDir>) -> LocalState {
+        LocalState { state: Mutex::new(Arc::new(state)), data_dir, writing: Mutex::default() }
     }
 
     pub(super) fn state(&self) -> Arc<NodeState> {
@@ -33,8 +29,7 @@ impl LocalState {
     }
 
     pub(super) fn change_state(&self, change: impl FnOnce(&mut NodeState)) {
-        let mut state = self.state.lock();
-        change(Arc::make_mut(&mut state));
+        change(Arc::make_mut(&mut self.state.lock()));
     }
 
     /// Persists a change to the metadata, then publishes it in the state. Skips a no-op write.
@@ -50,9 +45,9 @@ impl LocalState {
         }
         blocking::in_place(|| {
             let _guard = self.writing.lock();
-            self.data_dir.update_metadata(&self.state().identity, |notes| {
-                change(notes);
-                changed = notes.clone();
+            self.data_dir.update_metadata(&self.state().identity, |meta| {
+                change(meta);
+                changed = meta.clone();
             })?;
             self.change_state(|state| state.metadata = changed);
             Ok(())
@@ -67,8 +62,8 @@ impl LocalState {
     ) -> Result<T, storage::Error> {
         blocking::in_place(|| {
             let _guard = self.writing.lock();
-            let (written, notes) = (write()?, self.data_dir.metadata(&identity)?);
-            self.change_state(|state| (state.identity, state.metadata) = (identity, notes));
+            let (written, meta) = (write()?, self.data_dir.metadata(&identity)?);
+            self.change_state(|state| (state.identity, state.metadata) = (identity, meta));
             Ok(written)
         })
     }
@@ -97,10 +92,10 @@ impl LocalState {
         };
         // A duplicate is of the same cluster, and fences this replica again if it still runs.
         let kind = state.metadata.fence.as_ref().map(|fence| fence.kind);
-        let lifted = self.update_metadata(|notes| {
-            notes.fence = None;
-            if kind != Some(FenceKind::Duplicate) && !notes.lineage.overridden.contains(&cluster) {
-                notes.lineage.overridden.insert(0, cluster);
+        let lifted = self.update_metadata(|meta| {
+            meta.fence = None;
+            if kind != Some(FenceKind::Duplicate) && !meta.lineage.overridden.contains(&cluster) {
+                meta.lineage.overridden.insert(0, cluster);
             }
         });
         lifted.map_err(|err| MembershipError::Retryable(err.to_string()))?;
@@ -110,7 +105,7 @@ impl LocalState {
 }
 
 impl NodeState {
-    /// Why Raft is not running, for a client: [`NodeState::waits_for`] without details and remedy.
+    /// Why Raft is not running, for a client: [`NodeState::wait_reason`] without details and remedy.
     pub(super) fn startup_summary(&self) -> String {
         match &self.phase {
             Phase::Loading | Phase::Joining | Phase::Running(_) => self.wait_reason(),

@@ -17,20 +17,16 @@ use crate::telemetry::StateGauges;
 use crate::telemetry::trace::Span;
 
 use super::error::{Error, Unavailable};
-use super::health::diagnosis::Finding;
-use super::health::logger::HealthLogger;
 use super::health::ready::{self, Health};
-use super::health::{current_issues, explain, log_issues, stale};
+use super::health::{
+    current_issues, diagnosis::Finding, explain, log_issues, logger::HealthLogger, stale,
+};
 use super::leader::upgrade::UpgradeStatus;
 use super::local::LocalState;
-use super::members::error::MembershipError;
-use super::members::request::MembershipRequest;
-use super::members::transfer::Cause;
-use super::node::running::Running;
-use super::node::state::NodeState;
+use super::members::{error::MembershipError, request::MembershipRequest, transfer::Cause};
+use super::node::{running::Running, state::NodeState};
 use super::peers::table::PeerTable;
-use super::requests::attempt::Applied;
-use super::requests::reader::ReadIndex;
+use super::requests::{attempt::Applied, reader::ReadIndex};
 use super::runtime::{blocking, watch};
 use super::status::{self, ClusterStatus};
 
@@ -103,9 +99,9 @@ struct Inner {
 }
 
 impl Replica {
-    pub(super) fn new(state: NodeState, folder: Arc<DataDir>) -> Replica {
+    pub(super) fn new(state: NodeState, data_dir: Arc<DataDir>) -> Replica {
         let inner = Inner {
-            local: LocalState::new(state, folder),
+            local: LocalState::new(state, data_dir),
             peer_table: Arc::default(),
             running: RwLock::default(),
             is_stopping_raft: AtomicBool::new(false),
@@ -169,9 +165,7 @@ impl Replica {
 
     /// Publishes the started Raft instance and wakes the waiting requests.
     pub(super) fn set_running(&self, running: Running) {
-        let mut slot = self.inner.running.write();
-        *slot = Some(Arc::new(running));
-        drop(slot);
+        *self.inner.running.write() = Some(Arc::new(running));
         self.inner.is_running.send_replace(true);
     }
 
@@ -226,10 +220,11 @@ impl Replica {
 
     /// Waits briefly for Raft to start: a load balancer may not have noticed a restart.
     async fn wait_until_running(&self, deadline: Instant) -> Result<Arc<Running>, Unavailable> {
-        let mut runs = self.inner.is_running.subscribe();
+        let mut is_running = self.inner.is_running.subscribe();
         let limit = deadline.min(Instant::now() + START_WAIT);
         // `running` reports the outcome, also after a timeout.
-        let _elapsed = tokio::time::timeout_at(limit, runs.wait_for(|runs| *runs)).await;
+        let _elapsed =
+            tokio::time::timeout_at(limit, is_running.wait_for(|is_running| *is_running)).await;
         self.running()
     }
 
@@ -258,8 +253,7 @@ impl Replica {
     ) -> Result<Applied, Unavailable> {
         let running = self.wait_until_running(deadline).await?;
         self.local().mark_served();
-        let mutation = Mutation { id, change };
-        let proposed = running.proposer.propose(mutation, deadline).await;
+        let proposed = running.proposer.propose(Mutation { id, change }, deadline).await;
         proposed.map_err(|err| self.with_diagnosis(&running, err))
     }
 
@@ -274,12 +268,12 @@ impl Replica {
             Consistency::Linearizable => {
                 let term = catch_up(&running, deadline).await;
                 let term = term.map_err(|err| self.with_diagnosis(&running, err))?;
-                Ok(reading(&running, term, None))
+                Ok(read_local(&running, term, None))
             }
             Consistency::Stale(max) => {
                 let age = running.staleness();
                 match age.filter(|age| *age <= max) {
-                    Some(_) => Ok(reading(&running, running.metrics().current_term, age)),
+                    Some(_) => Ok(read_local(&running, running.metrics().current_term, age)),
                     None => Err(Unavailable::TooStale { age, max }),
                 }
             }
@@ -297,7 +291,7 @@ impl Replica {
     /// The results for `/-/healthy` and `/-/ready`.
     pub(crate) fn health(&self) -> Health {
         let failure = self.inner.failure.borrow().clone();
-        let drain_reason = match (self.inner.stopping.load(Ordering::Relaxed), self.is_leaving()) {
+        let drain_reason = match (self.is_stopping(), self.is_leaving()) {
             (true, _) => Some("this replica is shutting down"),
             (false, true) => Some("this replica is about to be removed"),
             (false, false) => None,
@@ -317,7 +311,7 @@ impl Replica {
 
     /// Whether clients should switch to another replica, because this one will stop or be removed.
     pub(crate) fn is_draining(&self) -> bool {
-        self.inner.stopping.load(Ordering::Relaxed) || self.is_leaving()
+        self.is_stopping() || self.is_leaving()
     }
 
     fn is_leaving(&self) -> bool {
@@ -342,8 +336,8 @@ impl Replica {
         let Some(running) = self.maybe_running().filter(|running| !running.is_only_voter()) else {
             return false;
         };
-        if let Err(refused) = running.transfer.transfer(cause).await {
-            tracing::warn!(err = %refused, "leadership transfer failed");
+        if let Err(err) = running.transfer.transfer(cause).await {
+            tracing::warn!(err = %err, "leadership transfer failed");
         }
         true
     }
@@ -411,8 +405,8 @@ impl Replica {
             let gauges = if let Some(running) = self.maybe_running() {
                 status::gauges(&running, &self.health_issues(&running))
             } else {
-                let troubles = self.status().troubles.iter().map(|it| it.trouble).collect();
-                StateGauges { health_issues: troubles, ..StateGauges::default() }
+                let health_issues = self.status().troubles.iter().map(|it| it.trouble).collect();
+                StateGauges { health_issues, ..StateGauges::default() }
             };
             let usage = self.local().data_dir.set_aside_usage();
             let (set_aside_directories, set_aside_bytes) = (usage.directories, usage.bytes);
@@ -459,8 +453,8 @@ impl Replica {
         let replica = self.clone();
         tokio::spawn(async move {
             let Ok(running) = replica.running() else { return };
-            let (mut logger, mut ticks) =
-                (HealthLogger::default(), tokio::time::interval(HEALTH_LOG_INTERVAL));
+            let mut logger = HealthLogger::default();
+            let mut ticks = tokio::time::interval(HEALTH_LOG_INTERVAL);
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
             // A failure is logged once, when the process exits.
             let has_failed = || replica.inner.failure.borrow().is_some();
@@ -478,10 +472,6 @@ async fn catch_up(running: &Running, deadline: Instant) -> Result<u64, Unavailab
     if fault_injection::bug(Bug::LocalRead) {
         return Ok(running.metrics().current_term);
     }
-    read_index_applied(running, deadline).await
-}
-
-async fn read_index_applied(running: &Running, deadline: Instant) -> Result<u64, Unavailable> {
     let ReadIndex { index, term } = running.reader.read_index(deadline).await?;
     let span = Span::child_of_current("wait for apply");
     span.set_log_id(index, term);
@@ -489,7 +479,7 @@ async fn read_index_applied(running: &Running, deadline: Instant) -> Result<u64,
     Ok(term)
 }
 
-fn reading(running: &Running, term: u64, age: Option<Duration>) -> ReadResult {
+fn read_local(running: &Running, term: u64, age: Option<Duration>) -> ReadResult {
     let (view, last_applied) = running.machine.view_at();
     ReadResult { view, index: last_applied.index().unwrap_or(0), term, age }
 }

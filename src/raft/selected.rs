@@ -21,9 +21,7 @@ impl Replica {
             match running.time.lower_bound() {
                 Some(now) => return Ok(now),
                 None if running.peer_table.knows_of_format_below(BatchFormat::V3.number()) => {
-                    return Err(Unavailable::NotUpgraded(
-                        "members run an older version".to_owned(),
-                    ));
+                    return Err(Unavailable::NotUpgraded("members run an older version".into()));
                 }
                 None if Instant::now() < deadline => {
                     running.peer_table.request_probe();

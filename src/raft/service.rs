@@ -16,9 +16,7 @@ use crate::telemetry::trace::{Context, Span, key};
 
 use super::export::SnapshotExport;
 use super::leader::contact::{self, LeaderContact};
-use super::log::backpressure;
-use super::log::disk_space::DiskSpace;
-use super::log::sample::Sample;
+use super::log::{backpressure, disk_space::DiskSpace, sample::Sample};
 use super::members::error::{self, MembershipError};
 use super::members::request::MembershipRequest;
 use super::node::running::Running;
@@ -26,10 +24,9 @@ use super::peers::followers::QUORUM_AGE_UNKNOWN;
 use super::peers::info::{labels_differ, sample_from_pb};
 use super::peers::snapshot_transfer;
 use super::replica::Replica;
-use super::requests::attempt;
-use super::requests::reader::ReadIndex;
+use super::requests::{attempt, reader::ReadIndex};
 use super::runtime::blocking;
-use super::state::snapshots::{self, Snapshot};
+use super::state::snapshots;
 use super::transport::{CallError, ResponseStream, Route};
 use super::types::{NodeId, TypeConfig, convert};
 
@@ -74,9 +71,8 @@ impl Service {
             return Err(CallError::Refused(text));
         }
         if !running.incarnations.admits(route.from, route.incarnation) {
-            return Err(CallError::Refused(
-                "the caller was superseded by another process on a copy of its disk".to_owned(),
-            ));
+            let text = "the caller was superseded by another process on a copy of its disk";
+            return Err(CallError::Refused(text.to_owned()));
         }
         Ok(running)
     }
@@ -140,7 +136,7 @@ impl Service {
         requests: impl Stream<Item = Result<v1::AppendRequest, CallError>> + Send + 'static,
     ) -> Result<ResponseStream<v1::AppendResponse>, CallError> {
         let running = self.admit(route)?;
-        let (contact, candidacy) = (Arc::clone(&running.contact), running.candidacy.clone());
+        let (contact, timer) = (Arc::clone(&running.contact), running.candidacy.clone());
         // openraft responds in request order.
         let arrivals = Arc::new(Mutex::new(VecDeque::new()));
         let recorded = Arc::clone(&arrivals);
@@ -169,7 +165,7 @@ impl Service {
             let result = result.map_err(failed)?;
             if let Some((at, contact_info)) = arrived {
                 if !matches!(result, Err(StreamAppendError::HigherVote(_))) {
-                    candidacy.on_leader_contact(at);
+                    timer.on_leader_contact(at);
                 }
                 if let (Ok(_), Some(contact_info)) = (&result, contact_info) {
                     contact.record(contact_info);
@@ -191,8 +187,8 @@ impl Service {
         let (vote, file) = snapshot_transfer::receive(&running.snapshots, chunks, reserve).await?;
         let index = file.index;
         Span::current().set_log_id(index, file.term).set_number(key::BYTES, file.bytes);
-        let described: Snapshot = snapshots::describe(file).map_err(invalid_request)?;
-        let installed = running.raft.install_full_snapshot(vote, described).await;
+        let snapshot = snapshots::describe(file).map_err(invalid_request)?;
+        let installed = running.raft.install_full_snapshot(vote, snapshot).await;
         let response = installed.map_err(failed)?;
         tracing::info!(index, "received a snapshot from the leader");
         Ok(v1::InstallSnapshotResponse { vote: Some(convert::vote_to_pb(&response.vote)) })
@@ -256,10 +252,8 @@ impl Service {
         if let Some(Change::Unfence(node)) = request.change {
             let identity = &self.replica.state().identity;
             if node != identity.node {
-                return Err(CallError::Refused(format!(
-                    "this address belongs to another replica, {}",
-                    identity.name
-                )));
+                let text = format!("this address belongs to another replica, {}", identity.name);
+                return Err(CallError::Refused(text));
             }
             return Ok(error::response(self.replica.unfence()));
         }
@@ -277,12 +271,11 @@ impl Service {
         if let Change::Join(v1::Member { node_id, address, .. }) = &change {
             running.peers.record_address(*node_id, address);
         }
-        let change_request =
-            MembershipRequest::from_node(route.from, change).with_kept_names(request.keep);
+        let change = MembershipRequest::from_node(route.from, change).with_kept_names(request.keep);
         let timeout = if joins { JOIN_TIMEOUT } else { CHANGE_TIMEOUT };
         let changed = match route.to {
-            0 => running.members.change(change_request, Instant::now() + timeout).await,
-            _ => running.members.change_as_leader(change_request).await,
+            0 => running.members.change(change, Instant::now() + timeout).await,
+            _ => running.members.change_as_leader(change).await,
         };
         Ok(error::response(changed))
     }
@@ -325,13 +318,13 @@ impl Service {
 /// Returns a sample of the local log for the caller to check, and whether the local log has
 /// committed a different entry at the index of the caller's sample.
 fn compare_logs(running: &Running, request: &v1::IdentifyRequest) -> (Option<Sample>, bool) {
-    let Some(theirs) = sample_from_pb(request.committed.as_ref(), request.committed_crc) else {
+    let Some(remote) = sample_from_pb(request.committed.as_ref(), request.committed_crc) else {
         return (None, false);
     };
     // An unreadable entry does not count as a conflict.
     blocking::in_place(|| {
-        let mine = Sample::newest(&running.log).unwrap_or(None);
-        (mine, theirs.is_contradicted_by(&running.log).unwrap_or(false))
+        let local = Sample::newest(&running.log).unwrap_or(None);
+        (local, remote.is_contradicted_by(&running.log).unwrap_or(false))
     })
 }
 
@@ -356,20 +349,16 @@ fn accept_append(
     }
     let quorum_age_ms = request.quorum_age_ms;
     let quorum_age = Duration::from_millis(quorum_age_ms.into());
-    let request = match convert::append_from_pb(request) {
-        Ok(request) => request,
-        Err(err) => {
-            tracing::error!(err = %err, "cannot decode the log entries that a peer sent");
-            return None;
-        }
-    };
+    let request = convert::append_from_pb(request).inspect_err(|err| {
+        tracing::error!(err = %err, "cannot decode the log entries that a peer sent");
+    });
+    let request = request.ok()?;
     // A leader that no quorum has acknowledged yet neither proves freshness nor revokes it.
     let commit = contact::commit_known_to(&request.vote, request.leader_commit);
-    let followed = quorum_age_ms != QUORUM_AGE_UNKNOWN;
+    let has_quorum = quorum_age_ms != QUORUM_AGE_UNKNOWN;
     let now = Instant::now();
-    let at = followed.then(|| now.checked_sub(quorum_age)).flatten();
-    let contact_info = at.map(|at| LeaderContact { at, commit });
-    arrivals.lock().push_back((now, contact_info));
+    let at = has_quorum.then(|| now.checked_sub(quorum_age)).flatten();
+    arrivals.lock().push_back((now, at.map(|at| LeaderContact { at, commit })));
     Some(request)
 }
 

@@ -61,8 +61,8 @@ pub(crate) struct ClusterStatus {
 const LEADERLESS: &[HealthIssue] =
     &[HealthIssue::NoLeader, HealthIssue::NoQuorum, HealthIssue::Removed];
 
-fn has(troubles: &[Finding], wanted: &[HealthIssue]) -> bool {
-    troubles.iter().any(|found| wanted.contains(&found.trouble))
+fn has(troubles: &[Finding], issues: &[HealthIssue]) -> bool {
+    troubles.iter().any(|finding| issues.contains(&finding.trouble))
 }
 
 /// The status of a replica that runs Raft.
@@ -82,7 +82,7 @@ pub(super) fn from_running(running: &Running, troubles: Vec<Finding>) -> Cluster
     let voters = members.iter().filter(|member| member.voter).count();
     let following = members.iter().filter(|member| member.voter && member.follows).count();
     let leader = metrics.current_leader.filter(|_| !has(&troubles, LEADERLESS));
-    let healthy = leader.is_some() && !troubles.iter().any(|found| found.trouble.is_critical());
+    let healthy = leader.is_some() && !troubles.iter().any(|finding| finding.trouble.is_critical());
     // A joining replica hears from the leader before it knows the members.
     let leader = leader.and_then(|id| members.iter().find(|member| member.id == id));
     let tolerance = following.saturating_sub(voters / 2 + 1);
@@ -130,12 +130,12 @@ pub(super) fn without_cluster(state: &NodeState, peers: &PeerTable) -> ClusterSt
 
 /// The Raft and storage gauges of the self-metrics.
 pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
-    let (view, metrics, log) =
-        (running.machine.view(), running.metrics(), running.log.stats().ok());
+    let (view, metrics) = (running.machine.view(), running.metrics());
+    let log = running.log.stats().ok();
     let (snapshot, upgrade) = (running.snapshots.newest(), running.formats.status());
     let members = members(running, &metrics);
-    let count = |wanted: fn(&MemberStatus) -> bool| {
-        members.iter().filter(|member| wanted(member)).count() as u64
+    let count = |matches: fn(&MemberStatus) -> bool| {
+        members.iter().filter(|member| matches(member)).count() as u64
     };
     StateGauges {
         applied_index: metrics.last_applied.map_or(0, |id| id.index),
@@ -150,7 +150,7 @@ pub(super) fn gauges(running: &Running, troubles: &[Finding]) -> StateGauges {
         voters_reachable: count(|member| member.voter && member.follows),
         voters_wanted: voters_wanted(running, &metrics) as u64,
         uncommitted: running.stall.duration(),
-        health_issues: troubles.iter().map(|found| found.trouble).collect(),
+        health_issues: troubles.iter().map(|finding| finding.trouble).collect(),
         staleness: running.staleness(),
         groups: view.group_count(),
         series: view.series_count(),

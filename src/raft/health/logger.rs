@@ -18,7 +18,8 @@ const REPEAT_INTERVAL: Duration = Duration::from_mins(1);
 
 #[derive(Debug)]
 struct TrackedIssue {
-    first: Instant,
+    /// When the issue was first diagnosed.
+    since: Instant,
     /// When the issue was last logged; `None`: not yet.
     logged_at: Option<Instant>,
     /// The members that have reported it.
@@ -33,8 +34,8 @@ pub(in crate::raft) struct HealthLogger {
 
 impl HealthLogger {
     /// Logs the issues that are due, and those that are resolved.
-    pub(super) fn log(&mut self, facts: &HealthInputs, now: Instant) {
-        let (due, resolved) = self.update(facts, now);
+    pub(super) fn log(&mut self, inputs: &HealthInputs, now: Instant) {
+        let (due, resolved) = self.update(inputs, now);
         for finding in due {
             let (reason, remedy) = (finding.trouble.name(), &finding.remedy);
             if finding.trouble.is_critical() {
@@ -43,8 +44,8 @@ impl HealthLogger {
                 tracing::warn!(reason, detail = finding.text, remedy, "health issue detected");
             }
         }
-        for (trouble, lasted) in resolved {
-            let (reason, seconds) = (trouble.name(), lasted.as_secs());
+        for (issue, lasted) in resolved {
+            let (reason, seconds) = (issue.name(), lasted.as_secs());
             tracing::info!(reason, seconds, "health issue resolved");
         }
     }
@@ -52,35 +53,35 @@ impl HealthLogger {
     /// Returns the issues to log now, and the resolved ones with their durations.
     pub(super) fn update(
         &mut self,
-        facts: &HealthInputs,
+        inputs: &HealthInputs,
         now: Instant,
     ) -> (Vec<Finding>, Vec<(HealthIssue, Duration)>) {
-        let mut found = diagnose(facts, SILENCE_MAX);
+        let mut findings = diagnose(inputs, SILENCE_MAX);
         // The bootstrap code logs this one.
-        found.retain(|finding| finding.trouble != HealthIssue::NoCluster);
+        findings.retain(|finding| finding.trouble != HealthIssue::NoCluster);
         let mut resolved = Vec::new();
-        self.issues.retain(|trouble, tracked| {
-            if found.iter().any(|finding| finding.trouble == *trouble) {
+        self.issues.retain(|issue, tracked| {
+            if findings.iter().any(|finding| finding.trouble == *issue) {
                 return true;
             }
             if tracked.logged_at.is_none() {
                 return false;
             }
-            let has_ended = is_resolved(*trouble, &tracked.reporters, facts);
-            resolved.extend(has_ended.then(|| (*trouble, now - tracked.first)));
+            let has_ended = is_resolved(*issue, &tracked.reporters, inputs);
+            resolved.extend(has_ended.then(|| (*issue, now - tracked.since)));
             !has_ended
         });
-        found.retain(|finding| self.is_due(finding.trouble, facts, now));
-        (found, resolved)
+        findings.retain(|finding| self.is_due(finding.trouble, inputs, now));
+        (findings, resolved)
     }
 
-    fn is_due(&mut self, trouble: HealthIssue, facts: &HealthInputs, now: Instant) -> bool {
-        let new = || TrackedIssue { first: now, logged_at: None, reporters: BTreeSet::new() };
-        let tracked = self.issues.entry(trouble).or_insert_with(new);
-        tracked.reporters.extend(reporters(trouble, facts));
-        tracked.reporters.retain(|id| facts.members.iter().any(|member| member.id == *id));
+    fn is_due(&mut self, issue: HealthIssue, inputs: &HealthInputs, now: Instant) -> bool {
+        let new = || TrackedIssue { since: now, logged_at: None, reporters: BTreeSet::new() };
+        let tracked = self.issues.entry(issue).or_insert_with(new);
+        tracked.reporters.extend(reporters(issue, inputs));
+        tracked.reporters.retain(|id| inputs.members.iter().any(|member| member.id == *id));
         let is_due = match tracked.logged_at {
-            None => now - tracked.first >= LOG_DELAY,
+            None => now - tracked.since >= LOG_DELAY,
             Some(logged_at) => now - logged_at >= REPEAT_INTERVAL,
         };
         if is_due {

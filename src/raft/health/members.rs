@@ -61,16 +61,16 @@ pub(super) fn rfc3339_seconds(UnixNanos(nanos): UnixNanos) -> String {
 /// The status of all members, sorted by name.
 pub(in crate::raft) fn members(running: &Running, metrics: &Metrics) -> Vec<MemberStatus> {
     let membership = metrics.membership_config.membership();
-    let ids: Vec<u64> = membership.nodes().map(|(id, _)| *id).collect();
-    let mut members: Vec<_> = ids.iter().filter_map(|id| member(running, metrics, *id)).collect();
+    let ids = membership.nodes().map(|(id, _)| *id);
+    let mut members: Vec<_> = ids.filter_map(|id| member(running, metrics, id)).collect();
     members.sort_by(|a, b| (&a.name, a.id).cmp(&(&b.name, b.id)));
     // Only the leader knows how long a voter has been down, and replaces it when that is due.
     let is_down = |id| members.iter().any(|member| member.id == id && !member.reachable);
     let voters = Voter::all(membership, |id| is_down(id).then_some(Duration::ZERO));
-    let (wanted, policy) = (running.members.target_voters(membership), running.members.policy());
+    let (target, policy) = (running.members.target_voters(membership), running.members.policy());
     for learner in members.iter_mut().filter(|member| !member.voter && member.follows) {
-        if let Err(waits) = slot_for(&learner.name, &voters, wanted, policy.replace_after) {
-            learner.detail = waits.to_string();
+        if let Err(blocker) = slot_for(&learner.name, &voters, target, policy.replace_after) {
+            learner.detail = blocker.to_string();
         }
     }
     members

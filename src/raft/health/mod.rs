@@ -15,10 +15,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::instrument::fault_injection::{Bug, bug};
-use crate::raft::log::disk_space::DiskSpace;
-use crate::raft::node::reason::Problem;
-use crate::raft::node::running::Running;
-use crate::raft::node::state::NodeState;
+use crate::raft::node::{reason::Problem, running::Running, state::NodeState};
 use crate::raft::types::Metrics;
 use crate::telemetry::audit;
 
@@ -59,7 +56,7 @@ fn collect_inputs(running: &Running, failure: Option<&str>, state: &NodeState) -
     let me = running.identity.node;
     let is_leader = metrics.current_leader == Some(me);
     let is_member = metrics.membership_config.membership().get_node(&me).is_some();
-    let joins = (!is_member).then(|| match running.join_error().as_str() {
+    let joining = (!is_member).then(|| match running.join_error().as_str() {
         "" => "this replica is not a member of its cluster yet".to_owned(),
         why => format!("this replica is not a member of its cluster yet: {why}"),
     });
@@ -76,7 +73,7 @@ fn collect_inputs(running: &Running, failure: Option<&str>, state: &NodeState) -
             Some(Problem::Removed(by)) => Some((by.clone(), state.removal_remedy())),
             _ => None,
         },
-        joining: joins,
+        joining,
         members: members(running, &metrics),
         voters_wanted: voters_wanted(running, &metrics),
         leader: metrics.current_leader,
@@ -87,7 +84,7 @@ fn collect_inputs(running: &Running, failure: Option<&str>, state: &NodeState) -
         differing: running.peer_table.differing(),
         agreeing: running.peer_table.agreeing(),
         behind: running.staleness().filter(|_| !is_leader),
-        disk: disk_state(running, &running.disk_space, &metrics),
+        disk: disk_state(running, &metrics),
         is_unaudited: audit::forbids_changes(),
         rejecting: others
             .filter_map(|(id, _)| Some((*id, running.peer_table.push_reject_reason(*id)?)))
@@ -101,15 +98,16 @@ fn collect_inputs(running: &Running, failure: Option<&str>, state: &NodeState) -
 }
 
 /// Combines the free disk space of this replica, the leader and the other voters.
-fn disk_state(running: &Running, here: &DiskSpace, metrics: &Metrics) -> DiskState {
-    let is_full = here.check().is_err();
+fn disk_state(running: &Running, metrics: &Metrics) -> DiskState {
+    let is_full = running.disk_space.check().is_err();
     let leader_is_full = match metrics.current_leader {
         Some(leader) if leader != running.identity.node => running.peer_table.is_disk_full(leader),
         _ => is_full,
     };
-    let (mine, others) = (here.has_headroom(), running.other_voter_can_accept_pushes());
+    let has_headroom = running.disk_space.has_headroom();
+    let other_has_space = running.other_voter_can_accept_pushes();
     match (leader_is_full, is_full) {
-        (true, _) if !mine && !others => DiskState::FullEverywhere,
+        (true, _) if !has_headroom && !other_has_space => DiskState::FullEverywhere,
         (_, true) => DiskState::FullHere,
         _ => DiskState::Enough,
     }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::raft::node::running::Running;
-use crate::raft::node::state::NodeState;
+use crate::raft::node::{running::Running, state::NodeState};
+use crate::raft::types::name_of;
 use crate::telemetry::HealthIssue;
 
 use super::collect_inputs;
@@ -15,6 +15,9 @@ const LEADERLESS_MAX: Duration = Duration::from_secs(5);
 /// How long a learner that awaits promotion reports not ready, so that a rolling restart does not
 /// continue with too few voters. If it is not promoted by then, it serves as a learner.
 const PROMOTION_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// The detail of a check that passed, or of one that failed.
+type CheckResult = Result<String, String>;
 
 /// One condition of readiness.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,7 +36,7 @@ pub(crate) struct Health {
     pub(crate) ready: Vec<Check>,
 }
 
-pub(super) fn check(name: &'static str, result: Result<String, String>) -> Check {
+pub(super) fn check(name: &'static str, result: CheckResult) -> Check {
     let ok = result.is_ok();
     Check { name, ok, detail: result.unwrap_or_else(|detail| detail) }
 }
@@ -53,10 +56,10 @@ pub(in crate::raft) fn from_running(
 ) -> Health {
     // Read before the inputs, so that a leaderless period over the limit always has a finding.
     let silence = running.leaderless_for();
-    let facts = collect_inputs(running, failure.as_deref(), state);
-    let found = diagnose(&facts, LEADERLESS_MAX);
-    let describe = |troubles: &[HealthIssue]| {
-        found.iter().find(|f| troubles.contains(&f.trouble)).map(Finding::to_string)
+    let inputs = collect_inputs(running, failure.as_deref(), state);
+    let findings = diagnose(&inputs, LEADERLESS_MAX);
+    let describe = |issues: &[HealthIssue]| {
+        findings.iter().find(|f| issues.contains(&f.trouble)).map(Finding::to_string)
     };
     let metrics = running.metrics();
     let running_state = metrics.running_state.map_err(|fatal| fatal.to_string());
@@ -70,20 +73,18 @@ pub(in crate::raft) fn from_running(
     let agrees =
         |node| node == running.identity.node || running.peer_table.agreeing().contains(&node);
     let diverged =
-        describe(&[HealthIssue::Disagrees]).filter(|_| !facts.leader.is_some_and(agrees));
+        describe(&[HealthIssue::Disagrees]).filter(|_| !inputs.leader.is_some_and(agrees));
     let mut ready = vec![
         check("raft", healthy.clone().map(|()| "running".to_owned())),
         check("member", member(running, describe(&[HealthIssue::Removed, HealthIssue::NoCluster]))),
-        check("leader", leader(running, silence, &found)),
+        check("leader", leader(running, silence, &findings)),
         check("caught-up", diverged.map_or_else(|| caught_up(running), Err)),
         check("disk", disk),
     ];
     if let Some(why) = describe(&[HealthIssue::Unaudited]) {
         // If no other replica accepts pushes either, stay ready for scrapes.
-        ready.push(check(
-            "audit",
-            if running.other_voter_can_accept_pushes() { Err(why) } else { Ok(why) },
-        ));
+        let result = if running.other_voter_can_accept_pushes() { Err(why) } else { Ok(why) };
+        ready.push(check("audit", result));
     }
     if let Some(why) = drain_reason {
         ready.push(check("stopping", Err(why.to_owned())));
@@ -91,9 +92,9 @@ pub(in crate::raft) fn from_running(
     Health { healthy, ready }
 }
 
-fn member(running: &Running, trouble: Option<String>) -> Result<String, String> {
-    if let Some(trouble) = trouble {
-        return Err(trouble);
+fn member(running: &Running, issue: Option<String>) -> CheckResult {
+    if let Some(issue) = issue {
+        return Err(issue);
     }
     let metrics = running.metrics();
     let membership = metrics.membership_config.membership();
@@ -109,11 +110,8 @@ fn member(running: &Running, trouble: Option<String>) -> Result<String, String> 
     }
 }
 
-fn leader(
-    running: &Running,
-    silence: Option<Duration>,
-    found: &[Finding],
-) -> Result<String, String> {
+/// Checks for a usable leader. `silence` is the time since one was last known to have a quorum.
+fn leader(running: &Running, silence: Option<Duration>, findings: &[Finding]) -> CheckResult {
     let metrics = running.metrics();
     let is_silent = silence.is_none_or(|silence| silence > LEADERLESS_MAX);
     // A leader that has committed nothing in its term does not know the commit index.
@@ -124,17 +122,13 @@ fn leader(
         HealthIssue::LeaderUnreachable => true,
         _ => false,
     };
-    if let Some(finding) = found.iter().find(blocks_readiness) {
+    if let Some(finding) = findings.iter().find(blocks_readiness) {
         return Err(finding.to_string());
     }
     let Some(silence) = silence else { return Err("no leader seen yet".to_owned()) };
-    let membership = metrics.membership_config.membership();
-    let name = |id: u64| {
-        membership.get_node(&id).map_or_else(|| format!("node {id:016x}"), |m| m.name.clone())
-    };
     match metrics.current_leader {
         _ if is_silent => Err(format!("no leader for {} s", silence.as_secs())),
-        Some(id) => Ok(name(id)),
+        Some(id) => Ok(name_of(&metrics, id)),
         None => Ok(format!(
             "an election is under way, {} ms since the last leader",
             silence.as_millis()
@@ -142,7 +136,7 @@ fn leader(
     }
 }
 
-fn caught_up(running: &Running) -> Result<String, String> {
+fn caught_up(running: &Running) -> CheckResult {
     match (running.metrics().current_leader, running.staleness()) {
         (Some(id), Some(_)) if id == running.identity.node => {
             Ok("this replica is the leader".to_owned())

@@ -27,8 +27,8 @@ pub(in crate::raft) fn relax(
     if health.ready.iter().all(|check| check.ok) {
         return health;
     }
-    let found = current_issues(running, None, state);
-    let has = |trouble| found.iter().any(|finding| finding.trouble == trouble);
+    let findings = current_issues(running, None, state);
+    let has = |issue| findings.iter().any(|finding| finding.trouble == issue);
     if !has(HealthIssue::NoQuorum) || has(HealthIssue::Disagrees) {
         return health;
     }

@@ -36,11 +36,11 @@ pub(in crate::raft) struct ContactHistory {
 
 impl ContactHistory {
     pub(in crate::raft) fn record(&self, contact: LeaderContact) {
-        let mut heard = self.contacts.lock();
-        if heard.len() == CONTACTS_KEPT {
-            heard.pop_front();
+        let mut contacts = self.contacts.lock();
+        if contacts.len() == CONTACTS_KEPT {
+            contacts.pop_front();
         }
-        heard.push_back(contact);
+        contacts.push_back(contact);
     }
 
     /// Records a contact while this replica is the leader, at most once per [`LEADER_RECORD_INTERVAL`].
@@ -57,10 +57,10 @@ impl ContactHistory {
 
     /// The last time at which a state applied up to `applied` was up to date; `None`: too long ago.
     pub(in crate::raft) fn fresh_at(&self, applied: Option<u64>) -> Option<Instant> {
-        let heard = self.contacts.lock();
+        let contacts = self.contacts.lock();
         let is_applied =
             |contact: &&LeaderContact| contact.commit.is_some() && contact.commit <= applied;
-        heard.iter().rev().find(is_applied).map(|contact| contact.at)
+        contacts.iter().rev().find(is_applied).map(|contact| contact.at)
     }
 }
 

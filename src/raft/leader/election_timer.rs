@@ -77,17 +77,17 @@ impl ElectionTimer {
     }
 }
 
-async fn run(candidacy: ElectionTimer, raft: Raft) {
+async fn run(timer: ElectionTimer, raft: Raft) {
     loop {
         let jitter = random();
-        while Instant::now() < candidacy.due(jitter) {
-            tokio::time::sleep_until(candidacy.due(jitter)).await;
+        while Instant::now() < timer.due(jitter) {
+            tokio::time::sleep_until(timer.due(jitter)).await;
         }
         if raft.metrics().borrow_watched().state.is_leader() {
-            candidacy.on_leader_contact(Instant::now());
+            timer.on_leader_contact(Instant::now());
             continue;
         }
-        candidacy.on_election_started();
+        timer.on_election_started();
         // With pre-vote, no term changes until a majority would vote for this replica.
         if raft.trigger().elect(true).await.is_err() {
             return;
@@ -103,21 +103,21 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn leader_contact_delays_elections_and_failures_back_off() {
-        let candidacy = ElectionTimer::new(TIMEOUT);
-        let due_in = |jitter| candidacy.due(jitter) - Instant::now();
+        let timer = ElectionTimer::new(TIMEOUT);
+        let due_in = |jitter| timer.due(jitter) - Instant::now();
         assert_eq!((due_in(0.0), due_in(0.5)), (TIMEOUT / 2, TIMEOUT * 3 / 4));
         for pause in [TIMEOUT / 2, TIMEOUT, TIMEOUT] {
-            candidacy.on_election_started();
+            timer.on_election_started();
             assert_eq!(due_in(0.0), pause);
         }
-        candidacy.on_leader_contact(Instant::now());
+        timer.on_leader_contact(Instant::now());
         assert_eq!(due_in(0.0), TIMEOUT + TIMEOUT / 2);
-        candidacy.on_other_candidate();
+        timer.on_other_candidate();
         assert_eq!(due_in(0.0), TIMEOUT + TIMEOUT / 2, "that does not shorten the wait");
-        candidacy.on_leader_transfer();
+        timer.on_leader_transfer();
         assert_eq!(due_in(0.0), TIMEOUT / 2);
         tokio::time::advance(TIMEOUT).await;
-        candidacy.on_other_candidate();
+        timer.on_other_candidate();
         assert_eq!(due_in(0.0), TIMEOUT / 2);
     }
 }

@@ -9,14 +9,11 @@ use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
 
+use super::upgrade::{UpgradePhase, UpgradeStatus};
+use super::{contact::commit_known_to, view::Leader, window::DowngradeWindow};
 use crate::group::{BatchFormat, Change};
-use crate::raft::leader::contact::commit_known_to;
-use crate::raft::leader::upgrade::{UpgradePhase, UpgradeStatus};
-use crate::raft::leader::view::Leader;
-use crate::raft::leader::window::DowngradeWindow;
 use crate::raft::peers::time::AgreedTime;
-use crate::raft::runtime::log_throttle::LogThrottle;
-use crate::raft::runtime::random::random;
+use crate::raft::runtime::{log_throttle::LogThrottle, random::random};
 use crate::raft::state::machine::Machine;
 
 /// How long a change waits for the version of a member that has never responded.
@@ -46,6 +43,7 @@ pub(in crate::raft) struct FormatSelector {
 /// The format of the next entry.
 pub(in crate::raft) enum FormatChoice {
     Newest,
+    /// The upgrade has not ended, for the reason `why`.
     Older {
         format: BatchFormat,
         why: String,
@@ -162,8 +160,7 @@ impl FormatSelector {
         };
         // Every member has to read the format already in use, whether or not it responds.
         let known = || common_format(peers.iter().map(|peer| peer.format)).min(BatchFormat::V3);
-        let format = written.unwrap_or_else(known);
-        UpgradeStatus { format, phase }
+        UpgradeStatus { format: written.unwrap_or_else(known), phase }
     }
 
     /// Whether a member's first report of its version may come any moment.

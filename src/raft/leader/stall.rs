@@ -36,7 +36,7 @@ impl StallMonitor {
                 ticks.tick().await;
                 let metrics = raft.metrics().borrow_watched().clone();
                 let mut pending = pending.lock();
-                *pending = next(*pending, &metrics, Instant::now());
+                *pending = update_pending(*pending, &metrics, Instant::now());
                 let mut latency = latency.lock();
                 match (metrics.local_committed, metrics.last_log_index) {
                     (Some(committed), Some(last)) if metrics.state.is_leader() => {
@@ -56,12 +56,11 @@ impl StallMonitor {
 
     /// How long entries have been pending without any commit; zero if none are pending.
     pub(in crate::raft) fn duration(&self) -> Duration {
-        let pending = self.pending.lock();
-        pending.map_or(Duration::ZERO, |(_, since)| since.elapsed())
+        self.pending.lock().map_or(Duration::ZERO, |(_, since)| since.elapsed())
     }
 }
 
-fn next(before: Pending, metrics: &Metrics, now: Instant) -> Pending {
+fn update_pending(before: Pending, metrics: &Metrics, now: Instant) -> Pending {
     let committed = metrics.local_committed.map_or(0, |id| id.index);
     let has_pending = metrics.state.is_leader() && metrics.last_log_index > Some(committed);
     has_pending.then(|| before.filter(|(then, _)| *then == committed).unwrap_or((committed, now)))
@@ -87,7 +86,7 @@ mod tests {
                 local_committed: Some(LogId { leader_id, index: committed }),
                 ..Metrics::new_initial(1)
             };
-            pending = next(pending, &metrics, second(n));
+            pending = update_pending(pending, &metrics, second(n));
             pending.map(|(_, since)| since)
         };
         assert_eq!(at(0, ServerState::Leader, 5, 5), None);

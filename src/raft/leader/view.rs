@@ -9,7 +9,7 @@ use crate::pb::v1;
 use crate::raft::peers::connections::PeerPool;
 use crate::raft::state::store::Raft;
 use crate::raft::transport::{Call, CallError, Lane, Peer, ResponseFuture};
-use crate::raft::types::{Member, ServerMetrics};
+use crate::raft::types::Member;
 
 /// Added to the timeout of a call, for the network round trip.
 const ROUND_TRIP_MARGIN: Duration = Duration::from_millis(250);
@@ -37,13 +37,8 @@ impl LeaderView {
         LeaderView { raft, me, peers }
     }
 
-    fn metrics(&self) -> ServerMetrics {
-        // Cloned, since a borrowed watch value must not be held across an await.
-        self.raft.server_metrics().borrow_watched().clone()
-    }
-
     pub(in crate::raft) fn current(&self) -> Leader {
-        let metrics = self.metrics();
+        let metrics = self.raft.server_metrics().borrow_watched().clone();
         match metrics.current_leader {
             None => Leader::Unknown,
             Some(id) if id == self.me => Leader::Local(id),

@@ -15,8 +15,7 @@ use crate::group::BatchFormat;
 use crate::raft::error::Error;
 use crate::raft::peers::time::AgreedTime;
 use crate::raft::recovery::recovered::Recovered;
-use crate::raft::runtime::blocking;
-use crate::raft::runtime::log_throttle::LogThrottle;
+use crate::raft::runtime::{blocking, log_throttle::LogThrottle};
 use crate::raft::types::convert;
 use crate::storage::{DataDir, Identity, UpgradeRecord};
 use crate::time::clock::UnixNanos;
@@ -26,7 +25,7 @@ const NOT_STORED: &str = "cannot store the start of the downgrade window";
 /// The downgrade window record of a data directory, as loaded when Raft starts.
 pub(in crate::raft) struct StoredWindow {
     upgraded: Option<UpgradeRecord>,
-    /// Whether it has no log yet, so that no older version has used it.
+    /// Whether the data directory has no log yet, so that no older version has used it.
     is_blank: bool,
     /// The lowest term that this start will reach, and the time of the last loaded entry.
     term: u64,
@@ -40,7 +39,7 @@ impl StoredWindow {
     /// A standalone one leaves the file alone and is detected by the term of its election, so each start
     /// of this version records the term of its own election in advance.
     pub(in crate::raft) fn read(recovered: &Recovered) -> Result<StoredWindow, Error> {
-        let Recovered { data_dir: folder, identity, log, machine, .. } = recovered;
+        let Recovered { data_dir, identity, log, machine, .. } = recovered;
         let vote = log.vote().and_then(|bytes| convert::decode_vote(&bytes).ok());
         let last_term = vote.map_or(0, |vote| vote.leader_id.term);
         let is_alone = machine.last_applied().membership.nodes().count() == 1;
@@ -49,11 +48,11 @@ impl StoredWindow {
             let was_rolled_back = is_alone && it.term < last_term;
             is_open && it.format == BatchFormat::NEWEST.number() && !was_rolled_back
         };
-        let (term, upgraded) =
-            (last_term + 1, folder.metadata(identity)?.upgraded.filter(is_valid));
+        let term = last_term + 1;
+        let upgraded = data_dir.metadata(identity)?.upgraded.filter(is_valid);
         let upgraded = upgraded.map(|upgraded| UpgradeRecord { term, ..upgraded });
         if upgraded.is_some()
-            && let Err(err) = folder.update_metadata(identity, |notes| notes.upgraded = upgraded)
+            && let Err(err) = data_dir.update_metadata(identity, |meta| meta.upgraded = upgraded)
         {
             tracing::warn!(err = %err, "{NOT_STORED}");
         }
@@ -62,7 +61,7 @@ impl StoredWindow {
             is_blank: !recovered.is_initialized(),
             term,
             last_entry_at: machine.view().last_at(),
-            data_dir: Arc::clone(folder),
+            data_dir: Arc::clone(data_dir),
             identity: identity.clone(),
         })
     }
@@ -77,17 +76,9 @@ pub(in crate::raft) struct DowngradeWindow {
 }
 
 impl DowngradeWindow {
-    pub(in crate::raft) fn new(
-        length: Duration,
-        time: &AgreedTime,
-        stored: StoredWindow,
-    ) -> DowngradeWindow {
-        DowngradeWindow {
-            length,
-            time: time.clone(),
-            stored: Mutex::new(stored),
-            log_throttle: LogThrottle::default(),
-        }
+    pub(in crate::raft) fn new(length: Duration, time: &AgreedTime, stored: StoredWindow) -> Self {
+        let (time, stored) = (time.clone(), Mutex::new(stored));
+        Self { length, time, stored, log_throttle: LogThrottle::default() }
     }
 
     /// When this replica was upgraded to this version; `None`: not stored yet.
@@ -109,16 +100,14 @@ impl DowngradeWindow {
 
     /// Stores the time of this replica's upgrade as soon as there is an agreed time, and the current term.
     pub(in crate::raft) async fn store(&self) {
-        let Some(upgraded) = self.record().filter(|it| Some(*it) != self.stored.lock().upgraded)
-        else {
-            return;
-        };
-        let (folder, identity) = {
+        let changed = self.record().filter(|it| Some(*it) != self.stored.lock().upgraded);
+        let Some(upgraded) = changed else { return };
+        let (data_dir, identity) = {
             let stored = self.stored.lock();
             (Arc::clone(&stored.data_dir), stored.identity.clone())
         };
         let write =
-            move || folder.update_metadata(&identity, |notes| notes.upgraded = Some(upgraded));
+            move || data_dir.update_metadata(&identity, |meta| meta.upgraded = Some(upgraded));
         match blocking::spawn_blocking(write).await {
             Ok(Ok(())) => self.stored.lock().upgraded = Some(upgraded),
             Ok(Err(err)) if self.log_throttle.is_due("store") => {

@@ -57,7 +57,7 @@ impl DiskSpace {
 
     /// Fails if less than the reserve is free.
     pub(in crate::raft) fn check(&self) -> Result<(), Unavailable> {
-        self.check_fits(0)
+        self.check_free(self.reserve)
     }
 
     /// Whether less than 1.25 times the reserve is free: pushes are rejected, or soon will be.
@@ -74,12 +74,7 @@ impl DiskSpace {
     /// Checks that `bytes` of replicated entries fit. They may use half of the reserve, since rejecting
     /// them stalls replication.
     pub(in crate::raft) fn check_replicated(&self, bytes: u64) -> Result<(), Unavailable> {
-        let free = self.free.load(Ordering::Relaxed);
-        let needed = match self.reserve {
-            0 => 0,
-            reserve => (reserve / 2).saturating_add(bytes),
-        };
-        if free < needed { Err(Unavailable::DiskFull { free, needed }) } else { Ok(()) }
+        self.check_free((self.reserve / 2).saturating_add(bytes))
     }
 
     /// Like [`DiskSpace::check_replicated`], and logs when replication stops and resumes.
@@ -123,23 +118,21 @@ impl DiskSpace {
         bytes: u64,
     ) -> Result<Reservation, Unavailable> {
         let others = self.reserved.fetch_add(bytes, Ordering::Relaxed);
-        let promise = Reservation { space: Arc::clone(self), bytes };
-        match self.check_fits(others.saturating_add(bytes)) {
-            Ok(()) => Ok(promise),
+        let reservation = Reservation { space: Arc::clone(self), bytes };
+        match self.check_free(self.reserve.saturating_add(others).saturating_add(bytes)) {
+            Ok(()) => Ok(reservation),
             Err(err) => {
-                promise.cancel();
+                reservation.cancel();
                 Err(err)
             }
         }
     }
 
-    fn check_fits(&self, bytes: u64) -> Result<(), Unavailable> {
+    /// Fails if fewer than `needed` bytes are free, unless a zero reserve disables the check.
+    fn check_free(&self, needed: u64) -> Result<(), Unavailable> {
         let free = self.free.load(Ordering::Relaxed);
-        let needed = match self.reserve {
-            0 => 0,
-            reserve => reserve.saturating_add(bytes),
-        };
-        if free < needed { Err(Unavailable::DiskFull { free, needed }) } else { Ok(()) }
+        let is_full = self.reserve > 0 && free < needed;
+        if is_full { Err(Unavailable::DiskFull { free, needed }) } else { Ok(()) }
     }
 }
 
@@ -194,7 +187,7 @@ mod tests {
         let space = Arc::new(DiskSpace::new(100));
         assert!(!space.is_low(), "no sample yet");
         assert!(space.has_headroom());
-        for (free, roomy, short, rejects) in [
+        for (free, has_headroom, is_low, rejects) in [
             (150, true, false, false),
             (149, false, false, false),
             (125, false, false, false),
@@ -204,7 +197,7 @@ mod tests {
         ] {
             space.set_free(free);
             let actual = (space.has_headroom(), space.is_low(), space.check().is_err());
-            assert_eq!(actual, (roomy, short, rejects), "{free}");
+            assert_eq!(actual, (has_headroom, is_low, rejects), "{free}");
         }
     }
 

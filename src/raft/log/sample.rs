@@ -36,13 +36,9 @@ impl Sample {
         let Some(committed) = known_committed(log)? else { return Ok(None) };
         let first = committed.index.saturating_sub(LOOKBACK_MAX);
         for index in (first..=committed.index).rev() {
-            match entry_at(log, index)? {
-                None => return Ok(None),
-                Some(entry) => {
-                    if let Some(sample) = Sample::from_entry(&entry) {
-                        return Ok(Some(sample));
-                    }
-                }
+            let Some(entry) = entry_at(log, index)? else { break };
+            if let Some(sample) = Sample::from_entry(&entry) {
+                return Ok(Some(sample));
             }
         }
         Ok(None)

@@ -32,12 +32,8 @@ pub(in crate::raft) struct LogStore {
 }
 
 impl LogStore {
-    pub(in crate::raft) fn new(
-        log: Arc<RaftLog>,
-        folder: Arc<DataDir>,
-        identity: Identity,
-    ) -> LogStore {
-        LogStore { log, tail: Arc::default(), traced: Arc::default(), owner: (folder, identity) }
+    pub(in crate::raft) fn new(log: Arc<RaftLog>, dir: Arc<DataDir>, identity: Identity) -> Self {
+        Self { log, tail: Arc::default(), traced: Arc::default(), owner: (dir, identity) }
     }
 
     /// Fails, and marks the disk as untrusted, if truncation would drop committed entries. Only a leader
@@ -54,9 +50,9 @@ impl LogStore {
             index(last_kept) + 1,
             index(committed)
         );
-        let (folder, identity) = &self.owner;
-        let marked = folder.metadata(identity).and_then(|notes| {
-            folder.write_metadata(identity, &NodeMetadata { distrust_reason: why.clone(), ..notes })
+        let (dir, identity) = &self.owner;
+        let marked = dir.metadata(identity).and_then(|meta| {
+            dir.write_metadata(identity, &NodeMetadata { distrust_reason: why.clone(), ..meta })
         });
         marked.map_err(io::Error::other)?;
         Err(io::Error::other(format!("{why}; after a restart, this replica rejoins the cluster")))
@@ -141,7 +137,7 @@ fn bounds(range: &impl RangeBounds<u64>) -> Range<u64> {
     start..end
 }
 
-/// A completion that can be awaited.
+/// A callback for the log thread, and the receiver of the result that it is called with.
 fn completion() -> (OnDurable, oneshot::Receiver<io::Result<()>>) {
     let (sender, receiver) = oneshot::channel();
     let done: OnDurable = Box::new(move |result| {

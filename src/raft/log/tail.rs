@@ -32,7 +32,7 @@ impl LogTail {
         let mut cache = self.cache.lock();
         for (entry, bytes) in entries {
             let index = entry.log_id.index;
-            if cache.entries.back().is_some_and(|(last, _)| last.log_id.index + 1 != index) {
+            if cache.last_index().is_some_and(|last| last + 1 != index) {
                 *cache = Cache::default();
             }
             cache.bytes += bytes + ENTRY_OVERHEAD;
@@ -46,7 +46,7 @@ impl LogTail {
     /// Drops the entries after `last_kept`.
     pub(super) fn truncate_after(&self, last_kept: Option<u64>) {
         let mut cache = self.cache.lock();
-        while cache.entries.back().is_some_and(|(last, _)| Some(last.log_id.index) > last_kept) {
+        while cache.last_index() > last_kept {
             if let Some((_, bytes)) = cache.entries.pop_back() {
                 cache.bytes -= bytes + ENTRY_OVERHEAD;
             }
@@ -55,24 +55,17 @@ impl LogTail {
 
     /// Drops the entries up to and including `upto`.
     pub(super) fn purge(&self, upto: u64) {
-        let mut cache = self.cache.lock();
-        while cache.entries.front().is_some_and(|(first, _)| first.log_id.index <= upto) {
-            cache.drop_oldest();
-        }
+        self.cache.lock().drop_up_to(upto);
     }
 
     /// Drops the entries that were already cached at the previous call. They have been replicated and
     /// applied by now, and a lagging follower gets them from disk.
     pub(in crate::raft) fn evict_old(&self) {
         let mut cache = self.cache.lock();
-        while cache
-            .entries
-            .front()
-            .is_some_and(|(first, _)| Some(first.log_id.index) <= cache.evict_up_to)
-        {
-            cache.drop_oldest();
+        if let Some(upto) = cache.evict_up_to {
+            cache.drop_up_to(upto);
         }
-        cache.evict_up_to = cache.entries.back().map(|(last, _)| last.log_id.index);
+        cache.evict_up_to = cache.last_index();
         if cache.entries.is_empty() {
             cache.entries = VecDeque::new();
         }
@@ -98,6 +91,16 @@ impl LogTail {
 }
 
 impl Cache {
+    fn last_index(&self) -> Option<u64> {
+        self.entries.back().map(|(last, _)| last.log_id.index)
+    }
+
+    fn drop_up_to(&mut self, upto: u64) {
+        while self.entries.front().is_some_and(|(first, _)| first.log_id.index <= upto) {
+            self.drop_oldest();
+        }
+    }
+
     fn drop_oldest(&mut self) {
         if let Some((_, bytes)) = self.entries.pop_front() {
             self.bytes -= bytes + ENTRY_OVERHEAD;

@@ -16,10 +16,10 @@ pub(super) struct TraceContexts(Mutex<BTreeMap<LogId, Context>>);
 impl TraceContexts {
     pub(super) fn remember(&self, entry: &Entry) {
         let Some(context) = traces::context_of(entry) else { return };
-        let mut known = self.0.lock();
-        known.insert(entry.log_id, context.clone());
-        if known.len() > TRACED_ENTRIES_MAX {
-            known.pop_first();
+        let mut contexts = self.0.lock();
+        contexts.insert(entry.log_id, context.clone());
+        if contexts.len() > TRACED_ENTRIES_MAX {
+            contexts.pop_first();
         }
     }
 

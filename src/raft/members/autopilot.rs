@@ -11,10 +11,8 @@ use crate::raft::peers::followers::ALIVE_FOR;
 use crate::raft::runtime::log_throttle::LogThrottle;
 use crate::raft::types::{Membership, Metrics};
 
-use super::changes::Members;
-use super::lag::lag_reason;
 use super::slots::{Voter, VoterSlot, slot_for};
-use super::target::stored_target;
+use super::{changes::Members, lag::lag_reason, target::stored_target};
 
 const INTERVAL: Duration = Duration::from_millis(250);
 /// How long a learner has to keep up before it becomes a voter.
@@ -35,7 +33,7 @@ pub(in crate::raft) fn start(members: Members, clean_up: Option<CleanUp>) -> Abo
 }
 
 async fn run(members: Members, clean_up: Option<CleanUp>) {
-    let me = members.me();
+    let me = members.inner.me;
     let mut ticks = tokio::time::interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut autopilot = Autopilot { members, clean_up, caught_up: BTreeMap::new() };
@@ -46,19 +44,19 @@ async fn run(members: Members, clean_up: Option<CleanUp>) {
         let metrics = members.metrics();
         if metrics.current_leader != Some(me) {
             autopilot.caught_up.clear();
-            members.absent().clear();
+            members.inner.down.clear();
             continue;
         }
         // Without a quorum, each attempt would only produce a log line.
         let due = autopilot.next_action(&metrics, me).filter(|_| members.has_quorum());
         let Some(change) = due else { continue };
-        let done = match change {
+        let result = match change {
             Action::CompleteJoint => members.complete_joint_config().await,
             Action::StoreTarget => members.store_target_voters().await,
             Action::Promote(id, slot) => members.promote_into(&metrics, id, slot).await,
             Action::Change(change) => members.change_as_leader(change).await,
         };
-        if let Err(err) = done
+        if let Err(err) = result
             && log_throttle.is_due(&err.to_string())
         {
             tracing::warn!(err = %err, "automatic membership change failed; retrying");
@@ -94,7 +92,7 @@ impl Autopilot {
                 .then_some(Action::CompleteJoint);
         }
         self.observe(metrics);
-        self.members.absent().observe(metrics, me);
+        self.members.inner.down.observe(metrics, me);
         if stored_target(membership) == 0 && self.members.target_voters(membership) > 0 {
             return Some(Action::StoreTarget);
         }
@@ -104,7 +102,7 @@ impl Autopilot {
         let CleanUp { after, voters_min } = self.clean_up?;
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
         let is_dead =
-            |id: &u64| self.members.absent().down_for(*id).is_some_and(|away| away >= after);
+            |id: &u64| self.members.inner.down.down_for(*id).is_some_and(|time| time >= after);
         let dead = membership.nodes().map(|(id, _)| *id).filter(is_dead);
         let mut removable = dead.filter(|id| !voters.contains(id) || voters.len() > voters_min);
         removable.next().map(|id| Action::Change(Change::Remove(id)))
@@ -112,18 +110,18 @@ impl Autopilot {
 
     /// The highest-priority slot that a stable learner can take, and that learner.
     fn next_promotion(&self, membership: &Membership) -> Option<(VoterSlot, u64)> {
-        let (absent, policy) = (self.members.absent(), self.members.policy());
-        let voters = Voter::all(membership, |id| absent.down_for(id));
-        let mut invited = self.members.invited(membership);
-        invited.retain(|id| absent.down_for(*id).is_none_or(|away| away < ALIVE_FOR));
-        let wanted = self.members.target_voters(membership);
+        let (down, policy) = (&self.members.inner.down, self.members.policy());
+        let voters = Voter::all(membership, |id| down.down_for(id));
+        let mut invited = self.members.inner.invited.among(membership);
+        invited.retain(|id| down.down_for(*id).is_none_or(|time| time < ALIVE_FOR));
+        let target = self.members.target_voters(membership);
         let stable = self.caught_up.iter().filter(|(_, since)| since.elapsed() >= STABLE_FOR);
         let slots = stable.filter_map(|(id, _)| {
             let reserved = if invited.contains(id) { 0 } else { invited.len() };
             // Slots reserved for invited learners must not reduce it to 0, which means unlimited.
-            let wanted = if wanted == 0 { 0 } else { wanted.saturating_sub(reserved).max(1) };
+            let target = if target == 0 { 0 } else { target.saturating_sub(reserved).max(1) };
             let name = &membership.get_node(id)?.name;
-            Some((slot_for(name, &voters, wanted, policy.replace_after).ok()?, *id))
+            Some((slot_for(name, &voters, target, policy.replace_after).ok()?, *id))
         });
         slots.min()
     }

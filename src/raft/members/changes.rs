@@ -11,7 +11,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::{ChangeMembers, Instant as _, Precondition};
 use tokio::sync::{Mutex, MutexGuard};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, error::Elapsed, timeout};
 
 use crate::group;
 use crate::pb::v1;
@@ -25,12 +25,10 @@ use crate::raft::state::store::Raft;
 use crate::raft::types::{Member, Membership, Metrics, NodeId, TypeConfig, name_of};
 use crate::telemetry::trace::Span;
 
-use super::down::DownTracker;
-use super::error::{MembershipError, error_from_pb};
-use super::invited::Invited;
-use super::request::MembershipRequest;
-use super::slots::Policy;
+use super::error::MembershipError::{self, Permanent, Retryable};
+use super::error::error_from_pb;
 use super::transfer::{Cause, LeaderTransfer};
+use super::{down::DownTracker, invited::Invited, request::MembershipRequest, slots::Policy};
 
 /// How long one change may take to be committed.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -55,8 +53,9 @@ pub(super) struct Inner {
     transfer: LeaderTransfer,
     proposer: Proposer,
     pub(super) policy: Policy,
-    pub(super) absent: DownTracker,
+    pub(super) down: DownTracker,
     pub(super) invited: Invited,
+    /// Serializes membership changes.
     changing: Mutex<()>,
 }
 
@@ -70,62 +69,47 @@ impl Members {
         policy: Policy,
     ) -> Members {
         let (me, peers) = (peers.me(), Arc::clone(peers));
-        let (absent, invited, changing) =
-            (DownTracker::default(), Invited::default(), Mutex::default());
-        let inner = Inner {
-            raft,
-            me,
-            peers,
-            leader,
-            transfer,
-            proposer,
-            policy,
-            absent,
-            invited,
-            changing,
-        };
+        let (down, invited, changing) = Default::default();
+        let inner =
+            Inner { raft, me, peers, leader, transfer, proposer, policy, down, invited, changing };
         Members { inner: Arc::new(inner) }
     }
 
     /// Makes a change through the current leader, retrying until the deadline.
     pub(in crate::raft) async fn change(
         &self,
-        change_request: impl Into<MembershipRequest>,
+        request: impl Into<MembershipRequest>,
         deadline: Instant,
     ) -> Result<(), MembershipError> {
-        let change_request = change_request.into();
-        let first = self.metrics().current_leader;
+        let request = request.into();
+        let first_leader = self.metrics().current_leader;
         loop {
             let metrics = self.metrics();
             // Leadership has moved; a retry would make the new leader transfer it again.
-            if change_request.change == Change::TransferLeader(0)
-                && metrics.current_leader.is_some_and(|id| first.is_some_and(|first| id != first))
+            if request.change == Change::TransferLeader(0)
+                && metrics.current_leader.zip(first_leader).is_some_and(|(now, first)| now != first)
             {
                 return Ok(());
             }
             let error = match self.inner.leader.current() {
-                Leader::Local(_) => self.change_as_leader(change_request.clone()).await.err(),
+                Leader::Local(_) => self.change_as_leader(request.clone()).await.err(),
                 Leader::Remote(peer) => {
-                    let request = v1::ChangeMembersRequest {
-                        change: Some(change_request.change.clone()),
-                        label: String::new(),
-                        keep: change_request.keep.clone(),
-                    };
-                    let changed =
-                        peer.change_members(CHANGE_TIMEOUT, request, change_request.by_operator);
-                    match changed.await {
+                    let MembershipRequest { change, by_operator, keep } = request.clone();
+                    let (change, label) = (Some(change), String::new());
+                    let message = v1::ChangeMembersRequest { change, label, keep };
+                    match peer.change_members(CHANGE_TIMEOUT, message, by_operator).await {
                         Ok(response) => error_from_pb(response),
-                        Err(err) => Some(MembershipError::Retryable(format!(
+                        Err(err) => Some(Retryable(format!(
                             "the leader {}: {err}; if this persists, start its other members, with their disks",
                             peer.name()
                         ))),
                     }
                 }
-                Leader::Unknown => Some(MembershipError::Retryable(NO_LEADER.to_owned())),
+                Leader::Unknown => Some(Retryable(NO_LEADER.to_owned())),
             };
             match error {
                 None => return Ok(()),
-                Some(MembershipError::Retryable(_)) if Instant::now() + RETRY_PAUSE < deadline => {
+                Some(Retryable(_)) if Instant::now() + RETRY_PAUSE < deadline => {
                     tokio::time::sleep(RETRY_PAUSE).await;
                 }
                 Some(error) => return Err(error),
@@ -136,13 +120,13 @@ impl Members {
     /// Makes a change locally. Fails unless this replica is the leader.
     pub(in crate::raft) async fn change_as_leader(
         &self,
-        change_request: impl Into<MembershipRequest>,
+        request: impl Into<MembershipRequest>,
     ) -> Result<(), MembershipError> {
-        let MembershipRequest { change, by_operator, keep } = change_request.into();
+        let MembershipRequest { change, by_operator, keep } = request.into();
         let _guard = self.lock_changes().await?;
         let metrics = self.metrics();
         if metrics.current_leader != Some(self.inner.me) {
-            return Err(MembershipError::Retryable("this replica is not the leader".to_owned()));
+            return Err(Retryable("this replica is not the leader".to_owned()));
         }
         match change {
             Change::Join(member) => self.join(&metrics, member, by_operator).await,
@@ -155,15 +139,13 @@ impl Members {
             Change::WantVoters(voters) => {
                 self.set_target_voters(&metrics, voters as usize, keep).await
             }
-            Change::Unfence(_) => {
-                Err(MembershipError::Permanent("this replica is not fenced".to_owned()))
-            }
+            Change::Unfence(_) => Err(Permanent("this replica is not fenced".to_owned())),
             Change::FinishUpgrade(_) => {
                 let deadline = Instant::now() + CHANGE_TIMEOUT;
                 let proposed = self.inner.proposer.propose_own(group::Change::Upgrade, deadline);
                 proposed.await.map_err(|unavailable| match unavailable {
-                    Unavailable::NotUpgraded(why) => MembershipError::Permanent(why),
-                    other => MembershipError::Retryable(other.to_string()),
+                    Unavailable::NotUpgraded(why) => Permanent(why),
+                    other => Retryable(other.to_string()),
                 })
             }
         }
@@ -172,9 +154,7 @@ impl Members {
     /// Takes the lock that serializes membership changes.
     pub(super) async fn lock_changes(&self) -> Result<MutexGuard<'_, ()>, MembershipError> {
         let guard = timeout(CHANGE_TIMEOUT, self.inner.changing.lock()).await;
-        guard.map_err(|_| {
-            MembershipError::Retryable("another membership change is in progress".to_owned())
-        })
+        guard.map_err(|_| Retryable("another membership change is in progress".to_owned()))
     }
 
     /// Completes a joint configuration that an earlier leader left, if there is one.
@@ -187,25 +167,12 @@ impl Members {
         self.submit(&metrics, ChangeMembers::AddVoterIds(BTreeSet::new())).await
     }
 
-    pub(super) fn me(&self) -> u64 {
-        self.inner.me
-    }
-
     pub(super) fn metrics(&self) -> Metrics {
         self.inner.raft.metrics().borrow_watched().clone()
     }
 
     pub(in crate::raft) fn policy(&self) -> Policy {
         self.inner.policy
-    }
-
-    pub(super) fn absent(&self) -> &DownTracker {
-        &self.inner.absent
-    }
-
-    /// The learners that an operator has added and that await promotion.
-    pub(super) fn invited(&self, membership: &Membership) -> BTreeSet<u64> {
-        self.inner.invited.among(membership)
     }
 
     async fn remove(&self, metrics: &Metrics, id: u64) -> Result<(), MembershipError> {
@@ -221,9 +188,8 @@ impl Members {
             self.check_quorum(&left, &format!("without {name}")).await?;
             if id == self.inner.me {
                 self.inner.transfer.transfer(Cause::Removal).await?;
-                return Err(MembershipError::Retryable(
-                    "leadership was transferred first; retry the removal".to_owned(),
-                ));
+                let why = "leadership was transferred first; retry the removal";
+                return Err(Retryable(why.to_owned()));
             }
             ChangeMembers::RemoveVoters(BTreeSet::from([id]))
         } else {
@@ -244,12 +210,10 @@ impl Members {
         let needed = voters.len() / 2 + 1;
         let up = self.count_responding(voters, needed).await;
         if self.metrics().current_leader != Some(self.inner.me) {
-            return Err(MembershipError::Retryable(
-                "this replica is no longer the leader".to_owned(),
-            ));
+            return Err(Retryable("this replica is no longer the leader".to_owned()));
         }
         if up < needed {
-            return Err(MembershipError::Permanent(format!(
+            return Err(Permanent(format!(
                 "{changed}, {up} of {} voters would be alive and {needed} are needed: the cluster \
                  would lose its quorum",
                 voters.len()
@@ -291,7 +255,7 @@ impl Members {
     ) -> Result<(), MembershipError> {
         // openraft would reject it too, but log an error for each attempt.
         if !self.has_quorum() {
-            return Err(MembershipError::Retryable(TOO_FEW.to_owned()));
+            return Err(Retryable(TOO_FEW.to_owned()));
         }
         let last_membership_log_id = *metrics.membership_config.log_id();
         let precondition = [Precondition::LastMembershipLogId { last_membership_log_id }];
@@ -299,10 +263,10 @@ impl Members {
         span.set_text("quorumgate.change", &change);
         let changed = self.inner.raft.change_membership_if(change, false, precondition);
         let changed = timeout(CHANGE_TIMEOUT, changed).await;
-        if let Ok(Ok(made)) = &changed
-            && let Some(membership) = &made.membership
+        if let Ok(Ok(response)) = &changed
+            && let Some(membership) = &response.membership
         {
-            span.set_log_id(made.log_id.index, made.log_id.leader_id.term)
+            span.set_log_id(response.log_id.index, response.log_id.leader_id.term)
                 .set_text("quorumgate.voters", names(membership, membership.voter_ids()))
                 .set_text("quorumgate.learners", names(membership, membership.learner_ids()));
         }
@@ -318,10 +282,7 @@ fn names(membership: &Membership, ids: impl Iterator<Item = u64>) -> String {
 
 /// Converts openraft's result of a membership change.
 fn to_result<T>(
-    result: Result<
-        Result<T, RaftError<TypeConfig, ClientWriteError<TypeConfig>>>,
-        tokio::time::error::Elapsed,
-    >,
+    result: Result<Result<T, RaftError<TypeConfig, ClientWriteError<TypeConfig>>>, Elapsed>,
 ) -> Result<(), MembershipError> {
     match result {
         Ok(Ok(_)) => Ok(()),
@@ -333,9 +294,9 @@ fn to_result<T>(
                 }
                 _ => "the leader or the membership changed concurrently",
             };
-            Err(MembershipError::Retryable(why.to_owned()))
+            Err(Retryable(why.to_owned()))
         }
-        Ok(Err(err)) => Err(MembershipError::Retryable(err.to_string())),
-        Err(_) => Err(MembershipError::Retryable("not committed in time".to_owned())),
+        Ok(Err(err)) => Err(Retryable(err.to_string())),
+        Err(_) => Err(Retryable("not committed in time".to_owned())),
     }
 }

@@ -24,13 +24,10 @@ pub(super) fn error_from_pb(response: v1::ChangeMembersResponse) -> Option<Membe
 
 /// Encodes the result of a change for the caller.
 pub(in crate::raft) fn response(result: Result<(), MembershipError>) -> v1::ChangeMembersResponse {
-    match result {
-        Ok(()) => v1::ChangeMembersResponse { refused: String::new(), retry: false },
-        Err(MembershipError::Retryable(refused)) => {
-            v1::ChangeMembersResponse { refused, retry: true }
-        }
-        Err(MembershipError::Permanent(refused)) => {
-            v1::ChangeMembersResponse { refused, retry: false }
-        }
-    }
+    let (refused, retry) = match result {
+        Ok(()) => (String::new(), false),
+        Err(MembershipError::Retryable(why)) => (why, true),
+        Err(MembershipError::Permanent(why)) => (why, false),
+    };
+    v1::ChangeMembersResponse { refused, retry }
 }

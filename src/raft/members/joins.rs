@@ -8,11 +8,11 @@ use openraft::ChangeMembers;
 use crate::limits::MEMBERS_MAX;
 use crate::pb::v1;
 use crate::raft::peers::followers::{ALIVE_FOR, is_member_alive};
-use crate::raft::transport::Lane;
+use crate::raft::transport::{CallError, Lane};
 use crate::raft::types::{Member, Membership, Metrics, NodeId};
 
 use super::changes::Members;
-use super::error::MembershipError;
+use super::error::MembershipError::{self, Permanent, Retryable};
 use super::target::{members_with_target, raise_target, stored_target};
 
 /// The timeout for identifying a replica that an operator adds.
@@ -24,25 +24,17 @@ impl Members {
         &self,
         address: &str,
     ) -> Result<v1::Member, MembershipError> {
-        let (call, request) =
-            (self.inner.peers.call(0, INVITE_TIMEOUT), v1::IdentifyRequest::default());
-        let response =
-            self.inner.peers.request(address, Lane::Control, |peer| peer.identify(call, request));
-        let info = response.await.map_err(|err| {
-            MembershipError::Retryable(format!("{address}: {}", err.describe_first_call()))
-        })?;
-        if info.initialized {
-            let name = info.name;
-            return Err(MembershipError::Permanent(format!(
-                "{name} at {address} belongs to a cluster already"
-            )));
+        let peers = &self.inner.peers;
+        let (call, request) = (peers.call(0, INVITE_TIMEOUT), v1::IdentifyRequest::default());
+        let response = peers.request(address, Lane::Control, |peer| peer.identify(call, request));
+        let failed =
+            |err: CallError| Retryable(format!("{address}: {}", err.describe_first_call()));
+        let v1::IdentifyResponse { node_id, name, address: advertised, initialized, .. } =
+            response.await.map_err(failed)?;
+        if initialized {
+            return Err(Permanent(format!("{name} at {address} belongs to a cluster already")));
         }
-        Ok(v1::Member {
-            node_id: info.node_id,
-            name: info.name,
-            address: info.address,
-            ..v1::Member::default()
-        })
+        Ok(v1::Member { node_id, name, address: advertised, ..v1::Member::default() })
     }
 
     /// Adds a replica as a learner, or updates the address of an existing member.
@@ -54,21 +46,21 @@ impl Members {
     ) -> Result<(), MembershipError> {
         let membership = metrics.membership_config.membership();
         let (id, name, address) = (joining.node_id, joining.name, joining.address);
-        let wanted = if by_operator {
+        let target = if by_operator {
             self.target_after_add(membership, id, &name)
         } else {
             self.target_voters(membership)
         };
         let kept_names = membership.nodes().map(|(_, member)| &member.kept_names).max();
         let kept_names = kept_names.cloned().unwrap_or_default();
-        let member = Member { name, address, voters_wanted: wanted, kept_names };
+        let member = Member { name, address, voters_wanted: target, kept_names };
         let known = membership.get_node(&id);
         if known.is_some_and(|known| member.has_same_name_and_address(known))
-            && (!by_operator || wanted == stored_target(membership))
+            && (!by_operator || target == stored_target(membership))
         {
             return Ok(());
         }
-        let mut updated = members_with_target(membership.nodes(), wanted);
+        let mut updated = members_with_target(membership.nodes(), target);
         if known.is_some() {
             // A replica rejects calls addressed to another node id, so a wrong address cannot turn another
             // node into a voter.
@@ -77,15 +69,12 @@ impl Members {
         }
         let replaced = self.replaced_by(metrics, &member.name)?;
         let (name, address) = (member.name.clone(), member.address.clone());
-        self.submit(
-            metrics,
-            ChangeMembers::Batch(vec![
-                ChangeMembers::SetNodes(updated),
-                ChangeMembers::RemoveNodes(replaced),
-                ChangeMembers::AddNodes(BTreeMap::from([(id, member)])),
-            ]),
-        )
-        .await?;
+        let changes = vec![
+            ChangeMembers::SetNodes(updated),
+            ChangeMembers::RemoveNodes(replaced),
+            ChangeMembers::AddNodes(BTreeMap::from([(id, member)])),
+        ];
+        self.submit(metrics, ChangeMembers::Batch(changes)).await?;
         if by_operator {
             self.inner.invited.add(id);
         }
@@ -96,16 +85,16 @@ impl Members {
     /// The target voter count after an operator adds this replica: raised, if needed, to cover it, the
     /// current voters and the learners invited earlier.
     fn target_after_add(&self, membership: &Membership, id: u64, name: &str) -> usize {
-        let wanted = self.target_voters(membership);
+        let target = self.target_voters(membership);
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
         let is_voter_of_same_name =
             |(other, known): (&u64, &Member)| voters.contains(other) && known.name == name;
         if voters.contains(&id) || membership.nodes().any(is_voter_of_same_name) {
-            return wanted;
+            return target;
         }
         let mut invited = self.inner.invited.among(membership);
         invited.insert(id);
-        raise_target(wanted, voters.len() + invited.len())
+        raise_target(target, voters.len() + invited.len())
     }
 
     /// The learners to remove when a replica of this name joins. Fails if the name is in use.
@@ -116,7 +105,7 @@ impl Members {
         let (live, dead): (Vec<u64>, Vec<u64>) =
             namesakes.map(|(other, _)| *other).partition(|other| is_alive(*other));
         if let Some(other) = live.first().copied().map(NodeId) {
-            return Err(MembershipError::Retryable(format!(
+            return Err(Retryable(format!(
                 "a member named {name} is already running (node {other}); give each replica a \
                  unique --cluster.name"
             )));
@@ -128,14 +117,13 @@ impl Members {
         // So would replicas that return under a new name each time.
         let mut lost: Vec<(Duration, u64)> = learners
             .difference(&replaced)
-            .filter_map(|id| Some((self.inner.absent.down_for(*id)?, *id)))
-            .filter(|(away, _)| *away >= ALIVE_FOR)
+            .filter_map(|id| Some((self.inner.down.down_for(*id)?, *id)))
+            .filter(|(down_for, _)| *down_for >= ALIVE_FOR)
             .collect();
         lost.sort_unstable();
         while membership.nodes().count() - replaced.len() >= MEMBERS_MAX {
             let Some((_, longest)) = lost.pop() else {
-                let text = format!("the cluster has {MEMBERS_MAX} members already");
-                return Err(MembershipError::Permanent(text));
+                return Err(Permanent(format!("the cluster has {MEMBERS_MAX} members already")));
             };
             replaced.insert(longest);
         }

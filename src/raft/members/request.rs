@@ -2,10 +2,11 @@
 
 use crate::pb::v1::change_members_request::Change;
 
-/// A requested membership change. An operator's join may raise the target voter count; a replica's not.
+/// A requested membership change. An operator's join may raise the target voter count.
 #[derive(Debug, Clone, PartialEq)]
 pub(in crate::raft) struct MembershipRequest {
     pub(super) change: Change,
+    /// False for a replica's own join and for the autopilot.
     pub(super) by_operator: bool,
     /// With a new target voter count: the names of the members to keep, if the operator gave them.
     pub(super) keep: Vec<String>,

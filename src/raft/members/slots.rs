@@ -26,14 +26,13 @@ pub(in crate::raft) struct Voter<'a> {
 }
 
 impl<'a> Voter<'a> {
-    /// The voters of a membership. `away` returns how long a node has been unresponsive.
+    /// The voters of a membership. `down_for` returns how long a node has been unresponsive.
     pub(in crate::raft) fn all(
         members: &'a Membership,
-        away: impl Fn(u64) -> Option<Duration>,
+        down_for: impl Fn(u64) -> Option<Duration>,
     ) -> Vec<Voter<'a>> {
-        let voter = |id| {
-            members.get_node(&id).map(|member| Voter { id, name: &member.name, down_for: away(id) })
-        };
+        let voter =
+            |id| Some(Voter { id, name: &members.get_node(&id)?.name, down_for: down_for(id) });
         members.voter_ids().filter_map(voter).collect()
     }
 }
@@ -62,11 +61,11 @@ pub(in crate::raft) enum PromotionBlocker {
     InReserve(String, Duration),
 }
 
-/// Finds a slot for the caught-up learner `name`. `wanted` is the target voter count; 0: unlimited.
+/// Finds a slot for the caught-up learner `name`. `target` is the target voter count; 0: unlimited.
 pub(in crate::raft) fn slot_for(
     name: &str,
     voters: &[Voter<'_>],
-    wanted: usize,
+    target: usize,
     replace_after: Option<Duration>,
 ) -> Result<VoterSlot, PromotionBlocker> {
     let mut same_name = voters.iter().filter(|voter| voter.name == name).peekable();
@@ -74,25 +73,21 @@ pub(in crate::raft) fn slot_for(
         let down = same_name.all(|voter| voter.down_for.is_some());
         return if down { Ok(VoterSlot::SameName) } else { Err(PromotionBlocker::DuplicateName) };
     }
-    let has_vacancy = wanted == 0 || voters.len() < wanted;
+    let has_vacancy = target == 0 || voters.len() < target;
     let longest = voters.iter().filter_map(|voter| Some((voter.down_for?, voter)));
-    let Some((away, down)) = longest.max_by_key(|(away, _)| *away) else {
-        return if has_vacancy {
-            Ok(VoterSlot::Vacant)
-        } else {
-            Err(PromotionBlocker::Full(wanted))
-        };
+    let Some((down_for, down)) = longest.max_by_key(|(down_for, _)| *down_for) else {
+        return has_vacancy.then_some(VoterSlot::Vacant).ok_or(PromotionBlocker::Full(target));
     };
     // With an even number of voters, one more does not raise the quorum size.
     let keeps_quorum = voters.len().is_multiple_of(2);
-    if wanted == 0 || (has_vacancy && keeps_quorum) {
+    if target == 0 || (has_vacancy && keeps_quorum) {
         return Ok(VoterSlot::Vacant);
     }
     match replace_after {
-        Some(after) if away > after => Ok(VoterSlot::Replacing(down.id)),
+        Some(after) if down_for > after => Ok(VoterSlot::Replacing(down.id)),
         Some(after) => Err(PromotionBlocker::InReserve(down.name.to_owned(), after)),
         None if has_vacancy => Err(PromotionBlocker::Quorum(down.name.to_owned())),
-        None => Err(PromotionBlocker::Full(wanted)),
+        None => Err(PromotionBlocker::Full(target)),
     }
 }
 
@@ -107,23 +102,23 @@ mod tests {
     fn slot(
         voters: &str,
         name: &str,
-        wanted: usize,
+        target: usize,
         after: Option<Duration>,
     ) -> Result<VoterSlot, PromotionBlocker> {
-        let away = |how: char| match how {
+        let down_for = |how: char| match how {
             '+' => None,
             '-' => Some(Duration::from_secs(2)),
             _ => Some(AFTER * 2),
         };
         let names = ["1", "2", "3", "4", "5"];
         let voters = voters.chars().zip(names).zip(1..);
-        let voters = voters.map(|((how, name), id)| Voter { id, name, down_for: away(how) });
-        slot_for(name, &voters.collect::<Vec<_>>(), wanted, after)
+        let voters = voters.map(|((how, name), id)| Voter { id, name, down_for: down_for(how) });
+        slot_for(name, &voters.collect::<Vec<_>>(), target, after)
     }
 
     #[test]
     fn a_returning_replica_always_takes_its_own_slot() {
-        for wanted in 0..=5 {
+        for target in 0..=5 {
             for after in [None, Some(AFTER)] {
                 for (voters, expected) in [
                     ("+++", Err(PromotionBlocker::DuplicateName)),
@@ -131,7 +126,7 @@ mod tests {
                     ("-++", Ok(VoterSlot::SameName)),
                     ("=+-", Ok(VoterSlot::SameName)),
                 ] {
-                    assert_eq!(slot(voters, "1", wanted, after), expected, "{voters} of {wanted}");
+                    assert_eq!(slot(voters, "1", target, after), expected, "{voters} of {target}");
                 }
             }
         }
@@ -139,7 +134,7 @@ mod tests {
 
     #[test]
     fn a_new_replica_is_promoted_within_the_target_and_without_risking_quorum() {
-        let (free, full) = (Ok(VoterSlot::Vacant), |wanted| Err(PromotionBlocker::Full(wanted)));
+        let (free, full) = (Ok(VoterSlot::Vacant), |target| Err(PromotionBlocker::Full(target)));
         let reserve = |name: &str| Err(PromotionBlocker::InReserve(name.to_owned(), AFTER));
         let quorum = |name: &str| Err(PromotionBlocker::Quorum(name.to_owned()));
         // Voters, target count, and the expected result with and without replacement.
@@ -168,12 +163,12 @@ mod tests {
             ("+=-++", 5, Ok(VoterSlot::Replacing(2)), full(5)),
             ("+-=++", 5, Ok(VoterSlot::Replacing(3)), full(5)),
         ];
-        for (voters, wanted, replacing, never) in table {
-            assert_eq!(slot(voters, "9", wanted, Some(AFTER)), replacing, "{voters} of {wanted}");
+        for (voters, target, replacing, never) in table {
+            assert_eq!(slot(voters, "9", target, Some(AFTER)), replacing, "{voters} of {target}");
             assert_eq!(
-                slot(voters, "9", wanted, None),
+                slot(voters, "9", target, None),
                 never,
-                "{voters} of {wanted}, no replacing"
+                "{voters} of {target}, no replacing"
             );
         }
     }

@@ -13,21 +13,21 @@ pub(super) fn stored_target(membership: &Membership) -> usize {
 pub(in crate::raft) fn effective_target(membership: &Membership, expect: usize) -> usize {
     match stored_target(membership) {
         0 if expect > 0 => expect.max(membership.voter_ids().count()),
-        said => said,
+        stored => stored,
     }
 }
 
 /// Raises a target to at least `voters`. An unlimited target (0) stays unlimited.
-pub(super) fn raise_target(wanted: usize, voters: usize) -> usize {
-    if wanted == 0 { 0 } else { wanted.max(voters) }
+pub(super) fn raise_target(target: usize, voters: usize) -> usize {
+    if target == 0 { 0 } else { target.max(voters) }
 }
 
-/// Copies of these members with the target set to `wanted`.
+/// Copies of these members with the target set to `target`.
 pub(in crate::raft) fn members_with_target<'a>(
     members: impl IntoIterator<Item = (&'a u64, &'a Member)>,
-    wanted: usize,
+    target: usize,
 ) -> BTreeMap<u64, Member> {
-    let with_target = |member: &Member| Member { voters_wanted: wanted, ..member.clone() };
+    let with_target = |member: &Member| Member { voters_wanted: target, ..member.clone() };
     members.into_iter().map(|(id, member)| (*id, with_target(member))).collect()
 }
 
@@ -38,21 +38,21 @@ mod tests {
     use super::*;
     use crate::raft::types::convert;
 
-    fn three(wanted: usize) -> Membership {
+    fn three(target: usize) -> Membership {
         let members = [1, 2, 3].map(|id| (id, Member::default()));
-        let members = members_with_target(members.iter().map(|(id, member)| (id, member)), wanted);
+        let members = members_with_target(members.iter().map(|(id, member)| (id, member)), target);
         Membership::new(vec![BTreeSet::from([1, 2, 3])], members).unwrap()
     }
 
     #[test]
     fn the_stored_target_takes_precedence_over_the_flag() {
-        for (said, expect, expected) in
+        for (stored, expect, expected) in
             [(0, 0, 0), (0, 1, 3), (0, 5, 5), (1, 0, 1), (1, 5, 1), (5, 3, 5)]
         {
             assert_eq!(
-                effective_target(&three(said), expect),
+                effective_target(&three(stored), expect),
                 expected,
-                "{said} stored, {expect} expected"
+                "{stored} stored, {expect} expected"
             );
         }
         assert_eq!([(0, 4), (3, 4), (5, 4)].map(|(w, voters)| raise_target(w, voters)), [0, 4, 5]);

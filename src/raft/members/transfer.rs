@@ -14,7 +14,7 @@ use crate::raft::state::store::Raft;
 use crate::raft::types::{Metrics, name_of};
 use crate::telemetry::trace::{Span, key};
 
-use super::error::MembershipError;
+use super::error::MembershipError::{self, Permanent, Retryable};
 use super::lag::lag_reason;
 
 /// How long a successor may take to become the leader.
@@ -95,7 +95,7 @@ impl LeaderTransfer {
             self.successor_with_space().or_else(|| self.successor(|id| !self.is_low_on_disk(id)));
         match best.or_else(|| self.successor(|_| true)) {
             Some(id) => self.transfer_to(id, cause).await,
-            None => Err(MembershipError::Permanent("no other voter is alive".to_owned())),
+            None => Err(Permanent("no other voter is alive".to_owned())),
         }
     }
 
@@ -127,20 +127,13 @@ impl LeaderTransfer {
         let name = name_of(metrics, to);
         let can_catch_up =
             to != self.me && !self.is_low_on_disk(to) && is_member_alive(metrics, to);
-        if let Some(lacks) = lag_reason(metrics, to).filter(|_| can_catch_up) {
-            return Err(MembershipError::Retryable(format!(
-                "{name} cannot become the leader yet: {lacks}"
-            )));
+        if let Some(lag) = lag_reason(metrics, to).filter(|_| can_catch_up) {
+            return Err(Retryable(format!("{name} cannot become the leader yet: {lag}")));
         }
         self.transfer_to(to, Cause::Requested).await?;
         let other = self.metrics().current_leader.filter(|leader| *leader != to);
-        let refused = |other| {
-            MembershipError::Retryable(format!(
-                "{} became the leader, not {name}",
-                name_of(metrics, other)
-            ))
-        };
-        other.map_or(Ok(()), |other| Err(refused(other)))
+        let Some(other) = other else { return Ok(()) };
+        Err(Retryable(format!("{} became the leader, not {name}", name_of(metrics, other))))
     }
 
     /// Transfers leadership to this voter. Also succeeds if another voter wins the election.
@@ -151,19 +144,17 @@ impl LeaderTransfer {
             return Ok(());
         }
         if !metrics.membership_config.membership().voter_ids().any(|id| id == to) {
-            return Err(MembershipError::Permanent(format!("{name} is not a voter")));
+            return Err(Permanent(format!("{name} is not a voter")));
         }
         match time_since_ack(&metrics, to) {
             Some(silence) if silence < ALIVE_FOR => {}
-            Some(_) => return Err(MembershipError::Permanent(format!("{name} does not respond"))),
+            Some(_) => return Err(Permanent(format!("{name} does not respond"))),
             // This replica has only just become the leader.
-            None => {
-                return Err(MembershipError::Retryable(format!("{name} has not responded yet")));
-            }
+            None => return Err(Retryable(format!("{name} has not responded yet"))),
         }
         // A leader that must step down accepts any successor.
         if cause == Cause::Requested && self.is_low_on_disk(to) {
-            return Err(MembershipError::Permanent(format!(
+            return Err(Permanent(format!(
                 "the disk of {name} is nearly full, and a leader needs space for all pushes: free \
                  some space there"
             )));
@@ -179,15 +170,13 @@ impl LeaderTransfer {
 
     /// Starts the transfer, and waits until another replica is the leader.
     async fn transfer_and_wait(&self, to: u64, name: &str) -> Result<(), MembershipError> {
-        let fatal = |err: &dyn std::fmt::Display| MembershipError::Retryable(err.to_string());
-        self.raft.trigger().transfer_leader(to).await.map_err(|err| fatal(&err))?;
+        self.raft.trigger().transfer_leader(to).await.map_err(|err| Retryable(err.to_string()))?;
         let deadline = Instant::now() + TRANSFER_TIMEOUT;
         let mut server = self.raft.server_metrics();
         while server.borrow_watched().current_leader.is_none_or(|id| id == self.me) {
             let changed = timeout_at(deadline, server.changed()).await;
-            let late =
-                |_| MembershipError::Retryable(format!("{name} did not become the leader in time"));
-            changed.map_err(late)?.map_err(|err| fatal(&err))?;
+            let late = |_| Retryable(format!("{name} did not become the leader in time"));
+            changed.map_err(late)?.map_err(|err| Retryable(err.to_string()))?;
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use crate::raft::peers::followers::is_member_alive;
 use crate::raft::types::{Membership, Metrics, NodeId};
 
 use super::changes::Members;
-use super::error::MembershipError;
+use super::error::MembershipError::{self, Permanent, Retryable};
 use super::lag::lag_reason;
 use super::slots::{PromotionBlocker, Voter, VoterSlot, slot_for};
 use super::target::{effective_target, members_with_target, raise_target, stored_target};
@@ -24,10 +24,8 @@ impl Members {
     pub(in crate::raft) fn may_be_promoted(&self, membership: &Membership) -> bool {
         let Some(me) = membership.get_node(&self.inner.me) else { return false };
         let voters = Voter::all(membership, |_| None);
-        !matches!(
-            slot_for(&me.name, &voters, self.target_voters(membership), None),
-            Err(PromotionBlocker::Full(_))
-        )
+        let slot = slot_for(&me.name, &voters, self.target_voters(membership), None);
+        !matches!(slot, Err(PromotionBlocker::Full(_)))
     }
 
     /// Sets the target voter count, and the names to keep unless `keep` is empty.
@@ -38,9 +36,7 @@ impl Members {
         keep: Vec<String>,
     ) -> Result<(), MembershipError> {
         if !(1..=MEMBERS_MAX).contains(&voters) || keep.len() > MEMBERS_MAX {
-            return Err(MembershipError::Permanent(format!(
-                "a cluster has 1 to {MEMBERS_MAX} voters"
-            )));
+            return Err(Permanent(format!("a cluster has 1 to {MEMBERS_MAX} voters")));
         }
         let membership = metrics.membership_config.membership();
         let knows_names = keep.is_empty() || membership.nodes().any(|(_, m)| m.kept_names == keep);
@@ -66,16 +62,14 @@ impl Members {
     ) -> Result<(), MembershipError> {
         let membership = metrics.membership_config.membership();
         let node = NodeId(id);
-        let unknown = || MembershipError::Permanent(format!("node {node} is not a member"));
+        let unknown = || Permanent(format!("node {node} is not a member"));
         let name = &membership.get_node(&id).ok_or_else(unknown)?.name;
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
         if voters.contains(&id) {
             return Ok(());
         }
-        if let Some(lacks) = lag_reason(metrics, id) {
-            return Err(MembershipError::Retryable(format!(
-                "{name} (node {node}) cannot vote yet: {lacks}"
-            )));
+        if let Some(lag) = lag_reason(metrics, id) {
+            return Err(Retryable(format!("{name} (node {node}) cannot vote yet: {lag}")));
         }
         let same_name = membership.nodes().filter(|(other, m)| **other != id && m.name == *name);
         let (mut old_voters, old_learners): (BTreeSet<u64>, BTreeSet<u64>) =
@@ -85,16 +79,14 @@ impl Members {
         }
         let new_voters: Vec<u64> = voters.difference(&old_voters).copied().chain([id]).collect();
         self.check_quorum(&new_voters, &format!("with {name} among the voters")).await?;
-        let wanted = self.target_voters(membership);
-        let wanted = if slot.is_none() { raise_target(wanted, new_voters.len()) } else { wanted };
+        let target = self.target_voters(membership);
+        let target = if slot.is_none() { raise_target(target, new_voters.len()) } else { target };
         let mut changes = vec![
-            ChangeMembers::SetNodes(members_with_target(membership.nodes(), wanted)),
+            ChangeMembers::SetNodes(members_with_target(membership.nodes(), target)),
             ChangeMembers::AddVoterIds(BTreeSet::from([id])),
         ];
-        let replaced: Vec<String> = old_voters
-            .iter()
-            .filter_map(|old| Some(membership.get_node(old)?.to_string()))
-            .collect();
+        let replaced = old_voters.iter().filter_map(|old| membership.get_node(old));
+        let replaced: Vec<_> = replaced.map(ToString::to_string).collect();
         if !old_voters.is_empty() {
             changes.push(ChangeMembers::RemoveVoters(old_voters));
         }

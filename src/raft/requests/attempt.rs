@@ -17,6 +17,7 @@ pub(crate) struct Applied {
 }
 
 /// The result of an attempt for one mutation.
+#[derive(Clone)]
 pub(super) enum MutationResult {
     Decided(Result<Applied, Unavailable>),
     /// Undecided: retry with the same request id.
@@ -36,22 +37,23 @@ pub(super) struct Attempt {
 
 impl Attempt {
     pub(super) fn retry(count: usize, proposed: bool, detail: impl Into<String>) -> Attempt {
-        let fates =
-            std::iter::repeat_with(|| MutationResult::Retry { proposed }).take(count).collect();
-        Attempt { results: fates, detail: detail.into() }
+        Attempt { results: vec![MutationResult::Retry { proposed }; count], detail: detail.into() }
     }
 
     pub(super) fn failed(count: usize, unavailable: &Unavailable) -> Attempt {
-        let fate = || MutationResult::Decided(Err(unavailable.clone()));
-        let fates = std::iter::repeat_with(fate).take(count).collect();
-        Attempt { results: fates, detail: String::new() }
+        Attempt::decided(vec![MutationResult::Decided(Err(unavailable.clone())); count])
+    }
+
+    /// An attempt in which no mutation needs a retry.
+    pub(super) fn decided(results: Vec<MutationResult>) -> Attempt {
+        Attempt { results, detail: String::new() }
     }
 
     /// Decodes the leader's response to a forwarded batch.
     pub(super) fn from_pb(results: Vec<v1::Proposed>) -> Attempt {
         let mut detail = String::new();
-        let fates = results.into_iter().map(|one| result_from_pb(one, &mut detail)).collect();
-        Attempt { results: fates, detail }
+        let results = results.into_iter().map(|one| result_from_pb(one, &mut detail)).collect();
+        Attempt { results, detail }
     }
 }
 

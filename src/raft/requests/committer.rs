@@ -35,8 +35,7 @@ use crate::time::clock::UnixNanos;
 
 use super::attempt::{Applied, Attempt, MutationResult};
 use super::older_format::{downgrade, import_of};
-use super::pending::PendingChange;
-use super::spans::BatchSpan;
+use super::{pending::PendingChange, spans::BatchSpan};
 
 /// Pause before an undecided proposal is retried.
 const RETRY_PAUSE: Duration = Duration::from_millis(5);
@@ -70,16 +69,13 @@ impl Committer {
             let leader = self.leader.current();
             let choice = self.formats.choose(&leader, waiting.iter().map(|w| &w.mutation.change));
             if let FormatChoice::Older { format, why } = &choice {
-                waiting = waiting
-                    .into_iter()
-                    .filter_map(|one| downgrade(one, *format, &leader, why))
-                    .collect();
+                let rewrite = |one| downgrade(one, *format, &leader, why);
+                waiting = waiting.into_iter().filter_map(rewrite).collect();
             }
             let Some(deadline) = waiting.iter().map(|w| w.deadline).max() else { return };
             // A forwarded change is never forwarded again.
-            for one in
-                waiting.iter_mut().filter(|w| !w.forwarded || !matches!(leader, Leader::Remote(_)))
-            {
+            let is_remote = matches!(leader, Leader::Remote(_));
+            for one in waiting.iter_mut().filter(|w| !w.forwarded || !is_remote) {
                 one.trace.start_attempt(&leader);
             }
             let attempt = match choice.format() {
@@ -88,8 +84,8 @@ impl Committer {
             };
             detail = attempt.detail;
             let mut retries = Vec::new();
-            for (mut one, fate) in waiting.into_iter().zip(attempt.results) {
-                match fate {
+            for (mut one, result) in waiting.into_iter().zip(attempt.results) {
+                match result {
                     MutationResult::Decided(result) => one.decide(result),
                     MutationResult::Retry { proposed } => {
                         one.proposed |= proposed;
@@ -137,18 +133,15 @@ impl Committer {
         // Versions before format 3 report no time.
         let peers_report_no_time = self.machine.newest_format() < Some(BatchFormat::V3)
             && self.time.peer_table.knows_of_format_below(BatchFormat::V3.number());
-        let own = self.time.clock.now();
-        (peers_report_no_time || (has_waited && !sets_deadlines)).then_some((own, own))
+        let local = self.time.clock.now();
+        (peers_report_no_time || (has_waited && !sets_deadlines)).then_some((local, local))
     }
 
     /// Triggers a probe of the peers, and retries the batch: their clocks or versions are unknown.
     fn retry_after_probe(&self, count: usize) -> Attempt {
         self.time.peer_table.request_probe();
-        Attempt::retry(
-            count,
-            false,
-            "the leader is waiting for its peers to report their time and version",
-        )
+        let detail = "the leader is waiting for its peers to report their time and version";
+        Attempt::retry(count, false, detail)
     }
 
     /// Makes one attempt, locally or through the leader. The futures are boxed because spawning copies them.
@@ -205,7 +198,7 @@ impl Committer {
             std::iter::zip(waiting, &reservations).filter(|(_, reservation)| reservation.is_ok());
         let fitting: Vec<_> = reserved.map(|(w, _)| w).collect();
         let written = if fitting.is_empty() {
-            Attempt::retry(0, false, "")
+            Attempt::decided(Vec::new())
         } else if format < BatchFormat::V4 && fitting.iter().any(|w| import_of(w).is_some()) {
             Box::pin(self.write_with_imports(header, &fitting, deadline)).await
         } else if let Ok(_shared) = timeout_at(deadline, self.log_access.read()).await {
@@ -214,14 +207,12 @@ impl Committer {
             Attempt::retry(fitting.len(), false, "the log is overloaded")
         };
         let mut results = written.results.into_iter();
-        let fate = |reservation: Result<_, _>| match reservation {
+        let result_for = |reservation: Result<_, _>| match reservation {
             Ok(_reservation) => results.next(),
             Err(full) => Some(MutationResult::Decided(Err(full))),
         };
-        Attempt {
-            results: reservations.into_iter().filter_map(fate).collect(),
-            detail: written.detail,
-        }
+        let results = reservations.into_iter().filter_map(result_for).collect();
+        Attempt { results, detail: written.detail }
     }
 
     /// Writes a batch with imports in a format that does not support them.
@@ -241,20 +232,20 @@ impl Committer {
         let others: Vec<_> = waiting.iter().copied().filter(|w| import_of(w).is_none()).collect();
         let (first, mut last) = self.write(header, &others, deadline).await;
         let (mut other_results, mut detail) = (first.results.into_iter(), first.detail);
-        let mut fates = Vec::with_capacity(waiting.len());
+        let mut results = Vec::with_capacity(waiting.len());
         for one in waiting {
             match (import_of(one), last) {
-                (None, _) => fates.extend(other_results.next()),
-                (Some(_), None) => fates.push(MutationResult::Retry { proposed: false }),
+                (None, _) => results.extend(other_results.next()),
+                (Some(_), None) => results.push(MutationResult::Retry { proposed: false }),
                 (Some(import), Some(after)) => {
                     let (mut attempt, written) =
                         self.write_import(header, one, import, after, deadline).await;
-                    fates.extend(attempt.results.pop());
+                    results.extend(attempt.results.pop());
                     (last, detail) = (written, attempt.detail);
                 }
             }
         }
-        Attempt { results: fates, detail }
+        Attempt { results, detail }
     }
 
     /// Writes one import, whose result is the attempt's last. Also returns the last entry known to be applied.
@@ -274,8 +265,7 @@ impl Committer {
             }
             Err(outcome) => {
                 let applied = Applied { outcome, index: after.index, term: after.leader_id.term };
-                let fates = vec![MutationResult::Decided(Ok(applied))];
-                (Attempt { results: fates, detail: String::new() }, Some(after))
+                (Attempt::decided(vec![MutationResult::Decided(Ok(applied))]), Some(after))
             }
         }
     }
@@ -313,7 +303,7 @@ impl Committer {
                 let outcomes = response.data.0.into_iter();
                 let applied = outcomes.map(|outcome| Applied { outcome, index, term });
                 let results = applied.map(|applied| MutationResult::Decided(Ok(applied))).collect();
-                return (Attempt { results, detail: String::new() }, Some(response.log_id));
+                return (Attempt::decided(results), Some(response.log_id));
             }
             Ok(Ok(Err(err))) => {
                 let proposed = !matches!(err, ClientWriteError::ForwardToLeader(_));
@@ -376,11 +366,10 @@ async fn forward(peer: &LeaderPeer, waiting: &[PendingChange], deadline: Instant
     }
     match response {
         Ok(response) if response.results.len() == count => Attempt::from_pb(response.results),
-        Ok(_) => Attempt::retry(
-            count,
-            true,
-            format!("incomplete response from the leader {}", peer.name()),
-        ),
+        Ok(_) => {
+            let detail = format!("incomplete response from the leader {}", peer.name());
+            Attempt::retry(count, true, detail)
+        }
         Err(err) => {
             let proposed = !matches!(err, CallError::Refused(_) | CallError::Unreachable(_));
             Attempt::retry(count, proposed, peer.summarize(&err))

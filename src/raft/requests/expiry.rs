@@ -6,8 +6,7 @@ use std::time::Duration;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep};
 
-use super::committer::Committer;
-use super::proposer::Proposer;
+use super::{committer::Committer, proposer::Proposer};
 use crate::group::Change;
 use crate::limits::EXPIRED_AT_ONCE;
 use crate::raft::leader::view::Leader;
@@ -25,9 +24,9 @@ pub(in crate::raft) fn start(committer: Arc<Committer>, proposer: Proposer) -> A
                 continue;
             };
             let change = Change::Expire { until, most: EXPIRED_AT_ONCE };
-            let done = proposer.propose_own(change, Instant::now() + PROPOSE_TIMEOUT).await;
+            let result = proposer.propose_own(change, Instant::now() + PROPOSE_TIMEOUT).await;
             // Work off a backlog at once; otherwise pause, so that several expiries share an entry.
-            if done.is_err() || !is_due(&committer, until) {
+            if result.is_err() || !is_due(&committer, until) {
                 sleep(INTERVAL).await;
             }
         }

@@ -8,12 +8,12 @@ use crate::raft::leader::view::Leader;
 /// Rewrites a change for `format`, or rejects it until the upgrade has ended. The leader keeps an import
 /// unchanged, for `Committer::write_with_imports`.
 pub(super) fn downgrade(
-    mut one: PendingChange,
+    mut pending: PendingChange,
     format: BatchFormat,
     leader: &Leader,
     why: &str,
 ) -> Option<PendingChange> {
-    let change = &mut one.mutation.change;
+    let change = &mut pending.mutation.change;
     // Drop a TTL that comes from the operator's rules; only one that the client set fails the push.
     if format < BatchFormat::V3 && change.schedule().is_some_and(|it| !it.is_set_by_client()) {
         change.set_schedule(Schedule::default());
@@ -30,14 +30,14 @@ pub(super) fn downgrade(
         _ => change.format(),
     };
     if needed <= format {
-        return Some(one);
+        return Some(pending);
     }
-    one.decide(Err(Unavailable::NotUpgraded(why.to_owned())));
+    pending.decide(Err(Unavailable::NotUpgraded(why.to_owned())));
     None
 }
 
-pub(super) fn import_of(one: &PendingChange) -> Option<&Import> {
-    match &one.mutation.change {
+pub(super) fn import_of(pending: &PendingChange) -> Option<&Import> {
+    match &pending.mutation.change {
         Change::Import(import) => Some(import),
         _ => None,
     }

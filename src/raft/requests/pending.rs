@@ -39,12 +39,8 @@ impl PendingChange {
 
     /// Replies with a timeout if the change may have been committed, and otherwise with no quorum.
     pub(super) fn give_up(self, detail: &str) {
-        let unavailable = if self.proposed {
-            Unavailable::Timeout(detail.to_owned())
-        } else {
-            Unavailable::NoQuorum(detail.to_owned())
-        };
-        self.respond(Err(unavailable));
+        let error = if self.proposed { Unavailable::Timeout } else { Unavailable::NoQuorum };
+        self.respond(Err(error(detail.to_owned())));
     }
 }
 

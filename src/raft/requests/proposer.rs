@@ -15,10 +15,8 @@ use crate::raft::error::Unavailable;
 use crate::raft::runtime::random::random;
 use crate::telemetry::trace::{Context, Span};
 
-use super::attempt::Applied;
-use super::committer::Committer;
-use super::pending::PendingChange;
 use super::spans::{self, ChangeTrace};
+use super::{attempt::Applied, committer::Committer, pending::PendingChange};
 
 /// How long after its deadline a change gets a result at the latest.
 const GRACE: Duration = Duration::from_millis(250);
@@ -86,7 +84,7 @@ impl Proposer {
         mutation: Mutation,
         deadline: Instant,
         forwarded: bool,
-        trail: ChangeTrace,
+        trace: ChangeTrace,
     ) -> Result<Applied, Unavailable> {
         let busy =
             |_| Unavailable::NoQuorum("other deletions by selector are in progress".to_owned());
@@ -97,7 +95,7 @@ impl Proposer {
         };
         let (reply, response) = oneshot::channel();
         let waiting =
-            PendingChange { mutation, deadline, forwarded, proposed: false, trace: trail, reply };
+            PendingChange { mutation, deadline, forwarded, proposed: false, trace, reply };
         match timeout_at(deadline, self.queue.send(waiting)).await {
             Ok(sent) => sent.map_err(|_| Unavailable::ShuttingDown)?,
             Err(_) => return Err(Unavailable::NoQuorum("the proposal queue is full".to_owned())),

@@ -67,18 +67,18 @@ impl Reader {
         let fetcher = Arc::new(Fetcher { raft, leader, followers });
         Reader::with_fetch(move |deadline| {
             let fetcher = Arc::clone(&fetcher);
-            async move { fetcher.ask(deadline).await }
+            async move { fetcher.fetch(deadline).await }
         })
     }
 
-    fn with_fetch<A, F>(ask: A) -> Reader
+    fn with_fetch<A, F>(fetch: A) -> Reader
     where
         A: Fn(Instant) -> F + Send + 'static,
         F: Future<Output = Result<Attempt, Unavailable>> + Send + 'static,
     {
         let (queue, waiting) = mpsc::channel(READ_QUEUE_LEN);
         let last_error = LastError::default();
-        tokio::spawn(run(waiting, Arc::clone(&last_error), ask));
+        tokio::spawn(run(waiting, Arc::clone(&last_error), fetch));
         Reader { queue, last_error }
     }
 
@@ -88,7 +88,7 @@ impl Reader {
         deadline: Instant,
     ) -> Result<ReadIndex, Unavailable> {
         let span = Span::child_of_current("read index");
-        let result = self.ask(deadline, false, span.context().clone()).await;
+        let result = self.enqueue(deadline, false, span.context().clone()).await;
         if let Ok(ReadIndex { index, term }) = result {
             span.set_log_id(index, term);
         }
@@ -100,10 +100,10 @@ impl Reader {
         &self,
         deadline: Instant,
     ) -> Result<ReadIndex, Unavailable> {
-        self.ask(deadline, true, Context::default()).await
+        self.enqueue(deadline, true, Context::default()).await
     }
 
-    async fn ask(
+    async fn enqueue(
         &self,
         deadline: Instant,
         forwarded: bool,
@@ -128,14 +128,14 @@ impl Reader {
 }
 
 /// Serves the queued reads, one read index request at a time.
-async fn run<A, F>(mut queue: mpsc::Receiver<PendingRead>, last_error: LastError, ask: A)
+async fn run<A, F>(mut queue: mpsc::Receiver<PendingRead>, last_error: LastError, fetch: A)
 where
     A: Fn(Instant) -> F,
     F: Future<Output = Result<Attempt, Unavailable>>,
 {
     while let Some(first) = queue.recv().await {
         let mut waiting = vec![first];
-        set_last_error(&last_error, "no answer in time");
+        "no answer in time".clone_into(&mut last_error.lock());
         loop {
             // Every read that has arrived by now is served by the next request.
             while let Ok(more) = queue.try_recv() {
@@ -146,9 +146,9 @@ where
             // The leader's span appears in the first sampled trace among these reads.
             let trace = waiting.iter().map(|w| &w.trace).find(|trace| trace.is_sampled());
             let span = Span::from(trace.cloned().unwrap_or_default());
-            let result = span.scope(ask(last)).await;
+            let result = span.scope(fetch(last)).await;
             if let Ok(Attempt::Retry(why)) = &result {
-                set_last_error(&last_error, why);
+                last_error.lock().clone_from(why);
             }
             waiting = settle(waiting, &result);
             if !waiting.is_empty() {
@@ -156,10 +156,6 @@ where
             }
         }
     }
-}
-
-fn set_last_error(last_error: &LastError, why: &str) {
-    why.clone_into(&mut last_error.lock());
 }
 
 /// Replies to the reads that `result` decides, and returns those that keep waiting.
@@ -195,8 +191,8 @@ enum Attempt {
     Retry(String),
 }
 
+/// Gets a read index from the leader, or from a quorum if this replica is the leader.
 struct Fetcher {
-    /// Gets a read index from the leader, or from a quorum if this replica is the leader.
     raft: Raft,
     leader: LeaderView,
     followers: Arc<Followers>,
@@ -204,14 +200,14 @@ struct Fetcher {
 
 impl Fetcher {
     /// Makes one attempt, which ends by `deadline`.
-    async fn ask(&self, deadline: Instant) -> Result<Attempt, Unavailable> {
+    async fn fetch(&self, deadline: Instant) -> Result<Attempt, Unavailable> {
         let now = Instant::now();
         let timeout = deadline.saturating_duration_since(now).min(ATTEMPT_TIMEOUT);
         match self.leader.current() {
-            Leader::Local(me) => self.ask_followers(me, timeout).await,
+            Leader::Local(me) => self.confirm_leadership(me, timeout).await,
             Leader::Remote(peer) => Ok(tokio::select! {
                 biased;
-                attempt = ask_leader(&peer, timeout) => attempt,
+                attempt = fetch_from_leader(&peer, timeout) => attempt,
                 () = self.leader.wait_for_change(Some(peer.id())) => Attempt::Retry("the leader has changed".to_owned()),
             }),
             Leader::Unknown => {
@@ -222,17 +218,13 @@ impl Fetcher {
     }
 
     /// Confirms leadership with a quorum, unless the injected bug of trusting a lease is on.
-    async fn ask_followers(&self, me: u64, timeout: Duration) -> Result<Attempt, Unavailable> {
+    async fn confirm_leadership(&self, me: u64, timeout: Duration) -> Result<Attempt, Unavailable> {
         if fault_injection::bug(Bug::LeaseRead)
             && let Some(id) = self.raft.metrics().borrow_watched().local_committed
         {
             let read_index = ReadIndex { index: id.index, term: id.leader_id.term };
             return Ok(Attempt::Index { read_index, is_local: true });
         }
-        self.ask_quorum(me, timeout).await
-    }
-
-    async fn ask_quorum(&self, me: u64, timeout: Duration) -> Result<Attempt, Unavailable> {
         let (sent_at, until) = (self.followers.now(), Instant::now() + timeout);
         // A zero age forces a heartbeat round: a lease could have lapsed unnoticed.
         let option = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(timeout);
@@ -255,12 +247,12 @@ impl Fetcher {
                 })
             }
             Err(RaftError::Fatal(fatal)) => Err(Unavailable::Fatal(fatal.to_string())),
-            Err(RaftError::APIError(err)) => Ok(Attempt::Retry(describe(&err))),
+            Err(RaftError::APIError(err)) => Ok(Attempt::Retry(describe(&err).to_owned())),
         }
     }
 }
 
-async fn ask_leader(peer: &LeaderPeer, timeout: Duration) -> Attempt {
+async fn fetch_from_leader(peer: &LeaderPeer, timeout: Duration) -> Attempt {
     let request = v1::ReadIndexRequest { timeout_ms: convert::millis(timeout) };
     match peer.read_index(timeout, request).await {
         Ok(v1::ReadIndexResponse { index, term, unavailable }) if unavailable.is_empty() => {
@@ -271,14 +263,10 @@ async fn ask_leader(peer: &LeaderPeer, timeout: Duration) -> Attempt {
     }
 }
 
-fn describe(err: &LinearizableReadError<TypeConfig>) -> String {
+fn describe(err: &LinearizableReadError<TypeConfig>) -> &'static str {
     match err {
-        LinearizableReadError::ForwardToLeader(_) => {
-            "this replica is no longer the leader".to_owned()
-        }
-        LinearizableReadError::QuorumNotEnough(_) => {
-            "too few voters respond to the leader".to_owned()
-        }
+        LinearizableReadError::ForwardToLeader(_) => "this replica is no longer the leader",
+        LinearizableReadError::QuorumNotEnough(_) => "too few voters respond to the leader",
     }
 }
 
@@ -311,7 +299,7 @@ mod tests {
     /// may be too old for it.
     #[tokio::test(start_paused = true)]
     async fn reads_share_the_request_sent_after_they_arrived() {
-        let (requests, mut asked) = mpsc::channel(READ_QUEUE_LEN);
+        let (requests, mut received) = mpsc::channel(READ_QUEUE_LEN);
         let (gate, count) = (Arc::new(Semaphore::new(0)), Arc::new(Semaphore::new(0)));
         let (held, counted) = (Arc::clone(&gate), Arc::clone(&count));
         let reader = Reader::with_fetch(move |_| {
@@ -330,7 +318,7 @@ mod tests {
             tokio::spawn(async move { reader.read_index(deadline).await.unwrap().index })
         };
         let first = read();
-        assert_eq!(asked.recv().await, Some(1));
+        assert_eq!(received.recv().await, Some(1));
         let later: Vec<_> = (0..20).map(|_| read()).collect();
         while reader.queue.capacity() > READ_QUEUE_LEN - later.len() {
             tokio::task::yield_now().await;

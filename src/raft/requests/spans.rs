@@ -27,8 +27,8 @@ struct Spans {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Target {
     Queue,
-    OwnLog,
-    To(u64),
+    LocalLog,
+    RemoteLeader(u64),
     NoLeader,
 }
 
@@ -45,8 +45,8 @@ impl ChangeTrace {
     pub(super) fn start_attempt(&mut self, leader: &Leader) {
         let Some(spans) = &mut self.0 else { return };
         let target = match leader {
-            Leader::Local(_) => Target::OwnLog,
-            Leader::Remote(peer) => Target::To(peer.id()),
+            Leader::Local(_) => Target::LocalLog,
+            Leader::Remote(peer) => Target::RemoteLeader(peer.id()),
             Leader::Unknown => Target::NoLeader,
         };
         if target != spans.target {
@@ -86,7 +86,7 @@ impl ChangeTrace {
 impl Spans {
     fn end_step(&mut self) {
         let (step, attempts) = (std::mem::take(&mut self.step), std::mem::take(&mut self.attempts));
-        if let Target::To(_) = self.target {
+        if let Target::RemoteLeader(_) = self.target {
             step.set_number("quorumgate.attempts", attempts);
             if let Some(why) = &self.last_error {
                 step.fail(why);
@@ -110,8 +110,8 @@ pub(super) struct BatchSpan<'a> {
 }
 
 impl<'a> BatchSpan<'a> {
-    pub(super) fn new(trails: impl Iterator<Item = &'a ChangeTrace>) -> BatchSpan<'a> {
-        let changes: Vec<_> = trails.filter_map(ChangeTrace::root).collect();
+    pub(super) fn new(traces: impl Iterator<Item = &'a ChangeTrace>) -> BatchSpan<'a> {
+        let changes: Vec<_> = traces.filter_map(ChangeTrace::root).collect();
         let span = changes.first().map(|first| first.context().child("batch")).unwrap_or_default();
         BatchSpan { span, changes, failure: Some("not committed while this replica led") }
     }

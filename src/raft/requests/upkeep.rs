@@ -6,13 +6,10 @@ use std::time::Duration;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep};
 
-use super::committer::Committer;
-use super::proposer::Proposer;
+use super::{committer::Committer, proposer::Proposer};
 use crate::group::{BatchFormat, Change};
-use crate::raft::leader::upgrade::UpgradePhase;
-use crate::raft::leader::view::Leader;
-use crate::raft::runtime::blocking;
-use crate::raft::runtime::random::random;
+use crate::raft::leader::{upgrade::UpgradePhase, view::Leader};
+use crate::raft::runtime::{blocking, random::random};
 
 const INTERVAL: Duration = Duration::from_millis(200);
 const TIMEOUT: Duration = Duration::from_secs(5);

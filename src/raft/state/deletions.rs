@@ -13,17 +13,20 @@ use crate::limits::{DELETED_KEYS_KEPT, DELETIONS_KEPT};
 pub(super) struct Deletions(VecDeque<(RequestId, RemovedKeys)>);
 
 impl Deletions {
-    pub(super) fn record(&mut self, id: RequestId, gone: RemovedKeys) {
+    pub(super) fn record(&mut self, id: RequestId, removed: RemovedKeys) {
         self.0.truncate(DELETIONS_KEPT - 1);
         let mut keys = 0;
-        self.0.retain(|(_, gone)| {
-            keys += gone.len();
+        self.0.retain(|(_, removed)| {
+            keys += removed.len();
             keys <= DELETED_KEYS_KEPT
         });
-        self.0.push_front((id, gone));
+        self.0.push_front((id, removed));
     }
 
     pub(super) fn get(&self, id: RequestId) -> Option<RemovedKeys> {
-        self.0.iter().find(|(known, _)| *known == id).map(|(_, gone)| RemovedKeys::clone(gone))
+        self.0
+            .iter()
+            .find(|(known, _)| *known == id)
+            .map(|(_, removed)| RemovedKeys::clone(removed))
     }
 }

@@ -16,17 +16,13 @@ use crate::group::{
     RemovedGroups, RemovedKeys, RequestId, View,
 };
 use crate::instrument::fault_injection::{self, Bug, FailPoint};
-use crate::raft::runtime::random::random;
-use crate::raft::runtime::{blocking, watch};
+use crate::raft::runtime::{blocking, random::random, watch};
 use crate::raft::types::{Entry, LogId, Reply, StoredMembership};
 use crate::telemetry;
 use crate::time::clock::{Clock, UnixNanos};
 
-use super::deletions::Deletions;
-use super::digests::Digests;
-use super::history::History;
-use super::last_applied::LastApplied;
 use super::rehash::{QUICK_SERIES_MAX, Rehash};
+use super::{deletions::Deletions, digests::Digests, history::History, last_applied::LastApplied};
 
 /// The state machine: the groups, and the last log entry applied to them.
 pub(in crate::raft) struct Machine {
@@ -219,7 +215,7 @@ impl Machine {
 
     /// Applies an expensive batch outside the state lock.
     fn apply_unlocked(&self, id: LogId, batch: &Batch) -> Vec<Outcome> {
-        let _lent = self.hold_store();
+        let _guard = self.hold_store();
         let mut store = self.lock().store.lend();
         let before = store.view();
         if let Some(rekeyed) = self.rehash.finish(&before, &batch.terms) {
@@ -245,8 +241,8 @@ impl Machine {
         for key in expired {
             self.metrics.observe_expired(key.job());
         }
-        for (id, gone) in selected {
-            state.deletions.record(id, gone);
+        for (id, removed) in selected {
+            state.deletions.record(id, removed);
         }
         for mutation in &batch.mutations {
             if let Change::AnnounceHashKey(key) = mutation.change {
@@ -260,12 +256,12 @@ impl Machine {
     /// See [`GroupStore::import_in_older_format`].
     pub(in crate::raft) fn import_in_older_format(
         &self,
-        terms: BatchHeader,
+        header: BatchHeader,
         id: RequestId,
         import: &Import,
     ) -> Result<(BatchHeader, Vec<Mutation>), Outcome> {
-        let _lent = self.hold_store();
-        self.lock().store.get_mut().import_in_older_format(terms, id, import)
+        let _guard = self.hold_store();
+        self.lock().store.get_mut().import_in_older_format(header, id, import)
     }
 
     pub(in crate::raft) fn rehash(&self) -> &Rehash {
@@ -348,12 +344,10 @@ impl Machine {
 
     /// Takes the changes that the state database lacks. They are encoded later, while applying continues.
     pub(super) fn take_changes(&self) -> Changes {
-        let _lent = self.hold_store();
+        let _guard = self.hold_store();
         let mut state = self.lock();
-        Changes {
-            last_applied: state.last_applied.clone(),
-            dirty: state.store.get_mut().take_dirty(),
-        }
+        let last_applied = state.last_applied.clone();
+        Changes { last_applied, dirty: state.store.get_mut().take_dirty() }
     }
 
     /// The entire state, for rewriting the state database. Change tracking restarts here.
@@ -379,18 +373,13 @@ fn next_deadline(store: &GroupStore) -> i64 {
 
 /// Decodes the batch of the log entry at `index`.
 pub(in crate::raft) fn decode(index: u64, bytes: &Bytes) -> io::Result<Batch> {
-    let batch = Batch::decode(bytes.clone()).map_err(|err| {
+    let mut batch = Batch::decode(bytes.clone()).map_err(|err| {
         let message = format!("cannot apply log entry {index}: {err}");
         io::Error::new(io::ErrorKind::InvalidData, message)
     })?;
-    Ok(inject_local_time(batch))
-}
-
-/// Returns the batch unchanged, unless the injected bug of using the local clock is on.
-fn inject_local_time(batch: Batch) -> Batch {
+    // Injected bug: apply the batch with the local clock.
     if fault_injection::bug(Bug::ApplyLocalTime) {
-        let terms = BatchHeader { at: Clock::System.now(), ..batch.terms };
-        return Batch { terms, ..batch };
+        batch.terms.at = Clock::System.now();
     }
-    batch
+    Ok(batch)
 }

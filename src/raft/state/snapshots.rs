@@ -58,8 +58,7 @@ impl Snapshots {
 
     /// The index of the second newest intact snapshot, up to which the log may be compacted.
     pub(in crate::raft) fn second_newest_index(&self) -> Option<u64> {
-        let intact = self.intact.lock();
-        intact.iter().rev().nth(spare()).map(|file| file.index)
+        self.intact.lock().iter().rev().nth(spare()).map(|file| file.index)
     }
 
     /// Writes a durable snapshot of `view`, which ends with `last_applied`.
@@ -92,8 +91,7 @@ impl Snapshots {
             retry_seconds = RETRY_PAUSE.as_secs(),
             "cannot write a snapshot; keeping the previous one, and the log grows until a retry succeeds"
         );
-        let until = Some(Instant::now() + RETRY_PAUSE);
-        *self.retry_at.lock() = until;
+        *self.retry_at.lock() = Some(Instant::now() + RETRY_PAUSE);
         match self.newest() {
             Some(file) => describe(file),
             None => Ok(openraft::Snapshot { meta: SnapshotMeta::default(), snapshot: no_file() }),

@@ -13,10 +13,8 @@ use crate::raft::runtime::blocking;
 use crate::raft::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig, traces};
 use crate::telemetry::trace::{Span, key};
 
-use super::last_applied::LastApplied;
-use super::machine::Machine;
 use super::snapshots::{self, Snapshot, SnapshotData, Snapshots};
-use super::writer::StateWriter;
+use super::{last_applied::LastApplied, machine::Machine, writer::StateWriter};
 
 /// The openraft handle, bound to this state machine.
 pub(in crate::raft) type Raft = openraft::Raft<TypeConfig, StateStore>;
@@ -60,7 +58,8 @@ impl RaftStateMachine<TypeConfig> for StateStore {
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder {
-        Builder::new(self.clone())
+        let (view, last_applied) = self.machine.view_at();
+        Builder { state_store: self.clone(), view, last_applied, needed: true }
     }
 
     async fn install_snapshot(
@@ -96,13 +95,6 @@ pub(in crate::raft) struct Builder {
     last_applied: LastApplied,
     /// Whether openraft requires this snapshot, so that a failure is fatal.
     needed: bool,
-}
-
-impl Builder {
-    fn new(state_store: StateStore) -> Builder {
-        let (view, last_applied) = state_store.machine.view_at();
-        Builder { state_store, view, last_applied, needed: true }
-    }
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for Builder {

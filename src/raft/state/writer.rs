@@ -64,7 +64,7 @@ impl StateWriter {
     /// Starts the thread. Without a database (`None`), one is written from scratch at once.
     pub(in crate::raft) fn start(
         db: Option<StateDb>,
-        folder: Arc<DataDir>,
+        data_dir: Arc<DataDir>,
         machine: Arc<Machine>,
         disk_free_min: u64,
     ) -> std::io::Result<StateWriter> {
@@ -73,7 +73,7 @@ impl StateWriter {
         let taken_index = machine.last_applied().index();
         let thread = Thread {
             db,
-            data_dir: folder,
+            data_dir,
             machine,
             pending: BTreeMap::new(),
             taken_index,
@@ -82,9 +82,8 @@ impl StateWriter {
             retry_at: Instant::now(),
             up: Arc::clone(&up),
         };
-        let handle = std::thread::Builder::new()
-            .name("state-db".to_owned())
-            .spawn(move || thread.run(&incoming))?;
+        let builder = std::thread::Builder::new().name("state-db".to_owned());
+        let handle = builder.spawn(move || thread.run(&incoming))?;
         Ok(StateWriter { commands, up, thread: Arc::new(Mutex::new(Some(handle))) })
     }
 
@@ -102,12 +101,9 @@ impl StateWriter {
 
     /// Makes everything applied so far durable in the database, unless the injected bug is on.
     pub(super) async fn checkpoint(&self) {
-        if !fault_injection::bug(Bug::PurgeBeforeSnapshot) {
-            self.flushed().await;
+        if fault_injection::bug(Bug::PurgeBeforeSnapshot) {
+            return;
         }
-    }
-
-    async fn flushed(&self) {
         let (done, finished) = oneshot::channel();
         if self.commands.try_send(WriterCommand::Checkpoint(done)).is_ok() {
             // An error means that the thread has ended, which leaves nothing to wait for.
@@ -132,6 +128,7 @@ impl StateWriter {
     }
 }
 
+/// The state of the writing thread.
 struct Thread {
     db: Option<StateDb>,
     data_dir: Arc<DataDir>,
@@ -342,7 +339,7 @@ mod tests {
     #[test]
     fn nothing_is_buffered_without_disk_space() {
         let dir = tempfile::tempdir().unwrap();
-        let folder = Arc::new(DataDir::lock(dir.path()).unwrap());
+        let data_dir = Arc::new(DataDir::lock(dir.path()).unwrap());
         let store = GroupStore::new([7; 16]);
         let machine = Arc::new(Machine::new(store, LastApplied::default(), Metrics::new()));
         let apply = |index| {
@@ -354,8 +351,8 @@ mod tests {
             machine.apply(&Entry { log_id, payload }).unwrap();
         };
         let mut thread = Thread {
-            db: Some(StateDb::recreate(&folder).unwrap()),
-            data_dir: folder,
+            db: Some(StateDb::recreate(&data_dir).unwrap()),
+            data_dir,
             machine: Arc::clone(&machine),
             pending: BTreeMap::new(),
             taken_index: None,

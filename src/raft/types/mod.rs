@@ -36,7 +36,6 @@ pub(crate) type Membership = openraft::Membership<u64, Member>;
 pub(crate) type StoredMembership = openraft::alias::StoredMembershipOf<TypeConfig>;
 pub(crate) type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
 pub(crate) type AppendResult = openraft::raft::StreamAppendResult<TypeConfig>;
-pub(crate) type ServerMetrics = openraft::metrics::RaftServerMetrics<TypeConfig>;
 pub(crate) type Metrics = openraft::RaftMetrics<TypeConfig>;
 
 /// The payload of a log entry: an encoded batch of mutations, and its trace context.
@@ -82,8 +81,8 @@ pub(crate) struct Member {
 
 impl Member {
     /// Whether both have the same name and address.
-    pub(crate) fn has_same_name_and_address(&self, known: &Member) -> bool {
-        (&self.name, &self.address) == (&known.name, &known.address)
+    pub(crate) fn has_same_name_and_address(&self, other: &Member) -> bool {
+        (&self.name, &self.address) == (&other.name, &other.address)
     }
 }
 

@@ -105,79 +105,73 @@ pub(super) struct HealthInputs {
 
 /// Returns the health issues, worst first. A missing leader is tolerated for `grace`, since an election
 /// may be under way.
-pub(super) fn diagnose(facts: &HealthInputs, grace: Duration) -> Vec<Finding> {
-    if let Some(why) = &facts.failure {
+pub(super) fn diagnose(inputs: &HealthInputs, grace: Duration) -> Vec<Finding> {
+    if let Some(why) = &inputs.failure {
         return vec![Finding::new(HealthIssue::Failed, why, "check its disk, then restart it")];
     }
-    if let Some((by, remedy)) = &facts.removed {
+    if let Some((by, remedy)) = &inputs.removed {
         let text = format!("this replica was removed from its cluster, as {by} reports");
         return vec![Finding::new(HealthIssue::Removed, text, remedy)];
     }
-    if let Some(why) = &facts.joining {
+    if let Some(why) = &inputs.joining {
         // A joining replica that knows a leader can already forward requests.
-        if facts.leader.is_some() && facts.leaderless_for <= grace {
+        if inputs.leader.is_some() && inputs.leaderless_for <= grace {
             let text = "this replica is new, and does not have the state of its cluster yet";
             return vec![Finding::new(HealthIssue::Behind, text, BEHIND_REMEDY)];
         }
-        let way_out = match facts.recovery_hint.as_str() {
+        let recovery = match inputs.recovery_hint.as_str() {
             "" => "start its other members, with their disks",
-            way_out => way_out,
+            recovery => recovery,
         };
-        let remedy = if facts.leaderless_for > grace { way_out } else { "" };
+        let remedy = if inputs.leaderless_for > grace { recovery } else { "" };
         return vec![Finding::new(HealthIssue::NoCluster, why, remedy)];
     }
-    let mut found = Vec::new();
-    found.extend(write_outage(facts, grace));
-    if facts.is_unaudited {
+    let mut findings = Vec::new();
+    findings.extend(write_outage(inputs, grace));
+    if inputs.is_unaudited {
         let text = "this replica cannot write its audit log, and rejects pushes (--audit.required)";
-        found.push(Finding::new(
-            HealthIssue::Unaudited,
-            text,
-            "check the disk of --audit.log, or the process that reads it",
-        ));
+        let remedy = "check the disk of --audit.log, or the process that reads it";
+        findings.push(Finding::new(HealthIssue::Unaudited, text, remedy));
     }
-    match facts.disk {
+    match inputs.disk {
         DiskState::Enough => {}
-        DiskState::FullHere => found.push(Finding::new(
+        DiskState::FullHere => findings.push(Finding::new(
             HealthIssue::DiskFull,
             "the disk of this replica is nearly full, so it rejects pushes",
             "free disk space on this replica",
         )),
-        DiskState::FullEverywhere => found.push(Finding::new(
+        DiskState::FullEverywhere => findings.push(Finding::new(
             HealthIssue::NoRoom,
             "no voter has enough free disk space for pushes",
             "free disk space, or delete groups: deletes and scrapes still work",
         )),
     }
-    let behind = facts.behind.filter(|behind| *behind > BEHIND_MAX);
-    if let Some(behind) = behind.filter(|_| found.is_empty()) {
+    let behind = inputs.behind.filter(|behind| *behind > BEHIND_MAX);
+    if let Some(behind) = behind.filter(|_| findings.is_empty()) {
         let text = format!("this replica is {} s behind the leader", behind.as_secs());
-        found.push(Finding::new(HealthIssue::Behind, text, BEHIND_REMEDY));
+        findings.push(Finding::new(HealthIssue::Behind, text, BEHIND_REMEDY));
     }
-    found.extend(disagreement(facts));
-    if !found.iter().any(|finding| finding.trouble.is_critical()) {
-        found.extend(members_down(facts));
-        found.extend(too_few_voters(facts));
-        found.extend(members_rejecting(facts));
-        found.extend(facts.is_slow.then(slow));
+    findings.extend(disagreement(inputs));
+    if !findings.iter().any(|finding| finding.trouble.is_critical()) {
+        findings.extend(members_down(inputs));
+        findings.extend(too_few_voters(inputs));
+        findings.extend(members_rejecting(inputs));
+        findings.extend(inputs.is_slow.then(slow));
     }
-    found.extend(Finding::from_foreign(&facts.foreign));
-    found
+    findings.extend(Finding::from_foreign(&inputs.foreign));
+    findings
 }
 
 fn slow() -> Finding {
-    Finding::new(
-        HealthIssue::Slow,
-        format!(
-            "pushes wait more than {} ms for a quorum, and clients may time out",
-            SLOW.as_millis()
-        ),
-        "check the load on the voters' disks, and the network between them",
-    )
+    let millis = SLOW.as_millis();
+    let text = format!("pushes wait more than {millis} ms for a quorum, and clients may time out");
+    let remedy = "check the load on the voters' disks, and the network between them";
+    Finding::new(HealthIssue::Slow, text, remedy)
 }
 
-fn disagreement(facts: &HealthInputs) -> Option<Finding> {
-    let differing = facts.members.iter().filter(|member| facts.differing.contains(&member.id));
+/// The finding for members whose state differs from this replica's.
+fn disagreement(inputs: &HealthInputs) -> Option<Finding> {
+    let differing = inputs.members.iter().filter(|member| inputs.differing.contains(&member.id));
     let names = differing.map(|member| member.name.as_str()).collect::<Vec<_>>().join(" and ");
     let remedy = "a replica whose state differs from the majority's rejoins automatically; if this \
         persists, start the members that are down, or run `quorumgate ctl digest` and move away the \
@@ -188,17 +182,18 @@ fn disagreement(facts: &HealthInputs) -> Option<Finding> {
     })
 }
 
-fn voters(facts: &HealthInputs) -> impl Iterator<Item = &MemberStatus> {
-    facts.members.iter().filter(|member| member.voter)
+fn voters(inputs: &HealthInputs) -> impl Iterator<Item = &MemberStatus> {
+    inputs.members.iter().filter(|member| member.voter)
 }
 
-fn following(facts: &HealthInputs) -> usize {
-    voters(facts).filter(|member| member.follows).count()
+/// How many voters respond and accept log entries.
+fn following(inputs: &HealthInputs) -> usize {
+    voters(inputs).filter(|member| member.follows).count()
 }
 
 /// Summarizes for a client why its request found no quorum: no error details, and no remedy.
-pub(super) fn client_summary(facts: &HealthInputs) -> String {
-    match diagnose(facts, Duration::ZERO).first().map(|worst| worst.trouble) {
+pub(super) fn client_summary(inputs: &HealthInputs) -> String {
+    match diagnose(inputs, Duration::ZERO).first().map(|worst| worst.trouble) {
         Some(HealthIssue::Failed) => "this replica has failed".to_owned(),
         Some(HealthIssue::Removed) => "this replica was removed from its cluster".to_owned(),
         Some(HealthIssue::NoCluster) => {
@@ -206,121 +201,107 @@ pub(super) fn client_summary(facts: &HealthInputs) -> String {
         }
         Some(HealthIssue::LeaderUnreachable) => "this replica cannot reach the leader".to_owned(),
         _ => {
-            let count =
-                format!("{} of {} voters reachable", following(facts), voters(facts).count());
-            let missing: Vec<_> =
-                voters(facts).filter(|m| !m.follows).map(|m| m.name.as_str()).collect();
-            if missing.is_empty() {
-                count
-            } else {
-                format!("{count} (missing: {})", missing.join(", "))
+            let missing = voters(inputs).filter(|m| !m.follows).map(|m| m.name.as_str());
+            match (voters_reachable(inputs), missing.collect::<Vec<_>>()) {
+                (count, names) if names.is_empty() => count,
+                (count, names) => format!("{count} (missing: {})", names.join(", ")),
             }
         }
     }
 }
 
 /// Describes how many voters follow the leader, and why the others do not.
-fn describe_voters(facts: &HealthInputs) -> String {
-    let (count, all) = (following(facts), voters(facts).count());
-    let missing =
-        voters(facts).filter(|member| !member.follows).map(MemberStatus::describe_problem);
-    match missing.collect::<Vec<_>>().join("; ") {
-        why if why.is_empty() => format!("{count} of {all} voters reachable"),
-        why => format!("{count} of {all} voters reachable ({why})"),
-    }
+fn describe_voters(inputs: &HealthInputs) -> String {
+    let missing = voters(inputs).filter(|m| !m.follows).map(MemberStatus::describe_problem);
+    let (count, why) = (voters_reachable(inputs), missing.collect::<Vec<_>>().join("; "));
+    if why.is_empty() { count } else { format!("{count} ({why})") }
+}
+
+fn voters_reachable(inputs: &HealthInputs) -> String {
+    format!("{} of {} voters reachable", following(inputs), voters(inputs).count())
 }
 
 /// The finding that explains why no push can be committed, if that is the case.
-fn write_outage(facts: &HealthInputs, grace: Duration) -> Option<Finding> {
-    let quorum = voters(facts).count() / 2 + 1;
-    let lacks_quorum = following(facts) < quorum;
+fn write_outage(inputs: &HealthInputs, grace: Duration) -> Option<Finding> {
+    let quorum = voters(inputs).count() / 2 + 1;
+    let lacks_quorum = following(inputs) < quorum;
     // Voters that respond but accept no entries can still elect a leader.
-    let responding = voters(facts).filter(|member| member.reachable).count();
-    let (silent, stuck) = (facts.leaderless_for > grace, facts.uncommitted > grace);
-    let voter_report = describe_voters(facts);
+    let responding = voters(inputs).filter(|member| member.reachable).count();
+    let (silent, stuck) = (inputs.leaderless_for > grace, inputs.uncommitted > grace);
+    let summary = describe_voters(inputs);
     if lacks_quorum && (silent || stuck || responding >= quorum) {
-        return Some(Finding::new(
-            HealthIssue::NoQuorum,
-            format!("no quorum: {voter_report}"),
-            remedy(facts, "`quorumgate recover` continues without them"),
-        ));
+        let remedy = remedy(inputs, "`quorumgate recover` continues without them");
+        return Some(Finding::new(HealthIssue::NoQuorum, format!("no quorum: {summary}"), remedy));
     }
     let check_logs = "if this persists, look for errors in the logs of all members";
     if silent {
-        let remedy = if facts.recovery_hint.is_empty() { check_logs } else { &facts.recovery_hint };
-        return Some(Finding::new(
-            HealthIssue::NoLeader,
-            format!("no leader: {voter_report}"),
-            remedy,
-        ));
+        let remedy =
+            if inputs.recovery_hint.is_empty() { check_logs } else { &inputs.recovery_hint };
+        return Some(Finding::new(HealthIssue::NoLeader, format!("no leader: {summary}"), remedy));
     }
     if stuck {
-        let text = format!("nothing is committed, although entries are pending: {voter_report}");
+        let text = format!("nothing is committed, although entries are pending: {summary}");
         return Some(Finding::new(HealthIssue::NoQuorum, text, check_logs));
     }
-    let leader = facts.members.iter().find(|member| Some(member.id) == facts.leader)?;
-    let since = leader.since.filter(|since| facts.now.since(*since) > grace);
+    let leader = inputs.members.iter().find(|member| Some(member.id) == inputs.leader)?;
+    let since = leader.since.filter(|since| inputs.now.since(*since) > grace);
     since.filter(|_| !leader.reachable)?;
-    Some(Finding::new(
-        HealthIssue::LeaderUnreachable,
-        format!("the leader is unreachable at {}: {}", leader.address, leader.describe_problem()),
-        format!(
-            "check the --cluster.advertise-address of {}, and the network path to it",
-            leader.name
-        ),
-    ))
+    let MemberStatus { name, address, .. } = leader;
+    let text = format!("the leader is unreachable at {address}: {}", leader.describe_problem());
+    let remedy =
+        format!("check the --cluster.advertise-address of {name}, and the network path to it");
+    Some(Finding::new(HealthIssue::LeaderUnreachable, text, remedy))
 }
 
 /// The finding for voters that are down while the cluster still has a quorum.
-fn members_down(facts: &HealthInputs) -> Option<Finding> {
+fn members_down(inputs: &HealthInputs) -> Option<Finding> {
     // A voter that has not been probed yet has no `since`.
     let is_missing = |m: &&MemberStatus| !m.follows && (m.reachable || m.since.is_some());
-    let missing: Vec<_> = voters(facts).filter(is_missing).collect();
+    let missing: Vec<_> = voters(inputs).filter(is_missing).collect();
     if missing.is_empty() {
         return None;
     }
     let text: Vec<_> = missing.iter().map(|member| member.describe_problem()).collect();
     let down = missing.iter().find(|member| !member.reachable);
     let removal = down.map(|down| format!("`quorumgate ctl member remove {}`", down.name));
-    let remedy = remedy(facts, &removal.unwrap_or_default());
+    let remedy = remedy(inputs, &removal.unwrap_or_default());
     Some(Finding::new(HealthIssue::MemberDown, text.join("; "), remedy))
 }
 
 /// The finding for voters that were removed or never joined, as opposed to members that are down.
-fn too_few_voters(facts: &HealthInputs) -> Option<Finding> {
-    let (count, wanted) = (voters(facts).count(), facts.voters_wanted);
-    (count < wanted).then(|| {
-        let names: Vec<_> = facts.members.iter().map(|member| member.name.as_str()).collect();
-        Finding::new(
-            HealthIssue::TooFewVoters,
-            format!("voters {count} of {wanted}: the cluster is below its target voter count"),
-            format!(
-                "start the missing replicas; if the cluster is meant to be smaller: `quorumgate ctl \
+fn too_few_voters(inputs: &HealthInputs) -> Option<Finding> {
+    let (count, target) = (voters(inputs).count(), inputs.voters_wanted);
+    (count < target).then(|| {
+        let names: Vec<_> = inputs.members.iter().map(|member| member.name.as_str()).collect();
+        let text =
+            format!("voters {count} of {target}: the cluster is below its target voter count");
+        let remedy = format!(
+            "start the missing replicas; if the cluster is meant to be smaller: `quorumgate ctl \
                  member keep {}`",
-                names.join(",")
-            ),
-        )
+            names.join(",")
+        );
+        Finding::new(HealthIssue::TooFewVoters, text, remedy)
     })
 }
 
 /// The finding for members that reject pushes. Load balancers skip them, so the others must report it.
-fn members_rejecting(facts: &HealthInputs) -> Option<Finding> {
+fn members_rejecting(inputs: &HealthInputs) -> Option<Finding> {
     let describe = |member: &MemberStatus| {
-        let why = facts.rejecting.get(&member.id).filter(|_| member.follows)?;
+        let why = inputs.rejecting.get(&member.id).filter(|_| member.follows)?;
         Some(format!("{} rejects pushes: {why}", member.name))
     };
-    let text = facts.members.iter().filter_map(describe).collect::<Vec<_>>().join("; ");
+    let text = inputs.members.iter().filter_map(describe).collect::<Vec<_>>().join("; ");
     (!text.is_empty())
         .then(|| Finding::new(HealthIssue::MemberRefuses, text, "check the disks of those members"))
 }
 
 /// The remedy for voters that do not follow. `last_resort` applies if they are permanently lost.
-fn remedy(facts: &HealthInputs, last_resort: &str) -> String {
-    if !facts.recovery_hint.is_empty() {
-        return facts.recovery_hint.clone();
+fn remedy(inputs: &HealthInputs, last_resort: &str) -> String {
+    if !inputs.recovery_hint.is_empty() {
+        return inputs.recovery_hint.clone();
     }
     let names = |reachable: bool| {
-        let blocked = voters(facts).filter(|m| !m.follows && m.reachable == reachable);
+        let blocked = voters(inputs).filter(|m| !m.follows && m.reachable == reachable);
         blocked.map(|member| member.name.as_str()).collect::<Vec<_>>()
     };
     let (down, blocked) = (names(false), names(true));

@@ -36,11 +36,8 @@ pub(in crate::raft) fn decode_log_id(bytes: &[u8]) -> io::Result<LogId> {
 }
 
 pub(in crate::raft) fn vote_to_pb(vote: &Vote) -> v1::Vote {
-    v1::Vote {
-        term: vote.leader_id.term,
-        node_id: vote.leader_id.node_id,
-        committed: vote.committed,
-    }
+    let LeaderId { term, node_id } = vote.leader_id;
+    v1::Vote { term, node_id, committed: vote.committed }
 }
 
 pub(in crate::raft) fn vote_from_pb(pb: &v1::Vote) -> Vote {
@@ -74,14 +71,10 @@ pub(in crate::raft) fn membership_to_pb(membership: &Membership) -> v1::Membersh
 pub(in crate::raft) fn membership_from_pb(pb: v1::Membership) -> io::Result<Membership> {
     let configs: Vec<BTreeSet<u64>> =
         pb.configs.into_iter().map(|set| set.node_ids.into_iter().collect()).collect();
-    let members: BTreeMap<u64, Member> = pb
-        .members
-        .into_iter()
-        .map(|m| {
-            let v1::Member { node_id, name, address, voters_wanted, kept_names } = m;
-            (node_id, Member { name, address, voters_wanted: voters_wanted as usize, kept_names })
-        })
-        .collect();
+    let member = |v1::Member { node_id, name, address, voters_wanted, kept_names }| {
+        (node_id, Member { name, address, voters_wanted: voters_wanted as usize, kept_names })
+    };
+    let members: BTreeMap<u64, Member> = pb.members.into_iter().map(member).collect();
     if configs.is_empty() && members.is_empty() {
         return Ok(Membership::default());
     }
@@ -118,8 +111,7 @@ pub(super) fn entry_to_pb(entry: &Entry) -> v1::Entry {
 }
 
 pub(in crate::raft) fn decode_entry(bytes: Bytes) -> io::Result<Entry> {
-    let pb = v1::Entry::decode(bytes).map_err(|err| invalid_data("log entry", err))?;
-    entry_from_pb(pb)
+    entry_from_pb(v1::Entry::decode(bytes).map_err(|err| invalid_data("log entry", err))?)
 }
 
 pub(super) fn entry_from_pb(pb: v1::Entry) -> io::Result<Entry> {

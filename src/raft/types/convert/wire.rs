@@ -21,7 +21,7 @@ fn required_vote(pb: Option<&v1::Vote>) -> io::Result<Vote> {
     pb.map(vote_from_pb).ok_or_else(|| invalid_data("message", "it has no vote"))
 }
 
-fn log_ids(pb: Option<&v1::LogId>) -> Option<LogId> {
+fn optional_log_id(pb: Option<&v1::LogId>) -> Option<LogId> {
     pb.map(log_id_from_pb)
 }
 
@@ -42,7 +42,7 @@ pub(in crate::raft) fn vote_request_from_pb(
 ) -> io::Result<VoteRequest<TypeConfig>> {
     Ok(VoteRequest {
         vote: required_vote(pb.vote.as_ref())?,
-        last_log_id: log_ids(pb.last_log_id.as_ref()),
+        last_log_id: optional_log_id(pb.last_log_id.as_ref()),
         leadership_transfer: pb.leadership_transfer,
     })
 }
@@ -61,7 +61,7 @@ pub(in crate::raft) fn vote_reply_from_pb(
     Ok(VoteResponse {
         vote: required_vote(pb.vote.as_ref())?,
         vote_granted: pb.granted,
-        last_log_id: log_ids(pb.last_log_id.as_ref()),
+        last_log_id: optional_log_id(pb.last_log_id.as_ref()),
     })
 }
 
@@ -86,9 +86,9 @@ pub(in crate::raft) fn append_from_pb(
     });
     Ok(AppendEntriesRequest {
         vote: required_vote(pb.vote.as_ref())?,
-        prev_log_id: log_ids(pb.prev_log_id.as_ref()),
+        prev_log_id: optional_log_id(pb.prev_log_id.as_ref()),
         entries: entries.collect::<io::Result<_>>()?,
-        leader_commit: log_ids(pb.leader_commit.as_ref()),
+        leader_commit: optional_log_id(pb.leader_commit.as_ref()),
     })
 }
 
@@ -105,7 +105,7 @@ pub(in crate::raft) fn append_result_to_pb(result: &AppendResult) -> v1::AppendR
 pub(in crate::raft) fn append_result_from_pb(pb: &v1::AppendResponse) -> io::Result<AppendResult> {
     use v1::append_response::Result as Pb;
     Ok(match pb.result.as_ref().ok_or_else(|| invalid_data("message", "it has no result"))? {
-        Pb::Matched(matched) => Ok(log_ids(matched.log_id.as_ref())),
+        Pb::Matched(matched) => Ok(optional_log_id(matched.log_id.as_ref())),
         Pb::Conflict(log_id) => Err(StreamAppendError::Conflict(log_id_from_pb(log_id))),
         Pb::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote_from_pb(vote))),
     })
@@ -125,7 +125,7 @@ pub(in crate::raft) fn transfer_from_pb(
     pb: &v1::TransferLeaderRequest,
 ) -> io::Result<TransferLeaderRequest<TypeConfig>> {
     let vote = required_vote(pb.from_leader.as_ref())?;
-    Ok(TransferLeaderRequest::new(vote, pb.to_node_id, log_ids(pb.last_log_id.as_ref())))
+    Ok(TransferLeaderRequest::new(vote, pb.to_node_id, optional_log_id(pb.last_log_id.as_ref())))
 }
 
 pub(in crate::raft) fn transfer_reply_to_pb(
@@ -156,7 +156,7 @@ pub(in crate::raft) fn transfer_reply_from_pb(
         },
         None => TransferLeaderError::LogNotFlushed {
             expected: request.last_log_id().copied(),
-            actual: log_ids(pb.last_log_id.as_ref()),
+            actual: optional_log_id(pb.last_log_id.as_ref()),
         },
     })
 }
